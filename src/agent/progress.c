@@ -102,6 +102,8 @@ static void expect (pxi_agent *agent, void *argument)
     agent->has_starting_hosts = of->are_starting;
     pxi_core_expect_hosts (agent->core, of->are_starting);
     pxi_format (agent->why_no_hosts, sizeof agent->why_no_hosts, "%s", of->why_not);
+    /* The user's own hosts can wait out a network pause. Hosts on demand are replaced instead. */
+    pxi_core_set_patience (agent->core, of->are_elastic ? 0 : PXI_PATIENCE_NS);
 }
 
 void pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic,

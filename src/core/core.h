@@ -29,6 +29,8 @@ typedef struct pxi_core_config {
     uint64_t seed;
     uint64_t now_ns;
     uint64_t detect_ns; /* silence after which a relation ends; default 2.5 s */
+    /* the same, if no other peer could run the attempts; 0 = detect_ns, at most PXI_PATIENCE_NS */
+    uint64_t patience_ns;
     uint64_t gossip_ns; /* mean interval of view exchange; default 1 s */
     /* the same, while peers of a small cluster have not met yet; default 20 ms */
     uint64_t introduce_ns;
@@ -303,6 +305,10 @@ void pxi_core_expect_hosts (pxi_core *core, bool are_starting);
 /* From now on, do not ask a peer whose name shows that it does not fit a job (pxi_need_excludes ()). This saves a probe
  * of every peer for each job, but the peer's own explanation is then missing. */
 void pxi_core_screen_peers (pxi_core *core);
+/* Change config.patience_ns. */
+void pxi_core_set_patience (pxi_core *core, uint64_t patience_ns);
+/* Return whether the peer is silent, and this one waits for the network to return. */
+bool pxi_core_waits_for_peer (const pxi_core *core, uint64_t id);
 /* Replace pxi_core_config.job_memory_mib. */
 void pxi_core_limit_jobs (pxi_core *core, uint32_t memory_mib);
 void pxi_core_trace (pxi_core *core, pxi_trace_sink *sink, void *context);

@@ -114,4 +114,7 @@ static_assert (PXI_DATA_MAX == 262144, "as PXI_DATA_FULL_TEXT says");
 static_assert (PXI_RECORDS_MAX <= PXI_VIEW_MAX, "a sample fits the view");
 static_assert (PXI_CARRIED_MAX <= PXI_KEYS_MAX, "a full probe is cancelled by one message");
 
+/* Longest wait for a silent peer whose work no other peer can take. peer-up closes a silent session after this time. */
+#define PXI_PATIENCE_NS (120 * PXI_SECOND)
+
 #endif

@@ -464,7 +464,8 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *   DECLINE               lease, probe, job; or device: of the receiver, computes what C does not; with for_device,
  *                         module and task, which releases up to 0.3.0 neither send nor read
  *   RESULT                results, n_slots (free there now; a hint)
- *   CANCEL, HANDSHAKE     keys; HANDSHAKE also sequence
+ *   CANCEL, HANDSHAKE     keys; HANDSHAKE also sequence, duration_ns (the sender's patience in a network pause),
+ *                         reserve (it has no other worker for the attempts)
  *   HANDSHAKE_ACK         reports, sequence (0 = unasked: these attempts have come)
  *   FETCH                 shared
  *   SHARED                shared, accepted (its bytes come with it: blob)

@@ -68,9 +68,16 @@ typedef struct pxi_peer {
     uint64_t relation_ns;  /* time when the present relation began */
     uint64_t sequence;     /* number of the last handshake sent to it */
     uint32_t n_unanswered; /* handshakes sent since its last answer to one */
-    uint32_t n_hurried;    /* handshakes sent out of turn since it was last heard */
-    uint64_t hurried_ns;   /* time of the last of these */
-    uint64_t free_ns; /* time when it last said that it has a free slot; 0 = it was busy since */
+    /* Waiting for it during a network pause (core/members/patience.c). */
+    struct {
+        uint8_t limit_s;         /* silence at which this master stops waiting; 0 = not decided */
+        uint8_t offered_s;       /* time for which it would wait for us, as our master */
+        bool is_only_choice : 1; /* as our master, it has no other worker for our runs */
+        bool is_awaited : 1;     /* it is silent past the limit, and the relation goes on */
+    } patience;
+    uint8_t n_hurried;   /* handshakes sent out of turn since it was last heard */
+    uint64_t hurried_ns; /* time of the last of these */
+    uint64_t free_ns;    /* time when it last said that it has a free slot; 0 = it was busy since */
     /* Gossip with it, and news of it (core/members/). */
     struct {
         bool

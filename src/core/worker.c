@@ -13,6 +13,7 @@
 #include "core/failover/failover.h"
 #include "core/lease.h"
 #include "core/members/handshake.h"
+#include "core/members/patience.h"
 #include "core/members/view.h"
 #include "core/pick.h"
 #include "core/programs/programs.h"
@@ -265,6 +266,14 @@ static void sent_drop (pxi_core *core, pxi_sent_result *sent)
     pxi_core_release (core, sent, sizeof *sent);
 }
 
+static void sent_renew (pxi_core *core, pxi_sent_result *sent)
+{
+    sent->until_ns = core->now_ns + SENT_FOR_NS (core);
+    pxi_list_remove (&sent->in_core);
+    pxi_list_add_last (&core->sent, &sent->in_core);
+}
+
+/* A result outlasts a network pause by one more period, in which the master asks for it. */
 static void sent_lapse (pxi_core *core, void *owner)
 {
     for (pxi_sent_result *sent; (sent = PXI_LIST_FIRST (pxi_sent_result, in_core, &core->sent));) {
@@ -272,7 +281,12 @@ static void sent_lapse (pxi_core *core, void *owner)
             pxi_timer_set (core, &core->sent_timer, sent_lapse, core, sent->until_ns);
             return;
         }
-        sent_drop (core, sent);
+        const bool was_missed = sent->was_missed;
+        sent->was_missed = pxi_patience_misses (core, pxi_view_find (core, sent->peer));
+        if (was_missed || sent->was_missed)
+            sent_renew (core, sent);
+        else
+            sent_drop (core, sent);
     }
 }
 
@@ -280,7 +294,7 @@ static void sent_keep (pxi_core *core, const pxi_peer *master, const pxi_returne
 {
     pxi_sent_result *sent =
         core->n_sent < PXI_SENT_MAX ? pxi_core_alloc (core, sizeof *sent) : NULL;
-    bool bare = returned->size_bytes > PXI_SENT_SIZE_MAX;
+    bool bare = returned->size_bytes > PXI_SENT_SIZE_MAX && !pxi_patience_misses (core, master);
     if (!sent || bare)
         pxi_core_forget (core, returned->blob);
     if (!sent)
@@ -339,9 +353,7 @@ static bool is_on_its_way (pxi_core *core, pxi_sent_result *sent)
     if (!core->sending_ns || sent->sent_ns < core->sending_ns ||
         PXI_MUTANT (LARGE_RESULT_FORGOTTEN))
         return false;
-    sent->until_ns = core->now_ns + SENT_FOR_NS (core);
-    pxi_list_remove (&sent->in_core);
-    pxi_list_add_last (&core->sent, &sent->in_core);
+    sent_renew (core, sent);
     return true;
 }
 

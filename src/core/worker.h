@@ -11,7 +11,8 @@ typedef struct pxi_sent_result {
     uint64_t peer, peer_incarnation;
     pxi_returned returned;
     uint64_t sent_ns, until_ns;
-    bool bare; /* its bytes are not kept */
+    bool bare;       /* its bytes are not kept */
+    bool was_missed; /* its master was silent when it last lapsed */
 } pxi_sent_result;
 
 enum {

@@ -63,7 +63,8 @@ static void check_unwanted (pxi_world *world, pxi_sim_peer *peer, const pxi_run_
         pxi_sim_peer_own_ns (peer) - since_ns (peer, &peer->unwanted, still, look->run);
     /* The limit of silence, at most one interval late, and what was under way. */
     uint64_t detect_ns = world->config.core.detect_ns;
-    if (gone_ns > detect_ns + detect_ns / 6 + world->slowest_ns + SLACK_NS)
+    if (gone_ns > pxi_max (detect_ns, world->config.core.patience_ns) + detect_ns / 6 +
+                      world->slowest_ns + SLACK_NS)
         pxi_check_broken (
             peer, "abandoned: s%llu.%u runs on for w%llu, which gave it up %llu ms ago",
             (ull)look->key.subtask, look->key.attempt, (ull)look->master, (ull)(gone_ns / PXI_MS));
@@ -94,8 +95,8 @@ static void sweep_runs (pxi_world *world, pxi_sim_peer *peer)
 
 static void check_nowhere (pxi_world *world, pxi_sim_peer *peer)
 {
-    const uint64_t most_ns =
-        NOWHERE_DETECTS * world->config.core.detect_ns + 2 * world->slowest_ns + SLACK_NS;
+    const uint64_t most_ns = NOWHERE_DETECTS * world->config.core.detect_ns +
+                             world->config.core.patience_ns + 2 * world->slowest_ns + SLACK_NS;
     pxi_away_look *looks = world->away_looks;
     pxi_map still;
     pxi_map_init (&still, SEEN_MAX, 1);

@@ -61,7 +61,7 @@ shown = {
   'sim': ['sim.c', 30], 'links': ['links.c', 120], 'transfers': ['transfers.c', 120], 'programs': ['programs.c', 120],
   'requests': ['requests.c', 120], 'verify': ['verify.c', 120], 'heirs': ['heirs.c', 120], 'outcomes': ['outcomes.c', 120],
   'timed': ['timed.c', 120], 'searches': ['search.c', 120], 'devices': ['devices.c', 120],
-  'users': ['users.c', 30], 'shares': ['shares.c', 480], 'resources': ['resources.c', 480],
+  'users': ['users.c', 30], 'pauses': ['pauses.c', 60], 'shares': ['shares.c', 480], 'resources': ['resources.c', 480],
   'rivals': ['rivals.c', 120], # the schedulers that experts know, beside ours
   'adapt': ['adapt.c', 480], 'matrix': ['matrix.c', 240], 'members': ['members.c', 240], 'data': ['data.c', 120],
 }

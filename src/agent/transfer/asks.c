@@ -142,7 +142,7 @@ static void send_check (pxi_agent *agent, pxi_ask *ask)
 {
     pxi_dialog_message message = message_of (agent, ask, PXI_DIALOG_CHECK);
     message.round = pxi_dialog_is_sending (agent, &ask->sent) ? 0 : ask->round;
-    ask->n_silent++;
+    ask->n_silent += !pxi_core_waits_for_peer (agent->core, ask->job.origin);
     pxi_dialog_send (agent, &message, NULL);
     check_after (agent, ask, PXI_DIALOG_CHECK_NS);
 }

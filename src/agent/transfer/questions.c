@@ -120,6 +120,8 @@ static void sweep (pxi_agent *agent, void *unused)
     pxi_questions *questions = &agent->travel->questions;
     uint64_t now_ns = pxi_clock_ns ();
     PXI_LIST_EACH_OF_SAFE (pxi_question, question, in_all, &questions->all) {
+        if (pxi_core_waits_for_peer (agent->core, question->peer))
+            question->heard_ns = now_ns;
         bool is_silent =
             question->peer != agent->id && now_ns - question->heard_ns > PXI_DIALOG_LOST_NS;
         bool is_over = question->state == SENT   ? !pxi_dialog_is_sending (agent, &question->sent)

@@ -207,10 +207,14 @@ static void take_heartbeats (struct run *in)
     free (all.bytes);
 }
 
-static bool is_gone (const struct run *in, const char *peer)
+/* The hosts of peer-up are waited for during a network pause, so only a later attempt proves a loss. */
+static bool is_gone (const struct run *in, struct command *command, const attempt_seen *attempt)
 {
-    const px_peer_other *known = fleet_find (in->fleet, peer);
-    return !known || known->unresponsive;
+    const px_peer_other *known = fleet_find (in->fleet, attempt->last.peer);
+    bool is_given_up = !in->settings.fleet.is_managed;
+    EACH_ATTEMPT (at, command)
+        is_given_up |= at->first_ns > attempt->last.heard_ns;
+    return !known || (known->unresponsive && is_given_up);
 }
 
 /* Silence alone means nothing here: the attempt may be sending its files. */
@@ -222,7 +226,7 @@ void losses_look (struct run *in)
     {
         EACH_ATTEMPT (at, command) {
             if (is_open (at) && now_ns - at->last.heard_ns >= SILENT_NS &&
-                is_gone (in, at->last.peer))
+                is_gone (in, command, at))
                 lose (in, command, at, false);
         }
     }

@@ -50,7 +50,7 @@ static uint64_t quiet_ns (const pxi_core *core)
     return pxi_max (QUIET_ROUNDS * core->config.gossip_ns, 2 * core->config.detect_ns);
 }
 
-static bool is_cut_off (const pxi_core *core)
+bool pxi_gossip_is_cut_off (const pxi_core *core)
 {
     return core->now_ns - pxi_max (gossip_of (core)->heard_ns, core->started_ns) >
            quiet_ns (core) / 2;
@@ -164,7 +164,7 @@ static void give_up (pxi_core *core, pxi_peer *peer)
     pxi_view_unresponsive (core, peer);
     pxi_gossip_unlink (core, peer);
     peer->watch.doubted_ns = 0;
-    if (is_cut_off (core) || is_guest (&peer->record) || peer->leaving)
+    if (pxi_gossip_is_cut_off (core) || is_guest (&peer->record) || peer->leaving)
         return;
     if (was_partner)
         gossip->troubled_ns = core->now_ns;
@@ -285,7 +285,8 @@ void pxi_gossip_moved (pxi_core *core)
 static void ask_lost (pxi_core *core)
 {
     pxi_gossip *gossip = gossip_of (core);
-    const bool cut_off = is_cut_off (core), has_silent = core->n_responsive < core->n_view;
+    const bool cut_off = pxi_gossip_is_cut_off (core),
+               has_silent = core->n_responsive < core->n_view;
     const bool hurries =
         cut_off ? core->now_ns - pxi_max (gossip->heard_ns, core->resumed_ns) < HURRY_NS
                 : has_silent && pxi_view_is_small (core);
@@ -322,7 +323,7 @@ static bool draw_partners (pxi_core *core)
 {
     const uint32_t least = is_guest (&core->self) ? GUEST_PARTNERS : PXI_PARTNERS_MIN;
     uint32_t n_wanted = pxi_above (least, n_counted (core)), n = 0;
-    if (is_cut_off (core))
+    if (pxi_gossip_is_cut_off (core))
         n_wanted = n_wanted && gossip_of (core)->n_rounds % CUT_OFF_DRAW_EVERY == 0;
     for (pxi_peer *peer; n < n_wanted && (peer = draw (core)); n++) {
         pxi_gossip_link (core, peer, PXI_PARTNERS_MAX);

@@ -24,6 +24,8 @@ typedef struct pxi_gossip {
 } pxi_gossip;
 
 void pxi_gossip_init (pxi_core *core);
+/* Return whether no peer at all has been heard for some rounds. */
+bool pxi_gossip_is_cut_off (const pxi_core *core);
 /* Begin the next round within config.introduce_ns. */
 void pxi_gossip_soon (pxi_core *core);
 /* Return whether this peer asks each one that it hears of. */

@@ -4,7 +4,7 @@
  * both sides that the other one lives, and which attempts the worker no longer has. Any other message counts as a sign
  * of life, too. Silence past detect_ns ends the relation on the side that hears nothing: the master repeats the
  * subtasks, the worker abandons its runs (docs/protocol.md, rule 4). detect_ns is six intervals, so five losses are
- * survived.
+ * survived. If no other peer could take the work, both sides may wait longer (core/members/patience.c).
  *
  * A master that can only wait does not wait for the interval. It asks silent workers out of turn, and if one answers
  * none of several questions, its attempts are late (core/straggler.c), but the peer does not count as dead. A wrong
@@ -14,6 +14,7 @@
 #include "core/feed.h"
 #include "core/forecast.h"
 #include "core/members/handshake.h"
+#include "core/members/patience.h"
 #include "core/members/view.h"
 #include "core/place.h"
 #include "core/requests/requests.h"
@@ -31,16 +32,21 @@ enum {
 #define HURRY_NS (100 * PXI_MS) /* between questions out of turn, or two round trips */
 
 static void relation_tick (pxi_core *core, void *owner);
+static void offer_patience (pxi_core *core, void *owner);
 
 void pxi_handshake_begin (pxi_core *core, pxi_peer *peer)
 {
     if (pxi_timer_is_set (&peer->timer))
         return;
     peer->relation_ns = core->now_ns;
-    pxi_timer_set (core, &peer->timer, relation_tick, peer, core->now_ns + core->handshake_ns);
+    if (core->config.patience_ns && peer->n_away)
+        pxi_timer_set (core, &peer->timer, offer_patience, peer, core->now_ns + 1);
+    else
+        pxi_timer_set (core, &peer->timer, relation_tick, peer, core->now_ns + core->handshake_ns);
 }
 
-static void send_handshake (pxi_core *core, pxi_peer *peer)
+/* `checks`: an attempt that the answer does not list counts as missing. */
+static void send_handshake (pxi_core *core, pxi_peer *peer, bool checks)
 {
     uint32_t n_most = pxi_min (peer->n_away, PXI_KEYS_MAX);
     pxi_key *keys = pxi_core_scratch (core, n_most * sizeof *keys);
@@ -50,11 +56,21 @@ static void send_handshake (pxi_core *core, pxi_peer *peer)
     PXI_LIST_EACH_OF (pxi_attempt_state, attempt, at_peer, &peer->away) {
         if (message->n_keys == n_most)
             break;
-        if (!attempt->handshake)
+        if (checks && !attempt->handshake)
             attempt->handshake = peer->sequence;
         keys[message->n_keys++] = (pxi_key){attempt->subtask->id, attempt->number};
     }
     message->keys = keys;
+    pxi_patience_offer (core, peer, message);
+}
+
+/* A pause may begin before the first regular handshake. This one may overtake the attempts. */
+static void offer_patience (pxi_core *core, void *owner)
+{
+    pxi_peer *peer = owner;
+    if (peer->n_away)
+        send_handshake (core, peer, false);
+    pxi_timer_set (core, &peer->timer, relation_tick, peer, peer->relation_ns + core->handshake_ns);
 }
 
 static void lose_away (pxi_core *core, pxi_peer *peer)
@@ -69,10 +85,21 @@ void pxi_handshake_lost (pxi_core *core, pxi_peer *peer, const char *why)
     if (peer->n_away || peer->n_runs)
         SAY (core, "%s %s -> %u attempts there lost, %u for it abandoned", pxi_core_name (peer),
              why, peer->n_away, peer->n_runs);
+    pxi_patience_end (peer);
     lose_away (core, peer);
     pxi_place_forget_peer (core, peer);
     pxi_worker_forget_peer (core, peer);
     peer->pins--;
+}
+
+/* Handshakes go on, so that the link is opened again. Their absence must not count once the peer is heard. */
+static void await (pxi_core *core, pxi_peer *peer)
+{
+    peer->mastered_ns = core->now_ns;
+    peer->n_unanswered = 0;
+    if (peer->n_away)
+        send_handshake (core, peer, true);
+    pxi_timer_set (core, &peer->timer, relation_tick, peer, core->now_ns + core->handshake_ns);
 }
 
 /* The verdict falls one interval early, so that silence is acted on within detect_ns. */
@@ -80,20 +107,27 @@ static void relation_tick (pxi_core *core, void *owner)
 {
     pxi_peer *peer = owner;
     if (!peer->n_away && !peer->n_runs) {
+        pxi_patience_end (peer);
         pxi_view_unref (core, peer);
         return;
     }
     uint64_t since_ns = pxi_max (peer->heard_ns, peer->relation_ns);
-    if (pxi_silent_ns (core, since_ns) >= core->config.detect_ns - core->handshake_ns ||
-        pxi_ended_seems (core, peer, since_ns)) {
+    const bool has_ended = pxi_ended_seems (core, peer, since_ns);
+    if (has_ended ||
+        pxi_silent_ns (core, since_ns) >= core->config.detect_ns - core->handshake_ns) {
         pxi_view_unresponsive (core, peer);
         peer->silent_ns = core->now_ns;
+        if (!has_ended && pxi_patience_waits (core, peer, since_ns)) {
+            await (core, peer);
+            return;
+        }
         pxi_handshake_lost (core, peer, "silent past the limit");
         pxi_view_unref (core, peer);
         return;
     }
+    pxi_patience_end (peer);
     const bool arrives = pxi_view_arrives (core, peer); /* then handshakes may wait behind that */
-    if (peer->n_runs && !arrives &&
+    if (peer->n_runs && !arrives && !pxi_patience_misses (core, peer) &&
         pxi_silent_ns (core, peer->mastered_ns) >= core->config.detect_ns - core->handshake_ns) {
         /* Alive, but no longer our master: its CANCEL was lost, and it has nothing else here. */
         SAY (core, "no handshake from %s -> %u attempts abandoned", pxi_core_name (peer),
@@ -102,7 +136,7 @@ static void relation_tick (pxi_core *core, void *owner)
     }
     if (!peer->n_away)
         peer->n_unanswered = 0;
-    if (peer->n_unanswered >= UNANSWERED_LOST && !arrives) {
+    if (peer->n_unanswered >= UNANSWERED_LOST && !arrives && !pxi_patience_asks_on (core, peer)) {
         /* The peer is heard, but does not hear us: perhaps subtasks never reached it. It abandons the others. */
         SAY (core, "%s answers no handshake -> %u attempts there lost", pxi_core_name (peer),
              peer->n_away);
@@ -111,7 +145,7 @@ static void relation_tick (pxi_core *core, void *owner)
     }
     if (peer->n_away) {
         peer->n_unanswered++;
-        send_handshake (core, peer);
+        send_handshake (core, peer, true);
     }
     pxi_timer_set (core, &peer->timer, relation_tick, peer, core->now_ns + core->handshake_ns);
 }
@@ -125,7 +159,7 @@ void pxi_handshake_hurry (pxi_core *core, pxi_peer *peer)
     if (peer->n_hurried < HURRIED_SILENT && pxi_silent_ns (core, since_ns) >= pause_ns) {
         peer->n_hurried++;
         peer->hurried_ns = core->now_ns;
-        send_handshake (core, peer);
+        send_handshake (core, peer, true);
     }
 }
 
@@ -186,6 +220,7 @@ static void abandon_unlisted (pxi_core *core, pxi_peer *master, const pxi_messag
 void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_message *message)
 {
     master->mastered_ns = core->now_ns;
+    pxi_patience_take (master, message);
     abandon_unlisted (core, master, message);
     uint32_t n = 0, n_most = master->n_runs + message->n_keys;
     n_most = pxi_min (n_most, PXI_KEYS_MAX);
