@@ -69,9 +69,10 @@ px_pack = configure_file(input: 'libexec/px_pack.sh', output: 'px_pack', copy: t
   install_mode: 'rwxr-xr-x')
 bootstrap = custom_target('bootstrap', input: 'peer-up/bootstrap.sh', output: 'bootstrap.c',
   command: [find_program('python3'), files('../packaging/embed.py'), 'bootstrap_script', '@INPUT@', '@OUTPUT@'])
-peer_up = executable('peer-up', 'peer-up/bundles.c', 'peer-up/helper.c', 'peer-up/hosts.c', 'peer-up/logins.c', 'peer-up/main.c',
-  'peer-up/managed.c', 'peer-up/remote.c', 'peer-up/slurm.c',
-  'peer-up/loads.c', 'peer-up/sbatch.c', 'peer-up/scaling.c', 'peer-up/tunnel.c', 'peer-up/waits.c', bootstrap,
+peer_up = executable('peer-up', 'peer-up/bundles.c', 'peer-up/diagnosis.c', 'peer-up/helper.c', 'peer-up/hosts.c',
+  'peer-up/launchers.c', 'peer-up/loads.c', 'peer-up/logins.c', 'peer-up/main.c', 'peer-up/managed.c', 'peer-up/prompts.c',
+  'peer-up/ranges.c', 'peer-up/remote.c', 'peer-up/sbatch.c', 'peer-up/scaling.c', 'peer-up/slurm.c', 'peer-up/tunnel.c',
+  'peer-up/waits.c', bootstrap,
   include_directories: [src_inc, inc], link_depends: [px_exec, px_device, px_command],
   dependencies: [peerexec_dep, agent_dep, store_dep, tools_common_dep, base_dep, thread_dep],
   install: true, install_rpath: bin_rpath)

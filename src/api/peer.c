@@ -506,6 +506,8 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
     pxi_tsan_ignore_begin ();
     pxi_tune_request *request = pxi_tune_request_take (&options);
     err = pxi_membership_use (&membership, &options, why);
+    if (err == PX_OK && options.guest && !options.slots)
+        options.slots = membership.file.local_slots;
     if (err == PX_OK)
         err = open_peer (&options, &membership, flags, peer_p, why);
     if (err == PX_OK) {

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "core/limits.h"
 #include "net/transport.h"
 #include "store/rendezvous.h"
 
@@ -161,6 +162,13 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
                              "cluster file %s: the value of '%s' must be yes or no", cluster->path,
                              flags[i].name);
     }
+    if (pxi_zpl_next (&(pxi_zpl){.at = text}, "cluster", "local-slots", value, sizeof value)) {
+        char *end;
+        const unsigned long slots = strtoul (value, &end, 10);
+        if (*end || !slots || slots > PXI_SLOTS_MAX)
+            return wrong (cluster->path, "must have a number from 1 to 1024 as 'local-slots'", why);
+        cluster->local_slots = (uint32_t)slots;
+    }
     /* peer-up announces a host before it stops saying that hosts are starting, so this reads in the opposite order. */
     cluster->expects_hosts = cluster->is_managed && expects_hosts (cluster);
     return parse_addresses (text, cluster, why);
@@ -223,6 +231,8 @@ px_err pxi_cluster_add (const pxi_cluster *cluster, char *why)
     fprintf (file, "\ncluster\n    format = %d\n    name = \"%s\"\n", FORMAT, cluster->name);
     if (cluster->is_managed)
         fprintf (file, "    managed = yes\n    not-here = %s\n", cluster->not_here ? "yes" : "no");
+    if (cluster->local_slots)
+        fprintf (file, "    local-slots = %u\n", cluster->local_slots);
     for (uint32_t i = 0; i < cluster->n_addresses; i++)
         fprintf (file, "    address = \"%s\"\n", cluster->addresses[i]);
     bool written = !ferror (file);

@@ -28,6 +28,8 @@ typedef struct pxi_cluster {
     bool tunes;                    /* "tune = yes": programs tune themselves */
     bool is_managed; /* "managed = yes": peer-up has made the file, and announces all hosts */
     bool not_here;   /* "not-here = yes": runs keep the submitting host free */
+    uint32_t
+        local_slots; /* "local-slots = N": slots of a run on the submitting host; 0 = not given */
     /* `addresses` may be incomplete: peer-up was starting hosts, or gets them on demand */
     bool expects_hosts;
 } pxi_cluster;

@@ -44,6 +44,8 @@ test('cluster-examples', python, protocol: 'tap', suite: 'cluster', timeout: 300
 # ---- results that are shared ----
 cluster_meet = executable('meet', 'programs/meet.c', dependencies: peerexec_dep)
 up_needs = [cluster_meet, peer_up, peerd, peer_run, peer_top, px_program, example_modules['queens']]
+test('cluster-logins', pytest, args: files('hosts/test_logins.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+  depends: up_needs)
 cluster_job = executable('job', 'programs/job.c', dependencies: peerexec_dep)
 cluster_dice = executable('dice', 'programs/dice.c', dependencies: peerexec_dep)
 cluster_slow_disk = shared_module('slow_disk', 'programs/slow_disk.c', name_prefix: '')

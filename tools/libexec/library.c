@@ -12,16 +12,27 @@
 
 #include "module/bundle.h"
 
-void library_forget (const char *variable)
+/* Remove the first directory of a list if it begins with `prefix`. */
+static void drop_first (const char *variable, const char *prefix)
 {
     const char *value = getenv (variable);
-    if (!value || strncmp (value, LIBRARY_GIVEN, strlen (LIBRARY_GIVEN)) != 0)
+    if (!value || !prefix || strncmp (value, prefix, strlen (prefix)) != 0)
         return;
     const char *others = strchr (value, ':');
     if (others)
         setenv (variable, others + 1, 1);
     else
         unsetenv (variable);
+}
+
+/* The dynamic linker has read the variable at startup, so this process still finds the libraries. */
+void library_forget (const char *variable)
+{
+    drop_first (variable, LIBRARY_GIVEN);
+    if (strcmp (variable, "LD_LIBRARY_PATH") != 0)
+        return;
+    drop_first (variable, getenv (LIBRARY_UPLOADED));
+    unsetenv (LIBRARY_UPLOADED);
 }
 
 bool library_preloaded (const char *program, unsigned index, char path[PATH_MAX])

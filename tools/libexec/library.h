@@ -18,8 +18,10 @@ typedef struct library_functions {
 
 /* A peer puts paths that begin so first into LD_PRELOAD and LD_LIBRARY_PATH: they lead to descriptors of px_exec. */
 #define LIBRARY_GIVEN "/proc/"
+/* The variable with the directory that the bootstrap script of peer-up has put first into LD_LIBRARY_PATH. */
+#define LIBRARY_UPLOADED "PEEREXEC_HOST_LIB"
 
-/* Take the path of our peer out of this variable: programs that tasks start have the environment of the peer. */
+/* Remove both kinds of paths from this variable, so that programs that tasks start have the host's own environment. */
 void library_forget (const char *variable);
 
 /* Write the path of the library number `index` that is preloaded for the shipped program or module at `program`.

@@ -1,48 +1,85 @@
 # shellcheck shell=sh disable=SC2154,SC3067
 # The script that peer-up sends to the shell of a host, after $mark, $build and $same_path. A shell reads ahead, so
-# all of this is one command, and peer-up sends further input only when it is asked for.
+# all of this is one command, and peer-up sends further input only when it is asked for:
+#
+#     need MACHINE      answered by the digest and the size of the archive
+#     lacks ID          the directory with this id does not contain it; answered when no other host is uploading to it
+#     send              answered by the archive
 {
     umask 022
     for program in "$same_path" "$(command -v peer-up)"; do
         [ "$("$program" --print-build 2>/dev/null </dev/null)" != "$build" ] || exec "$program" --remote
     done
 
-    # A directory of this user from which programs can run.
-    bundles=
-    for cache in "${XDG_CACHE_HOME:-$HOME/.cache}/peerexec" "${TMPDIR:-/tmp}/peerexec-$(id -u)" \
-        "/var/tmp/peerexec-$(id -u)" "/dev/shm/peerexec-$(id -u)"; do
-        probe=$cache/bundles/probe
-        if mkdir -p "$cache/bundles" && [ -O "$cache" ] && [ -O "$cache/bundles" ] && touch "$probe" &&
-            chmod +x "$probe" && [ -x "$probe" ]; then
-            bundles=$cache/bundles
-            break
-        fi
-    done 2>/dev/null
-    if [ -z "$bundles" ]; then
-        echo "it has no writable directory from which programs can run: set TMPDIR there, or install peerexec" >&2
-        exit 1
-    fi
+    say ()
+    {
+        printf '\n%s%s\n' "$mark" "$*"
+    }
 
-    printf '\n%sneed %s\n' "$mark" "$(uname -m)"
-    read -r digest size || exit
-    at=$bundles/$digest
-    if [ ! -x "$at/bin/peer-up" ]; then
-        find "$bundles" -mindepth 1 -maxdepth 1 -mtime +30 -exec rm -rf {} + 2>/dev/null
-        new=$(mktemp -d "$bundles/new.XXXXXX") || exit
-        printf '\n%ssend\n' "$mark"
-        if head -c "$size" | tar -C "$new" --strip-components=1 -xozf -; then
-            # Libraries of an ordinary installation are found by LD_LIBRARY_PATH, and must not hide those of the host.
-            known=$(/sbin/ldconfig -p 2>/dev/null | grep -v libpeerexec)
-            for library in "$new"/host-lib/*; do
-                case $known in *"/${library##*/}"*) rm -f "$library" ;; esac
-            done
-            # Another host that shares this directory may have been faster.
-            [ -x "$at/bin/peer-up" ] || { rm -rf "$at"; mv -T "$new" "$at" 2>/dev/null; }
+    # Return whether only this user decides what the cache directory contains.
+    is_own ()
+    {
+        [ -O "$cache" ] && [ -O "$cache/bundles" ]
+    }
+
+    # Become the peer if the directory contains the archive. library_forget () hides host-lib from tasks.
+    run ()
+    {
+        at=$cache/bundles/$digest
+        is_own && [ -x "$at/bin/peer-up" ] || return
+        touch "$at" 2>/dev/null
+        if [ -d "$at/host-lib" ]; then
+            export PEEREXEC_HOST_LIB="$at/host-lib" LD_LIBRARY_PATH="$at/host-lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
         fi
+        exec "$at/bin/peer-up" --remote
+    }
+
+    # Create a directory from which programs can run. This also makes an NFS client forget that a name was missing.
+    make_new ()
+    {
+        new=$(mktemp -d "$cache/bundles/new.XXXXXX") || return
+        echo '#!/bin/sh' >"$new/probe" && chmod +x "$new/probe" && "$new/probe" </dev/null && rm "$new/probe" && return
         rm -rf "$new"
-        [ -x "$at/bin/peer-up" ] || exit
-    fi
-    touch "$at"
-    [ ! -d "$at/host-lib" ] || export LD_LIBRARY_PATH="$at/host-lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
-    exec "$at/bin/peer-up" --remote
+        return 1
+    }
+
+    # The whole archive is read even if the disk fills up, so that another directory can be tried.
+    receive ()
+    {
+        say send
+        head -c "$size" | { tar -C "$new" --strip-components=1 -xozf - || { cat >/dev/null; false; }; } || return
+        # Libraries of an ordinary installation are found by LD_LIBRARY_PATH, and must not hide those of the host.
+        known=$(/sbin/ldconfig -p 2>/dev/null | grep -v libpeerexec)
+        for library in "$new"/host-lib/*; do
+            case $known in *"/${library##*/}"*) rm -f "$library" ;; esac
+        done
+        # Another run that shares this directory may have been faster.
+        [ -x "$at/bin/peer-up" ] || { rm -rf "$at"; mv -T "$new" "$at" 2>/dev/null; }
+    }
+
+    upload ()
+    {
+        { mkdir -p "$cache/bundles" && is_own; } 2>/dev/null || return
+        find "$cache/bundles" -mindepth 1 -maxdepth 1 -type d -mtime +30 -exec rm -rf {} + 2>/dev/null
+        make_new 2>/dev/null || return
+        rmdir "$new"
+        ln -s "${new##*.}$$" "$cache/bundles/id" 2>/dev/null
+        say lacks "$(readlink "$cache/bundles/id" || echo "${new##*.}")"
+        read -r _ || exit
+        make_new 2>/dev/null || return
+        [ -x "$at/bin/peer-up" ] || receive
+        rm -rf "$new"
+        run
+    }
+
+    say need "$(uname -m)"
+    read -r digest size || exit
+    own=peerexec-$(id -u)
+    set -- "${XDG_CACHE_HOME:-$HOME/.cache}/peerexec" ${TMPDIR:+"$TMPDIR/$own"} \
+        "/tmp/$own" "/var/tmp/$own" "/dev/shm/$own"
+    for cache; do run; done
+    for cache; do at=$cache/bundles/$digest; upload; done
+    echo "it has no writable directory with free space from which programs can run:" \
+        "set TMPDIR there, or install peerexec" >&2
+    exit 1
 }

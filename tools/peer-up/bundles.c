@@ -24,7 +24,8 @@ static bundle *begin (const char *machine)
     made->next = first;
     module_find ("px_pack", packer);
     sibling_find ("peer-up", self);
-    helper_start (&made->packer, "exec sh \"$@\"",
+    /* If the cache directory is full, px_pack fails. Without one, it uses a temporary directory. */
+    helper_start (&made->packer, "sh \"$@\" || XDG_CACHE_HOME=/dev/null exec sh \"$@\"",
                   (const char *[]){packer, machine, PX_VERSION_TEXT, self, NULL});
     return first = made;
 }

@@ -2,7 +2,8 @@
  * the remote side (remote.c). A host is announced by its own address if that answers, and else by a port of loopback
  * that leads through the tunnel.
  *
- * A host that never came up is given up with a warning. One that was lost is started again, after growing pauses. */
+ * A login that was dropped is retried a few times; after any other failure, a host that never came up is given up with
+ * a warning. One that was lost is started again after growing pauses, until it denies a login. */
 #include "peer-up/hosts.h"
 
 #include <ctype.h>
@@ -23,6 +24,8 @@
 #include "cli/output.h"
 #include "net/socket.h"
 #include "peer-up/bundles.h"
+#include "peer-up/diagnosis.h"
+#include "peer-up/prompts.h"
 #include "peer-up/remote.h"
 #include "peer-up/tunnel.h"
 #include "peer-up/waits.h"
@@ -31,9 +34,12 @@
 enum {
     AT_ONCE =
         8, /* new logins: the sshd of a jump host drops connections beyond 10 that are not authenticated yet */
-    JOINS = 3, /* other hosts that a newcomer tries to reach */
+    JOINS = 3,       /* other hosts that a newcomer tries to reach */
+    RETRIES_MAX = 5, /* of a dropped login: 8 to 16 s of pauses */
+    READS_MAX = 16,  /* of the launcher's standard error in one round: a full pipe */
     PART_SIZE = 256 << 10,
     ADDRESS_SIZE = 80,
+    EXIT_SSH = 255,
     CONNECT_MS = 100, /* for a connection to a host's own address, which a firewall may drop */
 };
 #define LOGIN_NS PXI_SECOND         /* for which a login counts as new */
@@ -42,6 +48,7 @@ enum {
     (2 * PXI_SECOND)             /* for the peer at such an address to prove that it has our key */
 #define EXIT_NS (2 * PXI_SECOND) /* for a launcher to exit by itself, and again after SIGTERM */
 #define NOTICED_NS (3 * PXI_SECOND) /* a host that is missing for so long is reported at the end */
+#define RETRY_NS (250 * PXI_MS)
 #define PAUSE_MAX_NS (300 * PXI_SECOND)
 
 extern const char bootstrap_script[];
@@ -50,6 +57,7 @@ typedef enum host_state {
     HOST_IDLE,
     HOST_LOGS_IN,
     HOST_NEEDS_BUNDLE,
+    HOST_LACKS_BUNDLE, /* and waits while another host uploads it to the same directory */
     HOST_GETS_BUNDLE,
     HOST_STARTS,
     HOST_IS_PROBED,
@@ -67,14 +75,14 @@ typedef struct host {
     int socket, errors;
     char machine[32];
     const bundle *bundle;
+    char directory[32]; /* the id of the remote directory for the bundle */
+    bool uploads_first; /* of the hosts that share that directory */
     size_t n_sent;
+    uint32_t n_retries;
     char address[ADDRESS_SIZE], announced[ADDRESS_SIZE];
     pthread_t prober;
     atomic_int is_direct; /* -1 = not known yet */
-    char line[400],
-        error
-            [400]; /* of the launcher's standard error: the one that arrives, and the most telling one */
-    bool has_cause;          /* `error` is final */
+    diagnosis said;
     char told[ADDRESS_SIZE]; /* the address of its peer, unchecked */
     bool has_greeted, was_up, is_overdue;
 } host;
@@ -96,38 +104,15 @@ static bool has_tunnel (const host *of)
     return of->state > HOST_IDLE && of->state < HOST_CLOSES;
 }
 
-/* ---- what the launcher says ------------------------------------------------------------------- */
-
-/* The last line has the cause, unless it is a launcher's own summary. */
-static void note_line (host *of)
-{
-    static const char *const summaries[] = {"srun: error:", "tar: Error is not recoverable",
-                                            "tar: Exiting", "Connection to "};
-    bool is_telling = of->line[0] && !of->has_cause;
-    for (size_t i = 0; of->error[0] && i < sizeof summaries / sizeof *summaries; i++)
-        is_telling &= strncmp (of->line, summaries[i], strlen (summaries[i])) != 0;
-    if (is_telling && strstr (of->line, "version `GLIBC"))
-        pxi_format (
-            of->line, sizeof of->line,
-            "its glibc is older than this installation needs: use the bundle (docs/guides/ssh.md)");
-    if (is_telling)
-        memcpy (of->error, of->line, sizeof of->error);
-    of->line[0] = '\0';
-}
-
 static void read_errors (host *of)
 {
     char bytes[4096];
-    const ssize_t n = of->errors < 0 ? -1 : read (of->errors, bytes, sizeof bytes);
+    ssize_t n = -1;
+    for (int i = 0;
+         i < READS_MAX && of->errors >= 0 && (n = read (of->errors, bytes, sizeof bytes)) > 0; i++)
+        diagnosis_add (&of->said, bytes, (size_t)n);
     if (n == 0)
         of->errors = pxi_descriptor_close (of->errors);
-    for (ssize_t i = 0; i < n; i++) {
-        const size_t size = strlen (of->line);
-        if (bytes[i] == '\n' || bytes[i] == '\r')
-            note_line (of);
-        else if (size + 1 < sizeof of->line)
-            memcpy (of->line + size, (char[]){bytes[i], '\0'}, 2);
-    }
 }
 
 /* ---- ending ----------------------------------------------------------------------------------- */
@@ -146,8 +131,7 @@ static void close_tunnel (host *of)
 
 static void fail (host *of, const char *why)
 {
-    pxi_format (of->error, sizeof of->error, "%s", why);
-    of->has_cause = true;
+    diagnosis_set (&of->said, why);
     close_tunnel (of);
 }
 
@@ -164,24 +148,42 @@ static bool reap (host *of, bool is_urgent)
     if (!pxi_child_reap (&of->launcher, &death))
         return false;
     read_errors (of);
-    note_line (of);
-    if (!of->error[0])
-        pxi_format (of->error, sizeof of->error, "its launcher has ended with %s", death.text);
+    diagnosis_add (&of->said, "\n", 1);
+    if (!of->said.cause[0])
+        pxi_format (of->said.cause, sizeof of->said.cause, "its launcher has ended with %s",
+                    death.text);
+    /* ssh may lose an established session without a word. Without one, this code may mean a wrong password. */
+    if (of->said.kind == FAILURE_OTHER && death.code == EXIT_SSH &&
+        (of->machine[0] || of->has_greeted))
+        of->said.kind = FAILURE_DROPPED;
     pxi_child_close (&of->launcher);
     of->socket = pxi_descriptor_close (of->socket);
     of->errors = pxi_descriptor_close (of->errors);
     return true;
 }
 
+/* Many hosts that a jump host has dropped together must not return together. */
+static void retry_login (host *of)
+{
+    const uint64_t least_ns = RETRY_NS << of->n_retries++;
+    of->pause_ns = least_ns + pxi_system_seed () % least_ns;
+    enter (of, HOST_IDLE);
+}
+
 static void settle_loss (host *of)
 {
-    if (!of->was_up)
-        output_tell ("peer-up: warning: %s is not used: %s\n", of->login->host, of->error);
+    const bool is_final = !of->was_up || (of->said.kind == FAILURE_DENIED && !of->has_greeted);
+    if (!of->was_up && of->said.kind == FAILURE_DROPPED && of->n_retries < RETRIES_MAX) {
+        retry_login (of);
+        return;
+    }
+    if (is_final)
+        output_tell ("peer-up: warning: %s is not used: %s\n", of->login->host, of->said.cause);
     else if (!of->pause_ns)
         output_tell ("peer-up: warning: %s is lost, and will be started again: %s\n",
-                     of->login->host, of->error);
+                     of->login->host, of->said.cause);
     of->pause_ns = pxi_min (2 * of->pause_ns + PXI_SECOND, PAUSE_MAX_NS);
-    enter (of, of->was_up ? HOST_IDLE : HOST_FAILED);
+    enter (of, is_final ? HOST_FAILED : HOST_IDLE);
 }
 
 /* ---- starting --------------------------------------------------------------------------------- */
@@ -226,8 +228,9 @@ static void announce (host *of, bool is_direct)
     else
         pxi_format (of->announced, sizeof of->announced, "127.0.0.1:%u", port);
     pxi_rendezvous_set (cluster, PXI_RENDEZVOUS_PEER, of->announced, true);
+    of->pause_ns = of->was_up ? of->pause_ns : 0;
     of->was_up = true;
-    of->error[0] = '\0';
+    diagnosis_clear (&of->said);
 }
 
 /* A host's neighbours in the list are the most likely ones to share its network. */
@@ -276,7 +279,7 @@ static void start_peer (host *of)
         return;
     }
     of->tunnel.is_open = true;
-    of->error[0] = '\0'; /* a banner is not the cause of what follows */
+    diagnosis_clear (&of->said);
     for (char *rest = key.bytes, *line; (line = strsep (&rest, "\n"));)
         tunnel_say (&of->tunnel, "key %s", line);
     pxi_text_free (&key);
@@ -287,6 +290,25 @@ static void start_peer (host *of)
     enter (of, HOST_STARTS);
 }
 
+/* Return whether another host is uploading the bundle to the directory of this one. */
+static bool awaits_upload (const host *of)
+{
+    for (const host *at = hosts; at < hosts + n_hosts; at++) {
+        if (at != of && at->uploads_first && has_tunnel (at) && at->state < HOST_STARTS &&
+            !at->is_overdue && at->bundle == of->bundle && !strcmp (at->directory, of->directory))
+            return true;
+    }
+    return false;
+}
+
+/* Hosts wait only for the first one. If they still lack the bundle then, they all get it at once. */
+static void queue_upload (host *of)
+{
+    of->uploads_first = !awaits_upload (of);
+    of->n_sent = 0;
+    enter (of, HOST_LACKS_BUNDLE);
+}
+
 /* The tunnel must outlive this call, so the line is only noted. */
 static void take_line (tunnel *in, char *line)
 {
@@ -295,6 +317,9 @@ static void take_line (tunnel *in, char *line)
     const char *word = is_marked ? line + strlen (TUNNEL_MARK) : "";
     if (of->state == HOST_LOGS_IN && sscanf (word, "need %31[A-Za-z0-9_]", of->machine) == 1)
         enter (of, HOST_NEEDS_BUNDLE);
+    else if (of->state < HOST_STARTS && of->bundle &&
+             sscanf (word, "lacks %31s", of->directory) == 1)
+        queue_upload (of);
     else if (of->state == HOST_LOGS_IN && of->bundle && strcmp (word, "send") == 0)
         enter (of, HOST_GETS_BUNDLE);
     else if (of->state < HOST_STARTS && strcmp (word, "hello") == 0)
@@ -320,8 +345,8 @@ static int launch (host *of)
     char *script;
     if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return errno;
-    if (pipe2 (errors, O_CLOEXEC) != 0 ||
-        asprintf (&script, "trap '' HUP INT; exec %s sh", of->login->launcher) < 0) {
+    if (pipe2 (errors, O_CLOEXEC) != 0 || asprintf (&script, "trap '' HUP INT; %s exec %s sh",
+                                                    prompts_redirect (), of->login->launcher) < 0) {
         pxi_descriptor_close (ends[0]);
         pxi_descriptor_close (ends[1]);
         return errno;
@@ -344,10 +369,13 @@ static int launch (host *of)
 
 static void start (host *of)
 {
-    *of = (host){.login = of->login, .pause_ns = of->pause_ns, .was_up = of->was_up};
+    *of = (host){.login = of->login,
+                 .pause_ns = of->pause_ns,
+                 .n_retries = of->n_retries,
+                 .was_up = of->was_up};
     const int result = launch (of);
     if (result) {
-        pxi_format (of->error, sizeof of->error, "cannot start its launcher: %s",
+        pxi_format (of->said.cause, sizeof of->said.cause, "cannot start its launcher: %s",
                     strerror (result));
         settle_loss (of);
         return;
@@ -359,6 +387,8 @@ static void start (host *of)
 
 static void offer_bundle (host *of)
 {
+    read_errors (of);
+    diagnosis_clear (&of->said);
     if (!(of->bundle = bundles_get (of->machine)))
         return;
     if (!of->bundle->bytes) {
@@ -375,6 +405,9 @@ static void advance (host *of)
         start_peer (of);
     } else if (of->state == HOST_NEEDS_BUNDLE) {
         offer_bundle (of);
+    } else if (of->state == HOST_LACKS_BUNDLE && (of->uploads_first || !awaits_upload (of))) {
+        tunnel_say (&of->tunnel, "go");
+        enter (of, HOST_LOGS_IN);
     } else if (of->state == HOST_GETS_BUNDLE && tunnel_unsent (&of->tunnel) < PART_SIZE) {
         const size_t size = pxi_min (PART_SIZE, of->bundle->size - of->n_sent);
         tunnel_send (&of->tunnel, of->bundle->bytes + of->n_sent, size);
@@ -389,9 +422,11 @@ static void advance (host *of)
     }
 }
 
-/* The login goes on: its user may still type a password. */
+/* The login goes on after the warning. Waiting for the user or for another host does not count. */
 static void check_patience (host *of)
 {
+    if (of->state == HOST_LACKS_BUNDLE || (of->state == HOST_LOGS_IN && prompts_are_open ()))
+        of->tunnel.heard_ns = pxi_clock_ns ();
     if (of->state >= HOST_IS_UP || of->is_overdue ||
         pxi_clock_ns () - of->tunnel.heard_ns < ANSWER_NS)
         return;
@@ -417,9 +452,14 @@ void hosts_begin (const logins *all, const char *cluster_path)
 void hosts_wait (void)
 {
     bundles_wait ();
+    prompts_wait ();
     waits_add (probed, POLLIN);
     for (host *at = hosts; at < hosts + n_hosts; at++) {
-        if (has_tunnel (at))
+        if (has_tunnel (at) && at->state != HOST_LACKS_BUNDLE)
+            advance (at);
+    }
+    for (host *at = hosts; at < hosts + n_hosts; at++) {
+        if (at->state == HOST_LACKS_BUNDLE) /* after the host that it waits for */
             advance (at);
         if (has_tunnel (at))
             tunnel_wait (&at->tunnel);
@@ -435,6 +475,7 @@ void hosts_step (void)
 {
     const uint64_t now_ns = pxi_clock_ns ();
     uint32_t n_new = 0;
+    prompts_step ();
     if (waits_found (probed, POLLIN))
         eventfd_read (probed, &(eventfd_t){0});
     for (host *at = hosts; at < hosts + n_hosts; at++) {
@@ -473,6 +514,7 @@ uint32_t hosts_count_up (void)
 
 void hosts_end (void)
 {
+    prompts_end ();
     for (host *at = hosts; at < hosts + n_hosts; at++) {
         if (!at->was_up && !at->is_overdue && at->state < HOST_CLOSES &&
             pxi_clock_ns () - began_ns >= NOTICED_NS)

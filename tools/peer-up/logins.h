@@ -1,4 +1,5 @@
-/* Lists of hosts, written as GNU parallel's sshlogins: [SLOTS/][COMMAND ][USER@]HOST[:PORT], or ':' for this host. */
+/* Lists of hosts, written as GNU parallel's sshlogins: [SLOTS/][COMMAND ][USER@]HOST[:PORT], or ':' for this host.
+ * The ranges of Slurm and pdsh, and the lines of MPI hostfiles, are accepted too. */
 #ifndef TOOLS_PEER_UP_LOGINS_H
 #define TOOLS_PEER_UP_LOGINS_H
 
@@ -19,6 +20,7 @@ typedef struct logins {
     uint32_t slots;        /* of hosts without a number */
     const char *transport; /* of all hosts */
     bool has_local;
+    uint32_t local_slots; /* of ':'; 0 = not given */
 } logins;
 
 /* Add hosts from a list with commas, or from a file. False: the reason was printed. */

@@ -20,6 +20,7 @@
 #include "core/limits.h"
 #include "peer-up/hosts.h"
 #include "peer-up/managed.h"
+#include "peer-up/prompts.h"
 #include "peer-up/remote.h"
 #include "peer-up/slurm.h"
 #include "peer-up/waits.h"
@@ -294,9 +295,8 @@ static int run (struct settings *settings, char **command)
     take_signals (&of);
     if (!list_hosts (settings, &all))
         return EXIT_USAGE;
-    if (is_lasting
-            ? !leave_foreground (&of) || !managed_make (&cluster, settings->cluster, !all.has_local)
-            : !managed_make_temporary (&cluster, settings->slurm.options != NULL, !all.has_local))
+    if (is_lasting ? !leave_foreground (&of) || !managed_make (&cluster, settings->cluster, &all)
+                   : !managed_make_temporary (&cluster, settings->slurm.options != NULL, &all))
         return EXIT_RUN;
     settings->slurm.n_max += !settings->slurm.n_max;
     settings->slurm.idle_s = settings->slurm.idle_s ? settings->slurm.idle_s : IDLE_S;
@@ -326,6 +326,8 @@ int main (int argc, char **argv)
         return remote_run ();
     if (argc == 2 && strcmp (argv[1], "--print-build") == 0)
         return puts (remote_build ()) < 0;
+    if (argc == 2 && prompts_is_helper ())
+        return prompts_ask (argv[1]);
     const options_end end = options_parse (&TABLE, argc, argv, true, &settings, &first);
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? 0 : EXIT_USAGE;

@@ -44,10 +44,13 @@ static int take_lock (const char *cluster, int how)
                : fd;
 }
 
-static bool write_file (managed *made, bool not_here)
+static bool write_file (managed *made, const logins *hosts)
 {
     char why[PX_WHY_SIZE];
-    pxi_cluster file = {.name = "peer-up", .is_managed = true, .not_here = not_here};
+    pxi_cluster file = {.name = "peer-up",
+                        .is_managed = true,
+                        .not_here = !hosts->has_local,
+                        .local_slots = hosts->local_slots};
     memcpy (file.path, made->path, sizeof file.path);
     if ((made->lock = take_lock (made->path, LOCK_NB)) < 0)
         return output_complain (made->path, strerror (errno));
@@ -65,7 +68,7 @@ static bool find_own (const char *name, char path[PATH_MAX])
     return path[0] || output_complain ("cluster file", "set HOME, or give a path with --cluster");
 }
 
-bool managed_make (managed *made, const char *name, bool not_here)
+bool managed_make (managed *made, const char *name, const logins *hosts)
 {
     char why[PX_WHY_SIZE];
     *made = (managed){.lock = -1};
@@ -81,11 +84,11 @@ bool managed_make (managed *made, const char *name, bool not_here)
         managed_remove (made); /* of a peer-up that was killed */
     }
     return pxi_cluster_make_folder (made->path, why) == PX_OK
-               ? write_file (made, not_here)
+               ? write_file (made, hosts)
                : output_complain ("cluster file", why);
 }
 
-bool managed_make_temporary (managed *made, bool is_shared, bool not_here)
+bool managed_make_temporary (managed *made, bool is_shared, const logins *hosts)
 {
     char own[PATH_MAX] = "";
     *made = (managed){.lock = -1};
@@ -101,7 +104,7 @@ bool managed_make_temporary (managed *made, bool is_shared, bool not_here)
         if (!parent || parent[0] != '/' || !mkdtemp (made->temporary))
             continue;
         pxi_format (made->path, sizeof made->path, "%s/cluster.conf", made->temporary);
-        return write_file (made, not_here);
+        return write_file (made, hosts);
     }
     return output_complain (made->temporary, strerror (errno));
 }

@@ -127,6 +127,7 @@ void fleet_read_cluster (fleet_plan *plan)
         plan->has_only_listed = file.is_managed && file.not_here;
         plan->is_left_out = file.not_here;
         plan->not_here |= file.not_here;
+        plan->local_slots = file.local_slots;
     }
     pxi_cluster_fini (&file);
 }
@@ -230,6 +231,12 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
     return of->submitter != NULL;
 }
 
+/* As for other hosts, a number in the host list overrides -j. */
+static uint32_t local_slots (const fleet_plan *plan)
+{
+    return plan->local_slots ? plan->local_slots : plan->slots;
+}
+
 static bool open_local (fleet *of, const fleet_plan *plan, const char *module, const char *executor)
 {
     const char *join[] = {px_peer_address (of->submitter), NULL};
@@ -237,7 +244,7 @@ static bool open_local (fleet *of, const fleet_plan *plan, const char *module, c
     options.join = join;
     options.guest_of = px_peer_name (of->submitter);
     options.cluster = cluster_choose (plan->cluster, plan->join || plan->n_local || plan->key);
-    options.slots = plan->slots;
+    options.slots = local_slots (plan);
     options.executor = executor;
     options.return_output = plan->head.streams;
     options.name = *of->reserve ? of->reserve : NULL;
@@ -1059,7 +1066,7 @@ static bool begin (fleet *made)
                                .job = plan->exports,
                                .own_peer = made->local_peer ? px_peer_name (made->local_peer)
                                                             : made->reserve,
-                               .claims_max = made->local_peer ? plan->slots : 0,
+                               .claims_max = made->local_peer ? local_slots (plan) : 0,
                                .is_ordered = plan->is_ordered,
                                .is_persistent = plan->head.server != COMMAND_ENDS,
                                .wake = wakeup_ring,
@@ -1227,6 +1234,20 @@ size_t fleet_finish (fleet *of, px_bystander *bystanders, size_t n_max)
     px_job_wait (job, px_deadline_ns (OWN_NS), &outcome);
     size_t n = px_job_bystanders (job, bystanders, n_max);
     return n < n_max ? n : n_max;
+}
+
+void fleet_name_paused (const fleet *of, char *line, size_t size)
+{
+    enum { LOOKED_MAX = 32 };
+    px_bystander all[LOOKED_MAX];
+    const size_t n = px_job_bystanders (of->lanes[0].job, all, LOOKED_MAX);
+    for (size_t i = 0; i < n && i < LOOKED_MAX; i++) {
+        if (all[i].cause == PX_BYSTANDER_BUSY && all[i].why[0]) {
+            pxi_format (line + strlen (line), size - strlen (line), "; %s is %s", all[i].peer_name,
+                        all[i].why);
+            return;
+        }
+    }
 }
 
 bool fleet_is_here (const fleet *of, const char *peer)

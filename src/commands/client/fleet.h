@@ -31,6 +31,7 @@ typedef struct fleet_plan {
     const char *const *words; /* of the command */
     command_plan head;        /* as far as the user says it */
     uint32_t slots;           /* of this host; 0 = its processors */
+    uint32_t local_slots;     /* of N/: in the host list; 0 = not given */
     bool not_here;
     bool is_left_out;     /* not_here comes from the cluster file or from -S, not from the option */
     bool has_only_listed; /* its user has listed all hosts, which may include this one by name */
@@ -187,6 +188,8 @@ uint64_t fleet_turn (fleet *of, uint64_t number);
 void fleet_cancel (fleet *of);
 /* Take the end of any command. False: there is none, and the next one will end wakeup_wait (). */
 bool fleet_take (fleet *of, fleet_end *end);
+/* If a host is paused, append its name and the reason to a text. */
+void fleet_name_paused (const fleet *of, char *line, size_t size);
 /* End the job, in which no command runs, and list the peers that did not help, as px_job_bystanders () does. */
 size_t fleet_finish (fleet *of, px_bystander *bystanders, size_t n_max);
 /* True if the peer of this name has the slots of this host. */

@@ -54,7 +54,8 @@ def files(scratch):
     pathlib.Path('unnamed').write_text('seen\n')
     line = '--', 'cat "$(echo demannu | rev)"; ls -A | grep -c ^[.]; echo {} >{}.made', ':::', 'x', 'y'
     done = harness.run('peer-run', *VIA, '-S', 'nofuse', *line)
-    yield (done.stdout, done.stderr) == ('seen\n0\n' * 2, '') and os.path.exists('y.made'), \
+    yield done.stdout == 'seen\n0\n' * 2 and done.stderr.count('\n') == 1 and 'in place' in done.stderr and \
+        os.path.exists('y.made'), \
         'a host without a virtual root works in place if it shares the directory', done
     done = harness.run('peer-run', *VIA, '-S', 'alone', '--', 'wc -c <{} >{}.size', ':::', 'in', 'unnamed')
     yield done.returncode == 0 and done.stderr.count('\n') == 1 and 'copy mode' in done.stderr and \
@@ -150,7 +151,8 @@ def main():
         a, b, c = lan.host(), lan.host(), lan.host()
         harness.ip(f'route add prohibit {c.address}')
         no_fuse = 'mount --bind /dev/null /dev/fuse'
-        read_only = 'for d in "$HOME" "$TMPDIR" /tmp; do mount --rbind "$d" "$d"; mount -o remount,bind,ro "$d"; done'
+        read_only = 'for d in "$HOME" "$TMPDIR" /tmp /var/tmp; do ' \
+            'mount --rbind "$d" "$d"; mount -o remount,bind,ro "$d"; done; mount -t tmpfs -o noexec none /dev/shm'
         hosts = {'a': a, 'b': b, 'hidden': c, 'nofuse': harness.Masked(a, script=no_fuse),
                  'alone': harness.Masked(a, scratch / 'home', script=no_fuse),
                  'readonly': harness.Masked(a, script=read_only)}

@@ -32,6 +32,7 @@ class Barrier:
 
     def __init__(self, n):
         self.n, self.seen, self.held, self.lock = n, set(), [], threading.Lock()
+        self.n_connections = 0
         self.server = socket.create_server((NEAR, 0))
         self.port = self.server.getsockname()[1]
         self.command = f"bash -c 'read -r </dev/tcp/{NEAR}/{self.port}'; {WHERE}"
@@ -41,6 +42,7 @@ class Barrier:
         while True:
             connection, (address, _) = self.server.accept()
             with self.lock:
+                self.n_connections += 1
                 self.seen.add(address)
                 self.held.append(connection)
             if len(self.seen) >= self.n:
@@ -81,6 +83,20 @@ def ran_on(done, n, places):
     return done.returncode == 0 and len(done.stdout.split()) == n and set(done.stdout.split()) == places
 
 
+def move_in(build, scratch):
+    """Give all that the test starts an empty home in the scratch directory, and our tools."""
+    for name in 'home/work', 'tmp', 'bin':
+        (scratch / name).mkdir(parents=True)
+    os.chdir(scratch / 'home/work')
+    for name in [name for name in harness.ENVIRONMENT if name.startswith(('XDG_C', 'SLURM', 'PEEREXEC'))]:
+        del harness.ENVIRONMENT[name]
+    harness.ENVIRONMENT.update(HOME=str(scratch / 'home'), TMPDIR=str(scratch / 'tmp'),
+                               PYTHONPATH=str(ROOT / 'tools/python'),
+                               PATH=f'{scratch}/bin:{build}/tools:/usr/bin:/bin:/usr/sbin:/sbin')
+    pathlib.Path('meet.py').write_text(SCRIPT)
+    pathlib.Path('meet').symlink_to(build / 'tests/cluster/meet')
+
+
 def user(build):
     """As home(), for a script."""
     harness.enter_own_network()
@@ -92,17 +108,8 @@ def home(build):
     """Yield a LAN and a scratch directory. All that the test starts then has an empty home there, and our tools."""
     with tempfile.TemporaryDirectory() as directory, harness.Lan() as lan:
         scratch = pathlib.Path(directory)
-        for name in 'home/work', 'tmp', 'bin':
-            (scratch / name).mkdir(parents=True)
-        os.chdir(scratch / 'home/work')
         harness.ip(f'addr add {NEAR}/24 dev lan')
-        for name in [name for name in harness.ENVIRONMENT if name.startswith(('XDG_C', 'SLURM', 'PEEREXEC'))]:
-            del harness.ENVIRONMENT[name]
-        harness.ENVIRONMENT.update(HOME=str(scratch / 'home'), TMPDIR=str(scratch / 'tmp'),
-                                   PYTHONPATH=str(ROOT / 'tools/python'),
-                                   PATH=f'{scratch}/bin:{build}/tools:/usr/bin:/bin:/usr/sbin:/sbin')
-        pathlib.Path('meet.py').write_text(SCRIPT)
-        pathlib.Path('meet').symlink_to(build / 'tests/cluster/meet')
+        move_in(build, scratch)
         try:
             yield lan, scratch
         finally:
