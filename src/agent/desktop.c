@@ -1,6 +1,9 @@
 /* Tasks on a desktop run niced, and the kernel counts niced time apart. So the rest of the user time in /proc/stat,
  * less that of this process, belongs to the owner. Unlike the load average, it shows a new program within a second.
  *
+ * Some desktops, such as KDE, are reported never to set logind's IdleHint. While no session has ever changed the hint,
+ * the input devices decide instead, or the screens if the devices cannot be read.
+ *
  * libsystemd is loaded only here, so that other hosts do not need it. */
 #include "agent/desktop.h"
 
@@ -19,8 +22,9 @@
 
 #define WINDOW_NS (400 * PXI_MS)
 #define CALM_NS (3 * PXI_SECOND) /* without foreign load, before tasks go on */
-#define LOAD_MAX 0.5             /* CPUs */
-enum { BUS_TIMEOUT_US = 2000000, HAS_INPUT = 1, IS_ON_BATTERY = 2 };
+#define QUIET_MAX_NS (300 * PXI_SECOND)
+#define LOAD_MAX 0.5 /* CPUs */
+enum { BUS_TIMEOUT_US = 2000000, IS_ON_BATTERY = 16 /* a bit beside a pxi_owner */ };
 
 static void read_line (const char *path, char *line, int size)
 {
@@ -68,14 +72,6 @@ bool pxi_desktop_is_loaded (const pxi_desktop *desktop)
 
 /* ---- logind and the battery ------------------------------------------------------------------ */
 
-static bool says (const char *supply, const char *file, const char *wanted)
-{
-    char path[PATH_MAX], line[64];
-    pxi_format (path, sizeof path, "%s/%s", supply, file);
-    read_line (path, line, sizeof line);
-    return strcmp (line, wanted) == 0;
-}
-
 /* The scope "Device" is that of a mouse or a headset. */
 static bool is_on_battery (void)
 {
@@ -84,8 +80,9 @@ static bool is_on_battery (void)
     if (glob ("/sys/class/power_supply/*", 0, NULL, &supplies) != 0)
         return false;
     for (char **supply = supplies.gl_pathv; *supply && !found; supply++)
-        found = says (*supply, "type", "Battery\n") && !says (*supply, "scope", "Device\n") &&
-                says (*supply, "status", "Discharging\n");
+        found = pxi_sysfs_is (*supply, "type", "Battery") &&
+                !pxi_sysfs_is (*supply, "scope", "Device") &&
+                pxi_sysfs_is (*supply, "status", "Discharging");
     globfree (&supplies);
     return found;
 }
@@ -111,46 +108,85 @@ static bool find_calls (void *library, bus_calls *calls)
     return true;
 }
 
-/* Return logind's IdleHint. If it cannot be read, say why, and connect anew the next time. */
-static bool is_idle (pxi_desktop *desktop, char why[PX_WHY_SIZE])
+typedef enum hint {
+    HINT_NONE, /* logind cannot be asked */
+    HINT_IDLE,
+    HINT_ACTIVE,
+    HINT_NEVER_SET, /* not idle, which is also what a session says whose desktop does not set the hint */
+} hint;
+
+static int get_property (const bus_calls *calls, void *bus, const char *name, char type,
+                         void *value)
+{
+    return calls->get (bus, "org.freedesktop.login1", "/org/freedesktop/login1",
+                       "org.freedesktop.login1.Manager", name, NULL, type, value);
+}
+
+/* If logind cannot be asked, say why, and connect anew the next time. */
+static hint read_hint (pxi_desktop *desktop, char why[PX_WHY_SIZE])
 {
     bus_calls calls;
-    int hint = 1;
+    int is_idle = 0;
+    uint64_t changed_us = 0;
     if (!desktop->library)
         desktop->library = dlopen ("libsystemd.so.0", RTLD_NOW | RTLD_NODELETE);
     if (!find_calls (desktop->library, &calls)) {
         pxi_format (why, PX_WHY_SIZE, "libsystemd is not installed");
-        return true;
+        return HINT_NONE;
     }
     int result = desktop->bus ? 0 : calls.open (&desktop->bus);
     if (result >= 0) {
         calls.set_timeout (desktop->bus, BUS_TIMEOUT_US);
-        result = calls.get (desktop->bus, "org.freedesktop.login1", "/org/freedesktop/login1",
-                            "org.freedesktop.login1.Manager", "IdleHint", NULL, 'b', &hint);
+        result = get_property (&calls, desktop->bus, "IdleHint", 'b', &is_idle);
     }
     if (result < 0) {
         pxi_format (why, PX_WHY_SIZE, "%s", strerror (-result));
         desktop->bus = calls.close (desktop->bus);
+        return HINT_NONE;
     }
-    return hint;
+    if (is_idle)
+        return HINT_IDLE;
+    get_property (&calls, desktop->bus, "IdleSinceHint", 't', &changed_us);
+    return changed_us ? HINT_ACTIVE : HINT_NEVER_SET;
+}
+
+/* Input devices are open only while logind is of no use. */
+static pxi_owner find_owner (pxi_desktop *desktop, hint told)
+{
+    const pxi_input *input = &desktop->input;
+    if (told == HINT_IDLE || told == HINT_ACTIVE) {
+        pxi_input_close (&desktop->input);
+        return told == HINT_IDLE ? PXI_OWNER_AWAY : PXI_OWNER_ACTIVE;
+    }
+    if (pxi_input_read (&desktop->input))
+        return input->used_ns && pxi_clock_ns () - input->used_ns < desktop->quiet_ns
+                   ? PXI_OWNER_TYPES
+                   : PXI_OWNER_AWAY;
+    return told == HINT_NONE || pxi_screens_are_off () ? PXI_OWNER_AWAY : PXI_OWNER_UNKNOWN;
 }
 
 static void ask (pxi_errand *errand)
 {
-    errand->size = (is_idle (errand->data, errand->why) ? 0 : HAS_INPUT) |
-                   (is_on_battery () ? IS_ON_BATTERY : 0);
+    pxi_desktop *desktop = errand->data;
+    errand->size = find_owner (desktop, read_hint (desktop, errand->why));
+    errand->size |= is_on_battery () ? IS_ON_BATTERY : 0;
+    if (desktop->input.open)
+        errand->why[0] = '\0';
 }
 
 static void has_asked (pxi_agent *agent, pxi_errand *errand)
 {
     pxi_desktop *desktop = errand->data;
-    const bool has_input = errand->size & HAS_INPUT, is_on_battery = errand->size & IS_ON_BATTERY;
-    const bool is_news = has_input != desktop->has_input || is_on_battery != desktop->is_on_battery;
+    const pxi_owner owner = (pxi_owner)(errand->size % IS_ON_BATTERY);
+    const bool is_on_battery = errand->size & IS_ON_BATTERY;
+    const bool is_news = owner != desktop->owner || is_on_battery != desktop->is_on_battery;
     if (errand->why[0] && !desktop->has_warned)
-        pxi_log (&agent->log, PX_LOG_WARNING, "host",
-                 "cannot ask logind, so keyboard and mouse do not suspend tasks: %s", errand->why);
+        pxi_log (
+            &agent->log, PX_LOG_WARNING, "host",
+            "cannot ask logind or read /dev/input, so keyboard and mouse do not suspend tasks: %s",
+            errand->why);
     desktop->has_warned = errand->why[0];
-    desktop->has_input = has_input;
+    desktop->owner = owner;
     desktop->is_on_battery = is_on_battery;
     if (is_news)
         pxi_host_look (agent);
@@ -167,6 +203,7 @@ void pxi_desktop_look (pxi_agent *agent, pxi_desktop *desktop)
     pxi_errand *errand = desktop->is_asking ? NULL : pxi_errand_new (ask, has_asked);
     if (!errand)
         return;
+    desktop->quiet_ns = 2 * pxi_min (agent->config.desktop_ns, QUIET_MAX_NS / 2);
     errand->data = desktop;
     errand->drop = keep;
     desktop->is_asking = pxi_errands_add (agent, &desktop->errands, errand);
@@ -176,6 +213,7 @@ void pxi_desktop_fini (pxi_desktop *desktop)
 {
     bus_calls calls;
     pxi_errands_fini (&desktop->errands);
+    pxi_input_close (&desktop->input);
     if (find_calls (desktop->library, &calls))
         calls.close (desktop->bus);
     if (desktop->library)

@@ -99,13 +99,26 @@ static pxi_host_wish wish_of (pxi_agent *agent, bool is_used)
                                                                     : PXI_HOST_HANDS_BACK;
 }
 
+static const char *explain (const pxi_host *host, bool has_file, bool has_load)
+{
+    static const char *const owners[] = {
+        [PXI_OWNER_ACTIVE] = "logind reports an active session",
+        [PXI_OWNER_TYPES] = "somebody uses the keyboard or the mouse",
+        [PXI_OWNER_UNKNOWN] = "the desktop has never set logind's IdleHint, /dev/input is not "
+                              "readable, and the screen is not off"};
+    return has_file                                ? "its busy file exists"
+           : host->desktop.owner != PXI_OWNER_AWAY ? owners[host->desktop.owner]
+           : has_load                              ? "other programs load the host"
+                                                   : "it runs on battery";
+}
+
 void pxi_host_look (pxi_agent *agent)
 {
     pxi_host *host = agent->host;
     if (agent->config.desktop_ns)
         pxi_desktop_look (agent, &host->desktop);
     bool file = agent->config.busy_file && access (agent->config.busy_file, F_OK) == 0;
-    bool load = others_load_the_host (agent), input = host->desktop.has_input;
+    bool load = others_load_the_host (agent), input = host->desktop.owner != PXI_OWNER_AWAY;
     bool is_busy = file || load || input || host->desktop.is_on_battery;
     const pxi_host_wish wish = wish_of (agent, file || load || input);
     if (is_asked_for (agent))
@@ -116,6 +129,7 @@ void pxi_host_look (pxi_agent *agent)
     const bool is_news = is_busy != host->is_busy || wish != host->wish;
     host->is_busy = is_busy;
     host->wish = wish;
+    host->why = is_busy ? explain (host, file, load) : NULL;
     if (is_news && wish == PXI_HOST_HANDS_BACK)
         pxi_log (&agent->log, PX_LOG_NOTICE, "host",
                  "its owner stays: suspended tasks are handed back");
@@ -124,7 +138,8 @@ void pxi_host_look (pxi_agent *agent)
                  agent->config.busy_file);
     else if (is_news)
         pxi_log (&agent->log, PX_LOG_NOTICE, "host", "%s",
-                 input     ? "somebody uses the keyboard or the mouse: not now"
+                 host->desktop.owner == PXI_OWNER_UNKNOWN ? host->why
+                 : input   ? "somebody uses the keyboard or the mouse: not now"
                  : load    ? "others' work loads this host: not now"
                  : is_busy ? "it runs on battery: not now"
                            : "free again");

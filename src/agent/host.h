@@ -10,6 +10,7 @@ typedef struct pxi_host {
     pxi_agent_alarm alarm;
     bool is_busy; /* as the core was told, */
     pxi_host_wish wish;
+    const char *why; /* the reason of the pause, a static text; NULL = it is not paused */
     double load_own; /* of this process and its executors, averaged as the host's load is */
     uint64_t cpu_ns, load_ns; /* processor time used by load_ns */
     pxi_desktop desktop;

@@ -10,6 +10,7 @@
 
 #include "agent/apply.h"
 #include "agent/device/bans.h"
+#include "agent/host.h"
 #include "agent/jobs.h"
 #include "agent/joins.h"
 #include "agent/failover/failover.h"
@@ -128,7 +129,9 @@ static void log_changes (pxi_agent *agent, const pxi_peer_look *looks, uint32_t 
                  seen->is_missed ? "peer %s at %s is back"
                  : answers       ? "peer %s at %s is here"
                  : looks[i].left ? "peer %s at %s has left"
-                                 : "peer %s at %s has gone silent: others do its work again",
+                 : pxi_core_waits_for_peer (agent->core, record->id)
+                     ? "peer %s at %s has gone silent: waiting for it"
+                     : "peer %s at %s has gone silent: others do its work again",
                  record->name, address);
         seen->is_missed = !answers;
     }
@@ -725,13 +728,19 @@ void pxi_mail_send_part (pxi_agent *agent, const pxi_action *action, pxi_bytes *
         pxi_bytes_release (part);
 }
 
-/* Before a CANNOT, say why this peer cannot run the program, or what it has instead of what the job needs. */
+/* Before a CANNOT, say why this peer cannot run the program, or what it has instead of what the job needs. Before a
+ * BUSY, say why its host is paused. */
 static void send_reason (pxi_agent *agent, const pxi_action *action)
 {
     char lacks[PX_BYSTANDER_WHY_SIZE];
     const pxi_message *message = &action->message;
-    uint64_t key = message->need ? pxi_need_key (message->need) : message->module;
-    const char *text = message->need ? lacks : pxi_reasons_find (agent, agent->id, key);
+    const bool is_paused = message->kind == PXI_BUSY;
+    uint64_t key = is_paused       ? PXI_REASON_PAUSED
+                   : message->need ? pxi_need_key (message->need)
+                                   : message->module;
+    const char *text = is_paused       ? agent->host->why
+                       : message->need ? lacks
+                                       : pxi_reasons_find (agent, agent->id, key);
     /* A peer that sends a need understands the answer, even if we have not met it before. */
     if (!text ||
         (!message->need && !pxi_core_understands (agent->core, message->to, PXI_LEVEL_NEEDS)))
@@ -751,7 +760,8 @@ static void send_reason (pxi_agent *agent, const pxi_action *action)
 void pxi_mail_send (pxi_agent *agent, const pxi_action *action)
 {
     const pxi_message *message = &action->message;
-    if (message->kind == PXI_CANNOT && (message->module || message->need))
+    if ((message->kind == PXI_CANNOT && (message->module || message->need)) ||
+        (message->kind == PXI_BUSY && agent->host->why && !agent->config.guest))
         send_reason (agent, action);
     if (message->kind == PXI_BRING && !pxi_files_want (agent, message->module) &&
         pxi_programs_near (agent, message))

@@ -1,5 +1,5 @@
-/* The words of a peer arrive just before its CANNOT, in a message of their own (PXI_REASON in wire/codec.h): the core
- * has no use for text. All calls but pxi_bystanders_print () are the loop thread's. */
+/* The words of a peer arrive just before its CANNOT or BUSY, in a message of their own (PXI_REASON in
+ * wire/codec.h): the core has no use for text. All calls but pxi_bystanders_print () are the loop thread's. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +38,7 @@ void pxi_reasons_note (pxi_agent *agent, uint64_t peer, uint64_t module, const v
         at = reasons->n++ % PXI_REASONS_MAX;
     reasons->latest[at].peer = peer;
     reasons->latest[at].module = module;
+    reasons->latest[at].noted_ns = pxi_clock_ns ();
     char *to = reasons->latest[at].text;
     pxi_text_clean (to, sizeof reasons->latest[at].text - 1, text, size);
     for (; *to; to++) {
@@ -75,6 +76,15 @@ static void name_libraries (const pxi_module *module, px_bystander *bystander)
     }
 }
 
+/* A peer does not say when its pause has ended, so only a reason that has arrived during the job counts. */
+static void name_pause (const pxi_agent *agent, const pxi_root *root, px_bystander *bystander)
+{
+    const pxi_reasons *reasons = &agent->look->reasons;
+    const uint32_t at = place_of (reasons, bystander->peer_id, PXI_REASON_PAUSED);
+    if (at < PXI_REASONS_MAX && reasons->latest[at].noted_ns >= root->started_ns)
+        pxi_format (bystander->why, sizeof bystander->why, "paused: %s", reasons->latest[at].text);
+}
+
 static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_root *root,
                   px_bystander *bystander)
 {
@@ -99,6 +109,8 @@ static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_ro
         pxi_format (bystander->why, sizeof bystander->why,
                     "large broadcast data needs release 0.5, a key, and no lower --input-mib");
     }
+    if (look->cause == PX_BYSTANDER_BUSY)
+        name_pause (agent, root, bystander);
     if (root->module->libraries[0])
         name_libraries (root->module, bystander);
 }

@@ -86,6 +86,8 @@ void pxi_reasons_note (pxi_agent *agent, uint64_t peer, uint64_t module, const v
                        size_t size);
 /* Return the text; NULL = not known. */
 const char *pxi_reasons_find (const pxi_agent *agent, uint64_t peer, uint64_t module);
+/* In place of a module's key: the text says why the peer's host is paused. */
+#define PXI_REASON_PAUSED UINT64_MAX
 /* Return the bystanders of a job, for the caller to free (). It may be NULL. *n_there: all peers in reach. */
 px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
                                    uint32_t *n_there);

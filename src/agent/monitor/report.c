@@ -30,6 +30,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/print.h"
 #include "wire/id.h"
 #include "wire/text.h"
 
@@ -371,6 +372,15 @@ static void read_identity (const pxi_agent *agent, pxi_identity *to)
     snprintf (to->user, sizeof to->user, "%s", pxi_agent_user (agent));
 }
 
+/* Put the reason of a pause before the core's explanation. */
+static void add_pause (char why[PX_WHY_SIZE], const char *reason)
+{
+    char rest[PX_WHY_SIZE] = "";
+    if (strcmp (why, "nothing waits") != 0)
+        pxi_format (rest, sizeof rest, "; %s", why);
+    pxi_format (why, PX_WHY_SIZE, "paused: %s%s", reason, rest);
+}
+
 void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
 {
     pxi_transport_stats transport;
@@ -395,6 +405,8 @@ void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
     pxi_agent_read_stats (agent, &head->stats);
     head->n_users = pxi_users_read (agent, head->users, PXI_USERS_TOLD);
     pxi_core_why (agent->core, now_ns, head->why, sizeof head->why);
+    if (agent->host->why && !head->guest)
+        add_pause (head->why, agent->host->why);
 }
 
 json_t *pxi_report_begin (const pxi_report_head *head)

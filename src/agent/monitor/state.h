@@ -236,6 +236,7 @@ int32_t pxi_history_kind (pxi_history *history, const char *name);
 typedef struct pxi_reasons {
     struct {
         uint64_t peer, module;
+        uint64_t noted_ns;
         char text[PX_BYSTANDER_WHY_SIZE];
     } latest[PXI_REASONS_MAX];
     uint32_t n; /* so far */

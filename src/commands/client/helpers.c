@@ -63,6 +63,25 @@ static bool was_judged (const verdicts *in, const char *peer)
     return i < in->n;
 }
 
+/* An office may have many paused hosts, so only one is named. */
+static void tell_paused (const struct run *in, const px_bystander *all, size_t n)
+{
+    const px_bystander *first = NULL;
+    size_t n_more = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (all[i].cause != PX_BYSTANDER_BUSY || !all[i].why[0] ||
+            was_judged (&in->verdicts, all[i].peer_name))
+            continue;
+        n_more += first != NULL;
+        first = first ? first : &all[i];
+    }
+    if (first && n_more)
+        output_tell ("peer-run: %s was not used: %s; %zu more were paused, see peer-top\n",
+                     first->peer_name, first->why, n_more);
+    else if (first)
+        tell (first->peer_name, "was not used", first->why);
+}
+
 /* If the job has ended for want of hosts, its own line has named them. */
 bool helpers_report (struct run *in, int exit_code)
 {
@@ -83,6 +102,7 @@ bool helpers_report (struct run *in, int exit_code)
         !in->settings.fleet.head.is_driven)
         output_tell ("peer-run: commands ran locally, which is faster than sending their files; "
                      "--not-here sends them anyway\n");
+    tell_paused (in, all, is_told ? 0 : n);
     for (size_t i = 0; i < n; i++) {
         const char *why = is_told ? NULL : explain (in, &all[i]);
         if (was_judged (&in->verdicts, all[i].peer_name))

@@ -86,7 +86,10 @@ static void tell_waits (struct run *in)
         in->started_ns = now_ns;
     if (now_ns - in->started_ns < WAITS_NS)
         return;
-    const char *why = is_limited ? in->limit : explain_wait (in);
+    char why[2 * PX_WHY_SIZE];
+    snprintf (why, sizeof why, "%s", is_limited ? in->limit : explain_wait (in));
+    if (!is_limited && in->fleet)
+        fleet_name_paused (in->fleet, why, sizeof why);
     in->started_ns = in->settings.driver ? now_ns : UINT64_MAX;
     report_hide (in->report);
     if (in->settings.driver)

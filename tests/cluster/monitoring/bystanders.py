@@ -66,10 +66,11 @@ def causes(scratch):
         wait_for(lambda: len(harness.top(BUILD, able.address)) == 3)
         where = ['--px-slots', 1, '--px-join', able.address, '--px-join', paused.address]
         good, done = says(': 3 of 3 other peers were not used: 1 lacks libnvidia-absent.so.27, 1 takes no programs '
-                          '(peerd --programs), 1 was busy\n', scratch / 'needs', *where, env=mine)
+                          '(peerd --programs), 1 was busy (paused: its busy file exists)\n', scratch / 'needs', *where,
+                          env=mine)
         yield good and done.stderr.count('\n') == 1, 'each cause is told, in one line', done.stderr
-        good, done = says(': 2 of 3 other peers were not used: 1 takes no programs (peerd --programs), 1 was busy\n',
-                          scratch / 'travels', *where, 2, env=home)
+        good, done = says(': 2 of 3 other peers were not used: 1 takes no programs (peerd --programs), 1 was busy '
+                          '(paused: its busy file exists)\n', scratch / 'travels', *where, 2, env=home)
         yield good, 'nothing of a peer that helped', done.stderr
         summary = scratch / 'summary'
         (scratch / 'two').write_bytes((2).to_bytes(4, sys.byteorder))  # the job goes on until two peers have worked

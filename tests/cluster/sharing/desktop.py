@@ -1,4 +1,4 @@
-"""peerd --desktop, with mocks of logind, the battery and /proc/stat.
+"""peerd --desktop, with mocks of logind, input devices, the screen, the battery and /proc/stat.
 
     desktop.py BUILD_ROOT [PART]      writes TAP"""
 
@@ -9,7 +9,7 @@ import struct
 import threading
 import time
 
-from department import ALICE, HELD, REMOTE, WORK, main, states
+from department import ALICE, BUILD, HELD, REMOTE, WORK, main, states
 import harness
 from harness import Masked, observe, run, wait_for
 
@@ -17,6 +17,7 @@ from harness import Masked, observe, run, wait_for
 class Logind(socketserver.StreamRequestHandler):
     """A system bus that answers Hello, and any other call with the idle hint."""
     is_idle = True
+    changed_us = 1  # 0: the desktop has never set the hint
 
     def reply(self, serial, signature, body):
         fields = struct.pack('<4sI4sB', b'\5\1u\0', serial, b'\10\1g\0', len(signature)) + signature + b'\0'
@@ -30,15 +31,17 @@ class Logind(socketserver.StreamRequestHandler):
                 self.wfile.write(answers[b'DATA' if line.startswith(b'AUTH EXTERNAL ') else line[:4]])
             while len(head := self.rfile.read(16)) == 16:
                 n_body, serial, n_fields = struct.unpack('<4xIII', head)
-                if b'IdleHint' in self.rfile.read(n_fields + -n_fields % 8 + n_body):
+                if b'IdleHint' in (call := self.rfile.read(n_fields + -n_fields % 8 + n_body)):
                     self.reply(serial, b'v', struct.pack('<4sI', b'\1b\0\0', Logind.is_idle))
+                elif b'IdleSinceHint' in call:
+                    self.reply(serial, b'v', struct.pack('<8sQ', b'\1t', Logind.changed_us))
                 else:
                     self.reply(serial, b's', struct.pack('<I5s', 4, b':1.1\0'))
 
 
 class Desktop:
-    def __init__(self, at, *options):
-        Logind.is_idle = True
+    def __init__(self, at, *options, sets_hint=True):
+        Logind.is_idle, Logind.changed_us = sets_hint, int(sets_hint)
         bus = at.enter_context(socketserver.ThreadingUnixStreamServer(str(at.directory / 'bus'), Logind))
         threading.Thread(target=bus.serve_forever).start()
         at.callback(bus.shutdown)
@@ -49,6 +52,13 @@ class Desktop:
         self.set_battery('Charging')
         self.stat.write_text(f'cpu {10 ** 6} 0 0 0\n')
         mocks = f'mount --bind {self.stat} /proc/stat && mount --bind {at.directory}/class /sys/class'
+        self.devices, self.screen = at.directory / 'dev/input', at.directory / 'class/drm/card0-DP-1'
+        self.devices.mkdir(parents=True)
+        self.screen.mkdir(parents=True)
+        (self.screen / 'status').write_text('connected\n')
+        (self.screen / 'dpms').write_text('On\n')
+        mocks += f""" && cd {at.directory}/dev && mkdir shm && ln -s /proc/self/fd . && touch null urandom &&
+            for name in null urandom shm; do mount --bind /dev/$name $name; done && mount --rbind . /dev && cd /"""
         self.peer = at.peer('office', '--desktop', '--busy-file', self.busy, *options,
                             host=Masked(at.lan.host(), script=mocks),
                             DBUS_SYSTEM_BUS_ADDRESS=f'unix:path={at.directory}/bus')
@@ -123,4 +133,33 @@ def tasks(at):
     yield seen == [0, 1], 'a task in C is handed back too', seen
 
 
-main(owner, stays, once, tasks)
+def without_hint(at):
+    desktop = Desktop(at, '--hand-back-after', 0.5, sets_hint=False)
+
+    def why(part):
+        return observe(lambda now: part in now, lambda: at.status(desktop.peer)['why'])
+
+    yield 'paused: the desktop has never set' in (seen := why('paused')), 'without any sign, the host says why', seen
+    shown = at.call(run, ALICE, 'peer-top', '--once').stdout
+    yield 'paused: the desktop' in shown, 'peer-top shows it', shown
+    lab, gate = at.peer('lab'), at.close_gate()
+    job = at.start(ALICE, *REMOTE, '--', 'sh', '-c', HELD, ':::', 'a', 'b')
+    wait_for(lambda: any('paused' in one.get('bystanders', '')
+                         for peer in harness.top(BUILD, lab.address, '--key', at.key, host=at.desk)
+                         for one in peer['jobs']))
+    gate.close()
+    seen = job.communicate(timeout=harness.TIMEOUT_S)[1]
+    yield 'office was not used: paused: the desktop' in seen, 'and so does a run', seen
+    (desktop.screen / 'dpms').write_text('Off\n')
+    yield (seen := why('nothing waits')) == 'nothing waits', 'it works while the screen is off', seen
+    (desktop.screen / 'dpms').write_text('On\n')
+    why('paused')
+    os.mkfifo(desktop.devices / 'event3')
+    keyboard = at.enter_context(open(desktop.devices / 'event3', 'r+b', buffering=0))
+    yield not observe(lambda now: not now, lambda: at.status(desktop.peer)['host_busy']), 'or if a keyboard is quiet'
+    seen = observe(lambda now: 'keyboard' in now, lambda: keyboard.write(bytes(24)) and at.status(desktop.peer)['why'])
+    yield seen == 'paused: somebody uses the keyboard or the mouse', 'typing pauses it', seen
+    yield not observe(lambda now: not now, lambda: at.status(desktop.peer)['host_busy']), 'for a while'
+
+
+main(owner, stays, once, tasks, without_hint)
