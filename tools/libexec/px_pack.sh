@@ -71,7 +71,8 @@ if [ ! -e "$cache/$key.tar.gz" ]; then
         mkdir -p "$stage/peerexec/$directory"
         ln -sf "$file" "$stage/peerexec/$directory"
     done
-    tar -C "$stage" -I 'gzip -1' -chf "$stage/archive" peerexec
+    # The same files give the same digest, so hosts keep their copy when the archive is made again.
+    tar -C "$stage" -I 'gzip -1n' --sort=name --mtime=@1000000000 -chf "$stage/archive" peerexec
     mv "$stage/archive" "$cache/$key.tar.gz"
 fi
 found "$cache/$key.tar.gz"
