@@ -318,6 +318,9 @@ static void redirect_variables (variables *all, const work *of)
         all->failed |= !list;
         free (list);
     }
+    variables_set (all, "OLDPWD", ""); /* shells examine it */
+    if (!variables_get (all->all, "GIT_OPTIONAL_LOCKS", strlen ("GIT_OPTIONAL_LOCKS")))
+        variables_set (all, "GIT_OPTIONAL_LOCKS", "0"); /* as in a virtual root */
     if (of->plan->is_driven)
         variables_set (all, OBSERVED_VARIABLE, copy_root (of->copy));
 }

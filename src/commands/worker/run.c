@@ -382,8 +382,8 @@ px_err work_give_back (work *of, int error)
 /* An aborted command was killed by this host, which is no failure of its own. */
 static px_err finish (work *of, char *const *words, const int streams[3])
 {
-    for (int i = 1; i < 3 && of->copy && !of->plan->streams; i++)
-        copy_restore_paths (of->copy, streams[i]);
+    for (int i = 1; i < 3 && of->copy; i++)
+        (of->plan->streams ? copy_check_streamed : copy_restore_paths) (of->copy, streams[i]);
     int log = of->root || of->copy ? attempt_write_log (of) : -1;
     bool may_repeat = (of->root || of->copy) && !of->plan->once && !of->result.was_ended;
     if (may_repeat && (*vroot_fault (of->root) || (log < 0 && outage_is_shortage (errno)))) {

@@ -687,8 +687,11 @@ static void discard (work *from, place *in)
 static px_err add_log (work *from, text *results, size_t last)
 {
     command_result result, sizes = {0};
+    /* A peer that cannot ask would send a large log through the submitter's cache. */
+    const uint64_t inside_max =
+        attempt_can_ask (from) || from->root ? ROOM_KEPT : COMMAND_RESULT_MAX / 4;
     outputs_set files = {.fds = {-1, -1, attempt_write_log (from)}};
-    px_err err = files.fds[2] >= 0 ? upload_outputs (&files, from, ROOM_KEPT, &sizes) : PX_EFULL;
+    px_err err = files.fds[2] >= 0 ? upload_outputs (&files, from, inside_max, &sizes) : PX_EFULL;
     char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
     text note = {0};
     vroot_note_scratch (from->root, &note);

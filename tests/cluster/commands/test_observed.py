@@ -73,6 +73,12 @@ class Site:
         assert self.run('sh', '-ec', PROJECT).returncode == 0
 
 
+def require_observer(site):
+    is_plain = 'Seccomp:\t0' in pathlib.Path('/proc/self/status').read_text() and int(os.uname().release[0]) > 5
+    if not is_plain and 'commands get only the files' in site.script(':').stderr:
+        pytest.skip('commands cannot be observed here: that needs Linux 5.5, and no other seccomp listener')
+
+
 @pytest.fixture
 def bare(build, scratch, lan):
     """A site without its worker."""
@@ -82,10 +88,9 @@ def bare(build, scratch, lan):
 
 @pytest.fixture
 def site(bare):
-    bare.add_worker()
-    is_plain = 'Seccomp:\t0' in pathlib.Path('/proc/self/status').read_text() and int(os.uname().release[0]) > 5
-    if not is_plain and 'commands get only the files' in bare.script(':').stderr:
-        pytest.skip('commands cannot be observed here: that needs Linux 5.5, and no other seccomp listener')
+    """The filter of the host is like that of Docker."""
+    bare.add_worker(bare.build / 'tests/cluster/deny', 'eperm', 'unshare', '--')
+    require_observer(bare)
     return bare
 
 
@@ -101,6 +106,7 @@ SCRIPTS = {
     'writes': 'echo 2 > scale; printf X | dd of=large conv=notrunc status=none; chmod 600 log; sed -i s/a/z/ parts/a',
     'descriptors': 'exec 3>> log; echo 1 >&3; cat log; echo 2 >&3; truncate -s 9 large; cp -a parts copy; touch scale',
     'temporary files': 't=$(mktemp -d); cp scale $t; mv $t/scale back; rmdir $t; mkdir -p ~/.cache/t; : > ~/.cache/t/x',
+    'failed calls': 'mv none log 2>&- || :; echo x >> log; (: > parts/b) 2>&- || :; chmod 644 parts/b; rm large/ 2>&- || :',
     'static': '/sbin/ldconfig -p -C scale 2>&1 || :',
 }
 
@@ -240,6 +246,18 @@ def make_venv(site):
 def test_a_virtual_environment_is_fetched(site):
     done = site.python(VENV_CALL, make_venv(site))
     assert done.stdout == '7 bare\n', done.stderr
+
+
+def test_a_file_that_is_left_in_a_temporary_directory_is_named(site):
+    done = site.script('mkdir $TMPDIR/results; echo 1 > $TMPDIR/results/a; echo 2 > $TMPDIR/b; rm $TMPDIR/b')
+    assert done.returncode == 0 and done.stderr.count('leaves') == 1 and '/results/a on bare' in done.stderr
+
+
+def test_paths_are_read_without_process_vm_readv(bare):
+    bare.add_worker(bare.build / 'tests/cluster/deny', 'eperm', 'process_vm_readv', '--')
+    (bare.work / 'scale').write_text('10\n')
+    require_observer(bare)
+    assert bare.script('cat scale').stdout == '10\n'
 
 
 def test_a_host_that_cannot_observe_works_as_released(bare):

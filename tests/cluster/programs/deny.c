@@ -17,11 +17,18 @@ static const struct {
     const char *name;
     unsigned number;
 } calls[] = {
-    {"close_range", SYS_close_range},     {"epoll_pwait2", SYS_epoll_pwait2},
-    {"getrandom", SYS_getrandom},         {"membarrier", SYS_membarrier},
-    {"memfd_create", SYS_memfd_create},   {"pidfd_open", SYS_pidfd_open},
-    {"faccessat2", SYS_faccessat2},       {"seccomp", SYS_seccomp},
-    {"inotify_init1", SYS_inotify_init1}, {"flock", SYS_flock},
+    {"close_range", SYS_close_range},
+    {"epoll_pwait2", SYS_epoll_pwait2},
+    {"getrandom", SYS_getrandom},
+    {"membarrier", SYS_membarrier},
+    {"memfd_create", SYS_memfd_create},
+    {"pidfd_open", SYS_pidfd_open},
+    {"faccessat2", SYS_faccessat2},
+    {"seccomp", SYS_seccomp},
+    {"inotify_init1", SYS_inotify_init1},
+    {"flock", SYS_flock},
+    {"process_vm_readv", SYS_process_vm_readv},
+    {"unshare", SYS_unshare},
 };
 
 static int number_of (const char *name)

@@ -426,6 +426,15 @@ void copy_restore_paths (copy_tree *in, int fd)
         refuse_private_path (in, "/dev/stdout");
 }
 
+void copy_check_streamed (copy_tree *in, int fd)
+{
+    struct stat status;
+    const size_t size = in->is_observed && fstat (fd, &status) == 0 ? (size_t)status.st_size : 0;
+    const char *bytes = size ? map (in, fd, size, PROT_READ) : NULL;
+    if (bytes && memmem (bytes, size, in->root.path, in->root_size))
+        host_warn (in, COMMAND_WARNS_OF_PRIVATE_PATH, "/dev/stdout");
+}
+
 void copy_check_answer (copy_tree *in, const void *bytes, size_t size)
 {
     if (copy_is_observed (in) && size && memmem (bytes, size, in->root.path, in->root_size))

@@ -45,6 +45,8 @@ char *copy_redirect (const copy_tree *in, const char *word);
 char *copy_redirect_program (const copy_tree *in, const char *word);
 /* Remove the private directory from the paths in an output file, unless it is binary. */
 void copy_restore_paths (copy_tree *in, int fd);
+/* Warn of such paths in the output of an observed command, if that has been printed already. */
+void copy_check_streamed (copy_tree *in, int fd);
 /* Write what the command has read and changed as a log. With `returns`, a list of absolute patterns, only
  * matching files are logged, and no removals. False: errno says why. */
 bool copy_collect (copy_tree *from, char *const *returns, int log);

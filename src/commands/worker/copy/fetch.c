@@ -574,7 +574,7 @@ static void use_file (copy_tree *in, item *of, uint32_t uses)
 {
     char full[FULL_SIZE];
     copy_full_path (in, table_key (of), full);
-    if (uses & USE_OVERWRITE && !(uses & USE_REMOVE) && access (full, W_OK) == 0) {
+    if (uses & USE_OVERWRITE) {
         of->is_sparse = false;
     } else if (uses & (USE_READ | USE_WRITE | USE_MOVE) && is_cache_miss (in, of)) {
         host_warn (in, COMMAND_WARNS_OF_CACHE, table_key (of));
@@ -588,6 +588,10 @@ static void use_file (copy_tree *in, item *of, uint32_t uses)
 
 void fetch_use (copy_tree *in, item *of, uint32_t uses)
 {
+    char full[FULL_SIZE];
+    if (uses & USE_OVERWRITE && access (copy_full_path (in, table_key (of), full), W_OK) != 0 &&
+        errno == EACCES)
+        uses = USE_LOOK; /* the call will fail */
     const bool is_original = of->put.mode && !of->is_gone && !of->is_hosts && !of->is_stub;
     if (uses & USE_XATTRS && of->flags & FILE_HAS_XATTRS && in->plan.may_retry)
         copy_abort (in, ABORT_UNSUPPORTED, table_key (of));

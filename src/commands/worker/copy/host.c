@@ -12,9 +12,9 @@
 
 enum { WARNINGS_MAX = 16 /* of one transaction */ };
 
-/* A name that the command has created on this host. */
+/* A name that the command has created or written on this host. */
 typedef struct own_name {
-    bool is_temporary;
+    bool is_new, is_temporary;
     bool is_output; /* if it stays, the user expects it on the submitter */
 } own_name;
 
@@ -201,35 +201,42 @@ static bool is_provided (const copy_tree *in, const char *path)
 
 /* ---- uses ------------------------------------------------------------------------------------- */
 
+static void note_own (copy_tree *in, const char *path, own_name how)
+{
+    own_name *made = table_get (&in->own, path, sizeof *made);
+    if (!made) {
+        observer_fail (in);
+        return;
+    }
+    how.is_new |= made->is_new;
+    *made = how;
+    in->is_used |= how.is_output;
+}
+
+/* Names in a temporary directory that are created exclusively, as by mktemp, are no outputs. */
 static void create (copy_tree *in, const char *path, uint32_t uses)
 {
     char entry[PATH_MAX], buffer[PATH_MAX];
     struct stat status;
     const record *file = NULL;
     const char *parent = parent_path (path, buffer);
-    const bool is_in_temporary = find_temporary (in, path, entry);
-    const bool is_temporary =
-        is_in_temporary && (!strcmp (entry, path) || look_at (in, entry, &file) != IS_PRESENT);
-    const bool is_unique = is_temporary && !(uses & USES_OF_WRITERS);
-    const bool has_parent = lstat (parent, &status) == 0;
-    if (!has_parent) {
+    const bool is_temporary = find_temporary (in, path, entry) &&
+                              (!strcmp (entry, path) || look_at (in, entry, &file) != IS_PRESENT);
+    if (lstat (parent, &status) != 0) {
         if (host_expect_missing (in, parent))
             copy_abort (in, ABORT_HOST_PATH, path);
-        return;
-    }
-    if ((!is_temporary && in->plan.may_retry) ||
-        (!is_unique && !(uses & USE_OVERWRITE) && look_at (in, path, &file) == IS_PRESENT)) {
+    } else if ((!is_temporary && in->plan.may_retry) ||
+               (!(uses & USE_OVERWRITE) && look_at (in, path, &file) == IS_PRESENT)) {
         copy_abort (in, ABORT_HOST_PATH, path);
-        return;
+    } else {
+        note_own (in, path, (own_name){true, is_temporary, !is_temporary || !(uses & USE_LOOK)});
     }
-    own_name *made = table_get (&in->own, path, sizeof *made);
-    if (!made) {
-        observer_fail (in);
-        return;
-    }
-    made->is_temporary = is_temporary;
-    made->is_output = !is_unique;
-    in->is_used |= made->is_output;
+}
+
+/* Return true if a use may leave data that the user expects. */
+static bool is_output (const struct stat *status, uint32_t uses)
+{
+    return uses & (USE_APPEND | USE_OVERWRITE) && (!status || S_ISREG (status->st_mode));
 }
 
 static void use_missing (copy_tree *in, const char *path, uint32_t uses)
@@ -254,8 +261,11 @@ static void use_present (copy_tree *in, const char *path, const struct stat *sta
         S_ISDIR (status->st_mode) && !(uses & (USE_LIST | USE_REMOVE | USE_MOVE | USE_SET));
     if (is_way && (!path[1] || is_within (in->root.path, path)))
         return;
-    if (find_temporary (in, path, entry) && (!*entry || look_at (in, entry, &file) != IS_PRESENT))
+    if (find_temporary (in, path, entry) && (!*entry || look_at (in, entry, &file) != IS_PRESENT)) {
+        if (is_output (status, uses))
+            note_own (in, path, (own_name){.is_temporary = true, .is_output = true});
         return;
+    }
     const presence found = look_at (in, path, &file);
     if (is_way && found == IS_PRESENT && S_ISDIR (file->state.mode))
         return;
@@ -282,8 +292,12 @@ void host_use (copy_tree *in, const char *path, const struct stat *status, uint3
                              !strstr (path, "/__pycache__") && !is_within (path, "/var/cache");
         if (changes && in->plan.may_retry)
             copy_abort (in, ABORT_NOT_WRITABLE, path);
-    } else if (host_is_own (in, path) || is_provided (in, path)) {
+    } else if (is_provided (in, path)) {
         return;
+    } else if (host_is_own (in, path)) {
+        char entry[PATH_MAX];
+        if (is_output (status, uses) && !status && find_temporary (in, path, entry))
+            note_own (in, path, (own_name){true, true, true});
     } else if (status) {
         use_present (in, path, status, uses);
     } else {
@@ -308,7 +322,8 @@ void host_find_outputs (copy_tree *in)
             host_warn (in, COMMAND_WARNS_OF_OUTPUT, path);
             continue;
         }
-        remove (path);
+        if (at->is_new)
+            remove (path);
         copy_abort (in, ABORT_HOST_PATH, path);
     }
 }

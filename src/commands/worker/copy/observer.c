@@ -265,7 +265,14 @@ static size_t read_memory (const request *of, uint64_t address, void *to, size_t
 {
     size = pxi_min (size, PAGE_MIN - address % PAGE_MIN);
     const struct iovec here = {to, size}, there = {(void *)(uintptr_t)address, size};
-    const ssize_t n = process_vm_readv ((pid_t)of->asked.pid, &here, 1, &there, 1, 0);
+    ssize_t n = process_vm_readv ((pid_t)of->asked.pid, &here, 1, &there, 1, 0);
+    if (n < 0 && (errno == EPERM || errno == ENOSYS)) { /* as under the filter of an older Docker */
+        char path[32];
+        pxi_format (path, sizeof path, "/proc/%u/mem", of->asked.pid);
+        const int fd = open (path, O_RDONLY | O_CLOEXEC);
+        n = fd < 0 ? -1 : pread (fd, to, size, (off_t)address);
+        pxi_descriptor_close (fd);
+    }
     if (n < 0)
         lose_sight (of);
     return n < 0 ? 0 : (size_t)n;
@@ -489,7 +496,7 @@ static void use_two (request *of, const struct call *call, uint64_t flags)
     use_path (of, n == 1 ? NONE : call->directory + n, call->path + n,
               swaps            ? moves
               : links || flags ? MAKES
-                               : USE_CREATE | USE_OVERWRITE | REMOVES);
+                               : USE_CREATE | REMOVES);
     /* The log has no hard links, and a file that is moved into a cache would be lost. */
     if (source && of->copy &&
         (links ? of->in->plan.may_retry : of->copy->is_dropped && source->put.mode))
