@@ -171,6 +171,8 @@ static void take_named (snapshot *to, const table *named)
     char parent[PATH_MAX];
     TABLE_EACH (const uint32_t, by, named) {
         const fact *found = facts_add_path (&to->facts, table_key (by));
+        if (found && !table_key (found)[1] && *by == NAMED_BY_WORD)
+            continue; /* as in `expr 4 / 2` */
         mark_named (to, table_key (by));
         if (!found || is_appended (&to->appended, table_key (found)))
             continue;

@@ -173,8 +173,8 @@ def detached(site):
 
 def begin_modes(site):
     """A persistent worker keeps its executor alive. It ends after each answer, so each needs a new mount."""
-    (site.start / 'unnamed').touch()
-    site.begin('--not-here', '--persistent', '--', 'read -r n; ls | grep -q nnam && echo root || echo copy')
+    is_fuse = '[ $(stat -fc %t .) = 65735546 ]'
+    site.begin('--not-here', '--persistent', '--', f'read -r n; {is_fuse} && echo root || echo copy')
     return site.ask(1)
 
 

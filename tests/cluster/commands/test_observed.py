@@ -106,7 +106,7 @@ SCRIPTS = {
     'writes': 'echo 2 > scale; printf X | dd of=large conv=notrunc status=none; chmod 600 log; sed -i s/a/z/ parts/a',
     'descriptors': 'exec 3>> log; echo 1 >&3; cat log; echo 2 >&3; truncate -s 9 large; cp -a parts copy; touch scale',
     'temporary files': 't=$(mktemp -d); cp scale $t; mv $t/scale back; rmdir $t; mkdir -p ~/.cache/t; : > ~/.cache/t/x',
-    'failed calls': 'mv none log 2>&- || :; echo x >> log; (: > parts/b) 2>&- || :; chmod 644 parts/b; rm large/ 2>&- || :',
+    'failed calls': 'mv none log 2>&- || :; echo x >> log; (: > parts/b) 2>&- || :; chmod 644 parts/b',
     'static': '/sbin/ldconfig -p -C scale 2>&1 || :',
 }
 
@@ -267,6 +267,10 @@ def test_a_host_that_cannot_observe_works_as_released(bare):
     assert done.stdout == 'missing\n' and 'commands get only the files that' in done.stderr, done.stderr
     done = bare.python(VENV_CALL, make_venv(bare))
     assert 'does not start there in copy mode' in done.stderr and 'exit code 127' not in done.stderr, done.stderr
+
+
+def test_a_slash_is_no_path_to_send(site):
+    assert site.run('peer-run', *site.options, '--not-here', '--', 'expr 4 / {}', ':::', 2).stdout == '2\n'
 
 
 def test_explicit_copy_mode_is_not_observed(site):

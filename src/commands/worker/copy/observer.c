@@ -577,6 +577,7 @@ void copy_serve (copy_tree *of, const struct pollfd *polled)
         return;
     if (!(polled->revents & POLLIN)) { /* its last process has ended */
         of->listener = pxi_descriptor_close (of->listener);
+        of->pid = 0;
         return;
     }
     made.in = of;
