@@ -209,7 +209,8 @@ static bool finish_start (owner *of, const managed *cluster, const logins *all)
     return is_awaited;
 }
 
-/* The terminal signals a command or a parent itself. */
+/* The terminal signals a command or a parent itself. So does a signal to our process group, which we cannot tell from
+ * one to us alone. sigqueue () lets peer-run recognise the copy. */
 static bool hear_signals (owner *of)
 {
     struct signalfd_siginfo info;
@@ -218,7 +219,7 @@ static bool hear_signals (owner *of)
         if (number == SIGCHLD || number == SIGPIPE)
             continue;
         if (of->command && info.ssi_code != SI_KERNEL)
-            kill (of->command, number);
+            sigqueue (of->command, number, (union sigval){0});
         if (!of->command && (number == SIGTERM || of->starter >= 0))
             return false;
     }
@@ -311,7 +312,7 @@ static int run (struct settings *settings, char **command)
     } else {
         of.code = EXIT_RUN;
     }
-    if (cluster.temporary[0] && !of.code)
+    if (cluster.temporary[0])
         slurm_remove_log ();
     managed_remove (&cluster);
     return of.code;

@@ -414,6 +414,6 @@ void slurm_end (void)
 
 void slurm_remove_log (void)
 {
-    if (state.plan)
+    if (state.plan && !(state.is_stopped && state.scaling.cause == WASTE_NO_PEER))
         unlink (state.log);
 }

@@ -24,7 +24,7 @@ void slurm_step (void);
 bool slurm_is_elastic (void);
 /* Cancel all allocations. */
 void slurm_end (void);
-/* Remove the output of all allocations. */
+/* Remove the output of all allocations, unless a message has referred to it. */
 void slurm_remove_log (void);
 
 #endif

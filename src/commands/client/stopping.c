@@ -67,6 +67,17 @@ static void take_signal (int number)
     raise (number);
 }
 
+/* peer-up forwards signals with sigqueue (). One that was sent to the whole process group thus arrives twice. */
+static void take_unless_copy (int number, siginfo_t *info, void *context)
+{
+    static _Atomic uint64_t seen; /* the upper half is for forwarded ones */
+    const uint64_t direct = UINT64_C (1) << number, both = direct | direct << 32,
+                   own = info->si_code == SI_QUEUE ? direct << 32 : direct;
+    (void)context;
+    if ((atomic_fetch_or (&seen, own) & both) != (both ^ own))
+        take_signal (number);
+}
+
 /* Each further write raises SIGPIPE again, so it never counts as a second signal. */
 void stopping_lose_reader (int number)
 {
@@ -78,12 +89,14 @@ void stopping_lose_reader (int number)
 void stopping_expect_signals (const struct run *in)
 {
     static const int numbers[] = {SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
-    struct sigaction before, taken = {.sa_flags = SA_RESTART};
+    const struct sigaction losing = {.sa_handler = stopping_lose_reader, .sa_flags = SA_RESTART},
+                           taken = {.sa_sigaction = take_unless_copy,
+                                    .sa_flags = SA_RESTART | SA_SIGINFO};
+    struct sigaction before;
     pending = in->sharing.exports && !in->kept ? "all remote commands" : "";
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
-        taken.sa_handler = numbers[i] == SIGPIPE ? stopping_lose_reader : take_signal;
         if (sigaction (numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-            sigaction (numbers[i], &taken, NULL);
+            sigaction (numbers[i], numbers[i] == SIGPIPE ? &losing : &taken, NULL);
     }
 }
 

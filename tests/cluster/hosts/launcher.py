@@ -75,6 +75,14 @@ def signals(others):
         (os.killpg if number == signal.SIGINT else os.kill)(run.pid, number)
         run.wait(harness.TIMEOUT_S)
         yield harness.wait_for(lambda: harness.marked().keys() <= others), f'no process is left after {number.name}'
+    barrier = Barrier(9)
+    run = harness.start('peer-up', *VIA, '--ssh', 'a', '--', 'peer-run', '-n', 0, '--', barrier.command, ':::', 1,
+                        start_new_session=True)
+    harness.wait_for(lambda: barrier.seen)
+    os.killpg(run.pid, signal.SIGINT)
+    run.wait(harness.TIMEOUT_S)
+    left = [*pathlib.Path(harness.ENVIRONMENT['HOME']).rglob('.peer-run-*')]
+    yield not left, 'one signal to the group of peer-up does not count as a second Ctrl-C', left
 
 
 def lasting(a, b, scratch):
