@@ -339,6 +339,8 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
             {"it makes a system call that copy mode cannot observe; with --copy, "
              "it would run unobserved",
              NULL},
+        [ABORT_HARD_LINK] = {"it depends on the hard links of ",
+                             ", which copy mode cannot reproduce"},
         [ABORT_CHANGED] = {"it uses ", ", which changed while it ran"},
     };
     static const char *const extents[] = {

@@ -224,6 +224,7 @@ typedef enum abort_cause {
     ABORT_HOST_PATH,    /* in copy mode, a path outside the private directory */
     ABORT_PRIVATE_PATH, /* an output has the path of that directory */
     ABORT_UNOBSERVABLE, /* a system call or a process that the observer cannot follow */
+    ABORT_HARD_LINK,    /* the names of one file have separate copies */
     ABORT_CAUSES
 } abort_cause;
 

@@ -131,6 +131,48 @@ def test_scripts_give_the_results_of_a_local_run(site, mode):
         assert done.stderr.count('\n') == 1 and 'copy mode' in done.stderr, name
 
 
+LINKED = 'echo z > p; ln p q; echo old > old; echo other > other'
+LINK_SCRIPTS = [
+    'ln old new', 'ln old new; echo more >> new; cat old', 'ln -f old other; echo 1 > old; cat other',
+    'mkdir d; echo 1 > d/b; ln d/b a; ln a c; echo 2 >> c; chmod 400 a', 'echo 1 > t; ln t new; rm t',
+    'ln old new; rm old', 'ln p new', 'echo more >> p', 'echo 1 > p', 'rm p; echo 1 > p; cat q', 'sed -i s/z/y/ p q',
+    'echo 1 > t; mkdir -p ~/.cache/t; ln -f t ~/.cache/t/x; rm ~/.cache/t/x',
+]
+
+
+def links_of(site):
+    files = [path for path in site.work.rglob('*') if path.is_file() and path.name != 'script']
+    return {path: (path.read_text(), path.stat().st_mode, {*filter(path.samefile, files)}) for path in files}
+
+
+def test_hard_links_are_those_of_a_local_run(site):
+    for text in LINK_SCRIPTS:
+        results = []
+        for run in lambda line: site.run('sh', '-ec', line), site.script:
+            assert site.run('sh', '-ec', f'rm -rf ./*; {LINKED}').returncode == 0
+            done = run(text)
+            assert done.returncode == 0, (text, done.stderr)
+            results.append((done.stdout, links_of(site)))
+        assert results[0] == results[1], text
+
+
+def test_a_command_fails_if_separate_copies_of_hard_links_would_show(site):
+    site.run('sh', '-ec', LINKED)
+    before = links_of(site)
+    for text in 'echo more >> p; cat q', 'chmod 600 q; stat p', 'mv p r', 'echo more >> p; rm p':
+        done = site.script(text)
+        assert done.returncode == 1 and 'the hard links of' in done.stderr, (text, done.stderr)
+        assert links_of(site) == before
+
+
+def test_a_persistent_worker_appends_once_to_a_file_that_it_has_linked(site):
+    (site.work / 'old').write_text('0\n')
+    done = site.run('peer-run', *site.options, '--not-here', '-j', 1, '--server', '--',
+                    'while read -r n; do [ $n != 1 ] || ln old new; echo $n >> old; echo; done', ':::', 1, 2, 3)
+    assert (site.work / 'new').samefile(site.work / 'old'), done.stderr
+    assert sorted((site.work / 'new').read_text().split()) == [*'0123'], done.stderr
+
+
 def test_commands_share_a_new_log_even_with_once(site):
     done = site.script('echo $1 >> log', '--once', inputs=range(8))
     assert done.returncode == 0, done.stderr

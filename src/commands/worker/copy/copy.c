@@ -551,6 +551,8 @@ typedef enum change { UNCHANGED, ATTRIBUTES, APPENDED, OVERWRITTEN, CHANGED, REP
 
 static change observed_change_of (const item *of)
 {
+    if (of->linked_to)
+        return REPLACED;
     if (!of->put.mode && S_ISREG (of->now.mode) && only_appends (of))
         return APPENDED;
     if ((of->put.mode ^ of->now.mode) & S_IFMT)
@@ -800,12 +802,14 @@ static bool keeps_permissions (const copy_tree *in, item *of)
 }
 
 /* The parts of a log. The last two are written in reverse, so that a directory follows its files. */
-typedef enum part { READS, CHANGES, REMOVALS, SETTINGS } part;
+typedef enum part { READS, CHANGES, LINKS, REMOVALS, SETTINGS } part;
 
 static bool add_part (const copy_tree *in, const item *of, part which, text *to, int log)
 {
     char full[FULL_SIZE];
     int fd = -1;
+    if (which == LINKS && !of->linked_to)
+        return true;
     if (S_ISREG (of->now.mode) && (of->is_gone || !file_state_holds (&of->put, &of->now)) &&
         (fd = open (copy_full_path (in, table_key (of), full), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)) <
             0)
@@ -824,9 +828,13 @@ static bool add_part (const copy_tree *in, const item *of, part which, text *to,
         record_add (to, &(record){RECORD_REMOVE,
                                   S_ISDIR (of->put.mode) ? REMOVE_DIRECTORY : CHANGE_IS_SYNCED,
                                   .path = table_key (of)});
-    else if (which == CHANGES && how != UNCHANGED && of->now.mode)
+    else if (which == LINKS)
+        record_add (to, &(record){RECORD_LINK, .path = table_key (of),
+                                  .bytes = table_key (of->linked_to),
+                                  .size = strlen (table_key (of->linked_to)) + 1});
+    else if (which == CHANGES && !of->linked_to && how != UNCHANGED && of->now.mode)
         is_added = add_change (in, of, how, fd, to, log);
-    else if (which == SETTINGS && how != UNCHANGED && of->now.mode)
+    else if (which == SETTINGS && !of->linked_to && how != UNCHANGED && of->now.mode)
         add_attributes (in, of, how, to);
     pxi_descriptor_close (fd);
     return is_added;
@@ -846,6 +854,8 @@ static bool examine (copy_tree *in, char *const *returns)
         if (may_differ && !keeps_permissions (in, at))
             copy_abort (in, ABORT_OWNER, table_key (at));
     }
+    if (in->is_observed)
+        links_examine (in);
     return true;
 }
 
@@ -860,7 +870,7 @@ static void add_absent (const copy_tree *in, text *to)
 
 bool copy_collect (copy_tree *from, char *const *returns, int log)
 {
-    static const part parts[] = {READS, REMOVALS, CHANGES, SETTINGS};
+    static const part parts[] = {READS, REMOVALS, CHANGES, LINKS, SETTINGS};
     text records = {0};
     bool is_done = *from->aborted || examine (from, returns);
     if (from->error) {
@@ -874,7 +884,7 @@ bool copy_collect (copy_tree *from, char *const *returns, int log)
     if (*from->aborted)
         record_add (&records, &(record){RECORD_ABORT, from->cause, .path = from->aborted});
     add_absent (from, &records);
-    for (const part *which = parts; !*from->aborted && which < parts + 4; which++) {
+    for (const part *which = parts; !*from->aborted && which < parts + 5; which++) {
         for (size_t i = 0; is_done && i < n; i++)
             is_done =
                 add_part (from, all[*which >= REMOVALS ? n - 1 - i : i], *which, &records, log);

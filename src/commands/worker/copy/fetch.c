@@ -607,6 +607,7 @@ void fetch_use (copy_tree *in, item *of, uint32_t uses)
     if ((of->uses | uses) & USE_OVERWRITE && !S_ISDIR (of->put.mode))
         uses &= ~(uint32_t)(USE_LOOK | USE_READ | USE_WRITE);
     of->uses |= uses;
+    of->original_uses |= is_original ? uses : 0;
     in->is_changed |= (uses & USES_THAT_CHANGE) != 0;
 }
 
@@ -657,10 +658,13 @@ static void rebase_item (copy_tree *in, item *of, bool evicts)
     copy_full_path (in, path, full);
     const bool is_open = S_ISREG (of->put.mode) && of->uses & USES_OF_WRITERS && has_writer (full);
     of->uses = is_open ? of->uses & USES_OF_WRITERS : of->is_guess ? of->uses & USE_LOOK : 0;
+    of->original_uses = is_open ? of->uses : 0;
+    of->linked_to = NULL;
     if (is_open && is_changed)
         watch_writer (of, full);
     if (S_ISREG (of->put.mode) && !is_open && !of->is_dropped &&
-        ((evicts && is_idle) || (is_changed && of->is_sparse)) && unlink (full) == 0)
+        ((evicts && is_idle) || (is_changed && of->is_sparse) || of->now.n_links > 1) &&
+        unlink (full) == 0)
         of->put = of->sent = (file_state){0};
     of->checked_ns = S_ISDIR (of->put.mode) && !is_changed ? of->checked_ns : 0;
     of->now = (file_state){0};

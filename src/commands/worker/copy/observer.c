@@ -497,9 +497,8 @@ static void use_two (request *of, const struct call *call, uint64_t flags)
               swaps            ? moves
               : links || flags ? MAKES
                                : USE_CREATE | REMOVES);
-    /* The log has no hard links, and a file that is moved into a cache would be lost. */
-    if (source && of->copy &&
-        (links ? of->in->plan.may_retry : of->copy->is_dropped && source->put.mode))
+    /* A file that is moved into a cache would be lost. */
+    if (source && of->copy && !links && of->copy->is_dropped && source->put.mode)
         copy_abort (of->in, ABORT_UNSUPPORTED, table_key (source));
 }
 

@@ -3,9 +3,10 @@
  *     copy.c      the private directory, and its log
  *     fetch.c     facts about the submitter's files, and copies on demand
  *     host.c      paths outside the private directory
+ *     links.c     hard links
  *     observer.c  the seccomp filter, and the paths in system calls
  *
- * The last three serve only observed commands. */
+ * The last four serve only observed commands. */
 #ifndef PXI_COMMANDS_WORKER_COPY_STATE_H
 #define PXI_COMMANDS_WORKER_COPY_STATE_H
 
@@ -55,8 +56,10 @@ typedef struct item {
     bool is_named, is_racy, was_read, is_wanted;
 
     /* Only for observed commands: */
-    uint32_t flags; /* FILE_ */
-    uint32_t uses;  /* in this transaction, or by a descriptor that is still open */
+    uint32_t flags;               /* FILE_ */
+    uint32_t uses;                /* in this transaction, or by a descriptor that is still open */
+    uint32_t original_uses;       /* those before the command removed or replaced the copy */
+    const struct item *linked_to; /* the commit makes this name a hard link to that one */
     uint64_t
         checked_ns;     /* when it was compared with the submitter's; 0 = not in this transaction */
     uint64_t sum;       /* of the content before a USE_WRITE */
@@ -164,6 +167,11 @@ void host_find_outputs (copy_tree *in);
 /* Have the commit check that the submitter lacks a path, or add nothing and return its RECORD_FILE. */
 const record *host_expect_missing (copy_tree *in, const char *path);
 void host_warn (copy_tree *in, char kind, const char *path);
+
+/* ---- links.c ---------------------------------------------------------------------------------- */
+
+/* After the command, set `linked_to` of each item, or abort. */
+void links_examine (copy_tree *in);
 
 /* ---- observer.c ------------------------------------------------------------------------------- */
 
