@@ -333,7 +333,7 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
                                "shared files out of --live"},
         [ABORT_HOST_PATH] = {"it uses ",
                              " by an absolute path, which copy mode cannot provide; use a relative "
-                             "path, or pass it as an argument of the command"},
+                             "path"},
         [ABORT_PRIVATE_PATH] = {"it writes the temporary directory of copy mode into ", ""},
         [ABORT_UNOBSERVABLE] =
             {"it makes a system call that copy mode cannot observe; with --copy, "
@@ -370,4 +370,6 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
         explain_refusal (command, path, cause, phrases[cause][1], with_cure, to);
     else
         text_put (to, phrases[cause][1]);
+    if (cause == ABORT_HOST_PATH && command->job->has_options) /* which Python calls have not */
+        text_put (to, ", or have the program take it from its arguments");
 }

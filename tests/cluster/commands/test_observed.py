@@ -203,6 +203,58 @@ def test_a_file_that_cannot_be_provided_is_a_failure(site):
         assert done.returncode == 1 and cause in done.stderr, done.stderr
 
 
+def test_an_exported_file_is_read_by_its_absolute_path(site):
+    """That is how sqlite3 reads ~/.sqliterc, since it takes the home directory from getpwuid ()."""
+    site.reset()
+    (site.home / '.sqliterc').write_text('.mode csv\n')
+    (site.home / '.simrc').write_text('10\n')
+    done = site.script(f'''cat {site.home}/.sqliterc {site.work}/absolute; echo more >> log; echo 1 > new; rm scale
+        cat {site.work}/log {site.work}/new; cat {site.work}/scale 2>&- || echo removed''')
+    assert (done.returncode, done.stdout) == (0, '.mode csv\na\nold\nmore\n1\nremoved\n'), done.stderr
+    for line in f'cat {site.home}/.simrc', f'echo 1 > newer; [ -e {site.work}/newer ]':
+        done = site.script(f'{line} || :')
+        assert (done.returncode, done.stdout) == (1, '') and 'take it from its arguments' in done.stderr, done.stderr
+
+
+def test_a_path_that_is_attached_to_an_option_is_redirected(site):
+    site.reset()
+    done = site.run('peer-run', *site.options, '--not-here', '--', f'sort -o{site.work}/parts/{{}} scale', ':::', 'out')
+    assert done.returncode == 0 and (site.work / 'parts/out').read_text() == '10\n', done.stderr
+
+
+def test_a_call_is_not_advised_to_pass_a_path_as_an_argument(site):
+    site.reset()
+    done = site.python('''if __name__ == '__main__':
+    with PeerExecutor(*sys.argv[1:]) as pool:
+        print(pool.submit(pathlib.Path.read_text, pathlib.Path.cwd() / 'scale').result(), end='')
+        print(pool.submit(os.stat, os.getcwd() + '/log').exception())
+''')
+    assert done.stdout.startswith('10\n') and 'use a relative path' in done.stdout, done
+    assert 'argument' not in done.stdout + done.stderr
+
+
+def lists_late_names(directory):
+    directory.mkdir()
+    with os.scandir(directory) as entries:
+        (directory / 'late').touch()
+        return bool(list(entries))
+
+
+def test_opening_a_directory_does_not_fetch_its_names(site):
+    if not lists_late_names(site.scratch / 'probe'):
+        pytest.skip('this file system lists only the names that a directory had when it was opened')
+    (site.work / 'in').mkdir()
+    for n in range(2000):
+        (site.work / f'in/{n}').touch()
+    sent = []
+    for inputs in range(1), range(20):  # the first run also uploads the module
+        done = site.run('sh', '-c', '"$@" && cat /proc/net/dev', 'sh', 'peer-run', *site.options, '--not-here', '--',
+                        'gzip -nc in/{} > {}.gz', ':::', *inputs)
+        assert done.returncode == 0 and len([*site.work.glob('*.gz')]) == len(inputs), done.stderr
+        sent.append(int(done.stdout.split('eth0:')[1].split()[8]))
+    assert sent[1] - sent[0] < 20 * 2000 * 50  # the metadata of one name takes over 100 bytes
+
+
 def test_paths_of_the_host_stay_readable_with_a_warning(site):
     done = site.script('cat $DATA/own ~/.toolrc', inputs='abc')
     assert (done.returncode, done.stdout) == (0, 'own\nhosts\n' * 3), done.stderr

@@ -1,4 +1,5 @@
 /* The private directory: unpacking snapshots, redirecting absolute paths, and finding what the command has changed. */
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -346,12 +347,21 @@ static bool begins_with_named (const copy_tree *in, const char *at)
     return false;
 }
 
+/* Return true if a path may begin at this position of a word. For an observed command it may follow an option, as in
+ * -o/tmp/x. */
+static bool may_begin_path (const copy_tree *in, const char *word, const char *at)
+{
+    if (in->is_observed && at - word >= 2 && at[-2] == '-' && isalpha ((unsigned char)at[-1]))
+        at -= 2;
+    return at == word || strchr (DELIMITERS, at[-1]);
+}
+
 char *copy_redirect (const copy_tree *in, const char *word)
 {
     text made = {0};
     text_add (&made, "", 0);
     for (const char *at = word; *at; at++) {
-        if (*at == '/' && (at == word || strchr (DELIMITERS, at[-1])) && begins_with_named (in, at))
+        if (*at == '/' && may_begin_path (in, word, at) && begins_with_named (in, at))
             text_put (&made, in->root.path);
         text_add (&made, at, 1);
     }

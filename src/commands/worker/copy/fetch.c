@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -552,10 +553,31 @@ static void move_entries (copy_tree *in, const item *directory)
 
 /* ---- uses ------------------------------------------------------------------------------------- */
 
+/* Return true if a listing has the names that were added after opendir (). Btrfs and some versions of tmpfs leave them
+ * out. All private directories are on one file system. */
+static bool lists_late_names (const copy_tree *in)
+{
+    static atomic_int answer; /* 0 = not known yet */
+    char directory[FULL_SIZE], late[FULL_SIZE];
+    if (answer || !mkdtemp (copy_full_path (in, "/probe-XXXXXX", directory)))
+        return answer > 0;
+    DIR *all = opendir (directory);
+    pxi_format (late, sizeof late, "%s/late", directory);
+    const bool is_made = all && mknod (late, S_IFREG | 0600, 0) == 0;
+    bool is_listed = false;
+    for (const struct dirent *entry; (entry = pxi_folder_next (&all));)
+        is_listed |= !strcmp (entry->d_name, "late");
+    unlink (late);
+    rmdir (directory);
+    if (is_made)
+        answer = is_listed ? 1 : -1;
+    return is_listed;
+}
+
 static void use_directory (copy_tree *in, item *of, uint32_t uses)
 {
-    /* Some file systems leave names out that are added after opendir (). */
-    if (uses & USE_READ)
+    /* Programs such as gzip open a directory only to find one file in it. */
+    if (uses & USE_READ && !lists_late_names (in))
         complete (in, of);
     if (uses & (USE_LIST | USE_REMOVE | USE_MOVE))
         require_listing (in, of);

@@ -239,13 +239,32 @@ static bool is_output (const struct stat *status, uint32_t uses)
     return uses & (USE_APPEND | USE_OVERWRITE) && (!status || S_ISREG (status->st_mode));
 }
 
+/* Return true if the command has created this path in the private directory. */
+static bool has_new_copy (const copy_tree *in, const char *path)
+{
+    char full[FULL_SIZE];
+    struct stat status;
+    const item *copy = table_find (&in->items, path);
+    return copy && copy->uses & USE_CREATE && !copy->is_dropped &&
+           lstat (copy_full_path (in, path, full), &status) == 0;
+}
+
+bool host_lacks_file (copy_tree *in, const char *path)
+{
+    const record *file = NULL;
+    return !host_is_system (in, path) && !is_provided (in, path) && !host_is_own (in, path) &&
+           (has_new_copy (in, path) ||
+            (look_at (in, path, &file) == IS_PRESENT && S_ISREG (file->state.mode) &&
+             (file->flags & (FILE_READS | FILE_IS_HIDDEN)) == FILE_READS));
+}
+
 static void use_missing (copy_tree *in, const char *path, uint32_t uses)
 {
     /* Python probes the directories of its .pth files, and its worker then replaces them in sys.path. */
     const bool is_probe = in->plan.is_driven && !in->has_spooled && uses == USE_LOOK;
     if (uses & USE_CREATE)
         create (in, path, uses);
-    else if (is_probe || !host_expect_missing (in, path))
+    else if (is_probe || (!has_new_copy (in, path) && !host_expect_missing (in, path)))
         return;
     else if (!in->plan.may_retry && (is_within (path, "/run") || host_has_keys_at (path)))
         host_warn (in, COMMAND_WARNS_OF_PATH, path);

@@ -1,6 +1,7 @@
 /* The observer of a command. A seccomp filter pauses each system call that takes a path, and the thread of the task
  * resolves that path as the kernel is about to. On the way it has the names in the private directory fetched, and the
- * others judged. Then the kernel carries out the unchanged call.
+ * others judged. Then the kernel carries out the unchanged call. Only if that would not find a file of the user that it
+ * opens for reading, the observer answers it with a descriptor of the copy.
  *
  * This protects against mistakes, not against a hostile command, which could change a path after it was read. */
 #include <errno.h>
@@ -51,6 +52,13 @@ enum {
 };
 enum { INTERPRETERS_MAX = 4, PAGE_MIN = 4096, RENAME_SWAPS = 2, SYNC_WAKE_UP = 1 };
 #define SET_LISTENER_FLAGS _IOW ('!', 4, uint64_t)
+
+/* From Linux 5.9 on. */
+typedef struct added_descriptor {
+    uint64_t id;
+    uint32_t flags, source, target, target_flags;
+} added_descriptor;
+#define ADD_DESCRIPTOR _IOW ('!', 3, added_descriptor)
 
 typedef enum call_kind {
     PLAIN,
@@ -250,7 +258,10 @@ typedef struct request {
     char rest[FULL_SIZE]; /* of the path */
     struct stat status;   /* of `at` */
     bool exists;
-    item *copy; /* of `at`; NULL = it is outside the private directory */
+    item *copy;         /* of `at`; NULL = it is outside the private directory */
+    bool only_reads;    /* the call opens a file for reading, */
+    bool is_redirected; /* and `at` is the copy that stands for its path */
+    int descriptor;     /* with which the observer answers it; -1 = none */
 } request;
 
 /* A process that the observer cannot examine would see sparse and missing files. */
@@ -422,6 +433,12 @@ static bool use_rest (request *of, int directory, uint32_t uses)
     const bool is_descriptor = !*of->rest;
     if (!resolve (of, uses))
         return false;
+    if (of->only_reads && !of->is_redirected && !of->exists && !of->copy &&
+        host_lacks_file (of->in, of->at)) {
+        of->is_redirected = true;
+        copy_full_path (of->in, of->at, of->rest);
+        return use_rest (of, directory, uses);
+    }
     uses &= ~(uint32_t)NO_FOLLOW;
     if (of->exists && uses & USE_LOOK && uses & USE_CREATE) /* it will fail */
         uses = USE_LOOK;
@@ -465,6 +482,38 @@ static uint32_t uses_of_open (uint64_t flags)
         return USE_READ | creates | follows;
     const bool appends = (flags & O_ACCMODE) == O_WRONLY && flags & O_APPEND;
     return (appends ? USE_APPEND : USE_WRITE) | creates | follows;
+}
+
+/* Return the errno of the call, or 0. */
+static int use_opened (request *of, const struct call *call, uint64_t flags)
+{
+    const uint32_t uses = uses_of_open (flags);
+    of->only_reads =
+        call->kind == OPENS && (uses & ~(uint32_t)NO_FOLLOW) == USE_READ && !(flags & O_DIRECTORY);
+    if (!use_path (of, call->directory, call->path, uses) || !of->is_redirected || !of->exists)
+        return 0;
+    const char *path = of->copy ? table_key (of->copy) : of->at;
+    if (!S_ISREG (of->status.st_mode)) {
+        copy_abort (of->in, ABORT_HOST_PATH, path);
+        return 0;
+    }
+    const int fd = open (of->at, (int)flags | O_CLOEXEC);
+    if (fd < 0) {
+        if (errno != EACCES)
+            observer_fail (of->in);
+        return EACCES;
+    }
+    added_descriptor added = {
+        .id = of->asked.id, .source = (uint32_t)fd, .target_flags = flags & O_CLOEXEC};
+    while ((of->descriptor = ioctl (of->in->listener, ADD_DESCRIPTOR, &added)) < 0 &&
+           errno == EINTR)
+        continue;
+    const int error = of->descriptor < 0 ? errno : 0;
+    close (fd);
+    if (error && error != EMFILE && error != ENOENT &&
+        error != ESRCH) /* two mean an interrupted call */
+        copy_abort (of->in, ABORT_HOST_PATH, path);
+    return error;
 }
 
 /* The kernel opens the interpreter of a script without a system call. */
@@ -535,7 +584,7 @@ static void use_address (request *of, const struct call *call)
         use_rest (of, AT_FDCWD, call->uses);
 }
 
-/* Return the errno with which the call fails; 0 = the kernel carries it out. */
+/* Return the errno with which the call fails; 0 = it gets `descriptor`, or the kernel carries it out. */
 static int examine (request *of)
 {
     const struct call *call = CALLS;
@@ -552,8 +601,8 @@ static int examine (request *of)
     if (call->kind == OPENS_HOW && !read_memory (of, flags, &flags, sizeof flags))
         return 0;
     if (call->kind == OPENS || call->kind == OPENS_HOW)
-        use_path (of, call->directory, call->path, uses_of_open (flags));
-    else if (call->kind == RENAMES || call->kind == LINKS)
+        return use_opened (of, call, flags);
+    if (call->kind == RENAMES || call->kind == LINKS)
         use_two (of, call, (uint32_t)flags);
     else if (call->kind == OWNS)
         use_owner (of, call, uses);
@@ -580,12 +629,16 @@ void copy_serve (copy_tree *of, const struct pollfd *polled)
         return;
     }
     made.in = of;
+    made.only_reads = made.is_redirected = false;
+    made.descriptor = -1;
     made.asked = (pxi_seccomp_question){0};
     if (ioctl (of->listener, PXI_SECCOMP_RECEIVE, &made.asked) != 0)
         return; /* the caller was interrupted */
     const int error = examine (&made);
     pxi_seccomp_answer answer = {
         .id = made.asked.id, .error = -error, .flags = error ? 0 : PXI_SECCOMP_CONTINUE};
+    if (made.descriptor >= 0)
+        answer = (pxi_seccomp_answer){.id = made.asked.id, .value = made.descriptor};
     if (*of->aborted) /* it may have left the process group */
         kill ((pid_t)made.asked.pid, SIGKILL);
     else

@@ -162,6 +162,8 @@ bool host_has_keys_at (const char *path);
 bool host_is_own (const copy_tree *in, const char *path);
 /* Allow a use of a canonical path outside the private directory, or abort. `status` is NULL if it is missing. */
 void host_use (copy_tree *in, const char *path, const struct stat *status, uint32_t uses);
+/* Return true if a path that this host lacks is a regular file of the user, of which the command may get a copy. */
+bool host_lacks_file (copy_tree *in, const char *path);
 /* Look for outputs that the command has left outside the private directory. */
 void host_find_outputs (copy_tree *in);
 /* Have the commit check that the submitter lacks a path, or add nothing and return its RECORD_FILE. */
