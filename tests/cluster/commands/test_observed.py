@@ -233,6 +233,16 @@ def test_a_call_is_not_advised_to_pass_a_path_as_an_argument(site):
     assert 'argument' not in done.stdout + done.stderr
 
 
+def test_a_traceback_shows_the_users_paths(site):
+    done = site.python('''def fail():
+    raise ValueError
+if __name__ == '__main__':
+    with PeerExecutor(*sys.argv[1:]) as pool:
+        print(pool.submit(fail).exception().__cause__)
+''')
+    assert f'File "{site.work}/main.py"' in done.stdout and 'temporary directory' not in done.stderr, done
+
+
 def lists_late_names(directory):
     directory.mkdir()
     with os.scandir(directory) as entries:

@@ -183,8 +183,8 @@ class Worker(Server):
 
     def pack_error(self, error: BaseException) -> Reply:
         suspect = find_suspect(error, self.root == OBSERVED) if self.is_elsewhere() else None
-        details = AnswerDetails(trace=traceback.format_exc(), suspicion=describe(suspect) if suspect else '',
-                                raised=type(error).__name__)
+        details = AnswerDetails(trace=traceback.format_exc().replace(OBSERVED, ''),
+                                suspicion=describe(suspect) if suspect else '', raised=type(error).__name__)
         with contextlib.suppress(Exception):
             result = dumps(error)
             loads(memoryview(b''.join(result.parts)))
