@@ -3,7 +3,7 @@
  *
  *     task:    length, driven_task, px_data of each value, driven_file of each large file, the names of --spool,
  *              the driver's own bytes
- *     answer:  length, driven_answer, the worker's own bytes
+ *     answer:  length, driven_answer, the worker's own bytes, px_data of each further value
  *
  * A value is a file in the store of a host, named by the id of its px_data. A worker has the store open as descriptor
  * DRIVEN_STORE_FD. The store of peer-run's own slots is the directory of --spool.
@@ -33,8 +33,8 @@ typedef struct driven_worker {
     uint64_t peer; /* 0 = any */
     uint16_t slot; /* 0 = any */
     uint8_t lane;
-    uint8_t gpu; /* its GPU, from 1 on; 0 = none */
-    uint8_t reserved[4];
+    uint8_t gpu;       /* its GPU, from 1 on; 0 = none */
+    uint32_t n_values; /* only in an answer: its further values, which are handled like its first */
 } driven_worker;
 
 enum {
@@ -56,7 +56,7 @@ typedef struct driven_task {
 typedef struct driven_file {
     px_data data; /* set by the root of the job; size 0 = it could not be published */
     char name[DRIVEN_FILE_NAME_SIZE];
-    uint8_t is_reused; /* later tasks will need it, too */
+    uint8_t is_reused; /* later tasks will need it, too; otherwise they may */
 } driven_file;
 
 typedef struct driven_answer {

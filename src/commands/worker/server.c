@@ -578,22 +578,34 @@ static bool open_place (place *of)
     return true;
 }
 
-/* Fill in the head of a driven answer, and publish its value. */
+static void publish (const exchange *of, px_data *value)
+{
+    store_publish (of->work, value);
+    text_add (&of->left->values, (const char *)value, sizeof *value);
+}
+
+/* Fill in the head of a driven answer, and publish its values. */
 static void complete_answer (const exchange *of, const command_result *result)
 {
     driven_answer head;
+    px_data value;
     char *at = of->place->answer + COMMAND_PACKET_HEAD;
     if (of->place->size < COMMAND_PACKET_HEAD + sizeof head)
         return;
     memcpy (&head, at, sizeof head);
-    head.worker = (driven_worker){px_task_peer_id (of->task),
-                                  (uint16_t)result->slot,
-                                  (uint8_t)(result->serial >> COMMAND_LANE_SHIFT),
-                                  (uint8_t)__builtin_ffsll ((long long)of->work->gpus),
-                                  {0}};
-    if (head.value.id) {
-        store_publish (of->work, &head.value);
-        text_add (&of->left->values, (const char *)&head.value, sizeof head.value);
+    const size_t n_values = pxi_min (
+        head.worker.n_values, (of->place->size - COMMAND_PACKET_HEAD - sizeof head) / sizeof value);
+    head.worker =
+        (driven_worker){px_task_peer_id (of->task), (uint16_t)result->slot,
+                        (uint8_t)(result->serial >> COMMAND_LANE_SHIFT),
+                        (uint8_t)__builtin_ffsll ((long long)of->work->gpus), (uint32_t)n_values};
+    if (head.value.id)
+        publish (of, &head.value);
+    for (size_t i = n_values; i; i--) {
+        char *stated = of->place->answer + of->place->size - i * sizeof value;
+        memcpy (&value, stated, sizeof value);
+        publish (of, &value);
+        memcpy (stated, &value, sizeof value);
     }
     of->place->has_suspended = head.n_suspended != 0;
     of->left->is_suspended |= head.is_suspended != 0;
@@ -634,13 +646,14 @@ static void answer (exchange *of, command_result *result, text *to)
     if (of->work->spool_variable && !in_place_fetch_spooled (of->work, of->message, of->size)) {
         of->work->error = errno;
         of->has_host_fault = true;
+        store_release_files (of->work, of->files, of->n_files);
         return;
     }
     of->start_ns = pxi_clock_ns ();
     result->start_ns = pxi_clock_unix_ns ();
     end_kind how = exchange_message (of, result);
     result->run_ns = pxi_clock_ns () - began_ns - of->work->suspension.total_ns;
-    store_drop_files (of->work, of->files, of->n_files);
+    store_release_files (of->work, of->files, of->n_files);
     size_t size = how == END_ANSWERED ? in->size : 0;
     copy_check_answer (in->copy, in->answer, size);
     result->err = how == END_TOO_LARGE ? PX_ETOOBIG : check_size (of->task, to, size);

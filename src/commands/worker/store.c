@@ -30,14 +30,22 @@
 
 #define SPARE "spare"
 
-enum { SPARE_SIZE_MAX = 256 << 20, FREE_MIN = 256 << 20, NAME_SIZE = 64, KEPT_MAX = 1024 };
+enum {
+    SPARE_SIZE_MAX = 256 << 20,
+    FREE_MIN = 256 << 20,
+    NAME_SIZE = 64,
+    KEPT_MAX = 1024,
+    ON_TRIAL_MAX = 32 << 20
+};
 #define KEPT_BYTES_MAX (UINT64_C (4) << 30)
 
-/* A file that a task is fetching, or a reused file of --spool that is here. */
+/* A file that a task is fetching, or a file of --spool that tasks have named. */
 typedef struct entry {
     pxi_list in_list;
     char name[NAME_SIZE];
-    uint64_t size;
+    uint64_t size; /* 0 = it is not here */
+    uint32_t n_users;
+    bool is_reused;
 } entry;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */
@@ -52,15 +60,31 @@ static entry *find (pxi_list *in, const char *name)
     return PXI_LIST_FIND (entry, one, in_list, in, !strcmp (one->name, name));
 }
 
-/* Remove reused files until no more than so many bytes are left. The lock is held. */
-static void evict (uint64_t bytes_max)
+/* Make a file the spare. On ext4, a rename that replaces another file would start writing this one to the disk. */
+static void retire (int store, const char *name, uint64_t size, const char *spare)
 {
-    while (kept_bytes > bytes_max || n_kept >= KEPT_MAX) {
-        entry *oldest = PXI_LIST_FIRST (entry, in_list, &kept);
-        unlinkat (directory, oldest->name, 0);
+    if (size <= SPARE_SIZE_MAX)
+        unlinkat (store, spare, 0);
+    if (size > SPARE_SIZE_MAX || renameat (store, name, store, spare) != 0)
+        unlinkat (store, name, 0);
+}
+
+/* Remove files that no task uses, until no more than so many bytes are left. Files that only one task has used may
+ * never be needed again, so they get little room. The lock is held. */
+static void evict (uint64_t bytes_max, const char *spare)
+{
+    uint64_t on_trial = 0;
+    PXI_LIST_EACH_OF (entry, one, in_list, &kept)
+        on_trial += one->n_users || one->is_reused ? 0 : one->size;
+    PXI_LIST_EACH_OF_SAFE (entry, oldest, in_list, &kept) {
+        const bool is_due = kept_bytes > bytes_max || n_kept >= KEPT_MAX;
+        if (oldest->n_users || !(is_due || (!oldest->is_reused && on_trial > ON_TRIAL_MAX)))
+            continue;
+        retire (directory, oldest->name, oldest->size, spare);
         pxi_list_remove (&oldest->in_list);
         n_kept--;
         kept_bytes -= oldest->size;
+        on_trial -= oldest->is_reused ? 0 : oldest->size;
         free (oldest);
     }
 }
@@ -83,22 +107,13 @@ int store_open (const work *of)
     pthread_mutex_lock (&lock);
     /* An executor that is reused has emptied its TMPDIR after the last job. */
     if (directory && fstat (directory, &status) == 0 && !status.st_nlink) {
-        evict (0);
+        evict (0, SPARE);
         close (directory);
         directory = 0;
     }
     int fd = directory = directory ? directory : open_directory (of);
     pthread_mutex_unlock (&lock);
     return fd;
-}
-
-/* Make a file the spare. On ext4, a rename that replaces another file would start writing this one to the disk. */
-static void retire (int store, const char *name, uint64_t size, const char *spare)
-{
-    if (size <= SPARE_SIZE_MAX)
-        unlinkat (store, spare, 0);
-    if (size > SPARE_SIZE_MAX || renameat (store, name, store, spare) != 0)
-        unlinkat (store, name, 0);
 }
 
 /* Open the spare under a new name if nothing maps it, or else a new file. `spare` may be NULL. */
@@ -184,70 +199,89 @@ static void name_file (const work *of, const driven_file *file, char name[NAME_S
     pxi_format (spare, NAME_SIZE, SPARE "-%u", of->result.slot);
 }
 
-/* Return true if the store has the file already. */
-static bool renew (const char *name)
+/* Return the entry of a file, which is now the most recently used one. NULL = none. The lock is held. */
+static entry *renew (const char *name, bool is_reused)
 {
-    pthread_mutex_lock (&lock);
     entry *found = find (&kept, name);
     if (found) {
         pxi_list_remove (&found->in_list);
         pxi_list_add_last (&kept, &found->in_list);
+        found->is_reused |= is_reused;
     }
-    pthread_mutex_unlock (&lock);
-    return found != NULL;
+    return found;
 }
 
-/* Reused files take at most a quarter of the room that there is, unless a single one needs more. */
-static bool make_room (int store, const driven_file *file)
+/* Reused files take at most a quarter of the room that there is, unless running tasks need more. */
+static bool make_room (int store, uint64_t size, const char *spare)
 {
     struct statvfs disk;
     uint64_t room = fstatvfs (store, &disk) == 0 ? disk.f_bavail * disk.f_frsize : 0;
     pthread_mutex_lock (&lock);
     room = pxi_above (room + kept_bytes, FREE_MIN);
-    evict (pxi_above (pxi_min (room / 4, KEPT_BYTES_MAX), file->is_reused ? file->data.size : 0));
-    bool fits = kept_bytes + file->data.size <= room;
+    evict (pxi_above (pxi_min (room / 4, KEPT_BYTES_MAX), size), spare);
+    bool fits = kept_bytes + size <= room;
     pthread_mutex_unlock (&lock);
     return fits;
 }
 
-/* Without memory, the file stays until the job ends. */
-static void keep (const char *name, uint64_t size)
+/* Keep the file from being evicted, whether or not it is here yet. */
+static void pin (const char *name, const driven_file *file)
+{
+    entry *found = renew (name, true);
+    if (!found && (found = calloc (1, sizeof *found))) {
+        pxi_format (found->name, sizeof found->name, "%s", name);
+        found->is_reused = file->is_reused;
+        n_kept++;
+        pxi_list_add_last (&kept, &found->in_list);
+    }
+    if (found)
+        found->n_users++;
+}
+
+/* Set the size of a file that is here, unless that is 0. Return whether the file is here. */
+static bool note_size (const char *name, uint64_t size)
 {
     pthread_mutex_lock (&lock);
-    entry *added = find (&kept, name) ? NULL : malloc (sizeof *added);
-    if (added) {
-        pxi_format (added->name, sizeof added->name, "%s", name);
-        kept_bytes += added->size = size;
-        n_kept++;
-        pxi_list_add_last (&kept, &added->in_list);
-    }
+    entry *found = find (&kept, name);
+    if (found && !found->size)
+        kept_bytes += found->size = size;
+    const bool is_here = found && found->size;
     pthread_mutex_unlock (&lock);
+    return is_here;
 }
 
 void store_fetch_files (const work *of, const char *files, size_t n)
 {
     driven_file file;
     char name[NAME_SIZE], spare[NAME_SIZE];
+    pthread_mutex_lock (&lock);
     for (size_t i = 0; of->store && i < n && driven_read_file (files, i, &file); i++) {
         name_file (of, &file, name, spare);
-        if (!file.data.size || renew (name) || !make_room (of->store, &file))
+        pin (name, &file);
+    }
+    pthread_mutex_unlock (&lock);
+    for (size_t i = 0; of->store && i < n && driven_read_file (files, i, &file); i++) {
+        name_file (of, &file, name, spare);
+        if (!file.data.size || note_size (name, 0) || !make_room (of->store, file.data.size, spare))
             continue;
         if (fetch_as (of->task, of->store, &file.data, name, spare) != PX_OK)
             return;
-        if (file.is_reused)
-            keep (name, file.data.size);
+        note_size (name, file.data.size);
     }
 }
 
-void store_drop_files (const work *of, const char *files, size_t n)
+void store_release_files (const work *of, const char *files, size_t n)
 {
     driven_file file;
     char name[NAME_SIZE], spare[NAME_SIZE];
+    pthread_mutex_lock (&lock);
     for (size_t i = 0; of->store && i < n && driven_read_file (files, i, &file); i++) {
         name_file (of, &file, name, spare);
-        if (!file.is_reused)
-            retire (of->store, name, file.data.size, spare);
+        entry *found = renew (name, false);
+        if (found && found->n_users)
+            found->n_users--;
     }
+    pthread_mutex_unlock (&lock);
 }
 
 /* ---- values ----------------------------------------------------------------------------------- */

@@ -12,8 +12,8 @@ int store_open (const work *of);
 void store_fetch (const work *of, const char *values, size_t n);
 /* Copy those of `n` files of --spool that the store is missing, as far as there is room. `files` are driven_file. */
 void store_fetch_files (const work *of, const char *files, size_t n);
-/* Remove the copies that only this task needed. */
-void store_drop_files (const work *of, const char *files, size_t n);
+/* The task no longer needs these files. They stay until others need the room. */
+void store_release_files (const work *of, const char *files, size_t n);
 /* Remove `n` values. */
 void store_drop (const work *of, const char *values, size_t n);
 /* Publish the file that a worker has named by value->id, and complete the reference. If that fails, the file is removed

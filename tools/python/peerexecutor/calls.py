@@ -4,7 +4,7 @@ import pickle
 from typing import TYPE_CHECKING, Any, Optional
 
 from .memo import Code
-from .messages import CALL, FILE, FILES_MAX, IS_ANCHORED, NOBODY, TASK, Input, Resumption
+from .messages import CALL, FILE, FILES_MAX, INSIDE_MAX, IS_ANCHORED, NOBODY, SUBTASK_LARGE, TASK, Input, Resumption
 from .protocol import CALL_HEAD
 from .settings import Options
 from .spool import LARGE, Shared
@@ -22,8 +22,10 @@ class Call:
     pickle = b''
     name = b''                             # of its function
     paths = b''                            # among its arguments, each with a NUL byte
-    spooled: Optional[Shared[Any]] = None  # the pickle, if it is large
-    arguments: list[Handle] = []           # values of the futures among its arguments
+    arguments: list[Handle] = []           # values of the futures among its arguments, and then its blobs
+    n_blobs = 0
+    digest = b''                           # the SHA-256 of its whole pickle, if it is to be memoized
+    is_subtask = False
     future: Any = None                     # futures.Result; None for a subtask, and when a value is recomputed
     lanes: 'Lanes'                         # the current ones when the call was submitted
     lane: Optional['Lane'] = None          # in which it waits or runs
@@ -60,29 +62,29 @@ class Call:
         return self.delivered if self.resumption else self.arguments
 
     @property
-    def size(self) -> int:
-        return self.spooled.size if self.spooled else len(self.pickle)
+    def blobs(self) -> list[Handle]:
+        return self.arguments[len(self.arguments) - self.n_blobs:]
 
     def copy(self) -> 'Call':
         """Return a new call of the same function, without its arguments."""
         made = Call(self.code, self.files, self.by_value, self.kind, self.options, False)
-        made.pickle, made.spooled, made.is_urgent = self.pickle, self.spooled, True
-        made.name, made.paths = self.name, self.paths
+        made.pickle, made.n_blobs, made.digest, made.is_urgent = self.pickle, self.n_blobs, self.digest, True
+        made.name, made.paths, made.is_subtask = self.name, self.paths, self.is_subtask
         return made
 
     def may_share(self) -> bool:
         """Return whether the call can be in a batch, which has one list of files and one timeout."""
-        if self.is_alone or self.spooled or len(self.pickle) > SMALL or self.options.timeout or self.options.once:
+        if self.is_alone or len(self.pickle) > SMALL or self.options.timeout or self.options.once:
             return False
         return not (self.arguments or self.delivered) or \
             all(handle.value.data is not None and len(handle.value.data) <= SMALL for handle in self.inputs)
 
     def encode_head(self, is_anchored: bool, files: list[Shared[Any]], references: list[bytes]) -> bytes:
         """Return the beginning of a request whose first call this is. `files` and `references` are of the inputs."""
-        files = [*self.files, *files, *([self.spooled] if self.spooled and not self.resumption else [])]
+        files = list(dict.fromkeys([*self.files, *files])) if files else self.files
         timeout = self.options.timeout
         timeout_ns = int(max(min(timeout - self.seconds, 1e9), 1e-3) * 1e9) if timeout else 0
-        large = [FILE.pack(file.name.encode(), file is not self.spooled) for file in files if file.size >= LARGE]
+        large = [FILE.pack(file.name.encode(), file.is_reused) for file in files if file.size >= LARGE or file.is_blob]
         del large[FILES_MAX:]
         return b''.join([TASK.pack(self.worker, timeout_ns, len(references), IS_ANCHORED * is_anchored, len(large)),
                          *references, *large, '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode()])
@@ -90,8 +92,8 @@ class Call:
     def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
         body = b'' if self.resumption else self.pickle
         details = pickle.dumps((barred, inputs, self.resumption)) if barred or inputs or self.resumption else b''
-        return CALL.pack(by_value or self.by_value, bool(self.spooled), not self.is_wanted, len(details),
-                         len(body)) + details + body
+        stays_from = INSIDE_MAX if self.is_wanted else SUBTASK_LARGE if self.is_subtask else LARGE
+        return CALL.pack(by_value or self.by_value, self.n_blobs, stays_from, len(details), len(body)) + details + body
 
 
 def describe(batch: list[Call]) -> bytes:

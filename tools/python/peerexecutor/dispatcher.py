@@ -33,7 +33,6 @@ class Dispatcher:
         self.deeds: queue.SimpleQueue[Optional[list[tuple[Any, ...]]]] = queue.SimpleQueue()
         self.lock = threading.RLock()  # protects what follows. Ctrl-C cannot leave it held, unlike `with` a Condition
         self.changed = threading.Condition(self.lock)
-        self.n_spooled = 0                          # bytes of large calls so far
         self.futures: dict[Result[Any], None] = {}  # that are not complete, oldest first
         self.is_shut = self.cancels = self.has_ended = False
         self.is_fed = False  # calls keep coming, and all slots have some
@@ -77,12 +76,17 @@ class Dispatcher:
         if self.is_shut:
             raise RuntimeError('cannot schedule new futures after shutdown')
 
-    def wait_for_spool(self) -> None:
-        with self.lock:
-            self.changed.wait_for(lambda: self.n_spooled - self.scheduler.n_unspooled < SPOOLED_MAX or
-                                  is_own_thread() or self.has_ended)
+    def has_room(self, size: int) -> bool:
+        """Beyond SPOOLED_MAX, arguments are written only if a slot would be idle without them."""
+        spooled = list(self.scheduler.spooled.values())
+        return sum(spooled) < SPOOLED_MAX or \
+            len(spooled) <= self.lanes.main.window.slots and size <= self.scheduler.spool.room()
 
-    def add(self, call: Call) -> Result[Any]:
+    def wait_for_spool(self, size: int) -> None:
+        with self.lock:
+            self.changed.wait_for(lambda: self.has_room(size) or is_own_thread() or self.has_ended)
+
+    def add(self, call: Call, n_spooled: int) -> Result[Any]:
         future: Result[Any] = Result(self, call, Handle(call.value))
         call.future, call.lanes = future, self.lanes
         try:
@@ -91,7 +95,8 @@ class Dispatcher:
                 if self.lanes.runner.was_killed() and not is_own_thread():
                     self.renew()
                 call.lanes = self.lanes
-                self.n_spooled += call.spooled.size if call.spooled else 0
+                if n_spooled:
+                    self.scheduler.spooled[call] = n_spooled
                 self.futures[future] = None
                 self.loop.post(self.scheduler.begin, call)
         except KeyboardInterrupt:  # the call may never reach the scheduler

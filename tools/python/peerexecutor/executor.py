@@ -13,15 +13,16 @@ from typing import Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 
 from . import bundle, logs, worker
 from .base import BaseExecutor, is_chunk, name_of_function
+from .blobs import Blobs
 from .callee import find_callee
 from .calls import Call
 from .cluster import Logins, cluster_options, find_page, keeps_host_free, values_of
 from .dispatcher import Dispatcher
 from .futures import Result
 from .hosts import Hosts
-from .memo import Code
+from .memo import Code, digest_call
 from .paths import PathFinder
-from .pickles import Main, dumps
+from .pickles import Main, Pickled, dumps, dumps_to_split
 from .programs import find_program
 from .scheduler import Rules
 from .settings import Options, check
@@ -29,6 +30,7 @@ from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
 from .spool import LARGE, Shared, Spool, make_spool, remove
 from .subtasks import current_executor
 from .transport import OWN_NAME, START, Client, Runner
+from .values import Handle, SpoolShelf
 from .window import KINDS_MAX, kind_of
 from .worker import MIB
 
@@ -90,7 +92,7 @@ class PeerExecutor(BaseExecutor):
     priority       order among your own jobs, from -1000 to 1000: hosts run higher ones first
     job_name       for peer-jobs, peer-top and the dashboard. None = that of the script, or of the first function
     progress       show a bar on standard error
-    result_mib     the largest result. Above 64, other hosts need `peerd --result-mib`
+    result_mib     a limit for the size of a result. None = only memory and disk space
     python         runs the functions. None = the one that runs this process
     environment    variables to set for the workers, in addition to those of this process
     import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle
@@ -99,8 +101,8 @@ class PeerExecutor(BaseExecutor):
 
     def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
                  initializer: Optional[Callable[..., object]] = None, initargs: Iterable[Any] = (),
-                 cluster: Union[str, 'os.PathLike[str]', None] = None, progress: bool = False, result_mib: int = 64,
-                 program: str = 'peer-run', python: Optional[str] = None,
+                 cluster: Union[str, 'os.PathLike[str]', None] = None, progress: bool = False,
+                 result_mib: Optional[int] = None, program: str = 'peer-run', python: Optional[str] = None,
                  environment: Optional[Mapping[str, str]] = None, import_main: bool = True,
                  max_tasks_per_child: Optional[int] = None, mp_context: object = None,
                  ssh: Union[str, Iterable[str], None] = None, launcher: Optional[str] = None,
@@ -128,14 +130,14 @@ class PeerExecutor(BaseExecutor):
         self.release_hosts.atexit = False  # pending calls are awaited at exit; peer-up notices the exit itself
         options = *cluster_options(logins.cluster if logins else cluster), *options
         self.options, self.program = list(map(str, options)), program
-        self.max_workers, self.result_max = max_workers, result_mib * MIB
+        self.max_workers, self.result_max = max_workers, (result_mib or 0) * MIB
         self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
         remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())  # if this constructor fails
         bundle.write(os.path.join(self.spool, OWN_NAME))
         self.files, self.main, self.sources = Spool(self.spool), find_main() if import_main else ('', ''), Sources()
         main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
         self.names = Main(find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None)
-        self.finder = PathFinder(os.getcwd(), os.getcwd())
+        self.finder, self.blobs = PathFinder(os.getcwd(), os.getcwd()), Blobs(SpoolShelf(self.files))
         self.function_names: dict[object, bytes] = {}  # by kind
         self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
         self.calls_max, self.worker_version, self.pid = max_tasks_per_child or 0, find_version(python), os.getpid()
@@ -235,7 +237,8 @@ class PeerExecutor(BaseExecutor):
         if self not in executors and self.pid != os.getpid():
             raise RuntimeError('a forked process cannot use the executor of its parent: create a new one')
         self.dispatcher.refuse_if_shut()
-        pickled, kind = dumps((fn, args, kwargs), self.names), kind_of(fn)
+        pickled = (dumps if options.memoize else dumps_to_split)((fn, args, kwargs), self.names)  # keys stay valid
+        kind = kind_of(fn)
         if pickled.awaited and any(other.owner is not self.dispatcher for other in pickled.awaited):
             raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
         files = self.find_script(kind)
@@ -250,12 +253,22 @@ class PeerExecutor(BaseExecutor):
             call.arguments = [future.as_input(self.names) for future in pickled.awaited]
         if pickled.memmaps:  # recomputing a resident result would write to them again
             call.memmaps, call.is_local, call.is_wanted = pickled.memmaps, True, True
-        if pickled.size >= LARGE:
-            self.dispatcher.wait_for_spool()
-            call.spooled = self.files.add(pickled)
-        else:
+        if options.memoize:
+            call.digest = digest_call(pickled, options)
+        if pickled.size < SpoolShelf.least:
             call.pickle = b''.join(pickled.parts)
-        return self.dispatcher.add(call)
+            return self.dispatcher.add(call, 0)
+        call.pickle, blobs = self.split(pickled)
+        call.arguments, call.n_blobs = call.arguments + blobs, len(blobs)
+        return self.dispatcher.add(call, sum(blob.value.weight for blob in blobs))
+
+    def split(self, pickled: Pickled) -> tuple[bytes, list[Handle]]:
+        if pickled.size >= LARGE:
+            self.dispatcher.wait_for_spool(pickled.size)
+        with contextlib.suppress(OSError):
+            return self.blobs.split(pickled)
+        self.blobs.trim(0, 0)  # the disk may be full
+        return self.blobs.split(pickled)
 
     @property
     def page(self) -> Optional[str]:

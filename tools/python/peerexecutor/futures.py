@@ -1,11 +1,13 @@
 """The futures of a PeerExecutor."""
 
+import mmap
 import time
 from concurrent.futures import CancelledError, Future, InvalidStateError
 from typing import Any, Callable, Generic, Optional, Protocol, TypeVar
 
 from .messages import RESIDENT, with_trace
 from .pickles import Main, dumps, loads, refer_to
+from .spool import view_of
 from .values import Handle, Value, Values
 
 T = TypeVar('T')
@@ -27,9 +29,8 @@ def load(value: Value) -> tuple[Any, Optional[BaseException]]:
             found = loads(memoryview(bytearray(value.data)))
         else:
             assert value.file
-            with open(value.file.path, 'rb') as file:  # a mapping would keep a descriptor for each result
-                file.readinto(buffer := bytearray(value.file.size))
-            found = loads(memoryview(buffer))
+            # Arrays are copied, since a mapping would keep a descriptor and the file's space for each result.
+            found = loads(view_of(open(value.file.path, 'rb'), mmap.ACCESS_READ), bytearray)
     except BaseException as error:
         if isinstance(error, KeyboardInterrupt):
             raise

@@ -1,10 +1,10 @@
 """The joblib backend 'peerexec'. It serves joblib 1.2, which polls results, and later ones, which use callbacks."""
 
+import math
 import os
 import sys
 import threading
 import time
-import weakref
 from typing import Any, Iterable, Optional
 
 from joblib import register_parallel_backend  # type: ignore
@@ -48,8 +48,8 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         self.pool: Optional[Pool] = None
         self.key: object = None  # equal for pools that can replace each other
         self.identity = object()
-        self.share_above: Optional[int] = None  # bytes of an array; None = never
-        self.shared: dict[int, tuple[object, object]] = {}  # by the id of an array: a weak reference, and its Shared
+        self.protect_above: Optional[int] = None  # bytes of an array; None = never
+        self.n_slots, self.submit_s = 1, math.inf  # the least CPU time that submitting a batch has taken
 
     def effective_n_jobs(self, n_jobs: Optional[int]) -> int:
         if n_jobs == 0:
@@ -96,7 +96,8 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         if n == 1:
             raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
         self.terminate()
-        self.parallel, self.share_above = parallel, max_nbytes if mmap_mode == 'r' else None
+        self.parallel, self.protect_above = parallel, max_nbytes if mmap_mode == 'r' else None
+        self.n_slots = n
         self.settings = self.settings_for(None if n_jobs in (None, -1) else n)
         self.open_pool()
         return n
@@ -112,26 +113,29 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
                 self.pool.executor.names = NAMES
             return self.pool
 
-    def share(self, pool: Pool, value: Any) -> Any:
-        """Send a large array once, and let workers map it read-only, as joblib's own process backends do."""
-        if self.share_above is None or type(value) is not getattr(sys.modules.get('numpy'), 'ndarray', None) or \
-                value.nbytes <= self.share_above or value.dtype.hasobject or not value.flags.forc or \
+    def protect(self, value: Any, views: dict[int, Any]) -> Any:
+        """Make a large array read-only, as joblib's own process backends do, so that a write fails as it does there."""
+        if self.protect_above is None or type(value) is not getattr(sys.modules.get('numpy'), 'ndarray', None) or \
+                value.nbytes <= self.protect_above or value.dtype.hasobject or not value.flags.forc or \
                 memmaps.find_memmap(value) is not None:
             return value
-        key, shared = id(value), self.shared
-        if key not in shared:
-            try:
-                shared[key] = weakref.ref(value, lambda _: shared.pop(key, None)), pool.executor.share(value)
-            except OSError:  # joblib expects no exception here; the call will report a full disk
-                return value
-        return shared[key][1]
+        view = views.setdefault(id(value), value.view())
+        view.flags.writeable = False
+        return view
 
     def submit(self, func: Any, callback: Callback = None) -> AsyncResult[list[Any]]:
-        pool = self.open_pool()
-        func.items = [(function, tuple(self.share(pool, value) for value in arguments),
-                       {name: self.share(pool, value) for name, value in keywords.items()})
+        pool, began, views = self.open_pool(), time.thread_time(), dict[int, Any]()
+        func.items = [(function, tuple(self.protect(value, views) for value in arguments),
+                       {name: self.protect(value, views) for name, value in keywords.items()})
                       for function, arguments, keywords in func.items]
-        return pool.apply_async(func, callback=callback, error_callback=callback)
+        result = pool.apply_async(func, callback=callback, error_callback=callback)
+        self.submit_s = min(self.submit_s, time.thread_time() - began)
+        return result
+
+    def batch_completed(self, batch_size: int, duration: float) -> None:
+        """Each batch compares its arrays with those that were sent. Let batches grow until that keeps no slot idle."""
+        least = 4 * self.submit_s * self.n_slots if self.submit_s < math.inf else 0
+        super().batch_completed(batch_size, duration / max(least / self.MIN_IDEAL_BATCH_DURATION, 1))
 
     apply_async = submit  # its name before joblib 1.5
 
@@ -141,19 +145,19 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         return out
 
     def stop_call(self) -> None:
-        self.shared = {}  # the script may change the arrays before the next call
+        self.submit_s = math.inf
 
     def terminate(self) -> None:
         """Keep the pool for the next Parallel. The one that it replaces is closed with its last reference."""
         with lock:
             if self.pool:
                 idle[:] = [(self.key, self.pool)]
-            self.pool, self.shared = None, {}
+            self.pool = None
         self.reset_batch_stats()
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
         with lock:
-            pool, self.pool, self.shared = self.pool, None, {}
+            pool, self.pool = self.pool, None
         if pool:
             pool.terminate()
 

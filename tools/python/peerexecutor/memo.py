@@ -12,6 +12,8 @@ import weakref
 from typing import TYPE_CHECKING, Any, Optional
 
 from .hosts import log
+from .pickles import Pickled
+from .settings import Options
 from .spool import Shared, remove
 
 if TYPE_CHECKING:
@@ -25,6 +27,16 @@ SIZE_MAX = 4 << 30  # bytes of all files; the least recently used ones are remov
 
 def digest_of(*parts: object) -> bytes:
     return hashlib.sha256(ascii(parts).encode()).digest()
+
+
+def digest_call(pickled: Pickled, options: Options) -> bytes:
+    """Return what identifies the function and the arguments of a memoized call."""
+    if not options.memoize:
+        return b''
+    digest = hashlib.sha256()
+    for part in pickled.parts:
+        digest.update(part)
+    return digest.digest()
 
 
 class Code:
@@ -67,9 +79,9 @@ class Memo:
         """The call's inputs are on this host."""
         version = call.options.memoize
         return digest_of(call.code.origin, version if isinstance(version, str) else call.code.digest,
-                         self.digest_file(call.spooled) if call.spooled else hashlib.sha256(call.pickle).digest(),
+                         call.digest,
                          [self.digest_file(file) for file in call.files[1:]],
-                         [self.digest_value(handle.value) for handle in call.arguments]).hex()
+                         [self.digest_value(handle.value) for handle in call.arguments[:-call.n_blobs or None]]).hex()
 
     def read(self, key: str) -> Optional[bytes]:
         with contextlib.suppress(OSError), open(os.path.join(self.directory, key), 'rb') as file:

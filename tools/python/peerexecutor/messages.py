@@ -19,12 +19,15 @@ FILE = struct.Struct('<64x31s?')        # driven_file: the name, and whether lat
 FILES_MAX = 256                         # of them in a request
 STORE_FD, STORE_VARIABLE, FILE_PREFIX = 4, 'PEEREXEC_STORE', 'spool-'
 
-# Whether the call has functions by value; whether it is in the last file; whether a large result may stay on the
-# worker; the sizes of the details and of the pickle.
-CALL = struct.Struct('<???II')
-# driven_answer: the worker, the px_data of the last result, whether any of these calls is suspended, and how many the
-# worker keeps in all. Then the worker's token and host.
-ANSWER = struct.Struct('<16s64sII8s32s')
+# Whether the call has functions by value; how many of its inputs, the last ones, are blobs; the size from which on its
+# result stays on the worker; the sizes of the details and of the pickle.
+CALL = struct.Struct('<?BIII')
+INSIDE_MAX = 60 << 20  # bytes of a result inside an answer, within the default limit of peers
+# driven_answer: the worker, the number of blobs, the px_data of the last result, whether any of these calls is
+# suspended, and how many the worker keeps in all. Then the worker's token and host. The px_data of the blobs end the
+# packet.
+ANSWER = struct.Struct('<12sI64sII8s32s')
+SUBTASK_LARGE = 1 << 14  # bytes from which on the arguments and results of subtasks stay on the workers
 # The Status; the elapsed and CPU seconds; the peak memory in KiB, or 0 if neither was measured; and the sizes of the
 # details and of the pickle.
 OUTCOME = struct.Struct('<BffIII')
@@ -44,7 +47,7 @@ class Status(enum.IntEnum):
 
 
 class Stored(NamedTuple):
-    """A pickle in a file."""
+    """A pickle or a blob in a file."""
     name: str
     is_in_store: bool  # of the host; otherwise in the spool directory
 
@@ -62,6 +65,8 @@ class Resumption(NamedTuple):
     frame: bytes
     resident: list[int]   # indices of subtasks that have returned, and whose results stay where they are
     delivered: list[int]  # of those whose outcomes are the inputs
+    is_void: bool         # the arguments of a subtask are lost, so the call has to end and start again
+    may_store: bool       # the arguments of further subtasks may stay on the worker
 
 
 class RequestDetails(NamedTuple):
@@ -76,7 +81,10 @@ class Subtask(NamedTuple):
     kind: object
     inputs: tuple[int, ...]  # indices of earlier subtasks
     options: Any
-    is_wanted: bool          # as in Call
+    is_wanted: bool          # the parent will read the result
+    blobs: tuple[int, ...]   # their numbers: first come the parent's own, then those that it has published
+    digest: int              # of the contents of the blobs
+    memo: bytes              # as Call.digest
 
 
 class Suspension(NamedTuple):
@@ -86,6 +94,8 @@ class Suspension(NamedTuple):
     released: list[int]  # subtasks whose futures are gone
     awaited: int         # a subtask whose result is needed, ANY or ALL
     timeout: Optional[float]
+    n_blobs: int = 0           # of those in the answer, which this call has published
+    forgotten: list[int] = []  # blobs that no further subtask will use
 
 
 class AnswerDetails(NamedTuple):
@@ -108,6 +118,11 @@ class Answer(NamedTuple):
     peak_kib: int
     details: AnswerDetails
     pickle: bytes
+    blobs: list[bytes] = []  # their px_data
+
+
+class InputLost(BaseException):
+    """Arguments of a subtask were lost with the host of its parent. This ends the parent, which then starts again."""
 
 
 class RemoteTraceback(Exception):

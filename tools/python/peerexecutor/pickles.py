@@ -1,6 +1,7 @@
 """Pickles whose large buffers are not copied."""
 
 import contextlib
+import datetime
 import functools
 import importlib
 import pickle
@@ -12,6 +13,8 @@ from typing import Any, Callable, NamedTuple, Optional, Union
 
 Part = Union[bytes, memoryview]
 ALIGNMENT = 64
+COLUMN_MIN = 1 << 14
+IMMUTABLE = frozenset([str, bytes, int, float, bool, type(None), datetime.date, datetime.datetime])
 
 
 class Pickled(NamedTuple):
@@ -22,6 +25,12 @@ class Pickled(NamedTuple):
     shared: list[Any]   # instances of Shared
     awaited: list[Any]  # futures, which the pickle names by their index here
     memmaps: list[Any] = []  # those that are passed by reference
+
+
+def is_text_column(array: Any) -> bool:
+    """Return whether this is a long NumPy array of immutable objects, as pandas has for strings."""
+    return type(array).__module__ == 'numpy' and array.dtype.kind == 'O' and array.size >= COLUMN_MIN and \
+        IMMUTABLE.issuperset(map(type, array.flat))
 
 
 class Main:
@@ -42,20 +51,25 @@ class Main:
     def owns(self, value: Any) -> bool:
         return isinstance(value, (type, types.FunctionType)) and value.__module__ == '__main__'
 
+    def reduce_other(self, value: Any) -> Any:
+        if pickling.nests and type(value).__name__ == 'ndarray' and is_text_column(value):
+            return pickle.loads, (pickle.dumps(value, 5),)  # which makes it one part, the same in every call
+        return self.reduce(value) if self.reduce else NotImplemented
+
     @functools.cached_property
     def pickler(self) -> Callable[..., pickle.Pickler]:
         def reducer_override(_: object, value: Any) -> Any:
             if self.owns(value) and not self.is_in_workers(value):
                 raise pickle.PicklingError(f'workers cannot import {value.__qualname__}')
-            return self.reduce(value) if self.reduce else NotImplemented
-        if self.guarded == frozenset() and not self.reduce:
+            return self.reduce_other(value)
+        if self is WHOLE:
             return pickle.Pickler
         return type('Pickler', (pickle.Pickler,), {'reducer_override': reducer_override})
 
     def cloud_pickler(self) -> Optional[Callable[..., pickle.Pickler]]:
         """cloudpickle would send all of __main__ by value, with copies of the submitter's globals."""
         def reducer_override(pickler: Any, value: Any) -> Any:
-            if self.reduce and (reduced := self.reduce(value)) is not NotImplemented:
+            if (reduced := self.reduce_other(value)) is not NotImplemented:
                 return reduced
             is_named = self.owns(value) and self.is_in_workers(value)
             return NotImplemented if is_named else base.reducer_override(pickler, value)
@@ -71,6 +85,8 @@ WHOLE = Main(frozenset())
 class Pickling(threading.local):
     named: Optional[tuple[list[Any], ...]] = None  # the shared objects, futures and memmaps in the present pickle
     load: Any = None                               # returns the value of such a future, by its index
+    view: Any = None                               # returns the bytes of a blob, by its index
+    nests = False                                  # the pickle will be split into blobs
 
 
 pickling = Pickling()
@@ -123,6 +139,14 @@ def find_cloudpickle() -> Optional[types.ModuleType]:
     return None
 
 
+def dumps_to_split(value: Any, main: Main) -> Pickled:
+    outer, pickling.nests = pickling.nests, True
+    try:
+        return dumps(value, main)
+    finally:
+        pickling.nests = outer
+
+
 def dumps(value: Any, main: Main = WHOLE) -> Pickled:
     try:
         return dump(value, main.pickler, False)
@@ -133,7 +157,8 @@ def dumps(value: Any, main: Main = WHOLE) -> Pickled:
     return dump(value, pickler, True)
 
 
-def loads(view: memoryview) -> Any:
+def loads(view: memoryview, take: Callable[[memoryview], Any] = memoryview) -> Any:
+    """`take` returns the buffer that an array gets for its part of the view."""
     if PLAIN.unpack_from(view)[0] == 1:
         return pickle.loads(view[PLAIN.size:])
     first, *sizes = struct.unpack_from(f'>{struct.unpack_from(">Q", view)[0]}Q', view, 8)
@@ -141,5 +166,5 @@ def loads(view: memoryview) -> Any:
     buffers, at = [], begin + first
     for size in sizes:
         at += -at % ALIGNMENT + size
-        buffers.append(view[at - size:at])
+        buffers.append(take(view[at - size:at]))
     return pickle.loads(view[begin:begin + first], buffers=buffers)

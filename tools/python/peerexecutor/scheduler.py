@@ -18,7 +18,7 @@ from .hosts import Hosts, is_surely_hosts
 from .lanes import Lane
 from .loop import Loop
 from .memo import Memo
-from .messages import NO_VALUE, NOBODY, REFERENCE, Answer, Status
+from .messages import NO_VALUE, NOBODY, REFERENCE, Answer, InputLost, Status
 from .protocol import ONLY_CALL
 from .settings import DEFAULTS
 from .spool import Spool
@@ -49,7 +49,8 @@ class Scheduler:
         self.lanes: dict[Lane, None] = {}  # in which calls wait
         self.n_sent = self.n_suspended = 0
         self.deeds: list[tuple[Any, ...]] = []  # functions that may run the user's code, with their arguments
-        self.n_unspooled = 0                    # bytes of the script's large calls that have finished
+        self.spooled: dict[Call, int] = {}      # bytes that the script's unfinished calls have added; it adds entries
+        self.n_unspooled = 0                    # entries that were removed
 
     # ---- towards a worker ----
 
@@ -70,18 +71,23 @@ class Scheduler:
 
     def awaits_inputs(self, call: Call) -> bool:
         is_needed_here = bool(call.options.memoize and not call.key)
-        for handle in call.inputs:
-            if not self.values.prepare(handle.value, is_needed_here):
+        for index, handle in enumerate(call.inputs):
+            if not self.values.prepare(handle.value, is_needed_here and index < len(call.inputs) - call.n_blobs):
                 call.n_awaited += 1
                 handle.value.await_(functools.partial(self.count_input, call))
         return call.n_awaited > 0
 
-    def ends_early(self, call: Call) -> bool:
-        """Finish a call whose input has failed, or whose result is memoized."""
+    def inherits_failure(self, call: Call) -> bool:
         for value in (handle.value for handle in call.arguments):
             if value.has_failed():
                 self.finish(call, value.data, value.trace, value.error)
                 return True
+        return False
+
+    def ends_early(self, call: Call) -> bool:
+        """Finish a call whose input has failed, or whose result is memoized."""
+        if self.inherits_failure(call):
+            return True
         if call.options.memoize and not call.key:
             key = self.memo.find_key(call)
             if (data := self.memo.read(key)) is not None:
@@ -152,8 +158,11 @@ class Scheduler:
 
     def starts(self, call: Call) -> bool:
         """Return False if the call was cancelled, or if one of its inputs was lost, while it waited."""
-        if call.is_over or (call.arguments or call.delivered) and self.awaits_inputs(call):
+        if call.is_over or (call.arguments or call.delivered) and (
+                self.awaits_inputs(call) or not call.resumption and self.inherits_failure(call)):
             return False
+        if call.children and call.resumption and any(handle.value.is_void() for handle in call.delivered):
+            call.children.void()
         has_begun, call.has_begun = call.has_begun, True
         if not has_begun and (future := call.future):
             if not future.set_running_or_notify_cancel():
@@ -228,16 +237,21 @@ class Scheduler:
         call.seconds += answer.seconds
         lane.window.learn(call.kind, answer.seconds, len(answer.pickle), not (call.children or details.suspension))
         if details.suspension:
-            self.suspend(call, answer)
+            self.suspend(call, lane, answer)
+        elif call.children and call.children.is_void:
+            if answer.reference != NO_VALUE:
+                self.values.discard(lane.runner, answer)
+            self.restart(call)
         else:
             self.ended(call, lane, answer)
 
-    def suspend(self, call: Call, answer: Answer) -> None:
+    def suspend(self, call: Call, lane: Lane, answer: Answer) -> None:
         assert answer.details.suspension
         self.n_suspended += call.worker == NOBODY
         call.cpu_seconds += answer.cpu_seconds
         call.worker, call.resumption, call.delivered = answer.worker, None, []
         call.children = call.children or Children(call, self)
+        call.children.blobs += [self.values.of_blob(reference, lane.runner, answer) for reference in answer.blobs]
         try:
             call.children.suspend(answer.details.suspension)
         except OSError as error:  # the spool directory is full
@@ -373,7 +387,7 @@ class Scheduler:
         if not call.is_over:
             if not call.is_cancelled:
                 self.values.resolve(call.value, data, trace, error)
-                if trace or error is not None and not isinstance(error, concurrent.futures.CancelledError):
+                if trace or error is not None and not isinstance(error, (concurrent.futures.CancelledError, InputLost)):
                     kind = answer.details.raised if answer else 'an input has failed' if trace else type(error).__name__
                     call.lanes.progress.fail(call.number, answer, kind, trace or str(error))
             self.close(call)
@@ -388,9 +402,9 @@ class Scheduler:
         self.leave_worker(call)
         if call.children:
             self.loop.soon(call.children.close)
-        if call.spooled and call.future:
-            self.n_unspooled += call.spooled.size
-        call.files, call.pickle, call.spooled, call.arguments, call.children = [], b'', None, [], None
+        if call.n_blobs and self.spooled.pop(call, 0):
+            self.n_unspooled += 1
+        call.files, call.pickle, call.arguments, call.children = [], b'', [], None
         call.memmaps = []
         self.report(call)
 

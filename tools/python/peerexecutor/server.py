@@ -9,6 +9,7 @@ subtasks start, and asks for the resumption at once. Until that arrives, other r
 
 import collections
 import contextlib
+import errno
 import io
 import itertools
 import os
@@ -22,8 +23,8 @@ from typing import Any, NamedTuple, NoReturn, Optional
 
 from . import store
 from .logs import Forwarder
-from .messages import (ANSWER, ANY, CALL, FILE, LENGTH, NO_VALUE, NOBODY, OUTCOME, REFERENCE, TASK,
-                       AnswerDetails, RequestDetails, Status)
+from .messages import (ANSWER, ANY, CALL, FILE, INSIDE_MAX, LENGTH, NO_VALUE, NOBODY, OUTCOME, REFERENCE, TASK,
+                       AnswerDetails, Input, RequestDetails, Status)
 from .pickles import Part, Pickled
 
 DETACH_S = 0.005  # for which submitted subtasks wait for further ones
@@ -38,10 +39,11 @@ class Request(NamedTuple):
     """One call of a batch."""
     names: list[str]  # of files in the spool directory: this package, the script, and what the call needs
     by_value: bool
-    stays: bool
+    n_blobs: int
+    stays_from: int   # bytes of the result
     is_timed: bool
     details: RequestDetails
-    call: Optional[memoryview]  # None = it is in the last file
+    call: memoryview
 
 
 class Reply(NamedTuple):
@@ -53,11 +55,12 @@ class Reply(NamedTuple):
 
 class Frame:
     """A call in progress."""
-    __slots__ = 'request', 'names', 'subtasks', 'key', 'mail'
+    __slots__ = 'request', 'names', 'blobs', 'subtasks', 'key', 'mail'
 
     def __init__(self, request: Request) -> None:
         self.request: Optional[Request] = request  # that awaits an answer; None = the call is suspended or detached
         self.names: list[str] = []                 # as in its first request; empty while the script is loaded
+        self.blobs: list[Input] = []               # among its inputs
         self.subtasks: Any = None                  # subtasks.Subtasks, from their first use on
         self.key: bytes
         self.mail: queue.SimpleQueue[Request]      # resumptions that the call has not read
@@ -76,6 +79,7 @@ class Server:
         self.batch: collections.deque[Request] = collections.deque()  # calls that have not been read
         self.batch_at = self.call_at = 0.0                            # when the batch and its last call began
         self.parts: list[Part] = []                                   # of its answer so far
+        self.blobs: list[bytes] = []                                  # that the host is to publish with it
         self.size, self.has_suspended = 0, False
         self.own = threading.local()  # `frame` of each thread
         self.lock = threading.Lock()  # protects what follows, and the requests of frames that have subtasks
@@ -93,6 +97,12 @@ class Server:
     def leave(why: str) -> NoReturn:
         raise NotImplementedError
 
+    def check_inside(self, subject: str, size: int, limit: int) -> None:
+        """Raise an error if bytes that could not be stored do not fit into an answer either."""
+        if size > (limit or INSIDE_MAX):
+            raise OSError(errno.ENOSPC, f'{subject} {size} bytes, for which {self.host} has no room: free some space in '
+                                        '/dev/shm or $TMPDIR there')
+
     # ---- packets ----
 
     def read_batch(self) -> None:
@@ -108,13 +118,13 @@ class Server:
         names, at = packet[begin:end].decode().split('\0'), end + 2
         self.batch_at = time.monotonic()
         while at < len(packet):
-            by_value, is_spooled, stays, told, size = CALL.unpack_from(packet, at)
+            by_value, n_blobs, stays_from, told, size = CALL.unpack_from(packet, at)
             at += CALL.size + told + size
             details = RequestDetails(*pickle.loads(packet[at - size - told:at - size])) if told else NO_DETAILS
             if told and (why := details.barred.get(self.host)):
                 self.leave(why)
-            self.batch.append(Request(names, by_value, stays, timeout_ns > 0, details,
-                                      None if is_spooled else memoryview(packet[at - size:at])))
+            self.batch.append(Request(names, by_value, n_blobs, stays_from, timeout_ns > 0, details,
+                                      memoryview(packet[at - size:at])))
 
     def read(self) -> Request:
         if not self.batch:
@@ -149,11 +159,12 @@ class Server:
         if goes_on:
             return
         self.flush_prints()
-        self.answers.write(LENGTH.pack(ANSWER.size + self.size) + ANSWER.pack(
-            NOBODY, reference, self.has_suspended, len(self.frames), self.token, self.host.encode()))
-        self.answers.writelines(self.parts)
+        self.answers.write(LENGTH.pack(ANSWER.size + self.size + len(self.blobs) * REFERENCE.size) + ANSWER.pack(
+            NOBODY, len(self.blobs), reference, self.has_suspended, len(self.frames), self.token, self.host.encode()))
+        self.answers.writelines(self.parts + self.blobs)
         self.answers.flush()
         self.batch.clear()
+        self.blobs.clear()
         self.parts, self.size, self.has_suspended, self.has_answered = [], 0, False, True
 
     def flush_prints(self) -> None:

@@ -8,14 +8,14 @@ import os
 import shutil
 import tempfile
 import weakref
-from typing import Any, Callable, Generic, TypeVar
+from typing import Any, BinaryIO, Callable, Generic, TypeVar
 
 from .messages import FILE_PREFIX, STORE_FD
-from .pickles import Pickled, loads, pickling
+from .pickles import Part, Pickled, loads, pickling
 
 T = TypeVar('T')
-LARGE = 1 << 20          # bytes from which on arguments go by a file
-SPOOLED_MAX = 256 << 20  # bytes of such files; submit () waits while there are more
+LARGE = 1 << 20          # bytes from which on arguments go by a file, and results stay on their host
+SPOOLED_MAX = 256 << 20  # bytes of such arguments, above which submit () may wait
 LOADED_MAX = 16          # shared objects that a worker keeps
 FOLDER = os.environ.get('PEEREXEC_SPOOL', '')  # in a worker
 has_store = False                              # the same
@@ -23,6 +23,8 @@ has_store = False                              # the same
 
 class Shared(Generic[T]):
     """Stands for an object in arguments: see PeerExecutor.share (). Its file goes with the last reference."""
+    is_blob = False
+    is_reused = True  # hosts are to keep it
 
     def __init__(self, path: str, pickled: Pickled) -> None:
         """Without parts, the caller puts the file in place."""
@@ -50,8 +52,13 @@ class Spool:
     def add(self, pickled: Pickled) -> Shared[Any]:
         return Shared(f'{self.path}/{next(self.numbers)}', pickled)
 
-    def add_bytes(self, data: bytes, by_value: bool = False) -> Shared[Any]:
-        return self.add(Pickled([data], len(data), by_value, [], []))
+    def add_bytes(self, *parts: Part) -> Shared[Any]:
+        return self.add(Pickled(list(parts), sum(map(len, parts)), False, [], []))
+
+    def room(self) -> int:
+        """Return the bytes that can be added before the file system is half full."""
+        disk = shutil.disk_usage(self.path)
+        return disk.free - disk.total // 2
 
     def share(self, pickled: Pickled) -> Shared[Any]:
         return Shared(f'{self.path}/shared-{next(self.shared_numbers)}', pickled)
@@ -77,22 +84,38 @@ def make_spool(is_shared: bool) -> str:
     return os.path.realpath(tempfile.mkdtemp(prefix=f'{prefix}{os.getpid()}-', dir=within))
 
 
-def map_stored(name: str, access: int) -> memoryview:
-    with open(os.open(name, os.O_RDONLY, dir_fd=STORE_FD), 'rb', 0) as file:
-        with contextlib.suppress(OSError):  # without locks, no file is reused
-            fcntl.flock(file, fcntl.LOCK_SH)  # which lasts as long as the mapping
-        if not os.path.samestat(os.fstat(file.fileno()), os.stat(name, dir_fd=STORE_FD)):
-            raise FileNotFoundError(name)  # it was dropped before the lock, and may have other contents now
-        return memoryview(mmap.mmap(file.fileno(), 0, access=access))
+def open_stored(name: str) -> BinaryIO:
+    file = open(os.open(name, os.O_RDONLY, dir_fd=STORE_FD), 'rb')
+    with contextlib.suppress(OSError):  # without locks, no file is reused
+        fcntl.flock(file, fcntl.LOCK_SH)  # which lasts as long as a mapping
+    with contextlib.suppress(FileNotFoundError):
+        if os.path.samestat(os.fstat(file.fileno()), os.stat(name, dir_fd=STORE_FD)):
+            return file
+    file.close()
+    raise FileNotFoundError(name)  # it was dropped before the lock, and may have other contents now
 
 
-def map_file(name: str, access: int = mmap.ACCESS_READ) -> memoryview:
+def open_file(name: str) -> BinaryIO:
     """Another host has large files in its store, if there was room."""
     if has_store:
         with contextlib.suppress(FileNotFoundError):
-            return map_stored(FILE_PREFIX + name, access)
-    with open(os.path.join(FOLDER, name), 'rb') as file:
-        return memoryview(mmap.mmap(file.fileno(), 0, access=access))
+            return open_stored(FILE_PREFIX + name)
+    return open(os.path.join(FOLDER, name), 'rb')
+
+
+def view_of(file: BinaryIO, access: int = mmap.ACCESS_COPY) -> memoryview:
+    """Close the file, and return its bytes. Pages of a large one are copied only when they are written. A small one is
+    read, since each mapping keeps a descriptor."""
+    with file:
+        if (size := os.fstat(file.fileno()).st_size) >= LARGE:
+            return memoryview(mmap.mmap(file.fileno(), 0, access=access))
+        view = memoryview(bytearray(size))
+        file.readinto(view)  # type: ignore[attr-defined]
+        return view.toreadonly() if access == mmap.ACCESS_READ else view
+
+
+def map_file(name: str) -> memoryview:
+    return view_of(open_file(name), mmap.ACCESS_READ)
 
 
 class Loaded:
@@ -117,5 +140,4 @@ def load_shared(name: str) -> Any:
 
 
 def load_copy(name: str) -> Any:
-    """Pages of arrays are copied only when they are written."""
-    return loads(map_file(name, mmap.ACCESS_COPY))
+    return loads(view_of(open_file(name)))

@@ -3,13 +3,12 @@
 import contextlib
 import fcntl
 import importlib
-import mmap
 import os
-from typing import Any, Optional
+from typing import Any, BinaryIO, Optional, Sequence
 
 from . import spool
 from .messages import REFERENCE, STORE_FD, STORE_VARIABLE, Input, Raised, Stored, name_of, with_trace
-from .pickles import Pickled, loads
+from .pickles import Part, loads
 
 FREE_MIN = 256 << 20  # bytes that values leave free on their file system
 REUSED_MAX = 256 << 20
@@ -52,19 +51,19 @@ def reuse_memory(size: int) -> None:
                 mallopt(M_TRIM_THRESHOLD, 2 * size + (2 << 20))
 
 
-def keep(result: Pickled) -> Optional[bytes]:
+def keep(parts: Sequence[Part], size: int) -> Optional[bytes]:
     """Write a value, and return the reference that the host completes. None = there is no room."""
     if not spool.has_store:
         return None
     reference = REFERENCE.pack(0, int.from_bytes(os.urandom(8), 'big') | 1)
     try:
         disk = os.fstatvfs(STORE_FD)
-        if disk.f_bavail * disk.f_frsize < result.size + FREE_MIN:
+        if disk.f_bavail * disk.f_frsize < size + FREE_MIN:
             return None
         with open(create(name_of(reference)), 'wb') as file:
-            file.writelines(result.parts)
+            file.writelines(parts)
             file.truncate()
-        reuse_memory(result.size)
+        reuse_memory(size)
         return reference
     except OSError:
         with contextlib.suppress(OSError):
@@ -77,12 +76,19 @@ def is_missing(value: Input) -> bool:
         spool.has_store and os.access(value.name, os.F_OK, dir_fd=STORE_FD))
 
 
+def open_input(value: Input) -> BinaryIO:
+    assert isinstance(value, Stored)
+    return spool.open_stored(value.name) if value.is_in_store else spool.open_file(value.name)
+
+
+def view(value: Input) -> memoryview:
+    return spool.view_of(open_input(value))
+
+
 def load(value: Input) -> Any:
     """Return a copy of the value, or of the exception. Pages of stored arrays are copied only when they are written."""
     if isinstance(value, bytes):
         return loads(memoryview(bytearray(value)))
     if isinstance(value, Raised):
         return with_trace(load(value.pickle), value.trace)
-    if not value.is_in_store:
-        return spool.load_copy(value.name)
-    return loads(spool.map_stored(value.name, mmap.ACCESS_COPY))
+    return loads(view(value))

@@ -12,14 +12,18 @@ from typing import Any, Callable, Optional, TypeVar
 
 from . import store
 from .base import BaseExecutor, is_chunk
-from .messages import ALL, ANY, RESIDENT, Raised, Subtask, Suspension
-from .pickles import dumps, refer_to
+from .blobs import Blobs
+from .memo import digest_call
+from .messages import ALL, ANY, INSIDE_MAX, RESIDENT, InputLost, Raised, Subtask, Suspension
+from .pickles import Pickled, dumps, refer_to
 from .server import Frame, Request, Server
 from .settings import Options
+from .shelf import Blob, StoreShelf
 from .spool import Loaded
 from .window import kind_of
 
 T = TypeVar('T')
+CROWD = 1024  # unfinished subtasks of a call, beyond which only large arguments are stored: a peer serves 32,768 files
 
 
 def identity(value: T) -> T:
@@ -122,7 +126,9 @@ class Subtasks(BaseExecutor):
         self.unsent_at = 0.0  # when the first of these was submitted
         self.cancelled: list[tuple[int, bool]] = []
         self.released: list[int] = []
-        self.has_returned = self.is_closed = False
+        self.shelf = StoreShelf(frame.blobs)
+        self.blobs: Optional[Blobs[Blob]] = None  # from the first large argument on
+        self.has_returned = self.is_closed = self.is_void = False
         self.waiting = threading.RLock()  # threads of the call take turns
 
     def __reduce__(self) -> tuple[Callable[[], BaseExecutor], tuple[()]]:
@@ -131,6 +137,8 @@ class Subtasks(BaseExecutor):
     def check_usable(self) -> None:
         if self.is_closed or os.getpid() != self.server.pid:
             raise RuntimeError('an executor of subtasks works only within its own call: use current_executor()')
+        if self.is_void:
+            raise InputLost
 
     def by_name(self, value: Any) -> Any:
         """A shared object that the call has got is not sent again."""
@@ -147,13 +155,28 @@ class Subtasks(BaseExecutor):
         pickled = dumps((fn, args, kwargs))
         if any(other.owner is not self for other in pickled.awaited):
             raise pickle.PicklingError('a future of another call cannot be an argument: give its result()')
-        if pickled.size > self.server.result_max // 2:
+        if self.server.result_max and pickled.size > self.server.result_max // 2:
             raise ValueError(f'the arguments of a subtask have {pickled.size} bytes, more than half of result_mib: '
                              'pass the future of a subtask that makes them, or raise the limit')
-        subtask = Subtask(b''.join(pickled.parts), pickled.by_value, kind_of(fn, hash),
-                          tuple(other.index for other in pickled.awaited), options, is_chunk(fn))
+        with self.shelf.lock:
+            pickle_, blobs = self.split(pickled)
+            self.server.check_inside('the arguments of a subtask have', len(pickle_), self.server.result_max)
+            return self.add(Subtask(pickle_, pickled.by_value, kind_of(fn, hash),
+                                    tuple(other.index for other in pickled.awaited), options, is_chunk(fn),
+                                    tuple(blob.number for blob in blobs), hash(tuple(blob.digest for blob in blobs)),
+                                    digest_call(pickled, options)))
+
+    def split(self, pickled: Pickled) -> tuple[bytes, list[Blob]]:
+        if pickled.size < self.shelf.least:
+            return b''.join(pickled.parts), []
+        self.blobs = self.blobs or self.shelf.make_cache()
+        self.shelf.is_crowded = len(self.unfinished) > CROWD
+        return self.blobs.split(pickled)
+
+    def add(self, subtask: Subtask) -> Future[Any]:
         with self.server.lock:
-            future: SubtaskFuture[T] = SubtaskFuture(self, self.n_submitted)
+            self.shelf.settle(self.n_submitted)
+            future: SubtaskFuture[Any] = SubtaskFuture(self, self.n_submitted)
             self.futures[future.index] = weakref.ref(future)
             self.unfinished.add(future.index)
             self.n_submitted += 1
@@ -169,21 +192,26 @@ class Subtasks(BaseExecutor):
 
     def report(self, awaited: int, timeout: Optional[float]) -> Suspension:
         """Take the subtasks that fit into one answer. Releases and cancellations follow the last subtask."""
-        n, room = 0, self.server.result_max // 2
-        while n < len(self.unsent) and (room := room - len(self.unsent[n].pickle) - 100 * bool(n)) >= 0:
+        n, room = 0, (self.server.result_max or INSIDE_MAX) // 2
+        while n < len(self.unsent) and ((room := room - len(self.unsent[n].pickle) - 200) >= 0 or not n):
             n += 1
         sent, self.unsent = self.unsent[:n], self.unsent[n:]
+        published, forgotten = self.shelf.report(self.n_submitted - len(self.unsent))
+        self.server.blobs += published
         if self.unsent:
-            return Suspension(self.frame.key, sent, [], [], ANY, 0)
+            return Suspension(self.frame.key, sent, [], [], ANY, 0, len(published), forgotten)
         cancelled = [self.cancelled.pop() for _ in range(len(self.cancelled))]
         released = [self.released.pop() for _ in range(len(self.released))]
         for index in released:
             del self.futures[index]
-        return Suspension(self.frame.key, sent, cancelled, released, awaited, timeout)
+        return Suspension(self.frame.key, sent, cancelled, released, awaited, timeout, len(published), forgotten)
 
     def receive(self, request: Request) -> None:
         resumption = request.details.resumption
         assert resumption
+        self.is_void, self.shelf.may_store = resumption.is_void, resumption.may_store
+        if self.is_void:
+            raise InputLost
         for index, given in [*((index, None) for index in resumption.resident),
                              *zip(resumption.delivered, request.details.inputs)]:
             if future := index in self.futures and self.futures[index]():
@@ -229,6 +257,7 @@ class Subtasks(BaseExecutor):
         with self.waiting:
             with self.server.lock:
                 self.unsent, self.is_closed = [], True
+                self.shelf.close()
             while not self.frame.request:
                 self.server.suspend(self.frame, ANY, 0)
 

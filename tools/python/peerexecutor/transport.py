@@ -20,7 +20,7 @@ from typing import Any, Callable, Optional, Protocol
 from . import logs, protocol
 from .interrupts import Sentinel
 from .loop import Loop, own_thread, start_thread
-from .messages import ANSWER, NO_VALUE, OUTCOME, Answer, AnswerDetails
+from .messages import ANSWER, NO_VALUE, OUTCOME, REFERENCE, Answer, AnswerDetails
 from .protocol import COMPLETION, COMPLETION_HEAD, HEADER, REQUEST
 
 CHUNK = 1 << 18     # bytes of one read
@@ -82,14 +82,20 @@ def read_some(source: int) -> bytes:
 
 
 def read_answers(view: memoryview, at: int, end: int) -> list[Answer]:
-    worker, reference, _, _, token, name = ANSWER.unpack_from(view, at)
+    worker, n_blobs, reference, _, _, token, name = ANSWER.unpack_from(view, at)
     at, host, answers = at + ANSWER.size, name.rstrip(b'\0').decode(), []
+    worker += bytes(4)
+    blob_at = end = end - n_blobs * REFERENCE.size
     while at < end:
         status, seconds, cpu, peak, told, size = OUTCOME.unpack_from(view, at)
         at += OUTCOME.size + told + size
         details = pickle.loads(view[at - size - told:at - size]) if told else NO_DETAILS
+        blobs = []
+        for _ in range(details.suspension.n_blobs) if n_blobs and details.suspension else ():
+            blobs.append(bytes(view[blob_at:blob_at + REFERENCE.size]))
+            blob_at += REFERENCE.size
         answers.append(Answer(worker, NO_VALUE if at < end else reference, token, host, status, seconds, cpu, peak,
-                              details, bytes(view[at - size:at])))
+                              details, bytes(view[at - size:at]), blobs))
     return answers
 
 

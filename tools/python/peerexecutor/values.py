@@ -1,7 +1,9 @@
 """The outcomes of calls, as other calls use them. A large result is resident: it stays in the store of its host.
 
 A Value knows where its bytes are, and keeps its lineage: the call that made it, and that call's input values. Futures
-and unfinished calls hold Handles. With the last handle the bytes are dropped, and the lineage can recompute them."""
+and unfinished calls hold Handles. With the last handle the bytes are dropped, and the lineage can recompute them.
+
+The blobs of a call (blobs.py) are values, too. They have no lineage."""
 
 import collections
 import concurrent.futures
@@ -11,14 +13,14 @@ import os
 import pickle
 import shutil
 import weakref
-from typing import TYPE_CHECKING, Any, Callable, NamedTuple, Optional
+from typing import TYPE_CHECKING, Any, BinaryIO, Callable, NamedTuple, Optional, Sequence
 
 from .hosts import Hosts, describe
 from .loop import Loop
-from .messages import DROPS, IS_ANCHORED, REFERENCE, TASK, Answer, Input, Raised, Stored, name_of
-from .pickles import Pickled, dumps
+from .messages import DROPS, IS_ANCHORED, REFERENCE, TASK, Answer, Input, InputLost, Raised, Stored, name_of
+from .pickles import Part, Pickled, dumps
 from .protocol import LOST, NO_OPTIONS, SUCCEEDED
-from .spool import Shared, Spool, remove
+from .spool import LARGE, Shared, Spool, remove
 from .transport import Runner
 
 if TYPE_CHECKING:
@@ -57,6 +59,10 @@ class Value:
     def has_failed(self) -> bool:
         return bool(self.trace) or self.error is not None
 
+    def is_void(self) -> bool:
+        """Return whether this is a lost blob, or the outcome of a call that needed one."""
+        return isinstance(self.error, InputLost)
+
     def is_here(self) -> bool:
         return self.data is not None or self.error is not None or self.file is not None
 
@@ -79,6 +85,35 @@ class Handle:
     def __init__(self, value: Value) -> None:
         self.value = value
         value.handle = weakref.ref(self)
+
+
+class SpoolShelf:
+    """Keeps the blobs of the script's calls in the spool directory: see blobs.Shelf."""
+    least, sure = ARGUMENT_MAX, LARGE
+
+    def __init__(self, spool: Spool) -> None:
+        self.spool = spool
+
+    def write(self, parts: Sequence[Part], size: int) -> Handle:
+        value = Value()
+        value.is_pending, value.weight, value.file = False, size, self.spool.add_bytes(*parts)
+        value.file.is_blob, value.file.is_reused = True, False
+        return Handle(value)
+
+    def open(self, blob: Handle) -> BinaryIO:
+        assert blob.value.file
+        return open(blob.value.file.path, 'rb')
+
+    def reuse(self, blob: Handle) -> None:
+        """It is kept anyway, so it adds nothing to a lineage."""
+        assert blob.value.file
+        blob.value.file.is_reused, blob.value.weight = True, 0
+
+    def forget(self, blob: Handle) -> None:
+        pass
+
+    def room(self) -> int:
+        return min(shutil.disk_usage(self.spool.path).total // 8, 4 << 30)
 
 
 class Values:
@@ -136,7 +171,7 @@ class Values:
         value.reference, value.host, value.is_relayed, value.digest = answer.reference, answer.host, False, b''
         self.add_place(value, runner, answer.worker)
         value.lineage = Lineage(call.copy(), inputs)
-        value.weight = LINEAGE_BYTES + call.size + sum(one.weight for one in inputs if not one.lineage) + \
+        value.weight = LINEAGE_BYTES + len(call.pickle) + sum(one.weight for one in inputs if not one.lineage) + \
             max([one.weight for one in inputs if one.lineage], default=0)
         self.large.add(value)
         handle = value.handle()
@@ -145,6 +180,16 @@ class Values:
             value.await_(functools.partial(self.cut, handle))
             return self.fetch(value)
         self.wake(value)
+
+    def of_blob(self, reference: bytes, runner: Runner, answer: Answer) -> Handle:
+        """Return a blob that a suspended call has left on its host."""
+        handle = Handle(value := Value())
+        value.is_pending, value.host = False, answer.host
+        if REFERENCE.unpack(reference)[0]:  # otherwise it could not be published, and counts as lost
+            value.reference = reference
+            self.add_place(value, runner, answer.worker)
+            self.release(value)
+        return handle
 
     def cut(self, handle: Handle) -> None:
         """Keep the file of a value in place of its lineage."""
@@ -218,7 +263,8 @@ class Values:
 
     def compute(self, value: Value) -> None:
         """Run the call of a value again. The last attempts send the result, in case that hosts cannot serve it."""
-        assert value.lineage
+        if not value.lineage:
+            return self.resolve(value, None, error=InputLost(f'the arguments of a subtask were lost on {value.host}'))
         call = value.lineage.call.copy()
         call.value, call.arguments = value, list(map(self.hold, value.lineage.inputs))
         call.is_wanted = value.n_losses > 2

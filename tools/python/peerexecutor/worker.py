@@ -19,7 +19,7 @@ from .messages import NO_VALUE, AnswerDetails, Status
 from .pickles import Pickled, dumps, loads, pickling
 from .server import Frame, Reply, Request, Server
 from .sources import AUTHKEY, Script, attribute, is_installed
-from .spool import FOLDER, LARGE, load_copy, map_file
+from .spool import FOLDER, load_copy, map_file
 
 MIB = 1 << 20
 EXIT_UNFIT = 69  # tells peer-run that this host cannot help
@@ -173,12 +173,13 @@ class Worker(Server):
         if self.failure:
             raise self.failure
 
-    def pack(self, result: Pickled, stays: bool) -> Reply:
-        if result.size > self.result_max - (1 << 12):  # peer-run adds some
+    def pack(self, result: Pickled, stays_from: int) -> Reply:
+        if self.result_max and result.size > self.result_max - (1 << 12):  # peer-run adds some
             raise ValueError(f'the result has {result.size} bytes, and the limit is {self.result_max // MIB}'
-                             ' MiB: see PeerExecutor(result_mib=...), and peerd --result-mib on other hosts')
-        if stays and result.size >= LARGE and (reference := store.keep(result)):
+                             ' MiB: see PeerExecutor(result_mib=...)')
+        if result.size >= stays_from and (reference := store.keep(result.parts, result.size)):
             return Reply(RETURNED, reference=reference)
+        self.check_inside('the result has', result.size, self.result_max)
         return Reply(RETURNED, None, result, NO_VALUE)
 
     def pack_error(self, error: BaseException) -> Reply:
@@ -198,15 +199,18 @@ class Worker(Server):
             if request.is_timed and not self.has_answered:  # peer-run times no first request, which includes the start
                 return Reply(Status.DEFERRED)
             frame.names = request.names
-            pickling.load = lambda index: store.load(request.details.inputs[index])
-            function, arguments, keywords = loads(request.call) if request.call else load_copy(request.names[-1])
+            if inputs := request.details.inputs:
+                frame.blobs = inputs[len(inputs) - request.n_blobs:]
+                pickling.load = lambda index: store.load(inputs[index])
+                pickling.view = lambda index: store.view(inputs[index])
+            function, arguments, keywords = loads(request.call)
             value = function(*arguments, **keywords)
             if frame.subtasks:
                 frame.subtasks.join()
-            return self.pack(dumps(value), request.stays)
+            return self.pack(dumps(value), request.stays_from)
         except BaseException as error:
             if not self.script_name or isinstance(error, ImportError) and not function and self.is_elsewhere():
                 self.leave(f'its Python says: {error}')
             return self.pack_error(error)
         finally:
-            pickling.load = None
+            pickling.load = pickling.view = None
