@@ -88,6 +88,8 @@ test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeo
   args: [files('tools/manual_mistakes.py'), meson.project_build_root()])
 test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-process-pool', pytest, args: files('commands/test_process_pool.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-shared', pytest, args: files('commands/test_shared.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peerd, peer_run, peer_up, px_command, px_exec])
 test('cluster-exports', pytest, args: files('commands/test_exports.py'), protocol: 'tap', suite: 'cluster',

@@ -97,6 +97,14 @@ void driver_complete (struct run *in, const struct command *of, const fleet_end 
         in->driver.kill_ns = 0;
 }
 
+bool driver_is_exit (const struct run *in, const queue_item *item)
+{
+    driven_task head = {0};
+    if (in->settings.fleet.head.is_driven && item->inputs.block)
+        driven_read (item->inputs.block, item->inputs.block_size, &head);
+    return head.flags & DRIVEN_EXITS;
+}
+
 static void pending_free (pending *of)
 {
     pxi_list_remove (&of->in_driver);
@@ -110,7 +118,7 @@ static void complete_unstarted (struct run *in, pending *of, driver_status statu
 {
     channel_complete (&in->driver.channel, of->item.number, (driver_completion){.status = status},
                       why, NULL, 0);
-    in->driver.n_requests--;
+    in->driver.n_requests -= !driver_is_exit (in, &of->item);
     pending_free (of);
 }
 
@@ -172,7 +180,6 @@ static bool take_request (struct run *in, channel_message *from)
     made->options = options;
     channel_take (from, made->need, options.need_size);
     pxi_list_add_last (&in->driver.pending, &made->in_driver);
-    in->driver.n_requests++;
     const char *fault = options.flags & ~DRIVER_FLAGS ? "the request has unknown flags"
                         : *made->need && !pxi_need_check (made->need, why) ? why
                         : options.flags & DRIVER_HAS_CALL ? read_call (from, &made->call)
@@ -180,6 +187,7 @@ static bool take_request (struct run *in, channel_message *from)
     made->options.flags &= (uint16_t)~DRIVER_HAS_CALL;
     if (!fault)
         fault = read_input (in, from, &made->item.inputs);
+    in->driver.n_requests += !driver_is_exit (in, &made->item);
     if (fault)
         complete_unstarted (in, made, DRIVER_REFUSED, fault);
     return true;

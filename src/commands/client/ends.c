@@ -299,9 +299,12 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
     in->n_sent_home += command->was_sent_home;
     forget_files (ended);
     const command_result *result = ended->result;
-    report_end (in->report, name_of_host (in, command, result), result ? result->run_ns : 0,
-                death->exit_code || death->signal);
-    run_report (in, command, ended, death);
+    const bool is_counted = !driver_is_exit (in, &command->item);
+    if (is_counted) {
+        report_end (in->report, name_of_host (in, command, result), result ? result->run_ns : 0,
+                    death->exit_code || death->signal);
+        run_report (in, command, ended, death);
+    }
     /* --resume skips what the job log lists, so the files of --results come first. An output that is not saved is
      * printed, and its command is not logged unless it must not run twice. */
     bool has_files =
@@ -310,7 +313,7 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
     bool is_finished = !has_files || is_saved || in->settings.fleet.head.once;
     /* A driver learns from the exit code that the whole run has failed. */
     bool is_logged = result ? is_finished : !in->settings.fleet.head.is_driven;
-    if (in->log && is_logged && !(command->was_attached && in->settings.appends))
+    if (in->log && is_logged && is_counted && !(command->was_attached && in->settings.appends))
         write_log (in, command, death, result);
     if (in->kept && result && ended->verdict.answer == COMMIT_DONE)
         kept_settle (in->kept, command, death->exit_code || death->signal);

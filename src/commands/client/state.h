@@ -234,6 +234,8 @@ void released_serve (struct run *in, bool is_readable);
 /* Fill a free command with the next request that can start. */
 queue_answer driver_next (struct run *in, struct command *next);
 void driver_notify (struct run *in, driver_kind kind, uint64_t id, const void *bytes, size_t size);
+/* Return true for a DRIVEN_EXITS, which is no command of the user: it is neither counted nor logged. */
+bool driver_is_exit (const struct run *in, const queue_item *item);
 /* Send the completion for the final end of a command, which has a result. */
 void driver_complete (struct run *in, const struct command *of, const fleet_end *ended,
                       const control_death *death);

@@ -42,6 +42,8 @@ enum {
         1, /* the task runs at `worker` unless that is lost, and never speculatively */
     DRIVEN_DROPS =
         2, /* the host removes the values instead of fetching them. The answer is empty */
+    /* `worker` exits when it has read the task, and the host sends an empty answer afterwards. No worker is started */
+    DRIVEN_EXITS = 0x100,
 };
 
 typedef struct driven_task {

@@ -13,7 +13,8 @@
  * In a virtual root, and in observed copy mode, the requests of one piece are one transaction. If it is not
  * committed, the program is killed, since its memory may hold what it read.
  *
- * Programs end with their job: the executor then ends all processes that its tasks have started (libexec/reaper.c). */
+ * Programs end with their job: the executor then ends all processes that its tasks have started (libexec/reaper.c). A
+ * driver can have them exit before, with a last task whose commit has the files that they flush. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -76,6 +77,7 @@ typedef struct place {
     off_t n_told; /* bytes of it that belong to earlier tasks */
     char *answer; /* as far as it has come */
     size_t size, room;
+    uint64_t exit_number;      /* of the task at which its program has exited; 0 = none */
     atomic_bool has_suspended; /* its program keeps tasks that will be resumed */
 } place;
 
@@ -636,11 +638,41 @@ static bool take_values (exchange *of, command_result *result, text *to)
     return true;
 }
 
+/* Have the program of a DRIVEN_EXITS exit, and add an empty answer. If that task runs again, it was not committed. */
+static void retire (exchange *of, command_result *result, text *to)
+{
+    place *in = of->place;
+    pxi_child_death death;
+    const uint64_t number = of->request->number;
+    of->start_ns = pxi_clock_ns ();
+    of->timeout_ns = of->work->driven.timeout_ns;
+    result->start_ns = pxi_clock_unix_ns ();
+    if (work_wanted_slot (of->work) && in->program) {
+        const end_kind how = converse (of);
+        end (of, how == END_SILENT || how == END_UNREAD, &death);
+        in->exit_number = number;
+        if (how == END_LATE || death.signal)
+            say (in, "a worker on %s did not finish its exit, so its files may be incomplete\n",
+                 result->peer);
+    } else if (work_wanted_slot (of->work) && in->exit_number == number) {
+        say (in,
+             "the files that a worker on %s wrote at its exit are lost, because another process "
+             "changed them too: give each worker its own files\n",
+             result->peer);
+    }
+    result->run_ns = pxi_clock_ns () - of->start_ns;
+    add_result (to, in, result, 0);
+}
+
 /* Have the program answer one message, and add the result. */
 static void answer (exchange *of, command_result *result, text *to)
 {
     place *in = of->place;
     uint64_t began_ns = pxi_clock_ns ();
+    if (of->work->driven.flags & DRIVEN_EXITS) {
+        retire (of, result, to);
+        return;
+    }
     if (of->work->plan->is_driven && take_values (of, result, to))
         return;
     if (of->work->spool_variable && !in_place_fetch_spooled (of->work, of->message, of->size)) {

@@ -69,9 +69,6 @@ class Dispatcher:
     def expect(self, n_more: int) -> None:
         self.loop.post(self.lanes.progress.expect, n_more)
 
-    def is_busy(self) -> bool:
-        return bool(self.futures)
-
     def refuse_if_shut(self) -> None:
         if self.is_shut:
             raise RuntimeError('cannot schedule new futures after shutdown')
@@ -132,8 +129,13 @@ class Dispatcher:
             self.completer.join()
 
     def terminate(self) -> None:
+        """If no call is running, the workers flush their files, or complete the exit that shutdown () has begun."""
         with self.lock:
-            for runner in self.runners if self.futures else ():
+            is_idle, exits = all(future.done() for future in list(self.futures)), self.scheduler.exits
+            exits.is_wanted &= is_idle
+            exits.is_orderly &= self.is_shut
+            self.shutdown(wait=False, cancel_futures=True)
+            for runner in () if is_idle else self.runners:
                 runner.process.terminate()
 
     # ---- in the event loop ----
@@ -204,6 +206,7 @@ class Dispatcher:
                 self.turn()
             with self.lock:
                 self.has_ended = True
+            self.scheduler.exits.begin()
             self.lanes.close()
             while any(runner.exit_code is None for runner in self.runners):
                 self.turn()

@@ -8,6 +8,7 @@ import pickle
 import subprocess
 import sys
 import threading
+import time
 import weakref
 from typing import Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 
@@ -36,6 +37,7 @@ from .worker import MIB
 
 T = TypeVar('T')
 FEW_MODULES = 32  # of the user: up to so many are checked for a reload even within a series of calls
+SERIES_S = 0.001  # for each of these modules: how long a series of calls goes on without any other check
 
 executors: set['PeerExecutor'] = set()  # those whose calls have not all ended
 
@@ -97,6 +99,7 @@ class PeerExecutor(BaseExecutor):
     environment    variables to set for the workers, in addition to those of this process
     import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle
     max_tasks_per_child  calls after which a worker is replaced. None = workers live as long as the executor
+    exit_timeout   seconds that a worker gets for its threads and atexit handlers when it exits. None = no limit
     mp_context     is accepted and ignored: workers start as with `spawn`"""
 
     def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
@@ -106,7 +109,8 @@ class PeerExecutor(BaseExecutor):
                  environment: Optional[Mapping[str, str]] = None, import_main: bool = True,
                  max_tasks_per_child: Optional[int] = None, mp_context: object = None,
                  ssh: Union[str, Iterable[str], None] = None, launcher: Optional[str] = None,
-                 priority: Optional[int] = None, job_name: Optional[str] = None) -> None:
+                 priority: Optional[int] = None, job_name: Optional[str] = None,
+                 exit_timeout: Optional[float] = 10) -> None:
         if worker.current and worker.current.is_loading:
             raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
         if options and isinstance(options[0], int):
@@ -117,6 +121,8 @@ class PeerExecutor(BaseExecutor):
             raise TypeError('max_tasks_per_child must be an integer')
         if max_tasks_per_child is not None and max_tasks_per_child < 1:
             raise ValueError('max_tasks_per_child must be >= 1')
+        if not (exit_timeout is None or isinstance(exit_timeout, (int, float)) and 0 < exit_timeout < 1e9):
+            raise ValueError(f'exit_timeout must be a positive number of seconds, or None, not {exit_timeout!r}')
         if initializer is not None and not callable(initializer):
             raise TypeError('initializer must be a callable')
         if not (found := find_program(program)):
@@ -146,6 +152,8 @@ class PeerExecutor(BaseExecutor):
         self.code: Code
         self.state: object = None      # of this process, when the script was made
         self.last_kind: object = None
+        self.last_call: Callable[[], Optional[Call]] = lambda: None
+        self.check_at = 0.0
         sys.modules['__mp_main__'] = sys.modules['__main__']  # the workers' name for the script, as in multiprocessing
         self.limit = ['-j', str(max_workers)] if max_workers and max_workers < len(os.sched_getaffinity(0)) else []
         self.found, self.progress, self.cwd = os.path.abspath(found), progress, os.getcwd()
@@ -155,8 +163,9 @@ class PeerExecutor(BaseExecutor):
         self.variables, self.workers_cwd = worker_environment(self.more_variables), self.cwd
         is_bound = keeps_host_free(self.options) or bool(values_of(self.options, '--need'))
         counts = progress or not {'--bar', '--eta', '--progress'}.isdisjoint(self.options)  # peer-run counts requests
-        self.dispatcher = Dispatcher(self.launch, self.end, self.files, Hosts(not max_tasks_per_child),
-                                     Rules(max_workers, '--once' in self.options, is_bound, not counts), name_script())
+        self.rules = Rules(max_workers, '--once' in self.options, is_bound, not counts, exit_timeout)
+        self.dispatcher = Dispatcher(self.launch, self.end, self.files, Hosts(not max_tasks_per_child), self.rules,
+                                     name_script())
         remove_spool.detach()
         executors.add(self)
         self.dispatcher.start()
@@ -200,24 +209,28 @@ class PeerExecutor(BaseExecutor):
             self.dispatcher.restart()
 
     def find_script(self, kind: object) -> list[Shared[Any]]:
-        """Look for new and reloaded modules. Return the files of all calls."""
+        """Look for new, reloaded and patched modules. Return the files of all calls."""
         with self.lock:
-            is_series = kind == self.last_kind and self.dispatcher.is_busy() and len(self.sources.specs) > FEW_MODULES
-            self.last_kind = kind
+            last, now, n_modules = self.last_call(), time.monotonic(), len(self.sources.specs)
+            is_series = kind == self.last_kind and now < self.check_at and last and not last.is_over
+            is_new = (not is_series or n_modules <= FEW_MODULES) and self.sources.update()
+            if not is_series:
+                is_new |= self.sources.take_patches()
+                self.last_kind, self.check_at = kind, now + SERIES_S * n_modules
             if not self.script:
                 self.take_environment()
             has_managers = 'multiprocessing.managers' in sys.modules
             state = sys.path, logs.glance(), has_managers
-            if not is_series and self.sources.update() or state != self.state:
+            if is_new or state != self.state:
                 self.state = None  # so an interrupt loses no news
                 if has_managers and not os.path.exists(path := os.path.join(self.spool, AUTHKEY)):
                     with open(path, 'wb') as file:
                         file.write(sys.modules['multiprocessing'].current_process().authkey)
-                script = Script(self.sources.files, self.sources.loads, [os.path.abspath(path) for path in sys.path],
+                script = Script(self.sources.files, self.sources.edits, [os.path.abspath(path) for path in sys.path],
                                 sys.argv, '' if values_of(self.options, '--workdir', '--wd') else self.workers_cwd,
                                 *self.main, self.spool, sys.version_info[:2], self.worker_version, self.result_max,
                                 self.initializer[0].name if self.initializer else '', self.calls_max,
-                                logs.find_levels(), has_managers)
+                                self.rules.exit_timeout, logs.find_levels(), has_managers)
                 self.code = Code((self.main, self.workers_cwd, self.worker_version), dict(self.sources.files),
                                  (list(sys.argv), self.more_variables))
                 self.script = [self.files.add(dumps(tuple(script))),
@@ -246,6 +259,7 @@ class PeerExecutor(BaseExecutor):
             self.dispatcher.rename(name_of_function(fn))
         files = [*files, *dict.fromkeys(pickled.shared)] if pickled.shared else files
         call = Call(self.code, files, pickled.by_value, kind, options, is_chunk(fn))
+        self.last_call = weakref.ref(call)
         callee = find_callee(fn, args, kwargs)
         call.name = self.name_of(callee, kind if callee is fn else kind_of(callee))
         call.paths = self.finder.find(pickled, fn, args, kwargs)
@@ -306,7 +320,6 @@ class PeerExecutor(BaseExecutor):
     def terminate_workers(self) -> None:
         """Shut down, cancel the calls that wait, and stop those that run on any host."""
         if self.pid == os.getpid():
-            self.dispatcher.shutdown(wait=False, cancel_futures=True)
             self.dispatcher.terminate()
 
     kill_workers = terminate_workers

@@ -1,5 +1,6 @@
 """Judges hosts: whether one is to blame for an exception, and whether its workers were restarted."""
 
+import contextlib
 import errno
 import importlib.util
 import logging
@@ -8,6 +9,8 @@ import traceback
 from typing import Optional
 
 DISK_ERRORS = errno.ENOSPC, errno.EDQUOT, errno.EROFS
+LOOPBACK = r'localhost|\b127\.\d+\.\d+\.\d+|(?<![\da-f:])::1?(?![\da-f:])|\b0\.0\.0\.0'
+REFUSED = 'a service on localhost has refused its connection'  # a suspicion that is no fault of the host
 log = logging.getLogger('peerexecutor')
 
 
@@ -28,6 +31,39 @@ def find_suspect(error: Optional[BaseException], sees_files: bool) -> Optional[B
     return None
 
 
+def is_refusal(error: BaseException) -> bool:
+    """The exception of a socket has no address, so look for one in its traceback. If there is none, assume localhost.
+    Clients that are written in C, and programs, only give a text."""
+    if isinstance(error, OSError) and error.errno in (errno.ECONNREFUSED, errno.EADDRNOTAVAIL):  # the last without IPv6
+        found = [frame.f_locals.get(name) for frame, _ in traceback.walk_tb(error.__traceback__)
+                 for name in ('address', 'sa')]
+        hosts = [address[0] for address in found if type(address) is tuple and address and type(address[0]) is str]
+        return bool(re.search(f'{LOOPBACK}|^$', hosts[-1])) if hosts else error.errno == errno.ECONNREFUSED
+    with contextlib.suppress(Exception):
+        text = f'{error} {getattr(error, "stderr", "")}'.lower()
+        return bool(re.search(r"connection refused|connect call failed|(can't|failed to) connect to", text) and
+                    re.search(LOOPBACK, text))
+    return False
+
+
+def was_refused(error: BaseException) -> bool:
+    """In a remote worker: return whether this chain or group has a refusal by a service on localhost."""
+    errors = [error]
+    for one in errors:
+        if is_refusal(one):
+            return True
+        members = getattr(one, 'exceptions') if any(kind.__name__ == 'BaseExceptionGroup'
+                                                    for kind in type(one).__mro__) else ()
+        errors += [other for other in (one.__cause__ or one.__context__, *members)
+                   if other is not None and all(other is not seen for seen in errors)]
+    return False
+
+
+def find_suspicion(error: BaseException, sees_files: bool) -> str:
+    suspect = find_suspect(error, sees_files)
+    return describe(suspect) if suspect else REFUSED if was_refused(error) else ''
+
+
 def is_surely_hosts(error: Optional[BaseException]) -> bool:
     """Return whether that is clear without running the call here."""
     if isinstance(error, ModuleNotFoundError):
@@ -46,6 +82,7 @@ class Hosts:
         self.workers: set[bytes] = set()
         self.slots: set[object] = set()
         self.reported: set[str] = set()
+        self.refused: set[bytes] = set()  # names of functions
         self.reports_restarts = reports_restarts
         self.has_reported_loss = self.has_reported_memmap = False
 
@@ -73,6 +110,14 @@ class Hosts:
             log.warning('peerexecutor: calls that get a writable memmap (%s) run on this host only, whatever their '
                         "options are: to use other hosts, open it with mode='r' and return the results",
                         filename or 'a file without a name')
+
+    def note_refusal(self, function: bytes, host: str, is_retried: bool) -> None:
+        if function not in self.refused:
+            self.refused.add(function)
+            log.warning('peerexecutor: %s has failed on %s, where %s; %s. To use a service from all hosts, connect to '
+                        "its host's name", function.decode(errors='replace') or 'a call', host, REFUSED,
+                        'such calls run again on this host' if is_retried else
+                        'its options do not let it run again on this host')
 
     def judge(self, host: str, suspicion: str, trace: str) -> None:
         """A call that failed on that host has run here, with this traceback."""

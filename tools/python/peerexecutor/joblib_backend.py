@@ -1,5 +1,6 @@
 """The joblib backend 'peerexec'. It serves joblib 1.2, which polls results, and later ones, which use callbacks."""
 
+import hashlib
 import math
 import os
 import sys
@@ -13,7 +14,7 @@ from joblib._parallel_backends import (AutoBatchingMixin, FallbackToBackend, Par
 
 from . import memmaps, worker
 from .outcomes import AsyncResult, Callback
-from .pickles import Main
+from .pickles import Main, dumps
 from .pool import Pool
 
 NAMES = Main(None, memmaps.reduce)  # workers do not run the script
@@ -32,6 +33,12 @@ def after_fork() -> None:
 os.register_at_fork(after_in_child=after_fork)
 
 
+def start_pool(settings: dict[str, Any]) -> Pool:
+    pool = Pool(**settings)
+    pool.executor.names, pool.dispatcher.exits_in_order = NAMES, True  # nobody closes the last pool
+    return pool
+
+
 class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
     """Further keywords of parallel_config () are those of Pool, as in parallel_config('peerexec', cluster='lab')."""
 
@@ -47,7 +54,6 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         self.settings: dict[str, Any] = {}  # of the pool that the current Parallel needs
         self.pool: Optional[Pool] = None
         self.key: object = None  # equal for pools that can replace each other
-        self.identity = object()
         self.protect_above: Optional[int] = None  # bytes of an array; None = never
         self.n_slots, self.submit_s = 1, math.inf  # the least CPU time that submitting a batch has taken
 
@@ -72,7 +78,7 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
                 key = self.key_of(settings)
                 pool = next((pool for other, pool in [(self.key, self.pool), *idle] if pool and other == key), None)
                 if not pool:
-                    pool = Pool(**settings)
+                    pool = start_pool(settings)
                     idle[:] = idle or [(key, pool)]
                 counted[hosts] = time.monotonic() + FRESH_S, pool._processes
             return counted[hosts][1]
@@ -82,8 +88,10 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         return {**self.keywords, 'processes': processes, 'environment': environment, 'import_main': False}
 
     def key_of(self, settings: dict[str, Any]) -> object:
-        owner = self.identity if settings.get('initargs') else None  # these may not be comparable
-        return {**settings, 'initargs': owner}, os.getcwd(), dict(os.environ)
+        digest = hashlib.sha256()  # arguments may not be comparable, or may have changed
+        for part in dumps((settings.get('initializer'), tuple(settings.get('initargs', ()))), NAMES).parts:
+            digest.update(part)
+        return {**settings, 'initializer': digest.digest(), 'initargs': None}, os.getcwd(), dict(os.environ)
 
     def thread_limits(self) -> dict[str, str]:
         """A slot stands for one CPU, so BLAS and OpenMP get one thread unless the user has chosen a number."""
@@ -91,7 +99,7 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         return {name: str(chosen or os.environ.get(name, 1)) for name in self.MAX_NUM_THREADS_VARS}
 
     def configure(self, n_jobs: Optional[int] = 1, parallel: object = None, max_nbytes: Optional[int] = None,
-                  mmap_mode: Optional[str] = 'r', **_: object) -> int:
+                  mmap_mode: Optional[str] = 'r', **keywords: Any) -> int:
         n = self.effective_n_jobs(n_jobs)
         if n == 1:
             raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
@@ -99,6 +107,10 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         self.parallel, self.protect_above = parallel, max_nbytes if mmap_mode == 'r' else None
         self.n_slots = n
         self.settings = self.settings_for(None if n_jobs in (None, -1) else n)
+        if keywords.get('initializer') is not None:
+            self.settings.update(initializer=keywords['initializer'], initargs=tuple(keywords.get('initargs', ())))
+        if keywords.get('maxtasksperchild') is not None:
+            self.settings['maxtasksperchild'] = keywords['maxtasksperchild']
         self.open_pool()
         return n
 
@@ -109,8 +121,7 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
                 self.key = self.key_of(self.settings)
                 key, pool = idle.pop() if idle else (None, None)
                 fits = key == self.key
-                self.pool = pool if pool and fits and not pool.dispatcher.is_closed else Pool(**self.settings)
-                self.pool.executor.names = NAMES
+                self.pool = pool if pool and fits and not pool.dispatcher.is_closed else start_pool(self.settings)
             return self.pool
 
     def protect(self, value: Any, views: dict[int, Any]) -> Any:

@@ -12,7 +12,8 @@ from typing import Any, NamedTuple, Optional, Union
 
 LENGTH = struct.Struct('>I')
 TASK = struct.Struct('<16sQIHH')  # driven_task: the worker, the timeout in ns, the number of values, flags, and files
-IS_ANCHORED, DROPS = 1, 2         # its flags
+IS_ANCHORED, DROPS, EXITS = 1, 2, 0x100  # its flags
+IS_ORDERLY = 0x200                # with EXITS; only the worker reads it
 NOBODY = bytes(16)                # a driven_worker that stands for any
 REFERENCE = struct.Struct('<Q16xQ32x')  # px_data: the size and the id
 FILE = struct.Struct('<64x31s?')        # driven_file: the name, and whether later calls will need it

@@ -15,6 +15,7 @@ Part = Union[bytes, memoryview]
 ALIGNMENT = 64
 COLUMN_MIN = 1 << 14
 IMMUTABLE = frozenset([str, bytes, int, float, bool, type(None), datetime.date, datetime.datetime])
+CLOUDPICKLES = 'cloudpickle', 'joblib.externals.cloudpickle'
 
 
 class Pickled(NamedTuple):
@@ -31,6 +32,13 @@ def is_text_column(array: Any) -> bool:
     """Return whether this is a long NumPy array of immutable objects, as pandas has for strings."""
     return type(array).__module__ == 'numpy' and array.dtype.kind == 'O' and array.size >= COLUMN_MIN and \
         IMMUTABLE.issuperset(map(type, array.flat))
+
+
+def is_registered(value: Any) -> bool:
+    """Return whether this is a function or class of a module that was given to register_pickle_by_value ()."""
+    return isinstance(value, (type, types.FunctionType)) and any(
+        f'{value.__module__}.'.startswith(f'{module}.') for name in CLOUDPICKLES
+        for module in getattr(sys.modules.get(name), 'list_registry_pickle_by_value', set)())
 
 
 class Main:
@@ -59,7 +67,7 @@ class Main:
     @functools.cached_property
     def pickler(self) -> Callable[..., pickle.Pickler]:
         def reducer_override(_: object, value: Any) -> Any:
-            if self.owns(value) and not self.is_in_workers(value):
+            if not self.is_in_workers(value) if self.owns(value) else self.reduce and is_registered(value):
                 raise pickle.PicklingError(f'workers cannot import {value.__qualname__}')
             return self.reduce_other(value)
         if self is WHOLE:
@@ -133,7 +141,7 @@ def load_input(index: int) -> Any:
 
 def find_cloudpickle() -> Optional[types.ModuleType]:
     """Some versions of joblib bring a copy of their own instead of depending on it."""
-    for name in 'cloudpickle', 'joblib.externals.cloudpickle':
+    for name in CLOUDPICKLES:
         with contextlib.suppress(ImportError):
             return importlib.import_module(name)
     return None
@@ -150,8 +158,10 @@ def dumps_to_split(value: Any, main: Main) -> Pickled:
 def dumps(value: Any, main: Main = WHOLE) -> Pickled:
     try:
         return dump(value, main.pickler, False)
-    except (pickle.PicklingError, AttributeError) as error:
+    except (pickle.PicklingError, AttributeError, TypeError) as error:  # the last for modules, views of dicts and so on
         if not (pickler := main.cloud_pickler()):
+            if isinstance(error, TypeError):
+                raise
             raise pickle.PicklingError(f'{error}: lambdas, closures and functions of a session need cloudpickle, '
                                        'which this Python lacks (pip install cloudpickle)') from None
     return dump(value, pickler, True)

@@ -31,6 +31,7 @@ class Dispatcher:
         self.lock = threading.RLock()  # protects what follows; a finalizer may call close () anywhere
         self.balance: dict[Collector, int] = {}  # calls still to be collected; negative until their number is known
         self.is_closed = self.is_terminated = False
+        self.exits_in_order = False  # even if it is not closed
         self.collector = threading.Thread(target=self.collect, daemon=True)
         dispatchers.add(self)
         self.collector.start()
@@ -115,12 +116,13 @@ class Dispatcher:
         """A child of fork () leaves its parent's workers alone."""
         if os.getpid() != self.pid:
             return
-        with self.lock:
-            self.close()
-            self.is_terminated = True
+        self.is_terminated = True
+        if self.is_closed or self.exits_in_order:
+            self.executor.shutdown(wait=False)
+        self.executor.terminate_workers()
+        self.close()
         self.room.release()
         self.events.put(None)
-        self.executor.terminate_workers()
         self.executor.shutdown()
 
     def join(self) -> None:

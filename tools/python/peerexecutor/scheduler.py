@@ -13,8 +13,9 @@ from typing import Any, Callable, NamedTuple, Optional
 
 from . import logs
 from .calls import Call, describe
+from .exits import Exits
 from .futures import load
-from .hosts import Hosts, is_surely_hosts
+from .hosts import REFUSED, Hosts, is_surely_hosts
 from .lanes import Lane
 from .loop import Loop
 from .memo import Memo
@@ -36,6 +37,7 @@ class Rules(NamedTuple):
     is_once: bool   # no call may run twice
     is_bound: bool  # calls may not run on this host
     may_batch: bool
+    exit_timeout: Optional[float]
 
 
 class Scheduler:
@@ -45,6 +47,7 @@ class Scheduler:
         self.spool, self.hosts, self.rules = spool, hosts, rules
         self.loop, self.records, self.memo = Loop(), logs.Receiver(), Memo()
         self.values = Values(self.loop, spool, hosts, recompute)
+        self.exits = Exits(self.loop, rules.exit_timeout)
         self.open: set[Call] = set()
         self.lanes: dict[Lane, None] = {}  # in which calls wait
         self.n_sent = self.n_suspended = 0
@@ -211,6 +214,7 @@ class Scheduler:
         lane, first = self.count_out(batch), answers[0]
         if first.token not in self.hosts.workers:
             self.hosts.meet(first.token, first.host, (lane.runner.process.pid, first.worker))
+        self.exits.meet(lane.runner, first, batch)
         for call in reversed(batch[len(answers):]):
             self.defer(call)
         for call, answer in zip(batch, answers):
@@ -355,9 +359,15 @@ class Scheduler:
     def moves(self, call: Call, lane: Lane, answer: Answer) -> bool:
         """Run a call again whose host may be at fault: on this host, which shows whether it is, if that is allowed."""
         host, suspicion, barred = answer.host, answer.details.suspicion, self.hosts.barred
-        if not suspicion or call.options.once or suspicion in self.hosts.genuine or call.is_cancelled:
+        if suspicion == REFUSED and not call.is_cancelled:  # the host stays in use, and each call may differ
+            is_retried = not call.options.once and not call.is_local and self.may_be_local(call)
+            self.hosts.note_refusal(call.name, host, is_retried)
+            if not is_retried:
+                return False
+            call.is_local = True
+        elif not suspicion or call.options.once or suspicion in self.hosts.genuine or call.is_cancelled:
             return False
-        if host not in barred and self.may_be_local(call):
+        elif host not in barred and self.may_be_local(call):
             call.is_local, call.doubt = True, (host, suspicion)
         elif host not in barred:
             raised = Value()

@@ -2,11 +2,13 @@
 
 A call that waits for subtasks is suspended: the worker answers the request, which commits the call's files and frees
 its slot, and a later request resumes the call. Its thread is blocked meanwhile, so another thread reads. Only one call
-runs at a time, and the main thread takes each new call unless it is suspended itself.
+runs at a time, and the main thread takes each new call unless it is suspended itself. Each call keeps its own
+directory, environment and random generators (context.py).
 
 A call that goes on computing after it has submitted subtasks is detached: a timer answers in its place, so that the
 subtasks start, and asks for the resumption at once. Until that arrives, other requests are deferred."""
 
+import atexit
 import collections
 import contextlib
 import errno
@@ -22,9 +24,11 @@ import time
 from typing import Any, NamedTuple, NoReturn, Optional
 
 from . import store
+from .cleanup import exit_worker, flush_files
+from .context import Context, Origin, find_origin, start_afresh
 from .logs import Forwarder
-from .messages import (ANSWER, ANY, CALL, FILE, INSIDE_MAX, LENGTH, NO_VALUE, NOBODY, OUTCOME, REFERENCE, TASK,
-                       AnswerDetails, Input, RequestDetails, Status)
+from .messages import (ANSWER, ANY, CALL, EXITS, FILE, INSIDE_MAX, IS_ORDERLY, LENGTH, NO_VALUE, NOBODY, OUTCOME,
+                       REFERENCE, TASK, AnswerDetails, Input, RequestDetails, Status)
 from .pickles import Part, Pickled
 
 DETACH_S = 0.005  # for which submitted subtasks wait for further ones
@@ -55,7 +59,7 @@ class Reply(NamedTuple):
 
 class Frame:
     """A call in progress."""
-    __slots__ = 'request', 'names', 'blobs', 'subtasks', 'key', 'mail'
+    __slots__ = 'request', 'names', 'blobs', 'subtasks', 'key', 'mail', 'origin', 'context'
 
     def __init__(self, request: Request) -> None:
         self.request: Optional[Request] = request  # that awaits an answer; None = the call is suspended or detached
@@ -64,6 +68,8 @@ class Frame:
         self.subtasks: Any = None                  # subtasks.Subtasks, from their first use on
         self.key: bytes
         self.mail: queue.SimpleQueue[Request]      # resumptions that the call has not read
+        self.origin: Origin                        # set with `names`
+        self.context: Context                      # while another call owns the state of the process
 
 
 class Server:
@@ -76,6 +82,9 @@ class Server:
         self.has_answered, self.ready_at = False, 0.0
         self.measure_at, self.cpu_seconds = 0.0, time.process_time()
         self.n_calls = self.calls_max = self.result_max = 0
+        self.exit_timeout: Optional[float] = None
+        self.origin: Optional[Origin] = None  # of the last call
+        self.owner: Optional[Frame] = None    # the unfinished call whose context the process has
         self.batch: collections.deque[Request] = collections.deque()  # calls that have not been read
         self.batch_at = self.call_at = 0.0                            # when the batch and its last call began
         self.parts: list[Part] = []                                   # of its answer so far
@@ -109,10 +118,12 @@ class Server:
         head = self.requests.read(LENGTH.size)
         packet = bytearray(LENGTH.unpack(head)[0] if head else 0)  # arrays in it can be written to
         if not packet or self.requests.readinto(packet) != len(packet):
-            # The input ends just before this process is killed. An atexit handler would race with that, and could
-            # remove files that other calls still use, as that of Dask's shuffle does.
+            # The input ends just before this process is killed, as after a conflict. An atexit handler would race
+            # with that, and could remove files that other calls still use, as that of Dask's shuffle does.
             os._exit(0)
-        _, timeout_ns, n_values, _, n_files = TASK.unpack_from(packet)
+        _, timeout_ns, n_values, flags, n_files = TASK.unpack_from(packet)
+        if flags & EXITS:
+            exit_worker(bool(flags & IS_ORDERLY), self.exit_timeout, self.host)
         begin = TASK.size + n_values * REFERENCE.size + n_files * FILE.size
         end = packet.index(b'\0\0', begin)
         names, at = packet[begin:end].decode().split('\0'), end + 2
@@ -221,8 +232,24 @@ class Server:
                 self.write(Reply(DEFERRED))
         return None
 
+    def begin(self, frame: Frame, names: list[str]) -> None:
+        """The script and the initializer have run, and the call is about to."""
+        frame.names = names
+        frame.origin = self.origin = find_origin(self.origin)
+
+    def switch(self, frame: Frame) -> None:
+        """Give the state of the process to a call that resumes."""
+        if self.owner is not frame:
+            if self.owner:
+                self.owner.context = Context(self.owner.origin)
+            self.owner = frame
+            frame.context.restore()
+
     def execute(self, request: Request) -> None:
-        frame = self.own.frame = self.running = Frame(request)
+        if waiting := self.owner:
+            waiting.context = Context(waiting.origin)
+            start_afresh(waiting.origin)
+        frame = self.own.frame = self.running = self.owner = Frame(request)
         reply = self.run(frame, request)
         if os.getpid() != self.pid:  # a child that the call has forked
             self.flush_prints()
@@ -230,6 +257,7 @@ class Server:
         if frame.subtasks:
             frame.subtasks.close()
             del self.frames[frame.key]
+        self.owner = None
         self.n_calls += reply.status is not DEFERRED
         self.write(reply, 0 < self.calls_max <= self.n_calls)
         self.own.frame = self.running = frame.request = None
@@ -254,12 +282,15 @@ class Server:
 
     def serve(self) -> None:
         store.attach()
-        self.requests, self.answers = open(os.dup(0), 'rb'), open(os.dup(1), 'wb')
+        # The host takes closed pipes for the end of this process, so they stay open while Python finalizes.
+        self.requests, self.answers = open(os.dup(0), 'rb', closefd=False), open(os.dup(1), 'wb', closefd=False)
+        atexit.register(flush_files)  # after the handlers of the script
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.dup2(2, 1)  # what functions print is no answer
         if isinstance(sys.stdout, io.TextIOWrapper):
             sys.stdout.reconfigure(line_buffering=True)
         self.work(self.main)
+        exit_worker(True, self.exit_timeout, self.host)
 
     # ---- for calls with subtasks ----
 
@@ -280,7 +311,9 @@ class Server:
                 if frame.request:
                     self.detach(frame, awaited, timeout, False)
                 self.running = None if self.running is frame else self.running
-        return frame.mail.get()
+        request = frame.mail.get()
+        self.switch(frame)
+        return request
 
     def start_timer(self, frame: Frame) -> None:
         """The lock is held."""

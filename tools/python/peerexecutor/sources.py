@@ -7,8 +7,9 @@ import os
 import re
 import sys
 import sysconfig
-import warnings
-from typing import Any, Iterator, NamedTuple
+from typing import Any, Iterator, NamedTuple, Optional
+
+from .edits import Edit, Watch, parse
 
 OWN = os.path.dirname(os.path.abspath(__file__)) + '/'  # this package, or the single file
 # Computed now, since sysconfig imports modules, and is_installed () is called within imports.
@@ -19,7 +20,7 @@ AUTHKEY = 'authkey'  # no call names this file, so it is not sent along
 class Script(NamedTuple):
     """All that a worker needs before its first call, as multiprocessing prepares it with `spawn`."""
     files: dict[str, bytes]  # by absolute path
-    loads: dict[str, int]    # by absolute path, in the order of the reloads: how often it was reloaded
+    edits: dict[str, list[Edit]]  # by absolute path, in the order of their last edits
     path: list[str]
     argv: list[str]
     cwd: str
@@ -31,6 +32,7 @@ class Script(NamedTuple):
     result_max: int
     initializer: str         # name of its file
     calls_max: int           # of a worker; 0 = any number
+    exit_timeout: Optional[float]
     levels: dict[str, int]   # of loggers
     has_authkey: bool        # the file AUTHKEY has the key of multiprocessing's managers
 
@@ -65,9 +67,8 @@ def find_imported(path: str, source: bytes) -> Iterator[str]:
 def find_guarded(source: bytes) -> frozenset[str]:
     """Return the functions and classes that a script defines under `if __name__ == '__main__':`."""
     names = set()
-    with contextlib.suppress(SyntaxError, ValueError), warnings.catch_warnings():
-        warnings.simplefilter('ignore')  # Python has shown them
-        for guard in ast.parse(source).body:
+    with contextlib.suppress(SyntaxError, ValueError):
+        for guard in parse(source).body:
             if not (isinstance(guard, ast.If) and re.search(r'__name__ == | == __name__', ast.unparse(guard.test))):
                 continue
             for node in (node for statement in guard.body for node in ast.walk(statement)):
@@ -89,11 +90,12 @@ def attribute(module: object, name: str) -> Any:
 
 class Sources:
     """The files of all modules that are not installed, as they were when the executor started, or when their module
-    was imported or reloaded after that."""
+    was imported, reloaded or patched after that."""
 
     def __init__(self) -> None:
         self.files: dict[str, bytes] = {}
-        self.loads: dict[str, int] = {}
+        self.edits: dict[str, list[Edit]] = {}
+        self.watches: dict[str, Watch] = {}  # by path
         self.specs: dict[str, object] = {}  # by module name; a reload makes a new one
         self.n_modules = 0
         self.update()
@@ -108,6 +110,10 @@ class Sources:
                     self.files[file] = source.read()
                     paths += {other for other in find_imported(file, self.files[file]) if other not in self.files}
 
+    def read_imported(self, path: str) -> None:
+        for other in set(find_imported(path, self.files[path])) - set(self.files):
+            self.read(other)
+
     def is_current(self) -> bool:
         modules = sys.modules
         for name, spec in self.specs.items():
@@ -115,8 +121,23 @@ class Sources:
                 return False
         return len(modules) == self.n_modules
 
+    def add_edit(self, path: str, edit: Edit) -> None:
+        self.edits[path] = [*self.edits.pop(path, []), edit]
+
+    def take_patches(self) -> bool:
+        """Return whether a module was changed in place."""
+        is_new = False
+        for path, watch in self.watches.items():
+            if attribute(sys.modules.get(watch.module), '__spec__') is self.specs[watch.module] and (
+                    edit := watch.find_edit()):
+                self.files[path], is_new = watch.saved, True
+                self.read_imported(path)
+                self.watches[path] = Watch(path, watch.saved, watch.module, watch.namespace)
+                self.add_edit(path, edit)
+        return is_new
+
     def update(self) -> bool:
-        """Return whether anything is new."""
+        """Return whether a module is new or was reloaded."""
         if self.is_current():
             return False
         self.n_modules, is_new = len(sys.modules), False
@@ -131,6 +152,8 @@ class Sources:
             if before is None or not is_alias:
                 self.read(file)
             if is_reload or before not in (None, self.files.get(file)):
-                self.loads[file] = self.loads.pop(file, 0) + 1
+                self.add_edit(file, Edit(None, file in self.watches and self.watches[file].was_upgraded()))
+            if file in self.files and file.endswith('.py') and module is not sys.modules['__main__']:
+                self.watches[file] = Watch(file, self.files[file], name, vars(module))
             is_new = True
         return is_new

@@ -171,6 +171,11 @@ class Runner:
         self.fetches[self.last_id] = then
         self.put(protocol.FETCH, self.last_id, reference)
 
+    def ask(self, options: bytes, packet: bytes, then: Fetched) -> None:
+        """Send a request without calls, of which only the status matters."""
+        self.fetches[self.last_id + 1] = then
+        self.send([], options, packet)
+
     def end(self) -> None:
         """The process exits after the calls that it has."""
         self.put(protocol.END, 0)

@@ -13,7 +13,8 @@ import types
 from typing import Any, NoReturn, Optional
 
 from . import store
-from .hosts import describe, find_suspect
+from .edits import Edit
+from .hosts import find_suspicion
 from .importer import SentFinder, SentFirst, SentLoader, sent
 from .messages import NO_VALUE, AnswerDetails, Status
 from .pickles import Pickled, dumps, loads, pickling
@@ -42,8 +43,8 @@ class Worker(Server):
         self.spool, self.root, self.script_name = FOLDER, OBSERVED, ''
         self.is_loading = False
         self.script: Script
-        self.loads: dict[str, int] = {}  # as in the scripts so far
-        self.path: list[str] = []        # of the last script
+        self.edits: dict[str, list[Edit]] = {}  # as in the scripts so far
+        self.path: list[str] = []               # of the last script
         self.initializer_module = ''
         self.failure: Optional[BaseException] = None  # of the script or the initializer
 
@@ -128,26 +129,36 @@ class Worker(Server):
             self.is_loading = False
         self.initialize()
 
-    def reload(self, paths: list[str]) -> None:
-        """Reload what the submitter has reloaded. The initializer runs again only if its own module is among it."""
+    def reload(self, changed: dict[str, list[Edit]]) -> None:
+        """Reload or patch what the submitter has. The initializer runs again only if its own module is reloaded."""
+        from . import patches  # which most workers need not compile
         modules = {attribute(module, '__file__'): module for name, module in sys.modules.copy().items()
                    if name not in ('__main__', '__mp_main__')}
-        reloaded = [importlib.reload(modules[self.root + path]) for path in paths if self.root + path in modules]
-        if any(module.__name__ == self.initializer_module for module in reloaded):
+        reloaded = [module.__name__ for path, edits in changed.items()
+                    if (module := modules.get(self.root + path)) and patches.apply(module, edits)]
+        if self.initializer_module in reloaded:
             self.initialize()
+
+    def take_edits(self) -> dict[str, list[Edit]]:
+        """Return the edits between the last script and this one, which is older if a call is repeated."""
+        changed = {}
+        for path in {**self.script.edits, **self.edits}:
+            old, new = self.edits.get(path, []), self.script.edits.get(path, [])
+            if path in self.script.files and len(old) != len(new):
+                changed[path], self.edits[path] = old[len(new):] + new[len(old):], new
+        return changed
 
     def follow(self, name: str) -> None:
         """Start with the first script. Later ones add modules, or name those that were reloaded."""
         is_first = not self.script_name
         self.script, self.script_name = Script(*loads(map_file(name))), name
         self.calls_max, self.result_max = self.script.calls_max, self.script.result_max
+        self.exit_timeout = self.script.exit_timeout
         if self.is_elsewhere():
             self.check_version(self.script.worker_version, 'the script needs')
         self.unpack()
         self.follow_path()
-        changed = [path for path in {**self.script.loads, **self.loads} if path in self.script.files and
-                   self.script.loads.get(path, 0) != self.loads.get(path, 0)]
-        self.loads.update({path: self.script.loads.get(path, 0) for path in changed})
+        changed = self.take_edits()
         if self.script.has_authkey and not self.is_elsewhere():
             importlib.import_module('multiprocessing').current_process().authkey = bytes(map_file(AUTHKEY))
         if is_first:
@@ -183,9 +194,9 @@ class Worker(Server):
         return Reply(RETURNED, None, result, NO_VALUE)
 
     def pack_error(self, error: BaseException) -> Reply:
-        suspect = find_suspect(error, self.root == OBSERVED) if self.is_elsewhere() else None
-        details = AnswerDetails(trace=traceback.format_exc().replace(OBSERVED, ''),
-                                suspicion=describe(suspect) if suspect else '', raised=type(error).__name__)
+        suspicion = find_suspicion(error, self.root == OBSERVED) if self.is_elsewhere() else ''
+        details = AnswerDetails(trace=traceback.format_exc().replace(OBSERVED, ''), suspicion=suspicion,
+                                raised=type(error).__name__)
         with contextlib.suppress(Exception):
             result = dumps(error)
             loads(memoryview(b''.join(result.parts)))
@@ -198,7 +209,7 @@ class Worker(Server):
             self.prepare(request.names[1], request.by_value)
             if request.is_timed and not self.has_answered:  # peer-run times no first request, which includes the start
                 return Reply(Status.DEFERRED)
-            frame.names = request.names
+            self.begin(frame, request.names)
             if inputs := request.details.inputs:
                 frame.blobs = inputs[len(inputs) - request.n_blobs:]
                 pickling.load = lambda index: store.load(inputs[index])
