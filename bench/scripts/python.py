@@ -1,4 +1,4 @@
-"""PeerExecutor beside ProcessPoolExecutor and, if this Python has it, Dask. It needs numpy.
+"""PeerExecutor beside ProcessPoolExecutor and, if this Python has them, loky (of joblib) and Dask. It needs numpy.
 
     python.py BUILD_DIRECTORY [--repeats N]
 
@@ -28,6 +28,7 @@ from peerexecutor import PeerExecutor  # noqa: E402
 
 N, N_ARRAYS, ARRAY_BYTES, N_SLOW, SLOW_S, GIVE_UP_S = 10_000, 100, 60_000_000, 64, 0.05, 30
 HAS_DASK = importlib.util.find_spec('distributed') is not None
+HAS_LOKY = importlib.util.find_spec('joblib') is not None
 
 
 def square(number: int) -> int:
@@ -83,9 +84,16 @@ def dask_here() -> Iterator[Any]:
         yield opened
 
 
+def loky() -> Any:
+    return importlib.import_module('joblib.externals.loky').ProcessPoolExecutor()
+
+
 def on_this_host(program: str, repeats: int) -> None:
     makers: dict[str, Callable[[], Any]] = {'peerexec': lambda: PeerExecutor(cluster='none', program=program),
+                                            'peerexec with max_workers': lambda: PeerExecutor(
+                                                len(os.sched_getaffinity(0)), cluster='none', program=program),
                                             'ProcessPoolExecutor': concurrent.futures.ProcessPoolExecutor,
+                                            **({'loky': loky} if HAS_LOKY else {}),
                                             **({'Dask': dask_here} if HAS_DASK else {})}
     cases: dict[str, Callable[[Any], None]] = {
         '10,000 single calls': single, '10,000 calls, 100 in a chunk': chunked, '100 calls with 60 MB each': arrays,

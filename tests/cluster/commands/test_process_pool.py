@@ -379,6 +379,29 @@ def test_shutdown_does_not_wait_for_a_lost_host(remote):
         ''')
 
 
+# ---- max_workers ----------------------------------------------------------------------------------------
+
+def test_max_workers_limits_batches_and_not_their_calls(local):
+    """The estimate of a call's time is fixed, so that the machine's load does not matter."""
+    local.options[-1] = '4'
+    assert local.run('''
+        if __name__ == '__main__':
+            peerexecutor.window.Window.batch = lambda *_: 50
+            peerexecutor.window.Window.weigh = lambda *_: 2
+            send, seen = peerexecutor.transport.Runner.send, []
+            def spy(runner, calls, *rest):
+                send(runner, calls, *rest)
+                seen.append((len(calls), len(runner.running)))
+            peerexecutor.transport.Runner.send = spy
+            with start(max_workers=2) as executor:
+                gate = executor.submit(os.system, 'until [ -e open ]; do sleep 0.02; done')
+                futures = [executor.submit(abs, gate) for _ in range(300)]
+                pathlib.Path('open').touch()
+            assert {future.result() for future in futures} == {0}
+            assert tuple(map(max, zip(*seen))) == (50, 2), seen
+        ''') == ''
+
+
 # ---- joblib and pickles ---------------------------------------------------------------------------------
 
 def test_what_loky_can_pickle(site):

@@ -1,8 +1,10 @@
 """The joblib backend 'peerexec'. It serves joblib 1.2, which polls results, and later ones, which use callbacks."""
 
+import functools
 import hashlib
 import math
 import os
+import pickle
 import sys
 import threading
 import time
@@ -17,7 +19,29 @@ from .outcomes import AsyncResult, Callback
 from .pickles import Main, dumps
 from .pool import Pool
 
-NAMES = Main(None, memmaps.reduce)  # workers do not run the script
+
+def fail_as_loky(pickler: Any) -> Any:
+    def dump(self: Any, value: Any) -> None:
+        try:
+            pickler.dump(self, value)
+        except Exception as error:
+            raise pickle.PicklingError(f'could not pickle the task to send it to the workers: {error}') from error
+    return pickler and type('Pickler', (pickler,), {'dump': dump})
+
+
+class Names(Main):
+    """Whatever keeps a task from being pickled, joblib's users get a PicklingError."""
+
+    @functools.cached_property
+    def pickler(self) -> Any:
+        return fail_as_loky(super().pickler)
+
+    @functools.lru_cache(1)
+    def cloud_pickler(self) -> Any:
+        return fail_as_loky(super().cloud_pickler())
+
+
+NAMES = Names(None, memmaps.reduce)  # workers do not run the script
 lock = threading.RLock()  # protects `idle`, and the pool of each backend
 idle: list[tuple[object, Pool]] = []  # the last pool and its key; the next Parallel reuses its workers
 FRESH_S = 10  # for which a count of slots is reused

@@ -25,7 +25,6 @@ from .settings import DEFAULTS
 from .spool import Spool
 from .trees import Children
 from .values import ARGUMENT_MAX, INPUTS_MAX, Handle, Value, Values
-from .window import Window
 
 DIVERGED_MAX = 20  # restarts of a call that submits other subtasks each time
 SUSPENDED = int(Status.SUSPENDED)
@@ -51,6 +50,7 @@ class Scheduler:
         self.open: set[Call] = set()
         self.lanes: dict[Lane, None] = {}  # in which calls wait
         self.n_sent = self.n_suspended = 0
+        self.n_requests = 0  # each runs its calls one after another, so max_workers limits these
         self.deeds: list[tuple[Any, ...]] = []  # functions that may run the user's code, with their arguments
         self.spooled: dict[Call, int] = {}      # bytes that the script's unfinished calls have added; it adds entries
         self.n_unspooled = 0                    # entries that were removed
@@ -125,7 +125,7 @@ class Scheduler:
             if len(lane.resumptions) > 2:
                 lane.resumptions = collections.deque(sorted(lane.resumptions, key=lambda call: call.worker))
             for calls in lane.resumptions, lane.waiting:
-                while not self.may_grow(calls, lane) and (batch := self.take_batch(calls, lane.window)):
+                while not self.may_grow(calls, lane) and (batch := self.take_batch(calls, lane)):
                     self.send(batch, lane)
             if not lane.resumptions and not lane.waiting:
                 del self.lanes[lane]
@@ -135,16 +135,19 @@ class Scheduler:
         return not self.n_suspended and lane.n_requests >= 2 * lane.window.slots and bool(calls) and \
             len(calls) < lane.window.batch(calls[0].kind)
 
-    def take_batch(self, calls: 'collections.deque[Call]', window: Window) -> list[Call]:
-        """Take the next calls that fit into the window and into one request."""
+    def take_batch(self, calls: 'collections.deque[Call]', lane: Lane) -> list[Call]:
+        """Take the next calls that fit into the window and into one request. Idle slots get equal shares."""
+        window = lane.window
+        n_idle = min(window.slots, self.rules.max_workers or window.slots) - lane.n_requests
+        share = -(len(calls) // -n_idle) if n_idle > 1 and calls is lane.waiting else len(calls)
         batch: list[Call] = []
         kind: object = self
         weight = n_max = 0
-        while calls and self.n_sent != self.rules.max_workers:
+        while calls and self.n_requests != self.rules.max_workers:
             call = calls[0]
             if call.kind != kind:
                 kind, weight = call.kind, 0 if call.resumption else window.weigh(call.kind)
-                n_max = window.batch(kind) if self.rules.may_batch else 1
+                n_max = min(window.batch(kind), share) if self.rules.may_batch else 1
             may_share = call.may_share()
             if weight and not window.fits(weight) or batch and not (
                     may_share and len(batch) < n_max and call.worker == batch[0].worker and
@@ -180,6 +183,7 @@ class Scheduler:
         by_value, first, request = False, batch[0], lane.runner.last_id + 1
         is_killed = False
         lane.n_requests += 1
+        self.n_requests += 1
         if batch[0].memmaps and (self.rules.is_bound or lane.runner.n_hosts > 1):
             self.hosts.note_memmap(batch[0].memmaps[0].filename)
         for call in batch:
@@ -207,6 +211,7 @@ class Scheduler:
         assert batch[0].lane
         batch[0].lane.window.load -= sum([call.weight for call in batch])
         batch[0].lane.n_requests -= 1
+        self.n_requests -= 1
         self.n_sent -= len(batch)
         return batch[0].lane
 
