@@ -43,6 +43,8 @@ static bool tell_judged (const verdict_host *host, char why[PX_BYSTANDER_WHY_SIZ
                     " command%s failed on it with exit code %d, and ran again locally%s%s",
                     host->n_redone, host->n_redone == 1 ? "" : "s", host->redone_status,
                     host->why[0] ? ": " : "", host->why);
+    if (host->is_reported)
+        return !host->n_successes;
     if (is_out || host->redone_status)
         tell (host->name,
               !host->n_successes ? "was not used"
@@ -82,6 +84,31 @@ static void tell_paused (const struct run *in, const px_bystander *all, size_t n
         tell (first->peer_name, "was not used", first->why);
 }
 
+static void tell_missing_key (struct run *in)
+{
+    if (!in->has_told_of_key)
+        output_tell (
+            "peer-run: all commands ran locally: other hosts accept them only with a key; see "
+            "--key, or make a cluster with 'peerd --new-cluster'\n");
+    in->has_told_of_key = true;
+}
+
+void helpers_report_early (struct run *in)
+{
+    char why[PX_BYSTANDER_WHY_SIZE];
+    sharing_tell (&in->sharing, &in->origin);
+    if (!in->has_told_of_key && in->hosts.is_settled && in->n_done && !in->verdicts.n &&
+        !in->n_remote_slots && fleet_lacks_key (in->fleet))
+        tell_missing_key (in);
+    for (size_t i = 0; i < in->verdicts.n; i++) {
+        verdict_host *host = &in->verdicts.hosts[i];
+        if (host->is_broken) {
+            tell_judged (host, why);
+            host->is_reported = true;
+        }
+    }
+}
+
 /* If the job has ended for want of hosts, its own line has named them. */
 bool helpers_report (struct run *in, int exit_code)
 {
@@ -95,9 +122,7 @@ bool helpers_report (struct run *in, int exit_code)
         fleet_cancel (in->fleet);
     size_t n = has_others ? fleet_finish (in->fleet, all, BYSTANDERS_MAX) : 0, n_left = 0;
     if (lacks_key)
-        output_tell (
-            "peer-run: all commands ran locally: other hosts accept them only with a key; see "
-            "--key, or make a cluster with 'peerd --new-cluster'\n");
+        tell_missing_key (in);
     if (in->payoff.n_kept > in->payoff.n_remote && in->n_remote_slots && !lacks_key &&
         !in->settings.fleet.head.is_driven)
         output_tell ("peer-run: commands ran locally, which is faster than sending their files; "

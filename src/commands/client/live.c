@@ -1,4 +1,4 @@
-/* --line-buffer. Tasks print a copy of each line (COMMAND_STREAM), which may be lost, or come twice if a command runs
+/* --line-buffer. Tasks print a copy of all output (COMMAND_STREAM), which may be lost, or come twice if a command runs
  * twice. So only bytes at the expected offset count, and the result of the command brings all the others. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -50,20 +50,32 @@ bool live_hear (struct run *in)
     return printed.size != 0;
 }
 
+/* A driver gets whole lines, and also an unfinished one with a carriage return: a progress bar. Standard output is part
+ * of the completion. */
+static void send_new (struct run *in, struct command *command)
+{
+    const text *all = &command->live.bytes[1];
+    size_t at = command->live.n_printed[1], end = all->size;
+    if (end == at)
+        return;
+    const char *last = memrchr (all->bytes + at, '\n', end - at);
+    size_t line = last ? (size_t)(last + 1 - all->bytes) : at;
+    bool continues_bar = line && all->bytes[line - 1] != '\n';
+    if (!continues_bar && !memchr (all->bytes + line, '\r', end - line))
+        end = line;
+    command->live.n_printed[1] = end;
+    if (end > at)
+        driver_notify (in, DRIVER_ERRORS, command->item.number, all->bytes + at, end - at);
+}
+
 static void print_new (struct run *in, struct command *command, int which)
 {
     live *of = &command->live;
     const text *all = &of->bytes[which];
     size_t at = of->n_printed[which];
     const char *last = all->size > at ? memrchr (all->bytes + at, '\n', all->size - at) : NULL;
-    if (!last || (in->settings.driver && !which)) /* standard output is part of the completion */
+    if (!last)
         return;
-    if (in->settings.driver) {
-        of->n_printed[which] = (size_t)(last + 1 - all->bytes);
-        driver_notify (in, DRIVER_ERRORS, command->item.number, all->bytes + at,
-                       of->n_printed[which] - at);
-        return;
-    }
     const template_values values = run_values (in, &command->item, 1);
     char *head = in->settings.heads && !of->n_printed[0] && !of->n_printed[1]
                      ? run_line (in, &command->item, 1)
@@ -83,9 +95,13 @@ void live_print (struct run *in)
     uint64_t first = run_first (in);
     EACH_COMMAND (at, in)
     {
-        for (int i = 0; i < 2 && at->item.number; i++) {
-            if (!in->settings.in_order || at->item.number == first)
-                print_new (in, at, i);
+        if (!at->item.number || (in->settings.in_order && at->item.number != first))
+            continue;
+        if (in->settings.driver) {
+            send_new (in, at);
+        } else {
+            print_new (in, at, 0);
+            print_new (in, at, 1);
         }
     }
 }

@@ -166,6 +166,8 @@ static void review (struct run *in, uint64_t now_ns)
     in->reviewed_ns = now_ns;
     look_for_any (in);
     losses_look (in);
+    if (in->settings.driver)
+        helpers_report_early (in);
     tell_waits (in);
     tell_timeout (in);
     run_report (in, NULL, NULL, NULL);

@@ -244,10 +244,12 @@ const char *sharing_find_scratch (sharing *in, uint64_t number, const char *note
     return NULL;
 }
 
-void sharing_tell (const sharing *of, const origin *from)
+void sharing_tell (sharing *of, const origin *from)
 {
-    if (of->n_remote && from->withheld.size)
-        output_tell ("peer-run: remote commands did not get these variables, which look like "
-                     "secrets: %s; --env NAME sends one\n",
-                     from->withheld.bytes);
+    if (!of->n_remote || !from->withheld.size || of->has_warned_of_secrets)
+        return;
+    of->has_warned_of_secrets = true;
+    output_tell ("peer-run: remote commands did not get these variables, which look like "
+                 "secrets: %s; --env NAME sends one\n",
+                 from->withheld.bytes);
 }

@@ -21,7 +21,7 @@ typedef struct sharing {
     char **live;       /* the patterns of --live */
     uint64_t n_remote; /* commands that were committed */
     table scratch;     /* the number of the first command that has reported each scratch file */
-    bool has_warned_of_scratch;
+    bool has_warned_of_scratch, has_warned_of_secrets;
 } sharing;
 
 /* The memory of an exports_names. */
@@ -43,7 +43,7 @@ void sharing_names_free (sharing_names *of);
 /* Take the scratch files in the note of a result (FAULT_NONE). Return one that another command has used too, once in a
  * run; else NULL. */
 const char *sharing_find_scratch (sharing *in, uint64_t number, const char *note, size_t size);
-/* Say at the end which variables remote commands lacked. */
-void sharing_tell (const sharing *of, const origin *from);
+/* Say once which variables remote commands lacked. */
+void sharing_tell (sharing *of, const origin *from);
 
 #endif

@@ -112,6 +112,7 @@ struct run {
     copies copies;
     fleet *fleet; /* NULL = no command has needed it yet */
     verdicts verdicts;
+    bool has_told_of_key;     /* that other hosts need one */
     struct kept *kept;        /* of --attach; NULL = none */
     uint64_t turn;            /* with -j 1: the command that is committed next */
     struct command *commands; /* RUNNING_MAX */
@@ -327,6 +328,8 @@ void ends_print (struct run *in);
 
 /* Say which hosts did not help, and why. Return false if --json could not be written, which was said. */
 bool helpers_report (struct run *in, int exit_code);
+/* Report once what is already known of that. The run of a driver may last as long as a notebook is open. */
+void helpers_report_early (struct run *in);
 
 /* ---- loop.c ----------------------------------------------------------------------------------- */
 

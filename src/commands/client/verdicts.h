@@ -43,6 +43,7 @@ typedef struct verdict_host {
     outage outage;
     char transient[LIMITS_WHY_SIZE]; /* its last transient fault; "" = it had none */
     bool is_broken;                  /* it is at fault */
+    bool is_reported;                /* as broken, before the end of the run */
     int redone_status;               /* of the first failure that was no command's; 0 = none */
     uint32_t n_trials;               /* that have not ended */
     uint32_t n_doubts;               /* those among them that may show a fault */

@@ -89,10 +89,6 @@ void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *a
     unsigned char bytes[STREAM_SIZE];
     char line[2 * STREAM_SIZE + 80];
     for (ssize_t n; (n = pxi_file_read_at (fd, bytes, sizeof bytes, (off_t)(base + *at))) > 0;) {
-        const unsigned char *last = memrchr (bytes, '\n', (size_t)n);
-        if (!last && n < STREAM_SIZE)
-            return;
-        n = last ? last - bytes + 1 : n;
         char *to =
             line + sprintf (line, COMMAND_STREAM "%" PRIu64 " %d %" PRIu64 " ", serial, which, *at);
         for (ssize_t i = 0; i < n; i++) {

@@ -139,7 +139,7 @@ static inline uint64_t suspend_deadline_ns (const work *of, uint64_t until_ns)
 
 /* run.c: the task. */
 px_err run (px_task *task, const void *input, size_t input_size);
-/* run.c: print the whole lines that an output has gained, for peer-run. The output begins at `base` in the file, and
+/* run.c: print the bytes that an output has gained, for peer-run. The output begins at `base` in the file, and
  * `*at` bytes of it are printed. */
 void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *at);
 /* run.c: return the RESULT_ flags that describe copy mode on this host. */
