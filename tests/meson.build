@@ -14,6 +14,8 @@ criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['
 pytest = find_program('lib/pytest.sh')
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
 test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: 'unit', timeout: 300)
+test('fingerprints', pytest, args: files('unit/test_fingerprints.py'), protocol: 'tap', suite: 'unit', timeout: 120)
+test('python-reference', python, args: [files('../packaging/reference/docstrings.py'), '--check'], suite: 'unit')
 test('tidy', pytest, args: files('lint/test_tidy.py'), protocol: 'tap', suite: 'lint', timeout: 120)
 
 foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'sanitizers', 'tune']

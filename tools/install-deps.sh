@@ -44,7 +44,7 @@ packages_servers="openssh-server slurmctld slurmd slurm-client munge"
 # Python executor, programs that run as commands, and a locale with a decimal comma.
 # python3-full depends on CPython's tests, whose own package has the version in its name.
 packages_extra="python3-full python3-sklearn python3-pandas ffmpeg texlive-latex-base default-jdk-headless
-    r-base-core locales"
+    r-base-core locales python3-ipykernel python3-jupyter-client python3-tqdm"
 
 # These packages of the lists above are left out where apt does not offer them. Debian 13 has no Oclgrind.
 packages_optional="oclgrind"

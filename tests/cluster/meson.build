@@ -62,7 +62,7 @@ foreach directory, names : {
     'long-commands', 'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems'],
-  'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'options'],
+  'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'options', 'python'],
   'coming-from': ['README', 'dask', 'gnu-parallel', 'multiprocessing', 'openmp', 'ray'],
 }
   foreach name : names
@@ -90,6 +90,10 @@ test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), proto
   timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-process-pool', pytest, args: files('commands/test_process_pool.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-notebooks', pytest, args: files('commands/test_notebooks.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: [peerd, peer_run, peer_top, px_command, px_exec])
+test('cluster-dask', pytest, args: files('commands/test_dask.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-shared', pytest, args: files('commands/test_shared.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peerd, peer_run, peer_up, px_command, px_exec])
 test('cluster-exports', pytest, args: files('commands/test_exports.py'), protocol: 'tap', suite: 'cluster',

@@ -1,17 +1,18 @@
-"""An executor of concurrent.futures whose functions run on all hosts of a cluster.
+"""Run Python functions on all hosts of a cluster, through the executor interface of `concurrent.futures`.
 
-As with a ProcessPoolExecutor, what only this process should do stands behind `if __name__ == '__main__':`."""
+Each worker runs your script again, so protect the main program with `if __name__ == '__main__':`."""
 
 from typing import TYPE_CHECKING
 
 from . import joblib_hook
 from .executor import PeerExecutor
 from .messages import RemoteTraceback
+from .notices import PeerExecutorWarning
 from .settings import options
 from .spool import Shared
 from .subtasks import current_executor
 
-__all__ = ['PeerExecutor', 'RemoteTraceback', 'Shared', 'current_executor', 'options']
+__all__ = ['PeerExecutor', 'PeerExecutorWarning', 'RemoteTraceback', 'Shared', 'current_executor', 'options']
 
 # Pool is loaded on demand, so that workers start sooner. `import *` omits it, since it could hide multiprocessing's.
 if TYPE_CHECKING:

@@ -83,18 +83,37 @@ class BaseExecutor(concurrent.futures.Executor):
         return ended.get()
 
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
-        """The arguments are taken as they are now. If many large ones wait already, this waits, too. A future of this
-        executor among them stands for its value: the call begins when that is there."""
+        """Schedule the call `fn(*args, **kwargs)`, and return its future.
+
+        The arguments are serialised at once, so later changes do not affect the call. A future of this executor among
+        the arguments stands for its result, and the call starts when that result is ready. This method blocks while
+        too many large arguments are waiting to be delivered."""
         return self.submit_call(fn, args, kwargs, options_of(fn, self.given))
 
+    def __call__(self, graph: Any, keys: Any, **keywords: Any) -> Any:
+        """Compute the `keys` of a Dask graph. Dask calls this method if the executor is its `scheduler`.
+
+        Intermediate results of 1 MiB or more stay on the workers."""
+        from . import dask_graphs
+        return dask_graphs.compute(self, graph, keys, keywords)
+
     def with_options(self, **options: Any) -> 'BaseExecutor':
-        """Return a view of this executor whose calls have these options: see peerexecutor.options ()."""
+        """Return a view of this executor that applies the keywords of `options()` to the calls submitted through it.
+
+        They take precedence over the options of the function. Shutting the view down has no effect."""
         return View(self, check({**self.given, **options}))
 
     def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Optional[float] = None,
             chunksize: int = 1, buffersize: Optional[int] = None) -> Results[T]:
-        """With `buffersize`, only so many chunks are submitted ahead of the results that were taken, so the iterables
-        may be endless. Without it, the iterator has a length."""
+        """Call `fn` with one item of each iterable at a time, and return an iterator over the results, in order.
+
+        Args:
+            fn: The function to call.
+            iterables: One iterable for each positional argument of `fn`.
+            timeout: The seconds after which the iterator raises `TimeoutError`, counted from the call of `map()`.
+            chunksize: The number of items that are sent to a worker as one call.
+            buffersize: The number of chunks that are submitted ahead of the results that you have taken. With this
+                limit, the iterables may be infinite. Without it, the iterator supports `len()`."""
         if not isinstance(buffersize, (int, type(None))):
             raise TypeError('buffersize must be an integer or None')
         if buffersize is not None and buffersize < 1:
@@ -124,7 +143,13 @@ class BaseExecutor(concurrent.futures.Executor):
 
     def imap_unordered(self, fn: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1,
                        ahead: int = 4096) -> Iterator[T]:
-        """Yield results as they come. The iterable is read only `ahead` chunks ahead, so it may be endless."""
+        """Call `fn` for each item, and yield the results in the order in which they finish.
+
+        Args:
+            fn: The function to call.
+            iterable: The items. They are read lazily, so the iterable may be infinite.
+            chunksize: The number of items that are sent to a worker as one call.
+            ahead: The maximum number of chunks that are pending at once."""
         chunks, work = cut_chunks(zip(iterable), chunksize), functools.partial(run_chunk, fn)
         ended: queue.SimpleQueue[Future[list[T]]] = queue.SimpleQueue()
         waiting: set[Future[list[T]]] = set()
@@ -148,6 +173,10 @@ class View(BaseExecutor):
 
     def __init__(self, executor: BaseExecutor, given: dict[str, Any]) -> None:
         self.executor, self.given = executor, given
+
+    @property
+    def _max_workers(self) -> int:
+        return getattr(self.executor, '_max_workers')
 
     def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
                     options: Options) -> Future[T]:

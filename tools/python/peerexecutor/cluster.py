@@ -1,4 +1,4 @@
-"""Starts hosts with `peer-up`, and asks `peer-top` for the address of the dashboard."""
+"""Starts hosts with `peer-up`, and asks `peer-top` for the peers and the address of the dashboard."""
 
 import contextlib
 import json
@@ -79,8 +79,8 @@ def host_of(peer: dict[str, Any]) -> str:
     return peer['address'].partition('://')[2].rpartition(':')[0]
 
 
-def find_page(program: str, options: list[str]) -> Optional[str]:
-    for peer in ask_peers(program, options):
+def find_page(peers: list[dict[str, Any]]) -> Optional[str]:
+    for peer in peers:
         host, _, port = peer.get('facts', {}).get('px-page', '').rpartition(':')
         own = host_of(peer)
         if host and (not re.match(r'127\.|localhost|\[::1\]', host) or is_own_address(own)):

@@ -2,7 +2,7 @@
 
 import atexit
 import contextlib
-import html
+import functools
 import os
 import pickle
 import subprocess
@@ -10,14 +10,14 @@ import sys
 import threading
 import time
 import weakref
-from typing import Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
+from typing import TYPE_CHECKING, Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 
 from . import bundle, logs, worker
 from .base import BaseExecutor, is_chunk, name_of_function
 from .blobs import Blobs
 from .callee import find_callee
 from .calls import Call
-from .cluster import Logins, cluster_options, find_page, keeps_host_free, values_of
+from .cluster import Logins, ask_peers, cluster_options, find_page, keeps_host_free, values_of
 from .dispatcher import Dispatcher
 from .futures import Result
 from .hosts import Hosts
@@ -34,6 +34,9 @@ from .transport import OWN_NAME, START, Client, Runner
 from .values import Handle, SpoolShelf
 from .window import KINDS_MAX, kind_of
 from .worker import MIB
+
+if TYPE_CHECKING:
+    from .display import Display
 
 T = TypeVar('T')
 FEW_MODULES = 32  # of the user: up to so many are checked for a reload even within a series of calls
@@ -84,23 +87,33 @@ def name_script() -> str:
 
 
 class PeerExecutor(BaseExecutor):
-    """Options are those of peer-run, as in PeerExecutor('--join', 'big-host', '--retries', '3').
+    """An executor like `ProcessPoolExecutor`, whose workers run on all hosts of a cluster.
 
-    max_workers    calls that run at once on all hosts together; also as the first argument. None = all slots
-    initializer    is called with `initargs` in each process, before its first call
-    cluster        a cluster file, by its name or its path. None = the usual one
-    ssh            logins to run on, as 'alice@lab1,lab2' or a list; they need only Python. ':' = this host
-    launcher       a command in place of ssh, as 'docker exec -i {}'
-    priority       order among your own jobs, from -1000 to 1000: hosts run higher ones first
-    job_name       for peer-jobs, peer-top and the dashboard. None = that of the script, or of the first function
-    progress       show a bar on standard error
-    result_mib     a limit for the size of a result. None = only memory and disk space
-    python         runs the functions. None = the one that runs this process
-    environment    variables to set for the workers, in addition to those of this process
-    import_main    False = workers do not run the script, so it needs no guard; its functions need cloudpickle
-    max_tasks_per_child  calls after which a worker is replaced. None = workers live as long as the executor
-    exit_timeout   seconds that a worker gets for its threads and atexit handlers when it exits. None = no limit
-    mp_context     is accepted and ignored: workers start as with `spawn`"""
+    Use it in a `with` or `async with` block, or call `shutdown()`. A notebook displays it with its hosts and progress.
+
+    Args:
+        options: Command-line options of `peer-run`, as in `PeerExecutor('--retries', '3')`. An integer in the first
+            position is `max_workers`.
+        max_workers: The maximum number of calls that run at once on all hosts together. By default, all slots are used.
+        initializer: A function that each worker calls before its first call.
+        initargs: The arguments of `initializer`.
+        cluster: The name or path of a cluster file, or `'none'` to use only the local host.
+        progress: Whether to show a progress bar on standard error.
+        result_mib: A limit for the size of a result, in MiB. By default, only memory and disk space limit it.
+        program: The name or path of the `peer-run` program.
+        python: The interpreter of the workers. By default, it is the one that runs this process.
+        environment: Variables that the workers get in addition to those of this process.
+        import_main: Whether workers run the script. With `False`, the script needs no main guard, and its functions are
+            serialised with `cloudpickle`.
+        max_tasks_per_child: The number of calls after which a worker is replaced. By default, there is no limit.
+        mp_context: Ignored. Workers always start as with the `spawn` method of `multiprocessing`.
+        ssh: Logins on which to start a temporary cluster, as in `'alice@lab1,lab2'`, or a list of logins. `':'` is the
+            local host.
+        launcher: A command that replaces ssh, such as `'docker exec -i {}'`.
+        priority: The priority among your own jobs, from -1000 to 1000. Hosts run jobs of higher priority first.
+        job_name: The name that monitors show. By default, it is that of the script, or of the first function.
+        exit_timeout: The seconds that an exiting worker gets for its threads and `atexit` handlers, or `None` for no
+            limit."""
 
     def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
                  initializer: Optional[Callable[..., object]] = None, initargs: Iterable[Any] = (),
@@ -187,8 +200,10 @@ class PeerExecutor(BaseExecutor):
         return self.dispatcher.lanes.runner
 
     def share(self, value: T) -> Shared[T]:
-        """Return what stands for this value in the arguments of any number of calls. Each host gets the value once, as
-        it is now. Functions get the value itself, and must not change it: its arrays are read-only."""
+        """Broadcast a value, and return a handle that stands for it in the arguments of any number of calls.
+
+        Each host receives the value once, in its present state. Functions get the value itself, and must not modify it.
+        Its arrays are read-only."""
         pickled = dumps(value, self.names)
         if pickled.awaited:
             raise pickle.PicklingError('a shared object cannot contain futures: give them to submit()')
@@ -232,7 +247,7 @@ class PeerExecutor(BaseExecutor):
                                 self.initializer[0].name if self.initializer else '', self.calls_max,
                                 self.rules.exit_timeout, logs.find_levels(), has_managers)
                 self.code = Code((self.main, self.workers_cwd, self.worker_version), dict(self.sources.files),
-                                 (list(sys.argv), self.more_variables))
+                                 list(sys.argv), self.more_variables, not name_script())
                 self.script = [self.files.add(dumps(tuple(script))),
                                *(file for own in self.initializer for file in (own, *own.shared))]
                 self.state = list(sys.path), *state[1:]
@@ -286,8 +301,8 @@ class PeerExecutor(BaseExecutor):
 
     @property
     def page(self) -> Optional[str]:
-        """The address of a page that shows the cluster; None = no peerd in reach has --http."""
-        return find_page(self.program, self.options)
+        """The URL of the dashboard, or `None` if no reachable `peerd` was started with `--http`."""
+        return find_page(ask_peers(self.program, self.options))
 
     @property
     def _max_workers(self) -> int:
@@ -298,9 +313,17 @@ class PeerExecutor(BaseExecutor):
         runner.is_settled.wait()
         return max(runner.slots, 1)
 
+    @functools.cached_property
+    def display(self) -> 'Display':
+        from .display import Display  # which workers need not load
+        return Display(self.dispatcher, self.program, self.options)
+
     def _repr_html_(self) -> str:
-        page = html.escape(self.page or '')
-        return f'PeerExecutor: <a href="{page}">{page}</a>' if page else 'PeerExecutor'
+        self.display.ask()
+        return self.display.look().as_html()
+
+    def _ipython_display_(self) -> None:
+        self.display.show()
 
     async def __aenter__(self) -> 'PeerExecutor':
         return self
@@ -314,11 +337,18 @@ class PeerExecutor(BaseExecutor):
         self.shutdown(cancel_futures=kind is KeyboardInterrupt)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Refuse further calls, and stop the workers after the pending calls have finished.
+
+        The resident results of all futures that still exist are fetched first.
+
+        Args:
+            wait: Whether to return only after the workers have stopped.
+            cancel_futures: Whether to cancel the calls that have not started."""
         if self.pid == os.getpid():
             self.dispatcher.shutdown(wait, cancel_futures, spares_first=True)
 
     def terminate_workers(self) -> None:
-        """Shut down, cancel the calls that wait, and stop those that run on any host."""
+        """Shut down, cancel all queued calls, and kill the running calls on all hosts. `kill_workers()` is an alias."""
         if self.pid == os.getpid():
             self.dispatcher.terminate()
 

@@ -7,16 +7,16 @@ from typing import Optional
 
 from .calls import Call
 from .cleanup import GRACE_S
-from .hosts import log
 from .loop import Loop
 from .messages import EXITS, IS_ANCHORED, IS_ORDERLY, TASK, Answer
+from .notices import notify
 from .protocol import CALL_HEAD, ONLY_CALL, SUCCEEDED
 from .transport import Runner
 
 NAME = b'atexit'  # in the warnings of peer-run, in place of a function
 QUEUE_S = 15      # beyond the time limit of an exit: for a free slot, and for the commit
 LOOK_S = 0.5
-LOST = 'peerexecutor: the data that a worker on %s had buffered or wrote at its exit may be lost: %s'
+LOST = 'the data that a worker on %s had buffered or wrote at its exit may be lost: %s'
 
 
 class Exits:
@@ -47,7 +47,7 @@ class Exits:
     def end(self, runner: Runner, worker: bytes, status: int, why: str) -> None:
         self.changed_at = time.monotonic()
         if (known := self.workers.pop((runner, worker), None)) and status != SUCCEEDED and why:
-            log.warning(LOST, known[0], why)
+            notify(LOST % (known[0], why))
 
     def watch(self) -> None:
         """An exit needs a slot, which another job may hold for hours, and a host that is still there."""
@@ -56,8 +56,8 @@ class Exits:
         is_late = self.timeout is not None and time.monotonic() > self.changed_at + self.timeout + QUEUE_S
         if not is_late and any(runner.n_hosts or not runner.is_settled.is_set() for runner, _ in self.workers):
             return self.loop.later(LOOK_S, self.watch)
-        log.warning(LOST, ', '.join(sorted({host for host, _ in self.workers.values()})),
-                    'the host is busy; to wait longer, set exit_timeout' if is_late else 'the host is lost')
+        notify(LOST % (', '.join(sorted({host for host, _ in self.workers.values()})),
+                       'the host is busy; to wait longer, set exit_timeout' if is_late else 'the host is lost'))
         for runner in {runner for runner, _ in self.workers}:
             runner.process.terminate()
         self.workers.clear()

@@ -38,8 +38,20 @@ def load(value: Value) -> tuple[Any, Optional[BaseException]]:
     return (None, with_trace(found, value.trace)) if value.trace else (found, None)
 
 
+class Watcher:
+    """A callback for which a resident result is not fetched."""
+
+    def __init__(self, callback: Callable[[Any], object]) -> None:
+        self.callback = callback
+
+    def __call__(self, future: object) -> None:
+        self.callback(future)
+
+
 class Result(Future, Generic[T]):
-    """A future that can be an argument of other calls, which then each get a copy of its value."""
+    """The `concurrent.futures.Future` that `submit()` returns.
+
+    Pass it as an argument of other calls to give each of them a copy of its result."""
 
     def __init__(self, owner: Owner, call: Any, handle: Handle) -> None:
         super().__init__()
@@ -58,7 +70,17 @@ class Result(Future, Generic[T]):
         return handle
 
     def has_callbacks(self) -> bool:
-        return bool(self._done_callbacks)  # type: ignore[attr-defined]
+        """Return whether a callback may want the result."""
+        callbacks = self._done_callbacks  # type: ignore[attr-defined]
+        return bool(callbacks) and any(type(callback) is not Watcher for callback in callbacks)
+
+    def is_resident(self) -> bool:
+        return self._result is RESIDENT  # type: ignore[has-type]
+
+    def abandon(self) -> None:
+        """Give up the call and its value. Nobody may ask for the result afterwards."""
+        self.cancel()
+        self.handle = None
 
     def complete(self, value: Value, has_begun: bool) -> None:
         """Run the callbacks. A resident result is left where it is, unless they may want it."""
@@ -78,6 +100,10 @@ class Result(Future, Generic[T]):
             pass
 
     def result(self, timeout: Optional[float] = None) -> T:
+        """Wait for the call, and return its result or raise its exception. A resident result is fetched from its host.
+
+        Args:
+            timeout: The seconds after which `TimeoutError` is raised. By default, there is no limit."""
         began = 0.0 if timeout is None else time.monotonic()
         found = super().result(timeout)
         if found is not RESIDENT:
@@ -91,7 +117,11 @@ class Result(Future, Generic[T]):
         return super().result()
 
     def cancel(self, force: bool = False) -> bool:
-        """With `force`, a running call is cancelled too: the future at once, and its worker is killed soon after."""
+        """Cancel the call if it has not started, and return whether the future is cancelled.
+
+        Args:
+            force: Whether to cancel a running call too. The future is cancelled at once, and the worker is killed soon
+                afterwards."""
         with self._condition:  # type: ignore[attr-defined]
             stops = force and self.running()
             if stops:

@@ -3,15 +3,15 @@
 import contextlib
 import errno
 import importlib.util
-import logging
 import re
 import traceback
 from typing import Optional
 
+from .notices import notify
+
 DISK_ERRORS = errno.ENOSPC, errno.EDQUOT, errno.EROFS
 LOOPBACK = r'localhost|\b127\.\d+\.\d+\.\d+|(?<![\da-f:])::1?(?![\da-f:])|\b0\.0\.0\.0'
 REFUSED = 'a service on localhost has refused its connection'  # a suspicion that is no fault of the host
-log = logging.getLogger('peerexecutor')
 
 
 def find_suspect(error: Optional[BaseException], sees_files: bool) -> Optional[BaseException]:
@@ -93,31 +93,29 @@ class Hosts:
         self.workers.add(token)
         if slot in self.slots and host not in self.reported:
             self.reported.add(host)
-            log.warning('peerexecutor: a worker on %s was restarted after a crash, a conflict or a cancelled call, or '
-                        'because calls use more than 8 combinations of need, priority and once: it ran the script and '
-                        'the initializer again, and lost its other state', host)
+            notify(f'a worker on {host} was restarted after a crash, a conflict or a cancelled call, or because calls '
+                   'use more than 8 combinations of need, priority and once: it ran the script and the initializer '
+                   'again, and lost its other state')
         self.slots.add(slot)
 
     def note_loss(self, host: str) -> None:
         if not self.has_reported_loss:
             self.has_reported_loss = True
-            log.warning('peerexecutor: a large result was lost with its worker on %s, and is computed again; further '
-                        'losses are not reported', host)
+            notify(f'a large result was lost with its worker on {host}, and is computed again; further losses are not '
+                   'reported')
 
     def note_memmap(self, filename: object) -> None:
         if not self.has_reported_memmap:
             self.has_reported_memmap = True
-            log.warning('peerexecutor: calls that get a writable memmap (%s) run on this host only, whatever their '
-                        "options are: to use other hosts, open it with mode='r' and return the results",
-                        filename or 'a file without a name')
+            notify(f'calls that get a writable memmap ({filename or "a file without a name"}) run on this host only, '
+                   "whatever their options are: to use other hosts, open it with mode='r' and return the results")
 
     def note_refusal(self, function: bytes, host: str, is_retried: bool) -> None:
         if function not in self.refused:
             self.refused.add(function)
-            log.warning('peerexecutor: %s has failed on %s, where %s; %s. To use a service from all hosts, connect to '
-                        "its host's name", function.decode(errors='replace') or 'a call', host, REFUSED,
-                        'such calls run again on this host' if is_retried else
-                        'its options do not let it run again on this host')
+            outcome = 'such calls run again' if is_retried else 'its options do not let it run again'
+            notify(f'{function.decode(errors="replace") or "a call"} has failed on {host}, where {REFUSED}; {outcome} '
+                   "on this host. To use a service from all hosts, connect to its host's name")
 
     def judge(self, host: str, suspicion: str, trace: str) -> None:
         """A call that failed on that host has run here, with this traceback."""
@@ -129,4 +127,4 @@ class Hosts:
     def bar(self, host: str, why: str) -> None:
         if host not in self.barred:
             self.barred = {**self.barred, host: f'its Python says: {why}'}
-            log.warning('peerexecutor: %s gets no more calls, and its failed ones run elsewhere: %s', host, why)
+            notify(f'{host} gets no more calls, and its failed ones run elsewhere: {why}')

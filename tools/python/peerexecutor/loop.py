@@ -15,10 +15,12 @@ own_thread = threading.local()  # `is_own` is set in the threads of executors
 
 
 def start_thread(work: Callable[..., None], *arguments: object) -> threading.Thread:
-    def run() -> None:
-        own_thread.is_own = True
-        work(*arguments)
-    thread = threading.Thread(target=run, daemon=True)
+    class Own(threading.Thread):
+        def run(self) -> None:
+            """ipykernel 6.29 patches Thread.run () to send all output of a thread to the cell that has started it."""
+            own_thread.is_own = True
+            work(*arguments)
+    thread = Own(daemon=True)
     thread.start()
     return thread
 

@@ -1,20 +1,28 @@
 """Memoized results, which the submitter keeps across runs: one file for each call, in the user's cache directory.
 
 A file has HEAD, which ends with the version of the format, then the SHA-256 of the pickle, and the pickle. It gets
-its name when it is complete. One that is damaged, or has another version, counts as missing."""
+its name when it is complete. One that is damaged, or has another version, counts as missing.
+
+A call is stored under a key that is the same in every session (fingerprints.py). Release 0.4.0 digested the bytes of
+the pickles instead. That key is looked up too, and for most calls the two are equal."""
 
 import contextlib
 import functools
 import hashlib
+import marshal
 import os
+import re
+import struct
+import sys
 import tempfile
 import weakref
-from typing import TYPE_CHECKING, Any, Optional
+from typing import TYPE_CHECKING, Any, Optional, Union
 
-from .hosts import log
-from .pickles import Pickled
+from .fingerprints import Fingerprint, find_fingerprint
+from .notices import notify
+from .pickles import Pickled, split
 from .settings import Options
-from .spool import Shared, remove
+from .spool import Shared, remove, view_of
 
 if TYPE_CHECKING:
     from .calls import Call
@@ -23,6 +31,7 @@ if TYPE_CHECKING:
 HEAD = b'PXPYMEMO' + (1).to_bytes(4, 'big')
 DIGEST_SIZE = 32
 SIZE_MAX = 4 << 30  # bytes of all files; the least recently used ones are removed when an executor ends
+IMPORTERS = frozenset(['__import__', 'import_module', 'exec', 'eval'])  # code with these may import any module
 
 
 def digest_of(*parts: object) -> bytes:
@@ -30,25 +39,72 @@ def digest_of(*parts: object) -> bytes:
 
 
 def digest_call(pickled: Pickled, options: Options) -> bytes:
-    """Return what identifies the function and the arguments of a memoized call."""
+    """Return what identifies the function and the arguments of a memoized call: the digest of its pickle, and the
+    fingerprint, which a worker can send as bytes."""
     if not options.memoize:
         return b''
     digest = hashlib.sha256()
     for part in pickled.parts:
         digest.update(part)
-    return digest.digest()
+    end = len(pickled.parts) - 2 * (struct.unpack_from('>Q', pickled.parts[0])[0] - 1)
+    found = find_fingerprint(b''.join(pickled.parts[1:end]), list(map(memoryview, pickled.parts[end + 1::2])),
+                             isinstance(options.memoize, str))
+    return marshal.dumps((digest.digest(), *found), 2)
 
 
 class Code:
     """Everything besides its arguments on which the result of a call may depend."""
 
-    def __init__(self, origin: object, sources: dict[str, bytes], settings: object) -> None:
-        self.origin, self.sources, self.settings = origin, sources, settings
+    def __init__(self, origin: object, sources: dict[str, bytes], argv: list[str], variables: dict[str, str],
+                 is_session: bool) -> None:
+        self.origin, self.sources, self.argv, self.variables = origin, sources, argv, variables
+        self.is_session = is_session
+        self.words: dict[str, set[str]] = {}  # of the sources, by path
+
+    @functools.cached_property
+    def files(self) -> list[tuple[str, bytes]]:
+        return sorted((path, hashlib.sha256(source).digest()) for path, source in self.sources.items())
 
     @functools.cached_property
     def digest(self) -> bytes:
-        return digest_of(self.settings, sorted((path, hashlib.sha256(source).digest())
-                                               for path, source in self.sources.items()))
+        return digest_of((self.argv, self.variables), self.files)
+
+    def find_mentioned(self, words: set[str]) -> set[str]:
+        """Return the sources whose modules these words name, and those that their words name."""
+        found: set[str] = set()
+        while more := [path for path in self.sources.keys() - found if not IMPORTERS.isdisjoint(words) or
+                       os.path.basename(path.removesuffix('/__init__.py')).partition('.')[0] in words]:
+            for path in more:
+                if path not in self.words:
+                    self.words[path] = set(re.findall(r'\w+', self.sources[path].decode(errors='replace')))
+                words = words | self.words[path]
+            found.update(more)
+        return found
+
+    def digest_for(self, words: set[str]) -> bytes:
+        """The modules of a session depend on which cells have run, so only those count that the call may import.
+        The arguments of a kernel name its connection file, which is new after each restart."""
+        if not self.is_session:
+            return self.digest
+        is_kernel = 'ipykernel' in sys.modules and any(re.match('--?f(=|$)', word) for word in self.argv)
+        mentioned = self.find_mentioned(words)
+        return digest_of(([] if is_kernel else self.argv, self.variables),
+                         [file for file in self.files if file[0] in mentioned])
+
+
+class Key(str):
+    """The name of a call's file."""
+    released: str           # that name in release 0.4.0
+    class_ids: list[bytes]  # see Fingerprint
+
+
+def convert_ids(data: bytes, key: str, is_for_file: bool) -> bytes:
+    """A file has neutral ids in place of those of the call's classes. An instance in the result then belongs to the
+    class of the session that reads it. The ids are equally long, so the layout of the pickle stays."""
+    for index, own in enumerate(key.class_ids if isinstance(key, Key) else ()):
+        neutral = digest_of(str(key), index).hex()[:len(own)].encode()
+        data = data.replace(own, neutral) if is_for_file else data.replace(neutral, own)
+    return data
 
 
 class Memo:
@@ -57,6 +113,7 @@ class Memo:
         cache = cache if os.path.isabs(cache) else os.path.expanduser('~/.cache')
         self.directory = os.path.join(cache, 'peerexec/calls')
         self.digests: weakref.WeakKeyDictionary[Shared[Any], bytes] = weakref.WeakKeyDictionary()
+        self.fingerprints: weakref.WeakKeyDictionary[object, dict[object, Fingerprint]] = weakref.WeakKeyDictionary()
         self.has_written = self.has_warned = False
 
     def digest_file(self, file: Shared[Any]) -> bytes:
@@ -75,16 +132,47 @@ class Memo:
             value.digest = self.digest_file(value.file) + b''.join(map(self.digest_file, value.file.shared))
         return value.digest
 
-    def find_key(self, call: 'Call') -> str:
+    def find_key(self, call: 'Call') -> Key:
         """The call's inputs are on this host."""
-        version = call.options.memoize
-        return digest_of(call.code.origin, version if isinstance(version, str) else call.code.digest,
-                         call.digest,
-                         [self.digest_file(file) for file in call.files[1:]],
-                         [self.digest_value(handle.value) for handle in call.arguments[:-call.n_blobs or None]]).hex()
+        version = call.options.memoize if isinstance(call.options.memoize, str) else None
+        files, values = call.files[1:], [handle.value for handle in call.arguments[:-call.n_blobs or None]]
+        shared = {file.name: file for file in [*files, *(file for value in values if value.file
+                                                         for file in value.file.shared)]}
+
+        def complete(found: Fingerprint, of_bytes: bytes) -> Fingerprint:
+            inner = [examine_file(shared[name]).digest if name in shared else name for name in found.shared]
+            return found._replace(digest=digest_of(found.digest, inner) if found.digest else of_bytes)
+
+        def examine(owner: object, source: Union[bytes, Shared[Any]], of_bytes: bytes) -> Fingerprint:
+            known, key = self.fingerprints.setdefault(owner, {}), (of_bytes, version is not None)
+            if key not in known:
+                stream, buffers = split(view_of(open(source.path, 'rb')) if isinstance(source, Shared) else
+                                        memoryview(source))
+                known[key] = complete(find_fingerprint(bytes(stream), buffers, key[1]), of_bytes)
+            return known[key]
+
+        def examine_file(file: Shared[Any]) -> Fingerprint:
+            return examine(file, file, self.digest_file(file))
+        own, *fields = marshal.loads(call.digest)
+        of_call = complete(Fingerprint(*fields), own)
+        of_files = list(map(examine_file, files))
+        of_values = [examine(value, value.data or value.file or b'', self.digest_value(value)) for value in values]
+        parts = [of_call, *of_files, *of_values]
+        code = call.code.digest_for({word for part in parts for word in part.words}) if version is None else version
+        key = Key(digest_of(call.code.origin, code, of_call.digest, [part.digest for part in of_files],
+                            [part.digest for part in of_values]).hex())
+        key.class_ids = list(dict.fromkeys(own_id for part in parts for own_id in part.class_ids))
+        key.released = digest_of(call.code.origin, call.code.digest if version is None else version, own,
+                                 list(map(self.digest_file, files)), list(map(self.digest_value, values))).hex()
+        return key
 
     def read(self, key: str) -> Optional[bytes]:
-        with contextlib.suppress(OSError), open(os.path.join(self.directory, key), 'rb') as file:
+        if (data := self.read_file(key)) is not None:
+            return convert_ids(data, key, False)
+        return self.read_file(key.released) if isinstance(key, Key) and key.released != key else None
+
+    def read_file(self, name: str) -> Optional[bytes]:
+        with contextlib.suppress(OSError), open(os.path.join(self.directory, name), 'rb') as file:
             head, data = file.read(len(HEAD) + DIGEST_SIZE), file.read()
             if head == HEAD + hashlib.sha256(data).digest():
                 with contextlib.suppress(OSError):
@@ -95,7 +183,7 @@ class Memo:
     def write(self, key: str, value: 'Value') -> None:
         path = ''
         try:
-            data = value.read()
+            data = convert_ids(value.read(), key, True)
             os.makedirs(self.directory, 0o700, exist_ok=True)
             fd, path = tempfile.mkstemp(dir=self.directory)
             with open(fd, 'wb') as file:
@@ -106,8 +194,8 @@ class Memo:
             remove(path, os.getpid())
             if not self.has_warned:
                 self.has_warned = True
-                log.warning('peerexecutor: cannot memoize results in %s: %s; set XDG_CACHE_HOME to a directory with '
-                            'room', self.directory, error.strerror)
+                notify(f'cannot memoize results in {self.directory}: {error.strerror}; set XDG_CACHE_HOME to a '
+                       'directory with room')
 
     def trim(self) -> None:
         files, size = [], 0

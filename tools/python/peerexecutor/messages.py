@@ -127,7 +127,7 @@ class InputLost(BaseException):
 
 
 class RemoteTraceback(Exception):
-    """The cause of an exception that a function has raised elsewhere."""
+    """The `__cause__` of an exception that a call has raised. Its text is the traceback in the worker."""
 
     @property
     def tb(self) -> str:

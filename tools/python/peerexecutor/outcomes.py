@@ -34,7 +34,7 @@ class Collector(Protocol):
 
 
 class AsyncResult(Generic[T]):
-    """The result of apply_async (). It becomes ready after its callback has returned."""
+    """The result of `Pool.apply_async()` or a similar method. It becomes ready after its callback has returned."""
 
     def __init__(self, callback: Callback, error_callback: Callback) -> None:
         self.callback, self.error_callback = callback, error_callback
@@ -42,17 +42,23 @@ class AsyncResult(Generic[T]):
         self.is_ready = threading.Event()
 
     def ready(self) -> bool:
+        """Return whether the result is ready."""
         return self.is_ready.is_set()
 
     def successful(self) -> bool:
+        """Return whether the call raised no exception. If the result is not ready, raise `ValueError`."""
         if not self.ready():
             raise ValueError(f'{self!r} not ready')
         return self.outcome.is_success
 
     def wait(self, timeout: Optional[float] = None) -> None:
+        """Wait until the result is ready, or for at most `timeout` seconds."""
         self.is_ready.wait(timeout)
 
     def get(self, timeout: Optional[float] = None) -> T:
+        """Return the result, or raise the exception of the call.
+
+        After `timeout` seconds, raise `multiprocessing.TimeoutError`."""
         if not self.is_ready.wait(timeout):
             raise multiprocessing.TimeoutError
         return self.outcome.unwrap()

@@ -171,10 +171,16 @@ def loads(view: memoryview, take: Callable[[memoryview], Any] = memoryview) -> A
     """`take` returns the buffer that an array gets for its part of the view."""
     if PLAIN.unpack_from(view)[0] == 1:
         return pickle.loads(view[PLAIN.size:])
+    stream, buffers = split(view)
+    return pickle.loads(stream, buffers=map(take, buffers))
+
+
+def split(view: memoryview) -> tuple[memoryview, list[memoryview]]:
+    """Return the pickle itself, and its buffers."""
     first, *sizes = struct.unpack_from(f'>{struct.unpack_from(">Q", view)[0]}Q', view, 8)
     begin = 8 * (len(sizes) + 2)
     buffers, at = [], begin + first
     for size in sizes:
         at += -at % ALIGNMENT + size
-        buffers.append(take(view[at - size:at]))
-    return pickle.loads(view[begin:begin + first], buffers=buffers)
+        buffers.append(view[at - size:at])
+    return view[begin:begin + first], buffers

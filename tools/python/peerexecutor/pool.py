@@ -158,14 +158,16 @@ def chunk_tasks(function: Callable[..., Any], calls: Iterator[Any], chunksize: i
 
 
 class Pool:
-    """A multiprocessing.Pool whose workers are on all hosts of a cluster.
+    """A replacement for `multiprocessing.Pool` whose workers run on all hosts of a cluster.
 
-    processes         the most calls that run at once, on all hosts together. None = all slots
-    maxtasksperchild  calls or chunks after which a worker is replaced
-    context           is ignored: workers start as with 'spawn'
-    options           for peer-run, as in Pool(options=['--retries', '3'])
-
-    Further keywords are those of PeerExecutor."""
+    Args:
+        processes: The maximum number of calls that run at once on all hosts together. By default, all slots are used.
+        initializer: A function that each worker calls before its first call.
+        initargs: The arguments of `initializer`.
+        maxtasksperchild: The number of calls or chunks after which a worker is replaced.
+        context: Ignored. Workers always start as with the `spawn` method.
+        options: Command-line options of `peer-run`, as in `Pool(options=['--retries', '3'])`.
+        keywords: Further keywords of `PeerExecutor`."""
 
     def __init__(self, processes: Optional[int] = None, initializer: Optional[Callable[..., object]] = None,
                  initargs: Iterable[Any] = (), maxtasksperchild: Optional[int] = None, context: object = None, *,
@@ -191,27 +193,35 @@ class Pool:
         return self.executor._max_workers
 
     def apply(self, func: Callable[..., T], args: Iterable[Any] = (), kwds: Optional[dict[str, Any]] = None) -> T:
+        """Call `func(*args, **kwds)` in a worker, and return its result."""
         return self.apply_async(func, args, kwds).get()
 
     def apply_async(self, func: Callable[..., T], args: Iterable[Any] = (), kwds: Optional[dict[str, Any]] = None,
                     callback: Callback = None, error_callback: Callback = None) -> AsyncResult[T]:
+        """Like `apply()`, but return an `AsyncResult` at once.
+
+        `callback` is called with the result, or `error_callback` with the exception."""
         result: AsyncResult[T] = AsyncResult(callback, error_callback)
         self.dispatcher.request(result, [(func, args, kwds or {})])
         return result
 
     def map(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: Optional[int] = None) -> list[T]:
+        """Call `func` for each item, and return the list of results. By default, each slot gets about four chunks."""
         return self.map_async(func, iterable, chunksize).get()
 
     def map_async(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: Optional[int] = None,
                   callback: Callback = None, error_callback: Callback = None) -> MapResult[T]:
+        """Like `map()`, but return an `AsyncResult` at once. The callbacks are as in `apply_async()`."""
         return self.starmap_async(func, zip(iterable), chunksize, callback, error_callback)
 
     def starmap(self, func: Callable[..., T], iterable: Iterable[Iterable[Any]],
                 chunksize: Optional[int] = None) -> list[T]:
+        """Like `map()`, but unpack each item into the arguments of `func`."""
         return self.starmap_async(func, iterable, chunksize).get()
 
     def starmap_async(self, func: Callable[..., T], iterable: Iterable[Iterable[Any]], chunksize: Optional[int] = None,
                       callback: Callback = None, error_callback: Callback = None) -> MapResult[T]:
+        """Like `starmap()`, but return an `AsyncResult` at once. The callbacks are as in `apply_async()`."""
         self.dispatcher.refuse_if_closed()
         calls = list(iterable)
         result: MapResult[T] = MapResult(callback if calls else None, error_callback)  # as in multiprocessing
@@ -225,9 +235,11 @@ class Pool:
         return result
 
     def imap(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1) -> Iterator[T]:
+        """Like `map()`, but read the items lazily, and return an iterator over the results."""
         return self.iterate(func, iterable, chunksize, True)
 
     def imap_unordered(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1) -> Iterator[T]:
+        """Like `imap()`, but yield the results in the order in which they finish."""
         return self.iterate(func, iterable, chunksize, False)
 
     def iterate(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: int,
@@ -242,15 +254,15 @@ class Pool:
         return (value for chunk in results for value in chunk)
 
     def close(self) -> None:
-        """Refuse further requests. The workers exit when the earlier ones are done."""
+        """Refuse further calls. The workers exit when the pending calls have finished."""
         self.dispatcher.close()
 
     def terminate(self) -> None:
-        """Stop the workers on all hosts. Results that are not ready raise multiprocessing.ProcessError."""
+        """Stop the workers on all hosts. Results that are not ready raise `multiprocessing.ProcessError`."""
         self.dispatcher.terminate()
 
     def join(self) -> None:
-        """Wait for the workers and the callbacks, after close () or terminate ()."""
+        """Wait for the workers and the callbacks. Call `close()` or `terminate()` first."""
         self.dispatcher.join()
 
     def __enter__(self) -> 'Pool':

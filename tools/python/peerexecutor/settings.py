@@ -62,18 +62,19 @@ def check(given: dict[str, Any]) -> dict[str, Any]:
 
 
 def options(**given: Any) -> Callable[[F], F]:
-    """Return a decorator that sets options for all calls of a function, which otherwise stays as it is.
+    """Return a decorator that sets options for all calls of a function. The function itself is not changed.
 
-    cpus     slots to reserve
-    memory   bytes to reserve, or a size such as '4G'
-    gpu      reserve one of the host's GPUs, and name it in CUDA_VISIBLE_DEVICES
-    need     a constraint on hosts, such as 'memory>=64G gpu=a100'
-    once     never start the call again if it may have started, even if its host is lost
-    retries  further attempts after an exception, a crash or a timeout
-    timeout  seconds of running time, after which the worker is killed and the call raises TimeoutError
-    memoize  keep the result on disk, and reuse it in later runs: True = as long as the script and its modules are
-             unchanged; a string = as long as this version is
-    priority  order among your own jobs and calls, from -1000 to 1000: hosts run higher ones first"""
+    Args:
+        cpus: The number of slots to reserve. The default is 1.
+        memory: The memory to reserve, in bytes or as a size such as `'4G'`.
+        gpu: Whether to reserve one of the host's GPUs, and name it in `CUDA_VISIBLE_DEVICES`.
+        need: A constraint on hosts, such as `'memory>=64G gpu=a100'`.
+        once: Whether to run the call at most once, even if its host is lost. It cannot be combined with `retries`.
+        retries: The number of further attempts after an exception, a crash or a timeout. The default is 0.
+        timeout: The seconds of running time after which the worker is killed and the call raises `TimeoutError`.
+        memoize: Whether to store the result on disk, and reuse it in later runs. With `True`, a result is valid while
+            the script and its modules are unchanged. With a version string, it is valid while that string is unchanged.
+        priority: The priority among your own jobs and calls, from -1000 to 1000. Hosts run higher ones first."""
     def decorate(function: F) -> F:
         setattr(function, ATTRIBUTE, check({**getattr(function, ATTRIBUTE, {}), **given}))
         return function

@@ -22,7 +22,9 @@ has_store = False                              # the same
 
 
 class Shared(Generic[T]):
-    """Stands for an object in arguments: see PeerExecutor.share (). Its file goes with the last reference."""
+    """The handle that `PeerExecutor.share()` returns. It stands for the shared value in the arguments of calls.
+
+    The value is freed with the last reference to its handle."""
     is_blob = False
     is_reused = True  # hosts are to keep it
 

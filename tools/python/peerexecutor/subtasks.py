@@ -263,7 +263,10 @@ class Subtasks(BaseExecutor):
 
 
 def current_executor() -> BaseExecutor:
-    """Return the executor with which the running call submits subtasks. The call holds no slot while it waits."""
+    """Return the executor with which the running call submits subtasks. Outside a call, raise `RuntimeError`.
+
+    That executor has the methods `submit()`, `map()`, `imap_unordered()`, `share()` and `with_options()`. A call
+    releases its slot while it waits for subtasks."""
     server = Server.instance
     frame = server and (getattr(server.own, 'frame', None) or server.running)
     if not server or not frame or not frame.names:

@@ -1,6 +1,7 @@
 """One `peer-run` process: its socket, which the event loop serves, and the thread that passes on what it prints."""
 
 import codecs
+import collections
 import concurrent.futures
 import contextlib
 import fcntl
@@ -17,10 +18,10 @@ import tty
 import weakref
 from typing import Any, Callable, Optional, Protocol
 
-from . import logs, protocol
+from . import logs, notices, protocol
 from .interrupts import Sentinel
 from .loop import Loop, own_thread, start_thread
-from .messages import ANSWER, NO_VALUE, OUTCOME, REFERENCE, Answer, AnswerDetails
+from .messages import ANSWER, NO_VALUE, OUTCOME, REFERENCE, Answer, AnswerDetails, Status
 from .protocol import COMPLETION, COMPLETION_HEAD, HEADER, REQUEST
 
 CHUNK = 1 << 18     # bytes of one read
@@ -35,6 +36,8 @@ if top is sys:
     del sys.modules[spec.name.partition(".")[0]]
 sys.modules[spec.name + ".worker"].Worker().serve()'''
 NO_DETAILS = AnswerDetails()
+SUSPENDED = int(Status.SUSPENDED)
+NOTICE = -1  # in place of the id of a request that has printed
 Fetched = Callable[[int, str], None]  # gets the status, and the reason of a failure
 
 
@@ -124,7 +127,9 @@ class Runner:
         self.slots = self.n_hosts = 0         # of the cluster; 0 = not known
         self.is_settled = threading.Event()   # the initial search for hosts is over, or the process has exited
         self.has_waited = False
-        self.printed: queue.Queue[Optional[bytes]] = queue.Queue(PRINTED_MAX)
+        self.n_finished: dict[str, int] = collections.defaultdict(int)  # calls, by host
+        self.printed: queue.Queue[Optional[tuple[int, bytes]]] = queue.Queue(PRINTED_MAX)  # with the request's id
+        self.open_line: Optional[int] = None  # the request whose unfinished line was shown last
         self.decoder = codecs.getincrementaldecoder('utf-8')('replace')
         self.loop.post(self.flush)
         self.loop.post(self.loop.watch, errors, select.POLLIN, self.read_errors)
@@ -220,14 +225,16 @@ class Runner:
                 if kind == COMPLETION:
                     self.complete(number, view, begin, at)
                 else:
-                    self.take_notice(kind, bytes(view[begin:at]))
+                    self.take_notice(kind, number, bytes(view[begin:at]))
         del unread[:at]
 
     def complete(self, number: int, view: memoryview, at: int, end: int) -> None:
         status, errno, has_effects, size = COMPLETION_HEAD.unpack_from(view, at)
         at, calls = at + COMPLETION_HEAD.size, self.running.pop(number, None)
         if calls and not status:
-            return self.client.answered(calls, read_answers(view, at + size, end))
+            answers = read_answers(view, at + size, end)
+            self.n_finished[answers[0].host] += len([None for answer in answers if answer.status < SUSPENDED])
+            return self.client.answered(calls, answers)
         why = str(view[at:at + size], errors='replace')
         if calls and status == protocol.UNPLACED:
             self.client.unplaced(calls, why)
@@ -238,21 +245,21 @@ class Runner:
         elif then := self.fetches.pop(number, None):
             then(status, why)
 
-    def take_notice(self, kind: int, body: bytes) -> None:
+    def take_notice(self, kind: int, number: int, body: bytes) -> None:
         if kind == protocol.HOSTS:
             self.slots, self.n_hosts, is_settled = protocol.HOSTS_BODY.unpack_from(body)
             if is_settled:
                 self.is_settled.set()
         elif kind in (protocol.ERRORS, protocol.WARNING):
-            self.printed.put(body)
+            self.printed.put((number if kind == protocol.ERRORS else NOTICE, body))
         elif kind == protocol.WAITING and not self.has_waited:
             self.has_waited = True
-            self.printed.put(b'peer-run: commands wait: %s\n' % body)
+            self.printed.put((NOTICE, b'peer-run: commands wait: ' + body))
 
     def read_errors(self) -> None:
         """Standard error has the progress bar, and the reason if the process cannot start."""
         if chunk := read_some(self.errors):
-            return self.printed.put(chunk)
+            return self.printed.put((0, chunk))
         self.loop.watch(self.errors, 0, self.read_errors)
         os.close(self.errors)
         self.count_closed()
@@ -279,24 +286,44 @@ class Runner:
     # ---- on a thread of its own, since handlers of `logging` and sys.stderr may block ----
 
     def print_all(self) -> None:
-        rest = b''
-        while (text := self.printed.get()) is not None:
-            rest = self.pass_on(rest + text)
-        self.show(rest)
+        rests: dict[int, bytes] = {}
+        while printed := self.printed.get():
+            number, text = printed
+            if number == NOTICE:
+                self.end_line(number)
+                notices.warn(text.decode(errors='replace').rstrip('\n'))
+            elif rest := self.pass_on(number, rests.pop(number, b'') + text):
+                rests[number] = rest
+        for number, rest in rests.items():
+            self.show(number, rest)
         self.loop.post(self.reap)
 
-    def pass_on(self, text: bytes) -> bytes:
+    def pass_on(self, number: int, text: bytes) -> bytes:
         """Return the end of the text if it may be the beginning of a record."""
         while (at := text.find(logs.MARK)) >= 0 and (end := text.find(b'\n', at)) >= 0:
-            self.show(text[:at])
+            self.show(number, text[:at])
             self.client.records.handle(text[at + len(logs.MARK):end])
             text = text[end + 1:]
         if at < 0 and ((at := text.rfind(logs.MARK[:1])) < 0 or not logs.MARK.startswith(text[at:])):
             at = len(text)
-        self.show(text[:at])
+        self.show(number, text[:at])
         return text[at:]
 
-    def show(self, text: bytes) -> None:
+    def end_line(self, number: int) -> None:
+        """Keep other output off the line of a progress bar."""
+        if self.open_line not in (None, number):
+            self.open_line = None
+            self.write(b'\n')
+
+    def show(self, number: int, text: bytes) -> None:
+        if text:
+            if not text.startswith(b'\r'):
+                self.end_line(number)
+            line = text[text.rfind(b'\n') + 1:]
+            self.open_line = number if b'\r' in line and not line.endswith(b'\r') else None
+            self.write(text)
+
+    def write(self, text: bytes) -> None:
         """A notebook has replaced sys.stderr. The original is bypassed, since a fork must not find its lock held."""
         with contextlib.suppress(Exception):
             while text and sys.stderr is sys.__stderr__:
