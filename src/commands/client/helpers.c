@@ -97,8 +97,8 @@ void helpers_report_early (struct run *in)
 {
     char why[PX_BYSTANDER_WHY_SIZE];
     sharing_tell (&in->sharing, &in->origin);
-    if (!in->has_told_of_key && in->hosts.is_settled && in->n_done && !in->verdicts.n &&
-        !in->n_remote_slots && fleet_lacks_key (in->fleet))
+    if (!in->has_told_of_key && in->hosts.is_settled && in->driver.last_id && !in->verdicts.n &&
+        fleet_lacks_key (in->fleet))
         tell_missing_key (in);
     for (size_t i = 0; i < in->verdicts.n; i++) {
         verdict_host *host = &in->verdicts.hosts[i];

@@ -211,3 +211,21 @@ def test_other_hosts_are_reported_before_the_shutdown(notebook, build, scratch, 
         assert re.search(r'\nHost .*\n\S+ +\d+ +1$', shown)
         kernel.run('executor.shutdown()')
         assert sum('MY_TOKEN' in message['content'].get('text', '') for message in kernel.messages) == 1
+
+
+@pytest.mark.parametrize('has_key, notice', [(False, 'only with a key'), (True, 'w0 was not used')])
+def test_an_unused_host_is_reported_before_the_shutdown(notebook, build, scratch, lan, has_key, notice):
+    harness.run(build / 'tools/peerd', '--new-key', scratch / 'key')
+    key = ['--key', str(scratch / 'key')] * has_key
+    with harness.workers(build, scratch, [lan.host()], *key) as (peer,), notebook(lan.host()) as kernel:
+        kernel.run(f'''def load(home):
+    if os.readlink('/proc/self/ns/net') != home:
+        raise ImportError('no such module')
+executor = PeerExecutor('-j', '1', '--join', '{peer.address}', *{key}, initializer=load,
+                        initargs=[os.readlink('/proc/self/ns/net')])''')
+        cell = kernel.client.execute('''while not os.path.exists('gate'):
+    list(executor.map(time.sleep, [0.1] * 4))''')
+        kernel.wait_for_errors(cell, notice)
+        (scratch / 'work/gate').touch()
+        kernel.run('executor.shutdown()')
+        assert sum(notice in message['content'].get('text', '') for message in kernel.messages) == 1
