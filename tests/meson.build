@@ -15,6 +15,7 @@ pytest = find_program('lib/pytest.sh')
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
 test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: 'unit', timeout: 300)
 test('fingerprints', pytest, args: files('unit/test_fingerprints.py'), protocol: 'tap', suite: 'unit', timeout: 120)
+test('blobs', pytest, args: files('unit/test_blobs.py'), protocol: 'tap', suite: 'unit', timeout: 120)
 test('python-reference', python, args: [files('../packaging/reference/docstrings.py'), '--check'], suite: 'unit')
 test('tidy', pytest, args: files('lint/test_tidy.py'), protocol: 'tap', suite: 'lint', timeout: 120)
 

@@ -90,6 +90,8 @@ test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), proto
   timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-process-pool', pytest, args: files('commands/test_process_pool.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-values', pytest, args: files('commands/test_values.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-notebooks', pytest, args: files('commands/test_notebooks.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peerd, peer_run, peer_top, px_command, px_exec])
 test('cluster-dask', pytest, args: files('commands/test_dask.py'), protocol: 'tap', suite: 'cluster',

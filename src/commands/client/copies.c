@@ -77,7 +77,8 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
     if (own || !has_names)
         sent->snapshot = snapshot_new (&(snapshot_plan){own ? own : job, to->names.words, peer,
                                                         in->copies.common, .extra = &sent->extra,
-                                                        .is_observed = in->copies.is_observed},
+                                                        .is_observed = in->copies.is_observed,
+                                                        .repeats = *in->settings.spool_path != 0},
                                        why);
     exports_free (&own);
     tell_withheld (in, sent->snapshot);

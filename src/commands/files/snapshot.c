@@ -20,10 +20,11 @@
 #include "commands/files/rules.h"
 
 enum {
-    INLINE_MAX = 1 << 20, /* bytes of a file, and of all records; more is offered */
-    COMMON_MAX = 2048,    /* bytes of a common snapshot that go with each command */
-    OFFERS_MAX = 128,     /* each keeps a descriptor open; further files go into the pack */
-    RECENT_MAX = 16,      /* offers that are kept for later commands */
+    INLINE_MAX = 1 << 20,   /* bytes of a file, and of all records; more is offered */
+    REPEATED_MAX = 1 << 14, /* the same for a file that many commands need */
+    COMMON_MAX = 2048,      /* bytes of a common snapshot that go with each command */
+    OFFERS_MAX = 128,       /* each keeps a descriptor open; further files go into the pack */
+    RECENT_MAX = 16,        /* offers that are kept for later commands */
     SMALL_MAX =
         16 << 20, /* bytes that a detached job takes of a project, or of what was recalled */
     LISTED_MAX = 4 << 20,    /* the same for the export lists */
@@ -427,7 +428,8 @@ static bool add_content (snapshot *to, const char *path, const file_state *state
     if (!to->plan.peer && to->records.size + state->size > DETACHED_MAX)
         return fail (to, path,
                      "a detached job holds at most 63 MiB: use --shared, or do not detach");
-    if (to->plan.peer && state->size > INLINE_MAX && common->n_offered < OFFERS_MAX)
+    if (to->plan.peer && state->size > (to->plan.repeats ? REPEATED_MAX : INLINE_MAX) &&
+        common->n_offered < OFFERS_MAX)
         return add_offer (to, path, state, path);
     record_add_head (&to->records,
                      &(record){RECORD_CONTENT, .state = *state, .path = path, .size = state->size});

@@ -23,6 +23,7 @@ typedef struct snapshot_plan {
         is_observed; /* a host observes its commands, and needs to know which directories are complete */
     bool
         is_wide; /* such a host cannot ask for files, so the common snapshot has those of a detached job */
+    bool repeats; /* later commands probably need the same files, so hosts should cache them */
 } snapshot_plan;
 
 /* NULL: `why` says which file cannot be sent. */

@@ -8,7 +8,6 @@ import contextlib
 import heapq
 import io
 import pickle
-import struct
 import threading
 import weakref
 from typing import Any, BinaryIO, Callable, Generic, Iterable, Iterator, Optional, Protocol, Sequence, TypeVar
@@ -145,7 +144,7 @@ class Blobs(Generic[B]):
             taken.append(blob)
             return len(pickled.awaited) + len(taken) - 1
 
-        def divide(parts: Sequence[Part], least: int, n_max: int) -> Reduced:
+        def cut(parts: Sequence[Part], least: int, n_max: int) -> Reduced:
             large = heapq.nlargest(n_max, (at for at, part in enumerate(parts) if len(part) >= least),
                                    key=lambda at: len(parts[at]))
             places = {at: index for at in sorted(large) if (index := take([parts[at]], len(parts[at]))) is not None}
@@ -156,10 +155,10 @@ class Blobs(Generic[B]):
 
         if pickled.size < shelf.least:
             return b''.join(pickled.parts), taken
-        end = len(pickled.parts) - 2 * (struct.unpack_from('>Q', pickled.parts[0])[0] - 1)
+        frames, pieces = pickled.divide()
         with self.lock:
-            buffers = divide(pickled.parts[end + 1::2], shelf.least, BLOBS_MAX)
-            stream = divide(pickled.parts[1:end], FRAME_MAX, max(BLOBS_MAX - len(taken), 0))
+            buffers = cut(pieces, shelf.least, BLOBS_MAX)
+            stream = cut(frames, FRAME_MAX, max(BLOBS_MAX - len(taken), 0))
             self.trim(FRESH_MAX, shelf.room() if self.reused.size > FRESH_MAX else FRESH_MAX, taken)
         return b''.join(Reduced(load_split, stream, buffers).parts() if taken else pickled.parts), taken
 

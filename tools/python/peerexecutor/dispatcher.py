@@ -19,6 +19,8 @@ from .spool import SPOOLED_MAX, Spool
 from .transport import Client, Runner
 from .values import Handle, Value
 
+LINGER_S = 60  # after shutdown (), for which intermediate results stay on other hosts in case that they are never read
+
 
 class Dispatcher:
     """launch    starts `peer-run` for a client
@@ -35,6 +37,9 @@ class Dispatcher:
         self.changed = threading.Condition(self.lock)
         self.futures: dict[Result[Any], None] = {}  # that are not complete, oldest first
         self.is_shut = self.cancels = self.has_ended = False
+        self.is_quiet = threading.Event()           # all futures are complete, and the workers have exited
+        self.may_linger = self.has_readers = True   # see LINGER_S; the script may still read a result
+        self.is_lingering = False
         self.is_fed = False  # calls keep coming, and all slots have some
         self.runners: list[Runner] = []
         self.lanes = self.start_runner()
@@ -126,7 +131,15 @@ class Dispatcher:
             future.cancel()
         self.expect(0)  # which also wakes the loop
         if wait and not is_own_thread():
-            self.completer.join()
+            self.is_quiet.wait()
+            if not self.is_lingering:
+                self.completer.join()
+
+    def abandon(self) -> None:
+        """Python exits, so intermediate results are no longer needed. The executor is shut down."""
+        self.has_readers = False
+        self.loop.post(self.stop_lingering)
+        self.completer.join()
 
     def terminate(self) -> None:
         """If no call is running, the workers flush their files, or complete the exit that shutdown () has begun."""
@@ -155,13 +168,37 @@ class Dispatcher:
         else:
             handle.value.await_(lambda: self.bring(handle, arrived))
 
+    def stop_lingering(self) -> None:
+        self.may_linger = False
+
+    def is_spared(self, value: Value) -> bool:
+        return self.may_linger and not self.cancels and self.values.is_remote_intermediate(value)
+
+    def has_spared(self) -> bool:
+        return any(value.handle() and self.is_spared(value) for value in self.values.large)
+
+    def linger(self) -> None:
+        """Let shutdown () return, while the hosts still serve the intermediate results."""
+        self.scheduler.exits.begin()
+        while self.scheduler.exits.workers:
+            self.turn()
+        self.is_lingering = True
+        self.deeds.put([(self.is_quiet.set,)])
+        self.loop.later(LINGER_S, self.stop_lingering)
+        while self.has_spared():
+            self.turn()
+        for value in [value for value in self.values.large if not self.has_readers and not value.is_here()]:
+            self.values.resolve(value, None, error=RuntimeError('this result was not read before Python began to exit'))
+        while not self.has_collected():
+            self.turn()
+
     def has_collected(self) -> bool:
         """Futures outlive the executor, so fetch the resident results that still have one."""
         scheduler = self.scheduler
         with self.lock:
             if not self.is_shut or scheduler.open or self.loop.inbox:
                 return False
-        held = [handle for value in list(self.values.large) if (handle := value.handle())]
+        held = [handle for value in list(self.values.large) if (handle := value.handle()) and not self.is_spared(value)]
         if not all([self.values.prepare(handle.value, True) for handle in held]):
             return False
         for value in (handle.value for handle in held):
@@ -204,6 +241,8 @@ class Dispatcher:
         try:
             while not self.has_collected():
                 self.turn()
+            if self.has_spared():
+                self.linger()
             with self.lock:
                 self.has_ended = True
             self.scheduler.exits.begin()
@@ -224,6 +263,7 @@ class Dispatcher:
             deeds.reverse()
             while deeds:  # no reference to a future stays here
                 self.do(*deeds.pop())
+        self.is_quiet.set()
         self.on_end()
 
     def do(self, deed: Callable[..., None], *arguments: object) -> None:

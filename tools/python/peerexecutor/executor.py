@@ -50,13 +50,19 @@ def shut_down_all() -> None:
         executor.shutdown()
 
 
+def abandon_all() -> None:
+    shut_down_all()
+    for executor in list(executors):
+        executor.dispatcher.abandon()
+
+
 def after_main_thread() -> None:
     """Finish pending calls before any atexit handler removes what they need, unless other threads may submit more."""
     if all(thread.daemon or thread is threading.current_thread() for thread in threading.enumerate()):
         shut_down_all()
 
 
-atexit.register(shut_down_all)
+atexit.register(abandon_all)
 with contextlib.suppress(AttributeError, RuntimeError):  # the hook of concurrent.futures; refused once Python exits
     threading._register_atexit(after_main_thread)  # type: ignore[attr-defined]
 os.register_at_fork(after_in_child=executors.clear)
@@ -339,7 +345,8 @@ class PeerExecutor(BaseExecutor):
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Refuse further calls, and stop the workers after the pending calls have finished.
 
-        The resident results of all futures that still exist are fetched first.
+        The resident results of all futures that still exist are fetched first. Those that other calls have used stay
+        on their hosts until they are read, for up to a minute.
 
         Args:
             wait: Whether to return only after the workers have stopped.

@@ -12,7 +12,6 @@ import hashlib
 import marshal
 import os
 import re
-import struct
 import sys
 import tempfile
 import weakref
@@ -46,9 +45,8 @@ def digest_call(pickled: Pickled, options: Options) -> bytes:
     digest = hashlib.sha256()
     for part in pickled.parts:
         digest.update(part)
-    end = len(pickled.parts) - 2 * (struct.unpack_from('>Q', pickled.parts[0])[0] - 1)
-    found = find_fingerprint(b''.join(pickled.parts[1:end]), list(map(memoryview, pickled.parts[end + 1::2])),
-                             isinstance(options.memoize, str))
+    frames, buffers = pickled.divide()
+    found = find_fingerprint(b''.join(frames), list(map(memoryview, buffers)), isinstance(options.memoize, str))
     return marshal.dumps((digest.digest(), *found), 2)
 
 

@@ -27,6 +27,11 @@ class Pickled(NamedTuple):
     awaited: list[Any]  # futures, which the pickle names by their index here
     memmaps: list[Any] = []  # those that are passed by reference
 
+    def divide(self) -> tuple[list[Part], list[Part]]:
+        """Return the parts of the pickle itself, and its buffers."""
+        end = len(self.parts) - 2 * (PLAIN.unpack_from(self.parts[0])[0] - 1)
+        return self.parts[1:end], self.parts[end + 1::2]
+
 
 def is_text_column(array: Any) -> bool:
     """Return whether this is a long NumPy array of immutable objects, as pandas has for strings."""

@@ -52,6 +52,7 @@ class Value:
     lineage: Optional[Lineage] = None
     weight = 0                            # bytes that the lineage keeps, or the value itself if it has none
     n_losses = 0
+    is_intermediate = False               # another call has got it while it was resident
     digest = b''                          # see memo.py
     handle: Callable[[], Optional['Handle']] = type(None)
     waiters: Optional[list[Callable[[], None]]] = None
@@ -280,6 +281,10 @@ class Values:
     def is_served(self, value: Value) -> bool:
         return bool(value.places) and not value.is_relayed and value.places[0][0].is_open()
 
+    def is_remote_intermediate(self, value: Value) -> bool:
+        return value.is_intermediate and self.is_served(value) and not value.is_here() and \
+            not os.path.exists(f'{self.spool.path}/{name_of(value.reference)}')
+
     def prepare(self, value: Value, is_needed_here: bool) -> bool:
         """Return whether the value can be used now. Otherwise it is pending, and is fetched or computed if need be."""
         if not value.is_pending and not value.is_here() and (is_needed_here or not self.is_served(value)):
@@ -298,6 +303,7 @@ class Values:
             elif self.is_served(value):
                 inputs.append(Stored(name_of(value.reference), True))
                 references.append(value.reference)
+                value.is_intermediate = True
             elif value.data is not None and len(value.data) <= min(inside_max, room):
                 inputs.append(value.data)
                 room -= len(value.data)

@@ -16,6 +16,7 @@ import zlib
 from peerexecutor import PeerExecutor
 
 MAPPINGS = [None]  # a worker keeps its last mapping, as a cached numpy.memmap would
+BALLAST = bytearray(300_000)
 
 
 def change_files(number, answer):
@@ -43,7 +44,13 @@ def change_files(number, answer):
     return text
 
 
-def task(number, *tables):
+def ballast_for(number):
+    """Return one array, which changes in place for every third call."""
+    BALLAST[1] = number // 3 % 256
+    return BALLAST
+
+
+def task(number, ballast, *tables):
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as witness:
         witness.connect('\0witness')
         witness.send(b'%d' % number)
@@ -53,6 +60,7 @@ def task(number, *tables):
     answer = '-'.join([str(number), *(path.read_text().strip() for path in map(pathlib.Path, paths) if path.exists())])
     if 'caches' in uses:
         os.rmdir(tempfile.mkdtemp(dir=home / '.cache/tool'))
+    assert ballast == ballast_for(number)
     return answer, change_files(number, answer.encode())  # the result of a large input is resident
 
 
@@ -65,12 +73,13 @@ def main(settings, count, *tables):
     numbers, code = range(1, int(count) + 1), 0
     if settings == 'null':
         for number in numbers:
-            report(number, task(number, *tables))
+            report(number, task(number, ballast_for(number), *tables))
         return code
     arguments, keywords, options = json.loads(settings)
     with PeerExecutor(*arguments, **keywords) as executor:
         views = [executor.with_options(**each) for each in options]
-        futures = {views[number % len(views)].submit(task, number, *tables): number for number in numbers}
+        futures = {views[number % len(views)].submit(task, number, ballast_for(number), *tables): number
+                   for number in numbers}
         for future in concurrent.futures.as_completed(futures):
             number = futures.pop(future)
             try:
