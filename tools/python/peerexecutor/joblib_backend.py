@@ -77,6 +77,7 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         self.keywords: dict[str, Any] = {**keywords, 'options': list(map(str, options))}
         self.settings: dict[str, Any] = {}  # of the pool that the current Parallel needs
         self.pool: Optional[Pool] = None
+        self.is_configured = False
         self.key: object = None  # equal for pools that can replace each other
         self.protect_above: Optional[int] = None  # bytes of an array; None = never
         self.n_slots, self.submit_s = 1, math.inf  # the least CPU time that submitting a batch has taken
@@ -136,7 +137,13 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         if keywords.get('maxtasksperchild') is not None:
             self.settings['maxtasksperchild'] = keywords['maxtasksperchild']
         self.open_pool()
+        self.is_configured = True
         return n
+
+    @property
+    def _pool(self) -> Optional[Pool]:
+        """As in joblib's own backends with a pool."""
+        return self.open_pool() if self.is_configured else None
 
     def open_pool(self) -> Pool:
         """Workers keep the directory and the environment that they started with, so a change needs new ones."""
@@ -188,12 +195,14 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
             if self.pool:
                 idle[:] = [(self.key, self.pool)]
             self.pool = None
+        self.is_configured = False
         self.reset_batch_stats()
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
         with lock:
             pool, self.pool = self.pool, None
         if pool:
+            pool.dispatcher.exits_in_order = False
             pool.terminate()
 
 
