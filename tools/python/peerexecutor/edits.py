@@ -90,8 +90,9 @@ def is_own_class(value: Any, module: str, name: str) -> bool:
 def find_marks(namespace: Any, module: str, prefix: str = '') -> dict[str, Mark]:
     """Return for each qualified name what changes with its definition."""
     marks: dict[str, Mark] = {}
-    for name, value in namespace.copy().items():
-        marks[name := f'{prefix}{name}'] = [Identity(value), *(
+    for key, value in namespace.copy().items():
+        name = f'{prefix}{key}'
+        marks[name] = [Identity(value), *(
             Identity(part) for function in functions_in(value) for part in (function.__code__, function.__closure__))]
         if is_own_class(value, module, name):
             marks.update(find_marks(vars(value), module, name + '.'))

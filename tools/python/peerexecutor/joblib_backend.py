@@ -57,6 +57,21 @@ def after_fork() -> None:
 os.register_at_fork(after_in_child=after_fork)
 
 
+class Polled:
+    """A result for joblib 1.2, which tells a KeyboardInterrupt of a call from that of the script."""
+
+    def __init__(self, result: AsyncResult[list[Any]]) -> None:
+        self.result = result
+
+    def get(self, timeout: Optional[float] = None) -> list[Any]:
+        try:
+            return self.result.get(timeout)
+        except KeyboardInterrupt as error:
+            if error is not self.result.outcome.value:
+                raise
+            raise sys.modules['joblib.my_exceptions'].WorkerInterrupt() from error
+
+
 def start_pool(settings: dict[str, Any]) -> Pool:
     pool = Pool(**settings)
     pool.executor.names, pool.dispatcher.exits_in_order = NAMES, True  # nobody closes the last pool
@@ -87,12 +102,13 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
             raise ValueError('n_jobs == 0 in Parallel has no meaning')
         if worker.current:  # the other slots are busy with the outer loop
             return 1
-        if n_jobs is not None and n_jobs > 0:
+        n_jobs = self.default_n_jobs if n_jobs is None else n_jobs
+        if n_jobs > 0:
             return n_jobs
         n_slots = self.count_slots()
-        if n_jobs in (None, -1):
+        if n_jobs == -1:
             return max(n_slots, 2)  # with 1, joblib would run the calls in this process, even under --not-here
-        return max(n_slots + 1 + (n_jobs or 0), 1)
+        return max(n_slots + 1 + n_jobs, 1)
 
     def count_slots(self) -> int:
         """Ask a pool of all slots, which the next Parallel with n_jobs=-1 then uses."""
@@ -179,7 +195,10 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         least = 4 * self.submit_s * self.n_slots if self.submit_s < math.inf else 0
         super().batch_completed(batch_size, duration / max(least / self.MIN_IDEAL_BATCH_DURATION, 1))
 
-    apply_async = submit  # its name before joblib 1.5
+    def apply_async(self, func: Any, callback: Callback = None) -> Any:
+        """The name of submit () before joblib 1.5."""
+        result = self.submit(func, callback)
+        return result if hasattr(ParallelBackendBase, 'retrieve_result_callback') else Polled(result)
 
     def retrieve_result_callback(self, out: Any) -> list[Any]:
         if isinstance(out, BaseException):
