@@ -96,6 +96,8 @@ test('cluster-notebooks', pytest, args: files('commands/test_notebooks.py'), pro
   timeout: 300, depends: [peerd, peer_run, peer_top, px_command, px_exec])
 test('cluster-dask', pytest, args: files('commands/test_dask.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-joblib-suite', pytest, args: files('commands/test_joblib_suite.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 900, depends: [peer_run, px_command, px_exec])
 test('cluster-shared', pytest, args: files('commands/test_shared.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peerd, peer_run, peer_up, px_command, px_exec])
 test('cluster-exports', pytest, args: files('commands/test_exports.py'), protocol: 'tap', suite: 'cluster',

@@ -19,7 +19,7 @@ PRELUDE = '''import atexit, functools, glob, os, pathlib, sys, threading, time
 import peerexecutor
 from peerexecutor import PeerExecutor, current_executor
 OPTIONS = sys.argv[1:]
-start = functools.partial(PeerExecutor, *OPTIONS)
+start = functools.partial(PeerExecutor, *OPTIONS, exit_timeout=None)
 def lines(pattern):
     return sorted(line for name in glob.glob(pattern) for line in pathlib.Path(name).read_text().split())
 '''
@@ -53,14 +53,14 @@ class Site:
 
 
 @contextlib.contextmanager
-def two_hosts(build, scratch, lan):
+def two_hosts(build, scratch, lan, script=':'):
     if not harness.has_virtual_root():
         pytest.skip('no virtual root here: it needs user namespaces and /dev/fuse')
     harness.run(build / 'tools/peerd', '--new-key', scratch / 'key')
     options, there = ['--key', scratch / 'key'], lan.host()
     site = Site(build, scratch, lan.host(), options)
     with harness.Peerd(build, scratch, 'far', *options, '--listen', f'tcp://{there.address}:*', slots=2, cwd='/',
-                       modules=(), host=harness.Masked(there, scratch / 'home'),
+                       modules=(), host=harness.Masked(there, scratch / 'home', script=script),
                        env=harness.without_programs(scratch)) as peer:
         options += '--join', peer.address, '--not-here'
         yield site
@@ -279,11 +279,11 @@ EXITS = {
     'options': '''with start(initializer=rows.begin) as executor:
                 for i in range(8):
                     executor.with_options(once=i % 2 == 0).submit(rows.work, i)''',
-    'pool': '''pool = peerexecutor.Pool(2, rows.begin, options=OPTIONS)
+    'pool': '''pool = peerexecutor.Pool(2, rows.begin, options=OPTIONS, exit_timeout=None)
             pool.map(rows.work, range(8)), pool.close(), pool.join()
             assert len(lines('*.rows')) == 8''',
     'joblib': '''import joblib
-            with joblib.parallel_backend('peerexec', options=OPTIONS, initializer=rows.begin):
+            with joblib.parallel_backend('peerexec', options=OPTIONS, initializer=rows.begin, exit_timeout=None):
                 joblib.Parallel(2)(joblib.delayed(rows.work)(i) for i in range(8))''',
 }
 
@@ -304,6 +304,18 @@ def test_workers_exit_in_order(site, how):
     assert {path.with_suffix(suffix).read_text() for path in workers for suffix in ('.atexit', '.thread')} == {'ran'}
 
 
+def test_the_exit_is_committed_in_copy_mode(build, scratch, lan):
+    with two_hosts(build, scratch, lan, 'mount --bind /dev/null /dev/fuse') as site:
+        site.write('rows.py', ROWS)
+        site.run('''
+            import rows
+            if __name__ == '__main__':
+                with start(initializer=rows.begin) as executor:
+                    list(executor.map(rows.work, range(8)))
+                assert lines('*.rows') == list('01234567') and set(lines('*.atexit')) == {'ran'}, os.listdir()
+            ''')
+
+
 def test_the_exit_has_the_paths_of_the_initializer_and_is_no_command(site):
     site.write('rows.py', ROWS)
     assert site.run('''
@@ -322,7 +334,7 @@ def test_terminate_flushes_idle_workers_and_waits_for_nothing(site):
     assert site.run('''
         import rows
         if __name__ == '__main__':
-            with peerexecutor.Pool(2, rows.begin, options=OPTIONS) as pool:
+            with peerexecutor.Pool(2, rows.begin, options=OPTIONS, exit_timeout=None) as pool:
                 pool.map(rows.work, range(8))
             assert lines('*.rows') == list('01234567') and lines('*.atexit') == []
         ''') == ''
@@ -416,7 +428,7 @@ def test_what_loky_can_pickle(site):
         plugin = sys.modules['plugin'] = types.ModuleType('plugin')
         exec('def answer(): return 42', vars(plugin))
         cloudpickle.register_pickle_by_value(plugin)
-        with joblib.parallel_backend('peerexec', options=OPTIONS):
+        with joblib.parallel_backend('peerexec', options=OPTIONS, exit_timeout=None):
             assert joblib.Parallel(2)(joblib.delayed(list)(one) for one in values[:3]) == [[1], [2], [(1, 2)]]
             assert joblib.Parallel(2)([joblib.delayed(plugin.answer)()]) == [42]
         ''') == ''
@@ -436,7 +448,7 @@ def test_the_initializer_of_parallel(local):
             else:  # before 1.5, it takes no further keywords
                 parallel._backend_args.update(keywords)
             return parallel([joblib.delayed(os.getenv)('NAME')])[0].split()
-        with joblib.parallel_backend('peerexec', options=[*OPTIONS[:-1], 1]):
+        with joblib.parallel_backend('peerexec', options=[*OPTIONS[:-1], 1], exit_timeout=None):
             value = ['a']
             first, second = run(value), run(['a'])
             value[0] = 'b'

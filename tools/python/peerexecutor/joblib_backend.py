@@ -30,7 +30,7 @@ def fail_as_loky(pickler: Any) -> Any:
 
 
 class Names(Main):
-    """Whatever keeps a task from being pickled, joblib's users get a PicklingError."""
+    """Raises PicklingError for any task that cannot be pickled, as joblib's users expect."""
 
     @functools.cached_property
     def pickler(self) -> Any:
