@@ -107,7 +107,8 @@ def test_the_data_of_a_tree_stays_on_the_workers(cluster):
         def root():
             table, data = os.urandom(3 * MB), os.urandom(4 * MB)
             parts = list(current_executor().map(count, [table] * 40, [data[:100_000]] * 40))
-            return reverse(table, data) == (32 * len(table), data[::-1]) and parts == [count(table, data[:100_000])] * 40
+            assert parts == [count(table, data[:100_000])] * 40
+            return reverse(table, data) == (32 * len(table), data[::-1])
         if __name__ == '__main__':
             with start() as executor:
                 assert executor.submit(root).result()

@@ -1,4 +1,4 @@
-"""Takes the large parts out of a call's pickle. Each becomes a blob: a file of raw bytes, which is an input of the call.
+"""Takes the large parts out of a call's pickle. Each becomes a blob: a file that is an input of the call.
 
 Calls share a blob if its bytes are equal. A sample finds the candidates and a full comparison confirms one, so an
 object that was changed in place gets a new blob. There is no I/O here besides that comparison: see Shelf."""

@@ -23,7 +23,7 @@ from .futures import Result
 from .hosts import Hosts
 from .memo import Code, digest_call
 from .paths import PathFinder
-from .pickles import Main, Pickled, dumps, dumps_to_split
+from .pickles import Main, Pickled, dumps, dumps_call
 from .programs import find_program
 from .scheduler import Rules
 from .settings import Options, check
@@ -271,8 +271,8 @@ class PeerExecutor(BaseExecutor):
         if self not in executors and self.pid != os.getpid():
             raise RuntimeError('a forked process cannot use the executor of its parent: create a new one')
         self.dispatcher.refuse_if_shut()
-        pickled = (dumps if options.memoize else dumps_to_split)((fn, args, kwargs), self.names)  # keys stay valid
-        kind = kind_of(fn)
+        # The key of a memoized call depends on the form of its pickle.
+        pickled, kind = dumps_call((fn, args, kwargs), self.names, not options.memoize), kind_of(fn)
         if pickled.awaited and any(other.owner is not self.dispatcher for other in pickled.awaited):
             raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
         files = self.find_script(kind)

@@ -152,8 +152,8 @@ def find_cloudpickle() -> Optional[types.ModuleType]:
     return None
 
 
-def dumps_to_split(value: Any, main: Main) -> Pickled:
-    outer, pickling.nests = pickling.nests, True
+def dumps_call(value: Any, main: Main, nests: bool) -> Pickled:
+    outer, pickling.nests = pickling.nests, nests
     try:
         return dumps(value, main)
     finally:

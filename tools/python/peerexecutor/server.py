@@ -109,8 +109,8 @@ class Server:
     def check_inside(self, subject: str, size: int, limit: int) -> None:
         """Raise an error if bytes that could not be stored do not fit into an answer either."""
         if size > (limit or INSIDE_MAX):
-            raise OSError(errno.ENOSPC, f'{subject} {size} bytes, for which {self.host} has no room: free some space in '
-                                        '/dev/shm or $TMPDIR there')
+            raise OSError(errno.ENOSPC, f'{subject} {size} bytes, for which {self.host} has no room: free some space '
+                                        'in /dev/shm or $TMPDIR there')
 
     # ---- packets ----
 

@@ -191,7 +191,8 @@ class Children:
         """Replace the parent's resumption with the order to end."""
         assert self.parent.resumption
         self.is_void = True
-        self.parent.resumption, self.parent.delivered = Resumption(self.parent.resumption.frame, [], [], True, False), []
+        self.parent.resumption = Resumption(self.parent.resumption.frame, [], [], True, False)
+        self.parent.delivered = []
 
     def close(self) -> None:
         """The parent has ended. Subtasks that run are left to finish, and their results are discarded."""
