@@ -173,6 +173,7 @@ class PeerExecutor(BaseExecutor):
         self.last_kind: object = None
         self.last_call: Callable[[], Optional[Call]] = lambda: None
         self.check_at = 0.0
+        self.comparing_s = 0.0  # of CPU time that the last call took to find that its large arguments were known
         sys.modules['__mp_main__'] = sys.modules['__main__']  # the workers' name for the script, as in multiprocessing
         self.limit = ['-j', str(max_workers)] if max_workers and max_workers < len(os.sched_getaffinity(0)) else []
         self.found, self.progress, self.cwd = os.path.abspath(found), progress, os.getcwd()
@@ -291,11 +292,14 @@ class PeerExecutor(BaseExecutor):
         if options.memoize:
             call.digest = digest_call(pickled, options)
         if pickled.size < SpoolShelf.least:
-            call.pickle = b''.join(pickled.parts)
+            call.pickle, self.comparing_s = b''.join(pickled.parts), 0
             return self.dispatcher.add(call, 0)
+        began = time.thread_time()
         call.pickle, blobs = self.split(pickled)
+        n_new = sum(blob.value.weight for blob in blobs)
+        self.comparing_s = time.thread_time() - began if n_new < pickled.size / 8 else 0
         call.arguments, call.n_blobs = call.arguments + blobs, len(blobs)
-        return self.dispatcher.add(call, sum(blob.value.weight for blob in blobs))
+        return self.dispatcher.add(call, n_new)
 
     def split(self, pickled: Pickled) -> tuple[bytes, list[Handle]]:
         if pickled.size >= LARGE:

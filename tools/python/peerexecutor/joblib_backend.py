@@ -2,7 +2,6 @@
 
 import functools
 import hashlib
-import math
 import os
 import pickle
 import sys
@@ -95,7 +94,7 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         self.is_configured = False
         self.key: object = None  # equal for pools that can replace each other
         self.protect_above: Optional[int] = None  # bytes of an array; None = never
-        self.n_slots, self.submit_s = 1, math.inf  # the least CPU time that submitting a batch has taken
+        self.n_slots = 1
 
     def effective_n_jobs(self, n_jobs: Optional[int]) -> int:
         if n_jobs == 0:
@@ -182,17 +181,15 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         return view
 
     def submit(self, func: Any, callback: Callback = None) -> AsyncResult[list[Any]]:
-        pool, began, views = self.open_pool(), time.thread_time(), dict[int, Any]()
+        pool, views = self.open_pool(), dict[int, Any]()
         func.items = [(function, tuple(self.protect(value, views) for value in arguments),
                        {name: self.protect(value, views) for name, value in keywords.items()})
                       for function, arguments, keywords in func.items]
-        result = pool.apply_async(func, callback=callback, error_callback=callback)
-        self.submit_s = min(self.submit_s, time.thread_time() - began)
-        return result
+        return pool.apply_async(func, callback=callback, error_callback=callback)
 
     def batch_completed(self, batch_size: int, duration: float) -> None:
         """Each batch compares its arrays with those that were sent. Let batches grow until that keeps no slot idle."""
-        least = 4 * self.submit_s * self.n_slots if self.submit_s < math.inf else 0
+        least = 4 * pool.executor.comparing_s * self.n_slots if (pool := self.pool) else 0
         super().batch_completed(batch_size, duration / max(least / self.MIN_IDEAL_BATCH_DURATION, 1))
 
     def apply_async(self, func: Any, callback: Callback = None) -> Any:
@@ -204,9 +201,6 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         if isinstance(out, BaseException):
             raise out
         return out
-
-    def stop_call(self) -> None:
-        self.submit_s = math.inf
 
     def terminate(self) -> None:
         """Keep the pool for the next Parallel. The one that it replaces is closed with its last reference."""
