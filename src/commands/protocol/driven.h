@@ -61,12 +61,18 @@ typedef struct driven_file {
     uint8_t is_reused; /* later tasks will need it, too; otherwise they may */
 } driven_file;
 
+enum {
+    DRIVEN_IS_SUSPENDED =
+        1, /* the worker keeps this task, and is useless if the answer does not count */
+    DRIVEN_IS_IMPATIENT =
+        2, /* it keeps a task that should not have to wait for another one to end */
+};
+
 typedef struct driven_answer {
     driven_worker worker; /* set by the host */
     /* The worker names a new file by `id`, or leaves it 0. The host publishes it, and completes the reference. */
     px_data value;
-    uint32_t
-        is_suspended; /* the worker keeps this task, and is useless if the answer does not count */
+    uint32_t flags;
     uint32_t n_suspended; /* tasks that it keeps */
 } driven_answer;
 

@@ -79,6 +79,7 @@ typedef struct place {
     size_t size, room;
     uint64_t exit_number;      /* of the task at which its program has exited; 0 = none */
     atomic_bool has_suspended; /* its program keeps tasks that will be resumed */
+    atomic_bool is_impatient;  /* see DRIVEN_IS_IMPATIENT; only with has_suspended */
 } place;
 
 /* By slot. All commands of a job run under one process of their host. */
@@ -610,7 +611,8 @@ static void complete_answer (const exchange *of, const command_result *result)
         memcpy (stated, &value, sizeof value);
     }
     of->place->has_suspended = head.n_suspended != 0;
-    of->left->is_suspended |= head.is_suspended != 0;
+    of->left->is_suspended |= (head.flags & DRIVEN_IS_SUSPENDED) != 0;
+    of->place->is_impatient = (head.flags & DRIVEN_IS_IMPATIENT) != 0;
     memcpy (at, &head, sizeof head);
 }
 
@@ -902,6 +904,11 @@ static px_err answer_copied (work *from, place *in)
 bool server_has_suspended (uint32_t slot)
 {
     return places[slot - 1].has_suspended;
+}
+
+bool server_is_impatient (uint32_t slot)
+{
+    return places[slot - 1].is_impatient;
 }
 
 px_err server_answer (work *from)

@@ -8,7 +8,10 @@
 
 #pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
-enum { FILES_EACH = 16 /* descriptors that this process may need for a command */ };
+enum {
+    FILES_EACH = 16, /* descriptors that this process may need for a command */
+    SPARED_MAX = 2,  /* further workers that start so that those of impatient tasks stay free */
+};
 
 typedef struct slot {
     uint64_t nonce; /* of the run whose worker it has. That worker's environment names: */
@@ -52,11 +55,12 @@ static slot *find_free (const work *of)
     const uint64_t gpus = of->plan->server ? of->gpus : 0;
     const uint32_t n_at_once = gpus ? 1 : slots_of_peer (of);
     slot *second = NULL;
+    uint32_t n_spared = 0;
     bool is_awaited = false;
     for (uint32_t i = gpus ? (uint32_t)__builtin_ctzll (gpus) : 0, n = 0; i < RUN_SLOTS_MAX; i++) {
         if (!suits (&slots[i], of))
             continue;
-        if (n++ >= n_at_once && (second || is_awaited))
+        if (n++ >= n_at_once + n_spared && (second || is_awaited))
             break;
         if (slots[i].is_used)
             continue;
@@ -64,6 +68,8 @@ static slot *find_free (const work *of)
             is_awaited = true;
         else if (!server_has_suspended (i + 1))
             return &slots[i];
+        else if (n_at_once > 1 && n_spared < SPARED_MAX && server_is_impatient (i + 1))
+            n_spared++;
         else if (!second)
             second = &slots[i];
     }

@@ -151,5 +151,7 @@ px_err work_give_back (work *of, int error);
 px_err server_answer (work *of);
 /* server.c: return true if the program of this slot keeps suspended tasks. */
 bool server_has_suspended (uint32_t slot);
+/* The same for such a task that waits for the first of its subtasks, or with a timeout. */
+bool server_is_impatient (uint32_t slot);
 
 #endif

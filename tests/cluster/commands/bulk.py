@@ -52,17 +52,19 @@ def python(far, words, scratch):
                             **keywords)
 
     with open_executor('--not-here') as executor:
-        blocks = [block(n, (3 - n % 3) * MB + 100_000) for n in range(12)]
+        blocks = [block(n, (3 - n % 3) * MB + 100_000) for n in range(36)]
         executor.submit(abs, 1).result(T)
         cached = size_below(scratch / 'cache', '*')
         yield list(executor.map(zlib.crc32, blocks)) == list(map(zlib.crc32, blocks)), \
             'large arguments arrive whole, also in the file of a longer one'
         found = size_below(scratch / 'tmp', 'spool-*'), size_below(scratch / 'cache', '*') - cached
-        yield found[0] == 0 and found[1] < MB, 'they stay neither in the store nor in the cache', found
+        yield found[0] < 42 * MB and found[1] < MB, \
+            'of their 75 MB, the store keeps 32 MiB besides the last calls, and the cache nothing', found
         before, shared = sent_bytes(), executor.share(big := block(0, 20 * MB))
         sums = [executor.submit(zlib.crc32, shared) for _ in range(20)]
         found = {future.result(T) for future in sums}, sent_bytes() - before
         yield found[0] == {zlib.crc32(big)} and found[1] < 25 * MB, 'a shared object crosses the link once', found
+        blocks = [one[::-1] for one in blocks]
         found = [executor.submit(keep, pickle.PickleBuffer(one)).result(T) for one in blocks]
         yield all(set(sums) <= set(map(zlib.crc32, blocks)) and len(set(sums)) == len(sums) for sums in found), \
             'an argument that a call keeps is not overwritten by later ones', found

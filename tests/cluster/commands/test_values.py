@@ -197,3 +197,32 @@ def test_subtasks_run_although_their_arguments_are_lost_with_the_parents_host(cl
         harness.signal_all([doomed, *harness.descendants_of(doomed)], signal.SIGKILL)
         errors = script.communicate(timeout=120)[1]
     assert script.returncode == 0, errors
+
+
+def test_a_parent_that_waits_for_the_first_result_is_not_held_up_by_the_other(build, scratch):
+    Site(build, scratch, None, ['--cluster', 'none', '-j', '2']).run(MORE + textwrap.dedent('''
+        import concurrent.futures
+        def quick():
+            open('started').close()
+        def endless():
+            open('started', 'w').close()
+            time.sleep(600)
+        def race(functions):
+            done, (other,) = concurrent.futures.wait(map(submit, functions), return_when='FIRST_COMPLETED')
+            return other.cancel(force=True)
+        if __name__ == '__main__':
+            os.mkfifo('started')
+            for functions in (quick, endless), (endless, quick):
+                with start() as executor:
+                    assert executor.submit(race, functions).result()
+        '''))
+
+
+def test_joblib_keeps_its_workers_if_two_values_of_n_jobs_alternate(build, scratch):
+    need('joblib')
+    Site(build, scratch, None, ['--cluster', 'none']).run('''
+        import joblib
+        with joblib.parallel_backend('peerexec', options=OPTIONS):
+            spools = [joblib.Parallel(n_jobs)([joblib.delayed(os.getenv)('PEEREXEC_SPOOL')]) for n_jobs in [2, -1] * 3]
+        assert spools == spools[:2] * 3 and spools[0] != spools[1], spools
+        ''')

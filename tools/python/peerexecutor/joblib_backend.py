@@ -19,12 +19,17 @@ from .pickles import Main, dumps
 from .pool import Pool
 
 
+# Scripts for release 0.4.0 expect a TypeError, and those for loky a PicklingError.
+UnpicklableType = type('TypeError', (TypeError, pickle.PicklingError), {})
+
+
 def fail_as_loky(pickler: Any) -> Any:
     def dump(self: Any, value: Any) -> None:
         try:
             pickler.dump(self, value)
         except Exception as error:
-            raise pickle.PicklingError(f'could not pickle the task to send it to the workers: {error}') from error
+            kind = UnpicklableType if isinstance(error, TypeError) else pickle.PicklingError
+            raise kind(f'could not pickle the task to send it to the workers: {error}') from error
     return pickler and type('Pickler', (pickler,), {'dump': dump})
 
 
@@ -42,7 +47,7 @@ class Names(Main):
 
 NAMES = Names(None, memmaps.reduce)  # workers do not run the script
 lock = threading.RLock()  # protects `idle`, and the pool of each backend
-idle: list[tuple[object, Pool]] = []  # the last pool and its key; the next Parallel reuses its workers
+idle: list[tuple[object, Pool]] = []  # the last pools with their keys; the next Parallel reuses their workers
 FRESH_S = 10  # for which a count of slots is reused
 counted: dict[str, tuple[float, int]] = {}  # by the choice of hosts: until when, and their slots
 
@@ -54,6 +59,17 @@ def after_fork() -> None:
 
 
 os.register_at_fork(after_in_child=after_fork)
+
+
+def is_similar(key: Any, other: Any) -> bool:
+    """Return whether two pools differ at most in their number of processes."""
+    return ({**key[0], 'processes': 0}, *key[1:]) == ({**other[0], 'processes': 0}, *other[1:])
+
+
+def park(key: object, pool: Pool) -> None:
+    """Two sizes are kept, since scikit-learn alternates between the user's n_jobs and the default. Other pools are
+    closed with their last references. The lock is held."""
+    idle[:] = [*[entry for entry in idle if entry[0] != key and is_similar(entry[0], key)][-1:], (key, pool)]
 
 
 class Polled:
@@ -119,7 +135,8 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
                 pool = next((pool for other, pool in [(self.key, self.pool), *idle] if pool and other == key), None)
                 if not pool:
                     pool = start_pool(settings)
-                    idle[:] = idle or [(key, pool)]
+                    if all(is_similar(key, other) for other, _ in idle):
+                        park(key, pool)
                 counted[hosts] = time.monotonic() + FRESH_S, pool._processes
             return counted[hosts][1]
 
@@ -165,9 +182,9 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         with lock:
             if not self.pool:
                 self.key = self.key_of(self.settings)
-                key, pool = idle.pop() if idle else (None, None)
-                fits = key == self.key
-                self.pool = pool if pool and fits and not pool.dispatcher.is_closed else start_pool(self.settings)
+                pool = next((pool for key, pool in idle if key == self.key and not pool.dispatcher.is_closed), None)
+                idle[:] = [(key, other) for key, other in idle if other is not pool and is_similar(key, self.key)]
+                self.pool = pool or start_pool(self.settings)
             return self.pool
 
     def protect(self, value: Any, views: dict[int, Any]) -> Any:
@@ -203,10 +220,10 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         return out
 
     def terminate(self) -> None:
-        """Keep the pool for the next Parallel. The one that it replaces is closed with its last reference."""
+        """Keep the pool for the next Parallel."""
         with lock:
             if self.pool:
-                idle[:] = [(self.key, self.pool)]
+                park(self.key, self.pool)
             self.pool = None
         self.is_configured = False
         self.reset_batch_stats()

@@ -28,6 +28,7 @@ INSIDE_MAX = 60 << 20  # bytes of a result inside an answer, within the default 
 # suspended, and how many the worker keeps in all. Then the worker's token and host. The px_data of the blobs end the
 # packet.
 ANSWER = struct.Struct('<12sI64sII8s32s')
+IS_IMPATIENT = 2         # beside the flag of a suspension
 SUBTASK_LARGE = 1 << 14  # bytes from which on the arguments and results of subtasks stay on the workers
 # The Status; the elapsed and CPU seconds; the peak memory in KiB, or 0 if neither was measured; and the sizes of the
 # details and of the pickle.

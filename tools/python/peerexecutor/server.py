@@ -27,8 +27,8 @@ from . import store
 from .cleanup import exit_worker, flush_files
 from .context import Context, Origin, find_origin, start_afresh
 from .logs import Forwarder
-from .messages import (ANSWER, ANY, CALL, EXITS, FILE, INSIDE_MAX, IS_ORDERLY, LENGTH, NO_VALUE, NOBODY, OUTCOME,
-                       REFERENCE, TASK, AnswerDetails, Input, RequestDetails, Status)
+from .messages import (ANSWER, ANY, CALL, EXITS, FILE, INSIDE_MAX, IS_IMPATIENT, IS_ORDERLY, LENGTH, NO_VALUE, NOBODY,
+                       OUTCOME, REFERENCE, TASK, AnswerDetails, Input, RequestDetails, Status)
 from .pickles import Part, Pickled
 
 DETACH_S = 0.005  # for which submitted subtasks wait for further ones
@@ -94,6 +94,7 @@ class Server:
         self.lock = threading.Lock()  # protects what follows, and the requests of frames that have subtasks
         self.running: Optional[Frame] = None
         self.frames: dict[bytes, Frame] = {}  # those with subtasks, by key
+        self.impatient: set[Frame] = set()    # those that wait for any subtask, or with a timeout
         self.keys = itertools.count()
         self.idle: list[queue.SimpleQueue[None]] = []  # of threads that wait for their turn to read; the main one first
         self.main: queue.SimpleQueue[None] = queue.SimpleQueue()
@@ -171,7 +172,8 @@ class Server:
             return
         self.flush_prints()
         self.answers.write(LENGTH.pack(ANSWER.size + self.size + len(self.blobs) * REFERENCE.size) + ANSWER.pack(
-            NOBODY, len(self.blobs), reference, self.has_suspended, len(self.frames), self.token, self.host.encode()))
+            NOBODY, len(self.blobs), reference, self.has_suspended | IS_IMPATIENT * bool(self.impatient),
+            len(self.frames), self.token, self.host.encode()))
         self.answers.writelines(self.parts + self.blobs)
         self.answers.flush()
         self.batch.clear()
@@ -224,6 +226,7 @@ class Server:
                 self.write(Reply(Status.MISSING, AnswerDetails(missing=missing)))
             elif frame and self.running in (None, frame):
                 frame.request, self.running = request, frame
+                self.impatient.discard(frame)
                 frame.mail.put(request)
                 if frame.subtasks.unsent:
                     self.start_timer(frame)
@@ -302,6 +305,8 @@ class Server:
         """Answer the frame's request with its subtasks. The lock is held."""
         self.pass_turn()  # first, since a thread may be refused
         frame.request = None
+        if awaited == ANY or timeout is not None:
+            self.impatient.add(frame)
         self.write(Reply(SUSPENDED, AnswerDetails(suspension=frame.subtasks.report(awaited, timeout))), ends_batch)
 
     def suspend(self, frame: Frame, awaited: int, timeout: Optional[float]) -> Request:
