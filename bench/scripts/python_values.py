@@ -69,7 +69,7 @@ def huge(options: argparse.Namespace) -> None:
 
     def measure(name: str, executor: concurrent.futures.Executor) -> None:
         with executor:
-            executor.submit(abs, 1).result()
+            executor.submit(os.getpid).result()
             began = time.monotonic()
             result = executor.submit(increment, array).result()
             print(f'3 GB in and out, {name}: {time.monotonic() - began:.1f} s', flush=True)

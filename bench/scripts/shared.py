@@ -58,7 +58,7 @@ def measure(build: pathlib.Path, scratch: pathlib.Path, lan: Any, repeats: int) 
             names = [str(number) for number in range(n_files)]
             for name in names:
                 (user['cwd'] / name).write_bytes(os.urandom(N_BYTES // n_files))
-            for options in [], ['--no-shared'], ['--shared', '.']:
+            for options in list[str](), ['--no-shared'], ['--shared', '.']:
                 times, moved = zip(*(copy_all([*remote, *options], names, user) for _ in range(repeats)))
                 print(f'{n_files:3} files, {" ".join(options) or "default":11}: {statistics.median(times):5.1f} s, '
                       f'{max(moved) / 1e6:7.1f} MB through the submitter')

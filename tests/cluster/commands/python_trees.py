@@ -508,6 +508,7 @@ def between_hosts(here, scratch):
                 yield executor.submit(zlib.crc32, last).result(T) == turned(3), 'a lost result is computed again'
                 unread = executor.submit(turn, last)
             yield zlib.crc32(unread.result()) == turned(4), 'a remote result outlives the executor'
+            yield zlib.crc32(last.result()) == turned(3), 'so does an intermediate one, which is fetched only now'
             left = harness.observe(lambda left: not left, lambda: [path for name in hosts
                                                                    for path in values_in(scratch / f'tmp-{name}')])
             yield not left, 'and nothing stays on the hosts', left

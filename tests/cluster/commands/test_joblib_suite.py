@@ -54,12 +54,14 @@ def test_only_tests_of_the_internals_of_loky_fail(build, scratch):
     if harness.run(PYTHON, '-c', 'import pytest, joblib.test.test_parallel').returncode:
         pytest.skip(f'{PYTHON} lacks pytest or the tests of joblib')
     (scratch / 'as_loky.py').write_text(PLUGIN)
+    (scratch / 'pytest.ini').write_text('[pytest]\n')  # or our own settings would apply below the source tree
     (scratch / 'distributed.py').write_text('raise ImportError')  # which each worker would take a second to load
     environment = {**harness.user_at(None, scratch / 'home')['env'], 'PATH': f'{build}/tools:/usr/bin:/bin',
                    'PYTHONPATH': f'{PACKAGES}:{scratch}', 'PYTHONDONTWRITEBYTECODE': '1',
                    'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'}
     done = harness.run(PYTHON, '-m', 'pytest', '-p', 'as_loky', '-p', 'no:cacheprovider', '-rfE', '--tb=short',
-                       '--pyargs', 'joblib.test.test_parallel', cwd=scratch, env=environment, timeout_s=800)
+                       '-c', 'pytest.ini', '--pyargs', 'joblib.test.test_parallel', cwd=scratch, env=environment,
+                       timeout_s=800)
     failed = set(re.findall(r'(?m)^(?:FAILED|ERROR) \S*?::(\w+)', done.stdout))
     passed = re.search(r'(\d+) passed', done.stdout)
     assert done.returncode in (0, 1), done.stdout[-20000:] + done.stderr[-2000:]
