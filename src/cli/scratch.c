@@ -156,7 +156,7 @@ static bool is_left_behind (int parent, const char *name, const char *prefix, ui
            fcntl (parent, F_OFD_GETLK, &range) == 0 && range.l_type == F_UNLCK;
 }
 
-static void sweep_within (const char *within, const char *stem, uid_t owner)
+void scratch_sweep_in (const char *within, const char *stem, uid_t owner)
 {
     char prefix[PREFIX_SIZE];
     name_prefix (stem, prefix);
@@ -170,19 +170,19 @@ static void sweep_within (const char *within, const char *stem, uid_t owner)
 
 void scratch_sweep (uid_t owner)
 {
-    sweep_within (temporary (), FOLDER_STEM, owner);
+    scratch_sweep_in (temporary (), FOLDER_STEM, owner);
     if (strcmp (temporary (), "/tmp"))
-        sweep_within ("/tmp", FOLDER_STEM, owner);
+        scratch_sweep_in ("/tmp", FOLDER_STEM, owner);
 }
 
 int scratch_make_mark (const char *within, char path[PATH_MAX])
 {
-    sweep_within (within, SCRATCH_MARK_STEM, geteuid ());
+    scratch_sweep_in (within, SCRATCH_MARK_STEM, geteuid ());
     return make_within (within, SCRATCH_MARK_STEM, make_file, path);
 }
 
 int scratch_make_in (const char *within, const char *stem, scratch *folder)
 {
-    sweep_within (within, stem, geteuid ());
+    scratch_sweep_in (within, stem, geteuid ());
     return make_within (within, stem, make_folder, folder->path);
 }

@@ -26,5 +26,7 @@ void scratch_remove (const scratch *folder);
 int scratch_make_mark (const char *within, char path[PATH_MAX]);
 /* The same for a private directory whose name begins with `stem`, of at most 20 bytes. */
 int scratch_make_in (const char *within, const char *stem, scratch *folder);
+/* Only remove what killed processes have left there. */
+void scratch_sweep_in (const char *within, const char *stem, uid_t owner);
 
 #endif

@@ -16,6 +16,7 @@
 #include "commands/protocol/programs.h"
 #include "commands/client/state.h"
 #include "commands/client/wakeup.h"
+#include "commands/files/staging.h"
 #include "cli/output.h"
 #include "module/elf_file.h"
 
@@ -443,6 +444,8 @@ static int clean (struct run *in, int code)
     pxi_up_end (&in->up);
     sharing_close (&in->sharing);
     origin_close (&in->origin);
+    if (!in->settings.dry_run)
+        staging_sweep ();
     verdicts_free (&in->verdicts);
     free (in->commands);
     printer_free (&in->printer);

@@ -2,12 +2,15 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "cli/scratch.h"
 #include "commands/files/rules.h"
+
+#define STEM "." RULES_REDO "-out-"
 
 typedef struct area {
     bool is_tried;
@@ -25,7 +28,7 @@ static const area *find_in (staging *of, const char *directory, uint64_t device)
     area *found = table_get (&of->areas, directory, sizeof *found);
     if (found && !found->is_tried) {
         found->is_tried = true;
-        found->lock = scratch_make_in (directory, "." RULES_REDO "-out-", &found->directory);
+        found->lock = scratch_make_in (directory, STEM, &found->directory);
     }
     return found && *found->directory.path ? found : NULL;
 }
@@ -73,4 +76,14 @@ void staging_remove (staging *of)
         pxi_descriptor_close (at->lock);
     }
     table_clear (&of->areas);
+}
+
+void staging_sweep (void)
+{
+    char cache[PATH_MAX];
+    const char *home = getenv ("HOME");
+    if (!home || pxi_format (cache, sizeof cache, "%s/.cache", home) >= PATH_MAX)
+        return;
+    scratch_sweep_in (cache, STEM, geteuid ());
+    scratch_sweep_in (cache, SCRATCH_MARK_STEM, geteuid ());
 }

@@ -22,5 +22,7 @@ typedef struct staging {
 void staging_serve (staging *of, const exports *command, uint64_t serial, const record *request,
                     streams *outputs, text *to);
 void staging_remove (staging *of);
+/* Remove the areas and marks that killed runs have left in ~/.cache, even if this run has made none. */
+void staging_sweep (void);
 
 #endif
