@@ -302,9 +302,10 @@ static void redirect_variables (variables *all, const work *of)
         const char *variable = users->all[i], *value = strchr (variable, '=');
         const bool is_path = variable_is (variable, "PATH"),
                    is_home = variable_is (variable, "HOME");
-        if (!value++ || variable_is_of_host (variable) || variable_is (variable, "TMP") ||
+        if (!value || variable_is_of_host (variable) || variable_is (variable, "TMP") ||
             variable_is (variable, "TEMP"))
             continue;
+        value++;
         char *list = copy_redirect_list (of->copy, value, is_path || is_home), *whole = NULL;
         const char *own = is_path ? variables_get (all->all, "PATH", strlen ("PATH")) : NULL;
         if (list && strcmp (list, value)) {
