@@ -181,8 +181,8 @@ int scratch_make_mark (const char *within, char path[PATH_MAX])
     return make_within (within, SCRATCH_MARK_STEM, make_file, path);
 }
 
-int scratch_make_in (const char *within, const char *stem, scratch *folder)
+int scratch_make_in (const char *within, const char *stem, scratch *directory)
 {
     scratch_sweep_in (within, stem, geteuid ());
-    return make_within (within, stem, make_folder, folder->path);
+    return make_within (within, stem, make_folder, directory->path);
 }

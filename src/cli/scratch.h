@@ -25,8 +25,8 @@ void scratch_remove (const scratch *folder);
  * Return a descriptor as scratch_make () does. `path` becomes "" on failure, and errno says why. */
 int scratch_make_mark (const char *within, char path[PATH_MAX]);
 /* The same for a private directory whose name begins with `stem`, of at most 20 bytes. */
-int scratch_make_in (const char *within, const char *stem, scratch *folder);
-/* Only remove what killed processes have left there. */
+int scratch_make_in (const char *within, const char *stem, scratch *directory);
+/* Remove the files and directories with this stem that killed processes of `owner` have left in a directory. */
 void scratch_sweep_in (const char *within, const char *stem, uid_t owner);
 
 #endif

@@ -13,18 +13,12 @@
 #include "commands/files/rules.h"
 #include "commands/protocol/programs.h"
 
-static file_state state_at (const char *path)
-{
-    struct stat status;
-    return stat (path, &status) == 0 ? file_state_of (&status) : (file_state){0};
-}
-
 /* Write the highest directory above a canonical one that is on the same device. */
 static void find_top (const char *directory, char top[PATH_MAX])
 {
     char above[PATH_MAX];
-    const uint64_t device = state_at (strcpy (top, directory)).device;
-    for (path_parent (top, above); top[1] && state_at (above).device == device;
+    const uint64_t device = file_state_at (strcpy (top, directory)).device;
+    for (path_parent (top, above); top[1] && file_state_at (above).device == device;
          path_parent (top, above))
         strcpy (top, above);
 }
@@ -35,7 +29,7 @@ static void find_top (const char *directory, char top[PATH_MAX])
 static file_state cut_to_directory (char *path)
 {
     file_state state;
-    while (!S_ISDIR ((state = state_at (path)).mode) && path[1])
+    while (!S_ISDIR ((state = file_state_at (path)).mode) && path[1])
         path_parent (path, path);
     return state;
 }
@@ -65,7 +59,7 @@ static void add_path (const exports *of, const char *spelled, uint32_t flags, te
     if (S_ISSOCK (end.state.mode) || S_ISFIFO (end.state.mode))
         state.inode = 0; /* its other end is on this host */
     find_top (real, top);
-    record_add (to, &(record){RECORD_FILE, .state = state_at (top), .path = top});
+    record_add (to, &(record){RECORD_FILE, .state = file_state_at (top), .path = top});
     add_required (end.path, real, &state, flags, to);
     state = cut_to_directory (given);
     if (strcmp (given, real))
@@ -122,7 +116,7 @@ static const mark *find_mark (marks *of, mount_place place, const char *director
         pxi_format (cache, sizeof cache, "%s/.cache", directory);
         if (place == MOUNT_HOME)
             mkdir (cache, S_IRWXU);
-        if (place == MOUNT_HOME && state_at (cache).device == state_at (directory).device)
+        if (place == MOUNT_HOME && file_state_at (cache).device == file_state_at (directory).device)
             make_mark (found, cache);
         if (!*found->path)
             make_mark (found, directory);
@@ -137,16 +131,16 @@ void marks_offer (marks *of, const exports *job, const file_state seen[MOUNT_PLA
     char parent[PATH_MAX];
     path_parent (job->directory, parent);
     const char *const places[MOUNT_PLACES] = {job->home, parent, job->directory};
-    const uint64_t device = state_at (job->directory).device;
+    const uint64_t device = file_state_at (job->directory).device;
     bool covers_start = false;
     pthread_mutex_lock (&of->lock);
     for (mount_place place = 0; place < MOUNT_PLACES && !covers_start; place++) {
-        const file_state own = state_at (places[place]);
+        const file_state own = file_state_at (places[place]);
         const bool is_on_start =
             own.device == device && seen[place].device == seen[MOUNT_START].device;
         if (!seen[place].mode || own.inode != seen[place].inode || !places[place][1] ||
             (place != MOUNT_HOME &&
-             (!is_on_start || seen[MOUNT_START].inode != state_at (job->directory).inode)))
+             (!is_on_start || seen[MOUNT_START].inode != file_state_at (job->directory).inode)))
             continue;
         const mark *found = find_mark (of, place, places[place]);
         if (found)

@@ -140,6 +140,12 @@ file_state file_state_of (const struct stat *status)
                         .ctime_ns = time_of (&status->st_ctim)};
 }
 
+file_state file_state_at (const char *path)
+{
+    struct stat status;
+    return stat (path, &status) == 0 ? file_state_of (&status) : (file_state){0};
+}
+
 bool file_state_holds (const file_state *then, const file_state *now)
 {
     return then->mode == now->mode &&

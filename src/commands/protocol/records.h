@@ -262,6 +262,8 @@ bool record_next (record_reader *from, record *read);
 bool record_path_is_valid (const char *path);
 
 file_state file_state_of (const struct stat *status);
+/* Return the state of the file that a path leads to, through symbolic links. Zeros = there is none. */
+file_state file_state_at (const char *path);
 enum { FILE_KEY_SIZE = 40 };
 /* Fill and return a table key that all hard links of a file share. */
 const char *file_state_key (const file_state *state, char key[FILE_KEY_SIZE]);

@@ -8,12 +8,6 @@
 #include "base/file.h"
 #include "base/print.h"
 
-static file_state state_at (const char *path)
-{
-    struct stat status;
-    return stat (path, &status) == 0 ? file_state_of (&status) : (file_state){0};
-}
-
 /* ---- pairs of devices ------------------------------------------------------------------------- */
 
 /* `own` NULL = any device of this host. */
@@ -65,7 +59,7 @@ bool mounts_has_device (mounts *of, uint64_t device)
 bool mounts_has_directory (mounts *of, const char *path, const file_state *state)
 {
     struct stat status;
-    file_state own = state_at (path);
+    file_state own = file_state_at (path);
     if (own.inode != state->inode || is_same_inode (of, path, &own, state))
         return own.mode && own.inode == state->inode;
     int fd = open (path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -101,9 +95,9 @@ bool mounts_look (const command_place *place, file_state seen[MOUNT_PLACES])
 {
     char parent[PATH_MAX + 4];
     pxi_format (parent, sizeof parent, "%s/..", place->home);
-    seen[MOUNT_HOME] = state_at (place->user_home);
-    seen[MOUNT_PARENT] = state_at (parent);
-    seen[MOUNT_START] = state_at (place->home);
+    seen[MOUNT_HOME] = file_state_at (place->user_home);
+    seen[MOUNT_PARENT] = file_state_at (parent);
+    seen[MOUNT_START] = file_state_at (place->home);
     return seen[MOUNT_START].inode == place->from.inode ||
            (seen[MOUNT_HOME].mode && seen[MOUNT_HOME].inode == place->from.home_inode);
 }
@@ -126,7 +120,8 @@ void mounts_learn (mounts *to, const command_place *place, const file_state seen
     to->is_same_kernel =
         *here.boot && !strncmp (here.boot, place->from.host.boot, sizeof here.boot);
     for (record_reader from = reply; record_next (&from, &told);) {
-        const file_state own = told.kind == RECORD_MARK ? state_at (told.path) : (file_state){0};
+        const file_state own =
+            told.kind == RECORD_MARK ? file_state_at (told.path) : (file_state){0};
         if (!own.mode || told.flags >= MOUNT_PLACES || own.device != seen[told.flags].device)
             continue;
         add_pair (to, own.device, told.state.device);
