@@ -120,7 +120,7 @@ class Blobs(Generic[B]):
                 return blob
         if size < self.shelf.sure and not (is_seen and keys[0] not in self.known):
             return None
-        key = min(keys[::-1], key=lambda key: (key in self.known, key in self.reused.blobs, key[2]))
+        key = min(keys, key=lambda key: (key in self.known, key in self.reused.blobs, key[2]))
         for replaced in self.fresh.pop(key), self.reused.pop(key):
             if replaced is not None:
                 self.shelf.forget(replaced)
@@ -153,8 +153,6 @@ class Blobs(Generic[B]):
             index = take(packed.parts, packed.size)
             return Reduced(merge, places, rest if index is None else Reduced(load_whole, index))
 
-        if pickled.size < shelf.least:
-            return b''.join(pickled.parts), taken
         frames, pieces = pickled.divide()
         with self.lock:
             buffers = cut(pieces, shelf.least, BLOBS_MAX)

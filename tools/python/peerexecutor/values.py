@@ -162,6 +162,10 @@ class Values:
 
     # ---- resident values ----
 
+    def path_of(self, reference: bytes) -> str:
+        """Return where a value is if this host has it."""
+        return f'{self.spool.path}/{name_of(reference)}'
+
     def add_place(self, value: Value, runner: Runner, worker: bytes) -> None:
         if value.reference and (place := (runner, worker[:8] + bytes(2) + worker[10:])) not in value.places:
             value.places = [*value.places, place]
@@ -217,7 +221,7 @@ class Values:
                 head = TASK.pack(worker, 0, len(references), IS_ANCHORED | DROPS, 0)
                 runner.send([], NO_OPTIONS, b''.join([head, *references, b'\0']))
             for reference in () if runner.is_open() else references:
-                remove(f'{self.spool.path}/{name_of(reference)}', os.getpid())
+                remove(self.path_of(reference), os.getpid())
         self.dropped.clear()
 
     def release(self, value: Value) -> None:
@@ -231,7 +235,7 @@ class Values:
 
     def adopt(self, value: Value, is_stored: bool) -> None:
         """Give a value that has arrived in the spool directory a name of our own. The local store may keep its name."""
-        path = f'{self.spool.path}/{name_of(value.reference)}'
+        path = self.path_of(value.reference)
         file = self.spool.add(Pickled([], os.path.getsize(path), False, [], []))
         try:
             os.link(path, file.path) if is_stored else os.rename(path, file.path)
@@ -242,7 +246,7 @@ class Values:
     def fetch(self, value: Value) -> None:
         value.is_pending = True
         then = functools.partial(self.fetched, self.hold(value))
-        if os.path.exists(f'{self.spool.path}/{name_of(value.reference)}'):
+        if os.path.exists(self.path_of(value.reference)):
             then(SUCCEEDED, '', True)
         else:
             value.places[0][0].fetch(value.reference, then)
@@ -283,7 +287,7 @@ class Values:
 
     def is_remote_intermediate(self, value: Value) -> bool:
         return value.is_intermediate and self.is_served(value) and not value.is_here() and \
-            not os.path.exists(f'{self.spool.path}/{name_of(value.reference)}')
+            not os.path.exists(self.path_of(value.reference))
 
     def prepare(self, value: Value, is_needed_here: bool) -> bool:
         """Return whether the value can be used now. Otherwise it is pending, and is fetched or computed if need be."""

@@ -29,10 +29,10 @@ RETURNED = Status.RETURNED
 current: Optional['Worker'] = None
 
 
-def observed(folder: str) -> str:
+def observed(directory: str) -> str:
     """Return where an observed worker finds a directory of the submitter's sys.path."""
-    is_hosts = is_installed(folder) and folder.startswith(('/usr/', '/lib'))
-    return OBSERVED + folder if os.path.isabs(folder) and not is_hosts else folder
+    is_hosts = is_installed(directory) and directory.startswith(('/usr/', '/lib'))
+    return OBSERVED + directory if os.path.isabs(directory) and not is_hosts else directory
 
 
 class Worker(Server):
@@ -83,7 +83,7 @@ class Worker(Server):
         users = [folder for folder in self.script.path if fits or not (self.root or is_installed(folder))]
         path = list(dict.fromkeys([*own, *users]))
         if OBSERVED:
-            path = [observed(folder) for folder in self.script.path if fits or not is_installed(folder)]
+            path = [observed(directory) for directory in self.script.path if fits or not is_installed(directory)]
         if self.path:
             sys.path[:] = [*(folder for folder in path if folder not in sys.path), *sys.path]
         else:
