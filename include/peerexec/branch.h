@@ -109,7 +109,8 @@ static px_err px_task_cannot_if_known (px_task *task, const char *format, ...)
  * The library of release 0.1.0 cannot hand a task on, so the task fails there. */
 PX_INLINE px_err px_task_lacks_data (px_task *task)
 {
-    const char *const why = "the task makes data that stays, which needs release 0.3 of peerexec";
+    const char *const why = "the task creates resident results (results kept on their workers), "
+                            "which need peerexec 0.3 or later on the worker";
     return px_task_cannot_if_known ? px_task_cannot_if_known (task, "%s", why)
                                    : px_task_fail_at (task, "", 0, "%s", why);
 }

@@ -46,7 +46,9 @@ __attribute__ ((unused)) static px_err px_task_fail_caught (px_task *task)
 {
     const std::type_info *type = abi::__cxa_current_exception_type ();
     char *plain = type ? abi::__cxa_demangle (type->name (), 0, 0, 0) : 0;
-    const char *name = plain ? plain : type ? type->name () : "an exception of another language";
+    const char *name = plain  ? plain
+                       : type ? type->name ()
+                              : "an exception that is not a C++ exception";
     px_err err;
     try {
         throw;

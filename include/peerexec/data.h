@@ -168,7 +168,8 @@ PX_INLINE px_err px_map_data (px_task *task, const char *point, px_task_fn *func
     size_t i;
     if (n > PX_DATA_MAX) {
         px_task_fail_at (task, "", 0,
-                         "%lu resident results: a peer owns at most %d; make fewer and larger ones",
+                         "cannot create %lu resident results (results kept on their workers): the "
+                         "limit is %d; create fewer and larger ones",
                          (unsigned long)n, PX_DATA_MAX);
         return PX_EFULL;
     }

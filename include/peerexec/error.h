@@ -34,8 +34,8 @@ extern "C" {
     X (PX_OK, 0, "no error")                                                                       \
     X (PX_EINVAL, 1, "an argument is not valid")                                                   \
     X (PX_ENOMEM, 2, "out of memory")                                                              \
-    X (PX_EFULL, 3, "a stated limit is reached")                                                   \
-    X (PX_ESTALE, 4, "the handle is of something already closed")                                  \
+    X (PX_EFULL, 3, "a limit was reached")                                                         \
+    X (PX_ESTALE, 4, "the handle refers to an object that is already closed")                      \
     X (PX_ETIMEOUT, 5, "the deadline passed")                                                      \
     X (PX_ECANCELLED, 6, "the job was cancelled")                                                  \
     X (PX_EFAILED, 7, "the task failed")                                                           \
@@ -43,19 +43,19 @@ extern "C" {
     X (PX_ELOST, 9, "the peer was lost")                                                           \
     X (PX_ENOMODULE, 10, "no such module")                                                         \
     X (PX_ENOTASK, 11, "no such task in the module")                                               \
-    X (PX_ENOBODY, 12, "no peer in reach can run this task")                                       \
-    X (PX_ETOOBIG, 13, "larger than the stated limit")                                             \
+    X (PX_ENOBODY, 12, "no reachable peer can run this task")                                      \
+    X (PX_ETOOBIG, 13, "the size exceeds a limit")                                                 \
     X (PX_EABI, 14, "the module was built for another version of peerexec")                        \
     X (PX_EADDRESS, 15, "the address is not valid")                                                \
     X (PX_EINUSE, 16, "the address is in use")                                                     \
     X (PX_ESELF, 17, "the address is this peer's own")                                             \
-    X (PX_ENOPEER, 18, "no answer: not a peer, or not admitted")                                   \
+    X (PX_ENOPEER, 18, "no answer: no peer runs at this address, or it has another key")           \
     X (PX_EDUPLICATE, 19, "the name is taken")                                                     \
-    X (PX_EVERSION, 20, "the other side speaks another version of the protocol")                   \
+    X (PX_EVERSION, 20, "the other peer uses another protocol version")                            \
     X (PX_EMALFORMED, 21, "the message is malformed")                                              \
-    X (PX_ESTATE, 22, "not possible in this state")                                                \
-    X (PX_ESYSTEM, 23, "the operating system refused")                                             \
-    X (PX_EEND, 24, "nothing more to come")                                                        \
+    X (PX_ESTATE, 22, "the operation is not allowed in the current state")                         \
+    X (PX_ESYSTEM, 23, "a system call failed")                                                     \
+    X (PX_EEND, 24, "no more results")                                                             \
     X (PX_EAGAIN, 25, "not ready yet")                                                             \
     X (PX_ECONFIG, 26, "the configuration is not valid")                                           \
     X (PX_ECYCLE, 27, "the task depends on itself")

@@ -83,7 +83,9 @@ PX_INLINE px_err px_scope_end (const px_scope *scope, const px_entry_v1 *newest)
 {
     if (scope->err != PX_OK || scope->row->newest == newest)
         return scope->err;
-    px_task_fail_at (scope->task, "", 0, "a PX_FORK () has no PX_JOIN ()");
+    px_task_fail_at (
+        scope->task, "", 0,
+        "a PX_FORK () has no PX_JOIN (): join every forked subtask before the task returns");
     return PX_ESTATE;
 }
 

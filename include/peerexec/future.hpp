@@ -72,8 +72,9 @@ template <class Result> class future
             throw std::logic_error ("px::future::get () was called twice, or without px::spawn ()");
         const bool is_open = call->subtask.item || call->code == PX_EAGAIN;
         if (is_open && !detail::wait_slowly (*call))
-            throw std::logic_error ("px::future::get () must be called by the task or thread that "
-                                    "has spawned the call, and after PX_SYNC () of newer subtasks");
+            throw std::logic_error (
+                "px::future::get () must be called by the task or thread that created the future, "
+                "and only after PX_SYNC () for all subtasks spawned since then");
         detail::call *const input = call;
         if (call->code == PX_OK && !call->result &&
             !call->thrown) /* it has thrown on another host */
@@ -179,10 +180,9 @@ struct no_result {
 
 template <class F, bool is_callable = false> no_result not_callable ()
 {
-    static_assert (
-        is_callable,
-        "peerexec cannot call this function with these arguments. It gets copies, so it takes "
-        "them by value or by const reference, and returns what it computes");
+    static_assert (is_callable, "peerexec cannot call this function with these arguments. The "
+                                "function receives copies of the arguments, so it must take them "
+                                "by value or by const reference, and return its result");
     return {};
 }
 } // namespace detail

@@ -30,8 +30,9 @@ template <class Output> auto writes (Output &&output, size_t row_length = 1)
 /** Declare that item i of a loop writes the `length` elements to which `pointers[i]` points, as in a `double **`. */
 template <class T> detail::declared<void> writes_indirect (T *const *pointers, size_t length)
 {
-    static_assert (std::is_trivially_destructible_v<T> && !std::is_const_v<T>,
-                   "px::writes_indirect () needs elements that own no memory and are not const");
+    static_assert (
+        std::is_trivially_destructible_v<T> && !std::is_const_v<T>,
+        "px::writes_indirect () needs elements that are trivially destructible and not const");
     return {px_memory_of (PX_MEMORY_INDIRECT, const_cast<T **> (pointers), length * sizeof (T))};
 }
 
@@ -45,7 +46,8 @@ inline detail::declared<void> scratch (const volatile void *address, size_t size
 /** Declare a variable as scratch memory, or the elements of a contiguous container. */
 template <class T> detail::declared<void> scratch (T &variable)
 {
-    static_assert (!std::is_pointer_v<T>, "write px::scratch (address, size) for a pointer");
+    static_assert (!std::is_pointer_v<T>,
+                   "px::scratch () of a pointer needs a size: write px::scratch (address, size)");
     if constexpr (detail::has<detail::contiguous, T>)
         return scratch (std::data (variable), std::size (variable) * sizeof *std::data (variable));
     else
@@ -94,10 +96,10 @@ Total parallel_reduce (detail::located first, Index last, Total initial, Rest &&
                     body (i, total);
                 part->emplace (std::move (total));
             } else {
-                static_assert (
-                    !std::is_integral_v<Total> ||
-                        !std::is_floating_point_v<std::decay_t<decltype (body (i))>>,
-                    "the total would be an integer: give `initial` the type of the values");
+                static_assert (!std::is_integral_v<Total> ||
+                                   !std::is_floating_point_v<std::decay_t<decltype (body (i))>>,
+                               "`initial` is an integer, so the floating-point values would be "
+                               "truncated: give it their type, for example 0.0 instead of 0");
                 Total total = *part ? std::move (**part) : Total (body (i++));
                 for (const Index stop = Index (end); i < stop; ++i)
                     total = combine (std::move (total), Total (body (i)));

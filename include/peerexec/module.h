@@ -203,10 +203,11 @@ typedef struct px_global_def {
 #define PX_GLOBAL(variable) PX_GLOBAL_NUMBERED (variable, __COUNTER__)
 #define PX_GLOBAL_NUMBERED(variable, number) PX_GLOBAL_PARTS (variable, number)
 #define PX_GLOBAL_PARTS(variable, number)                                                          \
-    PX_REQUIRE (PX_CAN_TRAVEL (variable),                                                          \
-                "a pointer leads nowhere on other hosts: pass what it points to as input");        \
+    PX_REQUIRE (                                                                                   \
+        PX_CAN_TRAVEL (variable),                                                                  \
+        "a pointer is not valid on other hosts: pass the data that it points to as input");        \
     PX_REQUIRE (sizeof (variable) <= PX_GLOBALS_SIZE_MAX,                                          \
-                "too large to travel with each job: pass it as input");                            \
+                "the variable is too large to send with each job: pass it as input");              \
     static const px_global_def px_global_def_##number = {sizeof (px_global_def), #variable,        \
                                                          (void *)&(variable), sizeof (variable)};  \
     PX_IN_SECTION ("px_global_defs")                                                               \

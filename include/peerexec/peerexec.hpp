@@ -34,7 +34,8 @@ namespace px
 /** Converts values of a type to and from the bytes that are sent between peers. */
 template <typename value> struct bytes_of {
     static_assert (std::is_trivially_copyable<value>::value && !std::is_pointer<value>::value,
-                   "a value that travels is trivially copyable, a std::string or a std::vector");
+                   "a value that is sent to other hosts must be trivially copyable, a std::string "
+                   "or a std::vector");
     static const void *data (const value &from)
     {
         return &from;
@@ -47,8 +48,9 @@ template <typename value> struct bytes_of {
     {
         value to;
         if (size != sizeof to)
-            throw error (PX_EMALFORMED, std::to_string (size) + " bytes came, and " +
-                                            std::to_string (sizeof to) + " were expected");
+            throw error (PX_EMALFORMED, std::to_string (size) + " bytes were received, but " +
+                                            std::to_string (sizeof to) +
+                                            " were expected: use the same type on both sides");
         std::memcpy (&to, data, size);
         return to;
     }
@@ -85,9 +87,10 @@ template <> struct bytes_of<std::string> {
 };
 
 template <typename item> struct bytes_of<std::vector<item>> {
-    static_assert (std::is_trivially_copyable<item>::value && !std::is_pointer<item>::value &&
-                       !std::is_same<item, bool>::value,
-                   "the items of a std::vector that travels are trivially copyable");
+    static_assert (
+        std::is_trivially_copyable<item>::value && !std::is_pointer<item>::value &&
+            !std::is_same<item, bool>::value,
+        "the items of a std::vector that is sent to other hosts must be trivially copyable");
     static const void *data (const std::vector<item> &from)
     {
         return from.data ();
@@ -101,7 +104,9 @@ template <typename item> struct bytes_of<std::vector<item>> {
         std::vector<item> to (size / sizeof (item));
         if (size % sizeof (item))
             throw error (PX_EMALFORMED,
-                         std::to_string (size) + " bytes are no whole number of items");
+                         std::to_string (size) +
+                             " bytes were received, which is not a multiple of the size of the "
+                             "vector's items: use the same type on both sides");
         if (size)
             std::memcpy (to.data (), data, size);
         return to;

@@ -59,8 +59,10 @@ static px_err ask (const pxi_program *program, const pxi_module *untold, pxi_mod
                                untold->path, &untold->digest, module_p, why);
     else
         err = pxi_fail (PX_ENOMODULE, why, "%s: %s", untold->files ? untold->name : untold->path,
-                        process->refused[0] ? process->refused
-                                            : "the program did not report its tasks");
+                        process->refused[0]
+                            ? process->refused
+                            : "the program was started to list its tasks, but did not list them: "
+                              "check that it is a peerexec program (PX_PROGRAM) or module");
     if (!is_dead)
         end (process);
     pxi_process_free (&process);

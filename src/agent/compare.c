@@ -135,7 +135,8 @@ static void print_difference (pxi_printer *to, const px_difference *one, size_t 
 {
     if (one->failed)
         pxi_print (
-            to, "%s failed when it was repeated: for input %s, %s returned %s, but %s said: %s",
+            to,
+            "%s failed when it was repeated: for input %s, %s returned %s, but %s failed with: %s",
             one->task, one->input, one->peers[0], one->results[0], one->peers[1], one->results[1]);
     else
         pxi_print (to,
@@ -144,7 +145,7 @@ static void print_difference (pxi_printer *to, const px_difference *one, size_t 
                    one->task, one->input, one->peers[0], one->results[0], one->peers[1],
                    one->results[1], one->at + 1);
     if (n_more)
-        pxi_print (to, "; the same for %zu more input%s", n_more, n_more > 1 ? "s" : "");
+        pxi_print (to, "; this also happened for %zu more input%s", n_more, n_more > 1 ? "s" : "");
 }
 
 /* Print one difference of each task. */
@@ -171,12 +172,13 @@ static void print_counts (pxi_printer *to, const pxi_compared *compared)
     uint32_t n_chosen = compared->counts.n_chosen;
     uint64_t n = of->alike + of->impure + of->failed + of->exempt, ended = n + of->alone + of->late;
     if (!n_chosen && compared->has_kernels) {
-        pxi_print (to, "no subtask was repeated at another peer; for the chunks of a kernel "
-                       "launch, the devices check the declared arguments instead");
+        pxi_print (to, "no subtask was repeated on another peer, because the results of OpenCL "
+                       "kernels are checked on their devices instead");
         return;
     }
     if (!n_chosen) {
-        pxi_print (to, "nothing was compared: no subtask of the sample ran at another peer");
+        pxi_print (to, "nothing was compared: none of the subtasks that were sampled for "
+                       "verification ran on another peer");
         return;
     }
     if (n)
@@ -186,12 +188,13 @@ static void print_counts (pxi_printer *to, const pxi_compared *compared)
     print_part (to, of->impure, "impure");
     print_part (to, of->failed, "failed when repeated");
     print_part (to, of->exempt,
-                "exempt: results that depend on their job, or on several kinds of hosts");
+                "allowed to differ: their results depend on the job, or were computed on several "
+                "kinds of hosts");
     print_part (to, of->alone,
-                "not compared: no second peer may run them and has the same CPU features and C "
-                "library");
+                "not compared: no second peer that may run them has the same CPU features and C "
+                "library as the first");
     print_part (to, of->late + (n_chosen > ended ? n_chosen - ended : 0),
-                "not compared: no idle slot in time, or no room for the results");
+                "not compared: no slot was idle in time, or the results did not fit in memory");
 }
 
 /* ---- what the core has told ------------------------------------------------------------------ */

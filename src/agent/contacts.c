@@ -144,13 +144,13 @@ static void take_answer (pxi_contact *contact, const pxi_resolved *lookup)
     pxi_log_sink *log = &contact->agent->log;
     if (lookup->err != PX_OK) {
         pxi_log (log, contact->is_logged ? PX_LOG_INFO : PX_LOG_WARNING, "view",
-                 "%s: %s: asked for again until it is known", contact->text, lookup->why);
+                 "%s: %s; retrying until the name can be resolved", contact->text, lookup->why);
         contact->is_logged = true;
         if (contact->n) /* only the resolver may be down: try the last known addresses */
             join_at (contact, contact->addresses, contact->n);
     } else {
         if (contact->is_logged)
-            pxi_log (log, PX_LOG_NOTICE, "view", "%s: is known now", contact->text);
+            pxi_log (log, PX_LOG_NOTICE, "view", "%s: the name can be resolved now", contact->text);
         contact->is_logged = false;
         join_at (contact, lookup->addresses, lookup->n);
     }
@@ -177,7 +177,7 @@ static void doubt (pxi_contact *contact)
         return;
     contact->doubt_ns = 0;
     pxi_log (&agent->log, PX_LOG_WARNING, "view",
-             "%s: still no answer: not a peer, or not admitted; %s", contact->text,
+             "%s: still no answer to this peer's request to join: %s", contact->text,
              pxi_status_advice (agent->config.key));
 }
 

@@ -181,10 +181,10 @@ static void has_asked (pxi_agent *agent, pxi_errand *errand)
     const bool is_on_battery = errand->size & IS_ON_BATTERY;
     const bool is_news = owner != desktop->owner || is_on_battery != desktop->is_on_battery;
     if (errand->why[0] && !desktop->has_warned)
-        pxi_log (
-            &agent->log, PX_LOG_WARNING, "host",
-            "cannot ask logind or read /dev/input, so keyboard and mouse do not suspend tasks: %s",
-            errand->why);
+        pxi_log (&agent->log, PX_LOG_WARNING, "host",
+                 "cannot query logind or read /dev/input, so tasks are not suspended when somebody "
+                 "uses the keyboard or the mouse: %s; use --load-max or --busy-file instead",
+                 errand->why);
     desktop->has_warned = errand->why[0];
     desktop->owner = owner;
     desktop->is_on_battery = is_on_battery;

@@ -151,7 +151,9 @@ static void end_pass (pxi_discovery *of)
     const uint32_t n = pxi_search_unresolved (of->search, &why);
     if (n)
         pxi_log (&of->agent->log, of->is_first_pass ? PX_LOG_WARNING : PX_LOG_INFO, "view",
-                 "cannot resolve %u of the names to join, for example %s", n, why);
+                 "cannot resolve %u of the host names through which this peer should join the "
+                 "cluster, for example %s; check the names for typos",
+                 n, why);
     of->is_first_pass = false;
     pxi_joins_searching (of->agent, false);
     pxi_agent_alarm_after (of->agent, &of->alarm, next_pass, of, of->pause_ns);

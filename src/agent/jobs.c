@@ -227,7 +227,7 @@ void pxi_jobs_cancel_all (pxi_agent *agent)
             pxi_root *root = pxi_root_acquire (job->root);
             pxi_agent_alarm_off (agent, &job->timeout);
             root_let_go (agent, job);
-            pxi_jobs_cancel (agent, root, PX_ECANCELLED, "its peer was closed");
+            pxi_jobs_cancel (agent, root, PX_ECANCELLED, "the peer that ran the job was closed");
             pxi_root_release (root);
             found = true; /* the list may have changed */
             break;
@@ -256,7 +256,8 @@ void pxi_jobs_timeout (pxi_agent *agent, void *owner)
     pxi_agent_job *job = owner;
     char message[64] = "";
     if (job->root) {
-        pxi_format (message, sizeof message, "not finished after %.3g s",
+        pxi_format (message, sizeof message,
+                    "not finished after %.3g s, which is the job's time limit",
                     (double)job->root->timeout_ns / 1e9);
         pxi_log (&agent->log, PX_LOG_NOTICE, "job", "%s: %s", job->root->full_name, message);
     }
@@ -404,9 +405,9 @@ static void crashed_before (pxi_agent *agent, const pxi_action *action, const px
     char why[PXI_TEXT_MAX];
     const char *death = pxi_deaths_find (agent->deaths, module, action->culprit);
     snprintf (why, sizeof why,
-              "not started again: task %s.%s has crashed its process %d times on peer %s%s%s",
+              "not retried: task %s.%s has crashed its process %d times on peer %s%s%s",
               module->name, module->task_names[action->culprit], PXI_CRASHES_MAX, agent->name,
-              death ? ", at last by " : "", death ? death : "");
+              death ? ", most recently with " : "", death ? death : "");
     cannot_run (agent, action, module, PXI_RESULT_CRASHED, PX_ECRASH, why);
 }
 
@@ -425,7 +426,7 @@ static void run_on_device (pxi_agent *agent, const pxi_action *action, const pxi
                        .result = PXI_RESULT_LOST,
                        .device_failed = true};
     pxi_bytes *chain = pxi_notices_failure (agent, module, attempt->task, attempt->key.attempt,
-                                            PX_ELOST, "there is no such device any more");
+                                            PX_ELOST, "the device is no longer available");
     if (chain)
         event.blob = pxi_blobs_put (&agent->blobs, (pxi_blob){NULL, chain, PX_ELOST});
     pxi_agent_step (agent, &event);
@@ -453,7 +454,9 @@ void pxi_jobs_run (pxi_agent *agent, const pxi_action *action)
     if (job)
         job->n_runs_begun++;
     if (!fits) {
-        snprintf (why, sizeof why, "asked to run task %u of module %016llx, which is not here",
+        snprintf (why, sizeof why,
+                  "this peer was asked to run task %u of module %016llx, but does not have that "
+                  "module; please report this as a bug",
                   attempt->task, (unsigned long long)attempt->module);
         cannot_run (agent, action, NULL, PXI_RESULT_CANNOT, PX_ENOMODULE, why);
         return;
@@ -508,7 +511,7 @@ void pxi_jobs_overdue (pxi_agent *agent, void *owner)
         return;
     }
     pxi_log (&agent->log, PX_LOG_INFO, "executor",
-             "process %d ended: a cancelled task of module %s did not stop",
+             "process %d was killed, because a cancelled task of module %s did not stop",
              (int)executor->process->client->child.pid, executor->module->name);
     if (!executor->process->dead)
         pxi_process_kill (executor->process->client);
@@ -548,8 +551,8 @@ static pxi_bytes *refusal (pxi_agent *agent, const pxi_agent_executor *executor,
                           .task = executor->module->name,
                           .peer = pxi_mail_name (agent, action->peer),
                           .file = "",
-                          .message =
-                              "takes no subtasks, as its executors do not start: see its log"};
+                          .message = "the peer accepts no subtasks, because it cannot start the "
+                                     "processes that run tasks: see its log"};
     const pxi_chain chain = {.failures = &failure, .n_failures = 1};
     return pxi_chain_encode (&chain);
 }

@@ -23,8 +23,9 @@ static void warn_near (pxi_agent *agent, const pxi_address *far)
         return;
     pxi_address_print (far, text);
     pxi_log (&agent->log, PX_LOG_WARNING, "net",
-             "joins %s but listens on %s, which other hosts cannot reach: it uses their peers, and "
-             "they will not use it; listen on an address of this host that they reach",
+             "this peer joins the cluster through %s, but listens on the loopback address %s: it "
+             "can send work to other hosts, but they cannot send work to it; listen on an address "
+             "that other hosts can reach",
              text, agent->endpoint);
 }
 
@@ -75,7 +76,7 @@ void pxi_joins_answered (pxi_agent *agent, const pxi_action *action)
     pxi_discovery_answered (agent, &action->address, action->peer);
     char address[64];
     pxi_address_print (&action->address, address);
-    pxi_log (&agent->log, PX_LOG_INFO, "view", "joined by way of %s", address);
+    pxi_log (&agent->log, PX_LOG_INFO, "view", "joined the cluster through %s", address);
     pthread_mutex_lock (&agent->lock);
     agent->joins->n_joined++;
     pthread_cond_broadcast (&agent->changed);
@@ -169,30 +170,30 @@ static px_err explain_version (const pxi_agent *agent, char *why)
     count_versions (agent, &at);
     pxi_address_print (&agent->joins->all[at].address, address);
     return pxi_fail (PX_EVERSION, why,
-                     "%s: speaks version %u of the protocol, this peer speaks version %d: every "
-                     "peer of a cluster needs the same release",
+                     "%s: that peer uses protocol version %u, but this peer uses version %d: "
+                     "install the same release on both hosts",
                      address, agent->joins->all[at].version, PXI_WIRE_VERSION);
 }
 
 static px_err explain (const pxi_agent *agent, px_err err, const char *const *texts, uint32_t n,
                        uint64_t timeout_ns, char *why)
 {
-    const char *others = n > 1 ? " (nor at the other addresses)" : "";
+    const char *others = n > 1 ? " (the other addresses do not answer either)" : "";
     uint32_t at = 0;
     switch (err) {
     case PX_ESELF:
-        return pxi_fail (err, why, "%s: this is the peer's own address: join it to another one",
+        return pxi_fail (err, why,
+                         "%s: that is this peer's own address: give the address of another peer",
                          texts[0]);
     case PX_EDUPLICATE:
-        return pxi_fail (err, why, "the cluster has a peer named '%s' already: choose another name",
+        return pxi_fail (err, why, "the cluster already has a peer named '%s': choose another name",
                          agent->name);
     case PX_EVERSION:
         return explain_version (agent, why);
     case PX_EAGAIN:
         if (count_versions (agent, &at))
             return explain_version (agent, why);
-        return pxi_fail (PX_ENOPEER, why,
-                         "%s: no answer in %.3g s%s: not a peer, or not admitted; %s", texts[0],
+        return pxi_fail (PX_ENOPEER, why, "%s: no answer in %.3g s%s: %s", texts[0],
                          (double)timeout_ns / 1e9, others, pxi_status_advice (agent->config.key));
     default:
         return err;

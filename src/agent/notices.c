@@ -77,10 +77,14 @@ pxi_bytes *pxi_notices_lost (pxi_agent *agent, const pxi_module *module, const p
     pxi_bytes_release (said);
     if (word[0])
         pxi_format (message, sizeof message,
-                    "ended without a result on peer %s, and is not started again\n%s", peer, word);
+                    "ended without a result on peer %s, and is not retried because it may run at "
+                    "most once\n%s",
+                    peer, word);
     else
         pxi_format (message, sizeof message,
-                    "lost with peer %s, where it may have started: it is not started again", peer);
+                    "lost with peer %s, where it may have started; it is not retried because it "
+                    "may run at most once",
+                    peer);
     return failure_at (peer, module, action->task, action->attempts, PX_ELOST, message);
 }
 
@@ -223,7 +227,7 @@ static void map_result (pxi_agent *agent, pxi_agent_run *run, pxi_note_finished 
     run->is_file = outcome->value != NULL;
     if (run->is_file)
         return;
-    pxi_format (why, sizeof why, "the file of its result cannot be kept: %s", strerror (errno));
+    pxi_format (why, sizeof why, "cannot store the task's result file: %s", strerror (errno));
     pxi_bytes_release (outcome->chain);
     finished->result = PXI_RESULT_FAILED;
     outcome->code = PX_ESYSTEM;
@@ -616,10 +620,12 @@ static void on_device_wrong (pxi_agent *agent, const pxi_agent_executor *executo
                        .task = wrong->task,
                        .peer = wrong->who.peer,
                        .device = wrong->who.device};
-    pxi_log (&agent->log, PX_LOG_WARNING, "device",
-             "%s.%s: device %u of peer %s computed what C does not", executor->module->name,
-             executor->module->task_names[wrong->task], wrong->who.device,
-             wrong->who.peer == agent->id ? agent->name : pxi_mail_name (agent, wrong->who.peer));
+    pxi_log (
+        &agent->log, PX_LOG_WARNING, "device",
+        "%s.%s: device %u of peer %s computed what C does not: the kernel's results differ from "
+        "those of the task's C function; correct the kernel, or declare a larger tolerance",
+        executor->module->name, executor->module->task_names[wrong->task], wrong->who.device,
+        wrong->who.peer == agent->id ? agent->name : pxi_mail_name (agent, wrong->who.peer));
     pxi_agent_step (agent, &event);
 }
 
@@ -674,7 +680,8 @@ static const char *hint_for (const pxi_agent *agent, const pxi_agent_run *run)
     const uint64_t inputs[] = {run->attempt.blob, run->attempt.shared_blob};
     for (size_t i = 0; i < sizeof inputs / sizeof *inputs; i++) {
         if (pxi_deaths_is_by_pointer (pxi_blobs_get (&agent->blobs, inputs[i]).second, fault))
-            return "\nthe input has a pointer, which means nothing on another host";
+            return "\nthe input contains a pointer, which is not valid on another host: pass the "
+                   "data itself instead of its address";
     }
     return "";
 }

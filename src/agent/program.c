@@ -356,7 +356,8 @@ px_err pxi_program_try (const pxi_program *program, const pxi_registry *modules,
     pxi_child child = PXI_CHILD_NONE;
     uint64_t until_ns = pxi_clock_ns () + TRIAL_NS;
     if (pipe2 (ends, O_CLOEXEC) != 0)
-        return pxi_fail (PX_ESYSTEM, why, "cannot make a pipe: %s", strerror (errno));
+        return pxi_fail (PX_ESYSTEM, why, "cannot create a pipe to the process that runs tasks: %s",
+                         strerror (errno));
     ends[0] = pxi_standard_avoid (ends[0]);
     ends[1] = pxi_child_fd (ends[1]);
     int result = start_trial (program, modules, ends[1], &child);
@@ -365,9 +366,13 @@ px_err pxi_program_try (const pxi_program *program, const pxi_registry *modules,
         read_text (ends[0], until_ns, lack);
     close (ends[0]);
     if (result)
-        return pxi_fail (PX_ESYSTEM, why, "cannot start the executor %s: %s",
+        return pxi_fail (PX_ESYSTEM, why,
+                         "cannot start the executor %s (the program that runs tasks): %s",
                          program->executor.path, strerror (result));
     if (succeeds (&child, until_ns))
         return PX_OK;
-    return pxi_fail (PX_EINVAL, why, "%s", lack[0] ? lack : "the trial of an executor has failed");
+    return pxi_fail (PX_EINVAL, why, "%s",
+                     lack[0] ? lack
+                             : "an executor (a process that runs tasks) was started as a test, and "
+                               "failed: check the installation of peerexec and the modules");
 }

@@ -113,7 +113,8 @@ static void stop_waiting (pxi_agent *agent, void *unused)
         }
         if (!agent->recalls->disk_is_late)
             pxi_log (&agent->log, PX_LOG_WARNING, "results",
-                     "%s does not answer: results are computed until it does",
+                     "the disk of the result cache %s does not respond: cached results are "
+                     "recomputed until it does; check that disk",
                      agent->config.keep_results);
         agent->recalls->disk_is_late = at->is_late = true;
         pxi_list_remove (link);

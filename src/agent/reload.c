@@ -74,9 +74,10 @@ static px_err check_names (const struct change *change)
         for (uint32_t j = 0; j < i; j++) {
             const struct wanted *a = &change->modules[j], *b = &change->modules[i];
             if (strcmp (a->name, b->name) == 0)
-                return pxi_fail (PX_EDUPLICATE, change->why,
-                                 "two modules are named '%s': %s and %s", a->name, a->path,
-                                 b->path);
+                return pxi_fail (
+                    PX_EDUPLICATE, change->why,
+                    "two modules are named '%s': %s and %s; load only one of them, or rename one",
+                    a->name, a->path, b->path);
         }
     }
     return PX_OK;
@@ -103,7 +104,8 @@ static px_err prepare (pxi_agent *agent, struct change *change, const char *cons
     while (agent->config.executor && paths && paths[n])
         n++;
     if (n > PXI_MODULES_MAX)
-        return pxi_fail (PX_EFULL, change->why, "more than %d modules", PXI_MODULES_MAX);
+        return pxi_fail (PX_EFULL, change->why, "too many modules: a peer can load at most %d",
+                         PXI_MODULES_MAX);
     pxi_agent_config measured = *change->config;
     measured.slots = agent->config.slots;
     change->facts = pxi_facts_new (&measured);
@@ -179,8 +181,9 @@ static void take_modules (pxi_agent *agent, struct change *change)
                 agent->retiring->all[j] = (pxi_retired){0};
         }
         if (module->module)
-            pxi_log (&agent->log, PX_LOG_NOTICE, "module", "jobs that begin now find this %s: %s",
-                     module->name, module->path);
+            pxi_log (&agent->log, PX_LOG_NOTICE, "module",
+                     "new jobs use this version of the module '%s': %s", module->name,
+                     module->path);
         pxi_programs_add (agent, module->key, &module->module);
     }
     pxi_agent_alarm_after (agent, &agent->retiring->alarm, retire, agent, LOOK_NS);
@@ -192,7 +195,9 @@ static px_err take_key (pxi_agent *agent, const pxi_agent_config *config, char *
         return pxi_transport_rekey (agent->transport, agent->config.key, why);
     if (config->key)
         pxi_log (&agent->log, PX_LOG_WARNING, "key",
-                 "needs a restart: this peer was started without the key %s", config->key);
+                 "this peer needs a restart to use the key file %s, because it was started without "
+                 "a key",
+                 config->key);
     return PX_OK;
 }
 

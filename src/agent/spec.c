@@ -40,18 +40,19 @@ static px_err check (const px_job_options *options, char *why)
 {
     int most = PXI_SPEC_POINTS_MAX - (options->compute_again != 0);
     if (options->n_numbers > (size_t)most)
-        return pxi_fail (PX_EFULL, why, "%zu branch numbers: at most %d fit a job",
+        return pxi_fail (PX_EFULL, why, "%zu branch numbers are set, but a job can have at most %d",
                          options->n_numbers, most);
     for (size_t i = 0; i < options->n_numbers; i++) {
         const px_point_number *number = &options->numbers[i];
         size_t size = number->point ? strlen (number->point) : 0;
         if (size == 0 || size > PXI_POINT_SIZE_MAX)
             return pxi_fail (PX_EINVAL, why,
-                             "the name of a branch point has 1 to %d bytes, not %zu",
+                             "the name of a loop (branch point) must have 1 to %d bytes, not %zu",
                              PXI_POINT_SIZE_MAX, size);
         if (!number_is_valid (number->number))
-            return pxi_fail (PX_EINVAL, why, "number %d of '%s' is not in 0..%d", number->number,
-                             number->point, PX_TUNABLE_MAX);
+            return pxi_fail (PX_EINVAL, why,
+                             "invalid branch number %d for loop '%s': expected 0 to %d",
+                             number->number, number->point, PX_TUNABLE_MAX);
     }
     return PX_OK;
 }
@@ -71,7 +72,7 @@ static px_err add_point (pxi_bytes **bytes, const char *name, int32_t number, ch
     if (n_points == PXI_SPEC_POINTS_MAX)
         return pxi_fail (
             PX_EFULL, why,
-            "too many branch numbers: at most %d fit a job with copies or a start time",
+            "too many branch numbers: a job with replicas or a start time can have at most %d",
             PXI_SPEC_POINTS_MAX - N_MORE);
     pxi_bytes *made = pxi_bytes_new (size + 5 + name_size);
     if (!made)

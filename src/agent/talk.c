@@ -95,7 +95,8 @@ void pxi_talk_told (pxi_agent *agent, const pxi_agent_executor *executor, pxi_no
     pxi_root_changed (root);
     pthread_mutex_unlock (&root->lock);
     if (!is_kept) /* no piece may be missing */
-        pxi_jobs_cancel (agent, root, PX_ENOMEM, "no room for what its root task tells");
+        pxi_jobs_cancel (agent, root, PX_ENOMEM,
+                         "out of memory while queueing output of the job's top-level task");
 }
 
 /* ---- applications (with the root's lock) ----------------------------------------------------- */

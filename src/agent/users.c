@@ -46,11 +46,13 @@ px_err pxi_users_read_weights (const char *const *shares, pxi_weights *weights, 
         const uint64_t weight = equals && equals > *shares ? read_weight (equals + 1) : 0;
         if (!weight || weight > 1000 * PXI_WEIGHT_ONE)
             return pxi_fail (PX_EINVAL, why,
-                             "the share '%.64s' is not USER=WEIGHT with a weight from 0.001 to "
-                             "1000, such as alice=2",
+                             "invalid share '%.64s': expected USER=WEIGHT with a weight from 0.001 "
+                             "to 1000, such as alice=2",
                              *shares);
         if (weights->n == PXI_WEIGHTS_MAX)
-            return pxi_fail (PX_EINVAL, why, "more than %d shares", PXI_WEIGHTS_MAX);
+            return pxi_fail (PX_EINVAL, why,
+                             "too many shares: at most %d USER=WEIGHT entries are allowed",
+                             PXI_WEIGHTS_MAX);
         weights->all[weights->n++] =
             (pxi_weight){pxi_users_id (*shares, (size_t)(equals - *shares)), (uint32_t)weight};
     }

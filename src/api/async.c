@@ -162,8 +162,9 @@ static px_err start_outside (const px_async_options *options, px_async **call, c
     px_peer *peer = options->peer;
     px_err err = PX_OK;
     if (!pxi_agent_is_here (peer->agent))
-        return pxi_fail (PX_ESTATE, why,
-                         "this process is a child of the one in which the peer is open");
+        return pxi_fail (
+            PX_ESTATE, why,
+            "a peer cannot be used after fork (): open a new peer in the child process");
     pthread_mutex_lock (&peer->async_lock);
     if (!peer->async_job || !start_in (peer->async_job, options, call, &err, why)) {
         pxi_async_close (peer);

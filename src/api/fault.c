@@ -29,9 +29,9 @@ void pxi_fault_tell (const void *address, const char *option)
         *--digit = (char)('0' + left % 10);
     say ("stack overflow in ");
     say (name);
-    say (": ");
+    say (": it needs over ");
     say (digit);
-    say (whole ? " MiB, see " : " KiB, see ");
+    say (whole ? " MiB; raise " : " KiB; raise ");
     say (option);
     say ("\n");
 }

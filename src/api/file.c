@@ -38,7 +38,8 @@ px_err px_peer_offer (px_peer *peer, const char *path, px_file *file, char *why)
     if (!peer || !path || !file)
         return PX_EINVAL;
     if (!pxi_agent_is_here (peer->agent))
-        return pxi_fail (PX_ESTATE, why, "%s: another process has opened the peer", path);
+        return pxi_fail (PX_ESTATE, why,
+                         "%s: this peer can only be used by the process that opened it", path);
     int fd = pxi_standard_avoid (open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK));
     int error = fd < 0 ? errno : read_file (fd, &offered);
     char *absolute = error ? NULL : realpath (path, NULL);
@@ -71,6 +72,8 @@ px_err px_job_take_file (px_job *job, const px_file *file, const char *path, cha
     if (!job || !file || !path)
         return PX_EINVAL;
     if (!pxi_job_is_here (job))
-        return pxi_fail (PX_ESTALE, why, "%s: another process has submitted the job", path);
+        return pxi_fail (PX_ESTALE, why,
+                         "%s: only the process that submitted the job can retrieve the job's files",
+                         path);
     return pxi_root_take_file (job->root, file, path, why);
 }

@@ -60,10 +60,11 @@ px_err px_peer_reload (px_peer *peer, const px_peer_options *given, char why[PX_
     if (why)
         why[0] = '\0';
     if (!peer || !given)
-        return pxi_fail (PX_EINVAL, why, "no peer or no options given");
+        return pxi_fail (PX_EINVAL, why, "the peer or the options are NULL");
     if (!pxi_agent_is_here (peer->agent))
         return pxi_fail (PX_ESTATE, why,
-                         "this process is a child of the one in which the peer is open");
+                         "a peer cannot be used after fork (): it belongs to the parent process; "
+                         "open a new peer in the child");
     px_err err = pxi_options_copy (given, &options, why);
     return err == PX_OK ? reload (peer->agent, &options, why) : err;
 }

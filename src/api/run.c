@@ -41,8 +41,10 @@ static px_err take_result (px_peer *peer, const char *task, const px_outcome *ou
             memcpy (result, outcome->bytes, result_size);
         return PX_OK;
     }
-    pxi_fail (PX_EMALFORMED, text, "%.64s: its result has %zu bytes, not %zu", task,
-              outcome->bytes_size, result_size);
+    pxi_fail (PX_EMALFORMED, text,
+              "%.64s: its result has %zu bytes, not %zu as the caller expects: use the same result "
+              "type in the task and the caller",
+              task, outcome->bytes_size, result_size);
     pxi_fail (PX_EMALFORMED, why, "%s", text);
     log_lines (peer, text);
     return PX_EMALFORMED;
@@ -55,7 +57,7 @@ px_err px_job_run (px_peer *peer, const char *task, const void *input, size_t in
     px_outcome outcome;
     char *why = options && PXI_HAS (options, why) ? options->why : NULL;
     if (!result && result_size)
-        return pxi_job_refuse (peer, task, PX_EINVAL, "the place for the result is NULL", why);
+        return pxi_job_refuse (peer, task, PX_EINVAL, "the pointer for the result is NULL", why);
     px_err err = px_job_submit (peer, task, input, input_size, options, &job);
     if (err != PX_OK)
         return err;

@@ -116,8 +116,10 @@ static void check_versions (const pxi_module *own)
         if (!own->reuse_of[i] || !own->reuse_of[i]->version[0])
             continue;
         fprintf (stderr,
-                 "%s: the memoized task '%s' has a version, so its program needs a name: "
-                 "add PX_MODULE (...)\n",
+                 "%s: the task '%s' is memoized with a version, as by px::memoized (function, "
+                 "name, version). Its results are stored under the program's name, but this "
+                 "program has none: add a line such as PX_MODULE (\"my-program\", \"1.0\") to one "
+                 "source file, outside any function\n",
                  program_invocation_name, own->task_names[i]);
         exit (EXIT_OPEN);
     }

@@ -301,11 +301,11 @@ static void note_crashes (text log)
     }
 }
 
-static const char pointer[] = "  A pointer in an input or a result leads nowhere in another "
-                              "process: pass what it points to\n";
+static const char pointer[] = "  A pointer in an input or a result is not valid in another "
+                              "process: pass the data that it points to\n";
 /* When nothing was noted that explains a difference. */
-static const char unknown[] =
-    "  More than the input has a part in it: a variable that another task has set, or a pointer\n";
+static const char unknown[] = "  A task's result depends on something other than its input, such "
+                              "as a variable that another task has set, or a pointer\n";
 
 static bool has_note (const tried_program *trial, const char *note)
 {
@@ -316,12 +316,12 @@ static void list_causes (tried_program *trial)
 {
     char advice[128];
     snprintf (advice, sizeof advice,
-              ", which other hosts may lack: add %s FILE, and open it by px_task_file ()",
+              ", which other hosts may lack: add %s FILE, and open it with px_task_file ()",
               trial->with);
     bool has_globals = list (trial, "globals", "", "");
     has_globals |= list (trial, PXI_FINDINGS_VARIABLES, "", "");
     list (trial, "loop", "", "");
-    if (list (trial, "crash", "other peers crash: ", "") && !has_globals &&
+    if (list (trial, "crash", "tasks crash on other peers: ", "") && !has_globals &&
         has_note (trial, "\tsignal 11 "))
         printf ("%s", pointer);
     if (list (trial, "impure", "", "")) {
@@ -341,9 +341,13 @@ static void compare (tried_program *trial, const attempt *alone, const attempt *
     const text *one = &alone->printed[0], *other = &helped->printed[0];
     if (helped->is_late || helped->death.code != 0) {
         begin_finding (trial);
-        printf (helped->is_late ? "with other peers it has not ended after %.0f s%s\n"
-                                : "with other peers it ends after %.1f s by %s\n",
-                (double)helped->took_ns / 1e9, helped->is_late ? "" : helped->death.text);
+        printf (
+            helped->is_late ? "with other peers, the program has not finished after %.0f s%s\n"
+                            : "with other peers, the program fails after %.1f s with %s\n",
+            (double)helped->took_ns / 1e9,
+            helped->is_late
+                ? ", far longer than it needs alone; check whether its tasks wait for each other"
+                : helped->death.text);
         show (helped->printed[1], stdout);
         printf ("%s", helped->death.signal == SIGSEGV ? pointer : "");
         return;
@@ -354,7 +358,8 @@ static void compare (tried_program *trial, const attempt *alone, const attempt *
     text missing = find_missing (*one, again.printed[0], *other);
     if (missing.size) {
         begin_finding (trial);
-        printf ("results differ with other peers. Only alone, it prints:\n");
+        printf ("results differ with other peers. These lines are printed only when the program "
+                "runs alone:\n");
         show (missing, stdout);
         printf ("%s", unknown);
     }
@@ -366,7 +371,8 @@ static bool run_helped (tried_program *trial, const attempt *alone, attempt *hel
     char path[48];
     int notes = pxi_descriptor_memory ("notes");
     if (notes < 0 || !pxi_file_write (notes, "\0\n", 2)) { /* px_try.so counts processes there */
-        fprintf (stderr, "%s: not tried: %s\n", trial->name, strerror (errno));
+        fprintf (stderr, "%s: not tested: cannot create a temporary file for the test: %s\n",
+                 trial->name, strerror (errno));
         pxi_descriptor_close (notes);
         return false;
     }
@@ -403,7 +409,8 @@ static int report (tried_program *trial, const attempt *alone, const attempt *he
 {
     text rest = trial->notes;
     if (!has_note (trial, "begun\t")) {
-        fprintf (stderr, "%s: not tried: other peers cannot be started here\n", trial->name);
+        fprintf (stderr, "%s: not tested: additional peers cannot be started on this host\n",
+                 trial->name);
         show (helped->printed[1], stderr);
         return FAILED;
     }
@@ -414,16 +421,16 @@ static int report (tried_program *trial, const attempt *alone, const attempt *he
     if (trial->n_found)
         return NOT_READY;
     if (!has_note (trial, "helped\t")) {
-        printf ("%s: not tried: other peers got no subtask, as there are too few, or they are too "
-                "short\n",
+        printf ("%s: not tested: no subtask ran on another peer, because the subtasks are too few "
+                "or too short: give the program a larger input\n",
                 trial->name);
         return UNTRIED;
     }
     text repeated = next_note (trial, "repeated", &rest);
     if (!repeated.size) /* the program has ended by itself */
         repeated = (text){"some", 4};
-    printf ("%s: ready for a cluster: the same results with %d more peers, one lost and one late "
-            "(subtasks repeated: %.*s)\n",
+    printf ("%s: ready for a cluster: the results were the same with %d more peers, although the "
+            "test killed one and slowed one down (subtasks repeated: %.*s)\n",
             trial->name, PXI_TRY_PEERS, (int)repeated.size, repeated.at);
     return READY;
 }
@@ -436,16 +443,19 @@ int pxi_try (const char *name, char *const *argv, const char *with)
     struct stat status;
     if (fstat (STDIN_FILENO, &status) == 0 && S_ISFIFO (status.st_mode) &&
         poll (&input, 1, 0) > 0 && input.revents & POLLIN) {
-        fprintf (stderr, "%s: standard input has to be a file: each run reads it\n", name);
+        fprintf (stderr,
+                 "%s: standard input must be a file, not a pipe, because the test runs the program "
+                 "several times\n",
+                 name);
         return USAGE;
     }
     signal (SIGCHLD, SIG_DFL); /* if it is ignored, which is inherited, exit codes are lost */
     if (!run (&trial, ALONE, ALONE_MAX_NS, &alone))
         return FAILED;
     if (alone.is_late || alone.death.code != 0) {
-        fprintf (stderr, "%s: not tried: alone it %s %s\n", name,
-                 alone.is_late ? "has not ended after 5 minutes: give it less to do"
-                               : "has already failed, by",
+        fprintf (stderr, "%s: not tested: without other peers, the program %s %s\n", name,
+                 alone.is_late ? "has not finished after 5 minutes: give it a smaller input"
+                               : "already fails with",
                  alone.is_late ? "" : alone.death.text);
         show (alone.printed[1], stderr);
         return alone.death.code == USAGE ? USAGE : FAILED;

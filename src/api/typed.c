@@ -67,8 +67,8 @@ px_err px_call_root (px_peer *peer, const char *name, const px_typed_task *typed
         !pxi_agent_is_here (peer->agent))
         return pxi_job_refuse (
             peer, typed->name, PX_ESTATE,
-            "this call needs a peer of this process that has the program's module as "
-            "px_peer_options.module, and no executor",
+            "this call needs a peer that was opened by this process, with px_peer_options.module "
+            "set to the program's module and px_peer_options.executor unset",
             why);
     snprintf (task, sizeof task, "%s.%s", name, typed->name);
     options.why = why;
@@ -221,13 +221,15 @@ static px_err map (px_where from, const px_resources *each, const px_typed_task 
         return PX_OK;
     if (!items || !results || !typed->input_size || (shared_size && !shared) ||
         shared_size > PTRDIFF_MAX || n_items > (PTRDIFF_MAX - sizeof (order)) / typed->input_size)
-        return refuse (from, typed, PX_EINVAL,
-                       "a pointer of the map is NULL, or a size is negative or too large");
+        return refuse (
+            from, typed, PX_EINVAL,
+            "a pointer passed to the map call is NULL, or a size is negative or too large");
     const bool has_arrays = from.task ? pxi_call_of (from.task->fiber->pool, typed) != NULL
                                       : module_of_call (from.peer, from.module, typed) != NULL;
     if (has_arrays && shared_size)
         return refuse (from, typed, PX_EINVAL,
-                       "a task with arrays takes no broadcast data: add it to the input");
+                       "a task that uses PX_ARRAY () cannot also use broadcast data: add the data "
+                       "to the task's input");
     if (has_arrays)
         return from.task
                    ? pxi_arrays_map (from.task, typed, items, n_items, results)
@@ -333,8 +335,10 @@ static px_err run_on_data (px_task *task, const px_typed_task *typed, const px_d
     size_t size;
     PX_TRY (px_data_read (task, data, &input, &size));
     if (size != typed->input_size)
-        return px_task_fail_at (task, "", 0, "a data of %zu bytes, but its input has %u", size,
-                                typed->input_size);
+        return px_task_fail_at (task, "", 0,
+                                "the resident result (one kept on its worker) has %zu bytes, but "
+                                "the task expects %u: create it with the task's input type",
+                                size, typed->input_size);
     PX_TRY (px_task_result (task, typed->result_size, &result));
     return typed->typed (task, input, result);
 }
@@ -355,8 +359,10 @@ px_err px_root_typed (px_task *task, const px_typed_task *typed, const void *inp
             return code;
     }
     if (!is_order (typed, given, input_size))
-        return px_task_fail_at (task, "", 0, "an input of %zu bytes, not %u", input_size,
-                                typed->input_size);
+        return px_task_fail_at (task, "", 0,
+                                "the input has %zu bytes, but the task expects %u: pass a value of "
+                                "the task's input type",
+                                input_size, typed->input_size);
     size_t n_results = given->kind == ORDER_SUM ? 1 : given->end;
     px_err err = px_task_result (task, n_results * typed->result_size, &results);
     if (err != PX_OK)

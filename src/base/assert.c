@@ -18,7 +18,8 @@ void pxi_end_with (const char *text)
 void pxi_assert_fail (const char *expression, const char *file, int line, const char *function)
 {
     char text[512];
-    snprintf (text, sizeof text, "peerexec: %s:%d: %s: '%s' does not hold: this is a bug\n", file,
+    snprintf (text, sizeof text,
+              "peerexec: %s:%d: %s: assertion '%s' failed: this is a bug, please report it\n", file,
               line, function, expression);
     pxi_end_with (text);
 }

@@ -31,8 +31,8 @@ int pxi_descriptor_memory (const char *what)
 void pxi_descriptor_check (int error)
 {
     if (error == EBADF || error == EINVAL)
-        pxi_end_with ("peerexec: a task or this program has closed files that are not its own: is "
-                      "one closed twice?\n");
+        pxi_end_with ("peerexec: a task or this program has closed a file descriptor that belongs "
+                      "to peerexec: check for a double close ()\n");
 }
 
 static int files_max (void)

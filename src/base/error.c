@@ -16,7 +16,7 @@ const char *px_err_text (px_err err)
         PX_ERRORS (TEXT_CASE)
 #undef TEXT_CASE
     }
-    return "an error of another version of peerexec";
+    return "unknown error code, probably from a newer release of peerexec";
 }
 
 const char *px_err_name (px_err err)

@@ -35,7 +35,7 @@ void pxi_log_init (pxi_log_sink *sink, px_log_fn *fn, void *context, px_log_leve
 static void say_dropped (const pxi_log_sink *sink, uint64_t n_dropped)
 {
     char text[80];
-    snprintf (text, sizeof text, "%llu lines dropped here: nobody read the log",
+    snprintf (text, sizeof text, "%llu log lines dropped: the log was not being read",
               (unsigned long long)n_dropped);
     sink->fn (sink->context, PX_LOG_WARNING, "log", text);
 }

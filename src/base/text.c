@@ -96,7 +96,9 @@ static px_err decode_utf16 (const pxi_text *raw, bool little, pxi_text *text, ch
     for (size_t at = UNIT; at < raw->size;) { /* behind the mark */
         int32_t character = take_character (raw, &at, little);
         if (character == NOT_VALID)
-            return pxi_fail (PX_ECONFIG, why, "line %u: is not valid UTF-16, as its mark says",
+            return pxi_fail (PX_ECONFIG, why,
+                             "line %u: invalid UTF-16, although the file starts with a UTF-16 byte "
+                             "order mark: save it as UTF-8",
                              line_at (text->bytes, text->size));
         text->size += put_utf8 (text->bytes + text->size, character);
     }
@@ -131,9 +133,10 @@ static px_err check_text (const pxi_text *text, char *why)
     const char *zero = memchr (text->bytes, 0, text->size);
     if (!zero)
         return PX_OK;
-    return pxi_fail (PX_ECONFIG, why,
-                     "line %u: has a zero byte: this is no text, or not in UTF-8: save it as UTF-8",
-                     line_at (text->bytes, (size_t)(zero - text->bytes)));
+    return pxi_fail (
+        PX_ECONFIG, why,
+        "line %u: contains a NUL byte, so the file is binary or not in UTF-8: save it as UTF-8",
+        line_at (text->bytes, (size_t)(zero - text->bytes)));
 }
 
 static void unify_line_ends (pxi_text *text)

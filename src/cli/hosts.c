@@ -43,7 +43,7 @@ static bool ip (bool there, const char *const *arguments)
         if (!there || hosts_enter_second ())
             execvp ("ip", (char *const *)arguments);
         fprintf (stderr, "ip: %s%s\n", strerror (errno),
-                 errno == ENOENT ? " (Debian's package iproute2)" : "");
+                 errno == ENOENT ? " (install the package iproute2)" : "");
         _exit (127);
     }
     return child > 0 && waitpid (child, &status, 0) == child && status == 0;
@@ -68,10 +68,12 @@ bool hosts_make (const char *program)
     if (!become_root () || unshare (CLONE_NEWNET) != 0 ||
         (second = open ("/proc/self/ns/net", O_RDONLY | O_CLOEXEC)) < 0 ||
         unshare (CLONE_NEWNET) != 0)
-        output_tell ("%s: --hosts: network namespaces cannot be made (root may): %s\n", program,
+        output_tell ("%s: --hosts: cannot create network namespaces (try as root): %s\n", program,
                      strerror (errno));
     else if (!join ())
-        output_tell ("%s: --hosts: the two cannot be joined\n", program);
+        output_tell (
+            "%s: --hosts: cannot connect the two network namespaces; see the error of 'ip' above\n",
+            program);
     else
         return true;
     return false;

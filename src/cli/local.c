@@ -128,11 +128,14 @@ static bool wait_ready (struct local_peer *peer)
     while (!read_ready (peer)) {
         if (waitpid (peer->pid, NULL, WNOHANG) != 0) {
             peer->pid = 0;
-            output_tell ("%s exited before it was ready\n", peer->name);
+            output_tell ("the local peer '%s' exited before it was ready; see its messages above\n",
+                         peer->name);
             return false;
         }
         if (px_now_ns () >= deadline_ns) {
-            output_tell ("%s is not ready after 10 s\n", peer->name);
+            output_tell ("the local peer '%s' is not ready after 10 s: check whether this host is "
+                         "overloaded\n",
+                         peer->name);
             return false;
         }
         pxi_poll_until (NULL, 0, pxi_backoff_ns (began_ns));

@@ -79,9 +79,10 @@ static bool read_pause (const char *at, int64_t now, int64_t *seconds)
 static bool lacks (const struct tm *wanted, const char *text, char *why)
 {
     char what[120];
-    snprintf (what, sizeof what,
-              "local clocks do not say so on %04d-%02d-%02d, as they are changed then",
-              wanted->tm_year + 1900, wanted->tm_mon + 1, wanted->tm_mday);
+    snprintf (
+        what, sizeof what,
+        "this local time does not exist on %04d-%02d-%02d, because the clocks change on that day",
+        wanted->tm_year + 1900, wanted->tm_mon + 1, wanted->tm_mday);
     return fail (why, text, what);
 }
 
@@ -106,7 +107,7 @@ static bool find_clock (const struct tm *clock, const char *text, int64_t now, i
         if (first_at (&wanted, -1) < 0)
             return lacks (&wanted, text, why);
     }
-    return fail (why, text, "there is no such time");
+    return fail (why, text, "there is no such time: check the date and the time of day");
 }
 
 /* If local clocks show two times in the same way, take the first one. */
@@ -145,9 +146,9 @@ static bool find (const char *text, int64_t now, int64_t *seconds, char *why)
     struct tm copy = wanted; /* in which a day that the month does not have becomes another one */
     if (is_read && timegm (&copy) >= 0 && copy.tm_mday == wanted.tm_mday)
         return find_date (&wanted, at, text, seconds, why);
-    return fail (
-        why, text,
-        "expected HH:MM, 'YYYY-MM-DD HH:MM', @UNIXSECONDS, or +90s, +15m, +2h, +1d from now on");
+    return fail (why, text,
+                 "expected HH:MM, 'YYYY-MM-DD HH:MM', @UNIXSECONDS, or a delay such as +90s, +15m, "
+                 "+2h or +1d");
 }
 
 bool start_time_read (const char *text, uint64_t now_ns, uint64_t *at_ns,
@@ -159,13 +160,13 @@ bool start_time_read (const char *text, uint64_t now_ns, uint64_t *at_ns,
         return false;
     seconds = seconds > 0 ? seconds : 0;
     if (seconds - now > LATEST)
-        return fail (why, text, "that is more than ten years from now");
+        return fail (why, text, "this time is more than ten years in the future");
     bool is_pause = text[0] == '+';
     *at_ns = is_pause ? now_ns + (uint64_t)(seconds - now) * SECOND : (uint64_t)seconds * SECOND;
     if (is_pause || *at_ns > now_ns)
         return true;
     start_time_print (*at_ns, now_ns, said, sizeof said);
-    snprintf (what, sizeof what, "that is %s, which has passed", said);
+    snprintf (what, sizeof what, "this means %s, which is in the past", said);
     return fail (why, text, what);
 }
 

@@ -29,7 +29,7 @@ bool terms_read (job_terms *terms, bool is_quiet)
         return output_complain ("--at", why);
     start_time_print (terms->start_ns, now_ns, text, sizeof text);
     if (!is_quiet)
-        output_tell ("peer-run: begins at %s\n", text);
+        output_tell ("peer-run: the job starts at %s\n", text);
     return true;
 }
 

@@ -22,8 +22,8 @@ typedef struct job_terms {
 #define JOB_NAME_ENTRY(at)                                                                         \
     {                                                                                              \
         TEXT ("job-name", (at) + offsetof (job_terms, name), "NAME",                               \
-              "name of the job in peer-jobs, peer-top and the dashboard; default: its program, "   \
-              "script or task")                                                                    \
+              "name of the job in peer-jobs, peer-top and the dashboard; default: the name of "    \
+              "its program, script or task")                                                       \
     }
 #define AT_ENTRY(at_)                                                                              \
     {                                                                                              \

@@ -73,7 +73,7 @@ static void print (px_job *job)
         return;
     fprintf (stderr,
              "\r%" PRIu64 "/%" PRIu64 " subtasks done, %" PRIu64 " peers working, %" PRIu64
-             " redone \033[K",
+             " retried \033[K",
              progress.subtasks_done, progress.subtasks_known, progress.peers_working,
              progress.redone);
 }

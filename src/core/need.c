@@ -346,9 +346,8 @@ static const char *meant_by (piece name)
 static bool refuse (const need_word *word, const char *what, char *why)
 {
     pxi_fail (PX_EINVAL, why,
-              "'%.*s': %s. Want words as memory>=4G or gpu=a100, with = != < <= > >=; peers "
-              "measure%s; other names are "
-              "attributes (peerd --attribute)",
+              "'%.*s': %s. Expected terms such as memory>=4G or gpu=a100 (operators: = != < <= > "
+              ">=); the built-in names are%s; other names are set with peerd --attribute",
               (int)(word->all.size < PXI_ATTRIBUTE_SIZE ? word->all.size : PXI_ATTRIBUTE_SIZE),
               word->all.at, what, FACT_NAMES);
     return false;
@@ -361,7 +360,7 @@ static bool check_word (const need_word *word, char *why)
     fact_kind kind = kind_of (word->name);
     const char *meant = kind == ATTRIBUTE ? meant_by (word->name) : NULL;
     if (!word->name.size)
-        return refuse (word, "begins with no name", why);
+        return refuse (word, "does not begin with a name", why);
     if (word->relation == NO_RELATION)
         return refuse (word, "has no operator", why);
     if (!word->value.size)
@@ -371,12 +370,12 @@ static bool check_word (const need_word *word, char *why)
     if (strcspn (word->value.at, "=<>!") < word->value.size)
         return refuse (word, "has two operators", why);
     if (meant) {
-        snprintf (what, sizeof what, "no such fact, but %s is one", meant);
+        snprintf (what, sizeof what, "unknown name; did you mean %s?", meant);
         return refuse (word, what, why);
     }
     bool is_order = word->relation != EQUAL && word->relation != UNEQUAL;
     if (kind == TEXT && is_order)
-        return refuse (word, "is not a number, so it takes = or !=", why);
+        return refuse (word, "this property is not a number, so it allows only = and !=", why);
     if ((kind == NUMBER || is_order) && !read_number (word->value, &ignored))
         return refuse (word, "its value is not a number or size", why);
     return true;
@@ -414,15 +413,15 @@ bool pxi_need_check_attribute (const char *text, char *why)
     bool is_word = next_word (&at, &word) && word.all.at == text && !*at && is_printable (text);
     if (!is_word || !word.name.size || word.relation != EQUAL || !word.value.size ||
         strcspn (word.value.at, "=<>!") < word.value.size)
-        fault = "expected NAME=VALUE without blanks, such as gpu=a100";
+        fault = "expected NAME=VALUE without spaces, such as gpu=a100";
     else if (word.name.size >= PXI_ATTRIBUTE_SIZE || word.value.size >= PXI_ATTRIBUTE_SIZE)
-        fault = "name and value have at most 63 characters";
+        fault = "the name or the value is longer than 63 characters";
     else if (kind_of (word.name) != ATTRIBUTE)
-        fault = "peers measure that themselves";
+        fault = "this name is reserved for a built-in property, which peers measure themselves";
     else if ((meant = meant_by (word.name)))
-        fault = "the name is too much like one of what peers measure";
+        fault = "the name is too similar to a built-in name: choose another";
     if (fault)
-        pxi_fail (PX_EINVAL, why, "'%.64s': %s. Peers measure%s", text, fault, FACT_NAMES);
+        pxi_fail (PX_EINVAL, why, "'%.64s': %s. The built-in names are%s", text, fault, FACT_NAMES);
     return !fault;
 }
 

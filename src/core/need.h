@@ -28,15 +28,15 @@ enum { PXI_NEED_RANK_DIGITS = 15 };
 
 /* Name, whether it is a number, what it means. */
 #define PXI_NEED_FACTS(X)                                                                          \
-    X (memory, true, "bytes of the host, or of peerd's control group")                             \
-    X (processors, true, "that peerd may use")                                                     \
-    X (slots, true, "tasks that run at once")                                                      \
+    X (memory, true, "bytes of memory of the host, or of peerd's control group")                   \
+    X (processors, true, "number of CPUs that peerd may use")                                      \
+    X (slots, true, "number of tasks that run at once")                                            \
     X (devices, true, "OpenCL devices")                                                            \
     X (libc, true, "version of the C library")                                                     \
-    X (arch, false, "processor, as x86_64")                                                        \
-    X (features, false, "of the processor, as avx512f")                                            \
-    X (os, false, "as debian, or debian-12")                                                       \
-    X (name, false, "of the peer")
+    X (arch, false, "CPU architecture, such as x86_64")                                            \
+    X (features, false, "CPU features, such as avx512f")                                           \
+    X (os, false, "operating system, such as debian or debian-12")                                 \
+    X (name, false, "name of the peer")
 
 /* Return whether the text is a need. If not, `why` (PX_WHY_SIZE bytes) says what is wrong with which word. */
 bool pxi_need_check (const char *need, char *why);

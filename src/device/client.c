@@ -454,7 +454,9 @@ static void receive (pxi_device_client *client, uint64_t now_ns)
             receipt = PXI_DEVICE_NONSENSE;
     }
     if (receipt == PXI_DEVICE_NONSENSE) {
-        snprintf (client->reason, sizeof client->reason, "the device helper said nonsense");
+        snprintf (client->reason, sizeof client->reason,
+                  "the OpenCL helper process (px_device) sent a malformed message: please report "
+                  "this as a bug");
         client->reason_is_told = true;
     }
     /* After the end of the socket its death is next. */
@@ -509,9 +511,10 @@ static bool settle (pxi_device_client *client, int code)
             pxi_device_end (client, place, PX_ETIMEOUT, client->reason);
         } else if (late || is_mixed || code == PXI_DEVICE_EXIT_FAILED) {
             pxi_device_end (client, place, PX_ELOST,
-                            "the device helper ended, perhaps because of another chunk");
+                            "the OpenCL helper process (px_device) exited, perhaps because another "
+                            "subtask crashed it");
         } else {
-            snprintf (text, sizeof text, "%.350s, in kernel %.100s", client->reason,
+            snprintf (text, sizeof text, "%.350s, in kernel '%.100s'", client->reason,
                       kernel->words[1]);
             pxi_device_end (client, place, PX_ECRASH, text);
         }
@@ -524,7 +527,8 @@ static void quarantine (pxi_device_client *client, uint64_t now_ns)
     char why[PX_WHY_SIZE];
     snprintf (why, sizeof why, "%s", client->reason);
     snprintf (client->reason, sizeof client->reason,
-              "quarantined for %llu s after %u failures in a row, the last: %.400s",
+              "the device is quarantined (not used) for %llu s after %u failures in a row, most "
+              "recently: %.400s",
               (unsigned long long)(client->quarantine_ns / SECOND), client->failures, why);
     client->state = PXI_DEVICE_QUARANTINED;
     client->quarantined_until_ns = later (now_ns, client->quarantine_ns);
@@ -537,8 +541,8 @@ static void on_death (pxi_device_client *client, const char *how, int code, uint
     if (client->state == PXI_DEVICE_ABSENT)
         return; /* it had said why */
     if (!client->timed_out && !client->reason_is_told)
-        snprintf (client->reason, sizeof client->reason, "the device helper died of %s%s", how,
-                  client->was_ready ? "" : " before it was ready");
+        snprintf (client->reason, sizeof client->reason, "the OpenCL helper process died of %s%s",
+                  how, client->was_ready ? "" : " before it was ready");
     bool is_of_kernel =
         settle (client, code) || (client->was_ready && code == PXI_DEVICE_EXIT_FAILED);
     client->n_expected = 0;
@@ -552,17 +556,19 @@ static void check_limits (pxi_device_client *client, uint64_t now_ns)
 {
     if (client->state == PXI_DEVICE_STARTING && now_ns >= client->starting_until_ns) {
         client->timed_out = UINT64_MAX; /* no chunk has this id */
-        snprintf (client->reason, sizeof client->reason,
-                  "the device helper was not ready within %llu ms",
-                  (unsigned long long)(client->config.start_ns / 1000000));
+        snprintf (
+            client->reason, sizeof client->reason,
+            "the OpenCL helper process was not ready within %llu ms: check the driver with clinfo",
+            (unsigned long long)(client->config.start_ns / 1000000));
         kill_helper (client);
     } else if (client->state == PXI_DEVICE_READY && now_ns >= oldest_until_ns (client)) {
         const pxi_device_expected *oldest = &client->expected[0];
         client->timed_out = oldest->id;
-        snprintf (client->reason, sizeof client->reason, "%s took longer than %llu ms",
+        snprintf (client->reason, sizeof client->reason,
+                  "%s took longer than %llu ms, and was stopped",
                   oldest->kind == PXI_DEVICE_MSG_BUILD  ? "the build of a kernel"
-                  : oldest->kind == PXI_DEVICE_MSG_KEEP ? "a shared input"
-                                                        : "a chunk",
+                  : oldest->kind == PXI_DEVICE_MSG_KEEP ? "the transfer of broadcast data"
+                                                        : "running the kernel on a chunk",
                   (unsigned long long)(oldest->limit_ns / 1000000));
         kill_helper (client);
     }

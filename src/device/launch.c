@@ -33,7 +33,8 @@ static px_err check_range (const pxi_launch *launch, char *why)
 {
     uint64_t n_items = 1;
     if (launch->dims < 1 || launch->dims > 3)
-        return pxi_fail (PX_EINVAL, why, "a range has 1 to 3 dimensions, not %u", launch->dims);
+        return pxi_fail (PX_EINVAL, why, "a range must have 1 to 3 dimensions, not %u",
+                         launch->dims);
     if (launch->split >= launch->dims)
         return pxi_fail (PX_EINVAL, why, "the range has no dimension %u to split along",
                          launch->split);
@@ -47,7 +48,7 @@ static px_err check_range (const pxi_launch *launch, char *why)
         if (!local)
             return pxi_fail (PX_EINVAL, why,
                              "the work-group size is 0 in dimension %u only: give a size for each "
-                             "dimension, or 0 for all to have them chosen",
+                             "dimension, or 0 for all to choose them automatically",
                              i);
         if (local > PXI_LAUNCH_SIZE_MAX || global % local)
             return pxi_fail (PX_EINVAL, why,
@@ -71,10 +72,12 @@ static const char *arg_fault (const pxi_launch_arg *arg)
         PXI_LAUNCH_SIZE_MAX)
         return "has a count, stride or halo that is negative or too large";
     if (arg->size % each || arg->stride % each || arg->first % each || arg->halo % each)
-        return "has a size that is no multiple of its elements";
+        return "has a size that is not a multiple of its element size";
     if (arg->kind == PXI_LAUNCH_SCALAR && (!arg->size || arg->size > PX_SCALAR_SIZE_MAX))
-        return "is a scalar of 0 or more than 1024 bytes";
-    return arg->kind == PXI_LAUNCH_LOCAL && !arg->size ? "is local memory of 0 bytes" : NULL;
+        return "is a scalar, and must have 1 to 1024 bytes";
+    return arg->kind == PXI_LAUNCH_LOCAL && !arg->size
+               ? "is local memory of 0 bytes: give it a size"
+               : NULL;
 }
 
 bool pxi_launch_is_valid (const pxi_launch *launch, char *why)
@@ -208,7 +211,10 @@ bool pxi_launch_parse (const void *input, size_t size, pxi_launch *launch,
                 return true;
         }
     }
-    pxi_fail (PX_EMALFORMED, why, "%zu bytes are not a chunk of a kernel launch", size);
+    pxi_fail (PX_EMALFORMED, why,
+              "a subtask of a kernel launch has a malformed input (%zu bytes): please report this "
+              "as a bug",
+              size);
     return false;
 }
 

@@ -75,8 +75,8 @@ px_err pxi_device_process_start (pxi_device_process *process,
     if (!result)
         return PX_OK;
     *process = PXI_DEVICE_PROCESS_NONE;
-    return pxi_fail (PX_ESYSTEM, why, "cannot start the device helper %s: %s", config->program,
-                     strerror (result));
+    return pxi_fail (PX_ESYSTEM, why, "cannot start the OpenCL helper program %s: %s",
+                     config->program, strerror (result));
 }
 
 static void forget (pxi_device_process *process)
@@ -144,8 +144,10 @@ void pxi_device_finder_step (pxi_device_finder *finder, uint64_t now_ns)
     if (finder->done || (receipt == PXI_DEVICE_NOTHING && now_ns < finder->deadline_ns))
         return;
     snprintf (finder->reason, sizeof finder->reason,
-              receipt == PXI_DEVICE_NOTHING ? "the search for devices took too long"
-                                            : "the device helper died while it looked for devices");
+              receipt == PXI_DEVICE_NOTHING
+                  ? "the search for OpenCL devices took too long: check the drivers with clinfo"
+                  : "the OpenCL helper process died while it looked for devices: check the drivers "
+                    "with clinfo");
     finder->n_devices = 0;
     pxi_device_finder_end (finder);
 }

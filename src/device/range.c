@@ -126,8 +126,10 @@ bool pxi_range_common_parse (const px_range_def *def, const void *common, size_t
             sizes_are_right (def, head, view))
             return true;
     }
-    pxi_fail (PX_EINVAL, why, "%zu bytes are not what chunks of the range task %s share", size,
-              def->name);
+    pxi_fail (PX_EINVAL, why,
+              "received malformed broadcast data (%zu bytes) for the range task '%s': run it only "
+              "with px_range_branch (), from the same build on all hosts",
+              size, def->name);
     return false;
 }
 
@@ -140,7 +142,10 @@ bool pxi_range_input_parse (const px_range_def *def, const void *input, size_t s
         if (pxi_range_input_layout (def, head[0], head[1], view) && view->size == size)
             return true;
     }
-    pxi_fail (PX_EINVAL, why, "%zu bytes are no chunk of the range task %s", size, def->name);
+    pxi_fail (PX_EINVAL, why,
+              "received a malformed chunk (%zu bytes) for the range task '%s': run it only with "
+              "px_range_branch (), from the same build on all hosts",
+              size, def->name);
     return false;
 }
 

@@ -185,18 +185,19 @@ static px_err expect (stage_pass *pass, uint32_t index, pxi_span piece, const ch
     if (!pxi_launch_is_written (arg))
         return pxi_fail (PX_EINVAL, pass->why,
                          "argument %u is declared as an input, but the kernel writes it: pass it "
-                         "with PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT (), or correct "
-                         "a count that is too small",
+                         "with PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT (), or check "
+                         "whether an argument's element count is too small",
                          index + 1);
     while (pass->block[at] == expected[at])
         at++;
-    return pxi_fail (PX_EINVAL, pass->why,
-                     "rows %" PRIu64 " to %" PRIu64 " write element %" PRIu64 " of argument %u, "
-                     "outside their part (%" PRIu64 " elements from %" PRIu64 " on): correct the "
-                     "stride or the split dimension, or pass the buffer with PX_GROUPS_OUT () if "
-                     "get_group_id () indexes it, and otherwise with PX_WHOLE_INOUT ()",
-                     offset + pass->begin, offset + pass->end - 1, (piece.at + at) / each,
-                     index + 1, own.size / each, own.at / each);
+    return pxi_fail (
+        PX_EINVAL, pass->why,
+        "the work items of rows %" PRIu64 " to %" PRIu64 " write element %" PRIu64
+        " of argument %u, outside their part of that buffer (%" PRIu64 " elements from %" PRIu64
+        " on): correct the stride or the split dimension, or pass the buffer with PX_GROUPS_OUT () "
+        "if get_group_id () indexes it, and otherwise with PX_WHOLE_INOUT ()",
+        offset + pass->begin, offset + pass->end - 1, (piece.at + at) / each, index + 1,
+        own.size / each, own.at / each);
 }
 
 static px_err expect_fill (stage_pass *pass, uint32_t index, pxi_span piece)
@@ -306,13 +307,14 @@ static px_err blame (const stage_pass *pass, uint32_t index)
     uint64_t offset = launch->offset[launch->split];
     if (arg->kind == PXI_LAUNCH_OUT)
         return pxi_fail (PX_EINVAL, pass->why,
-                         "argument %u is declared as an output, but the kernel reads it, or "
-                         "writes only a part of an element: pass it with PX_ROWS_INOUT (), or "
-                         "correct a count that is too small",
+                         "argument %u is declared as an output, but the kernel reads it, or writes "
+                         "only a part of an element: pass it with PX_ROWS_INOUT (), or check "
+                         "whether an argument's element count is too small",
                          index + 1);
     return pxi_fail (
         PX_EINVAL, pass->why,
-        "rows %" PRIu64 " to %" PRIu64 " read argument %u beyond its halo of %" PRIu64
+        "the work items of rows %" PRIu64 " to %" PRIu64
+        " read argument %u beyond its halo of %" PRIu64
         ": declare a larger halo, correct the count, the stride or the split dimension, or pass "
         "the whole buffer",
         offset + pass->begin, offset + pass->end - 1, index + 1,

@@ -172,7 +172,7 @@ void *pxi_arrays_take (px_task *task, size_t size, const void *bytes, size_t byt
     if (value && pxi_arrays_view (value, size, bytes, bytes_size))
         return value;
     if (value)
-        px_task_fail_at (task, "", 0, "a value of %zu bytes is not of the type that the task takes",
+        px_task_fail_at (task, "", 0, "a value of %zu bytes does not match the task's input type",
                          bytes_size);
     else
         px_task_fail_at (task, "", 0, "%s", px_err_text (PX_ENOMEM));

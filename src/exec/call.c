@@ -104,13 +104,16 @@ void pxi_call_keep_here (pxi_pool *pool, pxi_item *item, const char *why, bool i
     char name[PX_TASK_NAME_SIZE], message[PXI_TEXT_MAX];
     item->is_local = true;
     if (item->has_resources) { /* its owner is spawning it */
-        px_task_fail_at (item->owner, "", 0, "a call with resources must be serializable, but %s%s",
-                         why, is_too_large ? ": " PXI_INPUT_RAISED : "");
+        px_task_fail_at (
+            item->owner, "", 0,
+            "a call that reserves resources (CPUs, GPUs or memory) must be serializable, but %s%s",
+            why, is_too_large ? ": " PXI_INPUT_RAISED : "");
         return;
     }
     pxi_pool_name_task (pool, item, name);
-    pxi_format (message, sizeof message, PXI_NOTE_WARNS "a call ran locally: %s%s", why,
-                is_too_large ? ": " PXI_INPUT_RAISED : "");
+    pxi_format (message, sizeof message,
+                PXI_NOTE_WARNS "a call could not be sent to other hosts, so it ran locally: %s%s",
+                why, is_too_large ? ": " PXI_INPUT_RAISED : "");
     pxi_run_note (pxi_item_run (item), &(px_failure){.code = is_too_large ? PX_ETOOBIG : PX_EINVAL,
                                                      .task = name,
                                                      .peer = pool->config.peer_name,
@@ -179,7 +182,10 @@ px_err pxi_call_unpack (px_task *task, const pxi_item *item, void *result)
         return PX_OK;
     if (pxi_arrays_view (result, size, bytes, item->result_size))
         return pxi_arrays_own (result, size);
-    return px_task_fail_at (task, "", 0, "the result of %s is malformed", item->typed->name);
+    return px_task_fail_at (task, "", 0,
+                            "the result of task '%s' is malformed: check that all hosts run the "
+                            "same build of the program",
+                            item->typed->name);
 }
 
 void pxi_call_drop (const pxi_pool *pool, pxi_item *item)

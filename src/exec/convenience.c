@@ -115,7 +115,9 @@ static px_err store_result (void *context, uint64_t index, const px_outcome *out
     if (outcome->code != PX_OK)
         return PX_OK; /* the join tells it, with its chain */
     if (outcome->bytes_size != map->result_size) {
-        px_task_fail_at (map->task, "", 0, "result %llu has %zu bytes, not %zu",
+        px_task_fail_at (map->task, "", 0,
+                         "subtask %llu of the map returned %zu bytes, but the caller expects %zu: "
+                         "use the same result type in the task and in its caller",
                          (unsigned long long)index, outcome->bytes_size, map->result_size);
         return PX_EFAILED;
     }

@@ -26,8 +26,9 @@ px_err pxi_data_check (px_task *task, const px_data *data, size_t n)
         if (data && is_valid (&data[i]))
             continue;
         px_task_fail_at (task, "", 0,
-                         "data %zu of %zu is none, or a part that does not lie within its data", i,
-                         n);
+                         "data reference %zu of %zu is empty, or its range is outside the result "
+                         "that it refers to",
+                         i, n);
         return PX_EINVAL;
     }
     return PX_OK;
@@ -73,7 +74,8 @@ static px_err read_result (px_task *task, const char *path, int fd, size_t size)
     ssize_t n = pxi_file_read_at (fd, room, size, 0);
     return n == (ssize_t)size
                ? PX_OK
-               : fail_file (task, path, n < 0 ? strerror (errno) : "it has become shorter");
+               : fail_file (task, path,
+                            n < 0 ? strerror (errno) : "it was truncated while it was being read");
 }
 
 /* The agent maps a file that stays, so nobody may be able to shorten it. */
@@ -83,11 +85,13 @@ static px_err take_file (px_task *task, const char *path, int fd, bool *stays)
     if (fstat (fd, &status) != 0)
         return fail_file (task, path, strerror (errno));
     if (!S_ISREG (status.st_mode))
-        return fail_file (task, path, "no regular file");
+        return fail_file (task, path, "not a regular file");
     *stays = !task->item->owner && task->fiber->run->stays &&
              (uint64_t)status.st_size > task->fiber->pool->config.result_size_max;
     if (*stays && status.st_nlink > 1)
-        return fail_file (task, path, "it has further names, so others could change it");
+        return fail_file (task, path,
+                          "the file cannot be used as a result, because it could be changed "
+                          "through its other hard links: use a copy of it");
     px_err err = read_result (task, path, fd, *stays ? 0 : (size_t)status.st_size);
     return err == PX_OK && unlink (path) != 0 ? fail_file (task, path, strerror (errno)) : err;
 }
@@ -99,7 +103,7 @@ px_err px_task_result_file (px_task *task, const char *path)
         return PX_EINVAL;
     int fd = pxi_standard_avoid (open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW));
     if (fd < 0)
-        return fail_file (task, path, errno == ELOOP ? "no regular file" : strerror (errno));
+        return fail_file (task, path, errno == ELOOP ? "not a regular file" : strerror (errno));
     px_err err = take_file (task, path, fd, &stays);
     if (err != PX_OK || !stays) {
         close (fd);

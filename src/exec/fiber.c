@@ -481,7 +481,7 @@ void pxi_fiber_resume (pxi_thread *thread, pxi_fiber *fiber)
         ended (thread, fiber);
         break;
     case AFTER_NOTHING:
-        PXI_ASSERT (!"a fiber left without saying why");
+        PXI_ASSERT (!"internal error: a fiber switched out without recording a reason");
     }
 }
 
@@ -492,7 +492,7 @@ void pxi_item_fail_stack (pxi_pool *pool, pxi_item *item)
                           .index = item->index,
                           .task = pool->config.module->task_names[pxi_pool_task_of (pool, item)],
                           .peer = pool->config.peer_name,
-                          .message = "no memory for the task's stack"};
+                          .message = "out of memory for the task's stack"};
     pxi_failures_add (&item->failures, &failure, 0);
 }
 

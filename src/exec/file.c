@@ -113,7 +113,7 @@ px_err px_task_fetch (px_task *task, const px_file *file, int *fd, char path[PX_
         px_task_cannot (task, "%s",
                         (const char *)pxi_bytes_data (answer.text)); /* others may have room */
     } else {
-        fail (task, err, "a file that the task needs has not come", answer.text);
+        fail (task, err, "cannot fetch a file that the task needs", answer.text);
     }
     pxi_bytes_release (answer.text);
     return err;

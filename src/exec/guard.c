@@ -53,7 +53,7 @@ static void name_current (const pxi_thread *thread, char name[PX_TASK_NAME_SIZE]
 static _Noreturn void end (const char *name, const char *why)
 {
     char text[PX_TASK_NAME_SIZE + 256];
-    snprintf (text, sizeof text, "peerexec: %s %s\n", name, why);
+    snprintf (text, sizeof text, "peerexec: task %s %s\n", name, why);
     pxi_end_with (text);
 }
 
@@ -61,7 +61,8 @@ static void on_thread_end (void *thread)
 {
     char name[PX_TASK_NAME_SIZE];
     name_current (thread, name);
-    end (name, "has ended its thread, which other tasks need: return from the task instead");
+    end (name, "has exited its thread, which other tasks also use: return from the task instead of "
+               "calling pthread_exit ()");
 }
 
 void pxi_guard_run (pxi_thread *thread, void (*function) (pxi_thread *))
@@ -77,7 +78,7 @@ void pxi_guard_call (const px_task *task)
     if (pxi_thread_self () == task->fiber->thread)
         return;
     pxi_pool_name_task (task->fiber->pool, task->item, name);
-    end (name, "has subtasks in a thread that it has started: only its own thread may open "
+    end (name, "uses subtasks in a thread that it has started: only the task's own thread may open "
                "branches, spawn and sync");
 }
 
@@ -86,7 +87,8 @@ void pxi_guard_child (const pxi_thread *thread)
     char name[PX_TASK_NAME_SIZE];
     name_current (thread, name);
     dprintf (STDERR_FILENO,
-             "peerexec: a child that %s has forked goes on with the task: end it by _exit ()\n",
+             "peerexec: task %s has forked a child process, which went on running the task instead "
+             "of exiting: call _exit () in the child\n",
              name);
     _exit (1);
 }

@@ -52,11 +52,11 @@ static void fail_run (pxi_fiber *fiber)
     if (pxi_cycle_check_all (fiber))
         return;
     pxi_pool_name_task (pool, fiber->task->item, name);
-    snprintf (message, sizeof message,
-              "subtasks are nested so deeply that the waiting tasks have used %" PRIu64 " MiB, "
-              "1/%d of the memory, and now hold %" PRId64
-              " MiB: does a task spawn itself for ever?",
-              pool->nesting.limit_bytes >> 20, MEMORY_PART, pool->nesting.held_bytes >> 20);
+    snprintf (
+        message, sizeof message,
+        "subtasks are nested so deeply that the waiting tasks exceed their memory limit of %" PRIu64
+        " MiB (1/%d of the total memory), and hold %" PRId64 " MiB: check for infinite recursion",
+        pool->nesting.limit_bytes >> 20, MEMORY_PART, pool->nesting.held_bytes >> 20);
     const px_failure why = {
         .code = PX_ENOMEM, .task = name, .peer = pool->config.peer_name, .message = message};
     pthread_mutex_lock (&pool->lock);

@@ -59,7 +59,7 @@ bool pxi_prepare_later (pxi_pool *pool, pxi_item *item)
     if (pool->preparing)
         return false;
     if (pxi_background_start (&thread, prepare_and_return, pool) != 0) {
-        pxi_call_keep_here (pool, item, "no thread can copy its broadcast data", false);
+        pxi_call_keep_here (pool, item, "cannot start a thread to copy its broadcast data", false);
         return false;
     }
     pthread_detach (thread);

@@ -91,8 +91,10 @@ static px_err take_parts (px_task *task, const px_range_def *def, const void *in
         !pxi_range_input_parse (def, input, input_size, &parts->in, why))
         return px_task_fail_at (task, "", 0, "%s", why);
     if (!pxi_range_result_layout (def, parts->in.begin, parts->in.end, 1, &parts->out))
-        return px_task_fail_at (task, "", 0, "the outputs of range task %s are too large",
-                                def->name);
+        return px_task_fail_at (
+            task, "", 0,
+            "the outputs of range task '%s' are too large: use fewer or smaller elements per index",
+            def->name);
     px_err err = px_task_result (task, parts->out.size, &parts->out_bytes);
     if (err == PX_OK)
         pxi_range_put_head (&parts->out, parts->out_bytes);
@@ -314,8 +316,9 @@ static bool are_same (range_run *run, const range_result *result, uint64_t first
         if (!same)
             snprintf (why, PX_WHY_SIZE,
                       PXI_RANGE_WRONG_ON_DEVICE
-                      "%u computes argument %u of range task %s otherwise than C, at element "
-                      "%" PRIu64 " of [%" PRIu64 ", %" PRIu64 ")",
+                      "%u and the C implementation disagree on output argument %u of range task "
+                      "'%s', at element %" PRIu64 " of the indices [%" PRIu64 ", %" PRIu64
+                      "): correct the code, or allow for rounding with the argument's tolerance",
                       result->who.device, i + 1, run->def->name, element, begin, end);
     }
     free (c);
@@ -385,10 +388,14 @@ static px_err take_result (range_run *run, const pxi_item *item, range_result *r
     char why[PX_WHY_SIZE];
     bool parsed = parse (run, item, result);
     if (!result->who.device && !parsed)
-        return px_task_fail_at (run->task, "", 0, "%zu bytes are no result of range task %s",
+        return px_task_fail_at (run->task, "", 0,
+                                "received a malformed result (%zu bytes) of range task '%s': "
+                                "please report this as a bug",
                                 item->result_size, run->def->name);
     if (!parsed)
-        snprintf (why, sizeof why, "device %u gives %zu bytes that are no result of range task %s",
+        snprintf (why, sizeof why,
+                  "device %u returned a malformed result (%zu bytes) of range task '%s': please "
+                  "report this as a bug",
                   result->who.device, item->result_size, run->def->name);
     if (!parsed ||
         (pxi_range_can_compare (&run->range, &result->who) && !is_believed (run, result, why)))
@@ -543,21 +550,23 @@ static px_err check (px_task *task, const px_range_def *def, uint64_t n, const p
         return PX_EINVAL;
     }
     if (pxi_range_def_is_kernel (def)) {
-        px_task_fail_at (task, "", 0, "%s is a PX_KERNEL (): run it with px_kernel_launch ()",
+        px_task_fail_at (task, "", 0, "'%s' is a PX_KERNEL (): run it with px_kernel_launch ()",
                          def->name);
         return PX_EINVAL;
     }
     if (n_binds != def->n_args || !binds) {
-        px_task_fail_at (task, "", 0, "range task %s has %u arguments, %u are bound", def->name,
-                         def->n_args, n_binds);
+        px_task_fail_at (task, "", 0, "range task '%s' takes %u arguments, but the call passes %u",
+                         def->name, def->n_args, n_binds);
         return PX_EINVAL;
     }
     for (uint32_t i = 0; i < n_binds; i++) {
         if (bind_is_right (&def->args[i], &binds[i], n))
             continue;
-        px_task_fail_at (task, "", 0,
-                         "argument %u of range task %s: %zu bytes do not fit %llu indices", i + 1,
-                         def->name, binds[i].size, (unsigned long long)n);
+        px_task_fail_at (
+            task, "", 0,
+            "argument %u of range task '%s' has %zu bytes, which does not match a range of %llu "
+            "indices: check the buffer's size and its elements per index",
+            i + 1, def->name, binds[i].size, (unsigned long long)n);
         return PX_EINVAL;
     }
     return PX_OK;

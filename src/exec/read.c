@@ -101,14 +101,17 @@ static px_err fail (px_task *task, px_err err)
     pxi_fiber_bind (task->fiber);
     const char *why = px_err_text (err);
     if (err == PX_ESTALE)
-        why = "its branch is closed, or a step has replaced it";
+        why = "the branch that created it is closed, or a later step has replaced it";
     else if (err == PX_ESTATE)
-        why = "it was lost and computed again, with other bytes: its task is not pure";
+        why = "it was lost, and recomputing it gave a different result, so its task is not pure; "
+              "make the result depend only on the task's input";
     else if (err == PX_ELOST)
-        why = "it was lost, and its subtask has failed since, or starts at most once";
+        why = "it was lost and cannot be recomputed, because its subtask has failed or may run at "
+              "most once";
     else if (err == PX_ETOOBIG)
-        why = "it is larger than a result may be: read parts, or " PXI_RESULT_RAISED;
-    px_task_fail_at (task, "", 0, "data cannot be read: %s", why);
+        why = "it exceeds the size limit of a result: read it in parts, or " PXI_RESULT_RAISED;
+    px_task_fail_at (task, "", 0, "cannot read a resident result (one kept on its worker): %s",
+                     why);
     return err;
 }
 
@@ -233,7 +236,9 @@ static px_err put (px_task *task, copying *copy, const px_data *piece, const pxi
     if (copy->to) {
         copy->to = mempcpy (copy->to, pxi_bytes_data (bytes), piece->size);
     } else if (!pxi_file_write (copy->fd, pxi_bytes_data (bytes), piece->size)) {
-        px_task_fail_at (task, "", 0, "data cannot be written: %s", strerror (errno));
+        px_task_fail_at (task, "", 0,
+                         "cannot write a resident result (one kept on its worker) to a file: %s",
+                         strerror (errno));
         return PX_ESYSTEM;
     }
     return PX_OK;

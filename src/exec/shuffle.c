@@ -70,8 +70,8 @@ static px_err find_parts (px_task *task, const uint32_t bucket[2], const px_data
     return fits ? err
                 : px_task_fail_at (
                       task, "", 0,
-                      "a result of the first step does not have the %u buckets of px_shuffle (): "
-                      "make it with px_task_buckets ()",
+                      "px_shuffle () expects each of its inputs to be divided into %u buckets, but "
+                      "one is not: create the inputs with px_task_buckets ()",
                       bucket[1]);
 }
 
@@ -82,8 +82,8 @@ px_err px_task_bucket (px_task *task, void **bytes, size_t *size)
     if (!task || !bytes || !size)
         return PX_EINVAL;
     if (task->item->typed || task->item->input_size != sizeof bucket)
-        return px_task_fail_at (task, "", 0,
-                                "px_task_bucket () is for the subtasks of px_shuffle ()");
+        return px_task_fail_at (
+            task, "", 0, "px_task_bucket () can only be called in a subtask of px_shuffle ()");
     memcpy (bucket, task->item->input, sizeof bucket);
     const px_data *given = px_task_data (task, &n);
     px_data *parts = calloc (2 * n + 1, sizeof *parts);

@@ -41,10 +41,12 @@ static void warn_of_type (px_task *task, const px_step *step)
 {
     char message[PXI_TEXT_MAX];
     pxi_pool *pool = task->fiber->pool;
-    pxi_format (message, sizeof message,
-                PXI_NOTE_WARNS "it takes %s, but its resident inputs were made as another type. "
-                               "If both are the same, spell them alike",
-                step->input_name);
+    pxi_format (
+        message, sizeof message,
+        PXI_NOTE_WARNS
+        "the task takes the type '%s', but its inputs (results kept on workers) were created with "
+        "another type. If the types are the same, use the same type name for both",
+        step->input_name);
     pthread_mutex_lock (&pool->lock);
     pxi_run_note (task->fiber->run, &(px_failure){.code = PX_EMALFORMED,
                                                   .task = step->typed->name,
@@ -63,7 +65,9 @@ static px_err check_types (px_task *task, const px_step *step, const px_data *fr
             continue;
         if (class != PX_CLASS_OTHER && (wanted & TAG_CLASS) != PX_CLASS_OTHER &&
             class != (wanted & TAG_CLASS))
-            return px_task_fail_at (task, "", 0, "%s takes %s, but resident result %zu has %s",
+            return px_task_fail_at (task, "", 0,
+                                    "task '%s' takes the type '%s', but its input %zu (a result "
+                                    "kept on a worker) contains %s",
                                     step->typed->name, step->input_name, i,
                                     class == PX_CLASS_REAL ? "floating-point numbers" : "integers");
         if (!((tag ^ wanted) >> TAG_SHIFT))
@@ -71,8 +75,9 @@ static px_err check_types (px_task *task, const px_step *step, const px_data *fr
         if ((tag | wanted) & TAG_IS_STRICT)
             return px_task_fail_at (
                 task, "", 0,
-                "%s takes %s, but resident result %zu was made as another type. If both are "
-                "the same, spell them alike, or use PX_DATA ()",
+                "task '%s' takes the type '%s', but its input %zu (a result kept on a worker) was "
+                "created with another type. If the types are the same, use the same type name for "
+                "both, or use PX_DATA ()",
                 step->typed->name, step->input_name, i);
         is_doubtful = true;
     }
@@ -191,7 +196,8 @@ px_err px_step_run (px_task *task, const px_step *step, const px_step_operands *
         return PX_EINVAL;
     if (of->made && of->n > PX_DATA_MAX) {
         px_task_fail_at (task, "", 0,
-                         "%zu resident results: a peer owns at most %d; make fewer and larger ones",
+                         "cannot create %zu resident results (results kept on their workers): the "
+                         "limit is %d; create fewer and larger ones",
                          of->n, PX_DATA_MAX);
         return PX_EFULL;
     }
@@ -238,7 +244,8 @@ px_err px_step_call (px_task *task, const px_typed_task *typed, px_step_fn *func
     const px_data *data = px_task_data (task, &n_data);
     if (n_data != 1)
         return px_task_fail_at (task, "", 0,
-                                "this is a step: run it with PX_MAP_STEP () or PX_FOLD_STEP ()");
+                                "this task takes a resident result (one kept on its worker) as its "
+                                "input: run it with PX_MAP_STEP () or PX_FOLD_STEP ()");
     if (!input_size)
         input = px_task_shared (task, &input_size);
     px_err code = px_data_read (task, data, &bytes, &size);

@@ -61,7 +61,7 @@ static px_err refuse (const source *from, const char *fault, char *why)
 {
     bool is_build = (le32toh (from->record.flags) & IS_BUILD) != 0;
     return pxi_fail (PX_EINVAL, why, "%s cannot %s the program: %s", from->shown,
-                     is_build ? "be" : "be shipped with", fault);
+                     is_build ? "be used as" : "be shipped with", fault);
 }
 
 static const char *fault_of (const struct stat *status)
@@ -104,8 +104,10 @@ static px_err add_build (sources *to, const char *path, const char *shown, const
     for (uint32_t i = 0; i < to->n; i++) {
         const source *other = &to->all[i];
         if (pxi_elf_is_like (&added->elf, &other->elf))
-            return pxi_fail (PX_EINVAL, why, "%s and %s are built for the same CPU architecture",
-                             other->shown, shown);
+            return pxi_fail (
+                PX_EINVAL, why,
+                "%s and %s are built for the same CPU architecture: give only one build for each",
+                other->shown, shown);
     }
     to->size += added->size;
     to->n++;
@@ -121,9 +123,10 @@ static px_err add_file (sources *to, const char *path, char *why)
     for (uint32_t i = 0; i < to->n && err == PX_OK; i++) {
         const source *other = &to->all[i];
         if (strcmp (other->record.name, name) == 0)
-            err = pxi_fail (PX_EINVAL, why,
-                            "%s and %s cannot be shipped together: both are named '%s'",
-                            other->shown, path, name);
+            err = pxi_fail (
+                PX_EINVAL, why,
+                "%s and %s cannot be shipped together: both are named '%s'; rename one of them",
+                other->shown, path, name);
     }
     to->size += added->size;
     to->n++;
@@ -216,8 +219,10 @@ static px_err gather (const pxi_bundle_plan *plan, sources *to, char *why)
     uint32_t n_also = count (plan->also), n_with = count (plan->with);
     uint32_t n_max = 1 + n_also + n_with + plan->libraries.n;
     if (n_max > PXI_BUNDLED_MAX)
-        return pxi_fail (PX_ETOOBIG, why, "at most %d files can be shipped with a program",
-                         PXI_BUNDLED_MAX - 1);
+        return pxi_fail (
+            PX_ETOOBIG, why,
+            "at most %d files can be shipped with a program: pack them into an archive",
+            PXI_BUNDLED_MAX - 1);
     to->all = calloc (n_max, sizeof *to->all);
     if (!to->all)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
@@ -232,7 +237,7 @@ static px_err gather (const pxi_bundle_plan *plan, sources *to, char *why)
         qsort (to->all + 1 + n_also, to->n - 1 - n_also, sizeof *to->all, by_name);
     if (err == PX_OK && to->size > plan->size_max)
         err = pxi_fail (PX_ETOOBIG, why,
-                        "%s and its files have %llu MiB, and at most %llu can be shipped",
+                        "%s and its files total %llu MiB, but at most %llu MiB can be shipped",
                         plan->name, (unsigned long long)(to->size / MIB + 1),
                         (unsigned long long)(plan->size_max / MIB));
     return err;
@@ -268,7 +273,7 @@ static void overlay (const pxi_elf_table *table, char *chunk, uint64_t offset, s
 
 static px_err put_file (const sink *to, const source *from, char *why)
 {
-    static const char changed[] = "it has become shorter meanwhile";
+    static const char changed[] = "it was truncated while it was being copied";
     char chunk[CHUNK_SIZE];
     px_err err = PX_OK;
     int fd = open (from->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);

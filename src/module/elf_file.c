@@ -261,14 +261,14 @@ static const char *fault_of (const pxi_elf *file)
     if (!pxi_elf_is_for_us (file))
         return "is for another CPU architecture";
     if (!find_part (file, PT_INTERP, &part))
-        return "is linked statically: leave -static out";
+        return "is linked statically: link it without -static";
     if (calls (file, "px_main"))
         return NULL;
     if (calls (file, "px_start")) /* the macro of main.h also refers to px_main () */
-        return "has no tasks: it calls px_start () without peerexec's header";
+        return "has no tasks: it calls px_start () without including <peerexec/peerexec.h>";
     return calls (file, "px_peer_open")
                ? "calls neither px_start () nor px_main (), so only its own process can run its "
-                 "tasks"
+                 "tasks: call px_start () first in main ()"
                : "is not linked with the shared library of peerexec, libpeerexec.so";
 }
 
@@ -276,7 +276,7 @@ const char *pxi_executable_fault (const char *path)
 {
     pxi_elf file;
     if (!pxi_elf_open (path, &file))
-        return "cannot be read, or is no program";
+        return "cannot be read, or is not a program";
     const char *fault = fault_of (&file);
     pxi_elf_close (&file);
     return fault;

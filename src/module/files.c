@@ -260,18 +260,18 @@ px_err pxi_files_unpack (const char *path, pxi_files **files_p, char *why)
     if (err == PX_ENOMEM)
         return pxi_fail (err, why, "%s", px_err_text (err));
     if (err != PX_OK)
-        return pxi_fail (
-            err, why,
-            "the program and its files have come damaged, or from a newer release of peerexec");
+        return pxi_fail (err, why,
+                         "the program and its files were damaged in transfer, or come from a newer "
+                         "release of peerexec: try again, or upgrade this host");
     pxi_files *files = files_new (open_unpacked (&bundle, path), bundle.files[0].name);
     if (files && !(files->bundle = strdup (path)))
         pxi_files_free (&files);
     if (files)
         *files_p = files;
     else
-        err =
-            pxi_fail (errno == ENOMEM ? PX_ENOMEM : PX_ESYSTEM, why,
-                      "cannot unpack the files of a program beside %s: %s", path, strerror (errno));
+        err = pxi_fail (errno == ENOMEM ? PX_ENOMEM : PX_ESYSTEM, why,
+                        "cannot unpack the files of a program next to %s: %s", path,
+                        strerror (errno));
     pxi_bundle_close (&bundle);
     return err;
 }

@@ -108,8 +108,8 @@ static void judge_change (pxi_findings *findings, const report_line *line)
     name_variable (findings, variable, name);
     pxi_log (findings->log, PX_LOG_WARNING, PXI_FINDINGS_VARIABLES,
              "tasks on %s have changed %s, but other processes do not see the change: return the "
-             "value as a result, or use a snapshot loop (px_parallel_for (), px::parallel_for). If "
-             "it is only a cache or a buffer, declare it with PX_SCRATCH ()",
+             "value as a result, or use px_parallel_for () or px::parallel_for. If the variable is "
+             "only a cache or a buffer, declare it with PX_SCRATCH ()",
              line->peer, name);
 }
 
@@ -123,9 +123,9 @@ static void judge_initial (pxi_findings *findings, const report_line *line)
         return;
     name_variable (findings, variable, name);
     pxi_log (findings->log, PX_LOG_WARNING, PXI_FINDINGS_VARIABLES,
-             "tasks read %s, which the program's initialization has given another value on %s: "
-             "pass it in their input, or declare it with PX_GLOBAL (). If its value does not "
-             "affect results, declare it with PX_SCRATCH ()",
+             "tasks read %s, but the program's initialization gave that variable a different value "
+             "on %s: pass it in their input, or declare it with PX_GLOBAL (). If its value does "
+             "not affect results, declare it with PX_SCRATCH ()",
              name, line->peer);
 }
 
@@ -155,13 +155,14 @@ static void judge_file (pxi_findings *findings, report_line *line)
     pxi_log (findings->log, PX_LOG_WARNING, PXI_FINDINGS_FILES, "%s on %s %s %s, %s: %s",
              line->numbers[2] ? "the program's initialization" : "a task", line->peer,
              is_written ? "has written to" : "has used", line->path,
-             is_written                                 ? "which stays on that host"
-             : line->numbers[1] == PXI_IDENTITY_MISSING ? "which is missing there"
+             is_written                                 ? "which is not copied back from that host"
+             : line->numbers[1] == PXI_IDENTITY_MISSING ? "which is missing on that host"
                                                         : "which may differ between hosts",
              is_written ? "return the data as a result or with px_task_deliver (), and keep "
                           "temporary files in $TMPDIR"
-                        : "add --px-with FILE and open it in a task by px_task_file (), or load it "
-                          "before a snapshot loop (px_parallel_for (), px::parallel_for)");
+                        : "add --px-with FILE to send the file and get its path from "
+                          "px_task_file (), or read it before a loop of px_parallel_for () or "
+                          "px::parallel_for");
 }
 
 /* ---- public ----------------------------------------------------------------------------------- */

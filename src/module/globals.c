@@ -93,8 +93,8 @@ static uint64_t checksum_now (pxi_globals *globals, pxi_reads *reads, pxi_variab
     globals->n_read += n_read;
     if (globals->n_read > READ_AT_ONCE + (pxi_clock_ns () - globals->started_ns) / NS_PER_BYTE) {
         variable->is_told = true;
-        reads->obstacle = "comparing its large arrays for each job takes too long, so they are "
-                          "skipped from now on";
+        reads->obstacle = "checking the program's large global arrays before each job takes too "
+                          "long, so changes to them are no longer detected";
     }
     return variable->checksums[NOW];
 }

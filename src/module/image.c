@@ -63,9 +63,8 @@ static px_err check_file (pxi_elf *file, const char *path, char *why)
     if (fault)
         return pxi_fail (PX_ENOMODULE, why, "%s is not a shared object: %s", path, fault);
     if (!is_whole (file))
-        return pxi_fail (
-            PX_ENOMODULE, why,
-            "%s is a shared object of which the end is missing: copy or build it again", path);
+        return pxi_fail (PX_ENOMODULE, why,
+                         "%s is a truncated shared object: copy or build it again", path);
     return PX_OK;
 }
 

@@ -41,8 +41,8 @@ static px_err check_name (const char *kind, const char *name, const char *path, 
     if (!pxi_name_is_valid (name))
         return pxi_fail (
             PX_EINVAL, why,
-            "%s: the %s name '%.64s' is not valid: letters, digits, '_' and '-', at most %d", path,
-            kind, name, PX_NAME_SIZE_MAX);
+            "%s: the %s name '%.64s' is not valid: use at most %d letters, digits, '_' and '-'",
+            path, kind, name, PX_NAME_SIZE_MAX);
     return PX_OK;
 }
 
@@ -68,14 +68,15 @@ bool pxi_module_has_tasks (const px_module_def *def)
 static px_err check_def (const px_module_def *def, const char *path, char *why)
 {
     if (def->abi != PX_MODULE_ABI)
-        return pxi_fail (
-            PX_EABI, why,
-            "%s is a module for interface %u of peerexec, this is interface %u: build it again",
-            path, (unsigned)def->abi, (unsigned)PX_MODULE_ABI);
+        return pxi_fail (PX_EABI, why,
+                         "%s was built for ABI version %u of peerexec, but this release has "
+                         "version %u: build it again",
+                         path, (unsigned)def->abi, (unsigned)PX_MODULE_ABI);
     if (!PXI_HAS (def, tasks_end))
         return pxi_fail (PX_EABI, why,
-                         "%s: its module table has %u bytes, %zu are needed: build it again", path,
-                         (unsigned)def->size, offsetof (px_module_def, ranges_begin));
+                         "%s: its PX_MODULE () definition has %u bytes, but this release of "
+                         "peerexec needs %zu: build it again",
+                         path, (unsigned)def->size, offsetof (px_module_def, ranges_begin));
     px_err err = check_name ("module", def->name, path, why);
     if (err != PX_OK)
         return err;
@@ -88,8 +89,9 @@ static px_err check_def (const px_module_def *def, const char *path, char *why)
                          "%s: module '%s' has no tasks: register them with PX_TASK (...)", path,
                          def->name);
     if (count_tasks (def) > PXI_TASKS_MAX)
-        return pxi_fail (PX_ETOOBIG, why, "%s: module '%s' has more than %d tasks", path, def->name,
-                         PXI_TASKS_MAX);
+        return pxi_fail (PX_ETOOBIG, why,
+                         "%s: module '%s' has more than %d tasks: split it into several modules",
+                         path, def->name, PXI_TASKS_MAX);
     return PX_OK;
 }
 
@@ -108,7 +110,9 @@ static px_err check_task (const px_task_def *task, const char *path, char *why)
 {
     px_err err = check_name ("task", task->name, path, why);
     if (err == PX_OK && !task->function)
-        return pxi_fail (PX_EINVAL, why, "%s: the task '%s' has no function", path, task->name);
+        return pxi_fail (PX_EINVAL, why,
+                         "%s: the task '%s' has no function: register it with PX_TASK (...)", path,
+                         task->name);
     return err;
 }
 
@@ -116,7 +120,8 @@ static px_err add_task (pxi_module *module, const px_task_def *task, char *why)
 {
     uint32_t index = module->n_tasks;
     if (index > 0 && strcmp (module->task_names[index - 1], task->name) == 0)
-        return pxi_fail (PX_EDUPLICATE, why, "%s: module '%s' registers the task '%s' twice",
+        return pxi_fail (PX_EDUPLICATE, why,
+                         "%s: module '%s' registers the task '%s' twice: remove or rename one",
                          module->path, module->name, task->name);
     module->task_names[index] = task->name;
     module->task_functions[index] = module->task_calls[index] = address_of (task->function);
@@ -202,12 +207,14 @@ static px_err add_range (pxi_module *module, const px_range_def *range, char *wh
     int32_t task = range->name ? pxi_module_task (module, range->name) : -1;
     if (task < 0 || module->task_functions[task] != address_of (range->function))
         return pxi_fail (PX_EINVAL, why,
-                         "%s: the range task '%.64s' is no task of module '%s': register it with "
-                         "PX_RANGE_TASK (...)",
+                         "%s: the range task '%.64s' is not a task of module '%s': register it "
+                         "with PX_RANGE_TASK (...)",
                          module->path, range->name ? range->name : "", module->name);
     if (module->range_of[task])
-        return pxi_fail (PX_EDUPLICATE, why, "%s: module '%s' registers the range task '%s' twice",
-                         module->path, module->name, range->name);
+        return pxi_fail (
+            PX_EDUPLICATE, why,
+            "%s: module '%s' registers the range task '%s' twice: remove or rename one",
+            module->path, module->name, range->name);
     module->range_of[task] = range;
     return PX_OK;
 }
@@ -219,17 +226,18 @@ static px_err add_cost (pxi_module *module, const px_cost_def *cost, char *why)
     if (!cost || !PXI_HAS (cost, limit_s) || task < 0 ||
         module->task_functions[task] != address_of (cost->function))
         return pxi_fail (PX_EINVAL, why,
-                         "%s: what costs '%.64s' is no task of module '%s': give PX_COST (...) the "
-                         "name of one",
+                         "%s: PX_COST () names '%.64s', which is not a task of module '%s': give "
+                         "it the name of a task",
                          module->path, name, module->name);
     if (module->range_of[task])
-        return pxi_fail (
-            PX_EINVAL, why,
-            "%s: '%s' is data-parallel: its chunks are measured, leave PX_COST (...) out",
-            module->path, name);
+        return pxi_fail (PX_EINVAL, why,
+                         "%s: '%s' is a range task, whose cost is measured automatically: remove "
+                         "its PX_COST (...)",
+                         module->path, name);
     if (module->cost_of[task])
-        return pxi_fail (PX_EDUPLICATE, why, "%s: module '%s' tells twice what '%s' costs",
-                         module->path, module->name, name);
+        return pxi_fail (PX_EDUPLICATE, why,
+                         "%s: module '%s' has more than one PX_COST () for '%s'", module->path,
+                         module->name, name);
     module->cost_of[task] = cost;
     return PX_OK;
 }
@@ -241,13 +249,13 @@ static px_err add_reuse (pxi_module *module, const px_reuse_def *reuse, char *wh
     if (!reuse || !PXI_HAS (reuse, version) || task < 0 ||
         module->task_functions[task] != address_of (reuse->function))
         return pxi_fail (PX_EINVAL, why,
-                         "%s: the shared task '%.64s' is no task of module '%s': register it with "
-                         "PX_TASK_SHARED (...)",
+                         "%s: the memoized task '%.64s' is not a task of module '%s': register it "
+                         "with PX_TASK_SHARED (...)",
                          module->path, name, module->name);
     if (!reuse->version || strlen (reuse->version) > PX_NAME_SIZE_MAX)
         return pxi_fail (
             PX_EINVAL, why,
-            "%s: the version of the shared task '%s' has more than %d bytes, or is missing",
+            "%s: the version of the memoized task '%s' has more than %d bytes, or is missing",
             module->path, name, PX_NAME_SIZE_MAX);
     module->reuse_of[task] = reuse;
     module->n_shared++;
@@ -260,8 +268,8 @@ static px_err add_catch (pxi_module *module, const px_catch_def *def, char *why)
                  pxi_module_task_at (module, address_of (def->function)) >= 0;
     if (!known)
         return pxi_fail (PX_EINVAL, why,
-                         "%s: module '%s' catches exceptions of a function that is no task of it: "
-                         "register tasks with PX_TASK (...)",
+                         "%s: module '%s' has a C++ exception handler for a function that is not "
+                         "one of its tasks: register tasks with PX_TASK (...)",
                          module->path, module->name);
     for (uint32_t i = 0; i < module->n_tasks; i++) {
         if (module->task_functions[i] == address_of (def->function))
@@ -432,9 +440,9 @@ static px_err find_compiled_in (const px_module_def *def, bool with_digest, pxi_
     Dl_info info;
     struct link_map *holder = NULL;
     if (!dladdr1 (def, &info, (void **)&holder, RTLD_DL_LINKMAP) || !holder)
-        return pxi_fail (
-            PX_ENOMODULE, why,
-            "the module lies in no file of this process: define it with PX_MODULE (...)");
+        return pxi_fail (PX_ENOMODULE, why,
+                         "the module is not part of this program or its libraries: define it with "
+                         "PX_MODULE (...)");
     /* The main program's entry has no name, and argv[0] need not be its file. */
     const char *file = holder->l_name[0] ? holder->l_name : PROGRAM;
     char *path = realpath (file, NULL);

@@ -10,18 +10,18 @@ static const char *arg_fault (const px_arg *arg)
 {
     static const uint32_t number_sizes[] = {0, 4, 8};
     if (arg->kind < PX_ARG_SHARED || arg->kind > PX_ARG_COUNT)
-        return "has no such kind";
+        return "has an unknown kind";
     if (arg->element_size == 0 || arg->element_size > ELEMENT_SIZE_MAX)
-        return "has an element size of 0 or over 65536";
+        return "must have an element size from 1 to 65536 bytes";
     if (arg->elements == 0 || arg->elements > ELEMENTS_MAX)
-        return "has 0 or over 1048576 elements for an index";
+        return "must have from 1 to 1048576 elements per index";
     if (arg->kind == PX_ARG_VALUE && arg->element_size > PX_VALUE_SIZE_MAX)
-        return "is a value of more than 64 bytes";
+        return "is a value of more than 64 bytes: pass it as a shared buffer";
     if (arg->kind == PX_ARG_REDUCED && !arg->reduce)
-        return "is reduced, but by nothing";
+        return "is a reduction, but has no reduce function";
     if ((uint32_t)arg->number > PX_NUMBER_DOUBLE ||
         (arg->number && arg->element_size % number_sizes[arg->number]))
-        return "has elements that are no such numbers";
+        return "has an element size that does not match its number type";
     if (!(arg->absolute >= 0) || !(arg->relative >= 0))
         return "has a tolerance below 0";
     return NULL;
@@ -32,7 +32,9 @@ bool pxi_range_def_is_valid (const px_range_def *def, char *why)
     if (def && PXI_HAS (def, line) && def->name && pxi_range_def_is_kernel (def)) {
         bool is_named = def->source && *def->source && def->kernel && *def->kernel;
         if (!is_named)
-            pxi_fail (PX_EINVAL, why, "the kernel %s needs a source and a name in it", def->name);
+            pxi_fail (PX_EINVAL, why,
+                      "the kernel '%s' needs OpenCL source code and the name of its function",
+                      def->name);
         return is_named;
     }
     if (!def || !PXI_HAS (def, line) || !def->name || !def->run || !def->args || def->n_args == 0 ||
@@ -47,7 +49,7 @@ bool pxi_range_def_is_valid (const px_range_def *def, char *why)
     for (uint32_t i = 0; i < def->n_args; i++) {
         const char *fault = arg_fault (&def->args[i]);
         if (fault) {
-            pxi_fail (PX_EINVAL, why, "argument %u of the range task %s %s", i + 1, def->name,
+            pxi_fail (PX_EINVAL, why, "argument %u of the range task '%s' %s", i + 1, def->name,
                       fault);
             return false;
         }

@@ -11,13 +11,15 @@
 #include "module/load.h"
 #include "module/values.h"
 
-#define NAMELESS "a global variable (its name went with `strip`)"
-#define NO_FUNCTIONS "the program is stripped and has no unwind tables for its tasks (keep either)"
+#define NAMELESS "a global variable (its name was removed by strip)"
+#define NO_FUNCTIONS                                                                               \
+    "the program is stripped, and has no unwind tables for its tasks (keep the symbols or the "    \
+    "tables)"
 #define NO_MEMORY "out of memory"
 #ifdef __x86_64__
 static const char *const NO_DECODER = NULL;
 #else
-static const char *const NO_DECODER = "the check reads only x86-64 machine code";
+static const char *const NO_DECODER = "this check is available only on x86-64";
 #endif
 
 enum {

@@ -45,14 +45,18 @@ px_err pxi_registry_add (pxi_registry *registry, pxi_module **module_p, char *wh
     pxi_module *module = *module_p;
     const pxi_module *other = pxi_registry_find (registry, module->name);
     if (other)
-        return pxi_fail (PX_EDUPLICATE, why, "two modules are named '%s': %s and %s", module->name,
-                         other->path, module->path);
+        return pxi_fail (PX_EDUPLICATE, why,
+                         "two modules are named '%s': %s and %s; load only one, or rename one in "
+                         "its PX_MODULE ()",
+                         module->name, other->path, module->path);
     other = pxi_registry_find_key (registry, module->key);
     if (other)
-        return pxi_fail (PX_EDUPLICATE, why, "the modules '%s' and '%s' have the same digest: %s",
+        return pxi_fail (PX_EDUPLICATE, why,
+                         "the modules '%s' and '%s' have the same content hash, so they cannot "
+                         "both be loaded: %s",
                          other->name, module->name, module->path);
     if (registry->n_modules == PXI_MODULES_MAX)
-        return pxi_fail (PX_EFULL, why, "more than %d modules", PXI_MODULES_MAX);
+        return pxi_fail (PX_EFULL, why, "a peer cannot load more than %d modules", PXI_MODULES_MAX);
     if (!pxi_map_put_pointer (&registry->by_key, module->key, module))
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     registry->modules[registry->n_modules++] = module;
@@ -114,7 +118,7 @@ static px_err no_module (const pxi_registry *registry, const char *name, size_t 
     char known[256], wanted[65];
     snprintf (wanted, sizeof wanted, "%.*s", name_size > 64 ? 64 : (int)name_size, name);
     pxi_names_list (wanted, names, registry->n_modules, known, sizeof known);
-    return pxi_fail (PX_ENOMODULE, why, "no module '%s' here (there %s: %s)", wanted,
+    return pxi_fail (PX_ENOMODULE, why, "no module '%s' on this peer (there %s: %s)", wanted,
                      registry->n_modules == 1 ? "is" : "are", known[0] ? known : "none");
 }
 
@@ -123,7 +127,8 @@ static px_err no_task (const pxi_module *module, const char *name, char *why)
 {
     char known[256], hint[128] = "";
     if (pxi_name_is_valid (name) && pxi_image_has_function (module->path, name))
-        snprintf (hint, sizeof hint, ", but a function: register it with PX_TASK (%s)", name);
+        snprintf (hint, sizeof hint,
+                  ", only a function of that name: register it with PX_TASK (%s)", name);
     pxi_names_list (name, module->task_names, module->n_tasks, known, sizeof known);
     return pxi_fail (PX_ENOTASK, why, "no task '%.64s' in module '%s'%s (there %s: %s)", name,
                      module->name, hint, module->n_tasks == 1 ? "is" : "are", known);
@@ -134,7 +139,8 @@ px_err pxi_registry_task (const pxi_registry *registry, const char *full_name,
 {
     const char *dot = strchr (full_name, '.');
     if (!dot || (dot == full_name && !find (registry, "", 0)) || !dot[1])
-        return pxi_fail (PX_EINVAL, why, "'%.64s' is not of the form MODULE.TASK", full_name);
+        return pxi_fail (PX_EINVAL, why, "the task name '%.64s' is not of the form MODULE.TASK",
+                         full_name);
     const pxi_module *module = find (registry, full_name, (size_t)(dot - full_name));
     if (!module)
         return no_module (registry, full_name, (size_t)(dot - full_name), why);
@@ -154,7 +160,7 @@ const pxi_module *pxi_registry_module_of (const pxi_registry *registry, const ch
             continue;
         if (module) {
             pxi_fail (PX_EINVAL, why,
-                      "the modules '%s' and '%s' have a task '%.64s': write MODULE.TASK",
+                      "the modules '%s' and '%s' both have a task '%.64s': write MODULE.TASK",
                       module->name, registry->modules[i]->name, task);
             return NULL;
         }
@@ -163,6 +169,6 @@ const pxi_module *pxi_registry_module_of (const pxi_registry *registry, const ch
     if (!module && registry->n_modules == 1)
         no_task (registry->modules[0], task, why);
     else if (!module)
-        pxi_fail (PX_ENOTASK, why, "no module here has a task '%.64s'", task);
+        pxi_fail (PX_ENOTASK, why, "no loaded module has a task '%.64s'", task);
     return module;
 }

@@ -145,7 +145,8 @@ static px_err take_kernels (pxi_module *module, const char *at, const char *end,
         bool is_one = n < module->n_tasks && take_kernel (&kernels[n], &at, end);
         int32_t task = is_one ? pxi_module_task (module, kernels[n].def.name) : -1;
         if (task < 0 || module->range_of[task])
-            return pxi_fail (PX_EINVAL, why, "%s: its table of kernels is damaged", module->path);
+            return pxi_fail (PX_EINVAL, why, "%s: its table of kernels is damaged: build it again",
+                             module->path);
         module->range_of[task] = &kernels[n++].def;
     }
     return PX_OK;
@@ -177,7 +178,7 @@ static const char *take_tasks (pxi_module *module, const char *at, uint32_t n)
         if (!pxi_name_is_valid (at))
             return "the name of a task is not valid";
         if (module->n_tasks && strcmp (last[-1], at) >= 0)
-            return "its tasks are not in the order of their names";
+            return "the tasks are not sorted by name";
         module->task_names[module->n_tasks++] = at;
     }
     return NULL;
@@ -190,20 +191,21 @@ static px_err take_table (pxi_module *module, size_t size, char *why)
     const char *tasks = version < end ? version + strlen (version) + 1 : end;
     uint32_t n = count_texts (tasks, end);
     if (!n || n > PXI_TASKS_MAX)
-        return pxi_fail (PX_EINVAL, why, "%s: its table of tasks is damaged", module->path);
+        return pxi_fail (PX_EINVAL, why, "%s: its table of tasks is damaged: build it again",
+                         module->path);
     module->name = table;
     module->version = version;
     if (!pxi_module_make_room (module, n))
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     if (!pxi_name_is_valid (module->name))
-        fault = "its name is not valid";
+        fault = "the module's name is not valid";
     else if (!is_version (module->version))
-        fault = "its version is not valid";
+        fault = "the module's version is not valid";
     else
         fault = take_tasks (module, tasks, n);
     if (fault)
-        return pxi_fail (PX_EINVAL, why, "%s: its table of tasks is damaged: %s", module->path,
-                         fault);
+        return pxi_fail (PX_EINVAL, why, "%s: its table of tasks is damaged: %s; build it again",
+                         module->path, fault);
     const char *last = module->task_names[n - 1];
     return take_kernels (module, last + strlen (last) + 2, end, why);
 }
@@ -235,7 +237,9 @@ px_err pxi_module_told (const char *table, size_t size, const char *path, const 
                         pxi_module **module_p, char *why)
 {
     if (size > PXI_TABLE_SIZE_MAX)
-        return pxi_fail (PX_EINVAL, why, "%s: its table of tasks has %zu bytes, at most %d can be",
+        return pxi_fail (PX_EINVAL, why,
+                         "%s: its table of tasks has %zu bytes, but at most %d are allowed: split "
+                         "it into several modules",
                          path, size, PXI_TABLE_SIZE_MAX);
     pxi_module *module = pxi_module_new ();
     if (!module)

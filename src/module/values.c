@@ -18,14 +18,14 @@ px_err pxi_values_add (pxi_module *module, const px_module_def *def, char *why)
         if (!global || !PXI_HAS (global, value_size) || !global->address ||
             global->value_size > PX_GLOBALS_SIZE_MAX)
             return pxi_fail (PX_EINVAL, why,
-                             "%s: a variable of module '%s' cannot be sent to other hosts: "
-                             "register it with PX_GLOBAL ()",
+                             "%s: a global variable of module '%s' is too large or wrongly "
+                             "registered: register only small variables, with PX_GLOBAL ()",
                              module->path, module->name);
         module->values_size += global->value_size;
         if (module->values_size > PX_GLOBALS_SIZE_MAX)
             return pxi_fail (PX_ETOOBIG, why,
-                             "%s: the variables of PX_GLOBAL () have more than %d bytes, with "
-                             "'%s': pass large ones as input",
+                             "%s: the variables of PX_GLOBAL () exceed the limit of %d bytes when "
+                             "'%s' is added: pass large ones as input",
                              module->path, PX_GLOBALS_SIZE_MAX, global->name);
     }
     return PX_OK;

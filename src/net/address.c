@@ -28,7 +28,7 @@ px_err pxi_endpoint_split (const char *text, pxi_endpoint *endpoint, char *why)
 {
     const char *at = strncmp (text, "tcp://", 6) == 0 ? text + 6 : text;
     if (strstr (at, "://"))
-        return refuse (why, text, "only tcp:// addresses are known");
+        return refuse (why, text, "only tcp:// addresses are supported");
     const char *colon = strrchr (at, ':');
     if (!colon)
         return refuse (why, text, "no port: write host:port");
@@ -38,12 +38,12 @@ px_err pxi_endpoint_split (const char *text, pxi_endpoint *endpoint, char *why)
         at++;
         size -= 2;
     } else if (memchr (at, ':', size)) {
-        return refuse (why, text, "an IPv6 address stands in brackets: [::1]:5555");
+        return refuse (why, text, "write an IPv6 address in brackets, such as [::1]:5555");
     }
     if (size == 0)
         return refuse (why, text, "no host: write host:port");
     if (size >= sizeof endpoint->host || strlen (colon + 1) >= sizeof endpoint->port)
-        return refuse (why, text, "too long for an address");
+        return refuse (why, text, "the host name or the port is too long");
     memcpy (endpoint->host, at, size);
     endpoint->host[size] = 0;
     strcpy (endpoint->port, colon + 1);

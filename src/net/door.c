@@ -118,19 +118,24 @@ static const char *words_of (pxi_refusal why, bool with_key)
 {
     switch (why) {
     case PXI_REFUSED_KEYLESS:
-        return with_key ? "has no key, refused: it needs the key file of this cluster, --key FILE"
-                        : "has a key and this peer has none: it needs the same, --key FILE";
+        return with_key ? "was refused, because it has no key: give it this cluster's key file "
+                          "with --key FILE"
+                        : "has a key and this peer has none: give both peers the same key file "
+                          "with --key FILE";
     case PXI_REFUSED_SILENT:
-        return "connected, but disconnected or stopped responding before it had authenticated";
+        return "connected, but disconnected or stopped responding before it had authenticated; if "
+               "it is one of your peers, see its log";
     case PXI_REFUSED_FULL:
-        return "was turned away: this process has no free file descriptor";
+        return "was refused: this process has no free file descriptor";
     case PXI_REFUSED_KEY:
-        return "has another key, refused: it needs the key file of this cluster, --key FILE";
+        return "was refused, because it has another key: give it this cluster's key file with "
+               "--key FILE, or copy the cluster file to its host";
     default:
-        return with_key ? "connected and did not shake hands as peers of this cluster do: not a "
-                          "peer, one without the key, or one that went away"
-                        : "connected and did not shake hands as peers do: not a peer, one with a "
-                          "key (this peer has none), or one that went away";
+        return with_key
+                   ? "connected, but did not authenticate: it is not a peer, lacks the key, or "
+                     "disconnected; if it is one of your peers, give it this cluster's key file"
+                   : "connected, but did not identify itself as a peer: it is not a peer, has "
+                     "a key (this peer has none), or disconnected";
     }
 }
 
@@ -298,8 +303,8 @@ static void tell_refused (pxi_door *door, const struct parts *request)
     if (request->sizes[CREDENTIALS] == PXI_KEY_SIZE)
         zmq_z85_encode (key, request->bytes[CREDENTIALS], PXI_KEY_SIZE);
     snprintf (text, sizeof text,
-              "%s has the key %s, which is not this cluster's, refused: it needs the key file of "
-              "this cluster, --key FILE",
+              "%s was refused, because it has the key %s, which is not this cluster's: give it "
+              "this cluster's key file with --key FILE, or copy the cluster file to its host",
               from, key);
     door->refused (door->context, PXI_REFUSED_KEY, text);
 }

@@ -58,15 +58,15 @@ static px_err cannot (const char *path, const char *what, char *why)
 static px_err wrong (const char *path, const char *what, char *why)
 {
     return pxi_fail (PX_ECONFIG, why,
-                     "key file %s: %s; create a key with 'peerd --new-key FILE', and copy it to "
-                     "every peer of the cluster",
+                     "key file %s: %s; copy the file again from a host of the cluster, or create "
+                     "the key of a new cluster with 'peerd --new-key FILE'",
                      path, what);
 }
 
 static px_err wrong_text (const char *path, const char *reason, char *why)
 {
     char what[PX_WHY_SIZE];
-    snprintf (what, sizeof what, "%.300s: not a CURVE certificate", reason);
+    snprintf (what, sizeof what, "%.300s: not a key file (a CURVE certificate)", reason);
     return wrong (path, what, why);
 }
 
@@ -99,10 +99,10 @@ static const char *parse_key (const pxi_zpl *section, pxi_cluster_key *key)
     pxi_digest digest;
     if (!find_value (section, "public-key", key->public_text) ||
         !zmq_z85_decode (key->public_bytes, key->public_text))
-        return "not a CURVE certificate";
+        return "not a key file (a CURVE certificate)";
     if (!find_value (section, "secret-key", key->secret_text) ||
         !zmq_z85_decode (secret, key->secret_text))
-        return "the secret half of the key is missing: a public certificate is not enough";
+        return "the secret half of the key is missing or damaged";
     bool fits = zmq_curve_public (derived, key->secret_text) == 0 &&
                 strcmp (derived, key->public_text) == 0;
     if (fits) {
@@ -112,7 +112,7 @@ static const char *parse_key (const pxi_zpl *section, pxi_cluster_key *key)
     explicit_bzero (secret, sizeof secret);
     pxi_digest_bytes (key->public_bytes, sizeof key->public_bytes, &digest);
     key->id = pxi_digest_key (&digest);
-    return fits ? NULL : "its two halves do not belong to one key";
+    return fits ? NULL : "its public and secret keys do not match";
 }
 
 /* A key that is there twice counts once. */
@@ -125,7 +125,7 @@ static px_err parse (const char *path, const char *text, bool exposed, pxi_keys 
         const char *reason = parse_key (&sections, &key);
         bool is_new = !reason && pxi_keys_find (keys, key.id) == PXI_CLUSTER_KEYS_MAX;
         if (is_new && keys->n == PXI_CLUSTER_KEYS_MAX)
-            reason = "one key too many: 4 are accepted at most";
+            reason = "too many keys: at most 4 are accepted";
         else if (is_new)
             keys->all[keys->n++] = key;
         pxi_key_wipe (&key);
@@ -136,7 +136,7 @@ static px_err parse (const char *path, const char *text, bool exposed, pxi_keys 
             return wrong (path, what, why);
         }
     }
-    return keys->n ? PX_OK : wrong (path, "not a CURVE certificate", why);
+    return keys->n ? PX_OK : wrong (path, "not a key file (a CURVE certificate)", why);
 }
 
 static px_err need_curve (char *why)
@@ -144,7 +144,8 @@ static px_err need_curve (char *why)
     if (zmq_has ("curve"))
         return PX_OK;
     return pxi_fail (PX_ESYSTEM, why,
-                     "keys need a libzmq that is built with CURVE (libsodium); this one is not");
+                     "keys need a libzmq that is built with CURVE (libsodium), but the installed "
+                     "libzmq lacks it: install a libzmq with CURVE support");
 }
 
 px_err pxi_keys_read (const char *path, pxi_keys *keys, char *why)
@@ -182,12 +183,11 @@ static bool write_new_key (int fd)
     char public_text[PXI_KEY_TEXT_SIZE], secret_text[PXI_KEY_TEXT_SIZE];
     if (zmq_curve_keypair (public_text, secret_text) != 0)
         return false;
-    int n =
-        dprintf (fd,
-                 "#   The key of a peerexec cluster (a ZeroMQ CURVE certificate, secret half\n"
-                 "#   included): who has this file is in. Every peer of the cluster has a copy.\n"
-                 "\n" PXI_KEY_SECTION,
-                 public_text, secret_text);
+    int n = dprintf (fd,
+                     "#   The key of a peerexec cluster (a ZeroMQ CURVE certificate, including the "
+                     "secret\n#   key). Anyone who has this file can join the cluster. Every peer "
+                     "needs a copy.\n\n" PXI_KEY_SECTION,
+                     public_text, secret_text);
     explicit_bzero (secret_text, sizeof secret_text);
     return n > 0 && fsync (fd) == 0;
 }
@@ -201,10 +201,10 @@ px_err pxi_key_make (const char *path, char *why)
     if (fd < 0 && errno == EEXIST)
         return pxi_fail (PX_ESYSTEM, why,
                          "key file %s: already exists, and is not overwritten: peers that use it "
-                         "would be cut off",
+                         "would be cut off; choose another file name",
                          path);
     if (fd < 0)
-        return cannot (path, "cannot be made", why);
+        return cannot (path, "cannot be created", why);
     bool made = write_new_key (fd);
     int error = errno;
     if (close (fd) != 0)
@@ -308,9 +308,10 @@ static px_err change (const char *given, bool adds, char *why)
     uint32_t n = keys.n;
     pxi_keys_wipe (&keys);
     if (adds && n == PXI_CLUSTER_KEYS_MAX)
-        return pxi_fail (PX_ECONFIG, why,
-                         "key file %s: has %u keys, which is the most: remove the old ones first",
-                         given, n);
+        return pxi_fail (
+            PX_ECONFIG, why,
+            "key file %s: already has the maximum of %u keys: run 'peerd --drop-old-keys' first",
+            given, n);
     if (!realpath (given, path)) /* a link stays one */
         return cannot (given, "cannot be changed", why);
     err = pxi_text_read (path, FILE_SIZE_MAX, &text, reason);

@@ -71,7 +71,9 @@ static px_err find_host (const char *listen, const pxi_endpoint *endpoint, pxi_a
         return find_name (endpoint, address, why);
     return find_interface (endpoint->host, address)
                ? PX_OK
-               : refuse (why, PX_EADDRESS, listen, "not an address of this host");
+               : refuse (
+                     why, PX_EADDRESS, listen,
+                     "not an address of this host: use one that 'ip address' lists, or * for all");
 }
 
 static px_err bind_error (int err, const char *listen, const pxi_endpoint *endpoint, char *why)
@@ -80,14 +82,18 @@ static px_err bind_error (int err, const char *listen, const pxi_endpoint *endpo
     switch (err) {
     case EADDRINUSE:
         snprintf (reason, sizeof reason,
-                  "the port is in use by another process: choose another or tcp://%s%.200s%s:*",
+                  "the port is in use by another process: choose another port, or any free one "
+                  "with tcp://%s%.200s%s:*",
                   endpoint->bracketed ? "[" : "", endpoint->host, endpoint->bracketed ? "]" : "");
         return refuse (why, PX_EINUSE, listen, reason);
     case EADDRNOTAVAIL:
     case ENODEV:
-        return refuse (why, PX_EADDRESS, listen, "not an address of this host");
+        return refuse (
+            why, PX_EADDRESS, listen,
+            "not an address of this host: use one that 'ip address' lists, or * for all");
     case EACCES:
-        return refuse (why, PX_ESYSTEM, listen, "not allowed: ports below 1024 need privileges");
+        return refuse (why, PX_ESYSTEM, listen,
+                       "not allowed: ports below 1024 need privileges; choose a higher port");
     default:
         return refuse (why, PX_ESYSTEM, listen, strerror (err));
     }
@@ -103,7 +109,7 @@ bool pxi_listen_is_apart (const char *listen, const char *endpoint, char text[PX
         !pxi_address_is_loopback (&address))
         return false;
     snprintf (text, PX_WHY_SIZE,
-              "%.200s leads to %.64s on this host (/etc/hosts), which other hosts cannot reach: "
+              "%.200s resolves to %.64s on this host (/etc/hosts), which other hosts cannot reach: "
               "listen on *, or on an address of this host",
               parts.host, endpoint);
     return true;
@@ -117,7 +123,8 @@ px_err pxi_listen_parse (const char *listen, pxi_address *address, char *why)
     if (err != PX_OK)
         return err;
     if (strcmp (parts.port, "*") != 0 && !pxi_endpoint_port (parts.port, &port))
-        return refuse (why, PX_EADDRESS, listen, "the port is neither a number up to 65535 nor *");
+        return refuse (why, PX_EADDRESS, listen,
+                       "the port must be a number up to 65535, or * for any free port");
     err = find_host (listen, &parts, address, why);
     address->port = port;
     return err;

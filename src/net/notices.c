@@ -60,7 +60,8 @@ void pxi_notices_full (pxi_transport *transport, const pxi_address *address)
 void pxi_notices_nonsense (pxi_transport *transport)
 {
     pxi_notices_refused (transport, PXI_REFUSED_NONSENSE,
-                         "a message that no peer sends: not a peer");
+                         "received an invalid message: the sender is not a peer; check which other "
+                         "programs connect to this port");
 }
 
 void pxi_notices_gone (pxi_transport *transport, const pxi_dealer *link)
@@ -71,14 +72,17 @@ void pxi_notices_gone (pxi_transport *transport, const pxi_dealer *link)
     pxi_address_print (&link->address, endpoint);
     if (!link->was_reached)
         snprintf (text, sizeof text,
-                  "%s: no connection: nothing listens at that address, or its host is unreachable",
+                  "%s: no connection: nothing listens at that address, or its host is unreachable; "
+                  "check that peerd runs there",
                   endpoint);
     else
-        snprintf (text, sizeof text, "%s: no connection: not a peer, or not running, or %s",
-                  endpoint,
-                  transport->keys.n
-                      ? "without this cluster's key: its log lists the connections that it refuses"
-                      : "of a cluster with a key, and this peer has none");
+        snprintf (
+            text, sizeof text,
+            "%s: no connection: either the process at that address is not a running peer, or %s",
+            endpoint,
+            transport->keys.n
+                ? "it lacks this cluster's key; its log lists the connections that it refuses"
+                : "it requires a key that this peer lacks");
     if (transport->config.events.absent)
         transport->config.events.absent (transport->config.context, &link->address, text);
     else
@@ -90,8 +94,8 @@ void pxi_notices_open (pxi_transport *transport)
     char text[PXI_ENDPOINT_SIZE + 200];
     snprintf (text, sizeof text,
               "%s: anyone who can reach this address can run the tasks of this peer's modules, and "
-              "nothing is encrypted: give all peers a key (--key FILE), or trust everybody on that "
-              "network",
+              "nothing is encrypted: give all peers a key (--key FILE), unless you trust everybody "
+              "on that network",
               transport->endpoint);
     pxi_notices_say (transport, PX_LOG_WARNING, text);
 }

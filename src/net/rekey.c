@@ -99,8 +99,8 @@ px_err pxi_rekey_serve (pxi_transport *transport, const pxi_keys *keys, char *wh
         served =
             find_inside (transport, keys->all[i].id) || listen_inside (transport, &keys->all[i]);
     if (!served)
-        return pxi_fail (PX_ESYSTEM, why, "%s: cannot let peers in: %s", transport->endpoint,
-                         zmq_strerror (errno));
+        return pxi_fail (PX_ESYSTEM, why, "%s: cannot accept connections from peers: %s",
+                         transport->endpoint, zmq_strerror (errno));
     set_ways (transport, keys);
     return PX_OK;
 }
@@ -174,8 +174,8 @@ px_err pxi_rekey_read (pxi_transport *transport, const char *path, pxi_keys *key
     if (err != PX_OK || !keys->all[0].exposed)
         return err;
     snprintf (text, sizeof text,
-              "key file %.200s: others than its owner can read it, and join the cluster with it: "
-              "chmod 600",
+              "key file %.200s: other users can read it, and join the cluster with it: run chmod "
+              "600 on it",
               path);
     pxi_notices_say (transport, PX_LOG_WARNING, text);
     return PX_OK;
@@ -193,7 +193,9 @@ static void say_changed (pxi_transport *transport, const char *path)
 {
     char text[PX_WHY_SIZE];
     const pxi_keys *keys = &transport->keys;
-    snprintf (text, sizeof text, "key file %.200s: this peer uses the key %.8s..., and accepts %u",
+    snprintf (text, sizeof text,
+              "key file %.200s: this peer uses the key %.8s..., and accepts connections with any "
+              "key in the file (%u in total)",
               path, keys->all[0].public_text, keys->n);
     pxi_notices_say (transport, PX_LOG_NOTICE, text);
 }
@@ -206,8 +208,9 @@ static px_err use (pxi_transport *transport, const pxi_keys *keys, char *why)
     err = pxi_stream_rekey (transport->stream, keys);
     if (err != PX_OK) {
         pxi_rekey_serve (transport, &transport->keys, NULL);
-        return pxi_fail (err, why, "%s: cannot use another key: %s", transport->endpoint,
-                         px_err_text (err));
+        return pxi_fail (err, why,
+                         "%s: cannot switch to the new key: %s; this peer keeps using the old key",
+                         transport->endpoint, px_err_text (err));
     }
     transport->keys = *keys;
     end_dealers (transport);
@@ -220,7 +223,7 @@ px_err pxi_transport_rekey (pxi_transport *transport, const char *path, char *wh
     pxi_keys keys;
     if (!transport->keys.n)
         return pxi_fail (PX_ECONFIG, why,
-                         "key file %s: this peer was started without a key: start it anew with one",
+                         "key file %s: this peer was started without a key: restart it to use one",
                          path);
     px_err err = pxi_rekey_read (transport, path, &keys, why);
     if (err != PX_OK)

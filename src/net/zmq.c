@@ -328,9 +328,10 @@ static void stream_gone (void *context, const pxi_address *address, pxi_link lin
     if (end == PXI_STREAM_NONSENSE)
         pxi_notices_nonsense (transport);
     else if (end == PXI_STREAM_STRANGER)
-        pxi_notices_refused (transport, PXI_REFUSED_STRANGER,
-                             "somebody connected and did not shake hands as peers of this cluster "
-                             "do: not a peer, or one without its key");
+        pxi_notices_refused (
+            transport, PXI_REFUSED_STRANGER,
+            "a client connected, but did not authenticate: it is not a peer, or lacks the key; if "
+            "it is one of your peers, give it this cluster's key file");
     pxi_wake_report (transport, address, link);
 }
 

@@ -10,7 +10,8 @@ px_err pxi_master_module (pxi_module **module, char *why)
 
 pxi_round_end pxi_master_run (px_peer *peer, pxi_module *module, pxi_round *round)
 {
-    pxi_format (round->why, sizeof round->why, "snapshots need an x86-64 CPU");
+    pxi_format (round->why, sizeof round->why,
+                "sending the program's memory to other hosts needs an x86-64 CPU");
     return PXI_ROUND_FAILED;
 }
 

@@ -208,15 +208,17 @@ uint64_t pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why
     struct rlimit limit;
     reap (capture);
     if (getrlimit (RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        of.obstacle =
-            "a snapshot needs large sparse files in memory: run it with 'ulimit -f unlimited'";
+        of.obstacle = "a snapshot of the program's memory needs large sparse files, but the file "
+                      "size is limited: run the program with 'ulimit -f unlimited'";
     if (!pxi_secrets_are_known ())
-        of.obstacle = "the cluster's keys cannot be removed from a snapshot: out of memory";
+        of.obstacle = "out of memory while removing the cluster's secret keys from a snapshot of "
+                      "the program's memory";
     const int error = of.obstacle ? 0 : start_child (&of);
     if (of.obstacle)
         pxi_fail (PX_ESTATE, why, "%s", of.obstacle);
     else if (error)
-        pxi_fail (PX_ESYSTEM, why, "cannot fork for a snapshot: %s", strerror (error));
+        pxi_fail (PX_ESYSTEM, why, "cannot fork to take a snapshot of the program's memory: %s",
+                  strerror (error));
     return capture->child ? capture->number : 0;
 }
 

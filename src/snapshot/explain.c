@@ -188,21 +188,24 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
     case PXI_STOP_WRITE:
         pxi_print (to, "changes ");
         return print_memory (to, stop->address, loop)
-                   ? "Correct the row length, or loop over the index that the items write"
-                   : "Declare that memory as an output or as scratch, or use a reduction";
+                   ? "Each item may write only its own output: correct the row length, or loop "
+                     "over the index that selects the output element"
+                   : "Declare that memory as an output of the loop or as scratch (temporary) "
+                     "memory, or use a reduction";
     case PXI_STOP_FREE:
         pxi_print (to, "frees ");
         print_memory (to, stop->address, loop);
-        return "Declare its container as an output, or resize and free it outside the loop";
+        return "Declare the container that owns this memory as an output, or resize and free it "
+               "outside the loop";
     case PXI_STOP_POINTER:
         pxi_print (to, "returns a pointer to memory that it has allocated");
-        return "Declare memory from before the loop as an output, or make its C++ owner "
-               "serializable";
+        return "Allocate the memory before the loop and declare it as an output, or make the C++ "
+               "object that owns it serializable";
     case PXI_STOP_EXCLUDED:
         if (stop->number == PXI_REGION_WITHHELD) {
             pxi_print (to, "reads the environment variable %.*s, which looks like a secret",
                        NAME_SIZE, stop->path);
-            return "To send it, read it before the loop";
+            return "To send its value to other hosts anyway, read it before the loop";
         }
         pxi_print (to, "uses %s memory at 0x%" PRIx64 ", which is not in the snapshot",
                    stop->number == PXI_REGION_SHARED ? "shared" : "excluded", stop->address);
@@ -240,7 +243,7 @@ void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *pe
     const size_t own = own_frame (&trace, loop);
     pxi_print (&to, "on %s, ", peer);
     if (trace.item >= trace.end)
-        pxi_print (&to, "the code between two items ");
+        pxi_print (&to, "code that runs between two items of the loop ");
     else if (trace.item == trace.end - 1)
         pxi_print (&to, "item %" PRId64 " ", trace.item);
     else

@@ -188,7 +188,9 @@ static px_err start (px_peer *peer, pxi_module *module, char *why)
     master->process = getpid ();
     master->idle_fd = -1;
     if (!open_master (master, module))
-        return pxi_fail (PX_ESYSTEM, why, "cannot prepare snapshots: %s", strerror (errno));
+        return pxi_fail (PX_ESYSTEM, why,
+                         "cannot prepare to take snapshots of the program's memory: %s",
+                         strerror (errno));
     options.numbers = &rest;
     options.n_numbers = 1;
     options.question_context = master->capture;
@@ -196,7 +198,8 @@ static px_err start (px_peer *peer, pxi_module *module, char *why)
     pxi_format (task, sizeof task, "%s.loops", module->name);
     px_err err = px_job_submit (peer, task, NULL, 0, &options, &master->job);
     if (err == PX_OK && (err = px_job_fd (master->job, &master->job_fd)) != PX_OK) {
-        pxi_fail (err, why, "cannot watch its job: %s", strerror (errno));
+        pxi_fail (err, why, "cannot create a file descriptor to wait for the other hosts: %s",
+                  strerror (errno));
         px_job_free (&master->job);
     }
     return err;
@@ -239,13 +242,16 @@ static pxi_round_end run_round (pxi_master *master, pxi_round *round)
         err = outcome.code;
     if (err == PX_OK)
         return end;
-    pxi_format (round->why, sizeof round->why, "its job has ended: %s", px_err_text (err));
+    pxi_format (round->why, sizeof round->why, "its items can no longer be sent to other hosts: %s",
+                px_err_text (err));
     return err == PX_ENOBODY ? PXI_ROUND_NOBODY : PXI_ROUND_FAILED;
 }
 
 pxi_round_end pxi_master_run (px_peer *peer, pxi_module *module, pxi_round *round)
 {
-    pxi_format (round->why, sizeof round->why, "the program's job for loops is not running");
+    pxi_format (round->why, sizeof round->why,
+                "its items can no longer be sent to other hosts, because the program's job has "
+                "failed or was cancelled: restart the program to use those hosts again");
     if (!module->master && start (peer, module, round->why) != PX_OK)
         return PXI_ROUND_FAILED;
     pxi_master *master = module->master;

@@ -145,10 +145,12 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
     *plan = (pxi_snapshot_plan){.loop = loop};
     if (dlsym (RTLD_DEFAULT, "__asan_init") || dlsym (RTLD_DEFAULT, "__tsan_init") ||
         dlsym (RTLD_DEFAULT, "__msan_init"))
-        return "a program with a sanitizer cannot run in a snapshot: build it without -fsanitize";
+        return "the memory of a program with a sanitizer cannot be sent to other hosts: build it "
+               "without -fsanitize";
     void *libc = dlopen (LIBC_SO, RTLD_LAZY | RTLD_NOLOAD);
     if (!libc)
-        return "a static program cannot run in a snapshot: link it with the shared C library";
+        return "the memory of a statically linked program cannot be sent to other hosts: link it "
+               "with the shared C library";
     for (const pxi_replacement *at = pxi_heap_replacements; at->name; at++)
         patch (plan, libc, at->name, at->function, 0);
     dlclose (libc);

@@ -159,9 +159,11 @@ static void take_result (pxi_branching *of, chunk *from, const pxi_chunk_result 
             return;
         run_chunk (of, from);
         if (loop->limit >= from->end)
-            stop (of, "an item or the serialization of its result throws an exception");
+            stop (of, "an item, or the serialization of its result, throws an exception that it "
+                      "does not throw on this host");
     } else if (result->outcome != PXI_CHUNK_DONE || !is_valid (loop, from, result)) {
-        stop (of, "items return a malformed result");
+        stop (of,
+              "items return a malformed result. Check the loop's body for writes out of bounds");
     } else if (!atomic_exchange (&from->is_taken, true) && from->begin < loop->limit) {
         apply (of, from, result);
     }
@@ -241,8 +243,8 @@ void pxi_branching_run (pxi_branching *of, px_task *root, px_task_fn *function)
     }
     if (err != PX_OK && of->end == PXI_ROUND_DONE && of->round->loop->limit == of->limit) {
         of->end = PXI_ROUND_FAILED;
-        pxi_format (of->round->why, sizeof of->round->why, "its branch failed: %s",
-                    px_err_text (err));
+        pxi_format (of->round->why, sizeof of->round->why,
+                    "running the loop's items as subtasks failed: %s", px_err_text (err));
     }
 }
 

@@ -211,8 +211,8 @@ static void give_up (call *of, char *why)
         return;
     at->has_warned = true;
     pxi_print_plain (why);
-    pxi_log (log, PX_LOG_WARNING, "loop", "the loop %s continues on this host only: %s", at->point,
-             why);
+    pxi_log (log, PX_LOG_WARNING, "loop", "the loop '%s' continues on this host only: %s",
+             at->point, why);
     pxi_log_deliver (log, PXI_LOG_DELIVER_NS);
 }
 
@@ -245,7 +245,8 @@ static void explain_local (call *of)
         return;
     loops->has_explained = true;
     pxi_log (pxi_agent_log (of->hosts->agent), PX_LOG_WARNING, "loop",
-             "the loop %s ran on this host only: its %.1f s do not pay for a snapshot of %.0f MB",
+             "the loop '%s' ran on this host only: it took %.1f s, which is too short to be worth "
+             "sending a snapshot of %.0f MB of the program's memory",
              of->site->point, loop_ns / 1e9, of->declined_bytes / 1e6);
     pxi_log_deliver (pxi_agent_log (of->hosts->agent), PXI_LOG_DELIVER_NS);
 }

@@ -163,8 +163,8 @@ static bool write_anew (pxi_journal *journal)
 static void give_up_file (pxi_journal *journal, const char *what)
 {
     pxi_log (journal->config.log, PX_LOG_WARNING, "journal",
-             "%s: %s: %s: all of it is written to a new file", journal->config.folder, what,
-             strerror (errno));
+             "%s: %s: %s; rewriting the journal to a new file. If this repeats, check the disk",
+             journal->config.folder, what, strerror (errno));
     pxi_records_close (&journal->records);
 }
 
@@ -179,12 +179,13 @@ static bool recover (pxi_journal *journal)
     journal->tried_ns = written ? 0 : now_ns;
     if (!written && !was_told)
         pxi_log (journal->config.log, PX_LOG_WARNING, "journal",
-                 "%s: cannot be written: %s: jobs go on, but a power cut may cost them. It is "
-                 "tried again every %u s",
+                 "%s: the journal cannot be written: %s; jobs continue, but may be lost in a power "
+                 "cut. Retrying every %u s; check the disk and its free space",
                  journal->config.folder, strerror (errno), (unsigned)(AGAIN_NS / PXI_SECOND));
     if (written && was_told)
         pxi_log (journal->config.log, PX_LOG_NOTICE, "journal",
-                 "%s: is written again, and complete", journal->config.folder);
+                 "%s: the journal can be written again, and no entries are missing from it",
+                 journal->config.folder);
     return written;
 }
 
@@ -201,7 +202,7 @@ bool pxi_journal_sync (pxi_journal *journal)
     if (journal->records && pxi_records_sync (journal->records) == PX_OK)
         return true;
     if (journal->records)
-        give_up_file (journal, "the disk may have lost parts");
+        give_up_file (journal, "the disk may have lost some of the data");
     return recover (journal);
 }
 
@@ -270,15 +271,16 @@ static px_err check_begin (const pxi_journal *journal, const pxi_record *record,
     if (said.kind != KIND_BEGIN)
         return PX_OK; /* it is damaged, and the rest may not be */
     if (said.version != PXI_JOURNAL_VERSION)
-        return pxi_fail (PX_EVERSION, why,
-                         "journal in %s: it has format %u, and this version reads %d: end its jobs "
-                         "with the %s version of peerexec, or choose another folder",
-                         journal->config.folder, (unsigned)said.version, PXI_JOURNAL_VERSION,
-                         said.version > PXI_JOURNAL_VERSION ? "newer" : "older");
+        return pxi_fail (
+            PX_EVERSION, why,
+            "journal in %s: it has format %u, but this version reads format %d: finish its jobs "
+            "with the %s version of peerexec, or choose another directory",
+            journal->config.folder, (unsigned)said.version, PXI_JOURNAL_VERSION,
+            said.version > PXI_JOURNAL_VERSION ? "newer" : "older");
     if (!is_ours (&journal->config, said.cluster))
         return pxi_fail (PX_ECONFIG, why,
-                         "journal in %s: it is of another cluster: choose another folder, or start "
-                         "this peer with the key of that cluster",
+                         "journal in %s: it belongs to another cluster: choose another directory, "
+                         "or start this peer with the key of that cluster",
                          journal->config.folder);
     return PX_OK;
 }
@@ -346,21 +348,22 @@ static void tell_what_was_lost (const pxi_journal *journal, bool is_readable)
     const char *folder = journal->config.folder;
     if (!is_readable)
         pxi_log (journal->config.log, PX_LOG_WARNING, "journal",
-                 "%s: its file is damaged at the beginning: the jobs in it are lost here, and "
-                 "other heirs may have them",
+                 "%s: the journal file is damaged at the beginning: this peer has lost the jobs in "
+                 "it, but other peers with replicas may still have them. Check the disk",
                  folder);
     if (journal->n_torn)
         pxi_log (journal->config.log, PX_LOG_NOTICE, "journal",
-                 "%s: the last %" PRIu64
-                 " bytes were not written to the end: nobody relied on them, and they are cut off",
+                 "%s: discarded an incomplete record of %" PRIu64
+                 " bytes at the end, which no job depends on",
                  folder, journal->n_torn);
     if (journal->n_damaged)
-        pxi_log (
-            journal->config.log, PX_LOG_WARNING, "journal",
-            "%s: %" PRIu64
-            " bytes are damaged: subtasks whose results were there run again%s. Check the disk",
-            folder, journal->n_damaged,
-            journal->n_without_root ? ", and a job whose root was there is lost here" : "");
+        pxi_log (journal->config.log, PX_LOG_WARNING, "journal",
+                 "%s: %" PRIu64 " bytes are damaged, so the subtasks whose results were stored in "
+                 "them run again%s. Check the disk",
+                 folder, journal->n_damaged,
+                 journal->n_without_root
+                     ? ", and this peer has lost a job whose top-level task was stored in them"
+                     : "");
 }
 
 /* List the numbers of all files, the newest first. Returns how many there are; at most `max` are listed. errno is 0
@@ -418,12 +421,12 @@ static px_err check_folder (const char *folder, char *why)
         return pxi_fail (PX_ESYSTEM, why, "journal: %s", strerror (ENAMETOOLONG));
     if (!pxi_folder_make (folder, FOLDER_MODE, PARENTS_MODE) || stat (folder, &status) != 0)
         return pxi_fail (PX_ESYSTEM, why, "journal in %s: %s", folder, strerror (errno));
-    const char *wrong = !S_ISDIR (status.st_mode) ? "it is no directory"
-                        : status.st_uid != geteuid ()
-                            ? "it belongs to another user: choose a folder of your own"
-                        : status.st_mode & 077
-                            ? "other users can read it: chmod go-rwx it, or choose another folder"
-                            : NULL;
+    const char *wrong =
+        !S_ISDIR (status.st_mode)     ? "it is not a directory"
+        : status.st_uid != geteuid () ? "it belongs to another user: choose a directory of your own"
+        : status.st_mode & 077
+            ? "other users can read it: run chmod go-rwx on it, or choose another directory"
+            : NULL;
     return wrong ? pxi_fail (PX_ECONFIG, why, "journal in %s: %s", folder, wrong) : PX_OK;
 }
 
@@ -441,12 +444,14 @@ static px_err lock (pxi_journal *journal, char *why)
     if (result == PXI_LOCK_DONE)
         return PX_OK;
     if (result == PXI_LOCK_BUSY)
-        return pxi_fail (PX_EAGAIN, why,
-                         "journal in %s: another peer uses it: each peer needs a folder of its own",
-                         journal->config.folder);
-    return pxi_fail (PX_ESYSTEM, why,
-                     "journal in %s: no file locks (%s): choose a directory on a local disk",
-                     journal->config.folder, strerror (errno));
+        return pxi_fail (
+            PX_EAGAIN, why,
+            "journal in %s: another peer uses it: each peer needs a directory of its own",
+            journal->config.folder);
+    return pxi_fail (
+        PX_ESYSTEM, why,
+        "journal in %s: cannot lock the journal (%s): choose a directory on a local disk",
+        journal->config.folder, strerror (errno));
 }
 
 px_err pxi_journal_open (const pxi_journal_config *config, pxi_journal **journal_p, char *why)

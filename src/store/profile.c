@@ -55,37 +55,38 @@ static const key_entry KEYS[] = {
     {SECTION_TOP, "date", TEXT_OF (pxi_profile, date), NULL},
     {SECTION_TOP, "module", TEXT_OF (pxi_profile, module), NULL},
     {SECTION_TOP, "digest", VALUE_DIGEST, PROFILE (digest), 65, 0, 0,
-     "of the module's file: other code, other numbers"},
+     "checksum of the program or module that was tuned"},
     {SECTION_TOP, "task", TEXT_OF (pxi_profile, task), NULL},
     {SECTION_TOP, "argument", TEXT_OF (pxi_profile, argument), NULL},
     {SECTION_TOP, "runs", VALUE_NUMBER, PROFILE (runs), 0, 0, PXI_PROFILE_RUNS_MAX,
-     "that it took to find out"},
+     "number of runs that were made for tuning"},
     {SECTION_CLUSTER, "slots-here", VALUE_NUMBER, offsetof (pxi_fingerprint, slots_here), 0, 1,
-     65535, "of the peer that submits"},
+     65535, "slots of the submitting peer"},
     {SECTION_CLUSTER, "link", VALUE_LINK, offsetof (pxi_fingerprint, link), 0, 0, 0,
-     "to the other peers: none, host, lan, metro or wan"},
+     "network to the other peers: none, host, lan, metro or wan"},
     {SECTION_CLASS, "peers", VALUE_NUMBER, offsetof (pxi_profile_class, peers), 0, 1, 1e6,
      "other peers"},
     {SECTION_CLASS, "slots", VALUE_NUMBER, offsetof (pxi_profile_class, slots), 0, 1, 65535,
-     "of each"},
+     "slots of each peer"},
     {SECTION_CLASS, "device", TEXT_OF (pxi_profile_class, device),
-     "cpu, or opencl beside the slots"},
+     "cpu, or opencl if the peers also have devices"},
     {SECTION_CLASS, "link", VALUE_LINK, offsetof (pxi_profile_class, link), 0, 0, 0, NULL},
     {SECTION_CLASS, "speed", VALUE_NUMBER, offsetof (pxi_profile_class, speed_percent), 0, 0, 1e6,
-     "of a slot, in % of one here; 0 = not known"},
+     "speed of a slot, in % of a local one; 0 = unknown"},
     {SECTION_POINT, "name", TEXT_OF (pxi_profile_point, name), NULL},
     {SECTION_POINT, "number", VALUE_NUMBER, offsetof (pxi_profile_point, number), 0, 0, 65535,
-     "most remote workers of one branch; 0 = never leave the peer"},
+     "maximum number of remote workers for this loop; 0 = run only locally"},
     {SECTION_POINT, "default", VALUE_NUMBER, offsetof (pxi_profile_point, standard), 0, 0, 65535,
-     "without this profile"},
+     "value that is used without this profile"},
     {SECTION_GRAIN, "name", TEXT_OF (pxi_profile_point, name), NULL},
     {SECTION_GRAIN, "number", VALUE_NUMBER, offsetof (pxi_profile_point, number), 0, 1,
-     PX_TUNABLE_MAX, "what the program is told when it asks for it"},
+     PX_TUNABLE_MAX, "value that px_tunable () returns for this name"},
     {SECTION_GRAIN, "default", VALUE_NUMBER, offsetof (pxi_profile_point, standard), 0, 1,
-     PX_TUNABLE_MAX, "without this profile"},
-    {SECTION_GAIN, "makespan-s", VALUE_REAL, PROFILE (makespan_s), 0, 0, 1e9, "with these numbers"},
+     PX_TUNABLE_MAX, "value that is used without this profile"},
+    {SECTION_GAIN, "makespan-s", VALUE_REAL, PROFILE (makespan_s), 0, 0, 1e9,
+     "elapsed time of the job with this profile"},
     {SECTION_GAIN, "percent", VALUE_REAL, PROFILE (gain), 0, -1e6, 100,
-     "of the default's makespan saved"},
+     "elapsed time saved by this profile, in %"},
     {SECTION_GAIN, "low", VALUE_REAL, PROFILE (gain_low), 0, -1e6, 100, "95 % interval"},
     {SECTION_GAIN, "high", VALUE_REAL, PROFILE (gain_high), 0, -1e6, 100, NULL},
 };
@@ -153,7 +154,7 @@ static px_err set_number (profile_reader *reader, const key_entry *key, const ch
                                              strspn (value, "0123456789") == strlen (value));
     if (end == value || *end || errno || !isfinite (number) || !whole || number < key->low ||
         number > key->high) {
-        pxi_format (reason, sizeof reason, "want a %snumber from %.0f to %.0f",
+        pxi_format (reason, sizeof reason, "expected a %snumber from %.0f to %.0f",
                     key->kind == VALUE_REAL ? "" : "whole ", key->low, key->high);
         return fail_here (reader, key->name, reason);
     }
@@ -172,7 +173,7 @@ static px_err set_link (profile_reader *reader, const key_entry *key, const char
             return PX_OK;
         }
     }
-    return fail_here (reader, key->name, "want none, host, lan, metro or wan");
+    return fail_here (reader, key->name, "expected none, host, lan, metro or wan");
 }
 
 static px_err set_text (profile_reader *reader, const key_entry *key, const char *value)
@@ -180,7 +181,7 @@ static px_err set_text (profile_reader *reader, const key_entry *key, const char
     size_t length = strlen (value);
     bool is_digest = key->kind == VALUE_DIGEST;
     if (is_digest && (length != key->size - 1 || strspn (value, "0123456789abcdef") != length))
-        return fail_here (reader, key->name, "want 64 hexadecimal digits");
+        return fail_here (reader, key->name, "expected 64 hexadecimal digits");
     if (length >= key->size)
         return fail_here (reader, key->name, "is too long");
     if (!length && strcmp (key->name, "argument"))
@@ -195,7 +196,7 @@ static px_err set_key (profile_reader *reader, const char *name, const char *val
     while (at < N_KEYS && (KEYS[at].section != reader->section || strcmp (KEYS[at].name, name)))
         at++;
     if (at == N_KEYS)
-        return fail_here (reader, name, "no such key here");
+        return fail_here (reader, name, "no such key in this section");
     if (reader->seen & 1u << at)
         return fail_here (reader, name, "given twice");
     reader->seen |= 1u << at;
@@ -258,8 +259,9 @@ static px_err begin_section (profile_reader *reader, const char *name)
     if (err != PX_OK)
         return err;
     if (section == N_SECTIONS)
-        return fail_here (reader, name,
-                          "want key = value, or cluster, class, point, grain or gain");
+        return fail_here (
+            reader, name,
+            "expected key = value, or a section name: cluster, class, point, grain or gain");
     if (!is_many ((section_kind)section) && reader->seen_sections[section])
         return fail_here (reader, name, "given twice");
     reader->seen_sections[section] = true;
@@ -267,7 +269,7 @@ static px_err begin_section (profile_reader *reader, const char *name)
     reader->section_line = reader->line;
     reader->seen = 0;
     reader->base = room_for (reader, reader->section);
-    return reader->base ? PX_OK : fail_here (reader, name, "too many of them");
+    return reader->base ? PX_OK : fail_here (reader, name, "too many sections of this kind");
 }
 
 static px_err take_line (profile_reader *reader, char *line)
@@ -283,16 +285,17 @@ static px_err take_line (profile_reader *reader, char *line)
     char *hash = strchr (text, '#');
     if (!equals || (hash && hash < equals)) {
         text[strcspn (text, "#")] = 0;
-        return indent ? fail_here (reader, trim (text), "want key = value")
+        return indent ? fail_here (reader, trim (text), "expected key = value")
                       : begin_section (reader, trim (text));
     }
     *equals = 0;
     char *name = trim (text), *value = take_value (equals + 1);
     if (indent != (reader->section ? INDENT : 0))
         return fail_here (reader, name,
-                          reader->section ? "keys of a section are indented by 4 spaces"
-                                          : "is indented, and in no section");
-    return value ? set_key (reader, name, value) : fail_here (reader, name, "a quote has no end");
+                          reader->section ? "the keys of a section must be indented by 4 spaces"
+                                          : "this key is indented, but no section has begun");
+    return value ? set_key (reader, name, value)
+                 : fail_here (reader, name, "a quote is not closed");
 }
 
 static px_err check_whole (profile_reader *reader)
@@ -306,8 +309,8 @@ static px_err check_whole (profile_reader *reader)
     for (uint32_t i = 0; err == PX_OK && i < profile->n_points; i++) {
         for (uint32_t j = 0; err == PX_OK && j < i; j++) {
             if (!strcmp (profile->points[i].name, profile->points[j].name))
-                err =
-                    fail_here (reader, profile->points[i].name, "this branch point is given twice");
+                err = fail_here (reader, profile->points[i].name,
+                                 "this loop (branch point) is given twice");
         }
     }
     return err;

@@ -25,7 +25,7 @@ px_err pxi_profile_read (const char *path, pxi_profile *profile, char why[PX_WHY
     pxi_text text;
     px_err err = pxi_text_read (path, PXI_PROFILE_SIZE_MAX, &text, reason);
     if (err == PX_OK && !text.size)
-        err = pxi_fail (PX_ECONFIG, reason, "is empty: not a profile");
+        err = pxi_fail (PX_ECONFIG, reason, "is empty, so it is not a tuning profile");
     if (err == PX_OK)
         err = pxi_profile_parse (text.bytes, text.size, profile, reason);
     if (err != PX_OK)
@@ -78,7 +78,10 @@ static px_err add_file (pxi_profiles *profiles, const char *directory, const cha
 static px_err make_room (pxi_profiles *profiles, const char *path, int n, char *why)
 {
     if (n > PXI_PROFILES_MAX)
-        return pxi_fail (PX_EFULL, why, "%s: more than %d profiles", path, PXI_PROFILES_MAX);
+        return pxi_fail (PX_EFULL, why,
+                         "%s: has too many tuning profiles: the limit is %d; delete those that you "
+                         "no longer need",
+                         path, PXI_PROFILES_MAX);
     profiles->files = n ? malloc ((size_t)n * sizeof *profiles->files) : NULL;
     return n && !profiles->files ? pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM)) : PX_OK;
 }

@@ -201,7 +201,7 @@ px_err pxi_records_open (const char *path, const char *kind, pxi_records_use use
                      err == PX_EAGAIN ? "another process writes to it"
                      : err == PX_EVERSION
                          ? "written by another version, or on a host with another byte order"
-                     : err == PX_EMALFORMED ? "damaged, or of another kind"
+                     : err == PX_EMALFORMED ? "damaged, or not the expected kind of file"
                      : error == EPERM       ? "belongs to another user, or others can write to it"
                                             : strerror (error));
 }

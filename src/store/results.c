@@ -246,7 +246,8 @@ px_err pxi_results_open (const pxi_results_config *config, pxi_results **results
     int result = pxi_background_start (&results->thread, run, results);
     if (result) {
         results_free (results);
-        return pxi_fail (PX_ESYSTEM, why, "results cannot be kept: cannot start a thread: %s",
+        return pxi_fail (PX_ESYSTEM, why,
+                         "cannot store memoized results: cannot start a thread: %s",
                          strerror (result));
     }
     *results_p = results;

@@ -184,10 +184,11 @@ static void read_new (pxi_shelf *shelf, int file)
         take_entry (shelf, file, &record);
     damaged = pxi_records_damaged (of->records) - damaged;
     if (damaged)
-        pxi_log (shelf->config->log, PX_LOG_WARNING, "results",
-                 "%" PRIu64 " bytes of %s/results-%010" PRIu64
-                 " are damaged: the results there are computed again",
-                 damaged, shelf->config->folder, of->number);
+        pxi_log (
+            shelf->config->log, PX_LOG_WARNING, "results",
+            "%" PRIu64 " bytes of %s/results-%010" PRIu64
+            " are damaged: the results that were stored in them are computed again. Check the disk",
+            damaged, shelf->config->folder, of->number);
 }
 
 /* Return the place of the file with this number, or of none, or -1. */
@@ -227,7 +228,7 @@ static void open_file (pxi_shelf *shelf, uint64_t number)
     if (pxi_records_open (path, KIND, PXI_RECORDS_READ, shelf->config->disk, &of->records, why) !=
         PX_OK)
         pxi_log (shelf->config->log, PX_LOG_WARNING, "results",
-                 "%s: its results are computed again", why);
+                 "%s: the results that were cached in this file will be computed again", why);
 }
 
 static void close_file (pxi_shelf *shelf, int file)
@@ -509,7 +510,8 @@ static void tell (pxi_shelf *shelf, int error)
 {
     if (error && error != shelf->told_errno)
         pxi_log (shelf->config->log, PX_LOG_WARNING, "results",
-                 "new results cannot be kept in %s: %s", shelf->config->folder, strerror (error));
+                 "cannot store new memoized results in %s: %s", shelf->config->folder,
+                 strerror (error));
     shelf->told_errno = error;
 }
 
@@ -601,25 +603,26 @@ static px_err check_folder (const char *folder, char *why)
 {
     struct stat status;
     if (!pxi_folder_make (folder, FOLDER_MODE, FOLDER_MODE) || stat (folder, &status) != 0)
-        return pxi_fail (PX_ESYSTEM, why, "results cannot be kept in %s: %s", folder,
+        return pxi_fail (PX_ESYSTEM, why, "cannot store memoized results in %s: %s", folder,
                          strerror (errno));
-    const char *wrong = !S_ISDIR (status.st_mode)     ? "it is no directory"
-                        : status.st_uid != geteuid () ? "it belongs to another user"
-                        : status.st_mode & (S_IWGRP | S_IWOTH)
-                            ? "other users can write to it (chmod go-w)"
-                        : access (folder, R_OK | X_OK) != 0 ? strerror (errno)
-                                                            : NULL;
-    return wrong ? pxi_fail (PX_ESYSTEM, why, "results cannot be kept in %s: %s", folder, wrong)
+    const char *wrong =
+        !S_ISDIR (status.st_mode)     ? "it is not a directory"
+        : status.st_uid != geteuid () ? "it belongs to another user: choose a directory of your own"
+        : status.st_mode & (S_IWGRP | S_IWOTH) ? "other users can write to it: run chmod go-w on it"
+        : access (folder, R_OK | X_OK) != 0    ? strerror (errno)
+                                               : NULL;
+    return wrong ? pxi_fail (PX_ESYSTEM, why, "cannot store memoized results in %s: %s", folder,
+                             wrong)
                  : PX_OK;
 }
 
 px_err pxi_shelf_open (pxi_shelf *shelf, const pxi_results_config *config, char *why)
 {
     *shelf = (pxi_shelf){.config = config, .writer = -1};
-    px_err err =
-        strlen (config->folder) < PATH_MAX
-            ? check_folder (config->folder, why)
-            : pxi_fail (PX_ESYSTEM, why, "results cannot be kept: %s", strerror (ENAMETOOLONG));
+    px_err err = strlen (config->folder) < PATH_MAX
+                     ? check_folder (config->folder, why)
+                     : pxi_fail (PX_ESYSTEM, why, "cannot store memoized results: %s",
+                                 strerror (ENAMETOOLONG));
     if (err != PX_OK)
         return err;
     pthread_mutex_init (&shelf->lock, NULL);

@@ -496,18 +496,18 @@ static px_err check_header (const uint8_t *data, size_t size, char *why)
 {
     uint16_t version;
     if (size > PXI_ENVELOPE_SIZE_MAX)
-        return pxi_fail (PX_ETOOBIG, why, "an envelope of %zu bytes: the limit is %d", size,
+        return pxi_fail (PX_ETOOBIG, why, "its envelope has %zu bytes, but the limit is %d", size,
                          PXI_ENVELOPE_SIZE_MAX);
     if (size < PXI_WIRE_HEADER_SIZE)
-        return pxi_fail (PX_EMALFORMED, why, "an envelope of %zu bytes is cut short", size);
+        return pxi_fail (PX_EMALFORMED, why, "its envelope is truncated after %zu bytes", size);
     if (!read_version (data, size, &version))
-        return pxi_fail (PX_EMALFORMED, why, "does not begin as an envelope of peerexec does");
+        return pxi_fail (PX_EMALFORMED, why, "it does not begin with a peerexec header");
     if (version == PXI_WIRE_REFUSAL)
-        return pxi_fail (PX_EMALFORMED, why, "is a refusal of what this peer has not sent");
+        return pxi_fail (PX_EMALFORMED, why, "it rejects a message that this peer has not sent");
     if (version != PXI_WIRE_VERSION)
         return pxi_fail (PX_EVERSION, why,
-                         "speaks version %u of the protocol, this peer speaks version %d", version,
-                         PXI_WIRE_VERSION);
+                         "the sender uses protocol version %u, but this peer uses version %d",
+                         version, PXI_WIRE_VERSION);
     return PX_OK;
 }
 
@@ -517,12 +517,12 @@ static px_err unpack (pxi_arena *arena, const uint8_t *data, size_t size, envelo
     if (arena->out_of_memory)
         return pxi_fail (PX_ENOMEM, why, "out of memory");
     if (arena->over_cap)
-        return pxi_fail (PX_EMALFORMED, why, "unpacks to more than %d bytes", UNPACK_MAX);
+        return pxi_fail (PX_EMALFORMED, why, "it unpacks to more than %d bytes", UNPACK_MAX);
     if (!*in)
-        return pxi_fail (PX_EMALFORMED, why, "is not a protobuf message of the schema");
+        return pxi_fail (PX_EMALFORMED, why, "it does not match peerexec's protobuf schema");
     /* A later copy of field 1 replaces the first one. */
     if ((*in)->version != (PXI_WIRE_MAGIC | PXI_WIRE_VERSION))
-        return pxi_fail (PX_EMALFORMED, why, "states its version twice");
+        return pxi_fail (PX_EMALFORMED, why, "it states its protocol version twice");
     return PX_OK;
 }
 
@@ -553,35 +553,37 @@ static px_err check_plain (const pxi_message *message, uint32_t needs, char *why
     CHECK (message->from != 0, "the sender's id is 0");
     CHECK (message->from_incarnation != 0, "the sender's incarnation is 0");
     CHECK (!(needs & F_TO) || message->to != 0, "the receiver's id is 0");
-    CHECK (!(needs & F_PROBE) || message->probe != 0, "probe is 0");
-    CHECK (!(needs & F_LEASE) || message->lease != 0, "lease is 0");
-    CHECK (!(needs & F_JOB) || message->job.origin != 0, "job origin is 0");
-    CHECK (!(needs & F_SLOTS) || message->n_slots != 0, "n_slots is 0");
-    CHECK (!(needs & F_ERR) || message->err != 0, "err is 0");
-    CHECK (!(needs & F_MODULE) || message->module != 0, "module is 0");
-    CHECK (!(needs & F_SHARED) || message->shared.size_bytes != 0, "a shared input of 0 bytes");
-    CHECK (message->n_slots <= PXI_SLOTS_MAX, "n_slots is %u, over %d", message->n_slots,
-           PXI_SLOTS_MAX);
-    CHECK (message->duration_ns <= duration_max_ns (message->kind), "duration_ns is over %s",
+    CHECK (!(needs & F_PROBE) || message->probe != 0, "its field probe is 0");
+    CHECK (!(needs & F_LEASE) || message->lease != 0, "its field lease is 0");
+    CHECK (!(needs & F_JOB) || message->job.origin != 0, "the id of the job's submitter is 0");
+    CHECK (!(needs & F_SLOTS) || message->n_slots != 0, "its field n_slots is 0");
+    CHECK (!(needs & F_ERR) || message->err != 0, "its field err is 0");
+    CHECK (!(needs & F_MODULE) || message->module != 0, "its field module is 0");
+    CHECK (!(needs & F_SHARED) || message->shared.size_bytes != 0,
+           "it refers to broadcast data of 0 bytes");
+    CHECK (message->n_slots <= PXI_SLOTS_MAX, "its field n_slots is %u, but the limit is %d",
+           message->n_slots, PXI_SLOTS_MAX);
+    CHECK (message->duration_ns <= duration_max_ns (message->kind),
+           "its field duration_ns is over %s",
            duration_max_ns (message->kind) == JOB_MAX_NS ? "a year" : "an hour");
-    CHECK (pxi_err_is_known ((px_err)message->err), "err %u is not known", message->err);
-    CHECK (message->device <= PXI_DEVICES_MAX, "device is %u, over %d", message->device,
-           PXI_DEVICES_MAX);
+    CHECK (pxi_err_is_known ((px_err)message->err), "its error code %u is not known", message->err);
+    CHECK (message->device <= PXI_DEVICES_MAX, "its field device is %u, but the limit is %d",
+           message->device, PXI_DEVICES_MAX);
     CHECK (message->device_class <= DEVICE_CLASS_MAX, "device class %u is not known",
            message->device_class);
     CHECK (message->for_device ||
                (message->task == 0 && message->n_items == 0 && !message->needs_device),
-           "a message about slots names a task");
-    CHECK (message->fixed_ns <= DURATION_MAX_NS, "fixed_ns is over an hour");
-    CHECK (message->queue_ns <= DURATION_MAX_NS, "queue_ns is over an hour");
+           "it has fields for an OpenCL device, but for_device is not set");
+    CHECK (message->fixed_ns <= DURATION_MAX_NS, "its field fixed_ns is over an hour");
+    CHECK (message->queue_ns <= DURATION_MAX_NS, "its field queue_ns is over an hour");
     return PX_OK;
 }
 
 static px_err check_device_probe (const pxi_message *message, char *why)
 {
-    CHECK (!message->for_device || message->n_items != 0, "a probe for a device and 0 items");
+    CHECK (!message->for_device || message->n_items != 0, "a probe for a device asks for 0 items");
     CHECK (!message->for_device || (!message->has_inline && !message->reserve),
-           "a probe for a device carries attempts, or asks for a reservation");
+           "a probe for a device carries subtasks, or asks for a reservation");
     return PX_OK;
 }
 
@@ -590,27 +592,30 @@ static px_err check_device_offer (const pxi_message *message, char *why)
     if (!message->device) {
         CHECK (message->device_class == 0 && message->memory_bytes == 0 && message->fixed_ns == 0 &&
                    message->item_cost == 0 && message->queue_ns == 0,
-               "an offer of slots tells of a device");
+               "an offer of CPU slots has fields for an OpenCL device");
         return PX_OK;
     }
     CHECK (message->probe != 0 && message->lease != 0 && !message->accepted,
-           "an offer of a device that answers no probe, or without a lease");
-    CHECK (message->n_slots <= PXI_DEVICE_SLOTS_MAX, "an offer of %u slots of a device, over %d",
-           message->n_slots, PXI_DEVICE_SLOTS_MAX);
-    CHECK (message->item_cost != 0 || message->fixed_ns == 0, "half a speed");
+           "it offers a device without a probe id or a lease id");
+    CHECK (message->n_slots <= PXI_DEVICE_SLOTS_MAX,
+           "it contains an offer of %u slots of a device, but the limit is %d", message->n_slots,
+           PXI_DEVICE_SLOTS_MAX);
+    CHECK (message->item_cost != 0 || message->fixed_ns == 0,
+           "its field fixed_ns is set, but its field item_cost is 0");
     return PX_OK;
 }
 
 static px_err check_known (const pxi_message *message, char *why)
 {
     if (!message->accepted) {
-        CHECK (message->file_bytes == 0, "the size of a result that does not come");
+        CHECK (message->file_bytes == 0, "it gives the size of a result, but has no result");
         return PX_OK;
     }
-    CHECK (message->n_requests == 1 && message->requests[0].word == PXI_REQUEST_KNOWN,
-           "a result that comes with %u requests, or with one that is not known",
-           message->n_requests);
-    CHECK (message->file_bytes <= UINT32_MAX, "a result of %llu bytes",
+    CHECK (
+        message->n_requests == 1 && message->requests[0].word == PXI_REQUEST_KNOWN,
+        "it contains a cached result with %u requests, but needs exactly one, marked as answered",
+        message->n_requests);
+    CHECK (message->file_bytes <= UINT32_MAX, "a result of %llu bytes is too large",
            (unsigned long long)message->file_bytes);
     return PX_OK;
 }
@@ -619,12 +624,12 @@ static px_err check_data (const pxi_message *message, char *why)
 {
     const px_data *data = &message->data;
     CHECK (message->word >= 1 && message->word <= PXI_DATA_WORD_LAST,
-           "word %u about data is not known", message->word);
+           "it contains an unknown data operation %u", message->word);
     CHECK (message->accepted == (message->word == PXI_DATA_PART),
-           "bytes with word %u about data, or a part without", message->word);
+           "data operation %u has unexpected bytes, or lacks them", message->word);
     CHECK ((message->err != 0) == (message->word == PXI_DATA_GONE),
-           "err is %u with word %u about data", message->err, message->word);
-    CHECK (pxi_data_is_within_result (data), "a part that does not lie within its data");
+           "its field err is %u with data operation %u", message->err, message->word);
+    CHECK (pxi_data_is_within_result (data), "a data reference points outside its result");
     return PX_OK;
 }
 
@@ -638,22 +643,24 @@ static px_err check_kind (const pxi_message *message, char *why)
                                              : PX_OK);
     if (message->kind == PXI_OFFER)
         CHECK ((message->lease != 0) == (message->n_slots != 0),
-               "an offer of %u slots with%s lease", message->n_slots,
+               "it contains an offer of %u slots with%s lease", message->n_slots,
                message->lease ? " a" : "out");
     if (message->kind == PXI_INHERIT)
-        CHECK (message->n_attempts <= 1, "an heir gets %u roots", message->n_attempts);
+        CHECK (message->n_attempts <= 1, "it contains %u top-level tasks for one replica of a job",
+               message->n_attempts);
     if (message->kind == PXI_DECLINE)
         CHECK (message->lease != 0 || message->probe != 0 || message->device != 0,
-               "declines nothing");
+               "it is a refusal, but does not say what it refuses");
     if (message->kind == PXI_PROBE)
         CHECK (message->has_inline == (message->n_attempts > 0),
-               "a probe with has_inline %d carries %u attempts", message->has_inline,
+               "a probe's field has_inline is %d, but it carries %u subtasks", message->has_inline,
                message->n_attempts);
     if (message->kind == PXI_PROGRAM && message->accepted)
-        CHECK (message->offset < message->file_bytes, "a part at %llu of a program of %llu bytes",
+        CHECK (message->offset < message->file_bytes,
+               "it contains a part at offset %llu of a program that has only %llu bytes",
                (unsigned long long)message->offset, (unsigned long long)message->file_bytes);
     for (uint32_t i = 0; message->kind == PXI_PROBE && i < message->n_attempts; i++)
-        CHECK (message->attempts[i].device == 0, "an attempt for a device rides in a probe");
+        CHECK (message->attempts[i].device == 0, "a probe carries a subtask for an OpenCL device");
     return PX_OK;
 }
 
@@ -663,8 +670,9 @@ static px_err check_kind (const pxi_message *message, char *why)
 static px_err take_text (const ProtobufCBinaryData *in, char *text, size_t size, const char *what,
                          char *why)
 {
-    CHECK (in->len < size, "%s of %zu bytes, over %zu", what, in->len, size - 1);
-    CHECK (pxi_text_valid (in->data, in->len), "%s that is not printable UTF-8", what);
+    CHECK (in->len < size, "it contains %s of %zu bytes, but the limit is %zu", what, in->len,
+           size - 1);
+    CHECK (pxi_text_valid (in->data, in->len), "it contains %s that is not printable UTF-8", what);
     if (in->len)
         memcpy (text, in->data, in->len);
     return PX_OK;
@@ -687,13 +695,16 @@ static px_err take_address (const Pxi__Wire__PeerRecord *in, pxi_address *addres
 
 static px_err take_record (const Pxi__Wire__PeerRecord *in, pxi_peer_record *record, char *why)
 {
-    CHECK (in->id != 0, "a peer record with id 0");
-    CHECK (in->incarnation != 0, "a peer record with incarnation 0");
-    CHECK (in->slots <= PXI_SLOTS_MAX, "a peer record with %u slots, over %d", in->slots,
+    CHECK (in->id != 0, "it contains a peer record with id 0");
+    CHECK (in->incarnation != 0, "it contains a peer record with incarnation 0");
+    CHECK (in->slots <= PXI_SLOTS_MAX,
+           "it contains a peer record with %u slots, but the limit is %d", in->slots,
            PXI_SLOTS_MAX);
-    CHECK (in->flags <= UINT16_MAX, "a peer record with flags 0x%x", in->flags);
-    CHECK (in->n_modules <= PXI_PEER_MODULES_MAX, "a peer record with %zu modules, over %d",
-           in->n_modules, PXI_PEER_MODULES_MAX);
+    CHECK (in->flags <= UINT16_MAX, "it contains a peer record with the invalid flags 0x%x",
+           in->flags);
+    CHECK (in->n_modules <= PXI_PEER_MODULES_MAX,
+           "it contains a peer record with %zu modules, but the limit is %d", in->n_modules,
+           PXI_PEER_MODULES_MAX);
     TRY (take_text (&in->name, record->name, sizeof record->name, "a name", why));
 #define TAKE_RECORD(field) record->field = (__typeof__ (record->field))in->field;
     RECORD_FIELDS (TAKE_RECORD)
@@ -714,8 +725,8 @@ static px_err take_record (const Pxi__Wire__PeerRecord *in, pxi_peer_record *rec
 static px_err take_records (const envelope *in, pxi_decoded *decoded, char *why)
 {
     const pxi_message *message = &decoded->message;
-    CHECK (in->n_records >= 1 && in->n_records <= PXI_RECORDS_MAX, "%zu peer records, not 1 to %d",
-           in->n_records, PXI_RECORDS_MAX);
+    CHECK (in->n_records >= 1 && in->n_records <= PXI_RECORDS_MAX,
+           "it contains %zu peer records, not 1 to %d", in->n_records, PXI_RECORDS_MAX);
     MAKE_ARRAY (pxi_peer_record, records, in->n_records);
     for (size_t i = 0; i < in->n_records; i++)
         TRY (take_record (in->records[i], &records[i], why));
@@ -728,10 +739,12 @@ static px_err take_resources (const Pxi__Wire__Resources *in, pxi_resources *res
 {
     if (!in)
         return PX_OK;
-    CHECK (in->cpus <= UINT16_MAX, "resources with %u CPUs, over %d", in->cpus, UINT16_MAX);
-    CHECK (in->gpus <= UINT8_MAX && in->pinned_gpu <= UINT8_MAX, "resources with over %d GPUs",
-           UINT8_MAX);
-    CHECK (in->cpus || !(in->memory_mib || in->gpus || in->pinned_gpu), "resources without a CPU");
+    CHECK (in->cpus <= UINT16_MAX, "it contains resources with %u CPUs, but the limit is %d",
+           in->cpus, UINT16_MAX);
+    CHECK (in->gpus <= UINT8_MAX && in->pinned_gpu <= UINT8_MAX,
+           "it contains resources with over %d GPUs", UINT8_MAX);
+    CHECK (in->cpus || !(in->memory_mib || in->gpus || in->pinned_gpu),
+           "it requests memory or GPUs, but no CPU");
     *resources = (pxi_resources){in->memory_mib, (uint16_t)in->cpus, (uint8_t)in->gpus,
                                  (uint8_t)in->pinned_gpu, (uint8_t)in->flags};
     return PX_OK;
@@ -744,11 +757,11 @@ static px_err take_demands (const envelope *in, pxi_decoded *decoded, char *why)
         return take_resources (in->resources, &message->resources, why);
     if (!has_demands (message->kind) || !in->n_demands)
         return PX_OK;
-    CHECK (in->n_demands <= PXI_DEMANDS_MAX, "%zu demands, over %d", in->n_demands,
-           PXI_DEMANDS_MAX);
+    CHECK (in->n_demands <= PXI_DEMANDS_MAX,
+           "it contains %zu resource demands, but the limit is %d", in->n_demands, PXI_DEMANDS_MAX);
     for (size_t i = 0; i < in->n_demands; i++) {
         const Pxi__Wire__Resources *one = in->demands[i];
-        CHECK (one->cpus && one->count, "a demand for nothing");
+        CHECK (one->cpus && one->count, "it contains a resource demand that requests nothing");
         decoded->demands[i] = (pxi_demand){.count = (uint16_t)at_most (UINT16_MAX, one->count),
                                            .may_drain = one->may_drain,
                                            .is_overdue = one->is_overdue};
@@ -761,31 +774,34 @@ static px_err take_demands (const envelope *in, pxi_decoded *decoded, char *why)
 
 static px_err take_attempt (const Pxi__Wire__Attempt *in, pxi_attempt *attempt, char *why)
 {
-    CHECK (in->subtask != 0, "an attempt with subtask 0");
-    CHECK (in->attempt != 0, "an attempt with number 0: attempts count from 1");
-    CHECK (in->job_origin != 0, "an attempt with job origin 0");
+    CHECK (in->subtask != 0, "it contains a subtask whose id is 0");
+    CHECK (in->attempt != 0, "it contains an attempt with number 0: attempts count from 1");
+    CHECK (in->job_origin != 0, "it contains a subtask whose submitter's id is 0");
     CHECK (in->shared_size != 0 || (in->shared_high == 0 && in->shared_low == 0),
-           "an attempt with a shared input of 0 bytes");
-    CHECK (in->device <= PXI_DEVICES_MAX, "an attempt on device %u, over %d", in->device,
-           PXI_DEVICES_MAX);
-    CHECK (in->device == 0 || in->n_items != 0, "an attempt of 0 items on a device");
-    CHECK (in->verify_ppm <= 1000000, "an attempt of whose subtasks %u ppm are repeated",
-           in->verify_ppm);
-    CHECK (in->stays <= PXI_STAYS_RECEIPT, "an attempt with stays %u", in->stays);
+           "a subtask refers to broadcast data of 0 bytes");
+    CHECK (in->device <= PXI_DEVICES_MAX,
+           "it contains an attempt on device %u, but the limit is %d", in->device, PXI_DEVICES_MAX);
+    CHECK (in->device == 0 || in->n_items != 0, "a subtask for an OpenCL device has 0 work items");
+    CHECK (in->verify_ppm <= 1000000,
+           "it contains an attempt with an invalid verification rate of %u ppm", in->verify_ppm);
+    CHECK (in->stays <= PXI_STAYS_RECEIPT,
+           "an attempt has the invalid value %u in the field 'stays'", in->stays);
     CHECK (in->n_data <= in->size_bytes / sizeof (px_data),
-           "an attempt that names %u data in %u bytes", in->n_data, in->size_bytes);
+           "it contains an attempt with %u data references in %u bytes", in->n_data,
+           in->size_bytes);
 #define TAKE_ATTEMPT(field, member) attempt->member = (__typeof__ (attempt->member))in->field;
     ATTEMPT_FIELDS (TAKE_ATTEMPT)
     CHECK (!in->device || !in->resources || !in->resources->cpus,
-           "an attempt with resources on a device");
+           "a subtask for an OpenCL device also requests CPUs");
     return take_resources (in->resources, &attempt->resources, why);
 }
 
 static px_err take_attempts (const envelope *in, uint32_t needs, pxi_decoded *decoded, char *why)
 {
     uint32_t most = attempts_max ((pxi_message_kind)in->kind);
-    CHECK (in->n_attempts <= most, "%zu attempts, over %u", in->n_attempts, most);
-    CHECK (!(needs & F_ATTEMPTS) || in->n_attempts > 0, "no attempts");
+    CHECK (in->n_attempts <= most, "it contains %zu attempts, but the limit is %u", in->n_attempts,
+           most);
+    CHECK (!(needs & F_ATTEMPTS) || in->n_attempts > 0, "it contains no attempts");
     MAKE_ARRAY (pxi_attempt, attempts, in->n_attempts);
     for (size_t i = 0; i < in->n_attempts; i++)
         TRY (take_attempt (in->attempts[i], &attempts[i], why));
@@ -794,20 +810,21 @@ static px_err take_attempts (const envelope *in, uint32_t needs, pxi_decoded *de
 
 static px_err check_columns (const envelope *in, char *why)
 {
-    CHECK (in->n_key_subtasks <= PXI_KEYS_MAX, "%zu keys, over %d", in->n_key_subtasks,
-           PXI_KEYS_MAX);
-    CHECK (in->n_key_attempts == in->n_key_subtasks, "%zu subtasks with %zu attempts",
-           in->n_key_subtasks, in->n_key_attempts);
+    CHECK (in->n_key_subtasks <= PXI_KEYS_MAX, "it contains %zu subtask ids, but the limit is %d",
+           in->n_key_subtasks, PXI_KEYS_MAX);
+    CHECK (in->n_key_attempts == in->n_key_subtasks,
+           "it contains %zu subtask ids, but %zu attempt numbers", in->n_key_subtasks,
+           in->n_key_attempts);
     for (size_t i = 0; i < in->n_key_subtasks; i++) {
-        CHECK (in->key_subtasks[i] != 0, "a key with subtask 0");
-        CHECK (in->key_attempts[i] != 0, "a key with attempt 0: attempts count from 1");
+        CHECK (in->key_subtasks[i] != 0, "it contains the subtask id 0");
+        CHECK (in->key_attempts[i] != 0, "it contains the attempt number 0: attempts count from 1");
     }
     return PX_OK;
 }
 
 static px_err take_keys (const envelope *in, uint32_t needs, pxi_decoded *decoded, char *why)
 {
-    CHECK (!(needs & F_KEYS) || in->n_key_subtasks > 0, "no keys");
+    CHECK (!(needs & F_KEYS) || in->n_key_subtasks > 0, "it contains no subtask ids");
     TRY (check_columns (in, why));
     MAKE_ARRAY (pxi_key, keys, in->n_key_subtasks);
     TAKE_COLUMN (in, key_subtasks, keys, subtask);
@@ -820,7 +837,8 @@ static px_err take_reports (const envelope *in, pxi_decoded *decoded, char *why)
     size_t n = in->n_key_subtasks;
     TRY (check_columns (in, why));
     CHECK (in->n_report_run_ns == n && in->n_report_progress == n,
-           "%zu keys with %zu times and %zu counts", n, in->n_report_run_ns, in->n_report_progress);
+           "it reports on %zu subtasks, but has %zu run times and %zu progress counts", n,
+           in->n_report_run_ns, in->n_report_progress);
     MAKE_ARRAY (pxi_report, reports, n);
     TAKE_COLUMN (in, key_subtasks, reports, key.subtask);
     TAKE_COLUMN (in, key_attempts, reports, key.attempt);
@@ -832,11 +850,14 @@ static px_err take_reports (const envelope *in, pxi_decoded *decoded, char *why)
 static px_err take_result_devices (const envelope *in, pxi_returned *results, char *why)
 {
     size_t n = in->n_result_devices;
-    CHECK (n == 0 || n == in->n_results, "%zu results of %zu devices", in->n_results, n);
-    CHECK (n == in->n_result_first, "%zu devices with %zu marks", n, in->n_result_first);
+    CHECK (n == 0 || n == in->n_results, "it contains %zu results, but %zu device numbers",
+           in->n_results, n);
+    CHECK (n == in->n_result_first, "it contains %zu device numbers, but %zu flags for them", n,
+           in->n_result_first);
     for (size_t i = 0; i < n; i++)
-        CHECK (in->result_devices[i] <= PXI_DEVICES_MAX, "a result of device %u, over %d",
-               in->result_devices[i], PXI_DEVICES_MAX);
+        CHECK (in->result_devices[i] <= PXI_DEVICES_MAX,
+               "it contains a result of device %u, but the limit is %d", in->result_devices[i],
+               PXI_DEVICES_MAX);
     TAKE_COLUMN (in, result_devices, results, device);
     TAKE_COLUMN (in, result_first, results, first);
     return PX_OK;
@@ -846,7 +867,7 @@ static px_err take_stayed (const envelope *in, pxi_returned *results, char *why)
 {
     size_t n = in->n_stayed_sums;
     CHECK ((n == 0 || n == in->n_results) && n == in->n_stayed_sizes,
-           "%zu results with %zu checksums and %zu sizes of data", in->n_results, n,
+           "it contains %zu results with %zu checksums and %zu sizes of data", in->n_results, n,
            in->n_stayed_sizes);
     TAKE_COLUMN (in, stayed_sizes, results, stayed.size_bytes);
     TAKE_COLUMN (in, stayed_sums, results, stayed.sum);
@@ -858,12 +879,13 @@ static px_err take_results (const envelope *in, const form *kind, pxi_decoded *d
     size_t n = in->n_key_subtasks;
     TRY (check_columns (in, why));
     CHECK (n >= (kind->needs & F_RESULTS ? 1 : 0) && n <= PXI_RESULTS_MAX,
-           "%zu results, not 1 to %d", n, PXI_RESULTS_MAX);
+           "it contains %zu results, not 1 to %d", n, PXI_RESULTS_MAX);
     CHECK (in->n_results == n && in->n_result_run_ns == n && in->n_result_sizes == n,
-           "%zu keys with %zu results, %zu times and %zu sizes", n, in->n_results,
-           in->n_result_run_ns, in->n_result_sizes);
+           "it contains %zu subtask ids, but %zu results, %zu run times and %zu sizes", n,
+           in->n_results, in->n_result_run_ns, in->n_result_sizes);
     for (size_t i = 0; i < n; i++)
-        CHECK (in->results[i] <= PXI_RESULT_CANNOT, "result %u is not known", in->results[i]);
+        CHECK (in->results[i] <= PXI_RESULT_CANNOT, "the result code %u is not known",
+               in->results[i]);
     MAKE_ARRAY (pxi_returned, results, n);
     TAKE_COLUMN (in, key_subtasks, results, key.subtask);
     TAKE_COLUMN (in, key_attempts, results, key.attempt);
@@ -874,7 +896,8 @@ static px_err take_results (const envelope *in, const form *kind, pxi_decoded *d
     if (!(kind->uses & F_HEIRS))
         return take_stayed (in, results, why);
     CHECK (in->n_result_high == n && in->n_result_low == n,
-           "%zu results with %zu and %zu halves of names", n, in->n_result_high, in->n_result_low);
+           "it contains %zu results, but their two checksum arrays have %zu and %zu entries", n,
+           in->n_result_high, in->n_result_low);
     TAKE_COLUMN (in, result_high, results, name.digest[0]);
     TAKE_COLUMN (in, result_low, results, name.digest[1]);
     return PX_OK;
@@ -883,16 +906,17 @@ static px_err take_results (const envelope *in, const form *kind, pxi_decoded *d
 static px_err take_requests (const envelope *in, uint32_t needs, pxi_decoded *decoded, char *why)
 {
     size_t n = in->n_request_words;
-    CHECK (n <= PXI_REQUESTS_MAX, "%zu requests, over %d", n, PXI_REQUESTS_MAX);
-    CHECK (!(needs & F_REQUESTS) || n > 0, "no requests");
+    CHECK (n <= PXI_REQUESTS_MAX, "it contains %zu requests, but the limit is %d", n,
+           PXI_REQUESTS_MAX);
+    CHECK (!(needs & F_REQUESTS) || n > 0, "it contains no requests");
     CHECK (in->n_request_high == n && in->n_request_low == n,
-           "%zu requests with %zu and %zu halves of names", n, in->n_request_high,
-           in->n_request_low);
-    CHECK (in->n_request_peers == 0 || in->n_request_peers == n, "%zu requests with %zu peers", n,
-           in->n_request_peers);
+           "it contains %zu requests, but their two checksum arrays have %zu and %zu entries", n,
+           in->n_request_high, in->n_request_low);
+    CHECK (in->n_request_peers == 0 || in->n_request_peers == n,
+           "it contains %zu requests, but %zu peer ids", n, in->n_request_peers);
     for (size_t i = 0; i < n; i++)
         CHECK (in->request_words[i] >= 1 && in->request_words[i] <= PXI_REQUEST_WORD_LAST,
-               "word %u of a request is not known", in->request_words[i]);
+               "it contains an unknown request operation %u", in->request_words[i]);
     MAKE_ARRAY (pxi_request_note, requests, n);
     TAKE_COLUMN (in, request_high, requests, name.digest[0]);
     TAKE_COLUMN (in, request_low, requests, name.digest[1]);
@@ -922,13 +946,15 @@ static px_err take_arrays (const envelope *in, const form *kind, pxi_decoded *de
 
 static px_err take_bests (const envelope *in, pxi_decoded *decoded, char *why)
 {
-    CHECK (in->n_bests <= PXI_BESTS_MAX, "%zu best values, over %d", in->n_bests, PXI_BESTS_MAX);
+    CHECK (in->n_bests <= PXI_BESTS_MAX, "it contains %zu px_best () values, but the limit is %d",
+           in->n_bests, PXI_BESTS_MAX);
     for (size_t i = 0; i < in->n_bests; i++) {
         const ProtobufCBinaryData *name = &in->bests[i]->name;
         CHECK (name->len >= 1 && name->len < PXI_BEST_NAME_SIZE,
-               "a best value whose name has %zu bytes", name->len);
-        CHECK (!memchr (name->data, 0, name->len), "a best value with a NUL in its name");
-        CHECK (!isnan (in->bests[i]->value), "a best value that is no number");
+               "it contains a px_best () value whose name has %zu bytes", name->len);
+        CHECK (!memchr (name->data, 0, name->len),
+               "it contains a px_best () value with a NUL in its name");
+        CHECK (!isnan (in->bests[i]->value), "it contains a px_best () value that is not a number");
         memcpy (decoded->bests[i].name, name->data, name->len);
         decoded->bests[i].value = in->bests[i]->value;
     }
@@ -960,8 +986,8 @@ static px_err take_verified (const envelope *in, uint32_t uses, pxi_message *mes
 {
     if (!(uses & F_VERIFIED))
         return PX_OK;
-    CHECK (in->n_verified > PXI_COMPARISONS, "%zu counts of comparisons, not %d", in->n_verified,
-           PXI_COMPARISONS + 1);
+    CHECK (in->n_verified > PXI_COMPARISONS, "it contains %zu counts of comparisons, not %d",
+           in->n_verified, PXI_COMPARISONS + 1);
     message->verified.n_chosen = in->verified[0];
     memcpy (message->verified.n, in->verified + 1, sizeof message->verified.n);
     return PX_OK;
@@ -971,8 +997,8 @@ static px_err take_heirs (const envelope *in, uint32_t uses, pxi_message *messag
 {
     if (!(uses & F_HEIRS))
         return PX_OK;
-    CHECK (in->n_heirs <= 1 + PXI_COPIES_MAX, "%zu heirs, over %d", in->n_heirs,
-           1 + PXI_COPIES_MAX);
+    CHECK (in->n_heirs <= 1 + PXI_COPIES_MAX,
+           "it contains %zu replica holders, but the limit is %d", in->n_heirs, 1 + PXI_COPIES_MAX);
     message->n_heirs = (uint32_t)in->n_heirs;
     for (size_t i = 0; i < in->n_heirs; i++)
         message->heirs[i] = in->heirs[i];
@@ -984,8 +1010,8 @@ static px_err take_heirs (const envelope *in, uint32_t uses, pxi_message *messag
 static px_err take (const envelope *in, uint32_t n_payloads, pxi_decoded *decoded, char *why)
 {
     pxi_message *message = &decoded->message;
-    CHECK (in->kind >= 1 && in->kind < N_FORMS && forms[in->kind].needs, "kind %u is not known",
-           in->kind);
+    CHECK (in->kind >= 1 && in->kind < N_FORMS && forms[in->kind].needs,
+           "the message type %u is not known", in->kind);
     const form *kind = &forms[in->kind];
     message->kind = (pxi_message_kind)in->kind;
     take_plain (in, kind->uses | F_TO, message);
@@ -997,8 +1023,8 @@ static px_err take (const envelope *in, uint32_t n_payloads, pxi_decoded *decode
     TRY (take_texts (in, kind->uses, decoded, why));
     TRY (take_verified (in, kind->uses, message, why));
     TRY (take_heirs (in, kind->uses, message, why));
-    CHECK (n_payloads == payloads_of (message), "%u payload frames where %u belong", n_payloads,
-           payloads_of (message));
+    CHECK (n_payloads == payloads_of (message), "it has %u payload frames instead of %u",
+           n_payloads, payloads_of (message));
     return PX_OK;
 }
 

@@ -115,7 +115,7 @@ char *pxi_show (const px_output *output, const char *program, size_t *size)
     if (!to)
         return NULL;
     if (output->left_out)
-        fprintf (to, "%s: %" PRIu64 " bytes that tasks printed are missing here\n", program,
+        fprintf (to, "%s: %" PRIu64 " bytes of the tasks' output were dropped\n", program,
                  output->left_out);
     while (at < end) {
         const char *newline = memchr (at, '\n', (size_t)(end - at));

@@ -142,8 +142,9 @@ struct beacon *beacon_start (px_peer *peer, int port)
     if (configure (beacon, port) &&
         pthread_create (&beacon->thread, NULL, listen_to_others, beacon) == 0)
         return beacon;
-    say ("peerd: --beacon %d: no interface with %s can broadcast there (IPv4 only; is the port in "
-         "use?): goes on without, join by address instead",
+    say ("peerd: --beacon %d: no interface with the address %s can broadcast on that port (the "
+         "address must be IPv4, and the port must be free); discovery is off, so use --join or a "
+         "cluster file",
          port, px_peer_address (peer));
     zactor_destroy (&beacon->actor);
     free (beacon);

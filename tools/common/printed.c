@@ -71,11 +71,12 @@ static void save (struct printed *printed, const px_output *output)
     char *path = path_of (printed, output);
     const struct printed_file *file = path ? find (printed, path) : NULL;
     if (!file || !pxi_file_write (file->fd, output->text, output->text_size)) {
-        output_tell ("%s: %s: %s: nothing more is written there\n", printed->program,
+        output_tell ("%s: %s: %s; further output of tasks is not saved\n", printed->program,
                      path ? path : printed->directory, strerror (errno));
         printed->failed = true;
     } else if (output->left_out) {
-        output_tell ("%s: %" PRIu64 " bytes that tasks printed are missing in %s\n",
+        output_tell ("%s: %" PRIu64
+                     " bytes of the tasks' output were dropped, and are missing in %s\n",
                      printed->program, output->left_out, printed->directory);
     }
     free (path);

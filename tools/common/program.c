@@ -41,8 +41,8 @@ bool program_input (const char *argument, struct input *input)
         return true;
     if (errno == EFBIG)
         snprintf (input->why, sizeof input->why,
-                  "is over the limit of %" PRIu64 " MiB for the input of a task: see --input-mib "
-                  "of peer-run and peerd",
+                  "is over the limit of %" PRIu64
+                  " MiB for the input of a task: raise --input-mib of both peer-run and peerd",
                   limit_mib);
     else
         snprintf (input->why, sizeof input->why, "%s", strerror (errno));

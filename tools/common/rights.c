@@ -109,12 +109,13 @@ const char *confine (int *judge)
     if (judge)
         *judge = CONFINE_NOBODY;
     if (prctl (PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || !drop_capabilities ())
-        return "tasks can get the rights of other users, by sudo for example";
+        return "tasks can gain the privileges of other users, for example with sudo";
     if (judge && (*judge = filter_with_judge ()) >= 0)
         return NULL;
     if (filter (judge ? SECCOMP_RET_ALLOW : REFUSED, 0) != 0)
-        return "there is no seccomp, so tasks can signal and trace other processes of their user";
-    return judge ? "this kernel cannot ask whom a signal is for, so tasks can signal other "
+        return "seccomp is not available, so tasks can signal and trace other processes of their "
+               "user";
+    return judge ? "this kernel cannot filter signals by their target, so tasks can signal other "
                    "processes of their user"
                  : NULL;
 }
@@ -162,19 +163,22 @@ bool user_find (user *found, const char *name)
         return true;
     const struct passwd *entry = getpwnam (name);
     if (!entry) {
-        fprintf (stderr, "there is no user '%s' on this host\n", name);
+        fprintf (stderr,
+                 "there is no user '%s' on this host: create that account, or choose another user "
+                 "for tasks\n",
+                 name);
         return false;
     }
     if (entry->pw_uid == geteuid ()) {
-        fprintf (stderr, "'%s' is the user of this peer itself: give another one to its tasks\n",
-                 name);
+        fprintf (stderr,
+                 "'%s' is the user that runs this peer: choose another user for its tasks\n", name);
         return false;
     }
     *found = (user){name, strdup (entry->pw_dir), entry->pw_uid, entry->pw_gid};
     if (!may_change_users ()) {
         fprintf (stderr,
-                 "no right to run tasks as '%s': start peerd as root, or with the capabilities "
-                 "setuid, setgid and kill\n",
+                 "no permission to run tasks as '%s': start peerd as root, or with the "
+                 "capabilities setuid, setgid and kill\n",
                  name);
         return false;
     }

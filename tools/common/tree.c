@@ -81,7 +81,7 @@ static bool read_law (const char *text, pxi_law_kind *law, char *why)
             return true;
         }
     }
-    return fail (why, text, "a law: constant, uniform, exponential or pareto");
+    return fail (why, text, "a distribution: constant, uniform, exponential, pareto or lognormal");
 }
 
 static bool set_key (pxi_tree *tree, const char *key, const char *value, char *why)
@@ -107,7 +107,7 @@ static bool set_key (pxi_tree *tree, const char *key, const char *value, char *w
         set = read_law (value, &tree->leaf.kind, why);
         tree->inner.kind = tree->leaf.kind;
     } else {
-        fail (why, key, "a key of a tree: see --help");
+        fail (why, key, "a parameter of a task tree: see --help");
     }
     return set;
 }

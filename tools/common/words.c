@@ -55,7 +55,7 @@ static void add_number (void *context, const char *text)
         wrong (numbers->option, text, numbers->wanted);
     if (numbers->n == numbers->max)
         wrong (numbers->option, text,
-               numbers->max > 1 ? "one of the first few that it takes" : numbers->wanted);
+               numbers->max > 1 ? "accepted, because the list is too long" : numbers->wanted);
     numbers->values[numbers->n++] = value;
 }
 

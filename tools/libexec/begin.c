@@ -68,12 +68,12 @@ static void describe (const beginning *program, int status, const char *printed,
     else if (program->is_late)
         snprintf (why, WHY_SIZE, "the program has not called px_main () in %d s%s", TIME_S, last);
     else if (WIFSIGNALED (status))
-        snprintf (why, WHY_SIZE, "the program ended by signal %d before px_main ()%s",
+        snprintf (why, WHY_SIZE, "the program was killed by signal %d before px_main ()%s",
                   WTERMSIG (status), last);
     else if (WEXITSTATUS (status) == LINKER_CODE && linker_explain (printed, lack, sizeof lack))
         snprintf (why, WHY_SIZE, "the program %s", lack);
     else
-        snprintf (why, WHY_SIZE, "the program ended by exit code %d before px_main ()%s",
+        snprintf (why, WHY_SIZE, "the program exited with code %d before px_main ()%s",
                   WEXITSTATUS (status), last);
 }
 

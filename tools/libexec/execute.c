@@ -119,14 +119,15 @@ _Noreturn void execute (const char *path, const char *inside, const beginning *p
     if (fault)
         give_up (program, fault);
     if (!set_preload (program->to, path, inside))
-        give_up (program, "cannot be started: px_program.so is missing beside px_exec");
+        give_up (program, "cannot be started: px_program.so is missing from the directory of "
+                          "px_exec, so reinstall peerexec on this host");
     program->to->binds_now = !getenv ("LD_BIND_NOW");
     setenv ("LD_BIND_NOW", "1", 1);
     allow_order ();
     lead_outputs (program);
     int result = try_to_execute (path);
     if (result == ENOENT)
-        give_up (program, "needs a C library that this host lacks");
+        give_up (program, "needs a C library (dynamic loader) that this host lacks");
     snprintf (why, sizeof why, "cannot be started: %s", strerror (result));
     give_up (program, why);
 }

@@ -102,11 +102,11 @@ int main (int argc, char **argv)
 {
     px_device_settings settings = {.config.fd = PXI_DEVICE_FD};
     if (!read_arguments (argc, argv, &settings)) {
-        fputs ("px_device serves a peer, which starts it: see peerd --help\n", stderr);
+        fputs ("px_device is an internal helper that a peer starts; see peerd --help\n", stderr);
         return 2;
     }
     if (!give_up_rights (&settings))
-        return refuse (&settings, "cannot change to the user of tasks");
+        return refuse (&settings, "cannot switch to the user that runs tasks");
     /* The peer ends its helpers; should it be killed, they go with it. */
     prctl (PR_SET_PDEATHSIG, SIGKILL);
     struct rlimit no_core = {0, 0};
@@ -119,7 +119,8 @@ int main (int argc, char **argv)
         return refuse (&settings, strerror (errno));
     char cache[PATH_MAX];
     if (!pxi_helper_prepare (settings.config.cache, settings.threads, cache))
-        return refuse (&settings, "no directory for kernels can be written: give one (--cache)");
+        return refuse (&settings, "there is no writable directory for compiled kernels: make "
+                                  "peerexec's cache directory writable");
     settings.config.cache = cache;
     int code =
         settings.list ? pxi_helper_list (&settings.config) : pxi_helper_serve (&settings.config);

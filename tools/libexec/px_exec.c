@@ -149,7 +149,7 @@ static int try_rights (const settings *from, char *const *files)
         }
     }
     if (!library_load (&library)) {
-        fprintf (stderr, "tasks cannot use the library: %s\n", dlerror ());
+        fprintf (stderr, "tasks cannot load libpeerexec: %s\n", dlerror ());
         return 1;
     }
     if (lack)
@@ -171,7 +171,7 @@ static void open_outputs (void)
 {
     for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++) {
         if (fchmod (fd, S_IRUSR | S_IWUSR | S_IWGRP | S_IWOTH) != 0)
-            perror ("px_exec: cannot open standard output to tasks");
+            perror ("px_exec: cannot redirect the standard output of tasks");
     }
 }
 
@@ -245,7 +245,7 @@ static px_executor_page *divide (const settings *from, beginning *program, scrat
                               .program = from->program ? program : NULL};
     if (!page || (from->program && !begin_watch (program, page)) ||
         !reaper_divide (&plan, folder)) {
-        perror ("px_exec: cannot start a second process");
+        perror ("px_exec: cannot start the process that runs tasks");
         return NULL;
     }
     if (from->home)
@@ -307,7 +307,7 @@ static _Noreturn void restart (int argc, char **argv, scratch *folder)
         words[argc + 1] = folder->path;
         execv ("/proc/self/exe", words);
     }
-    fail ("cannot restart with the libraries of the job");
+    fail ("cannot restart itself to load the job's shared libraries");
 }
 
 static _Noreturn void serve_module (const settings *from, px_executor_page *page, size_t page_size,
@@ -335,7 +335,7 @@ static _Noreturn void resume (const settings *from)
     size_t page_size;
     px_executor_page *page = page_map (&page_size);
     if (!page)
-        fail ("cannot map the memory that it shares with its peer");
+        fail ("cannot map the shared memory for communicating with the peer");
     close_to_tasks (false);
     prctl (PR_SET_NAME, "px_exec"); /* instead of "exe" */
     snprintf (folder.path, sizeof folder.path, "%s", from->restarted);
@@ -348,7 +348,8 @@ int main (int argc, char **argv)
     beginning program;
     scratch folder;
     if (!read_settings (argc, argv, &given)) {
-        fputs ("px_exec runs tasks for a peer, which starts it: see peerd --help\n", stderr);
+        fputs ("px_exec is an internal helper that a peer starts to run tasks; see peerd --help\n",
+               stderr);
         return 2;
     }
     if (given.is_trial)

@@ -45,7 +45,8 @@ __attribute__ ((constructor)) static void arrive (void)
         _exit (1);
     handover *from = handover_of (page);
     if (from->size != sizeof *from) {
-        strcpy (from->why, "cannot be started: peerexec was upgraded, start this peer again");
+        strcpy (from->why,
+                "cannot be started: peerexec was upgraded on this host, so restart its peerd");
         _exit (1);
     }
     for (int fd = PX_EXECUTOR_FD_PIPE; fd < HANDOVER_FDS_END; fd++)

@@ -170,10 +170,11 @@ const char *usage_lack (const pxi_limits *limits, pid_t process)
 {
     if (usage_look_ms (limits) >= 0 && !read_kib (process, "status", sizes))
         return "/proc hides processes of other users (hidepid), so --job-memory and "
-               "--job-processes cannot count those of tasks: give peerd the capability sys_ptrace";
+               "--job-processes cannot count the processes of tasks: give peerd the capability "
+               "sys_ptrace";
     if (limits->job_memory_mib && !read_kib (process, "smaps_rollup", shares))
-        return "--job-memory cannot tell what processes of a task share, and counts it for each of "
-               "them: give peerd the capability sys_ptrace";
+        return "--job-memory cannot measure the memory that a task's processes share, and counts "
+               "it once for each process: give peerd the capability sys_ptrace";
     return NULL;
 }
 

@@ -10,7 +10,7 @@ void failures_write (const struct top *top, struct text *text)
     char age[16];
     json_t *failures = failures_join (&top->cluster, top->jobs, top->finished, top->now_ms),
            *failure;
-    text_section (text, 2, "FAILED TASK\vPEER\v>AGO\v>TRY\f");
+    text_section (text, 2, "FAILED TASK\vPEER\v>AGO\v>ATTEMPT\f");
     for (size_t i = 0; (failure = json_array_get (failures, i)); i++) {
         const char *name = top_kind (top, failure), *peer = text_of (failure, "peer"),
                    *job = text_of (failure, "job_name");
@@ -33,7 +33,8 @@ static void write_error (const struct top *top, const json_t *description, const
               top_number (error, "number"), *peer ? " on " : "", peer, text_of (error, "summary"));
     if (!*at)
         text_row (text, "\f(no standard error was recorded%s)",
-                  top->has_key ? "; see the job's own output" : ", or it needs a cluster key");
+                  top->has_key ? "; see the job's own output"
+                               : ", or it is hidden because the cluster has no key");
     for (const char *end; *at; at = end + (*end != '\0')) {
         end = strchrnul (at, '\n');
         text_row (text, "\f%.*s", (int)(end - at), at);
@@ -101,14 +102,14 @@ static void write_gone (const struct top *top, struct text *text)
 {
     char age[16];
     json_t *all = join_gone (top);
-    text_section (text, 0, "GONE\vADDRESS\v>HEARD\v>RESTARTS\vHOW");
+    text_section (text, 0, "GONE\vADDRESS\v>LAST SEEN\v>RESTARTS\vHOW");
     for (void *at = json_object_iter (all); at; at = json_object_iter_next (all, at)) {
         const json_t *gone = json_object_iter_value (at);
         if (top_wants (top, text_of (gone, "name")))
             text_row (text, "%s\v%s\v%s\v%lld\v%s", text_of (gone, "name"),
                       text_of (gone, "address"), top_age (number_of (gone, "heard_ms_ago"), age),
                       top_number (gone, "restarts"),
-                      is_set (gone, "left") ? "it has left" : "went silent");
+                      is_set (gone, "left") ? "left the cluster" : "stopped responding");
     }
     json_decref (all);
 }
@@ -188,7 +189,7 @@ void details_write (const struct top *top, struct text *text)
     text_section (text, 0, "PEER\vATTRIBUTE");
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         write_attributes (top, peer, text);
-    text_section (text, 0, "PEER\vTASK\v>TIMES\v>EXPECTED ms\v>REAL ms\v>RESULT B\v>RATIO");
+    text_section (text, 0, "PEER\vTASK\v>RUNS\v>EXPECTED ms\v>ACTUAL ms\v>RESULT BYTES\v>ACT/EXP");
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         write_costs (top, peer, text);
 }
@@ -197,27 +198,27 @@ void glossary_write (struct text *text)
 {
     static const char *const words[][2] = {
         {"peer", "a process of the cluster: peerd, or a program while it runs"},
-        {"HOST", "its machine; \" = the same as above. Its peers share its CPUs"},
-        {"SLOTS", "tasks that run now, of those that can run at once"},
+        {"HOST", "the peer's host (\" = same as above), whose CPUs its peers share"},
+        {"SLOTS", "running tasks / tasks that can run at once"},
         {"JOB", "one run of a program; its SUBMITTER is the peer that started it"},
-        {"subtask", "a piece of a job; DONE counts them; /? = no total"},
+        {"subtask", "a unit of work; DONE is finished/total (? = total unknown)"},
         {"QUEUED", "tasks that have not started"},
-        {"MEMORY", "reserved by tasks, as are CPUS and GPUS"},
-        {"PEAK", "most memory that one task has used; a guide for --memory"},
+        {"MEMORY", "memory that tasks have reserved; likewise CPUS and GPUS"},
+        {"PEAK", "peak memory of one task; use it to choose peer-run --memory"},
         {"LEFT", "estimated time until the job finishes"},
-        {"RUN", "subtasks that the peer has run; SENT: those it gave to others"},
-        {"REDONE", "subtasks retried because their peer was lost or straggling"},
+        {"RUN", "subtasks that the peer has run; SENT: those it sent to others"},
+        {"REDONE", "subtasks retried because their peer was lost or too slow"},
         {"FREE", "memory that is available on the host"},
-        {"COST%", "share of the slots' time that distribution takes"},
-        {"B", "paused by its owner (--busy-file, --load-max, --desktop)"},
-        {"L", "leaving: it finishes what it has, and takes nothing new"},
-        {"F", "at its limit of open files, so it turns connections away"},
-        {"NUMBER", "most subtasks of one loop that other peers may hold at once"},
+        {"COST%", "overhead of distributing tasks, in % of the slots' time"},
+        {"B", "the peer is paused by --busy-file, --load-max or --desktop"},
+        {"L", "the peer is leaving: it finishes its tasks, and accepts no more"},
+        {"F", "the peer refuses connections: it has too many open files"},
+        {"NUMBER", "branch number: how many remote workers a loop may use at once"},
         {"GONE", "peers that left or were lost during the last day"},
-        {"RATIO", "median of real over expected time of a task"},
+        {"ACT/EXP", "a task's actual run time divided by its expected one (median)"},
     };
     text_section (text, 1,
-                  "WORD\vMEANING (? goes back, e opens errors, s sorts, arrows scroll, q ends)");
+                  "WORD\vMEANING (? goes back, e opens errors, s sorts, arrows scroll, q quits)");
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         text_row (text, "%s\v%s", words[i][0], words[i][1]);
 }

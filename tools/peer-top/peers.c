@@ -54,7 +54,8 @@ static void write_peer (const struct top *top, const json_t *peer, const char *h
     const char *how = text_of (slow, text_of (peer, "name"));
     char marks[4] = "", free_memory[16], cpus[48], memory[48], gpus[48];
     if (only_submits (peer)) {
-        text_row (text, "%s\v%s\fsubmits a job", text_of (peer, "name"), host);
+        text_row (text, "%s\v%s\fonly submits a job, and runs no tasks", text_of (peer, "name"),
+                  host);
         return;
     }
     snprintf (marks, sizeof marks, "%s%s%s", is_set (peer, "host_busy") ? "B" : "",
@@ -92,7 +93,7 @@ static void write_silent (const struct top *top, struct text *text)
         const json_t *peer = json_object_iter_value (at);
         const char *address = text_of (peer, "address");
         bool is_lost = is_set (peer, "unresponsive");
-        snprintf (why, sizeof why, "unresponsive, heard %s ago",
+        snprintf (why, sizeof why, "unresponsive, last seen %s ago",
                   top_age (number_of (peer, "heard_ms_ago"), age));
         if ((is_lost || (top->reaches && !is_set (peer, "leaving"))) &&
             top_wants (top, text_of (peer, "name")))

@@ -42,11 +42,12 @@ static void check (program_t *program, const pxi_sorted_lines *lines, trial_t *t
     const pxi_slice *missing = intersect (&program->stable, lines, true);
     trial->differs = missing || (program->n_lines != SIZE_MAX && lines->n != program->n_lines);
     if (missing)
-        snprintf (trial->why, sizeof trial->why, "only the default prints '%.*s'",
+        snprintf (trial->why, sizeof trial->why,
+                  "only the run with the default settings prints '%.*s'",
                   (int)(missing->size < SHOWN_MAX ? missing->size : SHOWN_MAX), missing->at);
     else if (trial->differs)
-        snprintf (trial->why, sizeof trial->why, "it has %zu lines, not %zu", lines->n,
-                  program->n_lines);
+        snprintf (trial->why, sizeof trial->why, "the output has %zu lines instead of %zu",
+                  lines->n, program->n_lines);
 }
 
 void compare_output (program_t *program, pxi_slice output, bool is_default, trial_t *trial)
@@ -54,7 +55,8 @@ void compare_output (program_t *program, pxi_slice output, bool is_default, tria
     pxi_sorted_lines lines = pxi_slice_sort_lines (output);
     if (!lines.all) {
         trial->spoiled = true;
-        snprintf (trial->why, sizeof trial->why, "out of memory while comparing its output");
+        snprintf (trial->why, sizeof trial->why,
+                  "out of memory while comparing the program's output");
     } else if (!program->n_outputs++) {
         program->reference = output;
         program->stable = lines;

@@ -105,7 +105,7 @@ static void tell_failure (const program_t *program, const run_t *run)
 {
     pxi_slice errors = pxi_slice_map (run->outputs[1]);
     const size_t size = errors.size < ERRORS_SHOWN_MAX ? errors.size : ERRORS_SHOWN_MAX;
-    output_tell_lines ("peer-tune: %s: the program ended with %s\n%.*s", program->words[0],
+    output_tell_lines ("peer-tune: %s: the program failed with %s\n%.*s", program->words[0],
                        run->death.text, (int)size, errors.at + errors.size - size);
     pxi_slice_unmap (&errors);
 }
@@ -138,10 +138,11 @@ static void judge (program_t *program, const run_t *run, bool is_default, trial_
     trial->code = run->death.code != 0 ? PX_EFAILED : has_record ? PX_OK : PX_ENOTASK;
     trial->spoiled = trial->code != PX_OK;
     if (trial->code == PX_EFAILED)
-        snprintf (trial->why, sizeof trial->why, "the program ended with %s", run->death.text);
+        snprintf (trial->why, sizeof trial->why, "the program failed with %s", run->death.text);
     else if (trial->code == PX_ENOTASK)
         snprintf (trial->why, sizeof trial->why,
-                  "it ran no job, or its libpeerexec is older than 0.4");
+                  "the program ran no job: peer-tune needs a program that runs tasks or parallel "
+                  "loops with libpeerexec 0.4 or later");
     else
         take_record (program, &record, trial);
     snprintf (trial->refused, sizeof trial->refused, "%s", trial->why);

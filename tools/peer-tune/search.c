@@ -20,7 +20,7 @@ static void say_setting (const story_t *story, const pxi_tune_setting *setting, 
     size_t at = 0;
     text[0] = 0;
     for (uint32_t i = 0; i < story->n_points && at < size; i++)
-        at += (size_t)snprintf (text + at, size - at, "%s%s=%" PRIu32, i ? " " : "",
+        at += (size_t)snprintf (text + at, size - at, "%s'%s'=%" PRIu32, i ? " " : "",
                                 story->points[i].point, setting->values[i]);
 }
 
@@ -41,10 +41,10 @@ static void say_progress (const story_t *story, const pxi_tune_setting *setting)
              terminal ? "\r\033[K" : "", result.n_runs + 1, result.runs_max, stages[result.stage],
              now);
     if (result.stage == PXI_TUNE_CHECK)
-        fprintf (stderr, "; pair %" PRIu32 " of the default and %s", result.check.n_pairs + 1,
-                 best);
+        fprintf (stderr, "; confirmation round %" PRIu32 " compares the default with %s",
+                 result.check.n_pairs + 1, best);
     else if (result.n_runs)
-        fprintf (stderr, "; best so far %s %.4f s", best, belief.score_s);
+        fprintf (stderr, "; best so far %s (%.4f s)", best, belief.score_s);
     fputs (terminal ? "" : "\n", stderr);
     fflush (stderr);
 }
@@ -141,10 +141,11 @@ static int nothing_to_tune (const bed_t *bed, const trial_t *trial)
         has_branches |= !trial->points[i].tunable;
     }
     output_tell ("peer-tune: %s: %s%s\n", bed_name (bed),
-                 has_branches
-                     ? "the program itself fixes the number of every branch point that it uses"
-                     : "no branch point offers anything to other peers: this peer alone is enough",
-                 has_grain ? "; its grain can be varied with --grain" : "");
+                 has_branches ? "no branch number can be tuned, because the program itself sets "
+                                "one for each of its loops"
+                              : "there is no branch number to tune: no loop offers subtasks to "
+                                "other peers, because the local peer alone can run them all",
+                 has_grain ? "; to tune the size of its subtasks, add --grain" : "");
     return EXIT_DONE;
 }
 
@@ -251,10 +252,9 @@ static int identify_program (story_t *story, bed_t *bed)
     snprintf (bed->task, sizeof bed->task, "%s.*", program->module);
     if (bed_workers (bed) || story->settings->grain)
         return EXIT_DONE;
-    return fail (
-        EXIT_NOBODY, bed_name (bed),
-        "it ran without other peers, so there is nothing to tune. Start a cluster, or give "
-        "--join or --local");
+    return fail (EXIT_NOBODY, bed_name (bed),
+                 "the program ran without other peers, so there is nothing to tune. Start a "
+                 "cluster, or give --join ADDRESS, or --local N to start N peers on this host");
 }
 
 int search_run (story_t *story, bed_t *bed, const budget_t *budget)

@@ -45,16 +45,16 @@ static bool have_changed (const bed_t *bed, const px_peer_other *now, size_t n_n
         const px_peer_other *was = i < bed->n_before ? &bed->before[i] : NULL;
         const px_peer_other *is = j < n_now ? &now[j] : NULL;
         if (!was || (is && is->id < was->id))
-            return snprintf (why, WHY_SPOILED_SIZE, "peer %s joined", is->name) > 0;
+            return snprintf (why, WHY_SPOILED_SIZE, "peer '%s' joined", is->name) > 0;
         if (!is || was->id < is->id)
-            return snprintf (why, WHY_SPOILED_SIZE, "peer %s left", was->name) > 0;
+            return snprintf (why, WHY_SPOILED_SIZE, "peer '%s' left", was->name) > 0;
         if (was->incarnation != is->incarnation)
-            return snprintf (why, WHY_SPOILED_SIZE, "peer %s has restarted", is->name) > 0;
+            return snprintf (why, WHY_SPOILED_SIZE, "peer '%s' has restarted", is->name) > 0;
         if (!was->unresponsive && is->unresponsive)
-            return snprintf (why, WHY_SPOILED_SIZE, "peer %s is unresponsive or leaving",
+            return snprintf (why, WHY_SPOILED_SIZE, "peer '%s' is unresponsive or leaving",
                              is->name) > 0;
         if (was->unresponsive && !is->unresponsive)
-            return snprintf (why, WHY_SPOILED_SIZE, "peer %s is back", is->name) > 0;
+            return snprintf (why, WHY_SPOILED_SIZE, "peer '%s' is responding again", is->name) > 0;
         i++;
         j++;
     }

@@ -48,8 +48,8 @@ static void take_line (diagnosis *of)
     if (of->line[0] && kind >= of->kind && !(of->cause[0] && is_summary (of->line)))
         pxi_format (of->cause, sizeof of->cause, "%s",
                     strstr (of->line, "version `GLIBC")
-                        ? "its glibc is older than this installation needs: use the bundle "
-                          "(docs/guides/ssh.md)"
+                        ? "its glibc is too old for your build of peerexec: install peerexec's "
+                          "relocatable archive on the local host (see docs/guides/ssh.md)"
                         : of->line);
     of->kind = kind > of->kind ? kind : of->kind;
     of->line[0] = '\0';

@@ -273,7 +273,7 @@ static bool add_list (logins *to, const char *list, size_t list_size, const char
         const bool fits = cut_entry (&at, end, cut);
         char *text = unquote (cut);
         pxi_format (shown, sizeof shown, "%s", text);
-        const char *fault = !fits ? "it is too long" : *text ? add_entry (to, text) : NULL;
+        const char *fault = !fits ? "this entry is too long" : *text ? add_entry (to, text) : NULL;
         if (fault) {
             output_tell ("peer-up: %s: '%s': %s\n", where, shown, fault);
             return false;

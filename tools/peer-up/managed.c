@@ -65,7 +65,9 @@ static bool write_file (managed *made, const logins *hosts)
 static bool find_own (const char *name, char path[PATH_MAX])
 {
     pxi_cluster_own_path (name, path);
-    return path[0] || output_complain ("cluster file", "set HOME, or give a path with --cluster");
+    return path[0] || output_complain (
+                          "cluster file",
+                          "there is no directory for it: set HOME, or give a path with --cluster");
 }
 
 bool managed_make (managed *made, const char *name, const logins *hosts)
@@ -77,10 +79,12 @@ bool managed_make (managed *made, const char *name, const logins *hosts)
     if (access (made->path, F_OK) == 0) {
         if (!is_managed (made->path))
             return output_complain (
-                made->path, "belongs to another cluster: name the new one with --cluster NAME");
+                made->path,
+                "this file belongs to another cluster: name the new one with --cluster NAME");
         if ((made->lock = take_lock (made->path, LOCK_NB)) < 0)
-            return output_complain (made->path, "this cluster is running: end it with 'peer-up "
-                                                "--stop', or name a new one with --cluster NAME");
+            return output_complain (made->path,
+                                    "this cluster is already running: stop it with 'peer-up "
+                                    "--stop', or name a new one with --cluster NAME");
         managed_remove (made); /* of a peer-up that was killed */
     }
     return pxi_cluster_make_folder (made->path, why) == PX_OK
@@ -126,7 +130,8 @@ bool managed_stop (const char *name)
     if (!find_own (name, path))
         return false;
     if (!realpath (path, found.path) || !is_managed (found.path))
-        return output_complain (path, "there is no cluster that peer-up has started");
+        return output_complain (path, "there is no cluster that peer-up has started with this "
+                                      "file, so there is nothing to stop");
     if (unlink (found.path) != 0)
         return output_complain (path, strerror (errno));
     found.lock = take_lock (found.path, 0);

@@ -38,7 +38,9 @@ static const char *expand (expansion *in, const char *pattern, unsigned depth)
     const char *open = find_range (pattern), *close = open ? strchr (open, ']') : NULL;
     if (!open) {
         pxi_format (name, sizeof name, "%s", pattern);
-        return ++in->n_names > NAMES_MAX ? "the range is too large" : in->take (in->context, name);
+        return ++in->n_names > NAMES_MAX
+                   ? "the range is too large: it expands to more than 65,536 hosts"
+                   : in->take (in->context, name);
     }
     if (!close || depth == BRACKETS_MAX)
         return MALFORMED;

@@ -392,8 +392,8 @@ void scaling_explain (const allocation *one, waste cause, char why[SCALING_WHY_S
     pxi_printer to = {why, SCALING_WHY_SIZE, 0};
     pxi_print (&to, "Slurm job %" PRIu64 " ", one->id);
     if (cause == WASTE_NO_PEER)
-        pxi_print (&to, "started no peer. The nodes need your home directory and your installation "
-                        "of peerexec");
+        pxi_print (&to, "started no peer. Check that the nodes can access your home directory and "
+                        "your installation of peerexec");
     else if (cause == WASTE_UNREACHABLE)
         pxi_print (&to, "had unreachable nodes. This host must be able to open TCP connections to "
                         "them; otherwise run peer-up inside an allocation");
@@ -401,12 +401,12 @@ void scaling_explain (const allocation *one, waste cause, char why[SCALING_WHY_S
         pxi_print (&to, "reached its time limit, which is shorter than a task. Raise --time in "
                         "--slurm");
     else if (cause == WASTE_INTERRUPTED)
-        pxi_print (&to, "ended while its first tasks were running, %s%s",
+        pxi_print (&to, "ended while its first tasks were running, %s%s. sacct shows the details",
                    one->state_name[0] ? "in the state " : "perhaps at its time limit",
                    one->state_name);
     else if (cause == WASTE_TOO_SMALL)
         explain_size (&to, one->too_large, one->capacity);
     else
-        pxi_print (&to, "got none of the queued tasks. They may wait for each other, or need other "
-                        "nodes");
+        pxi_print (&to, "got none of the queued tasks. The tasks may be waiting for each other, or "
+                        "may need a different kind of node");
 }

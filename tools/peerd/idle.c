@@ -73,8 +73,9 @@ static void answered (void *unused)
         return;
     idle.has_ended = true;
     say_log (NULL, PX_LOG_NOTICE, "peerd",
-             idle.is_file_gone ? "the file of --idle-file was removed"
-                               : "has been idle for the time of --idle-exit");
+             idle.is_file_gone
+                 ? "exiting, because the file named by --idle-file was removed"
+                 : "exiting, because this peer has been idle for the time set by --idle-exit");
     loop_end (idle.loop);
 }
 
@@ -101,7 +102,8 @@ bool idle_prepare (uint64_t limit_s, const char *file)
     idle.file_s = is_ours ? status.st_mtime : 0;
     close (fd);
     return is_ours ||
-           output_complain (file, "--idle-file removes its file, so name a new or empty one");
+           output_complain (
+               file, "--idle-file needs a new or empty file, because peerd deletes it at exit");
 }
 
 void idle_begin (struct loop *loop)

@@ -56,8 +56,8 @@ void service_begin (void)
         manager.fd = socket (AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     else if (text)
         say_log (NULL, PX_LOG_WARNING, "peerd",
-                 "NOTIFY_SOCKET is neither a path nor an abstract name: this peer cannot notify "
-                 "the service manager");
+                 "the environment variable NOTIFY_SOCKET is not a valid socket address, so this "
+                 "peer cannot report its status to systemd");
     if (manager.fd >= 0) {
         setsockopt (manager.fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
         manager.watchdog_ns = read_watchdog ();
@@ -107,7 +107,7 @@ static void tell_status (struct pulse *pulse)
     char status[sizeof pulse->status];
     const px_stats *stats = &pulse->stats;
     uint64_t n_there = stats->peers_known - stats->peers_unresponsive;
-    snprintf (status, sizeof status, "%llu of %llu slots in use, %llu other peer%s there",
+    snprintf (status, sizeof status, "%llu of %llu slots in use, %llu other peer%s responding",
               (unsigned long long)stats->slots_used, (unsigned long long)stats->slots,
               (unsigned long long)n_there, n_there == 1 ? "" : "s");
     if (pulse->is_closed || !strcmp (status, pulse->status))
@@ -152,7 +152,8 @@ static void tell (void *context)
         px_peer_describe (peer);
     hold_give (context);
     if (!peer)
-        say_log (NULL, PX_LOG_NOTICE, "peerd", "is leaving, and finishes what it runs");
+        say_log (NULL, PX_LOG_NOTICE, "peerd",
+                 "this peer is leaving the cluster, and waits for its running tasks");
 }
 
 void describe_start (struct loop *loop)
@@ -160,8 +161,8 @@ void describe_start (struct loop *loop)
     static struct background telling;
     if (telling.is_busy) {
         say_log (NULL, PX_LOG_ERROR, "peerd",
-                 "the peer's loop does not answer: report this as a bug, with a stack trace of all "
-                 "threads, and start peerd again");
+                 "the peer's event loop does not respond: report this as a bug, with a stack trace "
+                 "of all threads, and restart peerd");
         return;
     }
     telling = (struct background){.work = tell, .context = loop};

@@ -32,7 +32,8 @@ static px_err start (struct web *web, char why[HTTP_TOLD_SIZE])
     if (err == PX_OK || (err != PX_EAGAIN && !web->why[0]) || !strcmp (web->why, why))
         return err;
     snprintf (web->why, sizeof web->why, "%s", why);
-    snprintf (text, sizeof text, "no page and no metrics yet: %s; tries again every second", why);
+    snprintf (text, sizeof text,
+              "cannot start the dashboard and metrics yet: %s; retrying every second", why);
     say_log (NULL, PX_LOG_WARNING, "http", text);
     return err;
 }

@@ -32,7 +32,8 @@ inline uint64_t offset_of (uintptr_t address)
 inline uintptr_t address_of (uint64_t offset)
 {
     if (offset >= image_size ())
-        throw std::runtime_error ("the input is malformed");
+        throw std::runtime_error ("the serialized input is malformed: check that all hosts run the "
+                                  "same build of the program");
     return reinterpret_cast<uintptr_t> (__ehdr_start) + offset;
 }
 

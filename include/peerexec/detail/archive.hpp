@@ -67,7 +67,9 @@ class writer : public archive<writer, false>
     template <class T> void raw (const T *values, size_t n)
     {
         if (to && n > (room - size) / sizeof (T))
-            throw std::logic_error ("a value has changed while it was serialized");
+            throw std::logic_error (
+                "data changed while peerexec was serializing it for another host: do not modify "
+                "arguments or results of a call from another thread");
         if (to && n &&
             (std::has_unique_object_representations_v<T> || std::is_same_v<T, double> ||
              std::is_same_v<T, float>))
@@ -82,7 +84,8 @@ class writer : public archive<writer, false>
     void relocate (table_ref &ref)
     {
         if (!tables)
-            throw std::invalid_argument ("a result or a table cannot contain a px::table");
+            throw std::invalid_argument (
+                "a px::table (broadcast data) cannot be part of a result or of another px::table");
         size_t at = 0;
         while (at < tables->size () &&
                ((*tables)[at].value != ref.value || (*tables)[at].type != ref.type))
@@ -108,7 +111,8 @@ class reader : public archive<reader, true>
     std::string_view take (size_t n, size_t item_size = 1)
     {
         if (n > rest.size () / item_size)
-            throw std::runtime_error ("the input is malformed");
+            throw std::runtime_error ("the serialized input is malformed: check that serialize () "
+                                      "reads and writes the same members");
         const std::string_view taken = rest.substr (0, n * item_size);
         rest.remove_prefix (taken.size ());
         return taken;
@@ -125,7 +129,8 @@ class reader : public archive<reader, true>
     {
         ref.type = address_of (ref.type);
         if (!find_table || ref.get_type ()->mark != table_mark)
-            throw std::runtime_error ("the input is malformed");
+            throw std::runtime_error ("the serialized input is malformed: check that serialize () "
+                                      "reads and writes the same members");
         ref = table_ref::of (ref.type,
                              reinterpret_cast<uintptr_t> (find_table (ref.get_type (), ref.value)));
     }
@@ -196,7 +201,8 @@ template <class T> void transfer_container (reader &from, T &all)
     using item = typename item_of<T>::type;
     const uint64_t n = load<uint64_t> (from);
     if (n > from.rest.size ())
-        throw std::runtime_error ("the input is malformed");
+        throw std::runtime_error ("the serialized input is malformed: check that serialize () "
+                                  "reads and writes the same members");
     all.clear ();
     if constexpr (is_flat<T> ()) {
         all.resize (n);
@@ -229,7 +235,8 @@ void load_variant (reader &from, T &value, std::index_sequence<index...>)
            (value.template emplace<index> (load<std::variant_alternative_t<index, T>> (from)),
             true)) ||
           ...))
-        throw std::runtime_error ("the input is malformed");
+        throw std::runtime_error ("the serialized input is malformed: check that serialize () "
+                                  "reads and writes the same members");
 }
 
 /* A table is handled as a closure that has captured only that table. */
@@ -263,7 +270,9 @@ void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
     } else if constexpr (of == kind::function) {
         if (archive.is_for_all_builds)
             throw std::invalid_argument (
-                "a memoized function with a version cannot take a function");
+                "a memoized function with a version cannot take a function pointer as an argument, "
+                "because the pointer differs between builds: pass a value that selects the "
+                "function");
         archive (offset_of (reinterpret_cast<uintptr_t> (value)));
     } else if constexpr (of == kind::member && has<cereal_member, T, reader>) {
         value.serialize (archive);

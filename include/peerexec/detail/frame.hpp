@@ -221,7 +221,10 @@ struct frame : frame_of<result_of<F, Args...>>,
         of (input).parts.use (parts);
         if constexpr (is_costed)
             parts (static_cast<cost &> (of (input)));
-        return parts.size == parts.room ? nullptr : "a value has changed while it was serialized";
+        return parts.size == parts.room
+                   ? nullptr
+                   : "data changed while peerexec was serializing it for another host: do not "
+                     "modify arguments or results of a call from another thread";
     } catch (const sliced &) {
         return "an object of a derived class would be sliced to its base class: pass it as the "
                "derived class, and give that class its own serialize ()";
@@ -263,8 +266,8 @@ struct frame : frame_of<result_of<F, Args...>>,
             return code;
         reader from (input, input_size);
         if (load<uint64_t> (from) != image_size ())
-            return px_task_cannot (
-                task, "calls of px::spawn () and px::map () need the same build of the program");
+            return px_task_cannot (task, "calls of px::spawn () and px::map () need the same build "
+                                         "of the program on all hosts");
         return run_shipped (task, from);
     } catch (...) {
         return px_task_fail_caught (task);

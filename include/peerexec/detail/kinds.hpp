@@ -229,8 +229,8 @@ template <class T, kind of = kind_of<T> ()> struct refusal {
         "peerexec cannot ship a reference: capture or pass by value, or use px::broadcast ()");
     static_assert (of != kind::capture, "peerexec ships only trivially copyable captures: pass "
                                         "others as arguments, or use px::broadcast ()");
-    static_assert (of != kind::state,
-                   "peerexec cannot ship a container whose comparison or hash has a state");
+    static_assert (of != kind::state, "peerexec cannot ship a container whose comparator or hash "
+                                      "function has a state: use a stateless one");
     static_assert (of != kind::unknown, "peerexec cannot ship this type: add a member 'template "
                                         "<class A> void serialize (A &archive)', or a free "
                                         "function 'serialize (A &archive, T &value)'");

@@ -90,8 +90,8 @@ template <size_t n_functions, class F, class... Rest>
 void split_arguments (const F &call, Rest &&...rest)
 {
     constexpr bool is_right = n_declared<Rest...> + n_functions == sizeof...(Rest);
-    static_assert (is_right,
-                   "after its range, a loop takes px::writes () and px::scratch (), then its body");
+    static_assert (is_right, "pass the arguments of a loop in this order: the range, any "
+                             "px::writes () and px::scratch (), then the body");
     if constexpr (is_right)
         split_tuple (call, std::tie (rest...), std::make_index_sequence<n_declared<Rest...>> (),
                      std::make_index_sequence<n_functions> ());

@@ -12,8 +12,9 @@ inline px_peer *peer_of_program ()
     if (!peer)
         peer = px_default_peer ();
     if (!peer)
-        throw std::logic_error ("px::spawn () and px::map () need a peer: call them after "
-                                "px_start (), below PX_PROGRAM (), or within a px::scope");
+        throw std::logic_error (
+            "px::spawn () and px::map () need a peer: call them after px_start (), within the "
+            "function given to PX_PROGRAM (), or within a px::scope");
     return peer;
 }
 

@@ -117,7 +117,8 @@ bool pxi_bans_receive (pxi_agent *agent, uint64_t module, pxi_bytes *const *fram
     if (is_valid) {
         const px_failure *failure = &chain.failures[0];
         if (!agent->bans || !find (&agent->bans->heard, module, (uint32_t)task, 0))
-            pxi_log (&agent->log, PX_LOG_WARNING, "device", "%s on %s: %s", failure->task,
+            pxi_log (&agent->log, PX_LOG_WARNING, "device",
+                     "task %s no longer runs on a device of peer %s: %s", failure->task,
                      failure->peer, failure->message);
         keep (agent, &(ban){.reason = frames[1],
                             .module = module,

@@ -160,8 +160,8 @@ static void reject (pxi_agent *agent, pxi_agent_run *run, const char *text)
                           .peer = agent->name,
                           .file = "",
                           .message = message};
-    snprintf (message, sizeof message, "kernel %s: %s", run->module->task_names[run->attempt.task],
-              text);
+    snprintf (message, sizeof message, "kernel '%s': %s",
+              run->module->task_names[run->attempt.task], text);
     pxi_bytes *chain = pxi_chain_encode (&(pxi_chain){.failures = &failure, .n_failures = 1});
     finish (agent, run, PXI_RESULT_FAILED, 0, &(pxi_outcome){.code = PX_EINVAL, .chain = chain});
 }
@@ -210,10 +210,10 @@ void pxi_device_runs_ban (pxi_agent *agent, const pxi_action *action)
         return;
     task->n_failures++;
     snprintf (task->why, sizeof task->why,
-              "the kernel computed what C does not, as peer %s has found: correct the kernel, or "
-              "declare a larger tolerance",
+              "the kernel computed what C does not, as peer %s has found: its results differ from "
+              "those of the task's C function; correct the kernel, or declare a larger tolerance",
               pxi_mail_name (agent, action->peer));
-    pxi_log (&agent->log, PX_LOG_WARNING, "device", "%s is barred from %s: %s", task->name,
+    pxi_log (&agent->log, PX_LOG_WARNING, "device", "%s no longer runs on %s: %s", task->name,
              device->info.name, task->why);
     pxi_bytes *reason = chain_of (agent, device, task->name, 1, PX_EFAILED, task->why);
     pxi_bans_add (agent, action->module, action->task, action->device, reason);
@@ -351,9 +351,13 @@ static px_err parse_launch (const pxi_agent *agent, size_t input_size, size_t sh
     if (!pxi_launch_parse (chunk->in_bytes, input_size, &chunk->launch, &chunk->layout, why))
         return PX_EFAILED;
     if (chunk->layout.shared_size != shared_size)
-        return pxi_fail (PX_EFAILED, why, "its whole inputs have the wrong size");
+        return pxi_fail (PX_EFAILED, why,
+                         "the data that is broadcast to all chunks of the kernel has the wrong "
+                         "size; please report this as a bug");
     if (chunk->layout.result_size > agent->config.result_size_max)
-        return pxi_fail (PX_ETOOBIG, why, "its results are larger than a message may be");
+        return pxi_fail (PX_ETOOBIG, why,
+                         "the kernel's results exceed the size limit of a message: write less "
+                         "output for each work item");
     chunk->n = chunk->n_items =
         (chunk->launch.end - chunk->launch.begin) * pxi_launch_row_items (&chunk->launch);
     chunk->offsets[1] = aligned (input_size);
@@ -372,7 +376,7 @@ static px_err parse (const pxi_agent *agent, const pxi_agent_run *run, device_ch
     chunk->in_bytes = pxi_bytes_data (input);
     chunk->common_bytes = pxi_bytes_data (common);
     if (!chunk->def || !chunk->def->source)
-        return pxi_fail (PX_ENOTASK, why, "the task is in C only");
+        return pxi_fail (PX_ENOTASK, why, "the task has no OpenCL kernel");
     if (is_launch (run))
         return parse_launch (agent, pxi_bytes_size (input), pxi_bytes_size (common), chunk, why);
     if (!pxi_range_common_parse (chunk->def, chunk->common_bytes, pxi_bytes_size (common),
@@ -383,12 +387,15 @@ static px_err parse (const pxi_agent *agent, const pxi_agent_run *run, device_ch
     chunk->n = chunk->in.end - chunk->in.begin;
     chunk->n_items = pxi_range_items (chunk->def, chunk->n);
     if (!chunk->n_items)
-        return pxi_fail (PX_EFAILED, why, "the chunk is empty");
+        return pxi_fail (PX_EFAILED, why,
+                         "a chunk of the loop has no work items, so its kernel cannot be started");
     if (!pxi_range_result_layout (chunk->def, chunk->in.begin, chunk->in.end, chunk->n_items,
                                   &chunk->out) ||
         chunk->out.size > agent->config.result_size_max)
-        return pxi_fail (PX_ETOOBIG, why, "its results, one for each of %llu work items, %s",
-                         (unsigned long long)chunk->n_items, "are larger than a message may be");
+        return pxi_fail (
+            PX_ETOOBIG, why, "the kernel's results, one for each of %llu work items, %s",
+            (unsigned long long)chunk->n_items,
+            "exceed the size limit of a message: raise the number of indices per work item");
     place_parts (chunk);
     return PX_OK;
 }
@@ -518,7 +525,7 @@ static px_err begin (const pxi_agent *agent, pxi_agent_device *device, pxi_agent
     if (err == PX_OK)
         return PX_OK;
     pxi_device_slot_release (device->client, slot);
-    return pxi_fail (err, why, "it cannot be begun: %s", px_err_text (err));
+    return pxi_fail (err, why, "the kernel cannot be started: %s", px_err_text (err));
 }
 
 static void begin_first (pxi_agent *agent, pxi_agent_device *device, uint64_t now_ns)
@@ -536,7 +543,7 @@ static void begin_first (pxi_agent *agent, pxi_agent_device *device, uint64_t no
         pxi_list_remove (&run->in_executor);
         pxi_list_add_last (&device->running, &run->in_executor);
     } else {
-        give_up (agent, run, err, err == PX_ENOTASK, run->stopped ? "no longer wanted" : why);
+        give_up (agent, run, err, err == PX_ENOTASK, run->stopped ? "no longer needed" : why);
     }
 }
 
@@ -588,7 +595,7 @@ static void succeed (pxi_agent *agent, pxi_agent_device *device, pxi_agent_run *
         outcome.value = take_result (&chunk, run->slot_data);
     if (!outcome.value) {
         give_up (agent, run, run->stopped ? PX_ECANCELLED : PX_ENOMEM, false,
-                 run->stopped ? "no longer wanted" : px_err_text (PX_ENOMEM));
+                 run->stopped ? "no longer needed" : px_err_text (PX_ENOMEM));
         return;
     }
     /* The time is with the copies of its bytes: so it compares with C, which needs none. The time during which another

@@ -55,9 +55,9 @@ static px_err no_such (const pxi_device_finder *finder, const char *item, char *
         at += (size_t)snprintf (all + at, sizeof all - at, "%s%u (%s)", i ? ", " : "",
                                 finder->devices[i].index, finder->devices[i].name);
     if (finder->n_devices)
-        return pxi_fail (PX_EINVAL, why, "no device '%.64s': this host has %s%s%s", item, all,
-                         finder->reason[0] ? "; " : "", finder->reason);
-    return pxi_fail (PX_EINVAL, why, "no device '%.64s': %.400s", item, finder->reason);
+        return pxi_fail (PX_EINVAL, why, "no device '%.64s' was found: this host has %s%s%s", item,
+                         all, finder->reason[0] ? "; " : "", finder->reason);
+    return pxi_fail (PX_EINVAL, why, "no device '%.64s' was found: %.400s", item, finder->reason);
 }
 
 /* chosen[i]: the list wants finder->devices[i]. */
@@ -120,8 +120,8 @@ static bool add_device (pxi_agent *agent, const pxi_device_info *info)
         return false;
     }
     devices->all[devices->n++] = device;
-    pxi_log (&agent->log, PX_LOG_INFO, "device", "device %u: %s (%s)", info->index, info->name,
-             info->platform);
+    pxi_log (&agent->log, PX_LOG_INFO, "device", "using OpenCL device %u: %s (%s)", info->index,
+             info->name, info->platform);
     return true;
 }
 
@@ -132,7 +132,9 @@ static px_err add_all (pxi_agent *agent, const char *list, char *why)
     px_err err = is_all (list) ? PX_OK : choose (finder, list, chosen, why);
     for (uint32_t i = 0; err == PX_OK && i < finder->n_devices; i++) {
         if ((chosen[i] || is_all (list)) && !add_device (agent, &finder->devices[i]))
-            err = pxi_fail (PX_ENOMEM, why, "no memory or descriptors for devices");
+            err = pxi_fail (PX_ENOMEM, why,
+                            "out of memory or file descriptors while opening the OpenCL devices: "
+                            "free some memory, or raise 'ulimit -n'");
     }
     return err;
 }
@@ -142,7 +144,8 @@ static px_err add_all (pxi_agent *agent, const char *list, char *why)
 static void say_none (pxi_agent *agent, const char *reason)
 {
     snprintf (agent->devices->why, sizeof agent->devices->why, "%s", reason);
-    pxi_log (&agent->log, PX_LOG_NOTICE, "device", "no devices, everything runs in C: %s", reason);
+    pxi_log (&agent->log, PX_LOG_NOTICE, "device",
+             "no OpenCL devices are usable, so all tasks run on the CPU: %s", reason);
 }
 
 /* Report that the host has further devices, which cannot be used. */
@@ -176,7 +179,7 @@ static px_err try_memory (char *why)
 {
     pxi_device_memory memory;
     if (pxi_device_memory_new (&memory, 0) != PX_OK)
-        return pxi_fail (PX_ESYSTEM, why, "this system gives no shared memory (memfd_create): %s",
+        return pxi_fail (PX_ESYSTEM, why, "cannot create shared memory (memfd_create): %s",
                          strerror (errno));
     pxi_device_memory_free (&memory);
     return PX_OK;
@@ -224,7 +227,8 @@ static bool tell_core (pxi_agent *agent)
         bool usable = pxi_device_is_usable (device);
         if (usable != device->reported_usable && (device->awake || !usable))
             pxi_log (&agent->log, usable ? PX_LOG_NOTICE : PX_LOG_WARNING, "device", "%s: %s",
-                     device->info.name, usable ? "is back" : pxi_device_reason (device->client));
+                     device->info.name,
+                     usable ? "the device is available again" : pxi_device_reason (device->client));
         changed |= usable != device->reported_usable;
         device->reported_usable = usable;
         n_usable += usable;

@@ -9,18 +9,19 @@
 static const char *explain (pxi_durability durability, bool is_private)
 {
     if (durability != PXI_JOURNALS_NONE && is_private)
-        return "journals do not store commands that get your variables ($NAME, ~, --env) or "
-               "exported "
-               "shell functions; use a script that sets them itself, and unexport functions with "
-               "'export -nf NAME'";
+        return "its commands use your environment variables ($NAME, ~, --env) or exported shell "
+               "functions, and such commands are not saved in the on-disk journal; set the "
+               "variables in a script instead, and unexport functions with 'export -nf NAME'";
     switch (durability) {
     case PXI_JOURNALS_UNFIT:
-        return "no host with a journal matches its constraints; start peerd with --journal on one "
-               "that does";
+        return "no host that saves jobs to disk matches the job's constraints; start peerd with "
+               "--journal on a matching host";
     case PXI_JOURNALS_PENDING:
-        return "no host with a journal has accepted it so far; see the logs of those hosts";
+        return "no host that saves jobs to disk (peerd --journal) has accepted the job so far; see "
+               "the logs of those hosts";
     case PXI_JOURNALS_FAILING:
-        return "its standby cannot write to the journal; see that host's log and free disk space";
+        return "the standby host, which keeps a replica of the job, cannot write to its journal; "
+               "check that host's log and disk space";
     default:
         return NULL;
     }

@@ -161,8 +161,8 @@ bool pxi_follow_hears (pxi_agent *agent, uint64_t from, const pxi_bytes *body)
         take (root, &progress);
     }
     if (!words[COPIES])
-        pxi_outcomes_end_attached (
-            agent, id, PX_ESTATE,
-            "the job runs, but it has no copies: only its submitter hears its outcome");
+        pxi_outcomes_end_attached (agent, id, PX_ESTATE,
+                                   "the job is running, but has no replicas, so only its submitter "
+                                   "can receive its result: submit it with --detach or --replicas");
     return true;
 }

@@ -112,7 +112,7 @@ static void begin_root (pxi_agent *agent, pxi_agent_job *job)
 {
     const pxi_start *start = job->start;
     pxi_action run = start->run;
-    pxi_log (&agent->log, PX_LOG_INFO, "job", "the start time of a job has come");
+    pxi_log (&agent->log, PX_LOG_INFO, "job", "a job has reached its start time");
     begins (agent, job, start->limit_ns);
     pxi_starts_forget (agent, job);
     run.attempt.once = !run.repeats; /* its first run, although it is no longer to wait */
@@ -156,8 +156,9 @@ void pxi_starts_alarm (pxi_agent *agent, void *owner)
         set_alarm (agent, job);
     } else if (pxi_periodic_is_missed (agent, job->id)) {
         pxi_log (&agent->log, PX_LOG_WARNING, "job",
-                 "an occurrence of a periodic job is long overdue, and is skipped");
-        pxi_jobs_end (agent, job, PX_ETIMEOUT, "skipped: no host was there at its start time");
+                 "one run of a periodic job is skipped, because it is long overdue: no host was "
+                 "available at its start time");
+        pxi_jobs_end (agent, job, PX_ETIMEOUT, "skipped: no host was available at its start time");
     } else if (job->root || !must_queue (agent, job)) {
         begin_root (agent, job);
     } else {

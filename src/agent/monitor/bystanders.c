@@ -68,7 +68,8 @@ static void name_libraries (const pxi_module *module, px_bystander *bystander)
                     module->libraries, module->withheld);
     } else if (cause == PX_BYSTANDER_UNABLE && strstr (bystander->why, "from a newer release")) {
         pxi_format (bystander->why, sizeof bystander->why,
-                    "its release cannot preload the submitter's %s", module->libraries);
+                    "its peerexec release is too old to preload the submitter's %s",
+                    module->libraries);
     } else if (cause == PX_BYSTANDER_REFUSES || cause == PX_BYSTANDER_RELEASE ||
                cause == PX_BYSTANDER_NO_KEY) {
         pxi_format (bystander->why, sizeof bystander->why, "the job needs the submitter's %s",
@@ -104,10 +105,13 @@ static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_ro
         bystander->cause = PX_BYSTANDER_UNABLE;
         strcpy (bystander->why, "the program " TOO_SMALL);
     } else if (job && job->has_resources && look->cause == PX_BYSTANDER_OLDER) {
-        strcpy (bystander->why, "tasks with resources need release 0.5");
+        strcpy (bystander->why,
+                "tasks that request CPUs, memory or GPUs need peerexec 0.5 or later");
     } else if (job && job->has_broadcast && look->cause == PX_BYSTANDER_TOO_LARGE) {
-        pxi_format (bystander->why, sizeof bystander->why,
-                    "large broadcast data needs release 0.5, a key, and no lower --input-mib");
+        pxi_format (
+            bystander->why, sizeof bystander->why,
+            "large broadcast data (input shared by all subtasks) needs peerexec 0.5 or later, a "
+            "cluster key, and an --input-mib at least as large as the submitter's");
     }
     if (look->cause == PX_BYSTANDER_BUSY)
         name_pause (agent, root, bystander);
@@ -139,24 +143,23 @@ px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint3
 static const char *const words[][2] = {
     /* for one peer, for several */
     [PX_BYSTANDER_UNABLE] = {"cannot run the program", "cannot run the program"},
-    [PX_BYSTANDER_REFUSES] = {"takes no programs (peerd --programs)",
-                              "take no programs (peerd --programs)"},
-    [PX_BYSTANDER_RELEASE] = {"has a release that takes no programs",
-                              "have a release that takes no programs"},
-    [PX_BYSTANDER_NO_KEY] = {"takes programs of other hosts and users only with a key",
-                             "take programs of other hosts and users only with a key"},
-    [PX_BYSTANDER_TOO_LARGE] = {"takes no inputs or results of this size",
-                                "take no inputs or results of this size"},
+    [PX_BYSTANDER_REFUSES] = {"does not accept programs (see peerd --programs)",
+                              "do not accept programs (see peerd --programs)"},
+    [PX_BYSTANDER_RELEASE] = {"runs a release that is too old to accept programs",
+                              "run a release that is too old to accept programs"},
+    [PX_BYSTANDER_NO_KEY] = {"accepts programs from other hosts and users only with a key",
+                             "accept programs from other hosts and users only with a key"},
+    [PX_BYSTANDER_TOO_LARGE] = {"does not accept inputs or results of this size",
+                                "do not accept inputs or results of this size"},
     [PX_BYSTANDER_BUSY] = {"was busy", "were busy"},
     [PX_BYSTANDER_LATE] = {"was still fetching the program", "were still fetching the program"},
     [PX_BYSTANDER_SILENT] = {"did not respond", "did not respond"},
     [PX_BYSTANDER_UNMET] = {"had not connected yet", "had not connected yet"},
     [PX_BYSTANDER_UNFIT] = {"does not match --need", "do not match --need"},
-    [PX_BYSTANDER_OLDER] =
-        {"runs an older release, without --need, px_branch_options.once, PX_GLOBAL (), "
-         "or versions of tasks with --with",
-         "run an older release, without --need, px_branch_options.once, PX_GLOBAL (), "
-         "or versions of tasks with --with"},
+    [PX_BYSTANDER_OLDER] = {"runs an older release, without --need or another feature that the job "
+                            "uses: upgrade peerexec there",
+                            "run an older release, without --need or another feature that the job "
+                            "uses: upgrade peerexec there"},
 };
 
 /* Return whether two peers have the same cause. Hosts that do not fit a need differ in what they have, but count as one

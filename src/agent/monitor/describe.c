@@ -43,18 +43,17 @@ static void say_head (pxi_log_sink *log, const json_t *peer)
 {
     char age[32];
     const json_t *stats = json_object_get (peer, "stats");
-    pxi_log (log, PX_LOG_NOTICE, "state", "%s at %s, version %s, open for %s", text (peer, "name"),
+    pxi_log (log, PX_LOG_NOTICE, "state", "%s at %s, version %s, up for %s", text (peer, "name"),
              text (peer, "address")[0] ? text (peer, "address") : "no address",
              text (peer, "version"), duration (number (peer, "age_ms"), age));
     pxi_log (
         log, PX_LOG_NOTICE, "state",
-        "%lld of %lld slots in use; jobs: %lld; subtasks that wait: %lld, at other peers: %lld, "
-        "done here: "
-        "%lld%s%s%s",
+        "%lld of %lld slots in use; jobs: %lld; subtasks waiting: %lld, on other peers: %lld, "
+        "finished on this peer: %lld%s%s%s",
         number (peer, "slots_used"), number (peer, "slots"), number (stats, "jobs"),
         number (stats, "waiting"), number (stats, "attempts_away"), number (stats, "subtasks_run"),
-        is_set (peer, "host_busy") ? "; its owner says: not now" : "",
-        is_set (peer, "draining") ? "; leaves" : "",
+        is_set (peer, "host_busy") ? "; paused by its owner" : "",
+        is_set (peer, "draining") ? "; leaving" : "",
         is_set (peer, "files_short") ? "; short of file descriptors: raise the limit (ulimit -n)"
                                      : "");
 }
@@ -63,13 +62,13 @@ static void say_peer (pxi_log_sink *log, const json_t *peer)
 {
     char heard[32];
     const char *state = is_set (peer, "unresponsive") ? "silent"
-                        : is_set (peer, "leaving")    ? "leaves"
-                                                      : "there";
-    pxi_log (log, PX_LOG_NOTICE, "state", "peer %s at %s: %s, heard %s ago; slots: %lld%s%s",
+                        : is_set (peer, "leaving")    ? "leaving"
+                                                      : "responding";
+    pxi_log (log, PX_LOG_NOTICE, "state", "peer %s at %s: %s, last seen %s ago; slots: %lld%s%s",
              text (peer, "name"), text (peer, "address")[0] ? text (peer, "address") : "no address",
              state, duration (number (peer, "heard_ms_ago"), heard), number (peer, "slots"),
-             is_set (peer, "worker") ? "; works for this peer" : "",
-             is_set (peer, "master") ? "; this peer works for it" : "");
+             is_set (peer, "worker") ? "; runs subtasks for this peer" : "",
+             is_set (peer, "master") ? "; sends subtasks to this peer" : "");
 }
 
 static void say_job (pxi_log_sink *log, const json_t *job)
@@ -77,7 +76,7 @@ static void say_job (pxi_log_sink *log, const json_t *job)
     char age[32];
     const char *task = text (job, "task"), *bystanders = text (job, "bystanders");
     pxi_log (log, PX_LOG_NOTICE, "state",
-             "job %s: here for %s; slots: %lld; subtasks that wait: %lld%s%s",
+             "job '%s': active for %s; slots: %lld; subtasks waiting: %lld%s%s",
              task[0] ? task : text (job, "module"), duration (number (job, "age_ms"), age),
              number (job, "slots"), number (job, "surplus"), bystanders[0] ? "; " : "", bystanders);
 }
@@ -86,8 +85,9 @@ static void say_run (pxi_log_sink *log, const json_t *run)
 {
     char age[32];
     const char *master = text (run, "master_name");
-    pxi_log (log, PX_LOG_NOTICE, "state", "runs %s of peer %s, for %s so far", text (run, "task"),
-             master[0] ? master : "itself", duration (number (run, "age_ms"), age));
+    pxi_log (log, PX_LOG_NOTICE, "state", "running %s for peer %s, for %s so far",
+             text (run, "task"), master[0] ? master : "itself",
+             duration (number (run, "age_ms"), age));
 }
 
 static void say_all (pxi_log_sink *log, const json_t *array, const char *what,
@@ -113,7 +113,7 @@ void pxi_agent_describe (pxi_agent *agent)
         answer ? json_loadb (pxi_bytes_data (answer), pxi_bytes_size (answer), 0, NULL) : NULL;
     pxi_bytes_release (answer);
     if (!peer) {
-        pxi_log (&agent->log, PX_LOG_WARNING, "state", "cannot be told: out of memory");
+        pxi_log (&agent->log, PX_LOG_WARNING, "state", "cannot report the state: out of memory");
         return;
     }
     say_head (&agent->log, peer);

@@ -79,7 +79,7 @@ static void warn (pxi_agent *agent, pxi_member *member)
     member->warned_ns = now_ns;
     pxi_log (
         &agent->log, PX_LOG_WARNING, "view",
-        "peer %s at %s has started again %u times in the last 10 minutes: its own log says why",
+        "peer %s at %s has restarted %u times in the last 10 minutes: see its log for the reason",
         member->name, member->address[0] ? member->address : "no address", n);
 }
 

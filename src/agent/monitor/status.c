@@ -347,9 +347,10 @@ void pxi_status_watch_ask (pxi_status_watch *watch)
 
 const char *pxi_status_advice (const char *key)
 {
-    return key ? "check that a peer runs there with the same key file: its log says whom it refused"
-               : "check that a peer runs there, without a key: one with a key needs --key here, "
-                 "too";
+    return key ? "check that a peer runs at that address with the same key file; its log lists the "
+                 "connections that it refused"
+               : "check that a peer runs at that address; if that peer has a key, give the same "
+                 "one with --key";
 }
 
 static px_err explain (const pxi_status_watch *watch, char *why)
@@ -360,10 +361,10 @@ static px_err explain (const pxi_status_watch *watch, char *why)
         return PX_OK;
     if (watch->version)
         return pxi_fail (PX_EVERSION, why,
-                         "%s: speaks version %u of the protocol, this program speaks version %d",
+                         "%s: that peer uses protocol version %u, but this program uses version "
+                         "%d: install the same release on both hosts",
                          first, watch->version, PXI_WIRE_VERSION);
-    return pxi_fail (PX_ENOPEER, why,
-                     "%s: no answer in %.3g s: not a peer, or not admitted; %s%s%s%s", first,
+    return pxi_fail (PX_ENOPEER, why, "%s: no answer in %.3g s: %s%s%s%s", first,
                      (double)question->timeout_ns / 1e9, pxi_status_advice (question->key),
                      question->key ? " (local key file: " : "", question->key ? question->key : "",
                      question->key ? ")" : "");

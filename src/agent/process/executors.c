@@ -92,16 +92,20 @@ static px_err set_values (pxi_agent_executor *executor, const pxi_spec *spec, ch
     pthread_mutex_unlock (&agent->lock);
     if (agent->config.guest || has_own_jobs)
         return pxi_fail (PX_ESTATE, why,
-                         "this process runs the program itself, with other values of PX_GLOBAL ()");
+                         "the peer cannot use the job's PX_GLOBAL () values, because it runs tasks "
+                         "inside its own program, whose variables must not be overwritten");
     PXI_LIST_EACH_OF (const pxi_agent_executor, other, in_agent, &agent->all_executors) {
         if (other != executor && other->module == executor->module && other->job &&
             other->values_key != spec->values_key)
-            return pxi_fail (PX_ESTATE, why,
-                             "this process runs a job with other values of PX_GLOBAL ()");
+            return pxi_fail (
+                PX_ESTATE, why,
+                "another job uses different PX_GLOBAL () values in this peer's process: wait for "
+                "that job, or use a peerd, which runs each job in its own process");
     }
     if (!pxi_values_set (executor->module, spec->values, spec->values_size))
         return pxi_fail (PX_EMALFORMED, why,
-                         "the job has values for other variables than the program");
+                         "the job's PX_GLOBAL () variables do not match those of the program: use "
+                         "the same build of the program on all hosts");
     agent->values_key = spec->values_key;
     return PX_OK;
 }

@@ -134,8 +134,8 @@ px_err pxi_process_start (const pxi_program *program, const pxi_module *module,
     process->pipe.channel.fd = process->printed[0] = process->printed[1] = -1;
     px_err err = launch (process, program, part_size_max);
     if (err != PX_OK) {
-        pxi_fail (err, why, "cannot start the executor %s: %s", program->executor.path,
-                  strerror (errno));
+        pxi_fail (err, why, "cannot start the executor %s (the program that runs tasks): %s",
+                  program->executor.path, strerror (errno));
         pxi_process_free (&process);
         return err;
     }
@@ -390,15 +390,18 @@ static bool describe_limit (const pxi_verdict *verdict, const pxi_limits *limits
     case PXI_LIMIT_MEMORY:
         pxi_format (text, size,
                     "memory limit: over %" PRIu64
-                    " MiB in all processes of the job, see --job-memory",
+                    " MiB in all processes of the job; raise --job-memory",
                     limits->job_memory_mib);
         return true;
     case PXI_LIMIT_PROCESSES:
-        pxi_format (text, size, "process limit: over %u processes of the job, see --job-processes",
+        pxi_format (text, size,
+                    "process limit: over %u processes in the job; raise --job-processes",
                     limits->job_processes);
         return true;
     case PXI_LIMIT_TIME:
-        pxi_format (text, size, "time limit%s%s: over %g s without a pause, see --task-seconds",
+        pxi_format (text, size,
+                    "time limit%s%s: over %g s without finishing or waiting for subtasks; raise "
+                    "--task-seconds",
                     *where ? " in " : "", where, (double)limits->task_ms / 1000);
         return true;
     default:
@@ -409,18 +412,18 @@ static bool describe_limit (const pxi_verdict *verdict, const pxi_limits *limits
 /* Return what is to be said behind the signal that has ended the executor; "" = nothing. */
 static const char *explain (const pxi_verdict *verdict)
 {
-    return verdict->out_of_memory ? ": this host ran out of memory"
-           : verdict->newer_code  ? ": built for a newer processor than this host's"
+    return verdict->out_of_memory ? " (the host ran out of memory)"
+           : verdict->newer_code  ? " (built for a newer CPU than the host has)"
                                   : "";
 }
 
-/* E.g. "stack overflow in grid.solve: 8 MiB, see --stack-kib". */
+/* E.g. "stack overflow in grid.solve: it needs over 8 MiB; raise --stack-kib". */
 static void describe_overflow (const pxi_process *process, char text[PXI_NOTE_TEXT_SIZE])
 {
     const px_executor_page *page = process->page;
     uint32_t kib = page->reserved;
     bool whole = kib % 1024 == 0;
-    snprintf (text, PXI_NOTE_TEXT_SIZE, "stack overflow in %s.%s: %u %s, see %s",
+    snprintf (text, PXI_NOTE_TEXT_SIZE, "stack overflow in %s.%s: it needs over %u %s; raise %s",
               process->module->name, process->module->task_names[page->task],
               whole ? kib / 1024 : kib, whole ? "MiB" : "KiB", process->stack_option);
 }
@@ -489,10 +492,10 @@ static bool explain_foreign (const pxi_process *process, char text[FOREIGN_TEXT_
     uint32_t version = process->pipe.frame.header.version;
     if (!pxi_pipe_is_foreign (&process->pipe))
         return false;
-    size_t size =
-        (size_t)snprintf (text, FOREIGN_TEXT_SIZE, ": it is of another release than this peer");
+    size_t size = (size_t)snprintf (text, FOREIGN_TEXT_SIZE,
+                                    ": it belongs to another release than this peer");
     if (version != PXI_PIPE_VERSION)
-        snprintf (text + size, FOREIGN_TEXT_SIZE - size, " (version %u of the pipe, here %d)",
+        snprintf (text + size, FOREIGN_TEXT_SIZE - size, " (pipe protocol %u instead of %d)",
                   version, PXI_PIPE_VERSION);
     return true;
 }
@@ -508,7 +511,8 @@ bool pxi_process_reap (pxi_process *process)
         char why[FOREIGN_TEXT_SIZE];
         process->refused_err = PX_ESYSTEM;
         snprintf (process->refused, sizeof process->refused,
-                  "the executor ended by %s before it was ready%s", death.text,
+                  "the executor (the process that runs tasks) ended by %s before it was ready%s",
+                  death.text,
                   explain_foreign (process, why) ? why : explain (verdict_of (process)));
     }
     process->starved |= process->pipe.starved;

@@ -78,7 +78,8 @@ static pxi_agent_process *start (pxi_agent *agent, const pxi_module *module,
     if (!pxi_lines_begin (agent, process) ||
         !watch (agent, process->client->pipe.channel.fd, EPOLL_CTL_ADD, EPOLLIN, &process->pipe) ||
         !watch (agent, process->client->child.fd, EPOLL_CTL_ADD, EPOLLIN, &process->death)) {
-        pxi_fail (PX_ESYSTEM, why, "cannot watch an executor: %s", strerror (errno));
+        pxi_fail (PX_ESYSTEM, why, "cannot monitor the process that runs tasks: %s",
+                  strerror (errno));
         pxi_process_kill (process->client); /* pxi_processes_pass () finds its death by asking */
         return NULL;
     }

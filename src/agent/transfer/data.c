@@ -65,9 +65,12 @@ static void write_file (pxi_errand *errand)
 
 static void stays_in_memory (pxi_agent *agent, const pxi_action *spill, const char *why)
 {
-    pxi_log (&agent->log, PX_LOG_WARNING, "data", "%s: %s: %s",
-             spill->flag ? "the result of a finished job stays in memory, and may be evicted early"
-                         : "a result stays in memory, over the limit of --data-mib",
+    pxi_log (&agent->log, PX_LOG_WARNING, "data",
+             "%s: %s: %s; check that this directory is writable and has free space",
+             spill->flag ? "cannot move the result of a finished job to disk, so it stays in "
+                           "memory, and may be evicted early"
+                         : "cannot move a task's result to disk, so the results kept on this peer "
+                           "use more memory than --data-mib allows",
              agent->travel->files.stock.folder[0] ? agent->travel->files.stock.folder
                                                   : "cache directory",
              why);
@@ -102,7 +105,7 @@ void pxi_data_spill (pxi_agent *agent, const pxi_action *action)
     if (pxi_errands_add (agent, &agent->travel->errands, errand))
         agent->travel->spilling_bytes += size;
     else
-        stays_in_memory (agent, action, "no thread can be started to write it");
+        stays_in_memory (agent, action, "cannot start a thread to write the file");
 }
 
 /* ---- results --------------------------------------------------------------------------------- */

@@ -73,7 +73,9 @@ px_err pxi_root_take_file (pxi_root *root, const px_file *file, const char *to, 
 {
     struct pxi_delivery *delivery = take (root, file);
     if (!delivery)
-        return pxi_fail (PX_ESTALE, why, "%s: no task has delivered this file, or it was taken",
+        return pxi_fail (PX_ESTALE, why,
+                         "%s: no task has sent this file to the submitter, or the file has already "
+                         "been retrieved",
                          to);
     px_err err = pxi_stock_take (delivery->fd, delivery->path, to, why);
     if (err == PX_OK) {

@@ -102,10 +102,11 @@ static px_err read_lines (const pxi_history *history, char *text, pxi_steps *ste
         if (++number == 1)
             *format = json_integer_value (json_object_get (value, "format"));
         if (*format > FORMAT)
-            err = pxi_fail (PX_EVERSION, why, "line 1: a later release has written this file");
+            err = pxi_fail (PX_EVERSION, why,
+                            "line 1: this file was written by a later release of peerexec");
         else if (*line && !(number == 1 ? *format == 1 || read_head (history, value, steps)
                                         : read_run (history, value, steps)))
-            err = pxi_fail (PX_ECONFIG, why, "line %u: not a record of self-tuning", number);
+            err = pxi_fail (PX_ECONFIG, why, "line %u: not a valid self-tuning record", number);
         json_decref (value);
     }
     return err;

@@ -82,7 +82,7 @@ static bool open_history (const pxi_tuning *tuning, self_tuning *self)
 {
     if (pxi_history_open (&self->history, self->file.path))
         return true;
-    LOG (PX_LOG_WARNING, "cannot tune: %s: %s", self->history.path, strerror (errno));
+    LOG (PX_LOG_WARNING, "cannot tune: cannot open %s: %s", self->history.path, strerror (errno));
     return false;
 }
 
@@ -93,7 +93,8 @@ static bool read_history (const pxi_tuning *tuning, self_tuning *self)
     const px_err err = pxi_history_read (&self->history, &self->steps, why);
     if (err != PX_OK)
         LOG (PX_LOG_WARNING, "%s: %s. %s", self->history.path, why,
-             err == PX_ECONFIG ? "The search starts again" : "This run is not used for tuning");
+             err == PX_ECONFIG ? "Tuning starts again from the beginning"
+                               : "This run is not used for tuning");
     if (self->steps.phase == PXI_STEPS_SEARCH && !self->steps.round && !self->steps.n_runs)
         self->file.profile.runs = 0;
     pxi_steps_plan (&self->steps, &self->plan);
@@ -121,11 +122,14 @@ static void resume (const pxi_tuning *tuning, self_tuning *self, const pxi_profi
 void pxi_self_begin (pxi_tuning *tuning, const pxi_profile_file *chosen)
 {
     if (!tuning->path[0]) {
-        LOG (PX_LOG_WARNING, "cannot tune: set HOME or XDG_DATA_HOME, or name a profile");
+        LOG (PX_LOG_WARNING,
+             "cannot tune: set HOME or XDG_DATA_HOME, or give the path of a tuning profile");
         return;
     }
     if (!chosen && tuning->profiles.is_file) {
-        LOG (PX_LOG_WARNING, "cannot tune: %s does not fit this run, and is not overwritten",
+        LOG (PX_LOG_WARNING,
+             "cannot tune: the profile %s does not match this run, and will not be overwritten: "
+             "delete it, or give another path",
              tuning->path);
         return;
     }
@@ -239,7 +243,9 @@ static bool create (const pxi_tuning *tuning, self_tuning *self)
     }
     if (access (self->file.path, F_OK) != 0)
         return open_history (tuning, self);
-    LOG (PX_LOG_NOTICE, "this run is not used for tuning: %s exists, but was not in use",
+    LOG (PX_LOG_NOTICE,
+         "this run is not used for tuning: the profile %s already exists, but this run did not "
+         "load it: run the program again",
          self->file.path);
     return false;
 }
@@ -297,7 +303,7 @@ static void log_step (const pxi_tuning *tuning, const self_tuning *self, pxi_ste
     pxi_printer to = {text, sizeof text, 0};
     const bool is_over = event == PXI_STEP_SAVED || event == PXI_STEP_NO_GAIN;
     pxi_print (&to, "tuning %s run %" PRIu32 ": ",
-               is_over ? "has finished with" : "continues after", self->file.profile.runs);
+               is_over ? "has finished after" : "continues after", self->file.profile.runs);
     print_setting (self, &self->steps.saved, &to);
     if (event == PXI_STEP_SAVED) {
         pxi_print (
@@ -307,13 +313,12 @@ static void log_step (const pxi_tuning *tuning, const self_tuning *self, pxi_ste
     } else if (event == PXI_STEP_NO_GAIN) {
         pxi_print (&to, "; no other setting was confirmed to be faster");
     } else if (event == PXI_STEP_WITHDRAWN) {
-        pxi_print (
-            &to,
-            "; a tuned number was withdrawn, because it was no faster than the default in %" PRIu32
-            " pairs of runs",
-            check->n_pairs);
+        pxi_print (&to,
+                   "; a tuned branch number was removed, because it was no faster than the default "
+                   "in %" PRIu32 " pairs of runs",
+                   check->n_pairs);
     } else if (self->steps.phase != PXI_STEPS_SEARCH) {
-        pxi_print (&to, "; comparing it with ");
+        pxi_print (&to, "; comparing this setting with ");
         print_setting (self, &self->steps.other, &to);
     }
     LOG (PX_LOG_NOTICE, "%s", text);

@@ -209,7 +209,8 @@ px_err pxi_tuning_begin_job (pxi_tuning *tuning, pxi_agent *agent, pxi_root *roo
                              px_job_options *options, pxi_tuned_numbers *storage)
 {
     if (options->n_numbers > PXI_SPEC_POINTS_MAX)
-        return pxi_fail (PX_EFULL, options->why, "%zu branch numbers: at most %d fit a job",
+        return pxi_fail (PX_EFULL, options->why,
+                         "%zu branch numbers are set, but a job can have at most %d",
                          options->n_numbers, PXI_SPEC_POINTS_MAX);
     if (!tuning)
         return options->profile ? add_jobs_profile (NULL, agent, root, options, storage) : PX_OK;

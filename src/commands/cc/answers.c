@@ -113,7 +113,7 @@ bool answers_is_news (dispatcher *by, const char *about)
 void answers_tell_stay (dispatcher *by, client *call, const char *why)
 {
     char line[PX_WHY_SIZE];
-    pxi_format (line, sizeof line, "%s stays on this host: %s", call->sent.subject, why);
+    pxi_format (line, sizeof line, "%s runs locally: %s", call->sent.subject, why);
     if (*why && answers_is_news (by, why))
         send_line (&call->channel, line);
 }
@@ -137,8 +137,8 @@ void answers_tell_withheld (dispatcher *by, client *call)
     char line[PX_WHY_SIZE];
     const char *names = call->request.bytes + strlen (call->request.bytes) + 1;
     pxi_format (line, sizeof line,
-                "remote commands did not get these variables, which look like secrets: %s; --env "
-                "NAME sends one",
+                "remote commands did not get these variables, which look like secrets: %s; to send "
+                "one, add --env NAME",
                 names);
     if (*names && answers_is_news (by, names))
         send_line (&call->channel, line);
@@ -162,8 +162,8 @@ void answers_tell_discarded (dispatcher *by, client *call, waste_loss loss)
     by->waste.context = call;
     call->is_told = false;
     waste_add (&by->waste, &loss, px_now_ns ());
-    pxi_format (line, sizeof line, "%s restarts after its attempt on %s: %s", loss.subject,
-                loss.host, loss.why);
+    pxi_format (line, sizeof line, "%s runs again, because its run on %s was discarded: %s",
+                loss.subject, loss.host, loss.why);
     if (call->has_printed && !call->is_told)
         send_line (&call->channel, line);
 }

@@ -155,14 +155,15 @@ static void take_result (dispatcher *by, client *call, const command_result *res
                request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
         call->stays = call->n_starts >= STARTS_MAX || call->has_printed;
         if (call->stays)
-            answers_tell_stay (by, call, "its headers are links to files of the system");
+            answers_tell_stay (by, call,
+                               "it includes headers that are symbolic links to system files");
     } else if (result->fault ||
                (!is_aborted && command_status (result->exit_code, result->signal))) {
         text_add (&call->errors, log - result->error_size, result->error_size);
         strcpy (call->failed_at, host);
         call->failed_ns = result->run_ns;
         causes_last_words (result, call->failure);
-        discard (by, call, result, WASTE_FAILURE, "it failed there");
+        discard (by, call, result, WASTE_FAILURE, "it failed on that host");
     } else if ((!has_log || commit (by, call, result)) && !is_aborted) {
         hosts_count (by->hosts, host, true, call->kind);
         if (call->kind) {
@@ -212,7 +213,8 @@ void away_watch (dispatcher *by, client *call)
 void away_blame (dispatcher *by, client *call)
 {
     char why[PX_WHY_SIZE];
-    pxi_format (why, sizeof why, "commands fail there, and not here: %s", call->failure);
+    pxi_format (why, sizeof why, "commands fail on that host, but succeed locally: %s",
+                call->failure);
     note_abort (by, call, call->failed_ns);
     if (hosts_count (by->hosts, call->failed_at, false, call->kind))
         leave_out (by, call->failed_at, why, false);

@@ -206,7 +206,7 @@ static void take_response_file (reader *by, const char *name, bool is_passed)
         pxi_file_read (fd, bytes, (size_t)status.st_size) >= 0)
         take_responses (by, bytes, is_passed);
     else
-        by->to->obstacle = "its response file cannot be read";
+        by->to->obstacle = "its response file (@FILE) cannot be read";
     pxi_descriptor_close (fd);
     free (bytes);
 }
@@ -230,7 +230,7 @@ static void take_word (reader *by, const char *word, bool is_passed)
     if (by->is_passed || !*word)
         return;
     if (names_descriptor (word))
-        by->to->obstacle = "it uses standard input, or another descriptor";
+        by->to->obstacle = "it uses standard input or another inherited file descriptor";
     if (*word == '@') {
         take_response_file (by, word + 1, is_passed);
     } else if (pending) {

@@ -17,7 +17,7 @@
 #include "commands/protocol/place.h"
 #include "commands/protocol/variables.h"
 
-#define OTHER_CPU "another host may have another CPU than -march=native means here"
+#define OTHER_CPU "-march=native describes the local CPU, and another host may have a different one"
 enum { LINKED_MAX = 128 /* each is a mount in every virtual root */, RECALLS_MAX = 256 };
 
 /* The parts of an input. */
@@ -185,9 +185,9 @@ static const char *add_compilation (request_maker *by, request *to, parts *all,
 {
     const toolchain *with = add_toolchain (by, to, all, words[0], of);
     if (!with)
-        return "the compiler does not answer as gcc or clang";
+        return "the compiler is neither gcc nor clang";
     if (of->is_native && !with->native)
-        return "only gcc for x86 can take -march=native to another host";
+        return "-march=native can be distributed only with gcc for x86";
     add_compiler_words (all, words, with, has_terminal);
     return add_rooted (by, to, all, &of->named, with->earlier);
 }

@@ -205,7 +205,7 @@ static void save_or_fail (backups *to, const char *path, const file_state *now)
     to->has_failed = true;
     output_tell (
         "peer-run: %s was changed after the job was submitted, and cannot be saved in %s: %s; "
-        "move the file away, and attach again\n",
+        "move the file away, and run --attach again\n",
         path, to->directory, strerror (errno));
 }
 
@@ -218,8 +218,9 @@ static void add_path (backups *to, const char *named)
     const file_state now = state_at (path);
     if (!now.mode && is_undecided ()) {
         to->has_failed = true;
-        output_tell ("peer-run: cannot check whether %s needs a backup: %s; attach again\n", path,
-                     strerror (errno));
+        output_tell ("peer-run: cannot check whether %s needs a backup: %s; fix that, and run "
+                     "--attach again\n",
+                     path, strerror (errno));
     }
     save_or_fail (to, path, &now);
     if (is_new_directory)
@@ -250,9 +251,8 @@ static void save_or_warn (backups *to, const char *path, const file_state *now)
         to->searched_bytes += now->size;
     } else if (!to->has_warned) {
         to->has_warned = true;
-        output_tell ("peer-run: warning: no backup of %s, which was changed after the job was "
-                     "submitted: %s; "
-                     "commands that run now may overwrite such files\n",
+        output_tell ("peer-run: warning: cannot back up %s, which was changed after the job was "
+                     "submitted: %s; commands that run now may overwrite such files\n",
                      path, strerror (errno));
     }
 }
@@ -307,7 +307,8 @@ static bool put_beside (const char *path, int copy)
 static void tell_unreadable (backups *of)
 {
     of->has_failed = true;
-    output_tell ("peer-run: cannot read the backups of your files in %s: %s; attach again\n",
+    output_tell ("peer-run: cannot read the backups of your files in %s: %s; fix that, and run "
+                 "--attach again\n",
                  of->directory, strerror (errno));
 }
 
@@ -327,9 +328,9 @@ static void settle_copy (backups *of, const char *name)
         original->is_users = false;
     if (is_needed && !put_beside (path, copy)) {
         of->has_failed = true;
-        output_tell (
-            "peer-run: your version of %s cannot be put beside it: %s; it is kept as %s/%s\n", path,
-            strerror (errno), of->directory, name);
+        output_tell ("peer-run: cannot save your version of %s next to the new one: %s; it is kept "
+                     "as %s/%s\n",
+                     path, strerror (errno), of->directory, name);
     } else {
         unlinkat (of->fd, link, 0);
         unlinkat (of->fd, name, 0);

@@ -47,8 +47,9 @@ static void tell_withheld (struct run *in, const snapshot *of)
         return;
     in->copies.has_told_withheld = true;
     report_hide (in->report);
-    output_tell ("peer-run: warning: copy mode leaves out files that are not exported, such as %s, "
-                 "so results may be incomplete\n",
+    output_tell ("peer-run: warning: in copy mode, remote commands do not get %s or other files "
+                 "that are not exported (shared with remote hosts), so results may be incomplete; "
+                 "to send such a file, name it with --with\n",
                  path);
 }
 
@@ -93,11 +94,13 @@ static void tell_mode (struct run *in, const fleet_end *ended)
     const int size = asks && result->error_size < PX_WHY_SIZE ? (int)result->error_size : 0;
     report_hide (in->report);
     output_tell (
-        "peer-run: warning: %s has no virtual root%s%.*s%s, and works in copy mode: %s%s\n",
+        "peer-run: warning: %s cannot mount your files with FUSE%s%.*s%s, and works in copy mode: "
+        "%s%s\n",
         result->peer, size ? " (" : "", size, ended->errors, size ? ")" : "",
         result->flags & RESULT_IS_OBSERVED
-            ? "commands get copies of your files, but not by absolute paths inside a program"
-            : "commands get only the files that their words, inputs and --with name",
+            ? "commands get copies of your files, which a program will not find if it uses "
+              "hard-coded absolute paths"
+            : "commands get only the files that are named in their arguments, inputs and --with",
         in->settings.fleet.head.server && !(result->flags & RESULT_IS_OBSERVED)
             ? ", and no files are copied back"
             : "");
@@ -115,21 +118,26 @@ static void tell_warning (struct run *in, const char *host, const char *warning)
         return;
     report_hide (in->report);
     if (kind == COMMAND_WARNS_OF_PATH)
-        output_tell ("peer-run: warning: in copy mode, a command uses %s of %s instead of yours\n",
+        output_tell ("peer-run: warning: in copy mode, a command uses %s as it is on host %s, not "
+                     "your version of that file; to use yours, refer to it by a relative path\n",
                      path, host);
     else if (kind == COMMAND_WARNS_OF_OUTPUT)
-        output_tell ("peer-run: warning: in copy mode, a command leaves %s on %s; to copy it back, "
-                     "write it by a relative path\n",
+        output_tell ("peer-run: warning: in copy mode, a command wrote %s on host %s, and the file "
+                     "is not copied back; to get it, make the command write to a relative path\n",
                      path, host);
     else if (kind == COMMAND_WARNS_OF_CACHE)
-        output_tell ("peer-run: warning: %s is not exported, so commands on %s find it missing\n",
+        output_tell ("peer-run: warning: %s is not exported (shared with remote hosts), so "
+                     "commands on %s cannot see it, and may have to create it again\n",
                      path, host);
     else if (kind == COMMAND_WARNS_OF_PRIVATE_PATH)
-        output_tell ("peer-run: warning: %s contains the path of a temporary directory on %s, in "
-                     "which copy mode ran its command\n",
+        output_tell ("peer-run: warning: %s contains the path of a temporary directory on %s, "
+                     "where the command ran in copy mode; that path is not valid on this host; "
+                     "make the command write relative paths instead\n",
                      strcmp (path, "/dev/stdout") ? path : "a result", host);
     else
-        output_tell ("peer-run: warning: in copy mode, commands use further paths of %s\n", host);
+        output_tell ("peer-run: warning: copy mode on host %s has similar problems with more "
+                     "files, which are not listed\n",
+                     host);
 }
 
 bool copies_notice (struct run *in, const fleet_end *ended)
@@ -170,8 +178,8 @@ void copies_add_missed (struct command *to, fleet_end *ended, const void *log, s
     char *why = ended->verdict.why, *changed = strstr (why, ", which changed while");
     if (changed && !to->is_kept)
         pxi_format (changed, sizeof ended->verdict.why - (size_t)(changed - why),
-                    ", which has changed or was not sent with it; %s cannot fetch files on demand, "
-                    "so name them with --with, or upgrade its peerd",
+                    ", which has changed or was not sent with the command; %s cannot fetch files "
+                    "on demand, so name the files with --with, or upgrade peerd on that host",
                     ended->result->peer);
 }
 

@@ -102,8 +102,8 @@ typedef struct fleet_heartbeat {
 fleet_end fleet_end_of (command_result *memory);
 
 #define FLEET_TOO_LARGE                                                                            \
-    "the commands and their files exceed the 63 MiB of a detached job; --shared DIR sends no "     \
-    "files"
+    "the commands and their files exceed the limit of 63 MiB for a detached job; on a shared "     \
+    "file system, use --shared DIR"
 
 /* Return true if no other host takes part, since the user has named none and has no cluster file. */
 bool fleet_is_alone (const fleet_plan *plan);

@@ -96,7 +96,7 @@ static const char *add_record (joblog *log, const char *line, size_t size, uint6
     int64_t number, code, signal;
     if (!read_column (line, 0, &number) || !read_column (line, 6, &code) ||
         !read_column (line, 7, &signal) || number < 1)
-        return "is no line of a job log";
+        return "is not a valid job log entry: correct or delete that line";
     if (log->n == log->room) {
         size_t room = 2 * log->room + 64;
         record *grown = reallocarray (log->records, room, sizeof *grown);
@@ -143,7 +143,7 @@ static const char *check_header (const char *line, size_t size, bool is_whole)
         return NULL;
     return !strncmp (line, "\xFF\xFE", 2) || !strncmp (line, "\xFE\xFF", 2)
                ? "is in UTF-16: save the job log as UTF-8"
-               : "is not the first line of a job log";
+               : "is not the header of a job log: check that --joblog names the right file";
 }
 
 /* `size` receives the bytes of all whole lines. A torn line is passed over, but not if another file would lose it.
@@ -165,7 +165,7 @@ static bool read_lines (joblog *log, FILE *from, off_t *size, char *why)
         if (n_lines == 1)
             cause = check_header (line.bytes, length, is_whole);
         else if (line.size == LINE_SIZE_MAX)
-            cause = "is over the limit of 64 MiB";
+            cause = "is over the limit of 64 MiB: check that --joblog names the right file";
         else if (is_whole && strspn (line.bytes, " \t\r") < length)
             cause = add_record (log, line.bytes, length, n_lines);
         *size += is_whole ? (off_t)line.size : 0;

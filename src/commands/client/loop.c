@@ -66,8 +66,8 @@ static const char *explain_wait (const struct run *in)
     bool reserves = plan->cpus > 1 || plan->memory || plan->needs_gpu;
     EACH_COMMAND (at, in)
     reserves |= at->resources.cpus > 1 || at->resources.memory || at->resources.gpus;
-    return reserves ? "commands of other jobs have what --cpus, --memory or --gpu asks for, or "
-                      "hosts are paused or lost"
+    return reserves ? "other jobs are using the resources that --cpus, --memory or --gpu requests, "
+                      "or hosts are paused or unreachable"
                     : "hosts that can run them are busy, paused by their owners, or lost";
 }
 
@@ -126,7 +126,8 @@ static void look_for_any (struct run *in)
     if (!has_moved)
         return;
     in->has_no_hosts = in->failed = true;
-    output_tell ("peer-run: no host in reach can run the commands\n");
+    output_tell (
+        "peer-run: no reachable host can run the commands; the messages about each host say why\n");
 }
 
 static void give_order (struct run *in)

@@ -258,7 +258,7 @@ results *results_new (const char *name, const inputs *names, size_t n_sources, s
         if (size < ending || strcmp (name + size - ending, tables[i]))
             continue;
         snprintf (why, PX_WHY_SIZE,
-                  "%s: want a folder; tables are not written. See --joblog and --json", name);
+                  "%s: expected a directory; for results in a table, use --joblog or --json", name);
         return NULL;
     }
     results *made = calloc (1, sizeof *made);

@@ -266,11 +266,14 @@ static queue_answer read_and_add (queue *of, char *why)
     else if (of->items_size <= of->size_max)
         return answer;
     else
-        snprintf (why, PX_WHY_SIZE,
-                  "they are over the limit of %zu MiB for inputs that are held in memory, since %s",
-                  of->size_max >> 20,
-                  of->is_unsure ? "the job log has none of their commands: name another log"
-                                : "--halt needs their number: give it a count, not a percentage");
+        snprintf (
+            why, PX_WHY_SIZE,
+            "the inputs exceed the memory limit of %zu MiB, and cannot be streamed because %s",
+            of->size_max >> 20,
+            of->is_unsure ? "the job log contains none of their commands: check that --joblog "
+                            "names the right file"
+                          : "--halt needs the total number of inputs to compute a percentage: give "
+                            "--halt a count instead");
     return QUEUE_FAILED;
 }
 
@@ -289,7 +292,7 @@ queue_answer queue_find_logged (queue *of, char why[PX_WHY_SIZE])
     of->is_unsure = false;
     if (plan->is_shuffled && plan->log && !plan->line_of && !joblog_is_empty (plan->log)) {
         snprintf (why, PX_WHY_SIZE,
-                  "with --shuf, only a job log whose commands show these inputs can be resumed");
+                  "with --shuf, --resume needs a job log whose command lines contain the inputs");
         return QUEUE_FAILED;
     }
     size_t n = of->n_items;

@@ -76,10 +76,11 @@ static void tell_again (struct run *in, const struct command *command, const des
     const char *why = found->why, *changed = strstr (why, ", which changed while");
     in->copies.has_told = true;
     report_hide (in->report);
-    output_tell ("peer-run: detached command %llu runs again, and others may: %.*s%s\n",
+    output_tell ("peer-run: detached command %llu must run again, and other commands may have to "
+                 "as well: %.*s%s\n",
                  (unsigned long long)command->item.number,
                  (int)(changed ? (size_t)(changed - why) : strlen (why)), why,
-                 changed ? ", which has changed or was not in the snapshot" : "");
+                 changed ? ", which has changed or was not sent with the job" : "");
 }
 
 void replay_commit (struct run *in, struct command *command, fleet_end *ended)

@@ -42,11 +42,12 @@ static bool check_operand (const exports *job, const char *kind, const char *typ
     bool is_found = way_resolve (&end, job, path);
     uint32_t verdict = is_found ? rules_judge (job, end.path, end.state.mode) : 0;
     if (verdict & IS_NEVER)
-        return output_complain (typed, "this path is never exported");
+        return output_complain (
+            typed, "this path cannot be exported: remote hosts are never allowed to use it");
     if (verdict & IS_PRIVATE) {
-        output_tell (
-            "peer-run: %s: a private line in %s covers this path; remove that line first\n", typed,
-            job->saved_path);
+        output_tell ("peer-run: %s: a 'private' line in %s hides this path from remote hosts; "
+                     "remove that line first\n",
+                     typed, job->saved_path);
         return false;
     }
     if (!is_found || (!end.state.mode && !strcmp (kind, "read")))
@@ -111,9 +112,9 @@ bool saved_check (const char *const *reads, bool is_attached)
         if (access (*reads, F_OK) == 0)
             continue;
         output_tell ("peer-run: --read %s: %s%s\n", *reads, strerror (errno),
-                     strchr (*reads, '{')
-                         ? "; --read has no replacement strings, so name the directory"
-                         : "");
+                     strchr (*reads, '{') ? "; --read does not expand replacement strings such as "
+                                            "{}, so name the files' directory"
+                                          : "");
         return false;
     }
     return check_list (list);

@@ -249,7 +249,7 @@ void sharing_tell (sharing *of, const origin *from)
     if (!of->n_remote || !from->withheld.size || of->has_warned_of_secrets)
         return;
     of->has_warned_of_secrets = true;
-    output_tell ("peer-run: remote commands did not get these variables, which look like "
-                 "secrets: %s; --env NAME sends one\n",
+    output_tell ("peer-run: remote commands did not get these variables, which look like secrets: "
+                 "%s; to send one, add --env NAME\n",
                  from->withheld.bytes);
 }

@@ -19,7 +19,7 @@
 #define QUIET_NS (3 * PXI_SECOND) /* without progress, after which nothing more is expected */
 #define TELL_NS (500 * PXI_MS)    /* until the user learns what the run waits for */
 #define SAMPLE_NS (100 * PXI_MS)  /* between two measurements of that progress */
-#define DISCARDED "peer-run: discarded the uncommitted files of "
+#define DISCARDED "peer-run: discarded the pending output files of "
 
 enum {
     PROGRESS_BYTES = 16 << 10, /* within QUIET_NS: more than heartbeats and gossip */
@@ -226,11 +226,12 @@ void stopping_look (struct run *in)
         return;
     in->stopping.tell_ns = UINT64_MAX;
     report_hide (in->report);
-    output_tell ("peer-run: waiting for files that are still arriving; %s discards those of %s\n",
-                 loop_interrupted == SIGINT                        ? "a second Ctrl-C"
-                 : loop_interrupted && loop_interrupted != SIGPIPE ? "a second signal"
-                                                                   : "pressing Ctrl-C twice",
-                 pending);
+    output_tell (
+        "peer-run: waiting for files that are still arriving; %s discards the files of %s\n",
+        loop_interrupted == SIGINT                        ? "a second Ctrl-C"
+        : loop_interrupted && loop_interrupted != SIGPIPE ? "a second signal"
+                                                          : "pressing Ctrl-C twice",
+        pending);
 }
 
 uint64_t stopping_due_ns (const struct run *in)
@@ -247,5 +248,7 @@ void stopping_tell_discarded (struct run *in, const struct command *command, boo
         return;
     describe (in, command, &heard, &(pxi_printer){line, sizeof line, 0});
     report_hide (in->report);
-    output_tell (DISCARDED "%s: the host has stopped sending\n", line);
+    output_tell (DISCARDED
+                 "%s: the host stopped sending them; run the command again to recreate them\n",
+                 line);
 }

@@ -162,7 +162,8 @@ bool lists_spell (const char *typed, const char *home, char operand[PATH_MAX],
     char whole[PATH_MAX];
     const char *fault = NULL;
     if (*typed && strchr ("/~$", *typed))
-        fault = pxi_format (whole, sizeof whole, "%s", typed) < PATH_MAX ? NULL : "it is too long";
+        fault = pxi_format (whole, sizeof whole, "%s", typed) < PATH_MAX ? NULL
+                                                                         : "the path is too long";
     else if (!realpath (typed, whole))
         fault = strerror (errno);
     if (fault || (fault = check_path (whole)))

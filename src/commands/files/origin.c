@@ -55,7 +55,8 @@ static bool is_below (const char *folder)
     if (!strncmp (above, here, size) && (!here[size] || here[size] == '/'))
         return true;
     return output_complain (
-        "--shared", "want a directory that has the current one in it, since commands start there");
+        "--shared",
+        "expected a directory that contains the current directory, where commands start");
 }
 
 static const char *marked; /* for the handler */
@@ -90,9 +91,9 @@ static bool make_mark (origin *to, const char *shared)
 {
     char above[PATH_MAX];
     if (!make_mark_in (to->folder, to) && !(realpath (shared, above) && make_mark_in (above, to)))
-        return output_complain (
-            "--shared: no file can be made by which other hosts know the directory",
-            strerror (errno));
+        return output_complain ("--shared: cannot create the marker file that other hosts use to "
+                                "recognize the directory",
+                                strerror (errno));
     remove_mark_at_signals (to->mark);
     return true;
 }
@@ -203,7 +204,7 @@ static bool take_variables (origin *to, const origin_plan *plan)
     for (size_t i = 0; i < plan->n_names; i++) {
         const char *name = plan->names[i];
         if (!*name || strchr (name, '='))
-            return output_complain ("--env", "want the name of a variable, or _ for all");
+            return output_complain ("--env", "expected the name of a variable, or _ for all");
         if (strcmp (name, "_"))
             put_as_here (all, name);
         for (char **variable = environ; !strcmp (name, "_") && *variable; variable++) {

@@ -22,7 +22,8 @@ typedef struct staging {
 void staging_serve (staging *of, const exports *command, uint64_t serial, const record *request,
                     streams *outputs, text *to);
 void staging_remove (staging *of);
-/* Remove the areas and marks that killed runs have left in ~/.cache, even if this run has made none. */
+/* Remove the areas and marks that killed runs have left in ~/.cache, in the start directory and in its parent, even
+ * if this run has made none. */
 void staging_sweep (void);
 
 #endif

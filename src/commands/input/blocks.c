@@ -93,8 +93,10 @@ static const char *make_room (blocks *in)
     }
     if (in->room == BLOCKS_SIZE_MAX)
         return in->lines > 1 || in->record_lines > 1
-                   ? "so many lines are larger than the largest block, of 67 MB"
-                   : "has a line of over 67 MB";
+                   ? "the lines of one block exceed the maximum block size of 67 MB: use fewer "
+                     "lines per block"
+                   : "a line exceeds the maximum block size of 67 MB, and --pipe can split only "
+                     "between lines";
     size_t room = in->room < BLOCKS_SIZE_MAX / 2 ? 2 * in->room : BLOCKS_SIZE_MAX;
     char *grown = realloc (in->bytes, room);
     if (!grown)

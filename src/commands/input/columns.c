@@ -44,7 +44,8 @@ static bool compile (columns *made, const char *separator, char *why)
     if (regexec (&made->separator, "", 0, NULL, 0) != 0)
         return true;
     regfree (&made->separator);
-    snprintf (why, PX_WHY_SIZE, "it fits where nothing is; write \\| for a bar");
+    snprintf (why, PX_WHY_SIZE,
+              "the separator matches the empty string; write \\| for a literal |");
     return false;
 }
 
@@ -78,7 +79,8 @@ static bool add_whole (inputs *to, const char *column, size_t size, char *why)
         return true;
     }
     snprintf (why, PX_WHY_SIZE,
-              to->n < COLUMNS_MAX ? "out of memory" : "a row has more than %d columns",
+              to->n < COLUMNS_MAX ? "out of memory"
+                                  : "a row has more than %d columns: check --colsep",
               COLUMNS_MAX);
     free (copy);
     return false;

@@ -112,11 +112,10 @@ static bool check_unnamed (dialect *of, bool may_choose, char *why)
     const char other =
         may_choose ? apparent_separator (of->peek (of->context, of->n_skipped, of->csv)) : 0;
     if (!of->plan->header)
-        return !other ||
-               !pxi_fail (
-                   PX_EINVAL, why,
-                   "seems to be separated by %s. Add --colsep %s, or --colsep , if it is not",
-                   other == ';' ? "semicolons" : "tabs", as_option (other));
+        return !other || !pxi_fail (PX_EINVAL, why,
+                                    "the columns seem to be separated by %s. If so, add --colsep "
+                                    "%s; if they are separated by commas, add --colsep ,",
+                                    other == ';' ? "semicolons" : "tabs", as_option (other));
     of->csv = other ? other : of->csv;
     if (split (of, of->n_skipped, of->csv).n_filled > 1)
         return true;
@@ -125,10 +124,11 @@ static bool check_unnamed (dialect *of, bool may_choose, char *why)
         next = split (of, next.row + 1, of->csv);
     if (next.n_filled > 1 ||
         (may_choose && apparent_separator (of->peek (of->context, next.row, of->csv))))
-        pxi_format (why, PX_WHY_SIZE,
-                    "row %zu looks like a title, but is taken as the header, and row %zu as data. "
-                    "To skip a title, use columns by {NAME}",
-                    of->n_skipped + 1, next.row + 1);
+        pxi_format (
+            why, PX_WHY_SIZE,
+            "row %zu looks like a title, but is used as the header, so row %zu is treated as data. "
+            "To have the title skipped, refer to columns by name in the command, as in {NAME}",
+            of->n_skipped + 1, next.row + 1);
     return true;
 }
 
@@ -152,16 +152,17 @@ bool dialect_detect (dialect *of, char why[PX_WHY_SIZE])
         return check_unnamed (of, may_choose, why);
     if (header.csv != of->csv && !may_choose) {
         pxi_format (why, PX_WHY_SIZE,
-                    "row %zu has the command's column names, but the options do not split it into "
-                    "them. Use --csv --colsep %s",
+                    "row %zu contains the column names that the command uses, but the current "
+                    "options do not split that row into columns. Use --csv --colsep %s",
                     header.row + 1, as_option (header.csv));
         return !plan->csv && !plan->columns &&
                !first.misses_name; /* code may split the row itself */
     }
     if (!is_reachable)
         return !pxi_fail (PX_EINVAL, why,
-                          "the command's column names are in row %zu, but the rows above it may be "
-                          "data. Remove them, or make the header the first row",
+                          "row %zu looks like the header, because it has the column names that the "
+                          "command uses, but the rows above it may be data. Remove those rows, or "
+                          "make the header the first row",
                           header.row + 1);
     if (header.row > of->n_skipped)
         pxi_format (why, PX_WHY_SIZE, "the header is in row %zu; skipping the title above it",

@@ -193,7 +193,7 @@ bool references_check (const references *all, const inputs *header, char why[PX_
     const bool is_text = uses_table && missing->use != REFERENCE_OUTPUT;
     pxi_printer to = {why, PX_WHY_SIZE, 0};
     pxi_print (&to, "{%s} is not a column%s. The header has", missing->name,
-               is_text ? ", and stays as text"
+               is_text ? ", so it is passed as literal text"
                        : ": check the name, and the table's first line and separator");
     for (size_t i = 0; i < header->n; i++)
         pxi_print (&to, " {%s}", header->items[i]);

@@ -98,9 +98,9 @@ char *words_warn_of_shell (const char *const *words, size_t n_words)
 {
     text joined = {0}, warning = {0};
     if (n_words == 1 && !strncmp (words[0], "{} ", 3))
-        return strdup (
-            "{} is one program name here, even if it has blanks. Write 'eval {} ...' to run "
-            "inputs as commands, or '\"{}\" ...' to silence this");
+        return strdup ("the command starts with {}, so each input is taken as one program name, "
+                       "even if it contains spaces. Write 'eval {} ...' to run inputs as command "
+                       "lines, or '\"{}\" ...' to silence this warning");
     const char *found = n_words > 1 && strpbrk (words[0], " =<>|&;($`") && !strchr ("./", *words[0])
                             ? words[0]
                             : NULL;
@@ -117,8 +117,9 @@ char *words_warn_of_shell (const char *const *words, size_t n_words)
         text_put (&joined, words[i]);
     }
     shell_show (&warning, found);
-    text_put (&warning, " is passed literally, since no shell reads a command of several words "
-                        "(-q silences this). For a shell, write one string: ");
+    text_put (&warning,
+              " is passed literally, because a command given as several arguments runs without a "
+              "shell (-q silences this warning). To use a shell, quote the whole command: ");
     shell_show (&warning, joined.failed ? "" : joined.bytes);
     free (joined.bytes);
     return text_end (&warning);
@@ -131,9 +132,9 @@ char *words_warn_of_context (const char *const *words, size_t n_words)
             if (template_is_input (at, false) && !strchr ("-0123456789", at[1]) &&
                 ((at > words[i] && !strchr (BREAKS, at[-1])) ||
                  !strchr (BREAKS, strchr (at, '}')[1])))
-                return strdup (
-                    "-n repeats the text around {} for each input, unlike GNU parallel. Use -N to "
-                    "repeat it without this warning, or -m -n to write it once");
+                return strdup ("-n repeats the text around {} for each input, unlike GNU parallel. "
+                               "Use -N instead to repeat that text without this warning, or add -m "
+                               "to write it only once");
         }
     }
     return NULL;
@@ -165,7 +166,8 @@ char *words_warn_of_typo (const char *const *words, size_t n_words, const inputs
                 char *warning;
                 if (is_similar (at + 1, n, names->items[k]))
                     return asprintf (&warning,
-                                     "%.*s is not a column, and stays as text. Did you mean {%s}?",
+                                     "%.*s is not a column, so it is passed as literal text. Did "
+                                     "you mean {%s}?",
                                      (int)size, at, names->items[k]) < 0
                                ? NULL
                                : warning;

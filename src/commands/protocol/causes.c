@@ -8,13 +8,17 @@
 const char *causes_explain (const px_bystander *peer)
 {
     static const char *const causes[] = {
-        [PX_BYSTANDER_UNABLE] = "it cannot run the commands",
-        [PX_BYSTANDER_REFUSES] = "it takes no programs (peerd --programs)",
-        [PX_BYSTANDER_RELEASE] = "its release takes no programs",
-        [PX_BYSTANDER_NO_KEY] = "it takes commands of other hosts and users only with a key",
-        [PX_BYSTANDER_TOO_LARGE] = "it takes no inputs or results of this size",
+        [PX_BYSTANDER_UNABLE] = "it cannot run the commands; see the log of its peerd",
+        [PX_BYSTANDER_REFUSES] = "it does not accept programs (see peerd --programs)",
+        [PX_BYSTANDER_RELEASE] =
+            "its release is too old to accept programs; upgrade peerd on that host",
+        [PX_BYSTANDER_NO_KEY] =
+            "it accepts commands from other hosts and users only with a key (see --key)",
+        [PX_BYSTANDER_TOO_LARGE] = "it does not accept inputs or results of this size (see peerd "
+                                   "--input-mib and --result-mib)",
         [PX_BYSTANDER_SILENT] = "it did not respond",
-        [PX_BYSTANDER_OLDER] = "its release runs no commands"};
+        [PX_BYSTANDER_OLDER] =
+            "its release of peerexec is too old to run commands; upgrade peerd on that host"};
     if (!strcmp (peer->why, COMMAND_SAME_HOST))
         return NULL;
     if (peer->cause == PX_BYSTANDER_UNABLE && peer->why[0])

@@ -36,8 +36,8 @@ typedef struct halt_rule {
 } halt_rule;
 
 #define HALT_WANTED                                                                                \
-    "want never, or soon or now, a comma, and fail=, success= or done= with a number N or N%, as " \
-    "soon,fail=3"
+    "expected never, or WHEN,CONDITION such as soon,fail=3: WHEN is soon or now, and CONDITION "   \
+    "is fail=, success= or done= with N or N%"
 
 /* Also read the older forms 0, 1, 2, -1, -2 and N%. False: the text is no rule; HALT_WANTED says what is. */
 bool halt_read (const char *text, halt_rule *rule);

@@ -117,7 +117,9 @@ bool place_is_here (const command_place *of, char why[PX_WHY_SIZE])
         snprintf (why, PX_WHY_SIZE, "%s: %s", of->folder, strerror (errno));
     else if (*of->mark ? stat (of->mark, &mark) != 0
                        : folder.st_dev != of->from.device || folder.st_ino != of->from.inode)
-        snprintf (why, PX_WHY_SIZE, "%s is another directory on this host", of->folder);
+        snprintf (why, PX_WHY_SIZE,
+                  "%s is a different directory on that host than on the submitting host",
+                  of->folder);
     else
         return true;
     return false;

@@ -215,7 +215,8 @@ static bool has_loader (const program_search *in, const char *path, const char *
     bool is_for_us = pxi_elf_is_for_us (&file), is_dynamic = read_loader (&file, loader);
     pxi_elf_close (&file);
     if (!is_for_us || (is_dynamic && try_program (loader))) {
-        pxi_format (lack, LIMITS_WHY_SIZE, "%s for %s", is_for_us ? loader : "the processor", name);
+        pxi_format (lack, LIMITS_WHY_SIZE, "%s for %s", is_for_us ? loader : "the CPU architecture",
+                    name);
         return false;
     }
     return !is_dynamic || !with_libraries || has_libraries (in, loader, path, name, lack);
@@ -230,10 +231,10 @@ static bool can_start_at (const program_search *in, const char *path, const char
     if (!path || access (path, X_OK) != 0) {
         bool is_there = errno == EACCES;
         if (path && statvfs (path, &disk) == 0 && (disk.f_flag & ST_NOEXEC))
-            pxi_format (lack, LIMITS_WHY_SIZE, "a place to execute %s: %s is mounted noexec", name,
-                        *name == '/' ? "its folder" : "its TMPDIR");
+            pxi_format (lack, LIMITS_WHY_SIZE, "permission to execute %s: %s is mounted noexec",
+                        name, *name == '/' ? "its directory" : "its TMPDIR");
         else
-            pxi_format (lack, LIMITS_WHY_SIZE, "%s%s", is_there ? "the right to execute " : "",
+            pxi_format (lack, LIMITS_WHY_SIZE, "%s%s", is_there ? "permission to execute " : "",
                         name);
         return false;
     }

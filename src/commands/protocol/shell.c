@@ -126,11 +126,14 @@ static void read_bare (shell_state *state, char byte)
     char in = innermost (state), before = (char)(state->last >> 8 & 0xff);
     uint32_t two = state->last & 0xffff;
     if (two == LAST_TWO ('$', '\''))
-        state->broken = "shells differ in what $'...' means";
+        state->broken = "the replacement string comes after the start of $'...', which shells "
+                        "interpret differently; assign it to a variable first, as in 'x={}; ...'";
     else if (two == LAST_TWO ('<', '<'))
-        state->broken = "it stands behind <<, where quotes may be text";
+        state->broken = "the replacement string comes after <<, where quotes may be literal text; "
+                        "assign it to a variable first, as in 'x={}; ...'";
     else if (state->last == LAST_CASE && in == '(')
-        state->broken = "it stands behind a case in parentheses";
+        state->broken = "the replacement string comes after a case statement in parentheses; "
+                        "assign it to a variable first, as in 'x={}; ...'";
     if (byte == '\'' || byte == '"' || byte == '`' || byte == '(' ||
         (byte == '#' && (!before || strchr (" \t\n;&|(", before))))
         enter (state, byte);
@@ -180,14 +183,15 @@ static const char *refusal (const shell_state *state)
     if (state->broken)
         return state->broken;
     if (state->escaped)
-        return "it stands behind a backslash";
+        return "the replacement string follows a backslash";
     if (innermost (state) != '\'' && (state->last & 0xff) == '$')
-        return "it stands behind a $";
+        return "the replacement string follows a $";
     if (memchr (state->open, '`', state->n_open))
-        return "it stands in `...`; write $(...)";
+        return "the replacement string is inside `...`; write $(...) instead";
     if (memchr (state->open, '{', state->n_open))
-        return "it stands in ${...}";
-    return innermost (state) == '#' ? "it stands in a comment" : NULL;
+        return "the replacement string is inside ${...}; assign it to a variable first, as in "
+               "'x={}; ...'";
+    return innermost (state) == '#' ? "the replacement string is inside a comment" : NULL;
 }
 
 shell_place shell_put (shell_state *state, const char **why)

@@ -236,7 +236,8 @@ static bool check (template *of, size_t n_inputs, char *why)
         if (checked->kind != KIND_INPUT)
             continue;
         if ((size_t)abs (checked->index) > n_inputs)
-            return !pxi_fail (PX_EINVAL, why, "{%d}: a command gets %zu input%s here",
+            return !pxi_fail (PX_EINVAL, why,
+                              "{%d} is out of range: each command gets only %zu input%s",
                               (int)checked->index, n_inputs, n_inputs == 1 ? "" : "s");
         if (of->shell && cause)
             return !pxi_fail (PX_EINVAL, why,
@@ -263,11 +264,11 @@ template *template_new_server (const char *const *words, size_t n_words, char wh
     if (!read || !read_words (read, words, n_words))
         snprintf (why, PX_WHY_SIZE, "%s", strerror (ENOMEM));
     else if (!n_words)
-        snprintf (why, PX_WHY_SIZE, "--server wants a program");
+        snprintf (why, PX_WHY_SIZE, "--persistent needs a program to run");
     else if (has_places (read, KIND_NUMBER))
         snprintf (why, PX_WHY_SIZE,
-                  "with --server, inputs come on the program's standard input: only {%%} can be "
-                  "among its words");
+                  "with --persistent, the program reads its inputs from standard input, so its "
+                  "arguments can contain no replacement string except {%%}");
     else
         return read;
     template_free (&read);
@@ -350,23 +351,22 @@ bool template_is_supported (const char *const *words, size_t n_words, bool is_pl
          at++) {
         found = (size = perl_size (at)) ? at : NULL;
         advice = "Perl expressions of GNU parallel are not supported: use {.}, {/}, {//} or {/.}, "
-                 "or a shell command, as 'mv {} \"$(echo {} | sed s/old/new/)\"'";
+                 "or a shell command such as 'mv {} \"$(echo {} | sed s/old/new/)\"'";
     }
     for (size_t i = 0; i < n_words; i++) {
         for (const char *at = words[i]; !found && (at = strchr (at, '{')); at++) {
             if (is_plus && (size = other_size (at, true))) {
                 found = at;
-                advice =
-                    "this string of --plus is not supported here. Patterns may have only text, "
-                    "dots and escaped punctuation; for more, use a shell command";
+                advice = "this replacement string of --plus is not supported: use a shell command "
+                         "instead. A pattern, as in {%.txt}, may contain only text, dots and "
+                         "escaped punctuation";
             } else if ((size = other_size (at, false)) &&
                        template_is_in_name (words[i], at, size, n_words == 1)) {
                 found = at;
-                advice = "this replacement string of GNU parallel needs --plus, or is not "
-                         "supported: use "
-                         "{}, {.}, {/}, {//}, {/.}, {#}, {%} or {1}. If it is text, write the "
-                         "command as one "
-                         "string and put the braces in quotes";
+                advice =
+                    "this replacement string of GNU parallel needs --plus, or is not supported: "
+                    "use {}, {.}, {/}, {//}, {/.}, {#}, {%} or {1}. If the braces are meant as "
+                    "literal text, write the command as one string and put the braces in quotes";
             }
         }
     }

@@ -162,11 +162,12 @@ void blame_host (work *of, int errors_fd)
     if (is_transient)
         blame_note (of, FAULT_SURE, "%s", vroot_fault (of->root));
     else if (status == 128 + SIGILL)
-        blame_note (of, FAULT_MAYBE, "its processor lacks an instruction (signal 4)");
+        blame_note (of, FAULT_MAYBE,
+                    "its CPU lacks an instruction that the program uses (signal 4)");
     for (size_t i = 0; i < sizeof disk_errors / sizeof *disk_errors; i++) {
         if (!status || of->result.fault || !strstr (errors, pxi_error_english (disk_errors[i])))
             continue;
-        blame_note (of, FAULT_MAYBE, "its disk: %s", pxi_error_english (disk_errors[i]));
+        blame_note (of, FAULT_MAYBE, "it had a disk error: %s", pxi_error_english (disk_errors[i]));
         is_transient = !of->root && outage_is_shortage (disk_errors[i]);
     }
     if (is_transient && of->note.size)

@@ -152,7 +152,8 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
     int64_t n_orders = 0, n_kills = 0;
     const command_plan *plan = input;
     if (input_size < sizeof *plan)
-        return px_task_fail (task, "want a command_plan");
+        return px_task_fail (
+            task, "malformed request: expected a command_plan; please report this as a bug");
     spooled_offers offers = spooled_begin (task, input, input_size);
     px_err err = open_branch (task, input, input_size,
                               plan->has_driver ? tell_end : tell_end_or_fail, &offers, &commands);
@@ -187,7 +188,9 @@ static px_err call (px_task *task, const void *input, size_t input_size)
     const char *at = input, *end = at + input_size, *plan = block_next (&at, end, &plan_size),
                *piece = plan ? block_next (&at, end, &size) : NULL;
     if (!piece)
-        return px_task_fail (task, "want a command_plan and a piece");
+        return px_task_fail (
+            task,
+            "malformed request: expected a command_plan and a piece; please report this as a bug");
     PX_TRY (open_branch (task, (const void *)plan, plan_size, NULL, NULL, &one));
     PX_TRY (px_branch_add (one, run, piece, size));
     PX_TRY (px_branch_next (one, &index, &outcome));
@@ -466,7 +469,9 @@ static px_err run_entries (root *in, const char *at, const char *end)
     const char *memo = block_next (&at, end, &memo_size);
     const command_plan *plan = memo ? (const void *)block_next (&at, end, &plan_size) : NULL;
     if (!plan || plan_size < sizeof *plan)
-        return px_task_fail (in->task, "want a memo and a command_plan");
+        return px_task_fail (
+            in->task,
+            "malformed request: expected a memo and a command_plan; please report this as a bug");
     report (in, in->entries, NULL);
     in->plan = plan;
     in->size = strlen (DETACHED_MAGIC) + memo_size + 2 * sizeof memo_size;
@@ -477,7 +482,8 @@ static px_err run_entries (root *in, const char *at, const char *end)
         size_t least = sizeof (command_head) + sizeof (command_request);
         if (!next->piece || next->size < least ||
             ((const command_head *)(const void *)next->piece)->notes_size > next->size - least)
-            return px_task_fail (in->task, "want a piece for each command");
+            return px_task_fail (in->task, "malformed request: expected a piece for each command; "
+                                           "please report this as a bug");
         err = start (in, next);
     }
     do
@@ -490,7 +496,8 @@ static px_err all (px_task *task, const void *input, size_t input_size)
 {
     const detached_head *head = input;
     if (input_size < sizeof *head || head->n_commands > input_size)
-        return px_task_fail (task, "want a detached_head");
+        return px_task_fail (
+            task, "malformed request: expected a detached_head; please report this as a bug");
     root *in = calloc (1, sizeof *in);
     entry *entries = calloc (head->n_commands + 1, sizeof *entries);
     px_err err = PX_ENOMEM;

@@ -17,10 +17,11 @@ bool limits_allow (const command_limits *limits, const limits_host *host, char w
     uint64_t load = limits->load_percent ? limits->load_percent * host->n_processors : limits->load;
     if (load && 100 * host->n_running >= load)
         snprintf (why, LIMITS_WHY_SIZE,
-                  "over --load: %" PRIu64 " threads run on %" PRIu64 " processors", host->n_running,
-                  host->n_processors);
+                  "the --load limit is reached: %" PRIu64 " threads are running on %" PRIu64
+                  " CPUs",
+                  host->n_running, host->n_processors);
     else if (host->memory < limits->memory)
-        snprintf (why, LIMITS_WHY_SIZE, "under --memfree: %" PRIu64 "M are free",
+        snprintf (why, LIMITS_WHY_SIZE, "free memory is below --memfree: only %" PRIu64 "M is free",
                   host->memory >> 20);
     else
         return true;

@@ -24,7 +24,7 @@
 
 #pragma weak px_task_ask /* releases up to 0.3.0 lack it, and cannot claim a command */
 
-#define NO_ANSWER "it gets no answer from peer-run"
+#define NO_ANSWER "its requests to peer-run were not answered"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows, and all setups */
 static setup *first;
@@ -422,7 +422,7 @@ setup_answer setup_admit (work *of, char why[PX_WHY_SIZE])
         return SETUP_REFUSES;
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_BARRED, 0}, note));) {
         if (!strcmp (note, px_task_peer_name (of->task))) {
-            snprintf (why, PX_WHY_SIZE, "commands have failed there, and not elsewhere");
+            snprintf (why, PX_WHY_SIZE, "commands have failed on that host, but not on others");
             return SETUP_REFUSES;
         }
     }

@@ -31,7 +31,8 @@ static px_err survey_host (px_task *task, const void *input, size_t input_size)
     const survey_question *asked = input;
     survey_answer answer = {0};
     if (input_size != sizeof *asked || asked->home[PATH_MAX - 1] || asked->mark[PATH_MAX - 1])
-        return px_task_fail (task, "expected a survey_question");
+        return px_task_fail (
+            task, "malformed request: expected a survey_question; please report this as a bug");
     const command_place place = {.from = asked->from, .home = asked->home, .mark = asked->mark};
     answer.mode = find_mode (&place, answer.why);
     return px_task_return (task, &answer, sizeof answer);

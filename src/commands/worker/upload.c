@@ -89,7 +89,8 @@ static int next_chunk (void *context, const void **bytes, size_t *size)
     text_add (&of->question, (const char *)&of->head, sizeof of->head);
     record_add_head (&of->question, &chunk);
     if (of->question.failed || !add_bytes (&of->question, of->fd, chunk.offset, chunk.size))
-        of->err = px_task_fail (of->by->task, "the output cannot be read: %s", strerror (errno));
+        of->err = px_task_fail (of->by->task, "the command's output cannot be read: %s",
+                                strerror (errno));
     *bytes = of->question.bytes;
     *size = of->question.size;
     return !of->err;

@@ -145,7 +145,10 @@ static void fail (pxi_core *core, pxi_subtask *subtask, const pxi_resources *mos
                   "or add a larger host",
                   size, most->memory_mib, most->gpus);
     SAY (core, "no host has %s -> s%llu fails", size, SAY_ID (subtask->id));
-    subtask->unfit = subtask->crashed_at ? NULL : why ? why : "no usable host has its resources";
+    subtask->unfit = subtask->crashed_at ? NULL
+                     : why               ? why
+                           : "no usable host has the resources that the subtask requests: request "
+                             "less, or add a larger host";
     subtask->crash.blob = 0;
     pxi_branch_complete (core, subtask, &outcome, NULL);
 }

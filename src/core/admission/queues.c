@@ -279,5 +279,5 @@ void pxi_sized_why (const pxi_job *job, char *text, uint32_t text_size)
     const pxi_subtask *first =
         pxi_sized_first (PXI_LIST_ENTRY (job->sized->queues.next, pxi_size_queue, base.in_job));
     pxi_size_print (&first->spec.resources, size, sizeof size);
-    snprintf (text, text_size, "waits for %s to be free", size);
+    snprintf (text, text_size, "a subtask waits for %s to be free", size);
 }

@@ -2,7 +2,8 @@
 #include "device/helper/helper.h"
 #include "device/message.h"
 
-static const char why[] = "built without OpenCL (-Dopencl=disabled, or no CL/cl.h)";
+static const char why[] = "peerexec was built without OpenCL: to use devices, install the OpenCL "
+                          "headers (CL/cl.h), and build it without -Dopencl=disabled";
 
 static int answer (int fd, pxi_device_kind kind)
 {

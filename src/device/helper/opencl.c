@@ -14,7 +14,8 @@ static bool load (pxi_opencl *cl, char *why)
 {
     cl->loader = dlopen ("libOpenCL.so.1", RTLD_NOW | RTLD_LOCAL);
     if (!cl->loader) {
-        pxi_fail (PX_ENOMODULE, why, "no OpenCL loader: %s (package ocl-icd-libopencl1)",
+        pxi_fail (PX_ENOMODULE, why,
+                  "cannot load the OpenCL library: %s (install the package ocl-icd-libopencl1)",
                   dlerror ());
         return false;
     }
@@ -25,7 +26,9 @@ static bool load (pxi_opencl *cl, char *why)
     PXI_OPENCL_FUNCTIONS (LOAD)
 #undef LOAD
     if (missing)
-        pxi_fail (PX_ENOMODULE, why, "the OpenCL loader has no %s: 1.2 is needed", missing);
+        pxi_fail (PX_ENOMODULE, why,
+                  "the OpenCL loader lacks the function %s: OpenCL 1.2 or later is needed",
+                  missing);
     return !missing;
 }
 
@@ -82,17 +85,20 @@ bool pxi_opencl_find (pxi_opencl *cl, char *why)
     cl_int code = cl->GetPlatformIDs (PLATFORMS_MAX, platforms, &n);
     if (code == PLATFORM_NOT_FOUND || (code == CL_SUCCESS && n == 0)) {
         pxi_fail (PX_ENOMODULE, why,
-                  "no OpenCL vendor in /etc/OpenCL/vendors (for the CPU: package pocl-opencl-icd)");
+                  "no OpenCL driver is registered in /etc/OpenCL/vendors (to use the CPU, install "
+                  "the package pocl-opencl-icd)");
         return false;
     }
     if (code != CL_SUCCESS) {
-        pxi_fail (PX_ESYSTEM, why, "OpenCL cannot tell its vendors: %s", pxi_opencl_text (code));
+        pxi_fail (PX_ESYSTEM, why, "cannot list the OpenCL drivers: %s", pxi_opencl_text (code));
         return false;
     }
     for (cl_uint i = 0; i < n && i < PLATFORMS_MAX; i++)
         find_of (cl, platforms[i]);
     if (!cl->n_devices)
-        pxi_fail (PX_ENOMODULE, why, "OpenCL has %u vendor%s, but no device", n, n == 1 ? "" : "s");
+        pxi_fail (PX_ENOMODULE, why,
+                  "found %u OpenCL driver%s, but no device: check the driver with clinfo", n,
+                  n == 1 ? "" : "s");
     return cl->n_devices > 0;
 }
 
@@ -117,11 +123,11 @@ const char *pxi_opencl_text (cl_int code)
     case CL_MEM_OBJECT_ALLOCATION_FAILURE:
         return "the device has no memory left";
     case CL_OUT_OF_RESOURCES:
-        return "out of resources (a kernel that reads or writes out of bounds, or too large)";
+        return "out of resources (the kernel may access memory out of bounds, or be too large)";
     case CL_OUT_OF_HOST_MEMORY:
         return "out of host memory";
     case CL_INVALID_KERNEL_NAME:
-        return "no kernel of this name in the source";
+        return "the source has no kernel of this name";
     case CL_INVALID_KERNEL_ARGS:
         return "the kernel has more arguments than were given";
     case CL_INVALID_ARG_INDEX:
@@ -130,7 +136,7 @@ const char *pxi_opencl_text (cl_int code)
     case CL_INVALID_WORK_ITEM_SIZE:
         return "the device does not allow this work-group size";
     case CL_INVALID_ARG_SIZE:
-        return "an argument has another size than the kernel's";
+        return "the size of an argument does not match the kernel's parameter";
     default:
         snprintf (number, sizeof number, "OpenCL error %d", (int)code);
         return number;

@@ -144,7 +144,7 @@ static void from_source (pxi_helper *helper, pxi_helper_program *program, const 
 static void reject (pxi_helper_program *program, const char *name, const char *why)
 {
     char text[512];
-    snprintf (text, sizeof text, "kernel %.64s: %s", name, why);
+    snprintf (text, sizeof text, "kernel '%.64s': %s", name, why);
     free (program->log);
     program->log = strdup (text);
     program->err = PX_EFAILED;
@@ -162,8 +162,9 @@ static void choose_local_size (pxi_helper_program *program, const char *name)
     if (required[0] <= largest && required[1] <= 1 && required[2] <= 1)
         return;
     snprintf (why, sizeof why,
-              "reqd_work_group_size (%zu, %zu, %zu) cannot be launched: a PX_RANGE_TASK () has one "
-              "dimension (PX_KERNEL () has three), and this device allows at most (%zu, 1, 1)",
+              "it has reqd_work_group_size (%zu, %zu, %zu), but a range task can use at most "
+              "(%zu, 1, 1) on this device: reduce that size, or use PX_KERNEL () for 2 or 3 "
+              "dimensions",
               required[0], required[1], required[2], largest);
     reject (program, name, why);
 }
@@ -199,11 +200,11 @@ static void check_alignment (pxi_helper_program *program, const pxi_bytes *text,
                                         words->options, words->kernel);
     if (n_items && n_items % program->local_size == 0)
         return;
-    snprintf (
-        why, sizeof why,
-        "the work-group size cannot be read from the source, so chunks would split work groups: "
-        "write reqd_work_group_size (%zu, 1, 1) in the kernel's source string",
-        program->local_size);
+    snprintf (why, sizeof why,
+              "peerexec cannot find the work-group size in the kernel's source, and needs it to "
+              "divide the range between work groups: write reqd_work_group_size (%zu, 1, 1) in the "
+              "kernel's source string",
+              program->local_size);
     reject (program, words->kernel, n_items ? why : px_err_text (PX_ENOMEM));
 }
 
@@ -235,7 +236,9 @@ void pxi_helper_build (pxi_helper *helper, const pxi_device_message *request,
     const build_words words = {word_at (request, 0), word_at (request, 1), word_at (request, 2),
                                word_at (request, 3)};
     if (!program || !request->id || !words.kernel[0] || request->size > source->size) {
-        pxi_helper_refuse (answer, program ? PX_EMALFORMED : PX_EFULL, "program %llu is refused",
+        pxi_helper_refuse (answer, program ? PX_EMALFORMED : PX_EFULL,
+                           "the OpenCL helper process has too many kernels, or the request to "
+                           "build kernel number %llu is malformed",
                            (unsigned long long)request->id);
         return;
     }

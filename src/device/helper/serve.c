@@ -40,8 +40,10 @@ static bool open_device (pxi_helper *helper, char *why)
     if (!pxi_opencl_find (helper->cl, why))
         return false;
     if (config->device >= helper->cl->n_devices) {
-        snprintf (why, PX_WHY_SIZE, "there is no OpenCL device %u: this host has %u",
-                  config->device, helper->cl->n_devices);
+        snprintf (
+            why, PX_WHY_SIZE,
+            "there is no OpenCL device %u: devices are numbered from 0, and this host has only %u",
+            config->device, helper->cl->n_devices);
         return false;
     }
     helper->device = helper->cl->devices[config->device];
@@ -58,7 +60,7 @@ static bool open_device (pxi_helper *helper, char *why)
                                                             CL_QUEUE_PROFILING_ENABLE, &code);
     if (code == CL_SUCCESS && pipe (helper->done) == 0)
         return true;
-    snprintf (why, PX_WHY_SIZE, "cannot open the OpenCL device %s: %s", helper->info.name,
+    snprintf (why, PX_WHY_SIZE, "cannot open the OpenCL device '%s': %s", helper->info.name,
               pxi_opencl_text (code));
     return false;
 }

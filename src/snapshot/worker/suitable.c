@@ -43,11 +43,13 @@ bool pxi_cpu_is_unsuitable (const pxi_layout *layout, bool has_faulted, char *wh
         return false;
     if (has_faulted)
         snprintf (why, size,
-                  "its CPU lacks features of the submitter's: build without them, and submit with "
+                  "its CPU lacks some features: build without -march=native, and submit with "
                   "GLIBC_TUNABLES=glibc.cpu.hwcaps=%s",
                   names + 1);
     else
-        snprintf (why, size, "its CPU is older than the submitter's, and lacks BMI1 or LZCNT");
+        snprintf (why, size,
+                  "its CPU lacks the BMI1 or LZCNT instructions, which the submitting host has: to "
+                  "use both hosts, start the program on the one with the older CPU");
     return true;
 }
 
@@ -76,13 +78,18 @@ px_err pxi_host_check (px_task *task, const pxi_layout *layout, uint64_t size_by
     if (pxi_cpu_is_unsuitable (layout, false, why, sizeof why))
         return px_task_cannot (task, "%s", why);
     if (getrlimit (RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        return px_task_cannot (task, "a snapshot cannot be stored under a limit of 'ulimit -f'");
+        return px_task_cannot (
+            task, "a snapshot of the program's memory cannot be stored while 'ulimit -f' limits "
+                  "the file size: start that host's peer with 'ulimit -f unlimited'");
     if (size_bytes > available_bytes ())
-        return px_task_cannot (task, "too little free memory for a snapshot of %llu MB",
-                               (unsigned long long)layout->size_bytes / 1000000);
+        return px_task_cannot (
+            task, "it has too little free memory for a snapshot of %llu MB of the program's memory",
+            (unsigned long long)layout->size_bytes / 1000000);
     for (const pxi_region *at = regions; at < regions + layout->n_regions; at++) {
         if (at->begin < PXI_SANDBOX_END && at->end > PXI_SANDBOX_BEGIN)
-            return px_task_fail (task, "the program uses the addresses of the sandbox");
+            return px_task_fail (task,
+                                 "the program uses an address range that workers reserve for the "
+                                 "sandbox in which they run loops: run it with --px-no-snapshot");
     }
     return PX_OK;
 }

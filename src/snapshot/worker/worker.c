@@ -104,7 +104,7 @@ static px_err get_sandbox (worker *self, px_task *task, uint64_t snapshot, pxi_s
         return err;
     *sandbox = self->idle ? self->idle : pxi_sandbox_launch (&self->copy);
     if (!*sandbox)
-        return px_task_cannot (task, "cannot start a process for the snapshot: %s",
+        return px_task_cannot (task, "cannot start a process to run the loop's items: %s",
                                strerror (errno));
     self->idle = (*sandbox)->next;
     return PX_OK;
@@ -153,10 +153,13 @@ static px_err explain_death (worker *self, px_task *task, int status)
         pxi_cpu_is_unsuitable (self->copy.layout, true, self->unsuitable, sizeof self->unsuitable))
         return px_task_cannot (task, "%s", self->unsuitable);
     if (code == PXI_SANDBOX_EXIT_CPU)
-        return px_task_cannot (task, "an item uses an instruction that its CPU lacks");
+        return px_task_cannot (task, "its CPU lacks an instruction that the loop uses: build the "
+                                     "program for older CPUs, for example without -march=native");
     if (code)
-        return px_task_cannot (task, "cannot run the snapshot: %s", strerror (code));
-    return px_task_cannot (task, "the process of the snapshot was killed by signal %d",
+        return px_task_cannot (task,
+                               "cannot run the loop in the snapshot of the program's memory: %s",
+                               strerror (code));
+    return px_task_cannot (task, "the process that runs the loop's items was killed by signal %d",
                            WTERMSIG (status));
 }
 
@@ -189,9 +192,12 @@ px_err pxi_worker_run_chunk (px_task *task, const void *input, size_t input_size
 {
     const pxi_loop_chunk *chunk = input;
     if (!px_task_job_state)
-        return px_task_cannot (task, "snapshot loops need release 0.5.0 of peerexec");
+        return px_task_cannot (
+            task,
+            "parallel loops such as px_parallel_for () need peerexec 0.5.0 or later on the worker");
     if (input_size != sizeof *chunk || !chunk->snapshot)
-        return px_task_fail (task, "the input is no chunk of a loop");
+        return px_task_fail (
+            task, "the input is not a chunk of a loop: only px_loop_run () can start this task");
     worker *self = px_task_job_state (task, make_worker, free_worker);
     if (!self)
         return px_task_cannot (task, "out of memory");

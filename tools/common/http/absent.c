@@ -6,7 +6,8 @@
 px_err http_start (const http_options *options, http_server **server, char *why)
 {
     snprintf (why, PX_WHY_SIZE,
-              "this peerd was built without it: install libmicrohttpd-dev, and build again");
+              "this peerd was built without the dashboard: install libmicrohttpd-dev, and build it "
+              "again");
     return PX_ECONFIG;
 }
 

@@ -136,7 +136,7 @@ static void hear (void *context, const char *address, const json_t *answer)
     else if (strcmp (end, "refused") == 0 && cancel->status != 200)
         note (cancel, 409, text_of (answer, "why"));
     else if (strcmp (end, "told") == 0 && cancel->status == 404)
-        note (cancel, 202, "the submitter's peer has been told to cancel it");
+        note (cancel, 202, "the peer that submitted the job has been asked to cancel the job");
 }
 
 static void ask_all (struct cancel *cancel, const struct search *search)
@@ -152,8 +152,8 @@ static void ask_all (struct cancel *cancel, const struct search *search)
                                           .context = cancel};
     snprintf (about, sizeof about, PXI_STATUS_CANCEL " %s", cancel->id);
     note (cancel, 404,
-          "the peer of this job cannot be told: it may be of an earlier release, so end the job "
-          "where it was started");
+          "cannot send the request to the job's peer, which may run an earlier release: cancel the "
+          "job on the host where it was started");
     pxi_status_collect (&question, NULL, NULL, NULL);
 }
 
@@ -217,7 +217,7 @@ static void *run_errors (void *argument)
                                           .context = by_id};
     snprintf (about, sizeof about, PXI_STATUS_ERRORS " %s", job->id);
     if (pxi_status_collect (&question, NULL, NULL, why) == PX_OK)
-        note (job, 404, "no responding peer has errors of this job");
+        note (job, 404, "none of the peers that responded has recorded an error for this job");
     else
         note (job, 503, why);
     request->errors = json_dumps (json_object_get (by_id, job->id), JSON_COMPACT);
@@ -253,7 +253,7 @@ static enum MHD_Result ask_about_job (struct answerer *answerer, struct request 
         return say (request->connection, request->cancel.status, request->cancel.told);
     if (!read_id (url, cancels ? "/cancel" : "/errors", request->cancel.id))
         return say (request->connection, MHD_HTTP_BAD_REQUEST,
-                    "wants POST " JOBS_URL "ID/cancel or GET " JOBS_URL
+                    "expected POST " JOBS_URL "ID/cancel or GET " JOBS_URL
                     "ID/errors, where ID is one that /api/v1/cluster or peer-jobs lists");
     request->cancel.address = px_peer_address (answerer->peer);
     request->cancel.key = answerer->key;
@@ -266,7 +266,7 @@ static enum MHD_Result ask_about_job (struct answerer *answerer, struct request 
         pthread_create (&request->thread, NULL, cancels ? run_cancel : run_errors, request) == 0;
     if (!request->has_thread) {
         note (&request->cancel, MHD_HTTP_SERVICE_UNAVAILABLE,
-              "no thread can be started: try again later");
+              "cannot start a thread: try again later");
         request->is_done = true;
         watch_resume (request->connection, request->wake);
         return MHD_YES;
@@ -310,13 +310,13 @@ static unsigned check (const struct answerer *answerer, struct MHD_Connection *c
     unsigned status = guard_check (&answerer->guard, &request, why);
     if (status)
         return status;
-    *why = "nothing is here: / is the page, /metrics and /api/v1/cluster are for programs";
+    *why = "not found: the dashboard is at /, and the API at /metrics and /api/v1/cluster";
     if (place == PLACE_NONE)
         return MHD_HTTP_NOT_FOUND;
-    *why = place == PLACE_CANCEL ? "this wants POST" : "this can only be read: use GET";
+    *why = place == PLACE_CANCEL ? "this URL needs POST" : "this URL is read-only: use GET";
     if (place == PLACE_CANCEL ? strcmp (method, MHD_HTTP_METHOD_POST) != 0 : !reads)
         return MHD_HTTP_METHOD_NOT_ALLOWED;
-    *why = "no request needs a body: leave it out";
+    *why = "a request must not have a body";
     bool is_large = header (connection, MHD_HTTP_HEADER_TRANSFER_ENCODING) ||
                     (length && strtoull (length, NULL, 10) > BODY_MAX);
     return is_large ? MHD_HTTP_CONTENT_TOO_LARGE : 0;

@@ -77,23 +77,24 @@ unsigned guard_check (const struct guard *guard, const guard_request *request, c
     bool is_trusted = has_token (guard, request->authorization);
     bool is_own_page = request->site && strcmp (request->site, "same-origin") == 0;
     if (!is_trusted && !is_ours (guard, request->host)) {
-        *why = "the header Host names another site: use the address that peerd has logged, or "
-               "http://localhost:PORT/, or send the token";
+        *why = "the request's Host header names another site: use http://localhost:PORT/ or the "
+               "address in peerd's log, or send the access token (see peerd --http-token)";
         return 403;
     }
     if ((request->origin && !is_trusted && !is_own_page &&
          !is_same_origin (request->origin, request->host)) ||
         is_foreign_site (request)) {
-        *why = "the request comes from a page of another site: open this server's own page instead";
+        *why = "the request comes from a page of another site: open this server's own dashboard "
+               "instead";
         return 403;
     }
     if (request->is_page || (guard->is_open && !request->needs_token) || is_trusted)
         return 0;
-    *why =
-        request->authorization
-            ? "the token is wrong: the right one is in the file that peerd has logged at its start"
-            : "this needs the header 'Authorization: Bearer TOKEN': the token is in the file that "
-              "peerd has logged at its start";
+    *why = request->authorization
+               ? "the token is wrong: use the one in the token file, whose path "
+                 "peerd logs when it starts"
+               : "this request needs the header 'Authorization: Bearer TOKEN': TOKEN is in the "
+                 "token file, whose path peerd logs when it starts";
     return 401;
 }
 
@@ -115,7 +116,7 @@ static px_err find_place (char path[PATH_MAX], char *why)
         return PX_OK;
     return pxi_fail (
         PX_ECONFIG, why,
-        "there is no home folder for the token: say with --http-token FILE where it is");
+        "there is no home directory for the token file: name a file with --http-token FILE");
 }
 
 /* Return the descriptor of the new file; -1: errno says why. */
@@ -156,7 +157,7 @@ static px_err make (struct token *token, char *why)
         return PX_OK;
     px_err failure =
         pxi_fail (PX_ESYSTEM, why,
-                  "token file %s: cannot be written: %s; --http-token FILE says another place",
+                  "token file %s: cannot be written: %s; name another file with --http-token FILE",
                   token->path, strerror (errno));
     if (fd >= 0)
         unlink (token->path);
@@ -169,11 +170,12 @@ static px_err check_rights (const char *path, int fd, char *why)
     if (fstat (fd, &status) != 0)
         return pxi_fail (PX_ESYSTEM, why, "token file %s: %s", path, strerror (errno));
     if (!S_ISREG (status.st_mode))
-        return pxi_fail (PX_ECONFIG, why, "token file %s: not a file", path);
+        return pxi_fail (
+            PX_ECONFIG, why,
+            "token file %s: not a regular file: name another one with --http-token FILE", path);
     if (status.st_mode & 077)
         return pxi_fail (PX_ECONFIG, why,
-                         "token file %s: others than its owner can read it: chmod 600 %s", path,
-                         path);
+                         "token file %s: other users can read it: run chmod 600 %s", path, path);
     return PX_OK;
 }
 
@@ -191,8 +193,8 @@ static px_err read_text (struct token *token, int fd, char *why)
         is_whole = is_whole && token->text[i] > ' ' && token->text[i] < 127;
     if (!is_whole || length < LENGTH_MIN)
         return pxi_fail (PX_ECONFIG, why,
-                         "token file %s: wants one line of 16 to 127 letters and digits: remove "
-                         "it, and a new one is made",
+                         "token file %s: expected one line of 16 to 127 letters and digits: remove "
+                         "it, and peerd creates a new one",
                          token->path);
     return PX_OK;
 }

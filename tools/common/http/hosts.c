@@ -156,12 +156,12 @@ json_t *cluster_slow (const struct cluster *cluster)
             uint64_t permille = number_of (slow, "slowness_permille");
             if (permille)
                 json_object_set_new (by_name, text_of (slow, "name"),
-                                     json_sprintf ("slow: tasks take %.1f times as long as at %s",
+                                     json_sprintf ("slow: tasks take %.1f times as long as on %s",
                                                    (double)permille / 1000,
                                                    text_of (told, "name")));
             else if (!json_object_get (by_name, text_of (slow, "name")))
                 json_object_set_new (by_name, text_of (slow, "name"),
-                                     json_sprintf ("slow link: %d ms to %s and back",
+                                     json_sprintf ("slow link: %d ms round trip to %s",
                                                    (int)number_of (slow, "rtt_ms"),
                                                    text_of (told, "name")));
         }
@@ -173,12 +173,12 @@ const char *cluster_why_unreached (const json_t *peer)
 {
     const char *address = text_of (peer, "address");
     if (is_set (peer, "unresponsive"))
-        return "unresponsive: other peers no longer hear it";
+        return "unresponsive: other peers no longer receive its heartbeats";
     if (!*address || strstr (address, "://127.") || strstr (address, "[::1]"))
-        return "takes no connections from other hosts; it works with the peers that it has "
-               "connected to";
-    return "no answer at its address, although other peers hear it: open its port, or set "
-           "--announce";
+        return "accepts no connections from other hosts, so it works only with the peers that it "
+               "has connected to";
+    return "no answer at its address, although other peers are in contact with it: open its port "
+           "in the firewall, or give its peerd a reachable address with --announce";
 }
 
 /* The own peer still knows a frozen one, but forgets those that have said that they leave. */

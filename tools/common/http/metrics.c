@@ -110,14 +110,15 @@ static void write_usage (void *context, const px_usage *usage)
 
 static void write_users (FILE *to, px_peer *peer)
 {
-    usage_metric all[] = {{"peerexec_user_slot_seconds_total", "counter",
-                           "slot time of a user at this peer", USER_TIME, to, false},
-                          {"peerexec_user_tasks_running", "gauge",
-                           "tasks of a user that execute here now", USER_RUNNING, to, false},
-                          {"peerexec_user_tasks_suspended", "gauge",
-                           "tasks of a user that stand still here now", USER_SUSPENDED, to, false},
-                          {"peerexec_job_tasks_running", "gauge",
-                           "tasks of a job that execute here now", JOB_RUNNING, to, false}};
+    usage_metric all[] = {
+        {"peerexec_user_slot_seconds_total", "counter",
+         "time for which a user's tasks have occupied slots of this peer", USER_TIME, to, false},
+        {"peerexec_user_tasks_running", "gauge", "tasks of a user that are running on this peer",
+         USER_RUNNING, to, false},
+        {"peerexec_user_tasks_suspended", "gauge",
+         "tasks of a user that are suspended on this peer", USER_SUSPENDED, to, false},
+        {"peerexec_job_tasks_running", "gauge", "tasks of a job that are running on this peer",
+         JOB_RUNNING, to, false}};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         px_peer_usage (peer, write_usage, &all[i]);
 }
@@ -128,7 +129,8 @@ static void write_backlog (FILE *to, px_peer *peer)
     if (px_peer_backlog (peer, px_deadline_ns (BACKLOG_NS), &n_queued) != PX_OK)
         return;
     write_head (to, "peerexec_tasks_queued", "gauge",
-                "tasks that have not started; each submitter is counted by one daemon");
+                "tasks that have not started; each task is counted by only one daemon, so the "
+                "values of all daemons can be summed");
     fprintf (to, "peerexec_tasks_queued %" PRIu64 "\n", n_queued);
 }
 
@@ -150,15 +152,16 @@ static void write_process (FILE *to)
     getrusage (RUSAGE_SELF, &usage);
     getrlimit (RLIMIT_NOFILE, &files);
     write_head (to, "process_cpu_seconds_total", "counter",
-                "processor time of peerd, without the tasks");
+                "CPU time of peerd itself, excluding the processes that run tasks");
     fprintf (to, "process_cpu_seconds_total %.6f\n",
              (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                  (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
-    write_head (to, "process_resident_memory_bytes", "gauge", "memory of peerd, without the tasks");
+    write_head (to, "process_resident_memory_bytes", "gauge",
+                "memory of peerd itself, excluding the processes that run tasks");
     fprintf (to, "process_resident_memory_bytes %" PRIu64 "\n", pxi_capacity_resident_bytes (0));
     write_head (to, "process_open_fds", "gauge", "open file descriptors of peerd");
     fprintf (to, "process_open_fds %u\n", count_files ());
-    write_head (to, "process_max_fds", "gauge", "most file descriptors that peerd may open");
+    write_head (to, "process_max_fds", "gauge", "maximum number of open file descriptors of peerd");
     fprintf (to, "process_max_fds %" PRIu64 "\n", (uint64_t)files.rlim_cur);
 }
 

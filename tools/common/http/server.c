@@ -42,9 +42,9 @@ static px_err read_address (const char *text, pxi_address *address, char *why)
     snprintf (whole, sizeof whole, "%.*s%s", (int)(chooses ? length - 1 : length), text,
               chooses ? "1" : "");
     if (length >= sizeof whole || pxi_address_check (whole, &is_numeric, NULL) != PX_OK)
-        return pxi_fail (PX_EADDRESS, why,
-                         "%.200s: wants an address of this host and a port, as 127.0.0.1:8080",
-                         text);
+        return pxi_fail (
+            PX_EADDRESS, why,
+            "%.200s: expected an address of this host and a port, such as 127.0.0.1:8080", text);
     /* a name server may be out of reach at the moment */
     if (pxi_address_parse (whole, address, reason) != PX_OK)
         return pxi_fail (is_numeric ? PX_EADDRESS : PX_ESYSTEM, why, "%s", reason);
@@ -63,9 +63,10 @@ static void tell_place (const http_server *server, const pxi_address *address, c
         snprintf (url, sizeof url, "://%s:%u", server->answerer.guard.host, address->port);
     else
         snprintf (url, sizeof url, "%s", rest ? rest : "");
-    snprintf (told, HTTP_TOLD_SIZE,
-              "page and metrics at http%s/; the token for cancelling is in %s", url,
-              server->token.path);
+    snprintf (
+        told, HTTP_TOLD_SIZE,
+        "dashboard and metrics at http%s/; the token that authorises cancelling jobs is in %s", url,
+        server->token.path);
 }
 
 static unsigned count_connections (const http_server *server)

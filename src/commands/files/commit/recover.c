@@ -23,10 +23,12 @@ static void note (const transaction *in, const char *message, const char *first,
 void recover_note_skipped (transaction *in, const step *of, int error, const char *kept)
 {
     static const char *const messages[2][2] = {
-        {"cannot change %", "cannot write %, so the command's version is in %"},
-        {"% has changed since the interruption, and stays as it is",
-         "% has changed since the interruption, and stays as it is; the command's version is in "
-         "%"}};
+        {"cannot apply a command's change to %",
+         "cannot write a command's output to %, so that output is saved as %"},
+        {"% was modified after an earlier run had stopped, so that run's pending change to it is "
+         "skipped",
+         "% was modified after an earlier run had stopped, so it is not overwritten; the version "
+         "from that run's command is saved as %"}};
     note (in, messages[error == EEXIST][*kept != '\0'], of->path, kept,
           error == EEXIST ? 0 : error);
     for (step *at = steps_of (in) + (of - steps_of (in)); at < steps_of (in) + n_steps_of (in);
@@ -44,8 +46,8 @@ static void lose_output (transaction *in, const char *path)
         removes |= steps_of (in)[i].is.kind == STEP_REMOVE;
     if (removes)
         note (in,
-              "the output % is missing or has changed, so the files that its command removed are "
-              "kept",
+              "an earlier run's output file % is missing or has changed, so the files that its "
+              "command would have deleted are kept",
               path, NULL, 0);
     in->keeps_all = true;
 }
@@ -72,8 +74,10 @@ static bool restore_directory (transaction *in, const char *path)
     if (cursor_parent (&in->facts.at, path, &name) >= 0 || errno != ENOENT)
         return true;
     path_parent (path, directory);
-    note (in, "% is gone, and is created again for the remaining files of its command", directory,
-          NULL, 0);
+    note (in,
+          "the directory % no longer exists; creating it again for the remaining output files of "
+          "an earlier run",
+          directory, NULL, 0);
     return pxi_folder_make (directory, S_IRWXU, S_IRWXU);
 }
 
@@ -91,7 +95,10 @@ bool recover_step (transaction *in, step *of, bool is_uncertain)
     bool has_arrived = now.inode && now.inode == is->after.inode;
     if (!is_staged || (is->kind == STEP_PLACE && has_arrived)) {
         if (!has_arrived && !is_uncertain)
-            note (in, "the new content of % is lost; run its command again", of->path, NULL, 0);
+            note (in,
+                  "the content that an earlier run was about to write to % is lost; rerun the "
+                  "command that produces this file",
+                  of->path, NULL, 0);
         if (!has_arrived || (!stamp_matches (&is->after, &now) && !(is->flags & STEP_APPENDS)))
             lose_output (in, of->path);
         return true;
@@ -164,7 +171,9 @@ static bool roll_forward (transaction *in)
         return false;
     if (publish_late (in, first) && in->fault->extent == COMMIT_PENDING)
         return errno = in->fault->error, false;
-    note (in, "completed the changes of a command in %, which an earlier run had left unfinished",
+    note (in,
+          "an earlier run did not finish applying a command's file changes in %; the remaining "
+          "changes have now been applied",
           in->directory, NULL, 0);
     return true;
 }
@@ -197,19 +206,24 @@ static bool roll_back (transaction *in)
         return false;
     if (lost) {
         note (in,
-              "the changes of a command in % are incomplete; its new files are kept, because its "
-              "input % has changed",
+              "an earlier run did not finish applying a command's file changes in %; the partial "
+              "changes are not undone, because the command's input % has changed since then",
               in->directory, lost, 0);
         return true;
     }
     if (in->has_rebooted && !(in->redo.head.flags & REDO_IS_DURABLE)) {
-        note (in, "the changes of a command in % may be incomplete, because its host was restarted",
+        note (in,
+              "files that an earlier command wrote in % may be incomplete, because this host was "
+              "restarted while they were being saved; check the files that were modified just "
+              "before the restart",
               in->directory, NULL, 0);
         return true;
     }
     if (!publish_undo (in))
         return false;
-    note (in, "undid the changes of a command in %, which an earlier run had left unfinished",
+    note (in,
+          "an earlier run did not finish applying a command's file changes in %; the partial "
+          "changes have now been undone",
           in->directory, NULL, 0);
     return true;
 }
@@ -255,8 +269,8 @@ static bool recover (transaction *in)
     redo_identify (&own);
     if (*head->magic && memcmp (head->magic, own.magic, sizeof own.magic)) {
         note (in,
-              "% is damaged, or is the redo record of a later release; run that release, or delete "
-              "the file",
+              "the recovery file % is damaged, or was written by a later release of peerexec; run "
+              "that release, or delete the file",
               in->redo.path, NULL, 0);
         return true;
     }
@@ -270,11 +284,13 @@ static bool recover (transaction *in)
     if (!(head->flags & REDO_IS_COMMITTED))
         return (!is_same || roll_back (in)) && publish_end (in, true);
     if (!redo_is_intact (&in->redo))
-        return leave (
-            in, "the changes of a command in % may be incomplete: their redo record % is damaged");
+        return leave (in,
+                      "an earlier run may not have finished applying a command's file changes in "
+                      "%, and the recovery file % is damaged; check that command's output files");
     if (!is_same && head->n_done < n_steps_of (in))
-        return leave (in, "the changes of a command in % are unfinished, and that directory is "
-                          "gone; restore it, or delete %");
+        return leave (
+            in, "an earlier run did not finish applying a command's file changes in %, and that "
+                "directory is gone; restore the directory, or abandon the changes by deleting %");
     bool is_finished = roll_forward (in);
     int error = errno;
     return publish_end (in, is_finished) || (errno = is_finished ? errno : error, false);
@@ -293,12 +309,17 @@ static bool recover_file (const char *path, void (*warn) (const char *message))
     transaction in = {.fault = &fault, .warn = warn, .directory = "/"};
     bool is_loaded = redo_load (&in.redo, path), may_run = true;
     if (!is_loaded && errno != EWOULDBLOCK && errno != ENOENT) {
-        note (&in, "cannot read the redo record %", path, NULL, errno);
+        note (&in,
+              "cannot read the recovery file %, which lists unfinished file changes of an earlier "
+              "run",
+              path, NULL, errno);
     } else if (is_loaded && !recover (&in)) {
-        note (&in, "cannot finish the changes that an earlier run began in %", in.directory, NULL,
-              errno);
-        note (&in, "remove the cause and try again; to abandon these changes, delete %", path, NULL,
-              0);
+        note (&in, "cannot finish the file changes that an earlier run began to apply in %",
+              in.directory, NULL, errno);
+        note (&in,
+              "fix the error above and try again; to abandon the unfinished changes instead, "
+              "delete %",
+              path, NULL, 0);
         may_run = !is_near (in.directory);
     }
     transaction_free (&in);
