@@ -41,6 +41,7 @@ protobuf_c_dep = dependency('libprotobuf-c', version: '>=1.3.0')
 # 3.6.13 derives keys (HKDF).
 gnutls_dep = dependency('gnutls', version: '>=3.6.13')
 nettle_dep = dependency('nettle', version: '>=3.4')
+zstd_dep = dependency('libzstd', version: '>=1.4.0')
 jansson_dep = dependency('jansson', version: '>=2.11')
 png_dep = dependency('libpng', required: get_option('examples'))
 # As a subproject of another build, no tests unless they are asked for.

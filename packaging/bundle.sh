@@ -48,7 +48,7 @@ install ()
 install "$work/compiler" "gcc_impl_$platform" "sysroot_$platform=2.28"
 # Later builds of ZeroMQ need Kerberos, and a newer libstdc++ than old hosts have.
 install "$libraries" --platform $platform zeromq=4.3.4 gnutls nettle jansson protobuf-c libsodium libfuse3 \
-    libmicrohttpd opencl-headers
+    zstd libmicrohttpd opencl-headers
 
 # The bundle has no C++. Without an entry, meson would take this host's compiler, also for another architecture.
 cat >"$work/cross.ini" <<EOF

@@ -26,7 +26,7 @@ foreach layer : ['base', 'core', 'wire', 'net', 'module', 'store', 'device', 'ex
   endif
 endforeach
 
-peerexec_private = [thread_dep, dl_dep, m_dep, zmq_dep, protobuf_c_dep, gnutls_dep, nettle_dep, jansson_dep]
+peerexec_private = [thread_dep, dl_dep, m_dep, zmq_dep, protobuf_c_dep, gnutls_dep, nettle_dep, zstd_dep, jansson_dep]
 peerexec_shared = shared_library('peerexec', link_whole: library_layers,
   dependencies: peerexec_private, version: meson.project_version(), soversion: '0', install: true)
 peerexec_static = static_library('peerexec', link_whole: library_layers,
@@ -49,7 +49,7 @@ import('pkgconfig').generate(
   description: 'A decentralised executor for task trees',
   libraries: '-L${libdir} ' + (is_system ? '' : '-Wl,-rpath,${libdir} ') + '-lpeerexec',
   extra_cflags: '-fstack-clash-protection', # a task that needs more than its stack touches what lies below it
-  requires_private: ['libzmq', 'libprotobuf-c', 'gnutls', 'nettle', 'jansson'],
+  requires_private: ['libzmq', 'libprotobuf-c', 'gnutls', 'nettle', 'libzstd', 'jansson'],
   libraries_private: ['-lpthread', '-ldl', '-lm'],
   variables: pkgconfig_variables)
 # An installation can be moved: its folder is found from the file itself. (meson's own pkgconfig.relocatable refuses a

@@ -379,7 +379,7 @@ build_against ()
     # Static is our library only: Debian's libzmq.pc names archives that Debian does not have.
     [ "$linking" = shared ] ||
         libs="$(echo "$libs" | sed 's/-lpeerexec/-l:libpeerexec.a/')
-            $(pkg-config --libs libzmq libprotobuf-c gnutls nettle jansson) -lpthread -ldl -lm"
+            $(pkg-config --libs libzmq libprotobuf-c gnutls nettle libzstd jansson) -lpthread -ldl -lm"
     pkg-config --cflags peerexec >"$program.flags" && echo "$libs" >"$program.libs" || return 1
     case $language in
     c) set -- gcc -std=c99 tests/install/app.c ;;

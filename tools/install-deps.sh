@@ -16,7 +16,7 @@
 # Without dpkg-dev, meson installs into lib64, where Debian's pkg-config and CMake do not search.
 packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils dpkg-dev
     libzmq3-dev libczmq-dev libprotobuf-c-dev protobuf-c-compiler nettle-dev libsodium-dev libfuse3-dev
-    libgnutls28-dev libjansson-dev libpng-dev libmicrohttpd-dev opencl-c-headers"
+    libgnutls28-dev libzstd-dev libjansson-dev libpng-dev libmicrohttpd-dev opencl-c-headers"
 
 packages_package="build-essential debhelper"
 
@@ -88,7 +88,7 @@ install_missing ()
         esac
     done
     if ! command -v dpkg-query >/dev/null 2>&1; then
-        echo "this is not a Debian: the packages that are needed have to be there:$packages" >&2
+        echo "this system is not Debian: install the equivalents of these packages yourself:$packages" >&2
         return 0
     fi
     packages=$(not_installed "$packages")

@@ -52,7 +52,7 @@ px_command = shared_module('px_command', px_command_src, command_interface, '../
 subdir('common/http')
 
 # ---- peerd ----
-tools_common = static_library('pxtools', '../src/cli/abbreviations.c', '../src/cli/cluster.c', '../src/cli/options.c', '../src/cli/executor.c', 'common/files.c', '../src/cli/hosts.c', '../src/cli/local.c', '../src/cli/output.c', '../src/cli/reference.c', '../src/cli/say.c',
+tools_common = static_library('pxtools', '../src/cli/abbreviations.c', '../src/cli/cluster.c', '../src/cli/help.c', '../src/cli/hints.c', '../src/cli/options.c', '../src/cli/executor.c', 'common/files.c', '../src/cli/hosts.c', '../src/cli/local.c', '../src/cli/output.c', '../src/cli/reference.c', '../src/cli/say.c',
   api_joining_src,
   include_directories: [src_inc, inc, include_directories('.')], dependencies: jansson_dep)
 tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_lib], dependencies: jansson_dep,
@@ -105,6 +105,10 @@ peer_jobs = executable('peer-jobs', 'peer-jobs/main.c', '../src/cli/job_json.c',
 top_src = files('peer-top/details.c', 'peer-top/jobs.c', 'peer-top/peers.c', 'peer-top/rows.c', 'peer-top/top.c')
 peer_top = executable('peer-top', 'peer-top/main.c', 'peer-top/screen.c', top_src, cluster_src,
   include_directories: [src_inc, inc], dependencies: [peerexec_static_dep, tools_common_dep, jansson_dep], install: true)
+
+# ---- peer-cache ----
+peer_cache = executable('peer-cache', 'peer-cache/main.c', include_directories: [src_inc, inc],
+  dependencies: [tools_common_dep, store_dep, base_dep], install: true)
 
 # ---- what peer-figures and peer-bench draw and write with ----
 tools_plot = static_library('pxplot', 'common/plot.c', 'common/series.c', 'common/words.c',
@@ -192,4 +196,4 @@ peer_bench = executable('peer-bench', '../bench/peer-bench/main.c', '../bench/pe
   link_depends: px_command, dependencies: [peerexec_private, tools_common_dep, tools_plot_dep, commands_dep], install: true)
 
 # The tools that users have, each with a man page and completion.
-shown_tools = [peer_bench, peer_cc, peer_figures, peer_jobs, peer_run, peer_sh, peer_sim, peer_top, peer_tune, peer_up, peerd]
+shown_tools = [peer_bench, peer_cache, peer_cc, peer_figures, peer_jobs, peer_run, peer_sh, peer_sim, peer_top, peer_tune, peer_up, peerd]

@@ -2,7 +2,7 @@
 
     python3 tools/quickstart.py BUILD MODULE.so
 
-Exits with 0 only if the count is the published one, and both peers had work in their hands."""
+Exits with 0 only if the count is the published one, and both peers were running tasks when they failed."""
 import json
 import pathlib
 import signal
@@ -14,6 +14,10 @@ import time
 PUBLISHED = {'nodes': 4130071, 'leaves': 3305118, 'depth': 10}
 TREE = '-t 1 -a 3 -d 10 -b 4 -r 19 -g 16 --chunk 512'  # -g: more work for each node of the same tree
 NAMES = ('w1', 'w2', 'w3', 'w4')
+
+
+def plural(n: int, noun: str) -> str:
+    return f'{n} {noun}{"" if n == 1 else "s"}'
 
 
 class Peer:
@@ -43,21 +47,35 @@ def break_one(peers: list[Peer], run: subprocess.Popen, sign: int, fault: str) -
             if n and run.poll() is None:
                 peer.process.send_signal(sign)
                 peer.fault = fault
-                print(f'  {peer.name} {fault}, {n} attempts in its hands')
+                print(f'  {peer.name} was {fault} while it was running {plural(n, "subtask")}', flush=True)
                 return True
     return False
 
 
+def print_summary(summary: dict, peers: list[Peer]) -> None:
+    """Print which peers have finished the subtasks of the job."""
+    finished = {share['peer']: share['subtasks'] for share in summary['shares']}
+    print(f'\nThe job finished in {summary["wall_s"]:.1f} s. The remaining peers took over the lost subtasks.')
+    print('\n  peer       subtasks finished')
+    for name, fault in [(peer.name, peer.fault) for peer in peers] + [('peer-run', '')]:
+        print(f'  {name:10} {finished.get(name, 0):17}   {fault}'.rstrip())
+
+
 def count(tools: pathlib.Path, module: pathlib.Path, folder: str, peers: list[Peer]) -> bool:
-    print('\nfour peers on loopback')
+    print('\nStarting four peers on this host:')
     for name in NAMES:
         peers.append(Peer(tools, folder, name, '--module', module, *(['--join', peers[0].address] if peers else [])))
-    print('\nthe tree T1 of UTS, counted by them and one slot of this process', flush=True)
+    print('\nCounting the nodes of a tree (T1 of the Unbalanced Tree Search benchmark) on these peers.\n'
+          'To show fault tolerance, two of them are made to fail during the job:', flush=True)
+    summary = pathlib.Path(folder, 'summary.json')
     run = subprocess.Popen([tools / 'peer-run', '--join', peers[0].address, '--slots', '1', '--timeout', '60',
-                            module, 'uts.tree', TREE], stdout=subprocess.PIPE, text=True)
+                            '--name', 'peer-run', '--quiet', '--json', summary, module, 'uts.tree', TREE],
+                           stdout=subprocess.PIPE, text=True)
     faults = [break_one(peers, run, signal.SIGSTOP, 'frozen'), break_one(peers, run, signal.SIGKILL, 'killed')]
     words = run.communicate()[0].split()
     counted = dict(zip(words[::2], words[1::2]))
+    if run.returncode == 0:
+        print_summary(json.loads(summary.read_text()), peers)
     print('\n            counted    published')
     for name, published in PUBLISHED.items():
         is_exact = counted.get(name) == str(published)
@@ -75,7 +93,8 @@ def main() -> int:
             for peer in peers:
                 peer.process.kill()
                 peer.process.wait()
-    print('\nall counts exact, both faults fell on work under way' if is_good else '\nNOT as it should be')
+    print('\nSuccess: all counts are exact, although one peer was frozen and one was killed.' if is_good else
+          '\nFAILED: a count is wrong, or the job finished before two peers could be made to fail.')
     return 0 if is_good else 1
 
 

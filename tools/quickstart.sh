@@ -10,9 +10,9 @@ build="build-quickstart"
 
 say () { printf '%s\n' "$*"; }
 
-say "packages"
+say "Checking the required packages"
 install_missing build
-say "build ($build)"
+say "Building peerexec in $build/"
 if ! { [ -f $build/build.ninja ] || meson setup $build --buildtype=release -Dtests=disabled; } >/dev/null 2>&1
 then
     rm -rf $build

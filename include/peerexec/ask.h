@@ -77,6 +77,17 @@ enum { PX_ASK_AHEAD_MAX = 16 };
 PX_API px_err px_task_ask_pipelined (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
                                      px_ask_answer_fn *take, void *context) __attribute__ ((weak));
 
+/** Work like px_task_ask_pipelined (), for questions that tasks on many hosts ask. The application must give equal
+ *  questions of one job equal answers. A task may then get an answer from another host that has asked the same
+ *  question, so the application sends it about once. This is worthwhile for answers of about 1 MiB. Empty answers are
+ *  not shared. This function is a weak symbol: with the library of a release before 0.5.0, its address is NULL.
+ *  Ownership: The library copies each question.
+ *  Errors:    The same as for px_task_ask_pipelined ().
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.5 */
+PX_API px_err px_task_ask_shared (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
+                                  px_ask_answer_fn *take, void *context) __attribute__ ((weak));
+
 /** Wait for the next question from any job of this peer. Questions of jobs that have ended are skipped. However, a job
  *  may end just as this call returns. Keep each job's context valid until all threads that handle questions have
  *  finished using it.

@@ -218,8 +218,10 @@ PX_INLINE px_err px_root_of (px_task *task, const px_typed_task *typed, const vo
 {
     if (px_root_typed)
         return px_root_typed (task, typed, input, input_size);
-    return px_task_fail_at (task, "", 0, "an input of %zu bytes, not %u", input_size,
-                            typed->input_size);
+    return px_task_fail_at (
+        task, "", 0,
+        "the input has %zu bytes, but the task expects %u: pass a value of the task's input type",
+        input_size, typed->input_size);
 }
 
 #ifdef __cplusplus
@@ -247,8 +249,8 @@ template <typename type, bool is_value = PX_IS_VALUE (type)> struct px_value_of 
 };
 template <typename type> struct px_value_of<type, false> {
     __attribute__ ((
-        deprecated ("this type cannot travel: it has pointers, which mean nothing on "
-                    "another host. Use numbers, arrays and structs of them"))) static void
+        deprecated ("this type cannot be sent to other hosts, because it contains pointers. Use "
+                    "numbers, and arrays and structs of them"))) static void
     check ()
     {
     }
@@ -300,10 +302,14 @@ PX_NUMBER_OVERLOAD (double, PX_ADD_DOUBLE)
 
 /* Compilers only warn of a pointer of another type. _Generic makes that an error. */
 #define PX_POINTER(type, pointer) ((void)sizeof (_Generic((pointer), type * : 1)), (pointer))
+struct px_wrong_input_type; /* incomplete, so that the compiler's error names it */
+struct px_wrong_result_type;
+#define PX_MATCH(like, type, wrong)                                                                \
+    (void)sizeof (*_Generic((like), type * : (char *)0, default : (struct wrong *)0))
 #define PX_ITEMS(like, pointer)                                                                    \
-    ((void)sizeof (_Generic((like), const __typeof__ (*(pointer)) * : 1)), (pointer))
+    (PX_MATCH (like, const __typeof__ (*(pointer)), px_wrong_input_type), (pointer))
 #define PX_RESULTS(like, pointer)                                                                  \
-    ((void)sizeof (_Generic((like), __typeof__ (*(pointer)) * : 1)), (pointer))
+    (PX_MATCH (like, __typeof__ (*(pointer)), px_wrong_result_type), (pointer))
 #define PX_WARN_UNLESS_TRAVELS(type) (void)0
 #define PX_WHERE(where)                                                                            \
     _Generic((where), px_task * : px_where_task, px_peer * : px_where_peer) (where)

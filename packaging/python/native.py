@@ -13,7 +13,8 @@ import sys
 PROGRAMS = {'cc': 'gcc libc6-dev', 'meson': 'meson', 'ninja': 'ninja-build', 'pkg-config': 'pkg-config',
             'protoc-c': 'protobuf-c-compiler'}
 LIBRARIES = {'libzmq': 'libzmq3-dev', 'libprotobuf-c': 'libprotobuf-c-dev', 'gnutls': 'libgnutls28-dev',
-             'nettle': 'nettle-dev', 'jansson': 'libjansson-dev', 'libsodium': 'libsodium-dev', 'fuse3': 'libfuse3-dev'}
+             'nettle': 'nettle-dev', 'libzstd': 'libzstd-dev', 'jansson': 'libjansson-dev',
+             'libsodium': 'libsodium-dev', 'fuse3': 'libfuse3-dev'}
 OPTIONAL = {'libmicrohttpd': 'libmicrohttpd-dev', 'libczmq': 'libczmq-dev'}
 VARIABLES = {'cc': 'CC', 'ninja': 'NINJA', 'pkg-config': 'PKG_CONFIG'}  # with which meson's users choose a program
 OTHER_NAMES = {'cc': ['gcc', 'clang'], 'protoc-c': ['protoc-gen-c']}

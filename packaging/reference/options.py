@@ -15,7 +15,7 @@ from tools import bounds, common_options, joined, own_options, sentence, split_e
 
 PAGES = pathlib.Path(__file__).resolve().parents[2] / 'docs/reference/options'
 TOOLS = ['peerd', 'peer-up', 'peer-cc', 'peer-sh', 'peer-jobs', 'peer-top', 'peer-tune', 'peer-bench', 'peer-sim',
-         'peer-figures']
+         'peer-figures', 'peer-cache']
 NOTICE = '<!-- Generated from the help texts by "python3 packaging/reference/options.py BUILD". Do not edit. -->'
 # Text that is set as code: a quotation, an option, a function, and a word with a path, a placeholder or markup in it.
 CODE = re.compile(r"(make -j .*'|(?<!\w)'[^']+'(?!\w)|(?<![\w-])--?[a-zA-Z][\w-]*|\bpx_\w+ \(\)|"
@@ -68,8 +68,10 @@ def page(title: str, table: Table) -> str:
     common = common_options(table)
     blocks = [f'# {title}', NOTICE, wrap(table.purpose), f'```text\n{table.program} {table.usage}\n```']
     blocks += notes(epilogue)
-    if table.options + common:
-        blocks += ['## Options', option_list(table.options + common)]
+    blocks += ['## Examples', f'```text\n{table.examples}```', '## Options']
+    for heading, options in table.grouped():
+        blocks += [heading and f'### {heading}', option_list(options)]
+    blocks[-1] = '\n'.join(filter(None, [blocks[-1], option_list(common)]))
     if table.commands:
         blocks += ['## Commands', *(block for command in table.commands for block in command_section(command, common))]
     if exits:
@@ -82,12 +84,17 @@ def page(title: str, table: Table) -> str:
 def table_of_programs(program: pathlib.Path) -> Table:
     """px_main () has no --help=json, so this reads the output of --px-help."""
     text = subprocess.run([program, '--px-help'], check=True, stdout=subprocess.PIPE, encoding='utf-8').stdout
-    usage, purpose, lines, epilogue = text.split('\n\n')
-    options = [Option(name, [], 'text', argument, about, 0, 0)
-               for name, argument, about in re.findall(r'^  --(\S+)(?: (\S+))?  +(.*)', lines, re.M)]
-    assert len(options) == len(lines.splitlines())
+    examples, head, *sections, epilogue = text.replace(str(program), 'PROGRAM').split('\n\n')
+    usage, _, purpose = head.removeprefix('Usage: PROGRAM ').partition('\n')
     purpose = purpose.replace('This program', 'A C or C++ program that uses px_start (), PX_PROGRAM or px_main ()')
-    return Table('PROGRAM', usage[usage.index('[--px-'):], purpose, options, epilogue, [])
+    table = Table('PROGRAM', usage, purpose, [], epilogue, [], textwrap.dedent(examples.partition('\n')[2]) + '\n')
+    for heading, _, lines in (section.partition(':\n') for section in sections):
+        options = [Option(name, [], 'text', argument, about, 0, 0)
+                   for name, argument, about in re.findall(r'^  --(\S+)(?: (\S+))?  +(.*)', lines, re.M)]
+        assert len(options) == len(lines.splitlines())
+        table.options += options
+        table.groups[heading] = [option.name for option in options]
+    return table
 
 
 def pages_of(build: pathlib.Path) -> dict[str, str]:

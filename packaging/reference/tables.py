@@ -48,6 +48,14 @@ class Table:
     options: list[Option]
     epilogue: str
     commands: list[Command]
+    examples: str = ''
+    groups: dict[str, list[str]] = dataclasses.field(default_factory=dict)  # the names of options, by heading
+
+    def grouped(self) -> list[tuple[str, list[Option]]]:
+        """Return the options by heading, as --help lists them. Without groups, the heading is empty."""
+        rest = {option.name: option for option in self.options}
+        found = [(heading, [rest.pop(name) for name in names]) for heading, names in self.groups.items()]
+        return found + [('Other options' if found else '', list(rest.values()))] * bool(rest)
 
 
 def ask(tool: pathlib.Path, *arguments: str) -> Table:
@@ -55,7 +63,8 @@ def ask(tool: pathlib.Path, *arguments: str) -> Table:
     lines = subprocess.run(command, check=True, stdout=subprocess.PIPE, encoding='utf-8').stdout.splitlines()
     first, *rest = [typing.cast(dict[str, typing.Any], json.loads(line)) for line in lines]
     return Table(first['program'], first['usage'], first['purpose'], [Option(**option) for option in first['options']],
-                 first['epilogue'] or '', [Command(line['command'], line['text'], line['takes']) for line in rest])
+                 first['epilogue'] or '', [Command(line['command'], line['text'], line['takes']) for line in rest],
+                 first['examples'] or '', {group['heading']: group['names'].split() for group in first['groups']})
 
 
 def tables_of(tool: pathlib.Path) -> list[Table]:

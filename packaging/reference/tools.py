@@ -1,6 +1,5 @@
 """The man page of a tool, from its option tables."""
 
-import pathlib
 import re
 
 from man import Page, bold, escape, italic
@@ -94,10 +93,10 @@ def own_options(table: Table, common: list[Option]) -> tuple[str, list[Option]]:
     return 'It takes only the following options.', table.options
 
 
-def examples_of(program: str) -> str:
-    text = pathlib.Path(__file__).with_name('examples.txt').read_text(encoding='utf-8')
-    parts = re.split(r'^== (.*) ==\n', text, flags=re.M)
-    return parts[parts.index(program) + 1]
+def add_examples(page: Page, table: Table) -> None:
+    for comment, commands in re.findall(r'^# (.*)\n((?:[^#].*\n)+)', table.examples, re.M):
+        page.paragraph(f'{comment}:')
+        page.code(commands)
 
 
 def page_of(tables: list[Table], others: list[str], date: str, version: str) -> str:
@@ -117,17 +116,22 @@ def page_of(tables: list[Table], others: list[str], date: str, version: str) -> 
         exits.append(codes)
         add_epilogue(page, epilogue)
         page.heading('OPTIONS' if number == 0 else 'OPTIONS WITH A COMMAND')
-        for option in table.options + common:
-            add_option(page, option)
         if number == 0:
             page.item(bold('--version'), 'Print the version.')
-            page.item(bold('--help'), 'Print a summary of these options. `--help=json` prints them as JSON.')
+            page.item(bold('--help'), 'Print examples and all options. `--help=json` prints them as JSON.')
+            page.item(bold('-h'), 'Print a summary that fits on one screen.')
+        for heading, options in table.grouped() + [('', common)]:
+            if heading:
+                page.heading(heading, 'SS')
+            for option in options:
+                add_option(page, option)
         if table.commands:
             page.heading('COMMANDS')
         for command in table.commands:
             add_command(page, command, common)
     page.heading('EXAMPLES')
-    page.prose(examples_of(program))
+    for table in reversed(tables):
+        add_examples(page, table)
     page.heading('EXIT STATUS')
     add_exits(page, exits[0])
     for codes in exits[1:]:

@@ -83,6 +83,7 @@ static apply_fn *const functions[] = {
     [PXI_DO_RECORD] = pxi_recorder_write,
     [PXI_DO_SUSPEND] = pxi_suspension_set,
     [PXI_DO_RECUR] = pxi_periodic_recur,
+    [PXI_DO_PIECE] = pxi_relayed_apply,
 };
 
 void pxi_apply_all (pxi_agent *agent, const pxi_actions *actions)

@@ -102,14 +102,14 @@ static pxi_host_wish wish_of (pxi_agent *agent, bool is_used)
 static const char *explain (const pxi_host *host, bool has_file, bool has_load)
 {
     static const char *const owners[] = {
-        [PXI_OWNER_ACTIVE] = "logind reports an active session",
-        [PXI_OWNER_TYPES] = "somebody uses the keyboard or the mouse",
-        [PXI_OWNER_UNKNOWN] = "the desktop has never set logind's IdleHint, /dev/input is not "
-                              "readable, and the screen is not off"};
-    return has_file                                ? "its busy file exists"
+        [PXI_OWNER_ACTIVE] = "logind reports an active session on its desktop",
+        [PXI_OWNER_TYPES] = "somebody is using the keyboard or the mouse",
+        [PXI_OWNER_UNKNOWN] = "the desktop may be in use: it has never set logind's IdleHint, "
+                              "/dev/input is not readable, and the screen is not off"};
+    return has_file                                ? "its --busy-file exists"
            : host->desktop.owner != PXI_OWNER_AWAY ? owners[host->desktop.owner]
-           : has_load                              ? "other programs load the host"
-                                                   : "it runs on battery";
+           : has_load                              ? "other programs keep the load above --load-max"
+                                                   : "the host runs on battery";
 }
 
 void pxi_host_look (pxi_agent *agent)
@@ -131,18 +131,20 @@ void pxi_host_look (pxi_agent *agent)
     host->wish = wish;
     host->why = is_busy ? explain (host, file, load) : NULL;
     if (is_news && wish == PXI_HOST_HANDS_BACK)
-        pxi_log (&agent->log, PX_LOG_NOTICE, "host",
-                 "its owner stays: suspended tasks are handed back");
+        pxi_log (
+            &agent->log, PX_LOG_NOTICE, "host",
+            "the owner is still using this host: suspended tasks are handed back to run elsewhere");
     else if (is_news && file)
-        pxi_log (&agent->log, PX_LOG_NOTICE, "host", "its owner says: not now (%s exists)",
+        pxi_log (&agent->log, PX_LOG_NOTICE, "host", "paused, because %s exists",
                  agent->config.busy_file);
+    else if (is_news && host->desktop.owner == PXI_OWNER_UNKNOWN)
+        pxi_log (&agent->log, PX_LOG_NOTICE, "host", "paused, because %s", host->why);
     else if (is_news)
         pxi_log (&agent->log, PX_LOG_NOTICE, "host", "%s",
-                 host->desktop.owner == PXI_OWNER_UNKNOWN ? host->why
-                 : input   ? "somebody uses the keyboard or the mouse: not now"
-                 : load    ? "others' work loads this host: not now"
-                 : is_busy ? "it runs on battery: not now"
-                           : "free again");
+                 input     ? "paused, because somebody is using the keyboard or the mouse"
+                 : load    ? "paused, because other programs keep the load above --load-max"
+                 : is_busy ? "paused, because this host runs on battery"
+                           : "no longer paused: accepting tasks again");
     if (is_news || wish == PXI_HOST_HANDS_BACK) /* a root may have found an heir meanwhile */
         pxi_agent_step (agent,
                         &(pxi_event){.kind = PXI_EV_HOST_BUSY, .flag = is_busy, .count = wish});

@@ -127,11 +127,12 @@ static void log_changes (pxi_agent *agent, const pxi_peer_look *looks, uint32_t 
         bool is_normal = (answers && !seen->is_missed) || record->flags & PXI_PEER_GUEST;
         pxi_log (&agent->log, is_normal ? PX_LOG_INFO : PX_LOG_NOTICE, "view",
                  seen->is_missed ? "peer %s at %s is back"
-                 : answers       ? "peer %s at %s is here"
+                 : answers       ? "peer %s at %s has joined"
                  : looks[i].left ? "peer %s at %s has left"
                  : pxi_core_waits_for_peer (agent->core, record->id)
-                     ? "peer %s at %s has gone silent: waiting for it"
-                     : "peer %s at %s has gone silent: others do its work again",
+                     ? "peer %s at %s is unresponsive: waiting for it to respond again before its "
+                       "tasks are retried"
+                     : "peer %s at %s is unresponsive: its tasks are retried on other peers",
                  record->name, address);
         seen->is_missed = !answers;
     }
@@ -173,10 +174,12 @@ static px_err announced (pxi_agent *agent, pxi_address *address, char *why)
     char reason[PX_WHY_SIZE];
     px_err err = pxi_address_parse (agent->config.announce, address, reason);
     if (err != PX_OK)
-        return pxi_fail (err, why, "address to announce: %.400s", reason);
+        return pxi_fail (err, why, "the address to announce to other peers is invalid: %.400s",
+                         reason);
     if (pxi_address_is_wildcard (address))
         return pxi_fail (PX_EADDRESS, why,
-                         "address to announce: %.200s: nobody can connect to that",
+                         "cannot announce the address %.200s, because other peers cannot connect "
+                         "to a wildcard address: give a specific address of this host",
                          agent->config.announce);
     return PX_OK;
 }
@@ -186,7 +189,9 @@ px_err pxi_mail_own_address (pxi_agent *agent, const pxi_address *toward, uint32
 {
     const char *endpoint = pxi_transport_endpoint (agent->transport);
     if (!endpoint[0] && agent->config.announce)
-        return pxi_fail (PX_EINVAL, why, "an address is announced, but this peer does not listen");
+        return pxi_fail (
+            PX_EINVAL, why,
+            "an address to announce is set, but no address to listen on: set both, or neither");
     if (!endpoint[0])
         return PX_OK;
     px_err err = agent->config.announce ? announced (agent, address, why)
@@ -223,7 +228,8 @@ static void follow_host (pxi_agent *agent, void *unused)
         pxi_transport_takes_streams (agent->transport) ? moved.address.port : 0;
     pxi_address_print (&moved.address, agent->mail->moved_to);
     pxi_log (&agent->log, PX_LOG_NOTICE, "net",
-             "this host has another address: peers reach this one at %s", agent->mail->moved_to);
+             "the address of this host has changed: peers now reach this peer at %s",
+             agent->mail->moved_to);
     pxi_transport_reset (agent->transport);
     PXI_LIST_EACH_OF (pxi_seen, seen, in_mail, &agent->mail->all_seen)
         seen->link = seen->former = 0;
@@ -245,15 +251,34 @@ void pxi_mail_rest (pxi_agent *agent, void *unused)
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
-static void refuse (pxi_agent *agent, const char *why)
+static void refuse (pxi_agent *agent, const char *why, const char *advice)
 {
     agent->mail->n_refused++;
     uint64_t now_ns = pxi_clock_ns ();
     if (now_ns - agent->mail->refused_logged_ns < REFUSED_LINE_NS && agent->mail->refused_logged_ns)
         return;
-    pxi_log (&agent->log, PX_LOG_WARNING, "wire", "message refused: %s (%" PRIu64 " in all)", why,
-             agent->mail->n_refused);
+    pxi_log (&agent->log, PX_LOG_WARNING, "wire", "message refused (%" PRIu64 " so far): %s; %s",
+             agent->mail->n_refused, why, advice);
     agent->mail->refused_logged_ns = now_ns;
+}
+
+static void refuse_malformed (pxi_agent *agent, const char *fault)
+{
+    char why[PX_WHY_SIZE];
+    snprintf (why, sizeof why,
+              "this peer received a malformed message (detail for developers: %.400s)", fault);
+    refuse (agent, why,
+            "if this repeats, check which other programs connect to this port, or report a bug");
+}
+
+static void refuse_undecoded (pxi_agent *agent, px_err err, const char *why)
+{
+    if (err == PX_EVERSION)
+        refuse (agent, why, "install the same release on both hosts");
+    else if (err == PX_ENOMEM)
+        refuse (agent, why, "free some memory on this host");
+    else
+        refuse_malformed (agent, why);
 }
 
 /* Return whether payloads are what the envelope says: a specification that parses, an input of the stated size. */
@@ -431,20 +456,25 @@ static bool hide_programs (const pxi_agent *agent, pxi_link link, pxi_message *m
     return is_near || (message->kind != PXI_BRING && message->kind != PXI_PROGRAM);
 }
 
-static void deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_bytes **payloads)
+void pxi_mail_deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_bytes **payloads)
 {
     message->accepted |= message->kind == PXI_BRING && pxi_offers_has (agent, message->module);
     if (!hide_programs (agent, link, message)) {
-        refuse (agent, "a program of another host or user, and this cluster has no key");
+        refuse (agent,
+                "programs are exchanged with other hosts or users only if the cluster has a key",
+                "give all peers the same key file with --key FILE");
         return;
     }
-    if (is_idle_gift (agent, message))
+    if (is_idle_gift (agent, message)) {
+        pxi_relayed_receive (agent, message, NULL);
         return;
+    }
     if (!payloads_are_valid (agent, message, payloads)) {
-        refuse (agent, "its payload is not what its envelope says");
+        refuse_malformed (agent, "its payload does not match its envelope");
         return;
     }
     note_sender (agent, message, link);
+    pxi_relayed_receive (agent, message, pxi_message_has_file (message) ? payloads[0] : NULL);
     if (pxi_message_has_file (message) && pxi_files_take (agent, message, payloads[0]))
         return;
     if (!take_inputs (agent, message, payloads) || !take_results (agent, message, payloads) ||
@@ -541,19 +571,19 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
     if (status.kind == PXI_STATUS && n_frames == 2)
         pxi_monitor_receive (agent, link, status.from, status.sequence, frames[1]);
     if (status.kind == PXI_TRACE && (n_frames != 2 || !pxi_tracing_receives (agent, frames[1])))
-        refuse (agent, "records of a trace that are none");
+        refuse_malformed (agent, "it contains invalid trace records");
     if (status.kind == PXI_OUTPUT &&
         (n_frames != 2 || !pxi_printing_receives (agent, status.from, frames[1])))
-        refuse (agent, "text of tasks that is none");
+        refuse_malformed (agent, "it contains invalid records of task output");
     if (status.kind == PXI_DIALOG &&
         !pxi_dialog_receive (agent, link, status.from, frames, n_frames))
-        refuse (agent, "a malformed question or answer");
+        refuse_malformed (agent, "it contains an invalid request or reply");
     if (status.kind >= PXI_CANCEL_JOB && status.kind != PXI_DIALOG &&
         (n_frames != 2 || !take_job_status (agent, link, &status, frames[1])))
-        refuse (agent, "words about a job that are none");
+        refuse_malformed (agent, "it contains an invalid request or reply about a job");
     if (status.kind == PXI_REASON && n_frames == 3 &&
         !pxi_bans_receive (agent, status.sequence, frames + 1))
-        refuse (agent, "a malformed reason for a barred kernel");
+        refuse_malformed (agent, "it contains an invalid report of a disabled OpenCL kernel");
     if (status.kind == PXI_REASON && n_frames == 2)
         pxi_reasons_note (agent, status.from, status.sequence, pxi_bytes_data (frames[1]),
                           pxi_bytes_size (frames[1]));
@@ -571,10 +601,10 @@ void pxi_mail_received (void *context, pxi_link link, pxi_bytes **frames, uint32
                                        n_frames - 1, &decoded, why);
         if (err == PX_OK) {
             if (!pxi_recall_holds (agent, link, frames, n_frames, &decoded.message))
-                deliver (agent, link, &decoded.message, frames + 1);
+                pxi_mail_deliver (agent, link, &decoded.message, frames + 1);
             pxi_codec_fini (&decoded);
         } else {
-            refuse (agent, why);
+            refuse_undecoded (agent, err, why);
             /* tell the other side why it hears nothing else */
             pxi_bytes *refusal = err == PX_EVERSION
                                      ? pxi_codec_encode_refusal (pxi_bytes_data (frames[0]),
@@ -610,7 +640,7 @@ void pxi_mail_arriving (void *context, pxi_link link)
 void pxi_mail_unreachable (void *context, const pxi_address *address, pxi_link link)
 {
     pxi_agent *agent = context;
-    char text[64] = "a peer that came by itself";
+    char text[64] = "a peer whose address is unknown";
     if (address && address->kind)
         pxi_address_print (address, text);
     pxi_log (&agent->log, PX_LOG_DEBUG, "net", "%s cannot be reached now", text);
@@ -635,9 +665,9 @@ void pxi_mail_log_unreached (pxi_agent *agent, const pxi_action *action)
     agent->mail->unreached_logged = true;
     pxi_address_print (&action->address, text);
     pxi_log (&agent->log, PX_LOG_WARNING, "net",
-             "%s cannot reach this peer at %s: only peers that this one connects to can use it; if "
-             "others reach it "
-             "at another address, say so with --announce ADDRESS",
+             "%s cannot reach this peer at %s, so other peers can send work to this peer only "
+             "after it has connected to them; if this host is reachable at a different address, "
+             "set --announce ADDRESS",
              pxi_mail_name (agent, action->peer), text);
 }
 
@@ -656,7 +686,8 @@ void pxi_mail_absent (void *context, const pxi_address *address, const char *tex
     char at[64];
     pxi_address_print (address, at);
     if (pxi_members_was_at (agent, at))
-        pxi_log (&agent->log, level, "net", "%s: no connection to the peer that was there", at);
+        pxi_log (&agent->log, level, "net", "%s: lost the connection to the peer at this address",
+                 at);
     else
         pxi_log (&agent->log, level, "net", "%s", text);
 }
@@ -721,6 +752,7 @@ void pxi_mail_send_part (pxi_agent *agent, const pxi_action *action, pxi_bytes *
 {
     pxi_message message = action->message;
     message.accepted = part != NULL;
+    pxi_relayed_send (agent, &message, part);
     pxi_bytes *frames[] = {pxi_codec_encode (&message), part};
     if (frames[0])
         send_frames (agent, action, frames, part ? 2 : 1);
@@ -792,8 +824,10 @@ void pxi_mail_send (pxi_agent *agent, const pxi_action *action)
                        frames + n);
     for (uint32_t i = 0; i < message->n_results; i++)
         n += add_pair (agent, message->results[i].blob, 0, frames + n);
-    if (message->kind == PXI_SHARED && message->accepted)
-        frames[n++] = frame_of (agent, pxi_blobs_get (&agent->blobs, message->blob).second);
+    if (message->kind == PXI_SHARED && message->accepted) {
+        frames[n] = frame_of (agent, pxi_blobs_get (&agent->blobs, message->blob).second);
+        pxi_relayed_send (agent, message, frames[n++]);
+    }
     if ((pxi_message_of_requests (message) || message->kind == PXI_VERIFIED) && message->accepted)
         frames[n++] = frame_of (agent, pxi_blobs_get (&agent->blobs, message->blob).first);
     send_frames (agent, action, frames, n);

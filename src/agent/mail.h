@@ -34,6 +34,8 @@ typedef struct pxi_mail {
     pxi_agent_alarm rest, follow;
 } pxi_mail;
 
+/* Check a decoded message and its payloads, and tell the core. It may take the references of the payloads. */
+void pxi_mail_deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_bytes **payloads);
 void pxi_mail_fini (pxi_agent *agent);
 
 /* Events of the transport, whose context is the agent. */

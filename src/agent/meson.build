@@ -16,7 +16,7 @@ agent_src = files(
   'process/pipe.c', 'process/printing.c', 'process/process.c', 'process/processes.c', 'process/serve.c',
   'process/shutdown.c', 'process/unsettled.c',
   'transfer/data.c', 'transfer/deliveries.c', 'transfer/files.c', 'transfer/offers.c', 'transfer/programs.c', 'transfer/transfers.c',
-  'transfer/transfer.c', 'transfer/asks.c', 'transfer/dialog.c', 'transfer/questions.c',
+  'transfer/transfer.c', 'transfer/asks.c', 'transfer/dialog.c', 'transfer/questions.c', 'transfer/relayed.c',
 )
 agent_lib = static_library('pxagent', agent_src,
   include_directories: layer_inc, c_args: layer_args, pic: true, implicit_include_directories: false,
@@ -24,4 +24,4 @@ agent_lib = static_library('pxagent', agent_src,
 agent_dep = declare_dependency(
   link_with: [agent_lib, exec_lib, device_lib, store_lib, module_lib, net_lib, wire_lib, core_lib, base_lib],
   include_directories: layer_inc,
-  dependencies: [thread_dep, m_dep, jansson_dep, zmq_dep, gnutls_dep, protobuf_c_dep, nettle_dep, dl_dep])
+  dependencies: [thread_dep, m_dep, jansson_dep, zmq_dep, gnutls_dep, zstd_dep, protobuf_c_dep, nettle_dep, dl_dep])

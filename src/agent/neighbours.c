@@ -34,8 +34,6 @@ enum { GREETS = 1, YIELDS = 2, RESERVES = 4 };
 #define HOLD_NS (20 * PXI_MS)
 #define RENEW_NS (500 * PXI_MS)
 #define LAPSE_NS (3 * RENEW_NS)
-/* Until somebody reserves, a guest gets only greetings, which need no system call in each pass. */
-#define GUEST_READS_NS PXI_MS
 
 /* Later versions may add fields at the end. */
 typedef struct datagram {
@@ -53,11 +51,10 @@ typedef struct pxi_neighbours {
     datagram seats[N_SEATS];
     uint64_t heard_ns[N_SEATS];
     uint64_t yielding; /* a bit for each seat whose peer yields */
-    uint64_t sent_ns, read_ns;
+    uint64_t sent_ns;
     uint64_t fell_ns;  /* time since which fewer slots are used than was sent; 0 = as many are */
     uint32_t n_beside; /* as the core knows it */
     uint64_t occupied; /* a bit for each seat that has another peer */
-    bool hears_reservations;
     pxi_reservations *table; /* NULL = this peer reserves alone */
     pxi_host_use published, beside;
     pxi_agent_alarm due, lapse, renewal;
@@ -186,16 +183,12 @@ static void hear (pxi_agent *agent, const datagram *heard)
         all->sent_ns = 0; /* the newcomer needs our count */
 }
 
+/* The socket is edge-triggered, so a datagram that a pass leaves unread would wake nobody. */
 void pxi_neighbours_read (pxi_agent *agent)
 {
     pxi_neighbours *all = agent->neighbours;
     if (!all)
         return;
-    bool yields = all->own.flags & YIELDS;
-    uint64_t now_ns = yields ? 0 : pxi_clock_ns ();
-    if (!yields && !all->hears_reservations && now_ns - all->read_ns < GUEST_READS_NS)
-        return;
-    all->read_ns = now_ns;
     datagram heard;
     uint32_t n = 0, flags = 0;
     for (ssize_t size; n < READ_MAX && (size = recv (all->fd, &heard, sizeof heard, 0)) >= 0; n++) {
@@ -207,10 +200,11 @@ void pxi_neighbours_read (pxi_agent *agent)
         flags |= heard.flags;
         hear (agent, &heard);
     }
-    all->hears_reservations |= (flags & RESERVES) != 0;
+    if (n == READ_MAX)
+        pxi_turn_ring (&agent->loop->turn);
     if (flags & RESERVES && all->table)
         exchange (agent, NULL);
-    if (n && yields)
+    if (n && all->own.flags & YIELDS)
         count (agent, NULL);
 }
 

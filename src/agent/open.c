@@ -242,6 +242,7 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.self.flags = PXI_PEER_NAMES | PXI_PEER_FORGETS;
     config.self.features =
         PXI_FEATURE_BROADCASTS | (agent->has_broadcasts ? PXI_FEATURE_ANY_BROADCAST : 0);
+    config.relays = agent->config.key != NULL;
     config.self.processor = pxi_facts_processor ();
     config.self.input_max = (uint32_t)agent->config.input_size_max;
     config.self.result_max = (uint32_t)agent->config.result_size_max;
@@ -287,7 +288,10 @@ static px_err open_turn (pxi_agent *agent, char *why)
     pxi_turn *turn = &agent->loop->turn;
     if (pxi_turn_init (turn, (void *)&loop_watch) != PX_OK ||
         !pxi_turn_watch (turn, pxi_transport_fd (agent->transport), (void *)&loop_watch))
-        return pxi_fail (PX_ESYSTEM, why, "cannot watch the sockets: %s", strerror (errno));
+        return pxi_fail (PX_ESYSTEM, why,
+                         "cannot set up polling of this peer's sockets: %s; check the limit on "
+                         "open files (ulimit -n)",
+                         strerror (errno));
     return PX_OK;
 }
 
@@ -319,7 +323,10 @@ static px_err set_up (pxi_agent *agent, const pxi_address *toward, uint32_t n_to
         return err;
     int result = pxi_background_start (&agent->thread, pxi_agent_loop, agent);
     if (result)
-        return pxi_fail (PX_ESYSTEM, why, "cannot start a thread: %s", strerror (result));
+        return pxi_fail (PX_ESYSTEM, why,
+                         "cannot start a thread: %s; check the limits on processes and memory "
+                         "(ulimit -u, ulimit -v)",
+                         strerror (result));
     return PX_OK;
 }
 

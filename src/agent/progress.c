@@ -62,11 +62,15 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
                          size_t size)
 {
     if (!root) {
-        snprintf (text, size, "no host in reach fits what a job needs whose submitter has left");
+        snprintf (text, size,
+                  "the peer that submitted the job has left, and no reachable host matches the "
+                  "job's constraints");
         return;
     }
     if (root->is_only_absent) {
-        snprintf (text, size, "no other host can run the job, and this one is to stay free");
+        snprintf (text, size,
+                  "no other host can run the job, and it may not run on this host: add a host that "
+                  "can run it");
         return;
     }
     char here[PX_BYSTANDER_WHY_SIZE];
@@ -75,11 +79,11 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
     pxi_need_explain (root->need, agent->facts ? agent->facts : "", here, sizeof here);
     const char *added = strstr (root->need, " " PXI_FACT_VALUES); /* not by the user */
     int n_typed = (int)(added ? (size_t)(added - root->need) : strlen (root->need));
-    size_t length = (size_t)snprintf (text, size, "--need '%.*s' fits no host: %s here", n_typed,
-                                      root->need, here);
+    size_t length = (size_t)snprintf (text, size, "--need '%.*s' matches no host: this host has %s",
+                                      n_typed, root->need, here);
     if (there && length < size)
-        snprintf (text + length, size - length, ", %s at the nearest peer, %s", there,
-                  pxi_mail_name (agent, nearest));
+        snprintf (text + length, size - length, ", and the closest match, %s, has %s",
+                  pxi_mail_name (agent, nearest), there);
 }
 
 /* ---- hosts that are yet to come ---------------------------------------------------------------- */
@@ -165,7 +169,8 @@ static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
         print_unfit (agent, job->root, nearest, message, sizeof message);
     else
         snprintf (message, sizeof message,
-                  "other peers that can run the program: %" PRIu32 " wanted, %" PRIu32 " there",
+                  "too few other peers can run the program: %" PRIu32 " required, %" PRIu32
+                  " found",
                   job->root ? job->root->n_wanted : 1, n_able);
     pxi_log (&agent->log, PX_LOG_ERROR, "want", "%s", message);
     pxi_jobs_end (agent, job, PX_ENOBODY, message);
@@ -187,14 +192,15 @@ static void tell_waits (pxi_agent *agent, pxi_agent_job *job)
     job->helped_ns = UINT64_MAX;
     if (agent->has_elastic_hosts || agent->has_starting_hosts || job->root->is_only_absent)
         pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
-                 "%s waits for hosts, which are busy or still starting", job->root->full_name);
+                 "job '%s' waits for hosts, which are busy or still starting",
+                 job->root->full_name);
     else if (lacks_resources)
         pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
-                 "%s waits: the CPUs, memory or GPUs that its subtasks need are not free",
+                 "job '%s' waits: the CPUs, memory or GPUs that its subtasks need are not free",
                  job->root->full_name);
     else
         pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
-                 "%s waits: hosts that fit --need '%s' are busy, or paused by their owners",
+                 "job '%s' waits: hosts that match --need '%s' are busy, or paused by their owners",
                  job->root->full_name, job->root->need);
 }
 

@@ -70,6 +70,7 @@ typedef struct pxi_root {
     /* Only the loop uses these. */
     pxi_fallback fallback;
     uint64_t inherited_ns; /* time of its first heir; 0 = none yet */
+    bool names_series;     /* it was attached by the id of its series */
     bool is_cancelled;     /* elsewhere, as far as this peer could */
     /* the peer that runs it, and when that was heard last; 0 = not known */
     uint64_t runner, runner_ns;

@@ -48,13 +48,16 @@ px_err px_job_attach (px_peer *peer, const char *id, px_job **job_p)
         return PX_EINVAL;
     if (!pxi_agent_is_here (peer->agent))
         return PX_ESTATE;
-    if (pxi_job_is_periodic (number) && !(uint32_t)number.number) {
+    const bool names_series = pxi_job_is_series (number);
+    if (names_series) {
         current search = {number, number, false};
         px_jobs_list (peer, PX_FOREVER, find_current, &search, NULL);
         number = search.found;
     }
     px_job *job = calloc (1, sizeof *job);
     pxi_root *root = job ? pxi_root_new_attached (number, secret) : NULL;
+    if (root)
+        root->names_series = names_series;
     px_err err = root ? pxi_agent_attach (peer->agent, root) : PX_ENOMEM;
     if (err != PX_OK) {
         pxi_root_release (root);

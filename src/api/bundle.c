@@ -6,8 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "agent/ask.h"
+#include "base/descriptor.h"
 #include "base/error.h"
 #include "base/print.h"
 #include "module/bundle.h"
@@ -33,11 +35,13 @@ px_err pxi_bundle_check (const px_peer_options *options, char *why)
 {
     uint32_t n = count (options->modules) + (options->module != NULL);
     if (!n && is_wanted (options))
-        return pxi_fail (PX_EINVAL, why, "files to ship are given, but no module");
+        return pxi_fail (PX_EINVAL, why,
+                         "cannot ship files without a module: set px_peer_options.module");
     if (n > 1 && count (options->also))
         return pxi_fail (PX_EINVAL, why,
-                         "%u modules are given, and it is not clear whose build %s is", n,
-                         options->also[0]);
+                         "%u modules are given, but a build for another CPU architecture (%s) can "
+                         "be shipped only with a single module: give only one module",
+                         n, options->also[0]);
     return PX_OK;
 }
 
@@ -46,6 +50,7 @@ static px_err write_bundle (const pxi_cache *cache, const pxi_bundle_plan *plan,
                             char path[PATH_MAX], char *why)
 {
     pxi_begun begun;
+    struct stat status;
     px_err err = pxi_bundle_write (plan, -1, digest, why);
     if (err == PX_OK && pxi_cache_find (cache, pxi_digest_key (digest), path, digest))
         return PX_OK;
@@ -54,10 +59,13 @@ static px_err write_bundle (const pxi_cache *cache, const pxi_bundle_plan *plan,
     if (err != PX_OK)
         return err;
     err = pxi_bundle_write (plan, begun.fd, digest, why);
-    if (err == PX_OK)
-        return pxi_cache_end (cache, &begun, digest, path, why);
-    pxi_cache_forget (&begun);
-    return err;
+    if (err != PX_OK) {
+        pxi_cache_forget (&begun);
+        return err;
+    }
+    if (fstat (begun.fd, &status) == 0) /* it takes its size again when it is unpacked */
+        pxi_cache_add (cache, 2 * (uint64_t)status.st_size);
+    return pxi_cache_end (cache, &begun, digest, path, why);
 }
 
 static const char *file_name (const char *path)
@@ -73,7 +81,7 @@ static pxi_bundle_plan plan_of (const px_peer_options *options, const char *prog
                              .name = file_name (path),
                              .also = options->also,
                              .with = options->with,
-                             .size_max = PXI_CACHE_BYTES};
+                             .size_max = PXI_PROGRAM_BYTES_MAX};
 }
 
 static bool is_for_us (const char *path)
@@ -109,16 +117,29 @@ static void name_libraries (const pxi_libraries *libraries, pxi_module *module)
     }
 }
 
+/* The lock keeps an eviction from removing the bundle before its files are open. */
+static px_err store (const pxi_cache *cache, const pxi_bundle_plan *plan, pxi_digest *digest,
+                     pxi_files **files_p, char *why)
+{
+    char path[PATH_MAX];
+    px_err err = write_bundle (cache, plan, digest, path, why);
+    if (err != PX_OK)
+        return err;
+    const int lock = pxi_cache_use (path);
+    err = pxi_files_unpack (path, files_p, why);
+    pxi_descriptor_close (lock);
+    return err;
+}
+
 static px_err make (const pxi_bundle_plan *plan, pxi_digest *digest, pxi_files **files_p, char *why)
 {
     pxi_cache cache;
-    char path[PATH_MAX];
-    px_err err = pxi_cache_open (&cache, NULL, why);
+    px_err err = pxi_cache_open (&cache, PXI_CACHE_PROGRAMS, why);
     if (err == PX_OK)
-        err = write_bundle (&cache, plan, digest, path, why);
-    if (err != PX_OK)
-        return err;
-    return pxi_files_unpack (path, files_p, why);
+        err = store (&cache, plan, digest, files_p, why);
+    if (err == PX_ESYSTEM && pxi_cache_make_room (&cache, 0))
+        err = store (&cache, plan, digest, files_p, why);
+    return err;
 }
 
 /* Have an executor tell the tasks: of a program, or of a module whose libraries are found only among its files. */

@@ -22,6 +22,7 @@
 #include "net/search.h"
 #include "net/socket.h"
 #include "net/transport.h"
+#include "store/rendezvous.h"
 
 /* below those that systems give to connections */
 enum { PORT_FIRST = 20000, PORTS = 12000, PORT_TRIALS = 64 };
@@ -194,7 +195,9 @@ px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options,
             return PX_OK;
         return is_hidden ? pxi_fail (PX_ESYSTEM, why, "%s", membership->hidden)
                          : pxi_fail (PX_ESYSTEM, why,
-                                     "no cluster '%.64s': the file %s does not exist", name, path);
+                                     "there is no cluster '%.64s': the file %s does not exist; "
+                                     "check the name, or copy that file from a host of the cluster",
+                                     name, path);
     }
     px_err err = pxi_cluster_read (path, &membership->file, why);
     if (err != PX_OK)
@@ -214,12 +217,12 @@ void pxi_membership_fini (pxi_membership *membership)
 void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log)
 {
     if (membership->hidden[0])
-        pxi_log (log, PX_LOG_WARNING, "cluster", "%s: this peer is in no cluster",
+        pxi_log (log, PX_LOG_WARNING, "cluster", "%s, so this peer has not joined a cluster",
                  membership->hidden);
     if (membership->taken_port)
         pxi_log (log, membership->is_second ? PX_LOG_INFO : PX_LOG_WARNING, "cluster",
-                 "port %u, which %s has for this host, is %s: this peer listens at a random port, "
-                 "where only peers that it joins find it",
+                 "port %u, which %s lists for this host, is %s. This peer listens on a random port "
+                 "instead, so other peers can find it only after it has contacted one of them",
                  membership->taken_port, membership->file.path,
                  membership->is_second ? "used by another peer of the cluster"
                                        : "in use by another process, or needs privileges");
@@ -261,7 +264,7 @@ static px_err fill_addresses (pxi_cluster *file, new_lines *lines, const char *l
     if (!file->n_addresses || !wanted.port)
         return pxi_fail (PX_EADDRESS, why,
                          "this host has no address that others can reach: connect it to a network, "
-                         "or specify the address that its peer listens on");
+                         "or give an address, as in peerd --new-cluster --listen HOST:PORT");
     for (uint32_t i = 0; i < file->n_addresses; i++) {
         pxi_address_print (&addresses[i], lines->texts[i]);
         lines->list[i] = lines->texts[i];
@@ -278,6 +281,17 @@ static void fill_name (pxi_cluster *file)
     file->name[strcspn (file->name, ".")] = '\0';
 }
 
+/* The peers that announced themselves beside a removed file of the same name have another key. */
+static void forget_announced (const char *path)
+{
+    char real_path[PATH_MAX];
+    char **names =
+        realpath (path, real_path) ? pxi_rendezvous_list (real_path, PXI_RENDEZVOUS_PEER) : NULL;
+    for (char **name = names; name && *name; name++)
+        pxi_rendezvous_set (real_path, PXI_RENDEZVOUS_PEER, *name, false);
+    free (names);
+}
+
 px_err px_cluster_make (const char *cluster, const char *listen, char path[PX_PATH_SIZE],
                         char why[PX_WHY_SIZE])
 {
@@ -285,15 +299,16 @@ px_err px_cluster_make (const char *cluster, const char *listen, char path[PX_PA
     pxi_cluster file = {.n_addresses = 0};
     new_lines lines = {.list = {NULL}};
     if (!path)
-        return pxi_fail (PX_EINVAL, why, "no place for the path given");
+        return pxi_fail (PX_EINVAL, why, "the argument that receives the path is NULL");
     if (pxi_cluster_find (cluster && cluster[0] ? cluster : NULL, file.path))
         return pxi_fail (PX_ESYSTEM, why,
-                         "the cluster file %s already exists, and peers may be using it: remove it "
-                         "to create a new cluster",
+                         "the cluster file %s already exists: run peerd without --new-cluster to "
+                         "use it; remove it only if all hosts are to get a new key",
                          file.path);
     if (!file.path[0])
-        return pxi_fail (PX_ESYSTEM, why,
-                         "no directory for the cluster file: set HOME, or give a path");
+        return pxi_fail (
+            PX_ESYSTEM, why,
+            "cannot choose a directory for the cluster file: set HOME, or give a path");
     fill_name (&file);
     px_err err = fill_addresses (&file, &lines, listen, why);
     if (err == PX_OK)
@@ -306,6 +321,8 @@ px_err px_cluster_make (const char *cluster, const char *listen, char path[PX_PA
     err = pxi_cluster_add (&file, why);
     if (err != PX_OK)
         unlink (path);
+    else
+        forget_announced (path);
     return err;
 }
 
@@ -315,21 +332,23 @@ px_err px_cluster_find (const char *cluster, char path[PX_PATH_SIZE], char why[P
 {
     PXI_KEEP_ERRNO;
     if (!path)
-        return pxi_fail (PX_EINVAL, why, "no place for the path given");
+        return pxi_fail (PX_EINVAL, why, "the argument that receives the path is NULL");
     if (pxi_cluster_find (cluster && cluster[0] ? cluster : NULL, path))
         return PX_OK;
-    return pxi_fail (PX_ESYSTEM, why, "the cluster file %s does not exist",
-                     path[0] ? path : "of this user, nor of this host");
+    return pxi_fail (PX_ESYSTEM, why,
+                     "the cluster file %s does not exist: create it with 'peerd --new-cluster', or "
+                     "copy it from a host of the cluster",
+                     path[0] ? path : "of this user or this host");
 }
 
 px_err px_key_add (const char *path, char why[PX_WHY_SIZE])
 {
     PXI_KEEP_ERRNO;
-    return path ? pxi_keyfile_add (path, why) : pxi_fail (PX_EINVAL, why, "no path given");
+    return path ? pxi_keyfile_add (path, why) : pxi_fail (PX_EINVAL, why, "the path is NULL");
 }
 
 px_err px_key_drop (const char *path, char why[PX_WHY_SIZE])
 {
     PXI_KEEP_ERRNO;
-    return path ? pxi_keyfile_drop (path, why) : pxi_fail (PX_EINVAL, why, "no path given");
+    return path ? pxi_keyfile_drop (path, why) : pxi_fail (PX_EINVAL, why, "the path is NULL");
 }

@@ -29,7 +29,7 @@ void pxi_console_print (void *context, const px_output *output)
     pxi_console_erase (console);
     if (output->left_out) {
         atomic_store (&console->misses_text, true);
-        fprintf (stderr, "%s: %" PRIu64 " bytes that tasks printed are missing here\n",
+        fprintf (stderr, "%s: %" PRIu64 " bytes of the tasks' output were dropped\n",
                  console->program, output->left_out);
     }
     fwrite (output->text, 1, output->text_size, output->stream == 2 ? stderr : stdout);
@@ -82,7 +82,7 @@ static bool is_of_kernel (const px_failure *failure)
 {
     return (failure->code == PX_EFAILED || failure->code == PX_ECRASH ||
             failure->code == PX_ETIMEOUT) &&
-           (begins_with (failure->message, PXI_RANGE_NOT_ON_DEVICE) ||
+           (begins_with (failure->message, PXI_RANGE_NOT_ON_DEVICE_OLD) ||
             begins_with (failure->message, PXI_RANGE_WRONG_ON_DEVICE));
 }
 
@@ -121,7 +121,8 @@ void pxi_console_end (pxi_console *console, const px_outcome *outcome)
         free (text);
         return;
     }
-    fprintf (stderr, "%s: done, after these failures:\n", console->program);
+    fprintf (stderr, "%s: the job succeeded, but had to recover from these failures:\n",
+             console->program);
     for (char *line; (line = strsep (&rest, "\n")) && *line;) {
         pxi_print_plain (line);
         fprintf (stderr, "%s\n", line);

@@ -44,7 +44,10 @@ static px_err add_need (pxi_root *root, const char *fact, const char *for_what, 
 {
     size_t used = strlen (root->need), room = sizeof root->need - used;
     if ((size_t)snprintf (root->need + used, room, "%s%s", used ? " " : "", fact) >= room)
-        return pxi_fail (PX_ETOOBIG, why, "the need is too long for a job with %s", for_what);
+        return pxi_fail (PX_ETOOBIG, why,
+                         "the constraint (--need) is too long, because peerexec must append a "
+                         "condition for %s: shorten the constraint",
+                         for_what);
     return PX_OK;
 }
 
@@ -55,7 +58,7 @@ static px_err add_values (pxi_root *root, char *why)
     if (!root->module->values_size)
         return PX_OK;
     pxi_values_get (root->module, values);
-    px_err err = add_need (root, PXI_FACT_VALUES, "variables of PX_GLOBAL ()", why);
+    px_err err = add_need (root, PXI_FACT_VALUES, "PX_GLOBAL () variables", why);
     return err != PX_OK ? err
                         : pxi_spec_set_values (&root->spec, values, root->module->values_size, why);
 }
@@ -88,7 +91,7 @@ static px_err add_schedule (pxi_root *root, const px_job_options *options)
     schedule.limit_ns = options->timeout_ns;
     root->is_periodic = true;
     root->start_ns = first_s * PXI_SECOND;
-    px_err err = add_need (root, PXI_FACT_PERIODIC, "a period", options->why);
+    px_err err = add_need (root, PXI_FACT_PERIODIC, "periodic jobs", options->why);
     return err != PX_OK ? err : pxi_spec_set_schedule (&root->spec, &schedule, options->why);
 }
 
@@ -196,7 +199,7 @@ static void check_globals (const px_peer *peer, check_fn *check, bool has_peers)
     if (check (peer->globals, has_peers, names, sizeof names))
         pxi_log (log, PX_LOG_WARNING, "globals", "%s this program has written to %s",
                  has_peers ? "tasks on other hosts do not see what"
-                           : "results of shared tasks are found again, whatever",
+                           : "memoized results are reused regardless of what",
                  names);
     const char *obstacle = pxi_globals_obstacle (peer->globals);
     if (obstacle)
@@ -245,28 +248,31 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
                          "px_job_options.verify is %g: expected a fraction from 0 to 1",
                          options->verify);
     if (options->copies > PXI_COPIES_MAX)
-        return pxi_fail (PX_EINVAL, options->why, "px_job_options.copies is %u: at most %d",
-                         options->copies, PXI_COPIES_MAX);
+        return pxi_fail (PX_EINVAL, options->why,
+                         "px_job_options.copies is %u, but the maximum is %d", options->copies,
+                         PXI_COPIES_MAX);
     if (options->priority < -PXI_PRIORITY_MAX || options->priority > PXI_PRIORITY_MAX)
         return pxi_fail (PX_EINVAL, options->why,
                          "px_job_options.priority is %d: expected -%d to %d",
                          (int)options->priority, PXI_PRIORITY_MAX, PXI_PRIORITY_MAX);
     if (options->every_ns && (!options->copies || options->every_ns % PXI_SECOND ||
                               options->every_ns > PXI_PERIOD_MAX_NS))
-        return pxi_fail (PX_EINVAL, options->why,
-                         "px_job_options.every_ns needs copies, and whole seconds up to 366 days");
+        return pxi_fail (
+            PX_EINVAL, options->why,
+            "a periodic job (px_job_options.every_ns) needs replicas (px_job_options.copies), and "
+            "an interval of whole seconds, at most 366 days");
     if (options->talks && options->copies)
         return pxi_fail (PX_EINVAL, options->why,
-                         "a job that talks can have no copies: nobody keeps what it hears");
+                         "a job that exchanges messages with its submitter (px_job_options.talks) "
+                         "cannot have replicas (px_job_options.copies): set only one of them");
     px_err err =
         pxi_registry_task (pxi_agent_registry (agent), task, &module, &index, options->why);
     if (err != PX_OK)
         return err;
     if (input_size > pxi_agent_configuration (agent)->input_size_max)
-        return pxi_fail (
-            PX_ETOOBIG, options->why,
-            "an input of %zu bytes is over this peer's limit of %zu: " PXI_INPUT_RAISED, input_size,
-            pxi_agent_configuration (agent)->input_size_max);
+        return pxi_fail (PX_ETOOBIG, options->why, "an input" PXI_OVER_LIMIT PXI_INPUT_RAISED,
+                         input_size, pxi_agent_configuration (agent)->input_size_max,
+                         (double)pxi_agent_configuration (agent)->input_size_max / (1 << 20));
     pxi_root *root = pxi_root_new (module, index, options->trace != 0);
     if (!root)
         return PX_ENOMEM;
@@ -314,17 +320,18 @@ px_err px_job_submit (px_peer *peer, const char *task, const void *input, size_t
     px_err err = copy_options (given, &options);
     if (err != PX_OK)
         return pxi_job_refuse (peer, task, err,
-                               "px_job_options has a wrong size, or n_numbers without numbers: "
-                               "initialise it with PX_JOB_OPTIONS_INIT",
+                               "px_job_options.size is wrong, or n_numbers is set while numbers is "
+                               "NULL: initialize the options with PX_JOB_OPTIONS_INIT",
                                NULL);
     if (!peer || !task || !job_p || (input_size && !input))
         return pxi_job_refuse (peer, task, PX_EINVAL,
-                               "the peer, the task, the input or the place for the job is NULL",
+                               "an argument is NULL: the peer, the task, the input, or the pointer "
+                               "that receives the job",
                                options.why);
     if (!pxi_agent_is_here (peer->agent))
-        return pxi_fail (PX_ESTATE, options.why,
-                         "this process is a child of the one in which the peer is open: open a "
-                         "peer here");
+        return pxi_fail (
+            PX_ESTATE, options.why,
+            "a peer cannot be used after fork (): open a new peer in the child process");
     if (!options.output && peer->console) {
         options.output = pxi_console_print;
         options.output_context = peer->console;

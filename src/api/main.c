@@ -292,6 +292,9 @@ static int serve (main_settings *from, const px_module_def *module)
     px_peer *peer = fd >= 0 ? open_peer (from, module) : NULL;
     if (!peer)
         return EXIT_OPEN;
+    if (!from->numbers[WITH_PARENT])
+        fprintf (stderr, "%s: ready: serving tasks as %s at %s\n", from->rest[0],
+                 px_peer_name (peer), px_peer_address (peer));
     wait_for_end (fd);
     pthread_sigmask (SIG_SETMASK, &before, NULL); /* a second one: the default, which ends us */
     close (fd);
@@ -444,7 +447,10 @@ static bool start_local_peers (pxi_session *session)
     const uint32_t n = (uint32_t)n_local + (running->processes != NULL);
     if (!n || px_peer_wait (running->peer, n, px_deadline_ns (START_NS)) == PX_OK)
         return true;
-    fprintf (stderr, "%s: the local peers did not start\n", from->rest[0]);
+    fprintf (stderr,
+             "%s: the additional peers of --px-local did not start in time: try fewer peers, or "
+             "try again when this host is less busy\n",
+             from->rest[0]);
     return false;
 }
 

@@ -10,6 +10,7 @@
 
 #include "api/joining.h"
 #include "base/print.h"
+#include "base/spelling.h"
 #include "core/limits.h"
 #include "core/need.h"
 #include "wire/text.h"
@@ -28,85 +29,131 @@ static const struct {
 #define NUMBER(unit_, min_, max_) .unit = unit_, .min = min_, .max = max_
     [HELP] = {OPTION ("--px-help", "", "list these options")},
     [BAR] = {OPTION ("--px-bar", "", "show the progress of jobs on standard error")},
-    [REPORT] = {OPTION ("--px-report", "", "print the overhead and the branch numbers at the end")},
-    [TUNE] = {OPTION ("--px-tune", "", "use this run as one step of self-tuning")},
+    [REPORT] = {OPTION ("--px-report", "", "print the overhead and each loop's worker limit")},
+    [TUNE] = {OPTION ("--px-tune", "", "tune each loop's worker limit over repeated runs")},
     [PROFILE] = {OPTION ("--px-profile", "FILE", "use this tuning profile; 'none' = no profile")},
     [TRY] = {OPTION ("--px-try", "", "test whether the tasks are safe to distribute")},
-    [SLOTS] = {OPTION ("--px-slots", "N", "tasks to run at once on this host; default: the CPUs"),
+    [SLOTS] = {OPTION ("--px-slots", "N", "tasks to run at once; default: one per CPU"),
                .is_for_copies = true, NUMBER ("slots", 0, PXI_SLOTS_MAX)},
     [PROCESSES] = {OPTION ("--px-processes", "",
-                           "give each slot a process of its own, on all hosts"),
+                           "run tasks in processes, not threads, on all hosts"),
                    .is_for_copies = true},
     [LOCAL] = {OPTION ("--px-local", "N", "start N additional peers on this host"),
                NUMBER ("peers", 0, LOCAL_MAX)},
     [WITH] = {OPTION ("--px-with", "FILE", "ship FILE to remote hosts with the program"),
               .is_for_copies = true},
-    [ALSO] = {OPTION ("--px-also", "FILE", "a build of this program for another CPU architecture"),
+    [ALSO] = {OPTION ("--px-also", "FILE", "also ship FILE, a build for another CPU architecture"),
               .is_for_copies = true},
-    [SSH] = {OPTION ("--px-ssh", "HOSTS",
-                     "run on these ssh logins, as lab1,lab2; ':' = this host")},
-    [SSH_FILE] = {OPTION ("--px-sshloginfile", "FILE", "read such hosts from FILE, one per line")},
+    [SSH] = {OPTION ("--px-ssh", "HOSTS", "ssh logins to use, like lab1,lab2; ':' = this host")},
+    [SSH_FILE] = {OPTION ("--px-sshloginfile", "FILE", "read ssh logins from FILE, one per line")},
     [LAUNCHER] = {OPTION ("--px-launcher", "COMMAND",
                           "use COMMAND in place of ssh; {} is the host")},
-    [NOT_HERE] = {OPTION ("--px-not-here", "", "run only the root task on this host")},
+    [NOT_HERE] = {OPTION ("--px-not-here", "",
+                          "run subtasks only on other peers (local or remote)")},
     [NO_SNAPSHOT] = {OPTION ("--px-no-snapshot", "",
-                             "send no memory: run parallel loops on this host")},
+                             "run parallel loops locally, so no memory is shipped")},
     [NEED] = {OPTION ("--px-need", "NEED", "use only hosts that match, such as 'memory>=4G'")},
     [WANT] = {OPTION ("--px-want", "N", "fail unless N other peers can run the program"),
               NUMBER ("peers", 0, PXI_VIEW_MAX)},
     [VERIFY] = {OPTION ("--px-verify", "SHARE",
-                        "run a fraction of subtasks (5%) twice, and compare")},
-    [PRIORITY] = {OPTION ("--px-priority", "N",
-                          "order among your own jobs: higher ones run first")},
-    [JOB_NAME] = {OPTION ("--px-job-name", "NAME", "name in job lists; default: the program")},
-    [CLUSTER] = {OPTION ("--px-cluster", "NAME", "use another cluster file; 'none' = run alone")},
+                        "rerun SHARE of subtasks (like 5%) and compare results")},
+    [PRIORITY] = {OPTION ("--px-priority", "N", "priority among your own jobs: higher runs first")},
+    [JOB_NAME] = {OPTION ("--px-job-name", "NAME", "name of the job; default: the program's name")},
+    [CLUSTER] = {OPTION ("--px-cluster", "NAME",
+                         "use the cluster of this name; 'none' = run alone")},
     [JOIN] = {OPTION ("--px-join", "ADDRESS", "join the cluster of the peer at ADDRESS")},
-    [KEY] = {OPTION ("--px-key", "FILE", "the key of that cluster"), .is_for_copies = true},
+    [KEY] = {OPTION ("--px-key", "FILE", "key file of the cluster that --px-join joins"),
+             .is_for_copies = true},
     [LISTEN] = {OPTION ("--px-listen", "ADDRESS", "address to listen on")},
-    [TRANSPORT] = {OPTION ("--px-transport", "NAME", "streams (the default) or zeromq"),
+    [TRANSPORT] = {OPTION ("--px-transport", "NAME",
+                           "network transport: streams (the default) or zeromq"),
                    .is_for_copies = true},
     [NAME] = {OPTION ("--px-name", "NAME", "the name of this peer")},
     [SERVE] = {OPTION ("--px-serve", "", "act as a worker for other peers, until SIGTERM")},
-    [DEVICES] = {OPTION ("--px-devices", "LIST", "OpenCL devices to use, as 'all'; default: none")},
-    [STACK_KIB] = {OPTION (STACK_OPTION, "KIB", "stack of a task; default: 8192"),
+    [DEVICES] = {OPTION ("--px-devices", "LIST",
+                         "OpenCL devices to use, such as 'all'; default: none")},
+    [STACK_KIB] = {OPTION (STACK_OPTION, "KIB", "stack size of a task; default: 8192"),
                    .is_for_copies = true, NUMBER ("KiB", 16, 1 << 20)},
     [INPUT_MIB] = {OPTION ("--px-input-mib", "MIB", "largest input of a task; default: 64"),
                    .is_for_copies = true, NUMBER ("MiB", 1, 1024)},
     [RESULT_MIB] = {OPTION ("--px-result-mib", "MIB", "largest result of a task; default: 64"),
                     .is_for_copies = true, NUMBER ("MiB", 1, 1024)},
-    [RESULTS_MIB] = {OPTION ("--px-results-mib", "MIB", "cache of memoized results; default: 64"),
+    [RESULTS_MIB] = {OPTION ("--px-results-mib", "MIB",
+                             "cache size for memoized results; default: 64"),
                      .is_for_copies = true, NUMBER ("MiB", 0, RESULTS_MIB_MAX)},
-    [DATA_MIB] = {OPTION ("--px-data-mib", "MIB", "memory for resident results; default: 1024"),
+    [DATA_MIB] = {OPTION ("--px-data-mib", "MIB",
+                          "memory for results kept on workers; default: 1024"),
                   .is_for_copies = true, NUMBER ("MiB", 1, RESULTS_MIB_MAX)},
     [KEEP_RESULTS] = {OPTION ("--px-keep-results", "DIR", "store memoized results for later runs"),
                       .is_for_copies = true},
     [KEEP_MIB] = {OPTION ("--px-keep-results-mib", "MIB",
-                          "maximum size of that directory; default: 1024"),
+                          "maximum size of the directory of --px-keep-results; default: 1024"),
                   .is_for_copies = true, NUMBER ("MiB", 0, RESULTS_MIB_MAX)},
     [COMPUTE_AGAIN] = {OPTION ("--px-compute-again", "",
-                               "ignore memoized results, and replace them")},
+                               "recompute memoized results instead of reusing them")},
     [WITH_PARENT] = {OPTION ("--px-with-parent", "",
                              NULL)}, /* copies do not outlive their program */
 };
 
 bool pxi_main_settings_help (const char *program)
 {
-    static const int order[] = {
-        BAR,         TRY,      SLOTS,        PROCESSES, LOCAL,         SSH,       SSH_FILE,
-        LAUNCHER,    NOT_HERE, NO_SNAPSHOT,  WITH,      ALSO,          NEED,      WANT,
-        VERIFY,      PRIORITY, JOB_NAME,     CLUSTER,   JOIN,          KEY,       LISTEN,
-        TRANSPORT,   NAME,     SERVE,        DEVICES,   STACK_KIB,     INPUT_MIB, RESULT_MIB,
-        RESULTS_MIB, DATA_MIB, KEEP_RESULTS, KEEP_MIB,  COMPUTE_AGAIN, PROFILE,   TUNE,
-        REPORT,      HELP};
+    static const struct {
+        int option;
+        const char *heading; /* of the group that begins with it */
+    } order[] = {{SLOTS, "This host"},
+                 {PROCESSES, NULL},
+                 {DEVICES, NULL},
+                 {NOT_HERE, NULL},
+                 {SERVE, NULL},
+                 {NAME, NULL},
+                 {LISTEN, NULL},
+                 {CLUSTER, "Choosing hosts"},
+                 {JOIN, NULL},
+                 {KEY, NULL},
+                 {TRANSPORT, NULL},
+                 {SSH, NULL},
+                 {SSH_FILE, NULL},
+                 {LAUNCHER, NULL},
+                 {LOCAL, NULL},
+                 {NEED, NULL},
+                 {WANT, NULL},
+                 {WITH, "What is sent to other hosts"},
+                 {ALSO, NULL},
+                 {NO_SNAPSHOT, NULL},
+                 {BAR, "Jobs"},
+                 {JOB_NAME, NULL},
+                 {PRIORITY, NULL},
+                 {TRY, "Checking and tuning"},
+                 {VERIFY, NULL},
+                 {REPORT, NULL},
+                 {TUNE, NULL},
+                 {PROFILE, NULL},
+                 {STACK_KIB, "Memory and stored results"},
+                 {INPUT_MIB, NULL},
+                 {RESULT_MIB, NULL},
+                 {DATA_MIB, NULL},
+                 {RESULTS_MIB, NULL},
+                 {KEEP_RESULTS, NULL},
+                 {KEEP_MIB, NULL},
+                 {COMPUTE_AGAIN, NULL},
+                 {HELP, "Other options"}};
     static_assert (sizeof order / sizeof *order == N_OPTIONS - 1, "all but WITH_PARENT");
-    printf ("usage: %s [--px-OPTION...] [ARGUMENT...]\n\n"
+    printf ("Examples:\n"
+            "  # Run on two ssh logins that have nothing installed, and show the progress\n"
+            "  %s --px-ssh lab1,lab2 --px-bar\n"
+            "  # Test on this host whether the tasks are safe to distribute\n"
+            "  %s --px-try\n\n"
+            "Usage: %s [--px-OPTION...] [ARGUMENT...]\n"
             "This program runs its tasks on the CPUs of this host, and on all hosts of\n"
-            "your cluster. Arguments that do not begin with --px- are its own.\n\n",
-            program);
+            "your cluster. Arguments without the prefix --px- go to the program itself.\n",
+            program, program, program);
     for (size_t i = 0; i < sizeof order / sizeof *order; i++) {
-        const char *name = options[order[i]].name;
-        printf ("  %s %-*s%s\n", name, 27 - (int)strlen (name), options[order[i]].value,
-                options[order[i]].help);
+        const int option = order[i].option;
+        const char *name = options[option].name;
+        if (order[i].heading)
+            printf ("\n%s:\n", order[i].heading);
+        printf ("  %s %-*s%s\n", name, 26 - (int)strlen (name), options[option].value,
+                options[option].help);
     }
     printf ("\nThe environment variable " VARIABLE " can hold these options, too.\n"
             "'peerd --new-cluster' makes a cluster. 'man 3 px_main' has the exit codes.\n");
@@ -194,11 +241,30 @@ static bool check_profile (const main_settings *of)
     char why[PX_WHY_SIZE];
     const char *path = of->texts[PROFILE];
     if (path && strcmp (path, "none") == 0)
-        return !of->numbers[TUNE] || complain ("does not go with --px-profile none", "--px-tune");
+        return !of->numbers[TUNE] ||
+               complain ("cannot be combined with --px-profile none", "--px-tune");
     if (!path || (*path && of->numbers[TUNE]) || access (path, F_OK) == 0)
         return true;
     snprintf (why, sizeof why, "'%.400s': %s", path, strerror (errno));
     return complain (why, "--px-profile");
+}
+
+static bool complain_of_unknown (const char *word, bool is_in_variable)
+{
+    char why[PX_WHY_SIZE], hint[128];
+    const size_t prefix_size = strlen ("--px-");
+    pxi_spelling meant = {.typed = word + prefix_size};
+    for (int i = 0; i < N_OPTIONS; i++)
+        pxi_spelling_consider (&meant, options[i].name + prefix_size);
+    const bool is_close = pxi_spelling_print (&meant, "--px-", hint, sizeof hint);
+    if (is_close && !meant.distance && strchr (word, '='))
+        return complain ("write a space instead of '=' between an option and its value", word);
+    snprintf (why, sizeof why, "no such option%s%s", is_in_variable ? " in " VARIABLE : "",
+              is_close
+                  ? hint
+                  : "; --px-ssh HOSTS uses ssh logins, --px-slots N limits the local CPUs, and "
+                    "--px-help lists all options");
+    return complain (why, word);
 }
 
 /* Read words that end with NULL. Those that are no options are the program's own, if it may have any. */
@@ -215,9 +281,7 @@ static bool read_words (main_settings *to, char **words, int n, bool has_own)
         while (option < N_OPTIONS && strcmp (words[i], options[option].name) != 0)
             option++;
         if (option == N_OPTIONS)
-            return complain (has_own ? "no such option: see --px-help"
-                                     : "no such option in " VARIABLE ": see --px-help",
-                             words[i]);
+            return complain_of_unknown (words[i], !has_own);
         to->has_options = true;
         if (option >= HELP)
             take_switch (to, option);
@@ -266,14 +330,15 @@ static bool check_combination (const main_settings *to)
 {
     const unsigned long *given = to->numbers;
     if (given[SERVE] && given[LOCAL])
-        return complain ("does not go with --px-serve", "--px-local");
+        return complain ("cannot be combined with --px-serve", "--px-local");
     if (given[TRY] && (given[SERVE] || to->n_joins || given[LOCAL] || to->texts[KEEP_RESULTS]))
-        return complain ("does not go with --px-serve, --px-join, --px-local or --px-keep-results",
-                         "--px-try");
+        return complain (
+            "cannot be combined with --px-serve, --px-join, --px-local or --px-keep-results",
+            "--px-try");
     if (to->n_hosts && (given[SERVE] || given[TRY] || given[LOCAL] || to->n_joins ||
                         to->texts[KEY] || to->texts[CLUSTER]))
-        return complain ("does not go with --px-serve, --px-try, --px-local, --px-join, --px-key "
-                         "or --px-cluster",
+        return complain ("cannot be combined with --px-serve, --px-try, --px-local, --px-join, "
+                         "--px-key or --px-cluster",
                          "--px-ssh");
     return check_profile (to);
 }

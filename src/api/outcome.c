@@ -63,6 +63,7 @@ size_t px_outcome_print (const px_outcome *outcome, char *text, size_t text_size
     for (size_t i = 0; i < outcome->n_failures; i++)
         print_failure (&to, outcome, &outcome->failures[i]);
     if (outcome->n_failures_dropped)
-        pxi_print (&to, "and %zu more failures\n", outcome->n_failures_dropped);
+        pxi_print (&to, "and %zu more failure%s\n", outcome->n_failures_dropped,
+                   outcome->n_failures_dropped == 1 ? "" : "s");
     return to.needed;
 }

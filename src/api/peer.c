@@ -68,8 +68,8 @@ static px_err check_name (const char *name, char *why)
     if (valid)
         return PX_OK;
     return pxi_fail (PX_EINVAL, why,
-                     "the name '%.64s' is not 1 to %d letters, digits, '-', '_' and '.'", name,
-                     PX_NAME_SIZE_MAX);
+                     "the name '%.64s' is not valid: use 1 to %d letters, digits, '-', '_' and '.'",
+                     name, PX_NAME_SIZE_MAX);
 }
 
 static px_err check_numbers (const pxi_agent_config *config, char *why)
@@ -89,14 +89,15 @@ static px_err check_numbers (const pxi_agent_config *config, char *why)
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
         unsigned long long value = numbers[i].value, min = numbers[i].min, max = numbers[i].max;
         if (value < min || value > max)
-            return pxi_fail (PX_EINVAL, why, "%s is %llu, not in %llu..%llu", numbers[i].name,
-                             value, min, max);
+            return pxi_fail (PX_EINVAL, why, "%s is %llu, but must be from %llu to %llu",
+                             numbers[i].name, value, min, max);
     }
     if (config->branch_number < 0 || config->branch_number > PXI_NUMBER_MAX)
-        return pxi_fail (PX_EINVAL, why, "branch_number is %d, not in 0..%d", config->branch_number,
-                         PXI_NUMBER_MAX);
+        return pxi_fail (PX_EINVAL, why, "branch_number is %d, but must be from 0 to %d",
+                         config->branch_number, PXI_NUMBER_MAX);
     if (!(config->load_max >= 0 && isfinite (config->load_max)))
-        return pxi_fail (PX_EINVAL, why, "load_max is %g, not a load average", config->load_max);
+        return pxi_fail (PX_EINVAL, why, "load_max is %g, but must be a load average of 0 or more",
+                         config->load_max);
     return PX_OK;
 }
 
@@ -114,8 +115,9 @@ static px_err check_devices (const pxi_agent_config *config, char *why)
     if (!config->devices)
         return PX_OK;
     if (!config->device_helper)
-        return pxi_fail (PX_EINVAL, why,
-                         "devices are wanted, but device_helper does not say where px_device is");
+        return pxi_fail (
+            PX_EINVAL, why,
+            "devices are enabled, but device_helper is not set: set it to the path of px_device");
     return strcmp (config->devices, "all") == 0
                ? PX_OK
                : check_program ("device helper", config->device_helper, why);
@@ -128,19 +130,21 @@ static px_err check_limits (const pxi_agent_config *config, char *why)
                config->task_files || config->task_user || config->confine;
     if (any && !config->executor)
         return pxi_fail (PX_EINVAL, why,
-                         "job_memory, job_processes, task_ns, task_files, task_user and confine "
-                         "need tasks in processes of their own: set executor");
+                         "the options job_memory, job_processes, task_ns, task_files, task_user "
+                         "and confine need tasks to run in separate processes: set "
+                         "px_peer_options.executor to the path of px_exec");
     if ((config->desktop_ns || config->task_group) && !config->executor)
-        return pxi_fail (
-            PX_EINVAL, why,
-            "desktop_ns and task_group need tasks in processes of their own: set executor");
+        return pxi_fail (PX_EINVAL, why,
+                         "the options desktop_ns and task_group need tasks to run in separate "
+                         "processes: set px_peer_options.executor to the path of px_exec");
     if (config->task_group && config->task_user)
-        return pxi_fail (PX_EINVAL, why, "task_group does not go with task_user: set one of them");
+        return pxi_fail (PX_EINVAL, why,
+                         "task_group cannot be combined with task_user: set only one of them");
     if (config->task_files && config->task_files < FILES_MIN)
-        return pxi_fail (PX_EINVAL, why, "task_files is %u, and an executor needs %d",
+        return pxi_fail (PX_EINVAL, why, "task_files is %u, but an executor needs at least %d",
                          config->task_files, FILES_MIN);
     if (config->job_processes > PROCESSES_MAX)
-        return pxi_fail (PX_EINVAL, why, "job_processes is %u, and at most %d can be counted",
+        return pxi_fail (PX_EINVAL, why, "job_processes is %u, but the maximum is %d",
                          config->job_processes, PROCESSES_MAX);
     return PX_OK;
 }
@@ -154,7 +158,8 @@ static px_err check_config (const pxi_agent_config *config, char *why)
         err = check_program ("executor", config->executor, why);
     if (err == PX_OK && config->programs == PX_PROGRAMS_ANY && !config->executor)
         err = pxi_fail (PX_EINVAL, why,
-                        "programs of other peers need processes of their own: set executor");
+                        "programs from other peers must run in separate processes: set "
+                        "px_peer_options.executor to the path of px_exec");
     if (err == PX_OK && !pxi_transport_exists (config->transport))
         err = pxi_fail (PX_EINVAL, why, "transport: expected " PXI_TRANSPORTS ", not '%.40s'",
                         config->transport);
@@ -178,8 +183,10 @@ px_err pxi_options_copy (const px_peer_options *given, px_peer_options *options,
     if (!given)
         return PX_OK;
     if (given->size < offsetof (px_peer_options, slots) || given->size > PXI_SIZED_MAX)
-        return pxi_fail (PX_EINVAL, why,
-                         "the options have size %zu: begin with PX_PEER_OPTIONS_INIT", given->size);
+        return pxi_fail (
+            PX_EINVAL, why,
+            "px_peer_options has the invalid size %zu: initialize it with PX_PEER_OPTIONS_INIT",
+            given->size);
     pxi_sized_copy (options, sizeof *options, given, given->size);
     options->size = sizeof *options;
     return PX_OK;
@@ -289,7 +296,8 @@ px_err pxi_options_check_joins (const px_peer_options *options, char *why)
     px_err err = PX_OK;
     bool is_numeric;
     if (n > PXI_LISTED_MAX)
-        return pxi_fail (PX_EINVAL, why, "more than %d addresses to join", PXI_LISTED_MAX);
+        return pxi_fail (PX_EINVAL, why, "too many addresses to join: the limit is %d",
+                         PXI_LISTED_MAX);
     for (uint32_t i = 0; i < n && err == PX_OK; i++)
         err = pxi_address_check (options->join[i], &is_numeric, why);
     return err;
@@ -321,6 +329,18 @@ static px_err parse_joins (const px_peer_options *options, bool any, struct join
         err = any ? PX_OK : err;
     }
     return err;
+}
+
+static px_err parse_membership (const px_peer_options *options, const pxi_membership *membership,
+                                struct joins *joins, char *why)
+{
+    char reason[PX_WHY_SIZE] = "";
+    const px_err err = parse_joins (options, membership->is_used, joins, reason);
+    if (err == PX_OK)
+        return PX_OK;
+    return membership->is_used
+               ? pxi_fail (err, why, "cluster file %s: %s", membership->file.path, reason)
+               : pxi_fail (err, why, "%s", reason);
 }
 
 static px_err wait_joined (pxi_agent *agent, const px_peer_options *options, uint32_t n, char *why)
@@ -356,7 +376,11 @@ static px_err join_all (pxi_agent *agent, const px_peer_options *options, const 
 static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
                             const struct joins *joins, const pxi_cluster *file, char *why)
 {
-    char reason[PX_WHY_SIZE] = "no address of it is known on this network";
+    char reason[PX_WHY_SIZE];
+    pxi_format (reason, sizeof reason, "%s",
+                file->is_managed && !file->n_addresses
+                    ? "peer-up has not started any host"
+                    : "none of the cluster's host names can be resolved on this network");
     px_err err =
         joins->n || joins->is_searched ? join_all (agent, options, joins, reason) : PX_ENOPEER;
     if (err == PX_OK || err == PX_ESELF)
@@ -396,7 +420,7 @@ static px_err keep_joining (pxi_agent *agent, const px_peer_options *options, ui
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);
     pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "view",
-             "%s: no answer yet: goes on alone, and keeps asking",
+             "%s: no answer yet; this peer continues alone, and keeps trying to join",
              n == 1 ? options->join[0] : "the addresses to join");
     return PX_OK;
 }
@@ -425,7 +449,7 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
     pxi_agent_config config;
     px_err err = pxi_options_use (options, options->name ? options->name : name, &config, why);
     if (err == PX_OK)
-        err = parse_joins (options, membership->is_used, &joins, why);
+        err = parse_membership (options, membership, &joins, why);
     if (err == PX_OK)
         err = load_modules (options, flags & PXI_OPEN_LOOPS, &registry, why);
     if (err != PX_OK)
@@ -450,7 +474,8 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
 px_err px_key_make (const char *path, char why[PX_WHY_SIZE])
 {
     PXI_KEEP_ERRNO;
-    return path ? pxi_key_make (path, why) : pxi_fail (PX_EINVAL, why, "no path given");
+    return path ? pxi_key_make (path, why)
+                : pxi_fail (PX_EINVAL, why, "no path was given for the key file");
 }
 
 static void warn_of_files (pxi_agent *agent)
@@ -497,7 +522,7 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
     if (why)
         why[0] = '\0';
     if (!peer_p)
-        return pxi_fail (PX_EINVAL, why, "no place for the peer given");
+        return pxi_fail (PX_EINVAL, why, "the argument that receives the peer is NULL");
     px_err err = pxi_options_copy (given, &options, why);
     if (err != PX_OK)
         return err;

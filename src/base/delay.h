@@ -8,9 +8,11 @@
 
 #include <stdint.h>
 
+#if __has_include("base/delay_config.h") /* missing when a file is compiled without meson */
 #include "base/delay_config.h"
+#endif
 
-#if PXI_DELAY_POINTS
+#if defined(PXI_DELAY_POINTS) && PXI_DELAY_POINTS
 #define PXI_DELAY(point) pxi_delay (point)
 #else
 #define PXI_DELAY(point) ((void)0)

@@ -34,10 +34,11 @@ static const char *explain (const struct attached *wanted, bool has_secret)
 {
     if (!wanted->cancel)
         return "the job has not finished; --attach waits for it";
-    return has_secret ? "no peer has cancelled the job: is the id complete?"
-                      : "not cancelled, as the secret is missing: give all 39 digits that --detach "
-                        "has printed, or cancel the job on the host that runs it, as the user of "
-                        "that host's peer";
+    return has_secret ? "no peer has cancelled the job: check that the id is complete"
+                      : "the job was not cancelled, because this id lacks the job's secret (the "
+                        "part of the full id that authorises cancelling): give all 39 digits that "
+                        "--detach has printed, or cancel the job on the host that runs it, logged "
+                        "in as the user who runs that host's peer";
 }
 
 static bool read_id (const char *id, pxi_job_id *job)
@@ -86,8 +87,7 @@ static px_err hear (const struct attached *wanted, px_peer *peer, px_job **job, 
     char last[PXI_ID_SIZE];
     const char *id = id_of (wanted);
     pxi_job_id series;
-    const bool is_series =
-        read_id (id, &series) && pxi_job_is_periodic (series) && !(uint32_t)series.number;
+    const bool is_series = read_id (id, &series) && pxi_job_is_series (series);
     if (is_series && wanted->result) {
         px_jobs_list (peer, PX_FOREVER, find_latest, &series, NULL);
         pxi_id_print (series, 0, last);

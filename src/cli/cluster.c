@@ -1,12 +1,16 @@
 #include "cli/cluster.h"
 
+#include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "api/joining.h"
+#include "cli/hints.h"
 #include "cli/output.h"
 #include "net/search.h"
 #include "store/cluster.h"
+#include "store/rendezvous.h"
 
 static_assert ((int)ADDRESS_LIST_MAX == (int)PXI_LISTED_MAX, "a list takes any cluster file");
 
@@ -22,6 +26,17 @@ bool cluster_is_none (const char *given, bool is_told)
     char path[PATH_MAX];
     const char *cluster = cluster_choose (given, is_told);
     return !is_told && !(cluster && pxi_cluster_find (*cluster ? cluster : NULL, path));
+}
+
+bool cluster_expects_hosts (const char *given, bool is_told)
+{
+    static pxi_cluster file;
+    char path[PATH_MAX];
+    const char *cluster = cluster_choose (given, is_told);
+    const bool expects = cluster && pxi_cluster_find (*cluster ? cluster : NULL, path) &&
+                         pxi_cluster_read (path, &file, NULL) == PX_OK && file.expects_hosts;
+    pxi_cluster_fini (&file);
+    return expects;
 }
 
 const char *cluster_key (const char *key, const char *cluster, const char *const *join)
@@ -45,6 +60,21 @@ bool cluster_warn (const char *program, const char *name)
     return is_hidden;
 }
 
+/* peer-up starts its command before the hosts, so wait for the first of them. */
+static px_err read_with_hosts (const char *path, pxi_cluster *file, char *why)
+{
+    enum { LOOK_MS = 50 };
+    for (;; poll (NULL, 0, LOOK_MS)) {
+        const bool are_starting = realpath (path, file->real_path) &&
+                                  pxi_rendezvous_is_fresh (file->real_path, PXI_RENDEZVOUS_STARTING,
+                                                           "", PXI_RENDEZVOUS_FRESH_S);
+        const px_err err = pxi_cluster_read (path, file, why);
+        if (err != PX_OK || file->n_addresses || !are_starting)
+            return err;
+        pxi_cluster_fini (file);
+    }
+}
+
 bool asked_find (const char *program, struct asked *asked)
 {
     static pxi_cluster file;
@@ -57,7 +87,7 @@ bool asked_find (const char *program, struct asked *asked)
     if (!pxi_cluster_find (name[0] ? name : NULL, path) &&
         (cluster_warn (program, name) || !name[0]))
         return !name[0];
-    if (pxi_cluster_read (path, &file, why) != PX_OK) {
+    if ((asked->join.n ? pxi_cluster_read : read_with_hosts) (path, &file, why) != PX_OK) {
         output_tell ("%s: %s\n", program, why);
         return false;
     }
@@ -72,14 +102,22 @@ bool asked_read (const option_table *table, int argc, char **argv, void *setting
                  struct asked *asked, int *code)
 {
     const char *program = table->program;
+    char hint[HINT_SIZE];
     int first;
     options_end end = options_parse (table, argc, argv, false, settings, &first);
     *code = end == OPTIONS_SHOWN ? 0 : 2;
     if (end == OPTIONS_RUN && first < argc)
-        fprintf (stderr, "%s: unexpected argument; see '%s --help'\n", program, program);
+        output_tell ("%s: %s: unexpected argument%s\n", program, argv[first],
+                     hint_for_argument (table, argv[first], hint));
     if (end != OPTIONS_RUN || first < argc || !asked_find (program, asked))
         return false;
-    if (!asked->join.n)
-        output_tell ("%s: --join ADDRESS: name a peer to ask; peerd prints its address\n", program);
+    if (!asked->join.n && !cluster_is_none (asked->cluster, false))
+        output_tell ("%s: peer-up has no running host in this cluster now; with --slurm, it starts "
+                     "hosts only when tasks are waiting\n",
+                     program);
+    else if (!asked->join.n)
+        output_tell ("%s: no cluster file was found: name a peer with --join ADDRESS (peerd prints "
+                     "its address), or create a cluster with 'peerd --new-cluster'\n",
+                     program);
     return asked->join.n != 0;
 }

@@ -19,6 +19,8 @@
 const char *cluster_choose (const char *given, bool is_told);
 /* Return true if no other peer is meant: no option names one, and there is no cluster file. */
 bool cluster_is_none (const char *given, bool is_told);
+/* Return true if peer-up is still starting the hosts of the cluster, or gets them on demand. */
+bool cluster_expects_hosts (const char *given, bool is_told);
 /* Return the key for peers to join, as pxi_joining_key () does. The text lasts until the next call. */
 const char *cluster_key (const char *key, const char *cluster, const char *const *join);
 /* Return the key for `n_local` peers that the tool starts, as pxi_joining_local_key () does. Call it once. */

@@ -8,7 +8,10 @@
 
 #include <peerexec/version.h>
 
+#include "base/boolean.h"
 #include "cli/abbreviations.h"
+#include "cli/help.h"
+#include "cli/hints.h"
 #include "cli/output.h"
 #include "cli/reference.h"
 
@@ -82,7 +85,7 @@ static bool add_to_list (const option_entry *entry, void *settings, const char *
     list_option *list = place (entry, settings);
     const uint32_t n_max = strcmp (entry->argument, "ADDRESS") ? LIST_MAX : ADDRESS_LIST_MAX;
     if (list->n == n_max) {
-        snprintf (why, size, "given more than %u times", n_max);
+        snprintf (why, size, "this option is given more than %u times", n_max);
         return false;
     }
     list->items[list->n++] = value;
@@ -93,8 +96,8 @@ static bool add_to_list (const option_entry *entry, void *settings, const char *
 static bool set_flag (const option_entry *entry, void *settings, const char *value, char *why,
                       size_t size)
 {
-    bool on = !value || !strcmp (value, "1") || !strcmp (value, "true");
-    if (!on && strcmp (value, "0") && strcmp (value, "false")) {
+    bool on = true;
+    if (value && !pxi_boolean_read (value, &on)) {
         snprintf (why, size, "'%s' is not true or false", value);
         return false;
     }
@@ -141,55 +144,6 @@ const option_entry *options_find (const option_table *table, const char *name)
     return NULL;
 }
 
-/* Print an option's description in the right column, wrapped at blanks. */
-static void print_text (const char *text)
-{
-    enum { INDENT = 30, WIDTH = 70 };
-    for (const char *line = text; *line;) {
-        size_t length = strcspn (line, "\n");
-        const char *blank = length > WIDTH ? memrchr (line, ' ', WIDTH + 1) : NULL;
-        length = blank ? (size_t)(blank - line) : length;
-        printf ("%*s%.*s\n", line == text ? 0 : INDENT, "", (int)length, line);
-        line += length + (line[length] != '\0');
-    }
-}
-
-/* Write the short forms of an option as "-n, -N, ". */
-static void write_letters (const option_letter *letters, const char *name, char *to)
-{
-    for (; letters && letters->letter; letters++) {
-        if (!strcmp (letters->name, name))
-            to += sprintf (to, "-%c, ", letters->letter);
-    }
-    *to = '\0';
-}
-
-static void print_entry (const option_letter *letters, const char *name, const char *argument,
-                         const char *text)
-{
-    char left[160], short_forms[4 * LETTERS_MAX + 1];
-    write_letters (letters, name, short_forms);
-    snprintf (left, sizeof left, "%s--%s%s%s", short_forms, name, argument ? " " : "",
-              argument ? argument : "");
-    if (strlen (left) > 26)
-        printf ("  %s\n%30s", left, "");
-    else
-        printf ("  %-26s  ", left);
-    print_text (text);
-}
-
-static void print_help (const option_table *table)
-{
-    printf ("Usage: %s %s\n%s\n\n", table->program, table->usage, table->purpose);
-    for (size_t i = 0; i < table->n_entries; i++)
-        print_entry (table->letters, table->entries[i].name, table->entries[i].argument,
-                     table->entries[i].text);
-    print_entry (NULL, "version", NULL, "print the version");
-    print_entry (NULL, "help", NULL, "print this help");
-    if (table->epilogue)
-        printf ("\n%s", table->epilogue);
-}
-
 static void fill_long_options (const option_table *table, long_option_table *to)
 {
     struct option options[ENTRIES_MAX + 3];
@@ -215,7 +169,7 @@ static options_end wrong (const option_table *table, const char *what, const cha
 /* Write the short forms as getopt wants them. A ':' in front tells a missing value from an unknown option. */
 static void fill_letters (const option_table *table, bool stop_at_first, char *to)
 {
-    to += sprintf (to, stop_at_first ? "+:" : ":");
+    to += sprintf (to, stop_at_first ? "+:h" : ":h");
     for (const option_letter *letter = table->letters; letter && letter->letter; letter++) {
         bool takes_value = options_find (table, letter->name)->kind != OPTION_FLAG;
         to += sprintf (to, takes_value ? "%c:" : "%c", letter->letter);
@@ -234,11 +188,26 @@ static const option_entry *entry_of (const option_table *table, int found)
     return NULL;
 }
 
+/* Report the option that getopt has just rejected. `word` is the last argument that it has read completely. */
+static options_end reject (const option_table *table, const char *word)
+{
+    char why[32 + HINT_SIZE], hint[HINT_SIZE];
+    const char letter[] = {'-', (char)optopt, '\0'};
+    if (optopt >= HELP)
+        return wrong (table, word, "this option takes no value");
+    const char *what = optopt ? letter : word;
+    snprintf (why, sizeof why, "no such option%s", hint_for_option (table, what, "--", hint));
+    wrong (table, what, why);
+    if (!*hint)
+        help_tell_main_options (table);
+    return OPTIONS_WRONG;
+}
+
 options_end options_parse (const option_table *table, int argc, char **argv, bool stop_at_first,
                            void *settings, int *first)
 {
     long_option_table known;
-    char why[160], letters[2 * LETTERS_MAX + 3];
+    char why[160], letters[2 * LETTERS_MAX + 4];
     int found;
     fill_long_options (table, &known);
     fill_letters (table, stop_at_first, letters);
@@ -247,9 +216,13 @@ options_end options_parse (const option_table *table, int argc, char **argv, boo
     optind = 1;
     while ((found = getopt_long (argc, argv, letters, known.options, NULL)) != -1) {
         if (found == HELP && optarg && strcmp (optarg, "json") != 0)
-            return wrong (table, "--help", "takes no value but json");
+            return wrong (table, "--help", "expected --help or --help=json");
         if (found == HELP) {
-            optarg ? reference_print (table) : print_help (table);
+            optarg ? reference_print (table) : help_print (table);
+            return OPTIONS_SHOWN;
+        }
+        if (found == 'h') {
+            help_print_short (table);
             return OPTIONS_SHOWN;
         }
         if (found == VERSION) {
@@ -258,8 +231,8 @@ options_end options_parse (const option_table *table, int argc, char **argv, boo
         }
         const option_entry *entry = entry_of (table, found);
         if (!entry)
-            return wrong (table, optind > 1 ? argv[optind - 1] : "?",
-                          found == ':' ? "a value must follow" : "no such option");
+            return found == ':' ? wrong (table, argv[optind - 1], "a value must follow")
+                                : reject (table, argv[optind - 1]);
         if (!options_set (entry, settings, optarg, why, sizeof why)) {
             char what[64];
             snprintf (what, sizeof what, "--%s", entry->name);

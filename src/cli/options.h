@@ -57,16 +57,17 @@ typedef struct option_entry {
 #define TRANSPORT_ENTRY(at)                                                                        \
     {                                                                                              \
         CHOICE ("transport", at, "streams|zeromq",                                                 \
-                "carry messages over TLS and Unix sockets, or all of them over ZeroMQ, which is "  \
-                "slower; default streams")                                                         \
+                "how peers exchange messages: streams (the default) uses TLS and Unix sockets; "   \
+                "zeromq uses only ZeroMQ, and is slower")                                          \
     }
 /* Hosts that are started for one run (cli/logins.h). `at` is the offset of a struct login_options. */
 #define LOGIN_ENTRIES(at)                                                                          \
     {LIST ("sshlogin", (at) + offsetof (struct login_options, hosts), "HOSTS",                     \
-           "run on these ssh logins, such as alice@lab1,4/lab2, which need nothing installed. "    \
-           "This host is used only if ':' is listed (repeatable)")},                               \
+           "run on these ssh logins, such as alice@lab1,4/lab2 (4/ means four slots). The hosts "  \
+           "need nothing installed. The local host is used only if the list contains ':' "         \
+           "(repeatable)")},                                                                       \
         {LIST ("sshloginfile", (at) + offsetof (struct login_options, files), "FILE",              \
-               "read such logins from FILE, one per line (repeatable)")},                          \
+               "read ssh logins from FILE, one per line (repeatable)")},                           \
     {                                                                                              \
         TEXT ("launcher", (at) + offsetof (struct login_options, launcher), "COMMAND",             \
               "use COMMAND in place of ssh, such as 'docker exec -i {}'; {} is the host")          \
@@ -82,8 +83,8 @@ typedef struct option_entry {
 #define STACK_ENTRY(at)                                                                            \
     {                                                                                              \
         NUMBER ("stack-kib", at, "KIB", 16, 1048576,                                               \
-                "stack size of each task, of which only touched pages use memory; default 8192, "  \
-                "or less under a memory limit")                                                    \
+                "stack size of each task; default 8192, or less under a memory limit. Only the "   \
+                "pages that a task touches use memory")                                            \
     }
 /* Files that go with a program. */
 #define FILES_ENTRIES(with_at, also_at)                                                            \
@@ -92,7 +93,8 @@ typedef struct option_entry {
            "open with px_task_file () (repeatable)")},                                             \
     {                                                                                              \
         LIST ("also", also_at, "FILE",                                                             \
-              "a build of the same program for another CPU architecture (repeatable)")             \
+              "also ship FILE, a build of the same program for another CPU architecture "          \
+              "(repeatable)")                                                                      \
     }
 /* Results of shared tasks, which a peer keeps. */
 enum { RESULTS_MIB = 64 }; /* before the options are read */
@@ -103,18 +105,19 @@ enum { RESULTS_MIB = 64 }; /* before the options are read */
                "store memoized results in DIR and reuse them in later runs")},                     \
     {                                                                                              \
         NUMBER ("keep-results-mib", disk_at, "MIB", 1, 1 << 24,                                    \
-                "maximum size of that directory; default 1024")                                    \
+                "maximum size of the directory named by --keep-results; default 1024")             \
     }
 #define DATA_ENTRY(at)                                                                             \
     {                                                                                              \
         NUMBER ("data-mib", at, "MIB", 1, 1 << 20,                                                 \
-                "memory for resident results, beyond which they spill to disk; default 1024")      \
+                "memory limit for resident results (those kept on the peer that computed them); "  \
+                "the excess is moved to disk; default 1024")                                       \
     }
 #define DEVICES_ENTRY(at, fallback)                                                                \
     {                                                                                              \
         TEXT ("devices", at, "LIST",                                                               \
-              "OpenCL devices for data-parallel tasks: all, none, or a list of indices and parts " \
-              "of names, such as 0,geforce; default " fallback)                                    \
+              "OpenCL devices for data-parallel tasks: all, none, or a list of device numbers "    \
+              "and substrings of device names, such as 0,geforce; default " fallback)              \
     }
 
 /* A short form, as -k for --keep-order. */
@@ -123,12 +126,24 @@ typedef struct option_letter {
     const char *name;
 } option_letter;
 
+/* Options that --help lists under one heading. */
+typedef struct option_group {
+    const char *heading;
+    const char *names; /* separated by blanks */
+} option_group;
+
 typedef struct option_table {
     const char *program, *usage, *purpose; /* usage without the program's name */
-    /* --help, --help=json (reference.h) and --version are always there */
+    /* -h, --help, --help=json (reference.h) and --version are always there */
     const option_entry *entries;
     size_t n_entries;
-    const char *epilogue;         /* of --help: exit codes, examples; may be NULL */
+    /* Each is a line "# What it does" and lines of commands, of at most 78 columns. The man page has them too. */
+    const char *examples;
+    const option_group
+        *groups;              /* the last one has no heading; options in no group are listed last */
+    const char *main_options; /* names of the options that -h lists, separated by blanks */
+    const struct option_table *first_form; /* another use of the tool, which help explains first */
+    const char *epilogue;                  /* of --help: notes and exit codes; may be NULL */
     const option_letter *letters; /* the last one has none; NULL = there are no short forms */
     int lost;                     /* exit code if standard output cannot be written; 0 = 1 */
 } option_table;

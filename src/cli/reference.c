@@ -36,12 +36,16 @@ static json_t *option_of (const option_table *table, const option_entry *entry)
 
 void reference_print (const option_table *table)
 {
-    json_t *options = json_array ();
+    json_t *options = json_array (), *groups = json_array ();
     for (size_t i = 0; i < table->n_entries; i++)
         json_array_append_new (options, option_of (table, &table->entries[i]));
-    print_line (json_pack ("{s:s, s:s, s:s, s:o, s:s?}", "program", table->program, "usage",
-                           table->usage, "purpose", table->purpose, "options", options, "epilogue",
-                           table->epilogue));
+    for (const option_group *group = table->groups; group && group->heading; group++)
+        json_array_append_new (
+            groups, json_pack ("{s:s, s:s}", "heading", group->heading, "names", group->names));
+    print_line (json_pack ("{s:s, s:s, s:s, s:o, s:s?, s:s?, s:o}", "program", table->program,
+                           "usage", table->usage, "purpose", table->purpose, "options", options,
+                           "epilogue", table->epilogue, "examples", table->examples, "groups",
+                           groups));
 }
 
 void reference_print_command (const char *name, const char *text, const char *takes)

@@ -89,8 +89,8 @@ static int write_own (px_log_level level, const char *text)
 static void tell_lost (void)
 {
     char text[200];
-    snprintf (text, sizeof text, "%llu lines could not be written: %s", out.n_lost,
-              strerror (out.lost_error));
+    snprintf (text, sizeof text, "%llu line%s could not be written to this log: %s", out.n_lost,
+              out.n_lost == 1 ? "" : "s", strerror (out.lost_error));
     if (out.n_lost && write_own (PX_LOG_WARNING, text) == 0)
         out.n_lost = 0;
 }
@@ -114,7 +114,7 @@ static void reopen (void)
         write_own (PX_LOG_WARNING, text);
         return;
     }
-    snprintf (text, sizeof text, "%.800s cannot be opened anew: %s: goes on in the old file",
+    snprintf (text, sizeof text, "cannot reopen %.800s: %s; logging continues in the old file",
               out.path, strerror (errno));
     write_own (PX_LOG_WARNING, text);
 }

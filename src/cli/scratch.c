@@ -156,13 +156,16 @@ static bool is_left_behind (int parent, const char *name, const char *prefix, ui
            fcntl (parent, F_OFD_GETLK, &range) == 0 && range.l_type == F_UNLCK;
 }
 
-void scratch_sweep_in (const char *within, const char *stem, uid_t owner)
+void scratch_sweep_in (const char *within, const char *stem, const char *other_stem, uid_t owner)
 {
-    char prefix[PREFIX_SIZE];
+    char prefix[PREFIX_SIZE], other[PREFIX_SIZE];
     name_prefix (stem, prefix);
+    if (other_stem)
+        name_prefix (other_stem, other);
     DIR *all = opendir (within);
     for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
-        if (is_left_behind (dirfd (all), entry->d_name, prefix, owner) &&
+        if ((is_left_behind (dirfd (all), entry->d_name, prefix, owner) ||
+             (other_stem && is_left_behind (dirfd (all), entry->d_name, other, owner))) &&
             unlinkat (dirfd (all), entry->d_name, 0) != 0)
             remove_folder (dirfd (all), entry->d_name);
     }
@@ -170,19 +173,19 @@ void scratch_sweep_in (const char *within, const char *stem, uid_t owner)
 
 void scratch_sweep (uid_t owner)
 {
-    scratch_sweep_in (temporary (), FOLDER_STEM, owner);
+    scratch_sweep_in (temporary (), FOLDER_STEM, NULL, owner);
     if (strcmp (temporary (), "/tmp"))
-        scratch_sweep_in ("/tmp", FOLDER_STEM, owner);
+        scratch_sweep_in ("/tmp", FOLDER_STEM, NULL, owner);
 }
 
 int scratch_make_mark (const char *within, char path[PATH_MAX])
 {
-    scratch_sweep_in (within, SCRATCH_MARK_STEM, geteuid ());
+    scratch_sweep_in (within, SCRATCH_MARK_STEM, NULL, geteuid ());
     return make_within (within, SCRATCH_MARK_STEM, make_file, path);
 }
 
 int scratch_make_in (const char *within, const char *stem, scratch *directory)
 {
-    scratch_sweep_in (within, stem, geteuid ());
+    scratch_sweep_in (within, stem, NULL, geteuid ());
     return make_within (within, stem, make_folder, directory->path);
 }

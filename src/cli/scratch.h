@@ -26,7 +26,8 @@ void scratch_remove (const scratch *folder);
 int scratch_make_mark (const char *within, char path[PATH_MAX]);
 /* The same for a private directory whose name begins with `stem`, of at most 20 bytes. */
 int scratch_make_in (const char *within, const char *stem, scratch *directory);
-/* Remove the files and directories with this stem that killed processes of `owner` have left in a directory. */
-void scratch_sweep_in (const char *within, const char *stem, uid_t owner);
+/* Remove the files and directories with either stem that killed processes of `owner` have left in a directory.
+ * `other_stem` may be NULL. */
+void scratch_sweep_in (const char *within, const char *stem, const char *other_stem, uid_t owner);
 
 #endif

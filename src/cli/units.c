@@ -35,11 +35,29 @@ bool units_read_time (const char *text, uint64_t *time_ns)
     return read_value (text, units, time_ns);
 }
 
+/* Other spellings of a unit, which the sizes of peerd have too. */
+#define BINARY(letter, factor)                                                                     \
+    {letter "B", factor},                                                                          \
+    {                                                                                              \
+        letter "iB", factor                                                                        \
+    }
+
 bool units_read_size (const char *text, uint64_t *size)
 {
-    static const unit units[] = {{"", 1},       {"k", 1e3},  {"m", 1e6},    {"g", 1e9},
-                                 {"t", 1e12},   {"K", 1024}, {"M", 0x1p20}, {"G", 0x1p30},
-                                 {"T", 0x1p40}, {NULL, 0}};
+    static const unit units[] = {{"", 1},
+                                 {"k", 1e3},
+                                 {"m", 1e6},
+                                 {"g", 1e9},
+                                 {"t", 1e12},
+                                 {"K", 1024},
+                                 {"M", 0x1p20},
+                                 {"G", 0x1p30},
+                                 {"T", 0x1p40},
+                                 BINARY ("K", 1024),
+                                 BINARY ("M", 0x1p20),
+                                 BINARY ("G", 0x1p30),
+                                 BINARY ("T", 0x1p40),
+                                 {NULL, 0}};
     return read_value (text, units, size);
 }
 

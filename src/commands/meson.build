@@ -16,7 +16,7 @@ default_exports = custom_target('default-exports', input: 'files/default-exports
 commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c', 'protocol/fallback.c', 'protocol/waste.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
   'files/commit.c', 'files/cursor.c', 'files/explain.c', 'files/exports.c',
-  'files/facts.c', 'files/mentions.c', 'files/origin.c',
+  'files/facts.c', 'files/grants.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c', 'files/publications.c', 'files/streams.c', 'files/marks.c', 'files/staging.c',
   'files/unnamed.c',
   'files/changes.c', 'files/tenants.c', 'files/tenants/locks.c', 'files/tenants/reservations.c', 'files/tenants/versions.c',
@@ -25,7 +25,7 @@ commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c
   'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',
   'cc/client.c', 'cc/compiler.c', 'cc/foreground.c', 'cc/make.c', 'cc/recipe.c', 'cc/relay.c', 'cc/shell.c',
   'client/joblog.c', 'client/verdicts.c', include_directories: commands_inc)
-commands_dep = declare_dependency(link_with: [commands, commands_shared, base_lib], dependencies: nettle_dep,
+commands_dep = declare_dependency(link_with: [commands, commands_shared, store_lib, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
 commands_desk_src = files('files/desk.c', 'files/desk/answer.c', 'files/desk/decide.c', 'files/desk/live.c',
   'files/desk/results.c', 'files/inbox.c')
@@ -41,13 +41,13 @@ commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'c
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c',
   'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/links.c', 'worker/copy/observer.c',
   'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
-  'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
+  'worker/redeem.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
   'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
   'worker/root/blocks.c', 'worker/root/catalog.c', 'worker/root/content.c', 'worker/root/fuse.c', 'worker/root/locks.c',
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
   'worker/root/acls.c', 'worker/root/groups.c', 'worker/root/streams.c', 'worker/root/scratch.c', 'worker/root/writeback.c',
-  'worker/root/refresh.c', 'worker/root/reservations.c',
-  'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c')
+  'worker/root/refresh.c', 'worker/root/reservations.c', 'worker/root/reuse.c', 'worker/root/binds.c', 'worker/root/search.c',
+  'worker/root/buffer.c', 'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',

@@ -90,6 +90,9 @@ typedef enum pxi_action_kind {
     /* entry: the root of a periodic job that has ended, with its outcome as blob. Both blobs stay the core's.
      * Answered by PXI_EV_RECUR, unless the series ends */
     PXI_DO_RECUR,
+    /* piece, blob: another peer has sent these bytes, which stay the core's. After this step, take them with `message`
+     * as if it had arrived. Without a kind of message they answer the driver's question; blob 0: ask its source */
+    PXI_DO_PIECE,
 } pxi_action_kind;
 
 /* The fate of the outcome of a job at a peer. The values are on the wire. */
@@ -132,6 +135,7 @@ typedef struct pxi_action {
     union {
         pxi_attempt attempt;
         px_data data;
+        pxi_piece_name piece;
     };
     pxi_message message;
 } pxi_action;

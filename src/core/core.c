@@ -148,10 +148,10 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         pxi_list_init (lists[i]);
     pxi_request_init (core->requests, config->seed);
-    pxi_data_init (core);
+    const bool has_data = pxi_data_init (core);
     pxi_shares_init (core);
     core->view = pxi_core_alloc (core, config->view_max * sizeof *core->view);
-    if (core->view)
+    if (core->view && has_data)
         pxi_view_init (core);
     else
         pxi_core_free (&core);
@@ -556,6 +556,9 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_NUMBER] = pxi_adapt_replace,
     [PXI_EV_RECUR] = pxi_periodic_keep,
     [PXI_EV_FETCHING] = pxi_straggler_fetching,
+    [PXI_EV_PIECE_WANTED] = pxi_relay_want,
+    [PXI_EV_PIECE_CAME] = pxi_relay_came,
+    [PXI_EV_PIECE_SENT] = pxi_tracker_sent,
 };
 
 static void tell_view (pxi_core *core)

@@ -66,6 +66,7 @@ typedef struct pxi_core_config {
     bool spills_outcomes; /* the driver moves large outcomes to disk */
     bool speculation, inlining, reservations, volunteers, backoff,
         adaptation; /* default true; off for comparison */
+    bool relays;    /* it fetches pieces from other peers than their source (core/data/relay.h) */
 } pxi_core_config;
 
 /* All defaults; the caller fills self, seed, now_ns. */
@@ -100,6 +101,11 @@ bool pxi_core_awaits_part (const pxi_core *core, const pxi_message *program);
 bool pxi_core_stays (const pxi_core *core, uint64_t subtask);
 /* Return whether a file can be published under this reference. */
 bool pxi_core_may_publish (const pxi_core *core, const px_data *data);
+/* Name the piece that a request to `source` asks for, or that its reply has. False: the message is neither. */
+bool pxi_core_name_piece (uint64_t source, const pxi_message *message, pxi_piece_name *name);
+bool pxi_core_wants_piece (const pxi_core *core, pxi_piece_name name);
+/* Return whether other peers want this peer's piece, whose checksum is not known yet. */
+bool pxi_core_lacks_checksum (const pxi_core *core, pxi_piece_name name);
 /* Return whether a result that stays fits into this peer's memory. */
 bool pxi_core_has_room (const pxi_core *core, uint64_t size_bytes);
 
@@ -140,6 +146,8 @@ typedef struct pxi_root_look {
 } pxi_root_look;
 
 pxi_root_look pxi_core_root (const pxi_core *core, pxi_job_id job);
+/* Return the blob of a root that this peer runs or keeps for an occurrence of the series; 0 = there is none. */
+uint64_t pxi_core_series_root (const pxi_core *core, pxi_job_id series);
 /* Return whether a root that is held back should stay so: more urgent jobs of its user have begun and get no slot. */
 bool pxi_core_is_queued (const pxi_core *core, pxi_job_id job);
 /* Return how many tasks of a job execute here, or have been sent from here and have a slot. */

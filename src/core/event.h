@@ -42,7 +42,7 @@ typedef enum pxi_event_kind {
     PXI_EV_PROGRAM_NEAR,
     PXI_EV_PROGRAM_BAD, /* module: its parts were put together, and are another file */
     /* module names a file that `peer` has offered: get it as a program is got, by PXI_DO_PROGRAM. flag: it is no longer
-     * wanted */
+     * wanted. left_bytes: its size, if other peers may want it, too */
     PXI_EV_FILE,
 
     /* The executor's side. A job "opens" at a peer with its first attempt or root there. */
@@ -133,6 +133,13 @@ typedef enum pxi_event_kind {
     /* job, peer. flag: that worker is fetching data from the application, without which none of the job's attempts
      * there can begin; else it has all of it */
     PXI_EV_FETCHING,
+
+    /* Pieces that peers fetch from each other (core/data/relay.h). */
+    PXI_EV_PIECE_WANTED, /* piece, peer: the driver has a shared question for that peer. Answered by PXI_DO_PIECE */
+    /* piece, blob, size_bytes: its source has replied, if pxi_core_wants_piece (). blob 0: without the bytes */
+    PXI_EV_PIECE_CAME,
+    /* piece, size_bytes, digest (its checksum): this peer has sent it, if pxi_core_lacks_checksum () */
+    PXI_EV_PIECE_SENT,
 } pxi_event_kind;
 
 /* The fate of running tasks on a host that is busy. */
@@ -264,6 +271,7 @@ typedef struct pxi_event {
     /* FINISHED of an attempt whose result stays: `blob` is the receipt, and `whole` the result as it would travel */
     pxi_stayed stayed;
     uint64_t whole;
+    pxi_piece_name piece;
 } pxi_event;
 
 #endif

@@ -45,6 +45,10 @@ enum {
     PXI_FILES_MAX = 2,
     /* parts of a program on their way at once: the link does not wait for questions */
     PXI_PARTS_MAX = 4,
+    /* the same for a file that peers pass on: each part needs several rounds to reach all of them */
+    PXI_RELAYED_PARTS_MAX = 16,
+    /* detection times for which a peer keeps a piece for others: hosts seldom lag further behind */
+    PXI_RELAY_KEPT_DETECTIONS = 12,
     PXI_BRING_WAITING_MAX = 16, /* masters and jobs that wait for one of them: more ask again */
     /* known to be at a peer, beside those in its record; others are brought again */
     PXI_PROGRAMS_MAX = 64,
@@ -77,8 +81,8 @@ enum {
     PXI_SHARED_KEPT_MAX = 64,   /* shared inputs that nobody needs now, however small they are */
 };
 #define PXI_DATA_FULL_TEXT                                                                         \
-    "a peer owns at most 262,144 resident results: close branches whose results are no longer "    \
-    "needed, or make fewer and larger results"
+    "too many resident results (results kept on their workers), over 262,144 for one peer: close " \
+    "branches whose results are no longer needed, or make fewer and larger results"
 /* run time of a batch in round trips: fetching the next one costs a fifth */
 #define PXI_BATCH_TRIPS 4
 #define PXI_STOCK_NS (16 * PXI_MS) /* of work in a batch of a worker's stock, for each slot */

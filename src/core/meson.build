@@ -5,6 +5,7 @@ core_src = core_need_src + files(
   'shares.c', 'slots.c', 'straggler.c', 'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
   'admission/admit.c', 'admission/claims.c', 'admission/demand.c', 'admission/ledger.c', 'admission/queues.c',
   'data/data.c', 'data/hold.c', 'data/lineage.c', 'data/near.c', 'data/read.c', 'data/recipe.c',
+  'data/relay.c', 'data/tracker.c',
   'devices/ask.c', 'devices/chunk.c', 'devices/cut.c', 'devices/device.c', 'devices/launches.c', 'devices/rank.c',
   'failover/cancelled.c',
   'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/periodic.c', 'failover/start.c',

@@ -98,7 +98,9 @@ enum {
     PXI_LEVEL_FILES = 8,
     /* takes questions of tasks: agent/transfer/dialog.h. Goes with programs */
     PXI_LEVEL_QUESTIONS = 9,
-    PXI_LEVEL = PXI_LEVEL_QUESTIONS,
+    /* tracks and passes on pieces: core/data/relay.h. Goes with programs */
+    PXI_LEVEL_RELAY = 10,
+    PXI_LEVEL = PXI_LEVEL_RELAY,
 };
 
 typedef struct pxi_peer_record {
@@ -197,6 +199,22 @@ static inline bool pxi_is_request (const pxi_request_name *name)
 static inline bool pxi_same_request (const pxi_request_name *a, const pxi_request_name *b)
 {
     return a->digest[0] == b->digest[0] && a->digest[1] == b->digest[1];
+}
+
+/* The name of a reply that peers can pass on to each other (core/data/relay.h). */
+typedef pxi_request_name pxi_piece_name;
+
+typedef enum pxi_piece_kind {
+    PXI_PIECE_ANSWER,
+    PXI_PIECE_FILE,
+    PXI_PIECE_SHARED,
+    PXI_PIECE_DATA
+} pxi_piece_kind;
+
+/* Task code chooses the names of the data that it publishes, and must not hit a piece of another kind. */
+static inline pxi_piece_name pxi_piece_of_kind (pxi_piece_name name, pxi_piece_kind kind)
+{
+    return (pxi_piece_name){{name.digest[0], name.digest[1] << 2 | kind}};
 }
 
 /* Words that peers exchange about a request. Their values are on the wire. */
@@ -345,7 +363,12 @@ typedef enum pxi_data_word {
     PXI_DATA_GONE = 6,      /* they will not come: err says why */
     PXI_DATA_HOLD = 7,      /* to an owner: the sender holds the results of these attempts */
     PXI_DATA_DROP = 8,      /* to a holder: drop these; the answer to each HOLD */
-    PXI_DATA_WORD_LAST = PXI_DATA_DROP,
+    /* About the piece that data.id and data.sum name; only for peers of PXI_LEVEL_RELAY. */
+    /* to its source: which peer sends it? data.holder has not, and sequence is the pxi_relay_fault */
+    PXI_DATA_WANT = 9,
+    PXI_DATA_FROM = 10, /* to a WANT: data.holder sends it, 0 = wait. sequence is its checksum */
+    PXI_DATA_GOT = 11,  /* to its source: the sender has it. With a size of 0, it has given up */
+    PXI_DATA_WORD_LAST = PXI_DATA_GOT,
 } pxi_data_word;
 
 /* The result of one attempt, worker to master. */
@@ -486,7 +509,8 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *                         sequence is the number of its run). With sequence UINT64_MAX: does the root run there?
  *                         Without err, `home` is not 0 if the sender's journal fails. Tombstones: failover/cancelled.c
  *   DATA                  word; keys, or data and sequence (number of the read); err; accepted (bytes come with it:
- *                         blob). For the sender's driver also offset, at which the bytes begin in the blob */
+ *                         blob). For the sender's driver also offset, at which the bytes begin in the blob. A read with
+ *                         sequence 0 is of a piece, and the receiver's driver adds the checksum of its bytes */
 typedef struct pxi_message {
     pxi_message_kind kind;
     uint64_t from, from_incarnation; /* sender */
@@ -563,6 +587,19 @@ static inline bool pxi_message_has_file (const pxi_message *message)
             message->kind == PXI_VERIFIED || message->kind == PXI_DATA ||
             pxi_message_of_requests (message)) &&
            message->accepted;
+}
+
+/* Return whether the message is between the reader of a piece and its holder. */
+static inline bool pxi_message_is_relayed (const pxi_message *message)
+{
+    return message->kind == PXI_DATA && message->word <= PXI_DATA_NONE && !message->sequence;
+}
+
+/* Return whether the message answers a request for bytes, with them or without. */
+static inline bool pxi_message_is_reply (const pxi_message *message)
+{
+    return message->kind == PXI_SHARED || message->kind == PXI_PROGRAM ||
+           (message->kind == PXI_DATA && message->word != PXI_DATA_READ);
 }
 
 const char *pxi_message_name (pxi_message_kind kind);

@@ -28,21 +28,22 @@ static bool knows_staying_peer (const pxi_core *core)
 static const char *why_waiting (const pxi_core *core, const pxi_job *job)
 {
     if (job->place.n_seeking)
-        return "a probe is under way";
+        return "this peer has asked another peer for a free slot, and waits for the answer";
     if (job->place.n_reserved)
-        return "every peer asked was busy; reservations wait there";
+        return "every peer that was asked is busy; this peer is queued for their next free slots";
     if (core->now_ns < job->place.backoff_until_ns)
-        return "every peer asked was busy; waiting to ask again";
+        return "every peer that was asked is busy; this peer will ask again shortly";
     if (!knows_staying_peer (core))
         return "no other peer is known";
     if (!core->n_responsive)
         return "no known peer answers";
     if (job->spread->n)
-        return "peers are getting the program";
+        return "peers are fetching the program";
     if (!pxi_list_is_empty (&job->data->queues))
-        return "the peers that have their data are busy, and moving it would take longer";
-    return job->need ? "no responsive peer fits what the job needs"
-                     : "no responsive peer has the module";
+        return "the peers that hold their input data are busy, and transferring the data would "
+               "take longer than waiting";
+    return job->need ? "no responsive peer matches the job's constraints"
+                     : "no responsive peer has the job's program (module)";
 }
 
 /* The job's subtasks at other peers; there is at least one. */
@@ -51,9 +52,15 @@ static void print_away (const pxi_job *job, uint64_t now_ns, char *text, uint32_
     const pxi_subtask *subtask = PXI_LIST_ENTRY (job->away.subtasks.next, pxi_subtask, in_job);
     const pxi_attempt_state *first =
         PXI_LIST_FIRST (pxi_attempt_state, in_subtask, &subtask->attempts);
-    snprintf (text, text_size, "waits for %u attempts at other peers, the oldest at %s for %u ms",
-              job->away.n_attempts, first ? pxi_core_name (first->peer) : "nobody yet",
-              first ? (uint32_t)((now_ns - first->sent_ns) / PXI_MS) : 0);
+    if (first)
+        snprintf (
+            text, text_size,
+            "waiting for subtasks to finish (%u in progress); the oldest was sent to %s %u ms ago",
+            job->away.n_attempts, pxi_core_name (first->peer),
+            (uint32_t)((now_ns - first->sent_ns) / PXI_MS));
+    else
+        snprintf (text, text_size, "waiting for subtasks to finish (%u in progress)",
+                  job->away.n_attempts);
 }
 
 /* Return how many tasks of the job could execute now if they had a thread. */
@@ -84,29 +91,31 @@ static void print_inactive (const pxi_core *core, const pxi_job *job, char *text
     uint32_t n_chunks = n_on_devices (core, job);
     if (root && root->held)
         snprintf (text, text_size, "a job waits for %s",
-                  pxi_core_is_queued (core, job->id) ? "earlier jobs of its user"
+                  pxi_core_is_queued (core, job->id) ? "earlier jobs of the same user"
                                                      : "its start time");
     else if (job->permit.is_paused)
-        snprintf (text, text_size, "the root task is suspended: other jobs have the slots here");
+        snprintf (text, text_size,
+                  "the job's top-level task is suspended: other jobs are using this peer's slots");
     else if (job->slots.suspended)
-        snprintf (text, text_size, "%u tasks are suspended: %s", job->slots.suspended,
-                  core->host_suspends ? "the owner uses this host" : "it is another user's turn");
+        snprintf (text, text_size, "suspended tasks: %u, because %s", job->slots.suspended,
+                  core->host_suspends ? "the owner is using this host"
+                                      : "it is another user's turn");
     else if (lacks_slot (job))
-        snprintf (text, text_size, "%u attempts wait for a slot: %s", n_ready (job),
-                  core->host_busy               ? "this host's owner wants it for himself"
-                  : core->admission->n_withheld ? "this host is draining for a larger task"
-                  : core->n_beside              ? "other programs of this host use its processors"
-                                                : "other jobs have the slots here");
+        snprintf (text, text_size, "tasks that wait for a slot: %u, because %s", n_ready (job),
+                  core->host_busy               ? "this host is paused by its owner"
+                  : core->admission->n_withheld ? "this host is freeing slots for a larger task"
+                  : core->n_beside              ? "other programs on this host are using its CPUs"
+                                                : "other jobs are using this peer's slots");
     else if (n_ready (job))
-        snprintf (text, text_size, "%u attempts are starting", n_ready (job));
+        snprintf (text, text_size, "tasks starting: %u", n_ready (job));
     else if (job->runs.n_waiting)
-        snprintf (text, text_size, "%u attempts wait for their broadcast data",
+        snprintf (text, text_size,
+                  "tasks waiting for their broadcast data (shared input) to arrive: %u",
                   job->runs.n_waiting);
     else if (n_chunks)
-        snprintf (text, text_size, "%u chunks run on devices", n_chunks);
+        snprintf (text, text_size, "loop chunks running on OpenCL devices: %u", n_chunks);
     else
-        snprintf (text, text_size, "%u attempts are suspended: they sleep, or wait for input",
-                  job->runs.n);
+        snprintf (text, text_size, "tasks that are sleeping or waiting for input: %u", job->runs.n);
 }
 
 void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t text_size)
@@ -118,7 +127,7 @@ void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t t
             return;
         }
         if (n_waiting (job)) {
-            snprintf (text, text_size, "%u subtasks wait: %s", n_waiting (job),
+            snprintf (text, text_size, "subtasks waiting: %u, because %s", n_waiting (job),
                       why_waiting (core, job));
             return;
         }
@@ -146,7 +155,7 @@ void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id, cha
     if (job->sized->n_queued)
         pxi_sized_why (job, text, text_size);
     else if (n_waiting (job))
-        snprintf (text, text_size, "%u subtasks wait: %s", n_waiting (job),
+        snprintf (text, text_size, "subtasks waiting: %u, because %s", n_waiting (job),
                   why_waiting (core, job));
     else if (job->runs.n && !job->slots.active && !job->away.n_attempts)
         print_inactive (core, job, text, text_size);
@@ -154,6 +163,7 @@ void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id, cha
         print_away (job, now_ns, text, text_size);
     else if (job->slots.active && job->runs.root)
         snprintf (text, text_size,
-                  "no subtask waits: %u run here, %u at other peers, and more slots would not help",
+                  "no subtask is waiting, so more slots would not help; running on this peer: %u, "
+                  "on other peers: %u",
                   job->slots.active, job->away.n_attempts);
 }

@@ -138,9 +138,8 @@ static px_err check_size (px_task *task, const char *what, size_t size)
     size_t size_max = task->fiber->pool->config.input_size_max;
     if (size <= size_max)
         return PX_OK;
-    px_task_fail_at (task, "", 0,
-                     "%s of %zu bytes is over this peer's limit of %zu: " PXI_INPUT_RAISED, what,
-                     size, size_max);
+    px_task_fail_at (task, "", 0, "%s" PXI_OVER_LIMIT PXI_INPUT_RAISED, what, size, size_max,
+                     (double)size_max / (1 << 20));
     return PX_ETOOBIG;
 }
 
@@ -158,7 +157,7 @@ static px_err take_shared (px_task *task, const px_branch_options *options, pxi_
     } else if (how != PXI_SHARE_SMALL && pxi_broadcast_is_large (task->fiber->pool, size)) {
         *shared = pxi_broadcast_new (options->shared, size, how == PXI_SHARE_LENT);
     } else {
-        const px_err err = check_size (task, "a shared input", size);
+        const px_err err = check_size (task, "broadcast data", size);
         if (err != PX_OK)
             return err;
         *shared = pxi_bytes_copy (options->shared, size);
@@ -176,9 +175,13 @@ static px_err check_once (px_task *task, const char *point)
     if (item->owner ? !item->typed && item->branch->once : run->once)
         return PX_OK;
     bool is_root = !item->owner && !run->trail.n_hops;
-    px_task_fail_at (task, "", 0, "%s: its subtasks start at most once, but %s", point,
-                     is_root ? "this task has run before, so they may have started"
-                             : "this task may run again: open its own branch with `once`, too");
+    px_task_fail_at (task, "", 0,
+                     "the subtasks of branch '%s' are marked `once` (start at most once), but %s",
+                     point,
+                     is_root ? "this task has run before, so it may have started them already: "
+                               "check which of them ran before you submit the job again"
+                             : "this task may run again, and start them again: set `once` on the "
+                               "branch that starts this task, too");
     return is_root ? PX_ELOST : PX_ESTATE;
 }
 
@@ -732,7 +735,7 @@ px_err px_branch_add_data (px_branch handle, px_task_fn *function, const void *i
         err = prepare (branch, function, input, input_size,
                        branch->subtasks_max ? branch->subtasks_max : SUBTASKS_OPEN);
     if (err == PX_OK)
-        err = check_size (branch->task, "an input with its data's names",
+        err = check_size (branch->task, "an input (including data references)",
                           input_size + n * sizeof *data);
     return err != PX_OK ? err : hand (branch, input, input_size, data, n);
 }

@@ -203,8 +203,10 @@ px_err pxi_broadcast_fetch (px_task *task)
         if (err != PX_OK)
             return err;
         if (!(bytes = map_once (pool, file, fd)))
-            return px_task_cannot (task, "no address space for %llu bytes of broadcast data",
-                                   (unsigned long long)file->size);
+            return px_task_cannot (task,
+                                   "cannot map %.1f MiB of broadcast data, because there is no "
+                                   "address space left: check 'ulimit -v'",
+                                   (double)file->size / (1 << 20));
     }
     pxi_bytes_release (run->shared);
     run->shared = bytes;

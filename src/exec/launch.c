@@ -156,11 +156,16 @@ px_err px_kernel_run (px_task *task, const px_range_def *kernel, const void *inp
     void *result;
     const char *shared = px_task_shared (task, &shared_size);
     if (!kernel->run)
-        return px_task_fail_at (task, "", 0, "kernel %s has no version in C", kernel->name);
+        return px_task_fail_at (
+            task, "", 0,
+            "kernel '%s' has no C implementation, so it can run only on an OpenCL device",
+            kernel->name);
     if (!pxi_launch_parse (input, input_size, &launch, &layout, NULL) ||
         layout.shared_size != shared_size)
-        return px_task_fail_at (task, "", 0, "%zu bytes are not a chunk of kernel %s", input_size,
-                                kernel->name);
+        return px_task_fail_at (task, "", 0,
+                                "received a malformed chunk (%zu bytes) for kernel '%s': run it "
+                                "only with px_kernel_launch (), from the same build on all hosts",
+                                input_size, kernel->name);
     PX_TRY (px_task_result (task, layout.result_size, &result));
     const pxi_stage stage = {.launch = &launch,
                              .layout = &layout,
@@ -169,7 +174,8 @@ px_err px_kernel_run (px_task *task, const px_range_def *kernel, const void *inp
                              .kernel = (uintptr_t)kernel};
     px_err err = c_stage (task, kernel, &stage, shared, result, why);
     if (err != PX_OK && why[0])
-        px_task_fail_at (task, "", 0, "the C version of kernel %s: %s", kernel->name, why);
+        px_task_fail_at (task, "", 0, "in the C implementation of kernel '%s': %s", kernel->name,
+                         why);
     return err;
 }
 
@@ -251,8 +257,10 @@ static bool are_same (const launch_run *run, const launch_result *device, const 
                                    element_of (run, c, i, at), arg->element_size) == UINT64_MAX)
                 continue;
             snprintf (why, PX_WHY_SIZE,
-                      PXI_RANGE_WRONG_ON_DEVICE "%u computes argument %u of kernel %s otherwise "
-                                                "than C, at element %" PRIu64,
+                      PXI_RANGE_WRONG_ON_DEVICE
+                      "%u and the C implementation disagree on output argument %u of kernel '%s', "
+                      "at element %" PRIu64
+                      ": correct the code, or allow for rounding with the range's tolerance",
                       number, i + 1, run->range.def->name, at / arg->element_size);
             return false;
         }
@@ -309,8 +317,10 @@ static px_err take_result (pxi_range *range, const pxi_item *item)
     pxi_launch_lay_out (&run->launch, chunk.begin / run->row_items, chunk.end / run->row_items,
                         &result.layout);
     if (item->result_size != result.layout.result_size)
-        return px_task_fail_at (run->task, "", 0, "%zu bytes are not a result of kernel %s",
-                                item->result_size, range->def->name);
+        return px_task_fail_at (
+            run->task, "", 0,
+            "received a malformed result (%zu bytes) of kernel '%s': please report this as a bug",
+            item->result_size, range->def->name);
     if (range->def->run && is_splittable (&run->launch) &&
         pxi_range_can_compare (range, &chunk.who) && pxi_range_is_sampled (range, &chunk.who) &&
         !is_believed (run, &chunk, &result, why)) {
@@ -460,7 +470,7 @@ static uint32_t find_overlap (const launch_run *run, uint32_t index, const void 
 static px_err take_args (launch_run *run, const px_kernel_arg *args, uint32_t n_args, char *why)
 {
     if (n_args > PX_KERNEL_ARGS_MAX || (n_args && !args))
-        return pxi_fail (PX_EINVAL, why, "it takes an array of at most %d arguments, not %u",
+        return pxi_fail (PX_EINVAL, why, "a launch takes an array of at most %d arguments, not %u",
                          PX_KERNEL_ARGS_MAX, n_args);
     run->launch.n_args = n_args;
     for (uint32_t i = 0; i < n_args; i++)
@@ -472,15 +482,15 @@ static px_err take_args (launch_run *run, const px_kernel_arg *args, uint32_t n_
         has_output |= pxi_launch_is_written (&run->launch.args[i]);
         uint32_t other = find_overlap (run, i, run->outputs[i]);
         if (other < n_args)
-            return pxi_fail (PX_EINVAL, why,
-                             "arguments %u and %u are both written, and share memory", i + 1,
-                             other + 1);
+            return pxi_fail (
+                PX_EINVAL, why,
+                "arguments %u and %u are both written, and share memory: give each its own buffer",
+                i + 1, other + 1);
     }
     if (!has_output)
-        return pxi_fail (
-            PX_EINVAL, why,
-            "no argument is an output: pass the buffers that it writes with PX_ROWS_OUT (), "
-            "PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT ()");
+        return pxi_fail (PX_EINVAL, why,
+                         "no argument is an output: pass the buffers that the kernel writes with "
+                         "PX_ROWS_OUT (), PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT ()");
     if (!is_splittable (&run->launch))
         make_whole (run);
     return PX_OK;
@@ -554,11 +564,11 @@ static px_err plan_chunks (launch_run *run, char *why)
     uint64_t local = launch->local[launch->split], n_groups = launch->global[launch->split] / local;
     uint64_t each = local * run->row_items, most = most_groups (run, n_groups);
     if (!most && (!run->range.def->run || run->task->fiber->pool->elsewhere))
-        return pxi_fail (PX_ETOOBIG, why,
-                         "the data of %s exceeds the size limit of a message: " PXI_INPUT_RAISED
-                         ", and " PXI_RESULT_RAISED,
-                         is_splittable (launch) ? "one row of work groups"
-                                                : "a launch with PX_WHOLE_INOUT ()");
+        return pxi_fail (
+            PX_ETOOBIG, why,
+            "the data of %s exceeds the size limit of a message. For inputs, " PXI_INPUT_RAISED
+            "; for outputs, " PXI_RESULT_RAISED,
+            is_splittable (launch) ? "one row of work groups" : "a launch with PX_WHOLE_INOUT ()");
     uint64_t least =
         is_splittable (launch) ? pxi_min (least_groups (launch), pxi_max (most, 1)) : n_groups;
     run->most_items = most * each;
@@ -608,18 +618,17 @@ static px_err fail_without_device (const launch_run *run)
 {
     const pxi_range *range = &run->range;
     if (range->refusal[0])
-        px_task_fail_at (run->task, "", 0, "no OpenCL device can run kernel %s: %.*s",
+        px_task_fail_at (run->task, "", 0, "no OpenCL device can run kernel '%s': %.*s",
                          range->def->name, fitting_length (range->refusal), range->refusal);
     else if (range->n_cut || atomic_load (&run->task->fiber->pool->had_device))
-        px_task_fail_at (
-            run->task, "", 0,
-            "kernel %s has no version in C, and no OpenCL device is available any more: "
-            "the devices that were in use, or their hosts, have failed or left "
-            "(peer-top lists those that remain)",
-            range->def->name);
+        px_task_fail_at (run->task, "", 0,
+                         "kernel '%s' has no C implementation, and no OpenCL device is available "
+                         "any more: the devices that were in use, or their hosts, have failed or "
+                         "left (peer-top lists those that remain)",
+                         range->def->name);
     else
         px_task_fail_at (run->task, "", 0,
-                         "kernel %s has no version in C, and no OpenCL device is available: "
+                         "kernel '%s' has no C implementation, and no OpenCL device is available: "
                          "enable this host's devices with --px-devices all or --devices all, or "
                          "start peerd on a host with a device (peer-top lists them)",
                          range->def->name);
@@ -677,7 +686,7 @@ px_err px_kernel_launch (px_task *task, const char *point, const px_range_def *k
     if (err == PX_OK)
         err = run_launch (run, point, range->number, why);
     if (why[0])
-        px_task_fail_at (task, "", 0, "kernel %s: %s", kernel->name ? kernel->name : "", why);
+        px_task_fail_at (task, "", 0, "kernel '%s': %s", kernel->name ? kernel->name : "", why);
     pxi_cut_fini (&run->range.cut);
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++)
         free (run->copies[i]);

@@ -364,6 +364,7 @@ typedef struct pxi_note_read {
 typedef struct pxi_note_ask {
     uint64_t token;   /* names the question; an id as those of subtasks */
     pxi_bytes *bytes; /* NULL = the task does not wait any longer */
+    bool is_shared;   /* as in px_task_ask_shared () */
 } pxi_note_ask;
 
 #define PXI_NOTE_MINE UINT64_MAX
@@ -437,8 +438,9 @@ typedef struct pxi_receiver {
 } pxi_receiver;
 
 /* For people whose inputs and results are too large. */
-#define PXI_INPUT_RAISED "see --input-mib, --px-input-mib or input_size_max"
-#define PXI_RESULT_RAISED "see --result-mib, --px-result-mib or result_size_max"
+#define PXI_OVER_LIMIT " of %zu bytes is over this peer's limit of %zu bytes (%.4g MiB): "
+#define PXI_INPUT_RAISED "raise the limit with --input-mib, --px-input-mib or input_size_max"
+#define PXI_RESULT_RAISED "raise the limit with --result-mib, --px-result-mib or result_size_max"
 
 /* The settings of an executor, from its peer and its job. `peer_name`, `points` and `numbers` are copied. */
 typedef struct pxi_executor_config {

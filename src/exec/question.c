@@ -48,19 +48,21 @@ static px_err fail (px_task *task, px_err err)
 {
     const char *why = px_err_text (err);
     if (err == PX_ELOST)
-        why = "its peer does not answer, or no longer has the job";
+        why = "the application's peer does not answer, or no longer has the job";
     else if (err == PX_ESTATE)
-        why = "the job takes no questions (px_job_options.question_context), one of the peers is "
-              "older than 0.4, or they are on different hosts without a key";
+        why = "either the job does not accept questions (see px_job_options.question_context), or "
+              "one of the peers is older than release 0.4, or the peers are on different hosts and "
+              "have no key";
     else if (err == PX_ETOOBIG)
         why = "the question or its answer is too large: " PXI_RESULT_RAISED;
     if (err != PX_ECANCELLED)
-        px_task_fail_at (task, "", 0, "the application cannot be asked: %s", why);
+        px_task_fail_at (task, "", 0, "cannot send a question to the application: %s", why);
     return err;
 }
 
 /* After PX_OK, await () must follow. */
-static px_err send_question (px_task *task, const void *bytes, size_t size, waiter *own)
+static px_err send_question (px_task *task, const void *bytes, size_t size, bool is_shared,
+                             waiter *own)
 {
     pxi_pool *pool = task->fiber->pool;
     pxi_fiber_bind (task->fiber); /* another application would answer differently */
@@ -78,7 +80,8 @@ static px_err send_question (px_task *task, const void *bytes, size_t size, wait
     pthread_mutex_lock (&pool->lock);
     own->answer.token = pool->config.id_base + ++pool->next_id;
     pxi_list_add_last (&pool->questions, &own->in_pool);
-    pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token, .bytes = question));
+    pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token, .bytes = question,
+                                        .is_shared = is_shared));
     pthread_mutex_unlock (&pool->lock);
     return PX_OK;
 }
@@ -90,7 +93,7 @@ px_err px_task_ask (px_task *task, const void *bytes, size_t size, const void **
     if (!task || (size && !bytes) || !answer || !answer_size)
         return PX_EINVAL;
     pxi_task_check_thread (task);
-    px_err err = send_question (task, bytes, size, &own);
+    px_err err = send_question (task, bytes, size, false, &own);
     if (err != PX_OK)
         return err;
     pxi_trouble *trouble = pxi_task_trouble (task);
@@ -104,8 +107,8 @@ px_err px_task_ask (px_task *task, const void *bytes, size_t size, const void **
     return PX_OK;
 }
 
-px_err px_task_ask_pipelined (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
-                              px_ask_answer_fn *take, void *context)
+static px_err ask_series (px_task *task, unsigned n_ahead, bool is_shared, px_ask_next_fn *next,
+                          px_ask_answer_fn *take, void *context)
 {
     waiter ring[PX_ASK_AHEAD_MAX];
     size_t n_sent = 0, n_done = 0;
@@ -118,8 +121,9 @@ px_err px_task_ask_pipelined (px_task *task, unsigned n_ahead, px_ask_next_fn *n
         size_t size = 0;
         while (err == PX_OK && has_more && n_sent - n_done < n_ahead &&
                (has_more = next (context, &bytes, &size))) {
-            err = size && !bytes ? PX_EINVAL
-                                 : send_question (task, bytes, size, &ring[n_sent % n_ahead]);
+            err = size && !bytes
+                      ? PX_EINVAL
+                      : send_question (task, bytes, size, is_shared, &ring[n_sent % n_ahead]);
             n_sent += err == PX_OK;
         }
         if (n_done == n_sent)
@@ -133,4 +137,16 @@ px_err px_task_ask_pipelined (px_task *task, unsigned n_ahead, px_ask_next_fn *n
             err = fail (task, found);
         pxi_bytes_release (oldest->answer.bytes);
     }
+}
+
+px_err px_task_ask_pipelined (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
+                              px_ask_answer_fn *take, void *context)
+{
+    return ask_series (task, n_ahead, false, next, take, context);
+}
+
+px_err px_task_ask_shared (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
+                           px_ask_answer_fn *take, void *context)
+{
+    return ask_series (task, n_ahead, true, next, take, context);
 }

@@ -21,8 +21,8 @@ px_err pxi_resources_convert (px_task *task, const px_resources *each, pxi_resou
     if (each->cpus > PX_CPUS_MAX || each->gpus > PX_GPUS_MAX || each->memory > PX_MEMORY_MAX) {
         px_task_fail_at (task, "", 0,
                          "a subtask asks for %u CPUs, %u GPUs and %" PRIu64
-                         " bytes of memory; the limits are %d CPUs, %d GPUs and 1 PiB",
-                         each->cpus, each->gpus, each->memory, PX_CPUS_MAX, PX_GPUS_MAX);
+                         " MiB of memory, but the limits are %d CPUs, %d GPUs and 1 PiB",
+                         each->cpus, each->gpus, each->memory >> 20, PX_CPUS_MAX, PX_GPUS_MAX);
         return PX_EINVAL;
     }
     *to = (pxi_resources){.memory_mib = (uint32_t)((each->memory + PX_MIB - 1) / PX_MIB),
@@ -47,7 +47,8 @@ static px_err require (px_task *task, const px_resources *each, uint8_t flags, i
     if (!fiber->pool->config.has_resources)
         return flags & PXI_RESOURCES_FALLBACK
                    ? PX_OK
-                   : px_task_cannot (task, "subtasks with resources need release 0.5 of peerexec");
+                   : px_task_cannot (task, "subtasks that reserve CPUs, GPUs or memory need "
+                                           "peerexec 0.5 or later on the worker");
     pxi_trouble *trouble = pxi_task_trouble (task);
     if (!trouble)
         return PX_ENOMEM;

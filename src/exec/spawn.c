@@ -29,10 +29,8 @@ static px_err check_size (px_task *task, size_t size)
 {
     size_t size_max = task->fiber->pool->config.input_size_max;
     if (size > size_max) {
-        px_task_fail_at (
-            task, "", 0,
-            "an input of %zu bytes is over this peer's limit of %zu: " PXI_INPUT_RAISED, size,
-            size_max);
+        px_task_fail_at (task, "", 0, "an input" PXI_OVER_LIMIT PXI_INPUT_RAISED, size, size_max,
+                         (double)size_max / (1 << 20));
         return PX_ETOOBIG;
     }
     return PX_OK;

@@ -204,10 +204,10 @@ px_err px_task_tell (px_task *task, const void *bytes, size_t size)
         return PX_ESTATE;
     size_t size_max = task->fiber->pool->config.result_size_max;
     if (size > size_max) {
-        px_task_fail_at (
-            task, "", 0,
-            "%zu bytes for the application are over this peer's limit of %zu: " PXI_RESULT_RAISED,
-            size, size_max);
+        px_task_fail_at (task, "", 0,
+                         "a message of %zu bytes for the application is over this peer's limit of "
+                         "%zu bytes (%.4g MiB): " PXI_RESULT_RAISED,
+                         size, size_max, (double)size_max / (1 << 20));
         return PX_ETOOBIG;
     }
     pxi_bytes *copy = pxi_bytes_copy (bytes, size);

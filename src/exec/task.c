@@ -163,7 +163,8 @@ px_err pxi_task_refuse_function (px_task *task, px_task_fn *function)
     trouble->stranger = function;
     char name[PXI_FUNCTION_TEXT_SIZE], message[2 * PXI_FUNCTION_TEXT_SIZE];
     pxi_image_name_function (function, name);
-    snprintf (message, sizeof message, "is no task of this module: register it with PX_TASK (%s)",
+    snprintf (message, sizeof message,
+              "this function is not a task of this module: register it with PX_TASK (%s)",
               strchr (name, ' ') ? "..." : name);
     const px_failure cause = {.code = PX_ENOTASK,
                               .task = name,
@@ -180,11 +181,10 @@ static px_err known_code (px_task *task, px_err code)
         return code;
     if (!pxi_task_trouble (task) || task->trouble->message)
         return PX_EFAILED;
-    return px_task_fail_at (
-        task, "", 0,
-        "the task returned %d, which is no px_err: return px_task_return (...), "
-        "px_task_fail (...) or the px_err of a call",
-        (int)code);
+    return px_task_fail_at (task, "", 0,
+                            "the task returned %d, which is not a px_err: return px_task_return "
+                            "(...), px_task_fail (...) or the px_err of a call",
+                            (int)code);
 }
 
 /* One level deeper when the task ends. */
@@ -333,7 +333,7 @@ static bool is_over_limit (const px_task *task)
 static px_err fail_over_limit (px_task *task)
 {
     char text[64];
-    pxi_format (text, sizeof text, "over its time limit of %.3g s",
+    pxi_format (text, sizeof text, "the task exceeded its time limit of %.3g s",
                 (double)task->trouble->limit_ns / 1e9);
     px_task_fail_at (task, "", 0, "%s", text);
     return PX_ETIMEOUT;
@@ -519,10 +519,8 @@ px_err px_task_result (px_task *task, size_t size, void **bytes)
     if (item->typed)
         return PX_ESTATE; /* its result has a place already */
     if (size > size_max) {
-        px_task_fail_at (
-            task, "", 0,
-            "a result of %zu bytes is over this peer's limit of %zu: " PXI_RESULT_RAISED, size,
-            size_max);
+        px_task_fail_at (task, "", 0, "a result" PXI_OVER_LIMIT PXI_RESULT_RAISED, size, size_max,
+                         (double)size_max / (1 << 20));
         return PX_ETOOBIG;
     }
     pxi_bytes *room = NULL;

@@ -1,5 +1,7 @@
 /* A frame gets its room when its first byte is due, so that a message that is announced and never comes costs little.
- * When a message ends before its last byte, the largest frame is kept with what has arrived of it. */
+ * When a message ends before its last byte, the largest frame is kept with what has arrived of it.
+ *
+ * The contents of a ZSTD part are read in place of the socket, so they pass the same checks as all other parts. */
 #include "net/assembly.h"
 
 #include <stdlib.h>
@@ -77,11 +79,13 @@ void pxi_kept_fini (pxi_kept *kept)
     pxi_kept_expire (kept, UINT64_MAX);
 }
 
-enum { STAGE_HEADER, STAGE_SIZES, STAGE_BYTES };
+enum { STAGE_HEADER, STAGE_SIZES, STAGE_BYTES, STAGE_PACKED };
 
-void pxi_assembly_init (pxi_assembly *assembly, uint64_t frame_size_max, pxi_kept *kept)
+void pxi_assembly_init (pxi_assembly *assembly, uint64_t frame_size_max, pxi_kept *kept,
+                        pxi_zstd *zstd)
 {
     memset (assembly, 0, sizeof *assembly);
+    assembly->zstd = zstd;
     assembly->kept = kept;
     assembly->frame_size_max = frame_size_max;
     pxi_list_init (&assembly->messages);
@@ -139,6 +143,29 @@ void pxi_assembly_fini (pxi_assembly *assembly)
     for (pxi_list *link; (link = pxi_list_first (&assembly->messages));)
         message_end_early (assembly, PXI_LIST_ENTRY (link, pxi_assembly_message, in_assembly));
     empty (&assembly->whole);
+    pxi_bytes_release (assembly->packed);
+    pxi_bytes_release (assembly->plain);
+}
+
+/* Bring *got to `size` bytes at `to`. Return MESSAGE if they are there. A part ends inside the ZSTD part that has its
+ * beginning. */
+static pxi_assembly_state fill (pxi_assembly *assembly, pxi_channel *channel, void *to, size_t size,
+                                size_t *got)
+{
+    if (!assembly->plain) {
+        pxi_channel_state state = pxi_channel_fill (channel, to, size, got);
+        return state == PXI_CHANNEL_DONE   ? PXI_ASSEMBLY_MESSAGE
+               : state == PXI_CHANNEL_WAIT ? PXI_ASSEMBLY_WAIT
+                                           : PXI_ASSEMBLY_CLOSED;
+    }
+    size_t wanted = size - *got;
+    if (wanted > pxi_bytes_size (assembly->plain) - assembly->plain_at)
+        return PXI_ASSEMBLY_NONSENSE;
+    memcpy ((uint8_t *)to + *got, (uint8_t *)pxi_bytes_data (assembly->plain) + assembly->plain_at,
+            wanted);
+    assembly->plain_at += wanted;
+    *got = size;
+    return PXI_ASSEMBLY_MESSAGE;
 }
 
 /* ---- headers ---------------------------------------------------------------------------------- */
@@ -184,6 +211,9 @@ static bool header_is_valid (const pxi_assembly *assembly)
         return true;
     case PXI_PART_SKIP:
         return may_skip (find (assembly, header->number), header->size);
+    case PXI_PART_ZSTD:
+        return !assembly->plain && header->number <= PXI_PART_PLAIN_MAX && header->size >= 1 &&
+               header->size < header->number;
     default:
         return false;
     }
@@ -237,13 +267,14 @@ static bool advance (pxi_assembly_message *message)
 }
 
 /* As many bytes of this part as belong to the current frame. */
-static pxi_channel_state fill_frame (pxi_assembly *assembly, pxi_channel *channel)
+static pxi_assembly_state fill_frame (pxi_assembly *assembly, pxi_channel *channel)
 {
     pxi_assembly_message *message = assembly->current;
     uint64_t room = message->sizes[message->at] - message->got, before = message->got;
     uint64_t wanted = room < assembly->left ? room : assembly->left;
-    pxi_channel_state state = pxi_channel_fill (
-        channel, pxi_bytes_data (message->frames[message->at]), before + wanted, &message->got);
+    pxi_assembly_state state =
+        fill (assembly, channel, pxi_bytes_data (message->frames[message->at]), before + wanted,
+              &message->got);
     assembly->left -= message->got - before;
     return state;
 }
@@ -254,9 +285,9 @@ static pxi_assembly_state read_bytes (pxi_assembly *assembly, pxi_channel *chann
     while (assembly->left > 0) {
         if (is_complete (message))
             return PXI_ASSEMBLY_NONSENSE;
-        pxi_channel_state state = fill_frame (assembly, channel);
-        if (state != PXI_CHANNEL_DONE)
-            return state == PXI_CHANNEL_WAIT ? PXI_ASSEMBLY_WAIT : PXI_ASSEMBLY_CLOSED;
+        pxi_assembly_state state = fill_frame (assembly, channel);
+        if (state != PXI_ASSEMBLY_MESSAGE)
+            return state;
         if (!advance (message))
             return PXI_ASSEMBLY_CLOSED;
     }
@@ -300,6 +331,11 @@ static pxi_assembly_state after_header (pxi_assembly *assembly)
     if (!header_is_valid (assembly))
         return PXI_ASSEMBLY_NONSENSE;
     assembly->got = 0;
+    if (header->kind == PXI_PART_ZSTD) {
+        assembly->stage = STAGE_PACKED;
+        assembly->packed = pxi_bytes_new (header->size);
+        return assembly->packed ? PXI_ASSEMBLY_MESSAGE : PXI_ASSEMBLY_CLOSED;
+    }
     if (header->kind == PXI_PART_WHOLE)
         assembly->current =
             make_room (&assembly->whole, header->n_frames) ? &assembly->whole : NULL;
@@ -348,24 +384,61 @@ static pxi_assembly_state read_head (pxi_assembly *assembly, pxi_channel *channe
     size_t n_sizes = header ? 0 : assembly->current->n_frames;
     n_sizes += assembly->header.kind == PXI_PART_BEGIN;
     size_t size = header ? sizeof assembly->header : n_sizes * sizeof (uint64_t);
-    pxi_channel_state state = pxi_channel_fill (channel, to, size, &assembly->got);
-    if (state != PXI_CHANNEL_DONE)
-        return state == PXI_CHANNEL_WAIT ? PXI_ASSEMBLY_WAIT : PXI_ASSEMBLY_CLOSED;
+    pxi_assembly_state state = fill (assembly, channel, to, size, &assembly->got);
+    if (state != PXI_ASSEMBLY_MESSAGE)
+        return state;
     return header ? after_header (assembly) : after_sizes (assembly);
 }
 
-pxi_assembly_state pxi_assembly_read (pxi_assembly *assembly, pxi_channel *channel)
+static pxi_assembly_state read_packed (pxi_assembly *assembly, pxi_channel *channel)
+{
+    pxi_assembly_state state = fill (assembly, channel, pxi_bytes_data (assembly->packed),
+                                     assembly->header.size, &assembly->got);
+    if (state != PXI_ASSEMBLY_MESSAGE)
+        return state;
+    assembly->plain = pxi_bytes_new (assembly->header.number);
+    px_err err = assembly->plain
+                     ? pxi_zstd_decompress (assembly->zstd, assembly->packed, assembly->plain)
+                     : PX_ENOMEM;
+    pxi_bytes_release (assembly->packed);
+    assembly->packed = NULL;
+    assembly->plain_at = assembly->got = 0;
+    assembly->stage = STAGE_HEADER;
+    return err == PX_OK       ? PXI_ASSEMBLY_MESSAGE
+           : err == PX_ENOMEM ? PXI_ASSEMBLY_CLOSED
+                              : PXI_ASSEMBLY_NONSENSE;
+}
+
+static pxi_assembly_state read_part (pxi_assembly *assembly, pxi_channel *channel)
 {
     while (assembly->stage != STAGE_BYTES) {
-        pxi_assembly_state state = read_head (assembly, channel);
+        pxi_assembly_state state = assembly->stage == STAGE_PACKED ? read_packed (assembly, channel)
+                                                                   : read_head (assembly, channel);
         if (state != PXI_ASSEMBLY_MESSAGE)
             return state;
     }
     return read_bytes (assembly, channel);
 }
 
+pxi_assembly_state pxi_assembly_read (pxi_assembly *assembly, pxi_channel *channel)
+{
+    pxi_assembly_state state = read_part (assembly, channel);
+    if (assembly->plain && assembly->plain_at == pxi_bytes_size (assembly->plain)) {
+        pxi_bytes_release (assembly->plain);
+        assembly->plain = NULL;
+    }
+    return state;
+}
+
+bool pxi_assembly_holds (const pxi_assembly *assembly)
+{
+    return assembly->plain != NULL;
+}
+
 uint64_t pxi_assembly_left (const pxi_assembly *assembly)
 {
+    if (assembly->stage == STAGE_PACKED)
+        return assembly->header.size - assembly->got;
     return assembly->stage == STAGE_BYTES ? assembly->left : 0;
 }
 

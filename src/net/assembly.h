@@ -3,6 +3,7 @@
 #define PXI_NET_ASSEMBLY_H
 
 #include "net/channel.h"
+#include "net/zstd.h"
 #include "net/part.h"
 
 /* Parts of large payloads whose transfer ended early. They are kept for a while, so that the next transfer of the same
@@ -56,6 +57,10 @@ typedef struct pxi_assembly {
     pxi_list messages; /* large ones that have begun */
     uint32_t n_messages;
     pxi_part_header have; /* to be sent to the far end; kind 0 = nothing */
+    pxi_zstd *zstd;       /* of all links */
+    pxi_bytes *packed;    /* the ZSTD part that is arriving */
+    pxi_bytes *plain;     /* the contents of the last one, until all of them are read */
+    size_t plain_at;
 } pxi_assembly;
 
 typedef enum pxi_assembly_state {
@@ -68,10 +73,13 @@ typedef enum pxi_assembly_state {
     PXI_ASSEMBLY_NONSENSE, /* no peer sends that */
 } pxi_assembly_state;
 
-void pxi_assembly_init (pxi_assembly *assembly, uint64_t frame_size_max, pxi_kept *kept);
+void pxi_assembly_init (pxi_assembly *assembly, uint64_t frame_size_max, pxi_kept *kept,
+                        pxi_zstd *zstd);
 void pxi_assembly_fini (pxi_assembly *assembly);
 /* Read up to the end of one part. */
 pxi_assembly_state pxi_assembly_read (pxi_assembly *assembly, pxi_channel *channel);
+/* Return whether decompressed bytes wait to be read. The socket does not poll readable for them. */
+bool pxi_assembly_holds (const pxi_assembly *assembly);
 /* After PXI_ASSEMBLY_WAIT: bytes that come before anything else; 0 = not known. */
 uint64_t pxi_assembly_left (const pxi_assembly *assembly);
 /* Return the state of the oldest large message. */

@@ -87,6 +87,29 @@ bool pxi_channel_add_with (pxi_channel *channel, pxi_bytes *bytes, int file)
     return true;
 }
 
+pxi_bytes *pxi_channel_copy_last (const pxi_channel *channel, size_t size)
+{
+    pxi_bytes *copy = pxi_bytes_new (size);
+    for (const pxi_list *at = channel->unsent.previous; copy && size; at = at->previous) {
+        const unsent_piece *piece = PXI_LIST_ENTRY (at, unsent_piece, in_channel);
+        size -= piece->end - piece->at;
+        memcpy ((uint8_t *)pxi_bytes_data (copy) + size,
+                (uint8_t *)pxi_bytes_data (piece->bytes) + piece->at, piece->end - piece->at);
+    }
+    return copy;
+}
+
+void pxi_channel_remove_last (pxi_channel *channel, size_t size)
+{
+    channel->unsent_size -= size;
+    while (size) {
+        unsent_piece *last =
+            PXI_LIST_ENTRY (pxi_list_last (&channel->unsent), unsent_piece, in_channel);
+        size -= last->end - last->at;
+        piece_free (last);
+    }
+}
+
 /* A file leaves with the first byte of the pieces. */
 static int gather (pxi_channel *channel, struct iovec *pieces)
 {

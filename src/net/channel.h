@@ -48,6 +48,10 @@ bool pxi_channel_add (pxi_channel *channel, pxi_bytes *bytes);
 bool pxi_channel_add_part (pxi_channel *channel, pxi_bytes *bytes, size_t offset, size_t size);
 /* The same for a piece with which an open file is sent, over a Unix socket. Takes `file` in every case. */
 bool pxi_channel_add_with (pxi_channel *channel, pxi_bytes *bytes, int file);
+/* Return a copy of the last `size` bytes that were queued, which are whole pieces. NULL = out of memory. */
+pxi_bytes *pxi_channel_copy_last (const pxi_channel *channel, size_t size);
+/* Remove those pieces from the queue. */
+void pxi_channel_remove_last (pxi_channel *channel, size_t size);
 /* Take the file that came first; -1 = none has come. One that was sent with a piece is here when the piece is. */
 int pxi_channel_take_file (pxi_channel *channel);
 /* Writes what is queued; waits for the socket only where fd is in blocking mode. */

@@ -67,7 +67,8 @@ static void link_init (pxi_stream *stream, pxi_stream_link *link, const pxi_addr
     PXI_LISTS_INIT (&link->in_ready, &link->in_dirty, &link->in_waiting, &link->in_opening,
                     &link->in_ending);
     pxi_sender_init (&link->sender, &link->channel, &stream->last_name);
-    pxi_assembly_init (&link->assembly, stream->config.message_size_max, &stream->kept);
+    pxi_assembly_init (&link->assembly, stream->config.message_size_max, &stream->kept,
+                       &stream->zstd);
     stream->n_opened += address->kind != 0;
     pxi_list_add_last (&stream->links, &link->in_stream);
 }
@@ -154,9 +155,11 @@ void pxi_link_will_send (pxi_stream *stream, pxi_stream_link *link)
         pxi_list_add_last (&stream->dirty, &link->in_dirty);
 }
 
-void pxi_link_say (pxi_stream *stream, pxi_stream_link *link, uint8_t kind, uint32_t number)
+void pxi_link_say (pxi_stream *stream, pxi_stream_link *link, uint8_t kind, uint32_t number,
+                   uint64_t size)
 {
-    const pxi_part_header header = {.kind = kind, .version = PXI_PART_VERSION, .number = number};
+    const pxi_part_header header = {
+        .kind = kind, .version = PXI_PART_VERSION, .number = number, .size = size};
     if (pxi_channel_add (&link->channel, pxi_bytes_copy (&header, sizeof header)))
         pxi_link_will_send (stream, link);
     else

@@ -62,6 +62,7 @@ struct pxi_stream {
     uint64_t last_name; /* of a payload: drawn at first, then counted */
     uint64_t spared;
     pxi_kept kept;
+    pxi_zstd zstd;
     uint32_t n_opened; /* links that this side has opened */
     uint32_t n_opening;
     bool far;        /* peers of other hosts as well */
@@ -83,7 +84,8 @@ void pxi_link_ready (pxi_stream *stream, pxi_stream_link *link);
 /* Have the link written to at the end of the loop's pass, or once its socket takes more. */
 void pxi_link_will_send (pxi_stream *stream, pxi_stream_link *link);
 /* Add a header with nothing behind it. */
-void pxi_link_say (pxi_stream *stream, pxi_stream_link *link, uint8_t kind, uint32_t number);
+void pxi_link_say (pxi_stream *stream, pxi_stream_link *link, uint8_t kind, uint32_t number,
+                   uint64_t size);
 
 /* ---- opening.c ---- */
 /* The connection was made, or has failed. */

@@ -2,7 +2,7 @@
  *
  * Both ends shake hands by TLS if they have a key. Then the caller says a first word. Without a key it waits for one
  * in return, because whatever forwards the port may not let streams through. Release 0.2.0, which has a second port for
- * streams, says none. */
+ * streams, says none. The first word also offers to take compressed parts, so between hosts both ends say it. */
 #include <errno.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -107,8 +107,11 @@ static void opened (pxi_stream *stream, pxi_stream_link *link)
     pxi_link_set_state (stream, link, PXI_LINK_SILENT);
     link->key = is_plain ? 0 : pxi_tls_key (link->channel.tls);
     pxi_renew_check (stream, link);
-    if (calls || is_plain)
-        pxi_link_say (stream, link, PXI_PART_DROP, 0);
+    const bool is_remote = pxi_far_is_remote (link->channel.fd);
+    if (is_remote)
+        pxi_sender_measure (&link->sender, &stream->zstd);
+    if (calls || is_plain || is_remote)
+        pxi_link_say (stream, link, PXI_PART_DROP, 0, is_remote ? PXI_PART_TAKES_ZSTD : 0);
     if (calls && (!is_plain || link->address.stream_port != link->address.port))
         pxi_opening_greeted (stream, link);
 }

@@ -4,11 +4,14 @@
  *     WHOLE   header, u64 size of each frame, the frames
  *     BEGIN   header, u64 size of each frame, u64 name of the largest
  *     PART    header, `size` bytes more of the message `number`
- *     DROP    header: nothing more comes of the message `number`; 0 = of none, the first word on a link
+ *     DROP    header: nothing more comes of the message `number`; 0 = of none, the first word on a link. In
+ *             that word, `size` has the PXI_PART_TAKES_ bits of its sender, which releases up to 0.4.0 ignore
  *     HAVE    header, from its receiver: the first `size` bytes of its largest frame are here, from an earlier transfer
  *     SKIP    header, to its receiver: what comes next of that frame begins at `size`
  *     RENEW   header: its sender has other keys: its receiver may have them, too. `number` 1: it no longer accepts
- *             the key of this link */
+ *             the key of this link
+ *     ZSTD    header, a zstd frame of `size` bytes. It contains `number` bytes: a WHOLE, or a PART with or without the
+ *             BEGIN of its message */
 #ifndef PXI_NET_PART_H
 #define PXI_NET_PART_H
 
@@ -23,8 +26,11 @@ enum {
     PXI_PART_DROP,
     PXI_PART_HAVE,
     PXI_PART_SKIP,
-    PXI_PART_RENEW
+    PXI_PART_RENEW,
+    PXI_PART_ZSTD
 };
+
+enum { PXI_PART_TAKES_ZSTD = 1 };
 
 enum {
     PXI_PART_VERSION = 2,
@@ -32,6 +38,9 @@ enum {
         64 << 10,                /* bytes of frames: a larger message would delay those behind it */
     PXI_PART_SIZE_MAX = 1 << 20, /* bytes of a part that a receiver takes */
     PXI_PART_MESSAGES_MAX = 64,  /* large ones under way on a link, in each direction */
+    /* Bytes of a message that are compressed at once. The loop does nothing else meanwhile. */
+    PXI_PART_COMPRESSED_MAX = 128 << 10,
+    PXI_PART_PLAIN_MAX = PXI_PART_COMPRESSED_MAX + 4096, /* the same with headers and sizes */
 };
 
 typedef struct pxi_part_header {

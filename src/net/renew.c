@@ -119,7 +119,7 @@ static void tell_all (pxi_stream *stream)
 {
     PXI_LIST_EACH_OF (pxi_stream_link, link, in_stream, &stream->links) {
         if (link->state >= PXI_LINK_SILENT && !link->sender.broken)
-            pxi_link_say (stream, link, PXI_PART_RENEW, !is_accepted (stream, link->key));
+            pxi_link_say (stream, link, PXI_PART_RENEW, !is_accepted (stream, link->key), 0);
     }
 }
 

@@ -1,8 +1,12 @@
 /* Messages are queued and leave with the next write, so that many of them are one system call. If the socket takes no
  * more, small messages wait in an outbox, bounded in number, bytes and time. Large ones go in parts, and small ones
- * pass between these. A part has as many bytes as the link moves in about 20 ms, as measured. */
+ * pass between these. A part has as many bytes as the link moves in about 20 ms, as measured.
+ *
+ * On a slow link, a part or a small message is compressed right after it was queued, so the rest of this file counts
+ * only uncompressed bytes of messages. bandwidth.c decides which links are slow. */
 #include "net/sender.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -191,7 +195,11 @@ enum {
     WRITE_MAX = 4 << 20, /* bytes of one write: others have their turn */
     PACE_MIN = 64 << 10, /* bytes of a part: smaller ones cost more than they save */
 };
-#define PACE_NS (20 * PXI_MS) /* that a part takes, about */
+#define PACE_NS (20 * PXI_MS)       /* that a part takes, about */
+#define COMPRESSING_NS (PXI_MS / 2) /* of CPU time in one write: others have their turn */
+static_assert (2 * sizeof (pxi_part_header) + (PXI_FRAMES_MAX + 1) * sizeof (uint64_t) <=
+                   PXI_PART_PLAIN_MAX - PXI_PART_COMPRESSED_MAX,
+               "a ZSTD part has room for a BEGIN and a PART");
 
 void pxi_sender_init (pxi_sender *sender, pxi_channel *channel, uint64_t *last_name)
 {
@@ -206,6 +214,14 @@ void pxi_sender_fini (pxi_sender *sender)
 {
     pxi_outbox_fini (&sender->outbox);
     pxi_bulk_fini (&sender->bulk);
+}
+
+/* Parts start small, so that the link is measured before the kernel has taken all of the first message. */
+void pxi_sender_measure (pxi_sender *sender, pxi_zstd *zstd)
+{
+    sender->zstd = zstd;
+    sender->pace = PACE_MIN;
+    pxi_far_set_unsent (sender->channel->fd, sender->pace);
 }
 
 bool pxi_sender_waits (const pxi_sender *sender)
@@ -243,8 +259,54 @@ static pxi_bytes *make_head (pxi_bytes *const *frames, uint32_t n_frames, bool w
     return head;
 }
 
+static uint64_t thread_cpu_ns (void)
+{
+    struct timespec used = {0};
+    clock_gettime (CLOCK_THREAD_CPUTIME_ID, &used);
+    return (uint64_t)used.tv_sec * PXI_SECOND + (uint64_t)used.tv_nsec;
+}
+
+/* Compress what was queued since the channel had `before` bytes, unless `level` is 0. False: out of memory. */
+static bool compress_last (pxi_sender *sender, uint64_t before, int level)
+{
+    if (!sender->zstd)
+        return true;
+    pxi_queued queued = {.plain_bytes = sender->channel->unsent_size - before, .level = level};
+    if (level) {
+        uint64_t began_ns = thread_cpu_ns ();
+        if (!pxi_zstd_compress (sender->zstd, sender->channel, queued.plain_bytes,
+                                pxi_bandwidth_worthwhile (queued.plain_bytes), level))
+            return false;
+        queued.cpu_ns = thread_cpu_ns () - began_ns;
+        sender->compressing_ns += queued.cpu_ns;
+    }
+    queued.wire_bytes = sender->channel->unsent_size - before;
+    pxi_bandwidth_queued (&sender->bandwidth, &sender->zstd->effort, &queued);
+    return true;
+}
+
+static bool compresses (const pxi_sender *sender)
+{
+    return sender->zstd && sender->takes_zstd;
+}
+
+static bool queue_part (pxi_sender *sender)
+{
+    uint64_t before = sender->channel->unsent_size;
+    int level = compresses (sender)
+                    ? pxi_bandwidth_part_level (&sender->bandwidth, &sender->zstd->effort)
+                    : 0;
+    return pxi_bulk_next (&sender->bulk, sender->channel,
+                          level ? PXI_PART_COMPRESSED_MAX : sender->pace) &&
+           compress_last (sender, before, level);
+}
+
 static bool queue (pxi_sender *sender, pxi_bytes **frames, uint32_t n_frames, uint64_t size)
 {
+    uint64_t before = sender->channel->unsent_size;
+    int level = compresses (sender)
+                    ? pxi_bandwidth_whole_level (&sender->bandwidth, &sender->zstd->effort, size)
+                    : 0;
     bool copied = size <= COPIED_MAX;
     bool queued = pxi_channel_add (sender->channel, make_head (frames, n_frames, copied, size));
     for (uint32_t i = 0; i < n_frames; i++) {
@@ -253,7 +315,7 @@ static bool queue (pxi_sender *sender, pxi_bytes **frames, uint32_t n_frames, ui
         else
             queued = pxi_channel_add (sender->channel, frames[i]);
     }
-    return queued;
+    return queued && compress_last (sender, before, level);
 }
 
 /* The outbox's next message goes to the channel. */
@@ -274,7 +336,7 @@ static bool queue_next (pxi_sender *sender)
     if (sender->outbox.n_messages)
         sender->broken = !queue_waiting (sender);
     else if (sender->bulk.n_messages)
-        sender->broken = !pxi_bulk_next (&sender->bulk, sender->channel, sender->pace);
+        sender->broken = !queue_part (sender);
     else
         return false;
     return true;
@@ -301,19 +363,31 @@ static void keep_pace (pxi_sender *sender, uint64_t written, uint64_t now_ns)
     sender->paced = 0;
 }
 
+static void measure (pxi_sender *sender, uint64_t unsent)
+{
+    pxi_tcp_sample sample;
+    if (!sender->zstd || !unsent || !pxi_bandwidth_wants_sample (&sender->bandwidth, unsent))
+        return;
+    if (pxi_far_sample (sender->channel->fd, &sample))
+        pxi_bandwidth_sample (&sender->bandwidth, &sample, pxi_clock_ns ());
+}
+
 pxi_channel_state pxi_sender_write (pxi_sender *sender)
 {
-    uint64_t written = 0;
+    uint64_t written = 0, until_ns = sender->compressing_ns + COMPRESSING_NS;
     while (!sender->broken) {
         uint64_t unsent = sender->channel->unsent_size;
+        measure (sender, unsent);
         pxi_channel_state state = pxi_channel_flush (sender->channel);
         unsent -= sender->channel->unsent_size;
         written += unsent;
+        pxi_bandwidth_wrote (&sender->bandwidth, unsent);
         if (unsent && sender->moved_ns)
             keep_pace (sender, unsent, sender->moved_ns = pxi_clock_ns ());
         if (state != PXI_CHANNEL_DONE)
             return state;
-        if (written >= WRITE_MAX && pxi_sender_waits (sender))
+        if ((written >= WRITE_MAX || sender->compressing_ns >= until_ns) &&
+            pxi_sender_waits (sender))
             return PXI_CHANNEL_WAIT; /* it polls writable at once */
         if (!queue_next (sender))
             return PXI_CHANNEL_DONE;

@@ -3,6 +3,7 @@
 #define PXI_NET_SENDER_H
 
 #include "net/channel.h"
+#include "net/zstd.h"
 #include "net/outbox.h"
 
 /* Large messages: each goes in parts, and all of a link take turns, so that the smaller ones are through first and none
@@ -37,12 +38,18 @@ typedef struct pxi_sender {
     uint64_t moved_ns;        /* when the socket last took something, while messages wait */
     uint64_t paced_ns, paced; /* bytes that it has taken since then */
     uint32_t pace;            /* bytes of a part, and that the kernel may hold unsent */
+    pxi_zstd *zstd;           /* of all links; NULL = this link never compresses */
+    pxi_bandwidth bandwidth;  /* measured only with `zstd` */
+    uint64_t compressing_ns;  /* CPU time, in total */
+    bool takes_zstd;          /* the receiver has offered it */
     bool blocked;             /* the socket takes no more now */
     bool broken;              /* part of a message is missing: nothing more can be sent */
 } pxi_sender;
 
 void pxi_sender_init (pxi_sender *sender, pxi_channel *channel, uint64_t *last_name);
 void pxi_sender_fini (pxi_sender *sender);
+/* The link leads to another host: measure it, and compress while it is slow, once `takes_zstd` is set. */
+void pxi_sender_measure (pxi_sender *sender, pxi_zstd *zstd);
 
 /* Takes the references. PX_EAGAIN: too much waits, dropped. PX_ENOMEM: broken. `number` is set if the message goes in
  * parts, else 0. */

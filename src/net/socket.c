@@ -4,8 +4,8 @@
  * have taken the name, and have TCP. The name says whose cluster it is as well, by the key, so that peers of two
  * clusters never meet; nothing is encrypted here.
  *
- * For peers of other hosts there is a TCP port of its own, which the peer's record names. ZeroMQ's thread stands in the
- * way of each message that it carries; a socket that the loop reads itself wakes nobody else. */
+ * Peers of other hosts connect through TCP. The event loop reads these sockets itself, because a message that ZeroMQ
+ * carries must first wake ZeroMQ's I/O thread. */
 #include "net/socket.h"
 
 #include <errno.h>
@@ -15,13 +15,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include <arpa/inet.h>
+#include <linux/sockios.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 
 #include "base/descriptor.h"
 #include "base/file.h"
@@ -186,6 +188,37 @@ void pxi_far_set_awaited (int fd, uint32_t size_bytes)
 {
     const int size = (int)size_bytes;
     setsockopt (fd, SOL_SOCKET, SO_RCVLOWAT, &size, sizeof size);
+}
+
+bool pxi_far_sample (int fd, pxi_tcp_sample *sample)
+{
+    const uint64_t ns_per_us = 1000;
+    struct tcp_info info = {0};
+    socklen_t size = sizeof info;
+    int queued = 0;
+    if (getsockopt (fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+        size < offsetof (struct tcp_info, tcpi_sndbuf_limited) ||
+        ((info.tcpi_unacked || info.tcpi_notsent_bytes) && ioctl (fd, SIOCOUTQ, &queued) != 0))
+        return false;
+    *sample =
+        (pxi_tcp_sample){.acked_bytes = info.tcpi_bytes_acked,
+                         .busy_ns = (info.tcpi_busy_time - info.tcpi_rwnd_limited) * ns_per_us,
+                         .queued_bytes = (uint64_t)queued,
+                         .rtt_ns = info.tcpi_min_rtt * ns_per_us,
+                         .has_unsent = info.tcpi_notsent_bytes > 0};
+    return true;
+}
+
+/* A connection to an address of this host has that address at both ends, unless it is a loopback address. */
+bool pxi_far_is_remote (int fd)
+{
+    struct sockaddr_storage own = {0}, other = {0};
+    socklen_t own_size = sizeof own, other_size = sizeof other;
+    pxi_address address = {0};
+    return getsockname (fd, (struct sockaddr *)&own, &own_size) == 0 &&
+           getpeername (fd, (struct sockaddr *)&other, &other_size) == 0 &&
+           pxi_address_from_socket (&address, (struct sockaddr *)&other) &&
+           !pxi_address_is_loopback (&address) && !is_ip ((struct sockaddr *)&own, &address);
 }
 
 int pxi_far_connect (const pxi_address *address)

@@ -2,6 +2,7 @@
 #ifndef PXI_NET_SOCKET_H
 #define PXI_NET_SOCKET_H
 
+#include "net/bandwidth.h"
 #include "net/transport.h"
 
 /* Return a stream socket that does not block, or -1. */
@@ -50,6 +51,10 @@ void pxi_far_prepare (int fd);
 void pxi_far_set_unsent (int fd, uint32_t size_bytes);
 /* Polls readable only when so many bytes are there: they are known to come. */
 void pxi_far_set_awaited (int fd, uint32_t size_bytes);
+/* Read the kernel's counters of a connection. False: the kernel does not have them, as before Linux 4.10. */
+bool pxi_far_sample (int fd, pxi_tcp_sample *sample);
+/* Return whether the other end of a TCP connection is on another host. */
+bool pxi_far_is_remote (int fd);
 /* Write the address of the other end, for people; "somebody" if it is no IP address. */
 struct sockaddr_storage;
 void pxi_far_print (const struct sockaddr_storage *at, char text[64]);

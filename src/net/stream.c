@@ -223,6 +223,11 @@ static void talk_of_kept (pxi_stream *stream, pxi_stream_link *link, pxi_assembl
     pxi_link_will_send (stream, link);
 }
 
+static bool offers_zstd (const pxi_part_header *header)
+{
+    return header->kind == PXI_PART_DROP && !header->number && header->size & PXI_PART_TAKES_ZSTD;
+}
+
 static void tell_arriving (pxi_stream *stream, pxi_stream_link *link)
 {
     uint64_t now_ns = pxi_clock_ns ();
@@ -247,10 +252,12 @@ static void serve (pxi_stream *stream, pxi_stream_link *link)
     link->n_rests = 0;
     if (greets)
         pxi_opening_greeted (stream, link);
+    if (state == PXI_ASSEMBLY_PART && offers_zstd (&link->assembly.header))
+        link->sender.takes_zstd = true;
     await_part (link, state);
     talk_of_kept (stream, link, state);
-    if (state != PXI_ASSEMBLY_WAIT &&
-        (channel->buffer_begin < channel->buffer_end || !channel->drained))
+    if (state != PXI_ASSEMBLY_WAIT && (channel->buffer_begin < channel->buffer_end ||
+                                       !channel->drained || pxi_assembly_holds (&link->assembly)))
         pxi_link_ready (stream, link);
     if (state == PXI_ASSEMBLY_MESSAGE)
         deliver (stream, link);
@@ -364,6 +371,7 @@ void pxi_stream_free (pxi_stream **stream_p)
     pxi_descriptor_close (stream->epoll);
     pxi_tls_cluster_free (&stream->tls);
     pxi_kept_fini (&stream->kept);
+    pxi_zstd_fini (&stream->zstd);
     pxi_map_fini (&stream->by_id);
     pxi_map_fini (&stream->by_address);
     free (stream);

@@ -59,7 +59,8 @@ static bool is_for_master (const pxi_sim_peer *peer, uint64_t run)
 
 void pxi_sim_data_before_step (pxi_sim_peer *peer, pxi_event *event)
 {
-    if (event->kind == PXI_EV_MESSAGE && event->message->kind == PXI_DATA)
+    if (event->kind == PXI_EV_MESSAGE && event->message->kind == PXI_DATA &&
+        !pxi_message_is_relayed (event->message))
         count (peer, event->message->blob, PXI_ROOM_MEMORY);
     const pxi_payload *whole = event->kind == PXI_EV_FINISHED && event->flag
                                    ? pxi_map_pointer (&peer->blobs, event->blob)

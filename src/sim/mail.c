@@ -58,8 +58,8 @@ static uint64_t blob_of (const pxi_message *message, uint32_t i)
 
 /* Payloads are found by the blobs of `sent`, which is the same message before its way. One that was damaged
  * may have more attempts or results than came with it: theirs are empty. */
-static pxi_parcel *parcel_new (pxi_sim_peer *from, uint32_t to, const pxi_message *message,
-                               const pxi_message *sent)
+pxi_parcel *pxi_mail_parcel (pxi_sim_peer *from, uint32_t to, const pxi_message *message,
+                             const pxi_message *sent)
 {
     uint32_t n_sent = n_payloads_of (sent);
     uint32_t n_payloads = (uint32_t)pxi_max (n_payloads_of (message), n_sent);
@@ -83,7 +83,7 @@ static pxi_parcel *parcel_new (pxi_sim_peer *from, uint32_t to, const pxi_messag
                            .to = to,
                            .message = *message,
                            .size = size};
-    pxi_list_init (&parcel->in_transfers);
+    PXI_LISTS_INIT (&parcel->in_transfers, &parcel->in_sender);
     char *at = (char *)parcel + padded (sizeof *parcel);
     parcel->message.records = place (&at, message->records, records);
     parcel->attempts = place (&at, message->attempts, attempts);
@@ -126,7 +126,7 @@ pxi_parcel *pxi_mail_copy (const pxi_parcel *parcel)
     pxi_parcel *copy = pxi_sim_zeroed (1, parcel->size);
     memcpy (copy, parcel, parcel->size);
     copy->alarm = (pxi_alarm){.frees_owner = true};
-    pxi_list_init (&copy->in_transfers);
+    PXI_LISTS_INIT (&copy->in_transfers, &copy->in_sender);
     copy->attempts = moved (parcel, copy, parcel->attempts);
     copy->payloads = moved (parcel, copy, parcel->payloads);
     copy->message.attempts = copy->attempts;
@@ -185,7 +185,9 @@ pxi_parcel *pxi_mail_wrap (pxi_sim_peer *from, const pxi_sim_peer *to, const pxi
 {
     pxi_sim_need_sent (from, to, message);
     const pxi_message *arrived = carried (from->world, from, message);
-    return arrived ? parcel_new (from, to->index, arrived, message) : NULL;
+    pxi_parcel *parcel = arrived ? pxi_mail_parcel (from, to->index, arrived, message) : NULL;
+    pxi_sim_relay_send (from, parcel, message);
+    return parcel;
 }
 
 static void post_copy (pxi_world *world, pxi_parcel *parcel, uint64_t at_ns)

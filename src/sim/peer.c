@@ -563,6 +563,9 @@ static void carry_out (pxi_sim_peer *peer, const pxi_action *action)
     case PXI_DO_RECUR:
         pxi_sim_periodic_recur (peer, action);
         break;
+    case PXI_DO_PIECE:
+        pxi_sim_relay_apply (peer, action);
+        break;
     case PXI_DO_RECORD:
         pxi_sim_journal_write (peer, action->entry);
         break;
@@ -745,6 +748,7 @@ void pxi_sim_peer_deliver (void *owner)
     pxi_parcel *parcel = owner;
     pxi_sim_peer *peer = &parcel->world->peers[parcel->to];
     pxi_list_remove (&parcel->in_transfers);
+    pxi_list_remove (&parcel->in_sender);
     uint32_t held_max = peer->world->calm ? 0 : peer->world->config.held_max;
     if (peer->up && peer->paused_until_ns && (!held_max || peer->n_held < held_max)) {
         pxi_list_add_last (&peer->held, &parcel->in_held);
@@ -757,6 +761,7 @@ void pxi_sim_peer_deliver (void *owner)
     }
     if (peer->up && !is_refused (peer, parcel)) {
         unpack (peer, parcel);
+        pxi_sim_relay_receive (peer, parcel);
         parcel->message.accepted |= parcel->message.kind == PXI_BRING &&
                                     pxi_sim_file_is_offered (peer, parcel->message.module);
         if (parcel->message.kind == PXI_CANCEL)
@@ -835,7 +840,8 @@ void pxi_sim_peer_init (pxi_world *world, pxi_sim_peer *peer, uint32_t index)
     pxi_sim_program_start (peer);
     pxi_prng_init (&peer->prng, pxi_mix64 (world->config.seed + 31 * (peer->id + 1)));
     PXI_LISTS_INIT (&peer->held, &peer->notices, &peer->executors, &peer->chunks, &peer->starts,
-                    &peer->leases, &peer->holdings, &peer->journal.entries, &peer->journal.held);
+                    &peer->leases, &peer->holdings, &peer->journal.entries, &peer->journal.held,
+                    &peer->transfers);
     peer->wall_ahead_ns = peer->config->wall_ahead_ns;
     pxi_map *maps[] = {&peer->blobs,    &peer->came,    &peer->arrived,   &peer->crashed,
                        &peer->unwanted, &peer->nowhere, &peer->idle_there};
@@ -854,6 +860,8 @@ static pxi_peer_record record_of (const pxi_sim_peer *peer)
     };
     if (record.level)
         record.processor = 1 + peer->config->processor;
+    if (record.level && peer->config->has_no_relay)
+        record.level = PXI_LEVEL_QUESTIONS;
     if (peer->config->guest)
         record.flags |= PXI_PEER_GUEST;
     memcpy (record.name, peer->name, sizeof record.name);

@@ -71,6 +71,7 @@ struct pxi_sim_peer {
     uint64_t programs, on_trial; /* that it has, and that it is trying; a bit each */
     /* check: what has come of programs (sim/program.c); NULL = nothing */
     struct pxi_sim_file *files;
+    pxi_list transfers;          /* large messages that it sends */
     uint64_t waiting;            /* check: programs of the subtasks that wait there */
     uint64_t moved_ns;           /* time when its host last got another address; 0 = never */
     uint16_t n_moves, n_noticed; /* of the host; of these, those that the core has heard of */
@@ -158,7 +159,7 @@ typedef struct pxi_parcel { /* a message on its way, with its payloads */
     /* If it travels in parts: bytes that have not arrived, those of the part on its way, and those left when its
        link breaks (0 = it does not). Times when it began, also by the sender's clock, moved last, and was reported
        last. */
-    pxi_list in_transfers;
+    pxi_list in_transfers, in_sender;
     uint64_t size_bytes, left_bytes, part_bytes, lost_at_bytes;
     uint64_t begun_ns, sent_ns, moved_ns, reported_ns;
     uint64_t from_incarnation, to_incarnation;
@@ -231,6 +232,9 @@ void pxi_world_job_over (pxi_world *world, pxi_sim_job *job, pxi_sim_job_state s
 void pxi_world_send (pxi_world *world, pxi_sim_peer *from, const pxi_action *action);
 /* NULL: it does not survive its way. */
 pxi_parcel *pxi_mail_wrap (pxi_sim_peer *from, const pxi_sim_peer *to, const pxi_message *message);
+/* Make a parcel of `message`, with the payloads that the blobs of `sent` have at `from`. */
+pxi_parcel *pxi_mail_parcel (pxi_sim_peer *from, uint32_t to, const pxi_message *message,
+                             const pxi_message *sent);
 pxi_parcel *pxi_mail_copy (const pxi_parcel *parcel);
 void pxi_mail_post (pxi_world *world, pxi_parcel *parcel); /* takes it; NULL is fine */
 
@@ -309,6 +313,10 @@ uint64_t pxi_sim_program_bytes (const pxi_world *world, uint64_t module);
 /* The bytes of the part that a PROGRAM names. */
 pxi_payload pxi_sim_program_part (const pxi_world *world, const pxi_message *message);
 /* files.c: large files. */
+void pxi_sim_relay_send (pxi_sim_peer *from, pxi_parcel *parcel, const pxi_message *sent);
+void pxi_sim_relay_receive (pxi_sim_peer *peer, pxi_parcel *parcel);
+void pxi_sim_relay_apply (pxi_sim_peer *peer, const pxi_action *action);
+
 bool pxi_sim_files_begin (pxi_world *world); /* false = out of memory */
 bool pxi_sim_files_over (const pxi_world *world);
 uint64_t pxi_sim_files_left_ns (const pxi_world *world);

@@ -950,6 +950,33 @@ static void draw_sized (pxi_swarm *swarm, uint64_t seed)
     }
 }
 
+/* Several peers want the same files, or large shared inputs. Some pass on wrong bytes, or do not take part. */
+static void draw_relay (pxi_swarm *swarm, uint64_t seed)
+{
+    pxi_prng prng = drawn_from (seed, UINT64_C (0x72656c6179));
+    pxi_world_config *config = &swarm->config;
+    if (one_in (&prng, 3))
+        draw_large (swarm, seed);
+    else if (one_in (&prng, 4))
+        draw_hidden (swarm, seed);
+    draw_files (swarm, seed);
+    config->core.relays = true;
+    config->n_files = pxi_min (config->n_peers - 1, PXI_SWARM_FILES_MAX);
+    for (uint32_t i = 1; i < config->n_files; i++) {
+        swarm->files[i] = swarm->files[0];
+        swarm->files[i].is_first_again = true;
+        swarm->files[i].at_ns += one_in (&prng, 2) ? 0 : pxi_prng_below (&prng, PXI_SECOND);
+    }
+    for (uint32_t i = 0; i < config->n_files; i++)
+        swarm->files[i].to = (swarm->files[i].from + 1 + i) % config->n_peers;
+    if (one_in (&prng, 3))
+        config->core.data_bytes_max = between (&prng, 0, 40) * config->core.part_bytes;
+    for (uint32_t i = 0; i < config->n_peers; i++) {
+        swarm->peers[i].corrupts = one_in (&prng, 8);
+        swarm->peers[i].has_no_relay = one_in (&prng, 12);
+    }
+}
+
 void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
 {
     static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
@@ -957,7 +984,8 @@ void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
         draw_programs, draw_needs,  draw_requests,
         draw_verify,   draw_heirs,  draw_heirs_with_journals,
         draw_once,     draw_files,  draw_data,
-        draw_users,    draw_shares, draw_sized};
+        draw_users,    draw_shares, draw_sized,
+        draw_relay};
     enum { N_KINDS = sizeof kinds / sizeof *kinds };
     uint64_t kind = seed / PXI_SWARM_FROM (1); /* 0 = none of these */
     draw (swarm, seed);
@@ -1016,6 +1044,8 @@ static const struct part {
     {PEERS ("other-users", other_user)},
     {JOBS ("rounds", tree.rounds)},
     {JOBS ("resources", tree.sized_ppm)},
+    {WORLD ("relay", core.relays)},
+    {PEERS ("wrong-holders", corrupts)},
 };
 enum { N_PARTS = sizeof parts / sizeof *parts };
 

@@ -29,6 +29,7 @@ static void lose (pxi_world *world, pxi_parcel *parcel, const char *why)
     world->network.n_lost++;
     pxi_alarm_clear (&world->time, &parcel->alarm);
     pxi_list_remove (&parcel->in_transfers);
+    pxi_list_remove (&parcel->in_sender);
     free (parcel);
 }
 
@@ -53,6 +54,7 @@ void pxi_transfer_begin (pxi_world *world, pxi_parcel *parcel, uint64_t size_byt
     parcel->to_incarnation = world->peers[parcel->to].incarnation;
     parcel->lost_at_bytes = pxi_network_breaks (&world->network, size_bytes);
     pxi_list_add_last (&world->transfers, &parcel->in_transfers);
+    pxi_list_add_last (&world->peers[parcel->from].transfers, &parcel->in_sender);
     if (!world->config.unchecked)
         pxi_thrift_input (world, parcel);
     send_part (world, parcel);
@@ -127,8 +129,8 @@ static void part_sent (void *owner)
 
 uint64_t pxi_transfer_since_ns (const pxi_world *world, uint32_t from, uint32_t to)
 {
-    const pxi_parcel *oldest = PXI_LIST_FIND (pxi_parcel, parcel, in_transfers, &world->transfers,
-                                              parcel->from == from && parcel->to == to);
+    const pxi_parcel *oldest = PXI_LIST_FIND (pxi_parcel, parcel, in_sender,
+                                              &world->peers[from].transfers, parcel->to == to);
     return oldest ? oldest->sent_ns : 0;
 }
 

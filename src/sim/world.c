@@ -683,8 +683,10 @@ static bool run_quiet (pxi_world *world, uint64_t lapse_ns)
 bool pxi_world_settle (pxi_world *world)
 {
     uint64_t shuffled_ns = world->calm_since_ns + RECONNECT_SHUFFLES * world->config.core.gossip_ns;
-    uint64_t lapse_ns = 3 * world->config.core.detect_ns + 2 * RESERVED_NS + PXI_SECOND +
-                        VOLUNTEERS_NS (world) + shared_kept_ns (world);
+    uint64_t lapse_ns =
+        3 * world->config.core.detect_ns + 2 * RESERVED_NS + PXI_SECOND + VOLUNTEERS_NS (world) +
+        shared_kept_ns (world) +
+        world->config.core.relays * (PXI_RELAY_KEPT_DETECTIONS + 3) * world->config.core.detect_ns;
     bool fine = run_quiet (world, lapse_ns);
     if (fine && world->calm && !world->config.unchecked && shuffled_ns > world->time.now_ns)
         fine = pxi_world_run_until (world, shuffled_ns);

@@ -56,6 +56,8 @@ typedef struct pxi_world_peer {
     bool absent; /* until a fault of kind START or MASS_JOIN */
     /* takes no connections: others reach it once it has called them */
     bool hidden;
+    bool has_no_relay; /* as release 0.4.0 */
+    bool corrupts;     /* the pieces that it passes on */
     bool left_behind;  /* gone for good when all is calm */
     pxi_liar liar;     /* until all is calm */
     int32_t clock_ppm; /* its clock runs so much too fast */
@@ -120,6 +122,7 @@ typedef void pxi_world_on_progress (void *context, const pxi_world_progress *pro
 typedef struct pxi_world_file {
     uint32_t from, to;
     uint64_t at_ns, size_bytes;
+    bool is_first_again; /* it is the same file as the world's first one */
 } pxi_world_file;
 
 typedef struct pxi_world_config {
@@ -212,6 +215,8 @@ typedef struct pxi_world_report {
     pxi_verified verified; /* of all jobs, as the peers of their roots have heard */
     /* of large messages that travelled in parts, also of those that did not arrive */
     uint64_t moved_bytes;
+    uint64_t files_ns; /* when the last large file arrived */
+    uint32_t n_files_done;
     px_stats stats; /* sums over all peers and their former selves */
 } pxi_world_report;
 

@@ -7,22 +7,10 @@
 #include <stdbool.h>
 
 #include "base/digest.h"
+#include "store/budget.h"
 
-typedef struct pxi_cache {
-    char folder[PATH_MAX]; /* "" = none could be made */
-} pxi_cache;
+#define PXI_PROGRAM_BYTES_MAX (UINT64_C (1) << 30) /* of a program with its files */
 
-/* The size of all files in a folder. The cache removes the longest unused ones first, and takes no larger file. */
-#define PXI_CACHE_BYTES (UINT64_C (1) << 30)
-
-/* `folder` NULL: that of the service (CACHE_DIRECTORY), or of the user. PX_ESYSTEM: there is none that only we can
- * write to; `why` as for pxi_fail (). */
-px_err pxi_cache_open (pxi_cache *cache, const char *folder, char *why);
-/* The same for other things than programs: `what` is in the name of the folder. */
-px_err pxi_cache_open_folder (pxi_cache *cache, const char *folder, const char *what, char *why);
-/* The same for files that can be fetched again. If the user's cache directory is on a network file system, these go to
- * a local temporary directory. */
-px_err pxi_cache_open_local (pxi_cache *cache, const char *what, char *why);
 /* Find a file whose digest begins with `key`, and read it to see that it is whole. */
 bool pxi_cache_find (const pxi_cache *cache, uint64_t key, char path[PATH_MAX], pxi_digest *digest);
 
@@ -31,12 +19,6 @@ bool pxi_cache_has (const pxi_cache *cache, const pxi_digest *digest);
 /* Remove the files whose keys `is_needed` does not want. For a cache that one process uses. */
 void pxi_cache_remove (const pxi_cache *cache, bool (*is_needed) (void *context, uint64_t key),
                        void *context);
-
-/* Lock a file against all other users, for a process that is about to remove it, which closes the descriptor. -1: the
- * file is in use or gone. */
-int pxi_cache_claim (const char *path);
-/* Remove a file unless others use it. */
-void pxi_cache_drop (const char *path);
 
 /* Write the path of a file in the folder. */
 void pxi_cache_path (const pxi_cache *cache, const char *name, char path[PATH_MAX]);
@@ -52,7 +34,7 @@ typedef struct pxi_begun { /* a file that is being written: locked */
 /* Begin a file. Either of the next two calls ends it. PX_ESYSTEM, with `why`. */
 px_err pxi_cache_begin (const pxi_cache *cache, pxi_begun *begun, char *why);
 void pxi_cache_forget (const pxi_begun *begun);
-/* Keep it, and remove others that are too many. PX_ESYSTEM, with `why`. */
+/* Keep it. The caller accounts for it with pxi_cache_add (). PX_ESYSTEM, with `why`. */
 px_err pxi_cache_end (const pxi_cache *cache, const pxi_begun *begun, const pxi_digest *digest,
                       char path[PATH_MAX], char *why);
 
@@ -67,10 +49,12 @@ typedef struct pxi_coming pxi_coming;
 px_err pxi_coming_new (const pxi_cache *cache, uint64_t key, bool alone, pxi_coming **coming_p,
                        uint64_t *others_bytes, char *why);
 uint64_t pxi_coming_key (const pxi_coming *coming);
-/* PX_ETOOBIG: the cache takes no file of this size. */
+/* PX_ETOOBIG: no program of this size can be shipped. */
 px_err pxi_coming_fits (uint64_t file_bytes, char *why);
-/* Take room on the disk for the whole file, if its file system can. PX_ESYSTEM: there is none. */
-px_err pxi_coming_reserve (const pxi_coming *coming, uint64_t file_bytes, char *why);
+/* Take room on the disk for the whole file, if its file system can. On a full disk, this evicts other entries.
+ * PX_ESYSTEM: there is no room. */
+px_err pxi_coming_reserve (pxi_coming *coming, uint64_t file_bytes, char *why);
+bool pxi_coming_is_reserved (const pxi_coming *coming);
 /* The file is named by a nonce (base/digest.h), so there is nothing to compare a digest with. */
 void pxi_coming_skip_digest (pxi_coming *coming);
 /* Write a part. The first `here_bytes` of the file are there then. PX_ESYSTEM. */
@@ -85,8 +69,5 @@ px_err pxi_coming_hand_over (pxi_coming **coming_p, const pxi_digest *digest, px
                              char *why);
 /* Remove what has come. */
 void pxi_coming_drop (pxi_coming **coming_p);
-
-/* Remove what processes have left behind that ended before their file was whole. */
-void pxi_coming_sweep (const pxi_cache *cache);
 
 #endif

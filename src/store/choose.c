@@ -139,19 +139,21 @@ void pxi_fingerprint_make (uint32_t slots_here, const px_peer_other *others, siz
 }
 
 static const char *const link_texts[PXI_LINKS] = {"alone", "on one host", "in a local network",
-                                                  "in one region", "far away"};
+                                                  "in a regional network",
+                                                  "in a wide-area network"};
 
 void pxi_fingerprint_text (const pxi_fingerprint *fingerprint, char *text, size_t size)
 {
     pxi_printer to = {text, size, 0};
-    pxi_print (&to, "%" PRIu32 " slots here", fingerprint->slots_here);
+    pxi_print (&to, "%" PRIu32 " local slot%s", fingerprint->slots_here,
+               fingerprint->slots_here == 1 ? "" : "s");
     for (uint32_t i = 0; i < fingerprint->n_classes; i++) {
         const pxi_profile_class *class = &fingerprint->classes[i];
         pxi_print (&to, ", %" PRIu32 " peer%s of %" PRIu32 " slot%s%s", class->peers,
                    class->peers == 1 ? "" : "s", class->slots, class->slots == 1 ? "" : "s",
-                   strcmp (class->device, "cpu") ? " and devices" : "");
+                   strcmp (class->device, "cpu") ? " and OpenCL devices" : "");
         if (!speeds_are_near (class->speed_percent, 100))
-            pxi_print (&to, " at %" PRIu32 " %% of the speed here", class->speed_percent);
+            pxi_print (&to, " at %" PRIu32 " %% of the local speed", class->speed_percent);
     }
     pxi_print (&to, ", %s", link_texts[fingerprint->link]);
 }
@@ -228,25 +230,28 @@ pxi_profile_fit pxi_profile_fits (const pxi_profile *profile, const pxi_profile_
     const bool is_whole = dot && !strcmp (dot, ".*");
     const char *module = is_whole && wanted->program ? wanted->program : wanted->module;
     if (strcmp (profile->module, module) || (!is_whole && strcmp (profile->task, wanted->task))) {
-        pxi_fail (PX_OK, why, "ignored: it is of %s", profile->task);
+        pxi_fail (PX_OK, why, "ignored: it was tuned for %s", profile->task);
         return PXI_PROFILE_OTHER_PROGRAM;
     }
     pxi_fingerprint_text (&profile->cluster, then, sizeof then);
     pxi_fingerprint_text (&wanted->cluster, now, sizeof now);
     if (!is_near (&profile->cluster, &wanted->cluster)) {
-        pxi_fail (PX_OK, why, "ignored: it is of another cluster (%s; this one: %s)", then, now);
+        pxi_fail (PX_OK, why, "ignored: it was tuned for another cluster (%s; this one: %s)", then,
+                  now);
         return PXI_PROFILE_OTHER_CLUSTER;
     }
     bool same_code = !strcmp (profile->digest, wanted->digest);
     bool same_cluster = pxi_fingerprint_same (&profile->cluster, &wanted->cluster);
     if (!same_cluster && !strcmp (then, now))
-        pxi_fail (PX_OK, why, "the cluster has changed since it was tuned%s (it has other hosts)",
-                  same_code ? "" : ", and so has the code");
+        pxi_fail (PX_OK, why,
+                  "the cluster has changed since the profile was tuned%s (the hosts are different)",
+                  same_code ? "" : ", as has the program");
     else if (!same_cluster)
-        pxi_fail (PX_OK, why, "the cluster has changed since it was tuned%s (%s; now: %s)",
-                  same_code ? "" : ", and so has the code", then, now);
+        pxi_fail (PX_OK, why,
+                  "the cluster has changed since the profile was tuned%s (then: %s; now: %s)",
+                  same_code ? "" : ", as has the program", then, now);
     else if (!same_code)
-        pxi_fail (PX_OK, why, "the code of module %s has changed since it was tuned",
+        pxi_fail (PX_OK, why, "the code of module %s has changed since the profile was tuned",
                   profile->module);
     return same_code && same_cluster ? PXI_PROFILE_FITS : PXI_PROFILE_CHANGED;
 }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/boolean.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/text.h"
@@ -102,7 +103,10 @@ static px_err parse_addresses (const char *text, pxi_cluster *cluster, char *why
     for (; pxi_zpl_next (&counted, "cluster", "address", value, sizeof value); n++)
         size += strlen (value) + 1;
     if (!n && !cluster->is_managed)
-        return wrong (cluster->path, "has no address", why);
+        return wrong (cluster->path,
+                      "has no address: add a line 'address = \"tcp://HOST:PORT\"' for a running "
+                      "peer to its section 'cluster'",
+                      why);
     if (n > PXI_LISTED_MAX)
         return pxi_fail (PX_ECONFIG, why,
                          "cluster file %s: has %zu addresses, and the limit is %d: remove some",
@@ -142,10 +146,14 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
     pxi_zpl formats = {.at = text}, names = {.at = text};
     if (!pxi_zpl_next (&formats, "cluster", "format", value, sizeof value))
         return wrong (cluster->path,
-                      "has no section 'cluster' with a format: 'peerd --new-cluster' makes one",
+                      "has no section 'cluster' with a 'format' line, so it is incomplete or not a "
+                      "cluster file: copy it again from a host of the cluster, or create a new "
+                      "cluster with 'peerd --new-cluster'",
                       why);
     if (atoi (value) != FORMAT)
-        return wrong (cluster->path, "is of a later release: install that on this host, too", why);
+        return wrong (
+            cluster->path,
+            "it was written by a later release of peerexec: upgrade peerexec on this host", why);
     pxi_zpl_next (&names, "cluster", "name", cluster->name, sizeof cluster->name);
     const struct {
         const char *name;
@@ -156,8 +164,7 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (!pxi_zpl_next (&(pxi_zpl){.at = text}, "cluster", flags[i].name, value, sizeof value))
             continue;
-        *flags[i].value = strcmp (value, "yes") == 0;
-        if (!*flags[i].value && strcmp (value, "no") != 0)
+        if (!pxi_boolean_read (value, flags[i].value))
             return pxi_fail (PX_ECONFIG, why,
                              "cluster file %s: the value of '%s' must be yes or no", cluster->path,
                              flags[i].name);
@@ -166,7 +173,8 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
         char *end;
         const unsigned long slots = strtoul (value, &end, 10);
         if (*end || !slots || slots > PXI_SLOTS_MAX)
-            return wrong (cluster->path, "must have a number from 1 to 1024 as 'local-slots'", why);
+            return wrong (cluster->path,
+                          "the value of 'local-slots' must be a number from 1 to 1024", why);
         cluster->local_slots = (uint32_t)slots;
     }
     /* peer-up announces a host before it stops saying that hosts are starting, so this reads in the opposite order. */

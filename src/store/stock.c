@@ -1,8 +1,7 @@
 /* The lock (flock ()) says who uses a file, also across processes: each user has a shared one. A process that removes
  * or moves a file needs an exclusive one, and everybody else looks after locking whether the file is still there.
  *
- * All files have the same time of last change. So one that a task has written to is found out without reading it. The
- * time of last access is UNUSED if nobody used the file at the last sweep. */
+ * All files have the same time of last change. So one that a task has written to is found out without reading it. */
 #include "store/stock.h"
 
 #include <errno.h>
@@ -17,37 +16,24 @@
 #include "base/file.h"
 #include "base/flush.h"
 
-enum { MODE = 0444, CHANGED_S = 1, USED_S = 1, UNUSED_S = 0, TRIES_MAX = 1000 };
-
-px_err pxi_stock_open (pxi_cache *stock, char *why)
-{
-    return pxi_cache_open_local (stock, "files", why);
-}
+enum { MODE = 0444, CHANGED_S = 1, TRIES_MAX = 1000 };
 
 bool pxi_stock_is_there (const pxi_cache *programs)
 {
     char path[PATH_MAX];
     const char *slash = strrchr (programs->folder, '/');
     int size = slash ? (int)(slash - programs->folder) : 0;
-    snprintf (path, sizeof path, "%.*s/files", size, programs->folder);
+    snprintf (path, sizeof path, "%.*s/%s", size, programs->folder,
+              pxi_cache_name (PXI_CACHE_FILES));
     return slash && access (path, F_OK) == 0;
 }
 
 /* ---- files of the stock ------------------------------------------------------------------------ */
 
-static void note_use (int fd, bool is_used)
+static void note_use (int fd)
 {
-    const struct timespec times[2] = {{.tv_sec = is_used ? USED_S : UNUSED_S},
-                                      {.tv_sec = CHANGED_S}};
+    const struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, {.tv_sec = CHANGED_S}};
     futimens (fd, times);
-}
-
-static int open_locked (const char *path)
-{
-    int fd = pxi_standard_avoid (open (path, O_RDONLY | O_CLOEXEC));
-    if (fd >= 0)
-        pxi_file_lock (fd, LOCK_SH); /* who has an exclusive one keeps it for a moment */
-    return fd;
 }
 
 int pxi_stock_find (const pxi_cache *stock, const pxi_digest *digest, uint64_t size,
@@ -57,12 +43,12 @@ int pxi_stock_find (const pxi_cache *stock, const pxi_digest *digest, uint64_t s
     struct stat status;
     pxi_digest_hex (digest, name);
     pxi_cache_path (stock, name, path);
-    int fd = open_locked (path);
+    int fd = pxi_cache_use (path);
     if (fd < 0)
         return -1;
     bool is_there = fstat (fd, &status) == 0 && status.st_nlink > 0;
     if (is_there && (uint64_t)status.st_size == size && status.st_mtim.tv_sec == CHANGED_S) {
-        note_use (fd, true);
+        note_use (fd);
         return fd;
     }
     if (is_there)
@@ -83,16 +69,16 @@ px_err pxi_stock_keep (const pxi_cache *stock, pxi_coming **coming_p, const pxi_
     pxi_cache_path (stock, name, path);
     bool is_written = pxi_file_flush (begun.fd);
     int error = errno;
-    note_use (begun.fd, true);
+    note_use (begun.fd);
     if (pxi_file_lock (begun.fd, LOCK_SH) != PXI_LOCK_DONE)
-        pxi_file_lock (begun.fd, LOCK_UN); /* open_locked () would wait for the exclusive lock */
+        pxi_file_lock (begun.fd, LOCK_UN); /* pxi_cache_use () would wait for the exclusive lock */
     errno = error;
     if (!is_written || fchmod (begun.fd, MODE) != 0 || rename (begun.path, path) != 0) {
         err = pxi_cache_fail (stock, why);
         pxi_cache_forget (&begun);
         return err;
     }
-    int opened = open_locked (path);
+    int opened = pxi_cache_use (path);
     err = opened >= 0 ? PX_OK : pxi_cache_fail (stock, why);
     close (begun.fd);
     *fd = err == PX_OK ? opened : *fd;
@@ -157,33 +143,4 @@ void pxi_stock_drop (int fd, const char *path)
 {
     close (fd); /* and with it our own shared lock */
     pxi_cache_drop (path);
-}
-
-static void remove_unused (const char *path, bool at_once)
-{
-    struct stat status;
-    int fd = pxi_cache_claim (path);
-    if (fd < 0)
-        return;
-    if (at_once || (fstat (fd, &status) == 0 && status.st_atim.tv_sec == UNUSED_S))
-        unlink (path);
-    else
-        note_use (fd, false);
-    close (fd);
-}
-
-bool pxi_stock_sweep (const pxi_cache *stock, bool at_once)
-{
-    DIR *folder = stock->folder[0] ? opendir (stock->folder) : NULL;
-    bool some = false;
-    pxi_coming_sweep (stock);
-    for (struct dirent *entry; (entry = pxi_folder_next (&folder));) {
-        char path[PATH_MAX];
-        if (entry->d_name[0] == '.')
-            continue;
-        pxi_cache_path (stock, entry->d_name, path);
-        remove_unused (path, at_once);
-        some |= access (path, F_OK) == 0;
-    }
-    return some;
 }

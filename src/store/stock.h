@@ -6,8 +6,6 @@
 
 #include "store/cache.h"
 
-/* PX_ESYSTEM: there is no folder that only we can write to; `why` as for pxi_fail (). */
-px_err pxi_stock_open (pxi_cache *stock, char *why);
 /* Return whether a stock lies beside this cache of programs. */
 bool pxi_stock_is_there (const pxi_cache *programs);
 
@@ -25,8 +23,5 @@ px_err pxi_stock_take (int fd, const char *path, const char *to, char *why);
 
 /* Remove a file of the stock unless others use it. Takes `fd`, by which the caller has it open. */
 void pxi_stock_drop (int fd, const char *path);
-/* Remove the files that nobody has used since the last sweep, or with `at_once` those that nobody uses now. Also what
- * was left of others that have never been whole. Return whether files are left. */
-bool pxi_stock_sweep (const pxi_cache *stock, bool at_once);
 
 #endif

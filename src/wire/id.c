@@ -44,14 +44,15 @@ static px_err check (const char *text, char *why)
     for (const char *at = text; *at; at++) {
         if (!strchr (digits, tolower ((unsigned char)*at)))
             return pxi_fail (PX_EINVAL, why,
-                             "not the id of a job: character %zu is no digit; digits are 0-9 and "
+                             "not a job id: character %zu is invalid; an id consists of 0-9 and "
                              "a-z, without i, l, o and u",
                              (size_t)(at - text) + 1);
     }
     if (size != PXI_ID_NAME_DIGITS && size != PXI_ID_DIGITS)
         return pxi_fail (PX_EINVAL, why,
-                         "not the id of a job: it has %zu digits and not %d, or %d with the secret",
-                         size, PXI_ID_NAME_DIGITS, PXI_ID_DIGITS);
+                         "not a job id: it has %zu character%s, but an id has %d, or %d if it "
+                         "includes its secret part",
+                         size, size == 1 ? "" : "s", PXI_ID_NAME_DIGITS, PXI_ID_DIGITS);
     return PX_OK;
 }
 
@@ -65,7 +66,9 @@ px_err pxi_id_read (const char *text, pxi_job_id *job, uint64_t *secret, char *w
     if (!read_digits (text, PXI_ID_NAME_DIGITS, 2 * WORD_BITS, &name) ||
         (text[PXI_ID_NAME_DIGITS] &&
          !read_digits (text + PXI_ID_NAME_DIGITS, n_more, WORD_BITS, &last)))
-        return pxi_fail (PX_EINVAL, why, "not the id of a job: no job has this number");
+        return pxi_fail (
+            PX_EINVAL, why,
+            "not a job id: its value is out of range; peer-jobs lists the ids of jobs");
     *job = (pxi_job_id){.origin = (uint64_t)(name >> WORD_BITS), .number = (uint64_t)name};
     *secret = (uint64_t)last;
     return PX_OK;

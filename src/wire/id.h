@@ -18,4 +18,10 @@ void pxi_id_print (pxi_job_id job, uint64_t secret, char text[PXI_ID_SIZE]);
 /* Read 26 or 39 digits, also capital letters. *secret is 0 without a secret. PX_EINVAL: `why` as for pxi_fail (). */
 px_err pxi_id_read (const char *text, pxi_job_id *job, uint64_t *secret, char *why);
 
+/* Return whether the id names a whole series of a periodic job, and not one occurrence. */
+static inline bool pxi_job_is_series (pxi_job_id job)
+{
+    return pxi_job_is_periodic (job) && !(uint32_t)job.number;
+}
+
 #endif

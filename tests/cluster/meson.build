@@ -43,7 +43,7 @@ test('cluster-examples', python, protocol: 'tap', suite: 'cluster', timeout: 300
 
 # ---- results that are shared ----
 cluster_meet = executable('meet', 'programs/meet.c', dependencies: peerexec_dep)
-up_needs = [cluster_meet, peer_up, peerd, peer_run, peer_top, px_program, example_modules['queens']]
+up_needs = [cluster_meet, peer_up, peerd, peer_run, peer_sh, peer_top, px_program, example_modules['queens']]
 test('cluster-logins', pytest, args: files('hosts/test_logins.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: up_needs)
 cluster_job = executable('job', 'programs/job.c', dependencies: peerexec_dep)
@@ -58,7 +58,7 @@ manual_quick = ['tutorials/commands', 'guides/commands', 'concepts/files']
 manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', 'protocol', 'figures/README']}
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
-  'guides': ['benchmarking', 'builds', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
+  'guides': ['benchmarking', 'builds', 'cache', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
     'long-commands', 'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems'],
@@ -90,6 +90,8 @@ test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), proto
   timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-process-pool', pytest, args: files('commands/test_process_pool.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [peerd, peer_run, peer_top, px_command, px_exec])
 test('cluster-values', pytest, args: files('commands/test_values.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-notebooks', pytest, args: files('commands/test_notebooks.py'), protocol: 'tap', suite: 'cluster',
@@ -98,6 +100,8 @@ test('cluster-dask', pytest, args: files('commands/test_dask.py'), protocol: 'ta
   timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-joblib-suite', pytest, args: files('commands/test_joblib_suite.py'), protocol: 'tap', suite: 'cluster',
   timeout: 900, depends: [peer_run, px_command, px_exec])
+test('cluster-cache', pytest, args: files('tools/test_cache.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: [peerd, peer_cache, peer_run, px_command, px_exec])
 test('cluster-shared', pytest, args: files('commands/test_shared.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peerd, peer_run, peer_up, px_command, px_exec])
 test('cluster-exports', pytest, args: files('commands/test_exports.py'), protocol: 'tap', suite: 'cluster',
@@ -108,6 +112,10 @@ test('cluster-descriptions', pytest, args: files('failover/test_descriptions.py'
   timeout: 300, depends: [example_apps['queens'], px_program, peerd, peer_jobs, peer_run, px_command, px_exec])
 test('cluster-torn-journal', pytest, args: files('failover/test_torn_journal.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
+test('cluster-help', pytest, args: files('tools/test_help.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
+  depends: [shown_tools, manual_needs, example_apps['uts']])
+test('cluster-advice', pytest, args: files('tools/test_advice.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
+  depends: [shown_tools, manual_needs, example_apps['uts']])
 test('cluster-bench-own', pytest, args: files('tools/test_bench_own.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peer_bench, bench_module, manual_needs, example_apps['queens'], example_apps.get('render', [])])
 test('cluster-long-commands', pytest, args: files('commands/test_long_commands.py'), protocol: 'tap', suite: 'cluster',
@@ -116,8 +124,12 @@ test('cluster-system-calls', pytest, args: files('commands/test_system_calls.py'
   timeout: 200, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-reuse', pytest, args: files('commands/test_reuse.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-conflicts', pytest, args: files('commands/test_conflicts.py'), protocol: 'tap', suite: 'cluster',
   timeout: 400, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-call-costs', pytest, args: files('commands/test_call_costs.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-driver', pytest, args: files('commands/test_driver.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
   depends: [peerd, peer_cc, peer_jobs, peer_run, px_command, px_dispatch, px_exec])
 test('cluster-shell', pytest, args: files('commands/test_shell.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
@@ -198,6 +210,9 @@ endif
 # ---- transports ----
 test('cluster-transport', pytest, args: files('network/test_transport.py'), protocol: 'tap', suite: 'cluster',
   timeout: 400, depends: [peerd, peer_cc, peer_jobs, peer_run, peer_top, peer_tune, peer_up, px_command, px_exec, px_program])
+test('cluster-compression', pytest, args: files('network/test_compression.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: [peerd, peer_run, px_command, px_exec,
+    executable('transfer', 'network/transfer.c', dependencies: net_dep)])
 
 # ---- Slurm allocations on demand ----
 test('cluster-allocations', pytest, args: files('hosts/test_allocations.py'), protocol: 'tap', suite: 'cluster',

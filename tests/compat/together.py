@@ -234,7 +234,7 @@ def snapshot_loops(scratch):
         alone = () if release == FIRST else ('--cluster', 'none')
         with Peerd(release, scratch, 'host', *alone, modules=(), env=harness.without_programs(scratch)) as old:
             done = run(TODAY / 'tests/compat/iterates', 'loop', '--px-join', old.address, '--px-not-here')
-        reason = 'runs an older release' if release == FIRST else 'snapshot loops need release 0.5.0'
+        reason = 'runs an older release' if release == FIRST else 'px_parallel_for () need peerexec 0.5.0'
         yield done.returncode == 5 and reason in done.stderr, f'{named(release)} is too old for snapshot loops', done
 
 

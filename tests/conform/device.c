@@ -394,7 +394,7 @@ static void expect_failed_build (const char *kernel, uint32_t n_args, const char
 Test (device, a_kernel_that_is_not_there_or_has_other_arguments_says_so)
 {
     need_device ();
-    expect_failed_build ("nowhere", 1, "kernel nowhere: no kernel of this name in the source");
+    expect_failed_build ("nowhere", 1, "kernel 'nowhere': the source has no kernel of this name");
     expect_failed_build ("sums", 1, "more arguments than were given");
     expect_failed_build ("sums", 3, "fewer arguments than were given");
 }
@@ -490,7 +490,7 @@ Test (device, what_is_too_large_for_it_is_refused_and_the_rest_goes_on)
     begin_blend (&rig, table, MEMORY / 8);
     pxi_device_completion completion = device_rig_wait (&rig);
     cr_assert_eq (completion.err, PX_ETOOBIG, "%s", completion.text);
-    cr_assert_not_null (strstr (completion.text, "1048576"), "%s", completion.text);
+    cr_assert_not_null (strstr (completion.text, "the device has 1.0 MiB"), "%s", completion.text);
     pxi_device_slot_release (rig.client, completion.slot);
     static char large[MEMORY + 1];
     uint64_t kept;
@@ -710,14 +710,15 @@ Test (device, without_a_loader_there_is_none_and_a_reason)
     pxi_device_finder finder = find ();
     cr_assert_eq (finder.n_devices, 0);
     if (!strstr (finder.reason, "built without OpenCL"))
-        cr_assert_not_null (strstr (finder.reason, "no OpenCL loader"), "%s", finder.reason);
+        cr_assert_not_null (strstr (finder.reason, "cannot load the OpenCL library"), "%s",
+                            finder.reason);
     expect_absent (TEST_CACHE, finder.reason);
     remove_tree (directory);
 }
 
 Test (device, a_cache_that_cannot_be_written_is_told)
 {
-    expect_absent ("/proc/self/nowhere", "no directory for kernels can be written");
+    expect_absent ("/proc/self/nowhere", "no writable directory for compiled kernels");
 }
 
 Test (device, that_is_not_there_is_told)

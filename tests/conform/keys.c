@@ -84,7 +84,8 @@ Test (keys, who_shares_no_key_is_refused)
     key = test_key ((char[32]){""});
     node_start (&client, "");
     cr_assert_eq (node_send (&client, &server.address, 0, "x", 1), PX_OK);
-    PUMP_UNTIL (strstr (server.notice, "has another key, refused"), &server, &client);
+    PUMP_UNTIL (strstr (server.notice, "was refused, because it has another key"), &server,
+                &client);
     cr_expect (strstr (server.notice, "127.0.0.1 port "), "%s", server.notice);
     cr_expect_eq (refused_by (&server), 1, "once, not for each key");
     cr_expect_eq (server.n_received, 0);
@@ -195,7 +196,7 @@ Test (keys, a_bad_file_changes_nothing)
     char bad[32], why[PX_WHY_SIZE] = "";
     start (&a, FORMER, "tcp://127.0.0.1:*");
     cr_expect_eq (pxi_transport_rekey (a.transport, test_file (bad, "curve\n"), why), PX_ECONFIG);
-    cr_expect (strstr (why, "not a CURVE certificate"), "%s", why);
+    cr_expect (strstr (why, "not a key file (a CURVE certificate)"), "%s", why);
     cr_expect_eq (pxi_transport_rekey (a.transport, "/nowhere/cluster.key", why), PX_ESYSTEM);
     start (&b, FORMER, "");
     exchange (&b, &a);

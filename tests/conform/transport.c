@@ -1116,10 +1116,12 @@ Test (transport, peers_of_different_keys_do_not_talk_and_say_so)
     apart pairs[] = {
         {.of_server = one,
          .of_client = two,
-         .server_told = "has another key, refused",
-         .client_told = "without this cluster's key"},
-        {.of_server = one, .server_told = "key", .client_told = "of a cluster with a key"},
-        {.of_client = one, .server_told = "key", .client_told = "without this cluster's key"}};
+         .server_told = "was refused, because it has another key",
+         .client_told = "it lacks this cluster's key"},
+        {.of_server = one,
+         .server_told = "key",
+         .client_told = "it requires a key that this peer lacks"},
+        {.of_client = one, .server_told = "key", .client_told = "it lacks this cluster's key"}};
     for (int i = 0; i < 3; i++)
         apart_begin (&pairs[i]);
     PUMP_UNTIL (apart_told (&pairs[0]) && apart_told (&pairs[1]) && apart_told (&pairs[2]),
@@ -1416,7 +1418,8 @@ Test (transport, listening_says_what_is_wrong)
         const char *word;
     } table[] = {
         {taken, PX_EINUSE,
-         "the port is in use by another process: choose another or tcp://127.0.0.1:*"},
+         "the port is in use by another process: choose another port, or any free one with "
+         "tcp://127.0.0.1:*"},
         {"tcp://nosuchif0:5555", PX_EADDRESS, "nosuchif0"},
         {"tcp://192.0.2.1:5555", PX_EADDRESS, "not an address of this host"},
         {"tcp://127.0.0.1", PX_EADDRESS, "no port"},

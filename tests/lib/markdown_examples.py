@@ -22,7 +22,8 @@ VALUE = rf'(?:0x)?[0-9a-f]+(?:[.,]\d+)*{UNIT}?'
 # Notices that depend only on the load of the machine. A page may show one, but need not.
 SLOW_HOSTS = r'\d+ (?:(?:was|were|had) (?:busy|still fetching the program|not connected yet)|did not respond)'
 TRANSIENT = re.compile(rf'\S+: (?:\d+ of \d+ other peers (?:was|were) not used: {SLOW_HOSTS}(?:, {SLOW_HOSTS})*|'
-                       r'warning: \S+ was not used: it was still starting|\S+ waits for hosts, which are busy.*|'
+                       r'warning: \S+ was not used: it was still starting when the cluster stopped|'
+                       r'job \S+ waits for hosts, which are busy.*|'
                        r'commands wait: hosts that can run them are busy.*|'
                        r'.*discarded .* of work .*(?:another attempt finished first|which changed while it ran))')
 

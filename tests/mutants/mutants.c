@@ -127,6 +127,7 @@ static uint64_t first_of (px_mutant mutant)
            : !strncmp (name, "HEIR_", 5)       ? PXI_SWARM_HEIRS_FROM + 1
            : !strncmp (name, "ONCE_", 5)       ? PXI_SWARM_ONCE_FROM + 1
            : !strncmp (name, "FILE_", 5)       ? PXI_SWARM_FILES_FROM + 1
+           : !strncmp (name, "RELAY_", 6)      ? PXI_SWARM_RELAY_FROM + 1
            : !strncmp (name, "DATA_", 5)       ? PXI_SWARM_DATA_FROM + 1
            : !strncmp (name, "USERS_", 6)      ? PXI_SWARM_USERS_FROM + 1
            : !strncmp (name, "SIZED_", 6)      ? PXI_SWARM_SIZED_FROM + 1

@@ -60,6 +60,8 @@
     X (ONCE_AGAIN, 3, "a subtask that starts at most once and was lost is not started again")      \
     X (FILE_ONCE, 1, "a part of a large file that has not come is asked for again")                \
     X (FILE_GIVEN_UP, 1, "a task hears that its file does not come")                               \
+    X (RELAY_UNCHECKED, 10, "a relayed piece must have the checksum that its source has named")    \
+    X (RELAY_ONCE, 10, "a holder that does not deliver is replaced")                               \
     X (DATA_MIXED, 13, "a part of a result that was computed again must have the same bytes")      \
     X (DATA_ANY_BYTES, 41, "a holder sends only the computation that is asked for")                \
     X (DATA_ANY_PART, 5, "a copy serves only the bytes that it has")                               \

@@ -65,7 +65,7 @@ def serves(machine):
     done = machine.run('systemctl', 'show', '--property=ActiveState,User', 'peerd')
     yield 'ActiveState=active' in done.stdout and 'User=peerexec' in done.stdout, 'peerd runs as its user', says(done)
     done = machine.run('systemctl', 'reload', 'peerd')
-    line = 'has read its configuration again'
+    line = 'has reloaded its configuration'
     said = observe(lambda said: line in said, lambda: machine.run('journalctl', '--unit=peerd').stdout)
     yield right(done) and line in said, 'it reloads', says(done) + said
 

@@ -29,7 +29,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = pathlib.Path(sys.argv[1]).resolve() / 'portable'
 HOUR = 3600
 LIBRARIES = ('libzmq3-dev libczmq-dev libprotobuf-c-dev nettle-dev libsodium-dev libfuse3-dev libgnutls28-dev '
-             'libjansson-dev libpng-dev libcriterion-dev libc6-dev').split()
+             'libzstd-dev libjansson-dev libpng-dev libcriterion-dev libc6-dev').split()
 TOOLS = 'mount gcc g++ ninja-build pkg-config python3 binutils protobuf-c-compiler git'.split()
 SETUP = 'meson setup "$1" "$2" -Dtests=enabled -Dwerror=true -Doptimization=0 -Ddebug=false'
 TEST = 'meson test -C "$1" --suite unit --suite trace --timeout-multiplier {}'

@@ -80,7 +80,8 @@ def in_the_service(a, b):
 
 
 def other_builds(text, machine):
-    for line in (re.search('^    (meson setup .*)$', text, re.M)[1], 'sh tools/quickstart.sh'):
+    """`text` is the README and the installation guide."""
+    for line in (re.search('meson setup .* && meson install .*', text)[0], 'sh tools/quickstart.sh'):
         done = type_line(machine, f'/{FOLDER}', line)
         yield done.returncode == 0 and line in text, line, done
 
@@ -103,4 +104,4 @@ def follow(source, root, packages, is_whole):
         yield from type_all(text, {'host-a': a, 'host-b': b}, is_whole)
         yield from in_the_service(a, b)
         if is_whole:
-            yield from other_builds(text, a)
+            yield from other_builds(text + (source / 'docs/guides/install.md').read_text(), a)

@@ -25,7 +25,7 @@ def test_px_pack_takes_libfuse_and_what_it_needs(soname, build, scratch):
         run('cc', '-shared', f'-Wl,-soname,{name}', '-o', scratch / name, *libraries, '-xc', '/dev/null', check=True)
     user = user_at(None, scratch / 'home')
     user['env']['LD_LIBRARY_PATH'] = str(scratch)
-    done = run('sh', build / 'tools/px_pack', os.uname().machine, '0', build / 'tools/peer-up', **user)
+    done = run('sh', build / 'tools/px_pack', os.uname().machine, '0', build / 'tools/peer-up', scratch, **user)
     assert (done.returncode, done.stderr) == (0, '')
     with tarfile.open(done.stdout.split()[1]) as archive:
         for name in soname, 'libneeded.so.1':

@@ -179,7 +179,7 @@ def drawings(figures):
     svg = figures.svg('number --peers 4 --points 1,4,32 --seeds 1')
     assert all(f'>{text}<' in svg for text in ('Makespan by branch number', 'tree by 8', 'default')), svg
     svg = figures.svg('views --peers 30 --view 8 --points 0,5 --seeds 1')
-    assert 'Who is known' in svg and 'Half of the cluster' in svg and 'uniform sample' in svg
+    assert 'that know each peer' in svg and 'half of the cluster' in svg and 'uniform sample' in svg
     svg = figures.svg('loss --peers 8 --seeds 1')
     assert all(f'>{text}<' in svg for text in ('done', 'peers_up', 'healed')), svg
 
@@ -187,20 +187,20 @@ def drawings(figures):
 REFUSALS = [
     ('number --points 0', 'a number from 1 to'),
     ('number --peers 4,8', 'only one'),
-    ('number --loads 0.5', 'number does not take it; it takes seeds'),
+    ('number --loads 0.5', "'number' does not take this option; its options are: seeds"),
     ('speculation --points 101', 'a number from 1 to 100'),
     ('speculation --points 5,', 'a number from 1 to 100'),
     ('slow --points 95', 'a number from 0 to 90'),
-    ('slow --slots 2', 'slow does not take it'),
+    ('slow --slots 2', "'slow' does not take this option"),
     ('loss --peers 1', 'a number from 2'),
-    ('loss --points 3', 'loss does not take it'),
+    ('loss --points 3', "'loss' does not take this option"),
     ('detection --points 0', 'a number from 0.05 to 60'),
     ('views --points x', 'a number from 0 to 3600'),
     ('views --view 1', '--view'),
     ('control --peers 1', 'a number from 2'),
-    ('control --demand', 'control does not take it'),
-    ('sparrow --policies ours', "none of Sparrow's"),
-    ('tree --points 1', 'tree does not take it'),
+    ('control --demand', "'control' does not take this option"),
+    ('sparrow --policies ours', "not part of Sparrow's experiment"),
+    ('tree --points 1', "'tree' does not take this option"),
 ]
 
 

@@ -84,7 +84,7 @@ refuses 'not a load' delay --loads 1.5
 refuses 'not a load' delay --loads 0.5,
 refuses 'a number from 1 to' tree --peers 4,0
 refuses 'only one' delay --peers 4,1
-refuses 'not a law' delay --law heavy
+refuses 'not a distribution of run times' delay --law heavy
 refuses 'not among the policies' delay --policies late2,ours --against random
 refuses 'not a whole number' delay --jobs none
 refuses 'no such option' delay --colour

@@ -52,12 +52,12 @@ done
 echo "$said" | grep -q '"jobs_ended":0,'
 ok $? "jobs that arrive over a while, with the speed and the memory that they took"
 said=$(script -qec "'$peer_sim' --peers 300 --load 50 --for-s 3" /dev/null) &&
-    echo "$said" | grep -q ' events, .* of .* jobs over, .* passed'
+    echo "$said" | grep -q ' events, .* of .* jobs finished, .* elapsed'
 ok $? "a line of progress on a terminal"
 load 2>&1 >/dev/null | grep -q .
 [ $? -eq 1 ]
 ok $? "and none elsewhere"
-"$peer_sim" --peers 8 --slots 1 --tree recurrence | grep -q '^16 requests, evaluated 16 times'
+"$peer_sim" --peers 8 --slots 1 --tree recurrence | grep -q '^16 distinct memoized calls, evaluated 16 times'
 ok $? "a recurrence"
 flat () { "$peer_sim" --peers 17 --slots 1 --tree flat:n=64,leaf=10ms,law=constant --tune 1 --unchecked "$@"; }
 said=$(flat --number 1)
@@ -75,16 +75,16 @@ refuses 'not a whole number from 1' --slots many
 refuses 'not a whole number from 0 to 1000000' --loss-ppm 1000001
 refuses 'not a whole number from 1 to 1000' --load 0
 refuses 'not a whole number from 16 to 1024' --view 15
-refuses 'or A..B with A not over B' --seeds 5..1
+refuses 'or a range A..B with A <= B' --seeds 5..1
 refuses 'not a fault' --faults crush
 refuses 'not a whole number from 1 to 4' --tune 5
-refuses 'not for it' --tune 1 --swarm
+refuses 'not allowed with --tune' --tune 1 --swarm
 refuses 'not split, random, flat or recurrence' --tree oak
-refuses 'not a key of a tree' --tree flat:size=3
+refuses 'not a parameter of a task tree' --tree flat:size=3
 refuses 'not a duration' --tree flat:leaf=10
 refuses 'not expected' more
-refuses 'not a fault of this world' --swarm --seed 7 --keep 3,lss
-refuses 'not for other worlds' --keep none
+refuses 'not the number or kind of a fault in this scenario' --swarm --seed 7 --keep 3,lss
+refuses 'not allowed without --swarm' --keep none
 refuses 'not result or hang' --wrong everything
 refuses 'no such option' --colour
 refuses 'No such file' --trace /nowhere/file

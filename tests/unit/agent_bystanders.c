@@ -15,7 +15,8 @@ Test (bystanders, are_counted_by_cause)
     px_bystander all[] = {
         {.cause = PX_BYSTANDER_SILENT},
         {.cause = PX_BYSTANDER_UNABLE, .why = "the program lacks libgsl.so.27"},
-        {.cause = PX_BYSTANDER_UNABLE, .why = "the program needs GLIBC_2.38, this host has 2.36"},
+        {.cause = PX_BYSTANDER_UNABLE,
+         .why = "the program needs GLIBC_2.38, but this host has 2.36"},
         {.cause = PX_BYSTANDER_BUSY},
         {.cause = PX_BYSTANDER_UNABLE, .why = "the program lacks libgsl.so.27"},
         {.cause = PX_BYSTANDER_UNABLE,
@@ -29,7 +30,7 @@ Test (bystanders, are_counted_by_cause)
     size_t length = pxi_bystanders_print (all, COUNT (all), 12, text, sizeof text);
     cr_assert_str_eq (
         text, "10 of 12 other peers were not used: 1 cannot run the program, 2 lack libgsl.so.27, "
-              "1 cannot run the program (the program needs GLIBC_2.38, this host has 2.36), "
+              "1 cannot run the program (the program needs GLIBC_2.38, but this host has 2.36), "
               "1 lacks liba.so, 2 were busy, 1 did not respond, 2 do not match --need");
     cr_assert_eq (length, strlen (text));
     cr_assert_eq (pxi_bystanders_print (all, COUNT (all), 12, text, 10), length);

@@ -387,7 +387,8 @@ Test (devices, get_empty_shared_inputs_as_null)
 {
     rig_with_device ();
     injected chunk = blend_chunk (0, 0, 1, 0);
-    expect_failure (rig_wait (rig_run (&chunk)), false, PX_EFAILED, "the chunk is empty");
+    expect_failure (rig_wait (rig_run (&chunk)), false, PX_EFAILED,
+                    "a chunk of the loop has no work items");
     free ((void *)(uintptr_t)chunk.input);
     free ((void *)(uintptr_t)chunk.common);
     rig_close ();
@@ -420,14 +421,15 @@ Test (devices, refuse_what_is_no_chunk)
     rig_with_device ();
     injected chunk = ints ("endless", (const int[]){0, 0}, 2, room);
     chunk.input_size--;
-    expect_failure (rig_wait (rig_run (&chunk)), false, PX_EFAILED, "are no chunk");
+    expect_failure (rig_wait (rig_run (&chunk)), false, PX_EFAILED, "malformed chunk");
     chunk.input_size = 3;
-    expect_failure (rig_wait (rig_run (&chunk)), false, PX_EFAILED, "are no chunk");
+    expect_failure (rig_wait (rig_run (&chunk)), false, PX_EFAILED, "malformed chunk");
     chunk = ints ("endless", (const int[]){0, 0}, 2, room);
     chunk.common_size = 8;
-    expect_failure (rig_wait (rig_run (&chunk)), false, PX_EFAILED, "range task endless share");
+    expect_failure (rig_wait (rig_run (&chunk)), false, PX_EFAILED,
+                    "malformed broadcast data (8 bytes) for the range task 'endless'");
     chunk = ints ("only_c", (const int[]){0, 0}, 2, room);
-    expect_failure (rig_wait (rig_run (&chunk)), true, PX_ENOTASK, "in C only");
+    expect_failure (rig_wait (rig_run (&chunk)), true, PX_ENOTASK, "has no OpenCL kernel");
     injected large = blend_chunk (0, 200000, 1, TABLE * sizeof (int));
     expect_failure (rig_wait (rig_run (&large)), false, PX_ETOOBIG, "66667 work items");
     free ((void *)(uintptr_t)large.input);
@@ -606,8 +608,9 @@ Test (devices, there_are_none_for_a_reason)
 {
     skip_if_emulated ();
     static const char *const helpers[] = {"/nonexistent/px_device", "/bin/true"};
-    static const char *const reasons[] = {"cannot start the device helper",
-                                          "the device helper died while it looked for devices"};
+    static const char *const reasons[] = {
+        "cannot start the OpenCL helper program",
+        "the OpenCL helper process died while it looked for devices"};
     for (size_t i = 0; i < 2; i++) {
         const char *why = NULL;
         rig_open ("all", helpers[i]);

@@ -133,9 +133,9 @@ Test (programs, are_told_with_the_task_that_ends_them, .timeout = 60)
     static const struct {
         uint32_t task;
         const char *how;
-    } rows[] = {
-        {CRASH, "signal 6 in task served.crash of module served"},
-        {SPIN, "time limit in served.spin: over 0.3 s without a pause, see --task-seconds"}};
+    } rows[] = {{CRASH, "signal 6 in task served.crash of module served"},
+                {SPIN, "time limit in served.spin: over 0.3 s without finishing or waiting for "
+                       "subtasks; raise --task-seconds"}};
     pxi_program limited = plain;
     limited.limits.task_ms = 300;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -161,12 +161,13 @@ Test (programs, that_cannot_serve_say_why, .timeout = 60)
     static const struct {
         const char *path, *why;
     } rows[] = {
-        {FILE_OF ("ends"), "the program ended by exit code 3 before px_main (): before px_main ()"},
-        {FILE_OF ("crashes"), "the program ended by signal 6 before px_main (): before px_main ()"},
+        {FILE_OF ("ends"), "the program exited with code 3 before px_main (): before px_main ()"},
+        {FILE_OF ("crashes"),
+         "the program was killed by signal 6 before px_main (): before px_main ()"},
         {FILE_OF ("hangs"), "the program has not called px_main () in 10 s: before px_main ()"},
         {FILE_OF ("lacks"), "the program lacks libabsent.so.27"},
         {FILE_OF ("embeds"), "the program calls neither px_start () nor px_main (), so only its "
-                             "own process can run its tasks"},
+                             "own process can run its tasks: call px_start () first in main ()"},
         {FILE_OF ("has_library"),
          "the program is not linked with the shared library of peerexec, libpeerexec.so"},
         {"/bin/true",
@@ -196,13 +197,13 @@ Test (programs, lack_what_the_dynamic_linker_names)
         {"./a: /lib/libc.so.6: version `GLIBC_2.9' not found (required by ./a)\n"
          "./a: /lib/libc.so.6: version `GLIBC_2.99' not found (required by ./a)\n"
          "./a: /lib/libstdc++.so.6: version `GLIBCXX_3.4.99' not found (required by ./a)\n",
-         "needs GLIBC_2.99, this host has "},
+         "needs GLIBC_2.99, but this host has "},
         {"./a: /lib/libstdc++.so.6: version `GLIBCXX_3.4.99' not found (required by ./a)\n",
          "needs GLIBCXX_3.4.99, which the libraries of this host lack"},
         {"./a: symbol lookup error: ./a: undefined symbol: px_new, version PX_2\n",
          "needs the function px_new, which the libraries of this host lack"},
         {"./a: CPU ISA level is lower than required\n",
-         "is built for a newer processor than this host's"},
+         "is built for a newer CPU than this host's"},
         {"usage: a FILE\n", ""},
         {"", ""},
     };

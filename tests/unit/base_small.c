@@ -195,7 +195,7 @@ Test (log, waits_for_no_reader_and_counts_what_it_drops)
     go_on (&reader);
     cr_assert (pxi_log_flush (&sink, PX_FOREVER));
     cr_assert_eq (reader.n_lines, 1 + PXI_LOG_LINES_MAX);
-    cr_assert_str_eq (reader.told, "7 lines dropped here: nobody read the log");
+    cr_assert_str_eq (reader.told, "7 log lines dropped: the log was not being read");
     pxi_log (&sink, PX_LOG_INFO, "s", "last");
     pxi_log_end (&sink, PX_FOREVER);
     cr_assert_str_eq (reader.newest, "last");
@@ -226,7 +226,7 @@ Test (log, ends_without_what_nobody_read_but_not_before_a_call_is_over)
     go_on (&reader);
     pthread_join (thread, NULL);
     cr_assert_eq (reader.n_lines, 1);
-    cr_assert_str_eq (reader.told, "3 lines dropped here: nobody read the log");
+    cr_assert_str_eq (reader.told, "3 log lines dropped: the log was not being read");
     pxi_log (&sink, PX_LOG_INFO, "s", "too late");
     pxi_log_fini (&sink);
     cr_assert_eq (reader.n_lines, 1);

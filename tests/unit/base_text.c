@@ -91,17 +91,17 @@ Test (text, what_is_none_is_refused_with_line_and_cause)
         size_t size;
         const char *part; /* of the sentence */
     } rows[] = {
-        {BYTES ("a\r\nb\rc\0d\n"), "line 3: has a zero byte"},
+        {BYTES ("a\r\nb\rc\0d\n"), "line 3: contains a NUL byte"},
         {BYTES ("\x7f"
                 "ELF\2\1\1\0"),
-         "line 1: has a zero byte"},
-        {BYTES ("a\0=\0"), "save it as UTF-8"},                /* UTF-16 without its mark */
-        {BYTES ("\xff\xfe\0\0a\0\0\0"), "line 1: has a zero"}, /* UTF-32 */
-        {BYTES ("\0\0\xfe\xff\0\0\0a"), "line 1: has a zero"},
-        {BYTES ("\xff\xfe\n\0a"), "line 2: is not valid UTF-16"},
-        {BYTES ("\xff\xfe\x3d\xd8"), "line 1: is not valid UTF-16"},
-        {BYTES ("\xff\xfe\x3d\xd8z\0"), "line 1: is not valid UTF-16"},
-        {BYTES ("\xfe\xff\xde\0\0z"), "line 1: is not valid UTF-16"},
+         "line 1: contains a NUL byte"},
+        {BYTES ("a\0=\0"), "save it as UTF-8"}, /* UTF-16 without its mark */
+        {BYTES ("\xff\xfe\0\0a\0\0\0"), "line 1: contains a NUL byte"}, /* UTF-32 */
+        {BYTES ("\0\0\xfe\xff\0\0\0a"), "line 1: contains a NUL byte"},
+        {BYTES ("\xff\xfe\n\0a"), "line 2: invalid UTF-16"},
+        {BYTES ("\xff\xfe\x3d\xd8"), "line 1: invalid UTF-16"},
+        {BYTES ("\xff\xfe\x3d\xd8z\0"), "line 1: invalid UTF-16"},
+        {BYTES ("\xfe\xff\xde\0\0z"), "line 1: invalid UTF-16"},
         {BYTES ("123456789012345678901234567890123"), "is larger than 32 bytes"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

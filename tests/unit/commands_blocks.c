@@ -72,6 +72,8 @@ Test (commands_blocks, times_and_sizes_have_units)
                  {"1k", 0, 1000},
                  {"1.5G", 0, 1610612736},
                  {"2T", 0, 2199023255552},
+                 {"2GB", 0, 2147483648},
+                 {"3KiB", 0, 3072},
                  {"", 0, 0},
                  {"-1", 0, 0},
                  {"x", 0, 0},
@@ -99,13 +101,16 @@ Test (commands_blocks, hosts_over_a_limit_start_nothing)
         const char *why; /* NULL = a command may start */
     } cases[] = {
         {"4", 0, {3, 2, 0}, NULL},
-        {"4", 0, {4, 2, 0}, "over --load: 4 threads run on 2 processors"},
+        {"4", 0, {4, 2, 0}, "the --load limit is reached: 4 threads are running on 2 CPUs"},
         {"100%", 0, {1, 2, 0}, NULL},
-        {"100%", 0, {2, 2, 0}, "over --load: 2 threads run on 2 processors"},
+        {"100%", 0, {2, 2, 0}, "the --load limit is reached: 2 threads are running on 2 CPUs"},
         {"0", 0, {0, 2, 0}, NULL},
-        {"0", 0, {1, 2, 0}, "over --load: 1 threads run on 2 processors"},
+        {"0", 0, {1, 2, 0}, "the --load limit is reached: 1 threads are running on 2 CPUs"},
         {NULL, 1, {9, 2, 1}, NULL},
-        {NULL, UINT64_C (2) << 30, {9, 2, UINT64_C (3) << 29}, "under --memfree: 1536M are free"},
+        {NULL,
+         UINT64_C (2) << 30,
+         {9, 2, UINT64_C (3) << 29},
+         "free memory is below --memfree: only 1536M is free"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         command_limits limits = {.memory = cases[i].memory};

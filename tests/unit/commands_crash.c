@@ -397,15 +397,15 @@ static void collect (const char *message)
 TreeTest (commands_crash, recovery_keeps_what_the_user_has_changed)
 {
     static const char *const rows[][3] = {
-        {"true", "[ \"$(cat report twin)\" = NEWNEW ] && [ ! -e in ]", "completed the changes"},
+        {"true", "[ \"$(cat report twin)\" = NEWNEW ] && [ ! -e in ]", "have now been applied"},
         {"printf mine >report", "[ \"$(cat report report.peerexec-new twin)\" = mineNEWNEW ]",
          "report.peerexec-new"},
         {"printf mine >twin", "[ \"$(cat linked linked.peerexec-new)\" = mineNEW ]",
          "linked.peerexec-new"},
-        {"printf mine >in", "[ \"$(cat in report)\" = mineNEW ]", "in has changed"},
+        {"printf mine >in", "[ \"$(cat in report)\" = mineNEW ]", "in was modified"},
         {"until [ -n \"$(find report -cnewer .)\" ]; do chmod 600 report; done",
          "[ $(stat -c %a report) = 600 ]", "report.peerexec-new"},
-        {"rmdir d", "[ \"$(cat d/new)\" = x ]", "d is gone"},
+        {"rmdir d", "[ \"$(cat d/new)\" = x ]", "d no longer exists"},
         {"rm out", "[ \"$(cat in)\" = old ]", "out is missing"},
         {"for r in $T/state/*/*; do truncate -s -1 $r; done", "[ \"$(cat in report)\" = oldold ]",
          "is damaged"}};

@@ -124,12 +124,18 @@ Test (commands_joblog, commands_are_found_however_they_were_logged)
 Test (commands_joblog, other_files_are_left_alone)
 {
     static const char *const cases[][2] = {
-        {"notes without an end", "line 1 is not the first line of a job log"},
-        {"notes\n", "line 1 is not the first line of a job log"},
-        {HEADER "1\t:\n" LINE ("2", "0", "0"), "line 2 is no line of a job log"},
-        {HEADER LINE ("1", "0", "0") LINE ("0", "0", "0"), "line 3 is no line of a job log"},
-        {HEADER LINE ("1", "x", "0"), "line 2 is no line of a job log"},
-        {HEADER LINE ("99999999999999999999", "0", "0"), "line 2 is no line of a job log"},
+        {"notes without an end",
+         "line 1 is not the header of a job log: check that --joblog names the right file"},
+        {"notes\n",
+         "line 1 is not the header of a job log: check that --joblog names the right file"},
+        {HEADER "1\t:\n" LINE ("2", "0", "0"),
+         "line 2 is not a valid job log entry: correct or delete that line"},
+        {HEADER LINE ("1", "0", "0") LINE ("0", "0", "0"),
+         "line 3 is not a valid job log entry: correct or delete that line"},
+        {HEADER LINE ("1", "x", "0"),
+         "line 2 is not a valid job log entry: correct or delete that line"},
+        {HEADER LINE ("99999999999999999999", "0", "0"),
+         "line 2 is not a valid job log entry: correct or delete that line"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char path[PATH_SIZE], text[TEXT_MAX], why[PX_WHY_SIZE] = "";
@@ -144,6 +150,7 @@ Test (commands_joblog, other_files_are_left_alone)
     cr_expect_null (joblog_open ("/nowhere/log", JOBLOG_NEW, why));
     cr_expect_str_eq (why, "No such file or directory");
     cr_expect_null (joblog_open ("/dev/zero", JOBLOG_RESUME, why));
-    cr_expect_str_eq (why, "line 1 is not the first line of a job log");
+    cr_expect_str_eq (
+        why, "line 1 is not the header of a job log: check that --joblog names the right file");
     TEST_NO_LEAKS ();
 }

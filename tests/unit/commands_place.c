@@ -80,9 +80,9 @@ Test (commands_place, another_directory_of_the_same_path_is_known)
           .mark = "",
           .home = "",
           .from = {.device = root.st_dev, .inode = root.st_ino + 1}},
-         "another directory"},
+         "a different directory"},
         {{.folder = "/", .mark = "/proc/self/exe"}, NULL},
-        {{.folder = "/", .mark = "/proc/self/none"}, "another directory"},
+        {{.folder = "/", .mark = "/proc/self/none"}, "a different directory"},
         {{.folder = "/proc/self/none", .mark = "", .home = ""}, "/proc/self/none: No such file"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -78,11 +78,11 @@ Test (commands_sources, sources_are_combined_and_linked)
         {{":::"}, 1, ""},
         {{":::", "a", ":::"}, 1, ""},
         {{":::", "", "two words", "new\nline", "\xff\xfe"}, 1, ";two words;new\nline;\xff\xfe;"},
-        {{"::::"}, 1, "!::::: want the name of a file behind it"},
+        {{"::::"}, 1, "!::::: expected a file name after it"},
         {{"::::", "-", "-"}, 1, "!standard input can be only one of the sources"},
         {{"::::", "/nowhere/at all"}, 1, "!/nowhere/at all: No such file or directory"},
         {{"::::", "/"}, 1, "!/: Is a directory"},
-        {{":::", "a"}, 65537, "!a command gets at most 65536 inputs"},
+        {{":::", "a"}, 65537, "!a command can take at most 65536 inputs"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char told[TEXT_MAX];
@@ -112,14 +112,14 @@ Test (commands_sources, lines_are_read_as_they_were_meant)
         {BYTES ("\xfe\xfa'\"\\\n"), false, "\xfe\xfa'\"\\;"},
         {BYTES ("\xff\xfe\n"), true, "\xff\xfe\n;"},
         {BYTES (MARK "one\r\0two\nlines\0"), true, MARK "one\r;two\nlines;"},
-        {BYTES ("a\nb\0c\n"), false, "a;!NAME, line 2: has a NUL byte."},
+        {BYTES ("a\nb\0c\n"), false, "a;!NAME, line 2: the line has a NUL byte."},
         {BYTES ("\xff\xfe\x61\0\n\0"), false, "a;"},
         {BYTES ("\xfe\xff\0\xe4\0\r\0\n\x20\xac\0\r\0\n\xd8\x3d\xde\0"), false,
          "\xc3\xa4;\xe2\x82\xac;\xf0\x9f\x98\x80;"},
         {BYTES ("\xff\xfe\xac\x20\n\0"), false, "\xe2\x82\xac;"},
-        {BYTES ("a\0\n\0"), false, "!NAME, line 1: has a NUL byte."},
+        {BYTES ("a\0\n\0"), false, "!NAME, line 1: the line has a NUL byte."},
         {BYTES ("\xff"), false, "\xff;"},
-        {BYTES ("a\rb"), false, "!NAME, line 1: has a CR but no LF"},
+        {BYTES ("a\rb"), false, "!NAME, line 1: the file has CR line endings without LF"},
         {BYTES ("a\rb\n"), false, "a\rb;"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

@@ -61,8 +61,8 @@ Test (commands_template, words_are_filled)
          {"a"},
          "[echo][{0}][{x}][{+}][{][a}][{a][{1][{-}][{1#}][{99999999}]"},
         {{"{}", "-v"}, {"my program"}, "[my program][-v]"},
-        {{"echo", "{3}"}, {"a", "b"}, "!{3}: a command gets 2 inputs here"},
-        {{"echo", "{-2}"}, {"a"}, "!{-2}: a command gets 1 input here"},
+        {{"echo", "{3}"}, {"a", "b"}, "!{3} is out of range: each command gets only 2 inputs"},
+        {{"echo", "{-2}"}, {"a"}, "!{-2} is out of range: each command gets only 1 input"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char told[TEXT_MAX];
@@ -166,7 +166,7 @@ Test (commands_template, places_that_no_quoting_makes_safe_are_refused)
         {"echo `ls {}`", "`...`"},
         {"echo \"`ls {}`\"", "`...`"},
         {"echo ${x:-{}}", "${...}"},
-        {"echo ${1}", "behind a $"},
+        {"echo ${1}", "follows a $"},
         {"echo \\{}", "backslash"},
         {"echo x # {}", "comment"},
         {"cat <<E\n{}\nE", "<<"},

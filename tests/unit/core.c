@@ -532,7 +532,7 @@ Test (core, a_peer_that_left_is_not_the_reason_why_subtasks_wait)
     hear (&rig, from (11, PXI_LEAVE));
     submit_with_surplus (&rig, 2);
     pxi_core_why (rig.core, rig.now_ns, why, sizeof why);
-    cr_assert_str_eq (why, "2 subtasks wait: no other peer is known");
+    cr_assert_str_eq (why, "subtasks waiting: 2, because no other peer is known");
     rig_free (&rig);
 }
 

@@ -113,6 +113,7 @@ static uint64_t read_from (struct rig *rig, uint64_t reader, const px_data *data
 {
     pxi_message question = from (reader, PXI_DATA);
     question.word = PXI_DATA_READ;
+    question.sequence = 1;
     question.data = *data;
     hear (rig, question);
     cr_assert_not_null (sent (rig, PXI_DATA));

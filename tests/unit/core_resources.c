@@ -296,7 +296,7 @@ Test (core_resources, the_reason_begins_with_what_a_subtask_waits_for)
     beside (&rig, (pxi_host_use){.gpus = 3, .busy_gpus = 3});
     hand (&rig, ONE_GPU);
     pxi_core_why (rig.core, rig.now_ns, why, sizeof why);
-    cr_assert_str_eq (why, "waits for 1 CPU and 1 GPU to be free");
+    cr_assert_str_eq (why, "a subtask waits for 1 CPU and 1 GPU to be free");
     rig_free (&rig);
 }
 

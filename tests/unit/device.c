@@ -215,7 +215,7 @@ Test (device, a_kernel_that_crashes_or_fails_is_no_quarantine)
     struct device_rig crashes = fake ("dies"), fails = fake ("fails and ends");
     for (int i = 0; i < 2 * PXI_DEVICE_FAILURES_MAX; i++) {
         begin (&crashes, 0);
-        expect_end (&crashes, PX_ECRASH, "signal 9, in kernel f");
+        expect_end (&crashes, PX_ECRASH, "signal 9, in kernel 'f'");
         pid_t pid = pxi_device_pid (fails.client);
         begin (&fails, 0);
         expect_end (&fails, PX_EFAILED, "the device is broken");
@@ -237,12 +237,12 @@ Test (device, a_crash_is_not_blamed_on_a_kernel_beside_it)
     begin_kernel (&rig, &bad, 0);
     begin (&rig, 0);
     cr_assert_eq (kill (pxi_device_pid (rig.client), SIGCONT), 0);
-    expect_end (&rig, PX_ELOST, "perhaps because of another chunk");
-    expect_end (&rig, PX_ELOST, "perhaps because of another chunk");
+    expect_end (&rig, PX_ELOST, "perhaps because another subtask crashed it");
+    expect_end (&rig, PX_ELOST, "perhaps because another subtask crashed it");
     for (int i = 0; i < PXI_DEVICE_FAILURES_MAX; i++) {
         begin_kernel (&rig, &bad, 0);
         begin (&rig, 0);
-        expect_end (&rig, PX_ECRASH, "in kernel bad");
+        expect_end (&rig, PX_ECRASH, "in kernel 'bad'");
         expect_end (&rig, PX_OK, "");
     }
     finish (&rig);
@@ -287,7 +287,7 @@ Test (device, a_helper_that_dies_at_once_is_a_quarantine)
 Test (device, nonsense_is_a_quarantine)
 {
     struct device_rig rig = fake ("nonsense");
-    expect_quarantine (&rig, "nonsense");
+    expect_quarantine (&rig, "sent a malformed message");
     finish (&rig);
 }
 
@@ -295,7 +295,7 @@ Test (device, the_end_of_a_chunk_that_is_not_there_is_nonsense)
 {
     struct device_rig rig = fake ("another's chunk");
     begin (&rig, 0);
-    expect_end (&rig, PX_ECRASH, "nonsense");
+    expect_end (&rig, PX_ECRASH, "sent a malformed message");
     finish (&rig);
 }
 
@@ -312,7 +312,7 @@ Test (device, a_chunk_has_a_time_limit_and_others_do_not_pay_for_it)
     cr_assert_eq (pxi_device_client_state (rig.client), PXI_DEVICE_READY);
     rig.now_ns += 1;
     pxi_device_step (rig.client, rig.now_ns);
-    expect_end (&rig, PX_ETIMEOUT, "a chunk took longer than 5000 ms");
+    expect_end (&rig, PX_ETIMEOUT, "on a chunk took longer than 5000 ms");
     pxi_device_completion completion = device_rig_wait (&rig);
     cr_assert_eq (completion.err, PX_ELOST);
     cr_assert_eq (completion.slot, second);
@@ -414,7 +414,8 @@ Test (device, a_search_has_a_time_limit)
     pxi_device_finder_step (&finder, 2 * SECOND);
     cr_assert (finder.done);
     cr_assert_eq (finder.n_devices, 0);
-    cr_assert_str_eq (finder.reason, "the search for devices took too long");
+    cr_assert_str_eq (finder.reason,
+                      "the search for OpenCL devices took too long: check the drivers with clinfo");
 }
 
 /* ---- packets and memory ------------------------------------------------------------------------- */

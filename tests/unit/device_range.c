@@ -141,7 +141,7 @@ Test (range, definitions_that_are_not_valid_say_why)
         other.n_args = 1;
         why[0] = '\0';
         cr_assert_not (pxi_range_def_is_valid (&other, why), "%zu", i);
-        cr_assert_not_null (strstr (why, "argument 1 of the range task f"), "%s", why);
+        cr_assert_not_null (strstr (why, "argument 1 of the range task 'f'"), "%s", why);
     }
     px_range_def without = def;
     without.run = NULL;

@@ -237,7 +237,9 @@ Test (fork, a_join_out_of_order_or_a_missing_one_is_an_error)
 {
     struct rig *rig = rig_new (2, 65536);
     expect_failure (rig, MISUSE, 0, PX_ESTATE, NULL);
-    expect_failure (rig, MISUSE, 1, PX_ESTATE, "a PX_FORK () has no PX_JOIN ()");
+    expect_failure (
+        rig, MISUSE, 1, PX_ESTATE,
+        "a PX_FORK () has no PX_JOIN (): join every forked subtask before the task returns");
     rig_free (rig);
 }
 

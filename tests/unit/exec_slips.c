@@ -79,7 +79,7 @@ Test (exec, a_slip_in_a_task_is_told_by_its_chain)
         const char *message; /* begins so */
         bool by_stranger;
     } rows[] = {
-        {MINUS, PX_EFAILED, "the task returned -1, which is no px_err: return ", false},
+        {MINUS, PX_EFAILED, "the task returned -1, which is not a px_err: return ", false},
         {MINUS_WITH_REASON, PX_EFAILED, "no such file", false},
         {HANDS_ON, PX_ENOTASK, "no such task in the module", true},
         {HAS_WORDS, PX_EFAILED, "cannot begin: no such task", true},

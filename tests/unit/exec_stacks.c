@@ -200,7 +200,7 @@ static unsigned recurse (uint32_t task, struct recursion how)
     if (notice.finished.outcome.code != PX_OK) {
         cr_assert_eq (pxi_chain_decode (notice.finished.outcome.chain, &chain), PX_OK);
         const char *message = chain.failures[chain.n_failures - 1].message;
-        cr_assert (strstr (message, "have used 32 MiB"), "%s", message);
+        cr_assert (strstr (message, "memory limit of 32 MiB"), "%s", message);
         held_mib = (unsigned)atoi (strstr (message, "hold ") + strlen ("hold "));
         pxi_chain_fini (&chain);
     }

@@ -36,7 +36,7 @@ int __wrap_close (int fd)
 static void begin (void)
 {
     cr_assert_not_null (mkdtemp (folder));
-    cr_assert_eq (pxi_cache_open (&cache, folder, why), PX_OK);
+    cr_assert_eq (pxi_cache_open_in (&cache, folder, PXI_CACHE_PROGRAMS, why), PX_OK);
     pxi_digest_bytes ("new", 3, &digest);
     snprintf (old, sizeof old, "%s/old", folder);
     snprintf (path, sizeof path, "%s/new", folder);

@@ -84,7 +84,8 @@ Test (module, each_mistake_has_its_own_error_and_sentence)
          "is not a peerexec module: build it with PX_MODULE (...)"},
         {FILE_OF ("borrowed"), PX_ENOMODULE, "is not a peerexec module"},
         {FILE_OF ("missing_symbol"), PX_ENOMODULE, "nobody_has_this"},
-        {FILE_OF ("other_abi"), PX_EABI, "for interface 2 of peerexec, this is interface 1"},
+        {FILE_OF ("other_abi"), PX_EABI,
+         "for ABI version 2 of peerexec, but this release has version 1"},
         {FILE_OF ("old_table"), PX_EABI, "build it again"},
         {FILE_OF ("no_tasks"), PX_ENOTASK, "module 'empty' has no tasks"},
         {FILE_OF ("duplicate_tasks"), PX_EDUPLICATE, "registers the task 'one' twice"},
@@ -97,15 +98,17 @@ Test (module, each_mistake_has_its_own_error_and_sentence)
         {FILE_OF ("range_no_run"), PX_EINVAL, "needs an implementation in C"},
         {FILE_OF ("range_null"), PX_EINVAL, "needs an implementation in C"},
         {FILE_OF ("range_argument"), PX_EINVAL,
-         "argument 2 of the range task one is a value of more than 64 bytes"},
-        {FILE_OF ("range_stranger"), PX_EINVAL, "the range task 'three' is no task of module"},
+         "argument 2 of the range task 'one' is a value of more than 64 bytes"},
+        {FILE_OF ("range_stranger"), PX_EINVAL, "the range task 'three' is not a task of module"},
         {FILE_OF ("range_twice"), PX_EDUPLICATE, "registers the range task 'one' twice"},
-        {FILE_OF ("cost_stranger"), PX_EINVAL, "what costs 'three' is no task of module"},
-        {FILE_OF ("cost_twice"), PX_EDUPLICATE, "tells twice what 'two' costs"},
-        {FILE_OF ("catch_stranger"), PX_EINVAL, "a function that is no task of it"},
-        {FILE_OF ("reuse_stranger"), PX_EINVAL, "the shared task 'three' is no task of module"},
+        {FILE_OF ("cost_stranger"), PX_EINVAL,
+         "PX_COST () names 'three', which is not a task of module"},
+        {FILE_OF ("cost_twice"), PX_EDUPLICATE, "more than one PX_COST () for 'two'"},
+        {FILE_OF ("catch_stranger"), PX_EINVAL, "a function that is not one of its tasks"},
+        {FILE_OF ("reuse_stranger"), PX_EINVAL,
+         "the memoized task 'three' is not a task of module"},
         {FILE_OF ("reuse_version"), PX_EINVAL,
-         "the version of the shared task 'two' has more than 31 bytes"},
+         "the version of the memoized task 'two' has more than 31 bytes"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         pxi_module *module = NULL;
@@ -164,8 +167,9 @@ Test (module, a_file_of_which_the_end_is_missing_is_refused)
     for (off_t size = 0; size < status.st_size; size += size < 4096 ? 61 : 1021) {
         copy_part (path, (size_t)size);
         cr_assert_eq (pxi_module_load (path, &module, why), PX_ENOMODULE, "%ld bytes", (long)size);
-        cr_assert (strstr (why, size < 64 ? "is not a shared object" : "the end is missing"),
-                   "%ld bytes: %s", (long)size, why);
+        cr_assert (
+            strstr (why, size < 64 ? "is not a shared object" : "is a truncated shared object"),
+            "%ld bytes: %s", (long)size, why);
     }
     copy_part (path, (size_t)status.st_size - 1);
     cr_assert_eq (pxi_module_load (path, &module, why), PX_ENOMODULE);

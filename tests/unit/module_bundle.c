@@ -220,11 +220,11 @@ Test (bundle, is_not_made_of_what_cannot_travel)
          PX_EINVAL,
          "data and folder/data cannot be shipped together"},
         {NULL, {"folder/good.so"}, PX_EINVAL, "both are named 'good.so'"},
-        {NULL, {"huge"}, PX_ETOOBIG, "have 3073 MiB, and at most 100 can be shipped"},
+        {NULL, {"huge"}, PX_ETOOBIG, "total 3073 MiB, but at most 100 MiB can be shipped"},
         {"data",
          {NULL},
          PX_EINVAL,
-         "data cannot be the program: it is neither a program nor a module"},
+         "data cannot be used as the program: it is neither a program nor a module"},
         {GOOD, {NULL}, PX_EINVAL, "are built for the same CPU architecture"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -156,15 +156,15 @@ Test (told, a_damaged_table_is_refused)
         {TEXT ("name"), "is damaged"},
         {TEXT ("name\0001.0"), "is damaged"},
         {"name\0001.0\0task", 13, "is damaged"}, /* without the last NUL */
-        {TEXT ("bad.name\0001.0\0task"), "its name is not valid"},
-        {TEXT ("\0001.0\0task"), "its name is not valid"},
-        {TEXT ("name\0\33[2J\0task"), "its version is not valid"},
-        {TEXT ("name\0a version that has 32 characters\0task"), "its version is not valid"},
+        {TEXT ("bad.name\0001.0\0task"), "module's name is not valid"},
+        {TEXT ("\0001.0\0task"), "module's name is not valid"},
+        {TEXT ("name\0\33[2J\0task"), "module's version is not valid"},
+        {TEXT ("name\0a version that has 32 characters\0task"), "module's version is not valid"},
         {TEXT ("name\0001.0\0"), "is damaged"},
         {TEXT ("name\0001.0\0a task"), "the name of a task is not valid"},
         {TEXT ("name\0001.0\0a_name_of_thirty_two_letters_abc"), "the name of a task is not valid"},
-        {TEXT ("name\0001.0\0one\0one"), "not in the order of their names"},
-        {TEXT ("name\0001.0\0two\0one"), "not in the order of their names"},
+        {TEXT ("name\0001.0\0one\0one"), "not sorted by name"},
+        {TEXT ("name\0001.0\0two\0one"), "not sorted by name"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         char why[PX_WHY_SIZE] = "";

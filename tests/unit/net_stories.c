@@ -81,7 +81,7 @@ static void ends_open (struct ends *ends)
     ends->kept = (pxi_kept){0};
     ends->last_name = 0;
     pxi_bulk_init (&ends->bulk, &ends->last_name);
-    pxi_assembly_init (&ends->assembly, 300, &ends->kept);
+    pxi_assembly_init (&ends->assembly, 300, &ends->kept, NULL);
 }
 
 static void ends_close (struct ends *ends)

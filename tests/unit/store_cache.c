@@ -19,7 +19,7 @@ static void begin (void)
 {
     char why[PX_WHY_SIZE] = "";
     cr_assert_not_null (mkdtemp (directory));
-    cr_assert_eq (pxi_cache_open (&cache, directory, why), PX_OK, "%s", why);
+    cr_assert_eq (pxi_cache_open_in (&cache, directory, PXI_CACHE_PROGRAMS, why), PX_OK, "%s", why);
 }
 
 static void end (void)
@@ -59,15 +59,6 @@ static pxi_digest put (const char *text, char path[PATH_MAX])
     return digest;
 }
 
-/* The file has no more blocks than before. */
-static void enlarge (const char *path, time_t used_s)
-{
-    const struct timespec used[2] = {{.tv_sec = used_s}, {.tv_sec = used_s}};
-    cr_assert_eq (chmod (path, 0700), 0);
-    cr_assert_eq (truncate (path, (off_t)(PXI_CACHE_BYTES / 10 * 6)), 0);
-    cr_assert_eq (utimensat (AT_FDCWD, path, used, 0), 0);
-}
-
 Test (cache, finds_a_program_that_is_whole)
 {
     char path[PATH_MAX], found[PATH_MAX];
@@ -81,47 +72,6 @@ Test (cache, finds_a_program_that_is_whole)
     cr_assert_eq (truncate (path, 3), 0);
     cr_expect_not (pxi_cache_find (&cache, key, found, &found_digest));
     cr_expect_neq (access (path, F_OK), 0, "what is left of a program is removed");
-}
-
-Test (cache, removes_the_longest_unused_program)
-{
-    char first[PATH_MAX], second[PATH_MAX], third[PATH_MAX];
-    put ("first", first);
-    put ("second", second);
-    enlarge (first, 2000);
-    enlarge (second, 1000);
-    put ("third", third);
-    cr_expect_eq (unlink (first), 0);
-    cr_expect_neq (unlink (second), 0);
-    cr_expect_eq (unlink (third), 0);
-}
-
-/* Made by module/files.c for what came with the program. */
-static int open_files_of (const char *path, char folder[PATH_MAX])
-{
-    snprintf (folder, PATH_MAX, "%.*s.files", PATH_MAX - 10, path);
-    cr_assert_eq (mkdir (folder, 0700), 0);
-    int fd = open (folder, O_RDONLY | O_DIRECTORY);
-    cr_assert_eq (flock (fd, LOCK_SH), 0);
-    return fd;
-}
-
-Test (cache, keeps_a_program_whose_files_are_used)
-{
-    char first[PATH_MAX], second[PATH_MAX], third[PATH_MAX], used[PATH_MAX], unused[PATH_MAX];
-    put ("first", first);
-    put ("second", second);
-    enlarge (first, 1000);
-    enlarge (second, 2000);
-    int fd = open_files_of (first, used);
-    close (open_files_of (second, unused));
-    put ("third", third);
-    cr_expect_eq (unlink (first), 0);
-    cr_expect_neq (unlink (second), 0);
-    cr_expect_eq (unlink (third), 0);
-    cr_expect_eq (rmdir (used), 0);
-    cr_expect_neq (rmdir (unused), 0);
-    close (fd);
 }
 
 Test (coming, is_whole_when_all_parts_are_there_whatever_their_order)
@@ -153,7 +103,7 @@ Test (coming, is_got_by_one_process_and_seen_by_the_others)
     cr_expect_eq (pxi_coming_new (&cache, 7, false, &second, &others_bytes, why), PX_EAGAIN);
     cr_expect_eq (others_bytes, 3);
     second = coming_new (7, true);
-    pxi_coming_sweep (&cache);
+    pxi_cache_sweep (&cache, PXI_EVICT_OLD);
     pxi_coming_drop (&first);
     first = coming_new (7, false);
     pxi_coming_drop (&first);
@@ -168,16 +118,17 @@ Test (coming, leaves_nothing_of_a_process_that_has_died)
     snprintf (path, sizeof path, "%.*s/.begun-0000000000000007", PATH_MAX - 40, cache.folder);
     int fd = open (path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
     cr_assert (fd >= 0 && close (fd) == 0);
-    pxi_coming_sweep (&cache);
+    pxi_cache_sweep (&cache, PXI_EVICT_OLD);
     cr_expect_neq (access (path, F_OK), 0);
 }
 
 Test (coming, is_no_larger_than_the_cache)
 {
     char why[PX_WHY_SIZE];
-    cr_expect_eq (pxi_coming_fits (PXI_CACHE_BYTES, why), PX_OK);
-    cr_expect_eq (pxi_coming_fits (PXI_CACHE_BYTES + 1, why), PX_ETOOBIG);
-    cr_expect_str_eq (why, "the program has 1025 MiB: at most 1024 MiB can be shipped");
+    cr_expect_eq (pxi_coming_fits (PXI_PROGRAM_BYTES_MAX, why), PX_OK);
+    cr_expect_eq (pxi_coming_fits (PXI_PROGRAM_BYTES_MAX + 1, why), PX_ETOOBIG);
+    cr_expect_str_eq (why, "the program is too large: it has 1025 MiB, and at most 1024 MiB can be "
+                           "shipped; strip it, or move its data to files");
 }
 
 Test (cache, a_relative_folder_is_kept_with_its_whole_path)
@@ -185,7 +136,8 @@ Test (cache, a_relative_folder_is_kept_with_its_whole_path)
     char why[PX_WHY_SIZE] = "", whole[PATH_MAX];
     pxi_cache relative;
     cr_assert_eq (chdir (directory), 0);
-    cr_assert_eq (pxi_cache_open (&relative, "journal", why), PX_OK, "%s", why);
+    cr_assert_eq (pxi_cache_open_in (&relative, "journal", PXI_CACHE_JOURNALED, why), PX_OK, "%s",
+                  why);
     snprintf (whole, sizeof whole, "%s/journal/programs", directory);
     cr_expect_str_eq (relative.folder, whole);
     cr_expect_eq (rmdir (whole), 0);

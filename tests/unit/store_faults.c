@@ -257,7 +257,7 @@ static int deliver_file (int version)
     int fd = -1;
     const void *bytes = pxi_bytes_data (values[version]);
     pxi_digest_bytes (bytes, VALUE_SIZE, &digest);
-    return pxi_cache_open (&stock, top, why) == PX_OK &&
+    return pxi_cache_open_in (&stock, top, PXI_CACHE_PROGRAMS, why) == PX_OK &&
                    pxi_coming_new (&stock, pxi_digest_key (&digest), false, &coming, &others_bytes,
                                    why) == PX_OK &&
                    pxi_coming_reserve (coming, VALUE_SIZE, why) == PX_OK &&

@@ -473,7 +473,7 @@ Test (journal, says_that_its_end_was_torn)
     cr_assert_eq (truncate (only_path, find_file () - 100), 0);
     journal = open_with (NULL);
     cr_expect (has_some (all_of (journal)), "%s", all_of (journal));
-    cr_expect (strstr (heard (), "cut off"), "%s", said);
+    cr_expect (strstr (heard (), "discarded an incomplete record"), "%s", said);
     shut (&journal);
     journal = open_with (NULL);
     cr_expect_str_eq (heard (), "");
@@ -498,7 +498,7 @@ Test (journal, says_what_damage_in_the_middle_costs)
         cr_expect_eq (strstr (all_of (journal), "result 1.3") != NULL, has_root, "%s",
                       all_of (journal));
         cr_expect (strstr (heard (), "are damaged"), "%s", said);
-        cr_expect_eq (strstr (said, "lost here") != NULL, !has_root, "%s", said);
+        cr_expect_eq (strstr (said, "this peer has lost") != NULL, !has_root, "%s", said);
         shut (&journal);
         each_file (remove_file);
     }
@@ -542,7 +542,7 @@ Test (journal, goes_on_without_a_full_disk)
     room = 100;
     add (journal, PXI_ENTRY_RESULT, 1, 1, 1000);
     cr_expect_not (pxi_journal_sync (journal));
-    cr_expect (strstr (heard (), "No space left") && strstr (said, "jobs go on"), "%s", said);
+    cr_expect (strstr (heard (), "No space left") && strstr (said, "jobs continue"), "%s", said);
     size_t length = strlen (said);
     add (journal, PXI_ENTRY_RESULT, 1, 2, 1000);
     cr_expect_not (pxi_journal_sync (journal));

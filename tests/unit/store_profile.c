@@ -102,27 +102,29 @@ static const struct {
 } corruptions[] = {
     {"profile = 1", "profile = 2", "line 1: profile"},
     {"date = ", "daet = ", "line 2: daet: no such key"},
-    {"module = \"uts\"", "module = \"uts", "line 3: module: a quote has no end"},
-    {"digest = \"0", "digest = \"x", "line 4: digest: want 64"},
+    {"module = \"uts\"", "module = \"uts", "line 3: module: a quote is not closed"},
+    {"digest = \"0", "digest = \"x", "line 4: digest: expected 64"},
     {"task = \"uts.tree\"\n", "task = \"\"\n", "line 5: task: is empty"},
     {"task = \"uts.tree\"\n", "", "line 1: the file: 'task' is missing"},
     {"runs = 11", "runs = 11\nruns = 12", "line 8: runs: given twice"},
-    {"cluster\n", "clutser\n", "line 8: clutser: want key = value, or cluster"},
-    {"    link = lan", "    link = near", "line 10: link: want none"},
-    {"    link = lan", "  link = lan", "line 10: link: keys of a section"},
-    {"    link = lan", "link = lan", "line 10: link: keys of a section"},
-    {"    slots-here = 2", "    slots-here = -2", "line 9: slots-here: want a whole number from 1"},
-    {"    slots-here = 2", "    slots-here = 2 peers", "line 9: slots-here: want a whole number"},
+    {"cluster\n", "clutser\n", "line 8: clutser: expected key = value, or a section name: cluster"},
+    {"    link = lan", "    link = near", "line 10: link: expected none"},
+    {"    link = lan", "  link = lan", "line 10: link: the keys of a section"},
+    {"    link = lan", "link = lan", "line 10: link: the keys of a section"},
+    {"    slots-here = 2", "    slots-here = -2",
+     "line 9: slots-here: expected a whole number from 1"},
+    {"    slots-here = 2", "    slots-here = 2 peers",
+     "line 9: slots-here: expected a whole number"},
     {"    number = 12", "    number = 70000",
-     "line 25: number: want a whole number from 0 to 65535"},
+     "line 25: number: expected a whole number from 0 to 65535"},
     {"    number = 12  #", "    #", "line 23: point: 'number' is missing"},
-    {"uts.roots", "uts.children", "uts.children: this branch point is given twice"},
-    {"number = 70000", "number = 0", "number: want a whole number from 1"},
-    {"uts.leaves.grain", "uts.roots", "uts.roots: this branch point is given twice"},
+    {"uts.roots", "uts.children", "uts.children: this loop (branch point) is given twice"},
+    {"number = 70000", "number = 0", "number: expected a whole number from 1"},
+    {"uts.leaves.grain", "uts.roots", "uts.roots: this loop (branch point) is given twice"},
     {"grain\n    name", "grian\n    name",
-     "grian: want key = value, or cluster, class, point, grain"},
-    {"percent = 12.5", "percent = nan", "percent: want a number"},
-    {"gain\n", "gain\n    what\n", "what: want key = value"},
+     "grian: expected key = value, or a section name: cluster, class, point, grain"},
+    {"percent = 12.5", "percent = nan", "percent: expected a number"},
+    {"gain\n", "gain\n    what\n", "what: expected key = value"},
     {"gain\n", "cluster\n    slots-here = 2\n    link = lan\ngain\n", "cluster: given twice"},
 };
 
@@ -219,8 +221,9 @@ Test (profile, fingerprint_tells_speeds_and_devices_apart)
     char text[PX_WHY_SIZE];
     pxi_fingerprint_make (1, others, 5, &fingerprint);
     pxi_fingerprint_text (&fingerprint, text, sizeof text);
-    cr_assert_str_eq (text, "1 slots here, 3 peers of 2 slots, 1 peer of 2 slots at 25 % of the "
-                            "speed here, 1 peer of 2 slots and devices, in a local network");
+    cr_assert_str_eq (text,
+                      "1 local slot, 3 peers of 2 slots, 1 peer of 2 slots at 25 % of the "
+                      "local speed, 1 peer of 2 slots and OpenCL devices, in a local network");
     cr_assert_eq (fingerprint.classes[0].speed_percent, 120);
     others[1].speed_percent = 70; /* noise */
     pxi_fingerprint later;
@@ -366,7 +369,7 @@ Test (profile, of_a_directory_the_best_is_taken_and_the_others_are_named)
     cr_assert (found && found_profile.points[0].number == 12);
     cr_assert_eq (n_said, 2);
     cr_assert (said_level[0] == PX_LOG_NOTICE &&
-               strstr (said[0], "b.zpl: ignored: it is of another cluster"));
+               strstr (said[0], "b.zpl: ignored: it was tuned for another cluster"));
     cr_assert (said_level[1] == PX_LOG_INFO && strstr (said[1], "c.zpl: in force"));
 
     snprintf (path, sizeof path, "%s/d.zpl", directory);

@@ -276,7 +276,8 @@ Test (results, in_damaged_files_are_computed_again)
     cr_expect_str_eq (find (results, 1), "");
     keep (results, 1, "one", 10);
     close_it (&results);
-    cr_expect_not_null (strstr (answers.line, "damaged, or of another kind"), "%s", answers.line);
+    cr_expect_not_null (strstr (answers.line, "damaged, or not the expected kind of file"), "%s",
+                        answers.line);
     results = open_with (1 << 20, NULL);
     cr_expect_str_eq (find (results, 1), "one");
     close_it (&results);
@@ -347,11 +348,11 @@ Test (results, are_kept_only_in_a_folder_of_the_user)
     cr_assert_eq (mkdir (folder, 0700), 0);
     write_file ("file", "", 0);
     snprintf (file, sizeof file, "%s/file", folder);
-    expect_refused (file, "it is no directory");
+    expect_refused (file, "it is not a directory");
     snprintf (file, sizeof file, "%s/file/below", folder);
     expect_refused (file, "Not a directory");
     cr_assert_eq (chmod (folder, 0777), 0);
-    expect_refused (folder, "other users can write to it (chmod go-w)");
+    expect_refused (folder, "other users can write to it: run chmod go-w on it");
     expect_refused ("", "No such file");
     if (geteuid () == 0 && chown (folder, 12345, 0) == 0)
         expect_refused (folder, "it belongs to another user");

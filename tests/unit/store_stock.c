@@ -38,12 +38,12 @@ static void begin (void)
     char why[PX_WHY_SIZE] = "";
     cr_assert (geteuid () != 0 || seteuid (NOBODY) == 0);
     cr_assert_not_null (mkdtemp (directory));
-    cr_assert_eq (pxi_cache_open_folder (&stock, directory, "files", why), PX_OK, "%s", why);
+    cr_assert_eq (pxi_cache_open_in (&stock, directory, PXI_CACHE_FILES, why), PX_OK, "%s", why);
 }
 
 static void end (void)
 {
-    pxi_stock_sweep (&stock, true);
+    pxi_cache_sweep (&stock, PXI_EVICT_ALL);
     cr_expect_eq (rmdir (stock.folder), 0, "a file is left");
     rmdir (directory);
 }
@@ -94,12 +94,14 @@ Test (stock, has_a_file_as_long_as_somebody_uses_it)
     expect_text (path, "a large file");
     close (fd);
     for (int i = 0; i < 3; i++)
-        cr_assert (pxi_stock_sweep (&stock, true), "it is used");
+        cr_assert (pxi_cache_sweep (&stock, PXI_EVICT_ALL), "it is used");
     close (second);
-    cr_assert (pxi_stock_sweep (&stock, false), "it was used since the last sweep");
+    cr_assert (pxi_cache_sweep (&stock, PXI_EVICT_OLD), "it was used since the last sweep");
     cr_assert (stat (path, &status) == 0 && (status.st_mode & 0777) == 0444,
                "tasks cannot write to it");
-    cr_assert_not (pxi_stock_sweep (&stock, false));
+    const struct timespec idle[2] = {{.tv_sec = status.st_atime - 60}, {.tv_nsec = UTIME_OMIT}};
+    cr_assert_eq (utimensat (AT_FDCWD, path, idle, 0), 0);
+    cr_assert_not (pxi_cache_sweep (&stock, PXI_EVICT_OLD));
     cr_assert_eq (pxi_stock_find (&stock, &digest, 12, found), -1);
 }
 
@@ -110,7 +112,7 @@ Test (stock, removes_a_file_that_a_dead_process_had_ended)
     snprintf (path, sizeof path, "%.*s/.begun-0000000000000007", PATH_MAX - 40, stock.folder);
     int fd = open (path, O_CREAT | O_WRONLY | O_CLOEXEC, 0444);
     cr_assert (fd >= 0 && close (fd) == 0);
-    cr_assert_not (pxi_stock_sweep (&stock, false));
+    cr_assert_not (pxi_cache_sweep (&stock, PXI_EVICT_OLD));
     cr_assert_neq (access (path, F_OK), 0);
 }
 
@@ -122,7 +124,7 @@ Test (stock, does_not_keep_another_file_than_was_asked_for)
     pxi_digest_bytes ("this", 4, &digest);
     cr_assert_eq (keep ("that", &digest, &fd, path), PX_EMALFORMED);
     cr_assert_eq (fd, -1);
-    cr_assert_not (pxi_stock_sweep (&stock, false));
+    cr_assert_not (pxi_cache_sweep (&stock, PXI_EVICT_OLD));
 }
 
 Test (stock, says_at_once_that_there_is_no_room)
@@ -132,7 +134,7 @@ Test (stock, says_at_once_that_there_is_no_room)
     pxi_coming *coming = NULL;
     cr_assert_eq (pxi_coming_new (&stock, 1, false, &coming, &others_bytes, why), PX_OK, "%s", why);
     cr_assert_eq (pxi_coming_reserve (coming, UINT64_C (1) << 60, why), PX_ESYSTEM);
-    cr_assert_not_null (strstr (why, "cannot keep a file in "), "%s", why);
+    cr_assert_not_null (strstr (why, "cannot store a file in "), "%s", why);
     pxi_coming_drop (&coming);
 }
 

@@ -48,7 +48,7 @@ HOST_ALLOWED = {
     ('api', 'start.c.o'): {'exit'},
     ('api', 'try.c.o'): {'getenv', 'setenv', 'signal', 'printf', 'puts', 'putchar'},  # a part of px_main ()
     # Where the user's files are, and only if the application names a cluster, or takes programs of other peers.
-    ('store', 'cluster.c.o'): {'getenv'}, ('store', 'cache.c.o'): {'getenv'},
+    ('store', 'cluster.c.o'): {'getenv'}, ('store', 'locator.c.o'): {'getenv'}, ('store', 'budget.c.o'): {'getenv'},
     ('store', 'profile_files.c.o'): {'getenv'},  # only if the application asks for the user's profiles
     ('api', 'tuning_channel.c.o'): {'secure_getenv'},  # whether peer-tune has started this process
     ('agent', 'monitor_sampler.c.o'): {'secure_getenv'},  # whether peer-bench has
@@ -390,6 +390,7 @@ def files_open_with_what_they_decide(project):
 WALL_CLOCK = re.compile(r'\b(CLOCK_REALTIME|pxi_clock_unix_ns|gettimeofday|timespec_get|localtime|gmtime)\b'
                         r'|\btime \((NULL|0|&)')
 WALL_CLOCK_ALLOWED = {'src/store/rendezvous.c',  # the age of files that other hosts have written
+                      'src/store/budget.c', 'src/store/eviction.c',  # the age of cached files
                       'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
                       'src/agent/description.c', 'src/wire/description.c',  # dates that monitors show
                       'src/api/tuning/self.c',  # the date of a profile

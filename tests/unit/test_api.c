@@ -412,7 +412,7 @@ Test (versions, that_differ_are_told_to_who_joins_and_to_who_asks, .timeout = 30
     begin_newer (&other);
     const char *address = pxi_transport_endpoint (other.transport);
     snprintf (begin, sizeof begin,
-              "%s: speaks version 2 of the protocol, this peer speaks version 1: ", address);
+              "%s: that peer uses protocol version 2, but this peer uses version 1: ", address);
     const char *join[] = {address, NULL, NULL};
     px_peer_options options = PX_PEER_OPTIONS_INIT;
     options.join = join;
@@ -420,7 +420,7 @@ Test (versions, that_differ_are_told_to_who_joins_and_to_who_asks, .timeout = 30
     cr_assert_eq (px_peer_open (&options, &peer, why), PX_EVERSION, "%s", why);
     cr_assert_eq (strncmp (why, begin, strlen (begin)), 0, "%s", why);
     cr_assert_eq (pxi_status_ask (address, NULL, SECOND, &json, why), PX_EVERSION);
-    cr_assert_not_null (strstr (why, "speaks version 2"), "%s", why);
+    cr_assert_not_null (strstr (why, "uses protocol version 2"), "%s", why);
     options.join = NULL;
     cr_assert_eq (px_peer_open (&options, &good, why), PX_OK);
     join[1] = px_peer_address (good);
@@ -523,9 +523,8 @@ Test (status, says_who_does_not_answer)
     char why[PX_WHY_SIZE], *json = NULL;
     cr_assert_eq (pxi_status_ask ("tcp://127.0.0.1:1", NULL, SECOND / 5, &json, why), PX_ENOPEER);
     cr_assert_str_eq (
-        why,
-        "tcp://127.0.0.1:1: no answer in 0.2 s: not a peer, or not admitted; check that a peer "
-        "runs there, without a key: one with a key needs --key here, too");
+        why, "tcp://127.0.0.1:1: no answer in 0.2 s: check that a "
+             "peer runs at that address; if that peer has a key, give the same one with --key");
     cr_assert_eq (pxi_status_ask ("nonsense", NULL, SECOND / 5, &json, why), PX_EADDRESS);
     cr_assert_null (json);
     TEST_NO_LEAKS ();

@@ -159,7 +159,7 @@ Test (key, a_new_one_is_its_owners_and_is_not_overwritten)
         cr_expect (again.exposed, "mode %o", (unsigned)others_may[i]);
     }
     cr_expect_eq (pxi_key_make ("/nowhere/key", why), PX_ESYSTEM);
-    cr_expect (strstr (why, "/nowhere/key: cannot be made: No such file"), "%s", why);
+    cr_expect (strstr (why, "/nowhere/key: cannot be created: No such file"), "%s", why);
     TEST_NO_LEAKS ();
 }
 
@@ -201,24 +201,25 @@ Test (key, a_bad_file_is_refused_and_what_is_wrong_is_said)
         {"\xef\xbb\xbf"
          "curve\r    public-key = \"" PUBLIC "\"\r    secret-key = \"" SECRET "\"\r",
          NULL},
-        {"", "is empty: not a CURVE certificate"},
-        {"\n\n\n", "not a CURVE certificate"},
-        {"curve", "not a CURVE certificate"},
-        {"curve\n    public-key", "not a CURVE certificate"},
-        {"curve\n    public-key = \"", "not a CURVE certificate"},
+        {"", "is empty: not a key file (a CURVE certificate)"},
+        {"\n\n\n", "not a key file (a CURVE certificate)"},
+        {"curve", "not a key file (a CURVE certificate)"},
+        {"curve\n    public-key", "not a key file (a CURVE certificate)"},
+        {"curve\n    public-key = \"", "not a key file (a CURVE certificate)"},
         {"curves\n    public-key = \"" PUBLIC "\"\n    secret-key = \"" SECRET "\"\n",
-         "not a CURVE certificate"},
-        {"public-key = \"" PUBLIC "\"\nsecret-key = \"" SECRET "\"\n", "not a CURVE certificate"},
+         "not a key file (a CURVE certificate)"},
+        {"public-key = \"" PUBLIC "\"\nsecret-key = \"" SECRET "\"\n",
+         "not a key file (a CURVE certificate)"},
         {"curve\n    public-key = \"short\"\n    secret-key = \"" SECRET "\"\n",
-         "not a CURVE certificate"},
+         "not a key file (a CURVE certificate)"},
         {"curve\n    public-key = \"" PUBLIC "x\"\n    secret-key = \"" SECRET "\"\n",
-         "not a CURVE certificate"},
+         "not a key file (a CURVE certificate)"},
         {"curve\n    public-key = \"" PUBLIC "\"\n", "the secret half of the key is missing"},
         {"curve\n    public-key = \"" PUBLIC "\"\nother\n    secret-key = \"" SECRET "\"\n",
          "the secret half of the key is missing"},
         {"curve\n    public-key = \"" SECRET "\"\n    secret-key = \"" SECRET "\"\n",
-         "do not belong to one key"},
-        {"\x7f\x45\x4c\x46\x01", "not a CURVE certificate"},
+         "public and secret keys do not match"},
+        {"\x7f\x45\x4c\x46\x01", "not a key file (a CURVE certificate)"},
     };
     for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
         char why[PX_WHY_SIZE] = "", file[32];
@@ -276,9 +277,9 @@ Test (key, one_bad_key_of_several_is_named_by_its_line)
     } table[] = {
         {GOOD "curve\n    public-key = \"" PUBLIC "\"\n",
          "section 'curve' in line 4: the secret half of the key is missing"},
-        {GOOD "\n\ncurve\n", "section 'curve' in line 6: not a CURVE certificate"},
+        {GOOD "\n\ncurve\n", "section 'curve' in line 6: not a key file (a CURVE certificate)"},
         {GOOD "curve\n    public-key = \"" SECRET "\"\n    secret-key = \"" SECRET "\"\n",
-         "section 'curve' in line 4: its two halves do not belong to one key"},
+         "section 'curve' in line 4: its public and secret keys do not match"},
         /* halves of one key in two sections */
         {"curve\n    public-key = \"" PUBLIC "\"\ncurve\n    secret-key = \"" SECRET "\"\n",
          "the secret half of the key is missing"},
@@ -293,7 +294,7 @@ Test (key, one_bad_key_of_several_is_named_by_its_line)
     for (int i = 0; i <= PXI_CLUSTER_KEYS_MAX; i++)
         strcat (all, test_key_text (text));
     cr_expect_eq (pxi_keys_read (test_file (file, all), &keys, why), PX_ECONFIG);
-    cr_expect (strstr (why, "line 13: one key too many: 4 are accepted at most"), "%s", why);
+    cr_expect (strstr (why, "line 13: too many keys: at most 4 are accepted"), "%s", why);
     TEST_NO_LEAKS ();
 }
 
@@ -351,7 +352,8 @@ Test (key, a_change_that_cannot_be_made_leaves_the_file_alone)
         cr_assert_eq (pxi_keyfile_add (path, why), PX_OK, "%s", why);
     read_file (before, sizeof before);
     cr_expect_eq (pxi_keyfile_add (path, why), PX_ECONFIG);
-    cr_expect (strstr (why, "has 4 keys, which is the most: remove the old ones first"), "%s", why);
+    cr_expect (strstr (why, "already has the maximum of 4 keys: run 'peerd --drop-old-keys' first"),
+               "%s", why);
     read_file (text, sizeof text);
     cr_expect_str_eq (text, before);
     cr_expect_eq (pxi_keyfile_drop ("/nowhere/key", why), PX_ESYSTEM);

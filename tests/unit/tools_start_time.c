@@ -73,11 +73,11 @@ Test (tools, wrong_start_times_are_explained)
     static const struct {
         const char *zone, *text, *why;
     } cases[] = {
-        {"UTC0", "2026-03-01 10:00", "that is 2026-03-01 10:00:00 +0000, which has passed"},
-        {"UTC0", "@0", "that is 1970-01-01 00:00:00 +0000, which has passed"},
-        {BERLIN, "2026-03-28T10:00Z", "that is 2026-03-28 11:00:00 +0100, which has passed"},
-        {BERLIN, "2026-03-29 02:30", "do not say so on 2026-03-29"},
-        {BERLIN, "02:30", "do not say so on 2026-03-29"},
+        {"UTC0", "2026-03-01 10:00", "this means 2026-03-01 10:00:00 +0000, which is in the past"},
+        {"UTC0", "@0", "this means 1970-01-01 00:00:00 +0000, which is in the past"},
+        {BERLIN, "2026-03-28T10:00Z", "this means 2026-03-28 11:00:00 +0100, which is in the past"},
+        {BERLIN, "2026-03-29 02:30", "does not exist on 2026-03-29"},
+        {BERLIN, "02:30", "does not exist on 2026-03-29"},
         {"UTC0", "2026-04-31 10:00", "expected HH:MM"},
         {"UTC0", "2026-04-30", "expected HH:MM"},
         {"UTC0", "24:00", "expected HH:MM"},

@@ -278,7 +278,7 @@ static void check_failures (px_peer *peer, const char *log)
            "a result of another size is refused");
     check (px_job_run (peer, "typed.refuse", items, 3, results, sizeof *results, NULL) ==
                    PX_EFAILED &&
-               strstr (log, "an input of 3 bytes, not 4"),
+               strstr (log, "the input has 3 bytes, but the task expects 4"),
            "and so is an input of another size");
     check (px_job_run (peer, "typed.unknown", NULL, 0, NULL, 0, NULL) == PX_ENOTASK &&
                strstr (log, "typed.unknown: "),

@@ -53,13 +53,15 @@ def first_mistakes(root, command):
     if len(found) != 1 or 'PX_FUNCTION_is_missing_for_fib' not in min(found):
         return found or 'no error'
     if '-xc++' not in command:
-        return None
+        head = 'static long fib (long n) { return n; } PX_FUNCTION (fib, long, long)'
+        found = complaints(root, command, FIRST % (head, 'PX_MAP (peer, fib, &(long){*n}, 1, total)'))
+        return None if len(found) == 1 and 'px_wrong_result_type' in min(found) else found or 'no error'
     heads = '#include <array>\n#include <string>\n#include <vector>\ntypedef std::pair<int, int> pair;\n'
     functions = ''.join(f'typedef {name} t{i}; static int f{i} (t{i}) {{ return 0; }} PX_FUNCTION (f{i}, t{i}, int)\n'
                         for i, name in enumerate(TYPES))
     done = subprocess.run([*command, '-fsyntax-only', '-Iinclude', '-'], cwd=root, capture_output=True, text=True,
                           input=FIRST % (heads + functions, '0'))
-    n = len(set(re.findall('.*warning: .*this type cannot travel', done.stderr)))  # g++ 10 prints each twice
+    n = len(set(re.findall('.*warning: .*this type cannot be sent', done.stderr)))  # g++ 10 prints each twice
     return None if n == sum(TYPES.values()) and done.returncode == 0 else done.stderr
 
 

@@ -53,15 +53,15 @@ Test (id, that_is_wrong_is_explained)
 {
     static const char *const wrong[][2] = {
         {"", "no id is given"},
-        {"x", "it has 1 digits"},
-        {"0000000000000000000000000", "it has 25 digits"},
-        {"000000000000000000000000000", "it has 27 digits"},
-        {"0000000000000000000000000000000000000000", "it has 40 digits"},
-        {"00000000000000000o00000000", "character 18 is no digit"},
-        {"0000000000000000000000000\n", "character 26 is no digit"},
-        {"\xc3\xa4", "character 1 is no digit"},
-        {"80000000000000000000000000", "no job has this number"},
-        {"00000000000000000000000000g000000000000", "no job has this number"},
+        {"x", "it has 1 character,"},
+        {"0000000000000000000000000", "it has 25 characters"},
+        {"000000000000000000000000000", "it has 27 characters"},
+        {"0000000000000000000000000000000000000000", "it has 40 characters"},
+        {"00000000000000000o00000000", "character 18 is invalid"},
+        {"0000000000000000000000000\n", "character 26 is invalid"},
+        {"\xc3\xa4", "character 1 is invalid"},
+        {"80000000000000000000000000", "its value is out of range"},
+        {"00000000000000000000000000g000000000000", "its value is out of range"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         char why[PX_WHY_SIZE] = "";

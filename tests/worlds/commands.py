@@ -268,7 +268,7 @@ def read_messages(step, said):
     refused, others, options = set(), [], step['options']
     notes = ['w2 was not used: it lacks the locale', r'(.*: )?discarded \S+ s of work',
              r'warning: several commands use .* as a scratch file',
-             *([r'w. was .*: it (did not respond|takes no in)'] if step['fault'] else []),
+             *([r'w. was .*: it (did not respond|does not accept in)'] if step['fault'] else []),
              *([r'w. was .* and ran again locally'] if '--retries' in options else [])]  # where the next try succeeded
     for line in said:
         found = re.match(r'command (\d+) \(', line)

@@ -29,9 +29,9 @@ MORE_FILES, MORE_KIB = 60, 40 << 10  # open files and memory, beyond those of th
 DISTURBS = {'restart', 'power', 'cut', 'key', 'crowd', 'over'}  # after these, subtasks may have to run again
 LIVE = 'task-files', 'job-processes', 'job-memory', 'task-seconds', 'level'
 # Lines of a log that people do not have to care for, or that follow from what they have done here.
-EXPECTED = re.compile('has gone silent|is back|has started again|has left|cannot reach|has another key|needs a restart|'
-                      'No space left|process .* ended|limit|no answer|turned away|did not shake hands|'
-                      'another key|heir|leaves|Too many open files')
+EXPECTED = re.compile('is unresponsive|is back|has restarted|has left|cannot reach|has another key|restart peerd|'
+                      'No space left|process .* ended|limit|no answer|was refused|connected, but did not|'
+                      'needs a restart|another key|heir|standby|shutting down|Too many open files')
 
 WAITS = 'peer-run: commands wait: .*\n'  # on a loaded host
 
@@ -109,9 +109,9 @@ class Member:
 
     def reload(self):
         """Return when it has read its files again."""
-        before = self.peer.log.read_text().count('has read its conf')
+        before = self.peer.log.read_text().count('has reloaded its conf')
         self.peer.signal(signal.SIGHUP)
-        wait_for(lambda: self.peer.log.read_text().count('has read its conf') > before, 10)
+        wait_for(lambda: self.peer.log.read_text().count('has reloaded its conf') > before, 10)
 
     def says(self):
         """Return new lines of its log that nobody expects."""
@@ -257,7 +257,7 @@ def key(site, _, option):
         return
     done = run(BUILD / 'tools/peerd', option, '--key', site.key)
     if option == '--add-key' and site.n_keys == KEYS_MAX:
-        expect(done, '', 1, 'which is the most')
+        expect(done, '', 1, 'already has the maximum')
         return
     expect(done, '')
     site.n_keys = site.n_keys + 1 if option == '--add-key' else 1
@@ -485,7 +485,7 @@ def detach(site, _, of):
 def attach(site, _, __):
     for job, result in site.jobs:
         done = site.task('--attach', job)
-        if 'no peer in reach knows this job' not in done.stderr or not {'crowd', 'fill'} & site.done:
+        if 'no reachable peer knows this job' not in done.stderr or not {'crowd', 'fill'} & site.done:
             expect(done, result)  # else no journal could be written
     site.jobs = []
 

@@ -30,7 +30,8 @@ def compiled(build, tmp_path_factory):
         if not shutil.which(compiler):
             pytest.skip(f'{compiler} is not installed')
         path = tmp_path_factory.mktemp('loops') / 'loops'
-        private = run('pkg-config', '--libs', 'libzmq', 'libprotobuf-c', 'gnutls', 'nettle', 'jansson', check=True)
+        private = run('pkg-config', '--libs', 'libzmq', 'libprotobuf-c', 'gnutls', 'nettle', 'libzstd', 'jansson',
+                      check=True)
         libraries = [f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec'] if library == 'shared' else \
             [build / 'src/libpeerexec.a', *private.stdout.split(), '-ldl', '-lm']
         done = run(compiler, '-D_GNU_SOURCE', optimization, *position.split(), binding,

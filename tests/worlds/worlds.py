@@ -32,7 +32,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
-from harness import Tap, marked, signal_all  # noqa: E402
+from harness import Tap, left_behind, signal_all  # noqa: E402
 
 REPEATS, WRONG_MIN, EXPLAIN_S = 20, 3, 300
 
@@ -56,7 +56,7 @@ def play_once(play, world, kept=None):
             while cause := cause.__context__:
                 if isinstance(cause, SystemExit):  # SIGTERM came, and cleaning up has failed
                     raise cause from error
-        left = marked()
+        left = left_behind()
         signal_all(left, signal.SIGKILL)
         wrong = wrong or (f'left behind: {left}' if left else None)
         if wrong and kept:

@@ -10,6 +10,7 @@
 
 #include "base/names.h"
 #include "base/text.h"
+#include "cli/hints.h"
 
 enum { LINE_MAX_SIZE = 1024, FILE_SIZE_MAX = 1 << 20 };
 
@@ -53,7 +54,7 @@ static bool read_file (const char *path, pxi_text *text, char *why)
     if (err != PX_OK)
         snprintf (why, CONFIG_WHY_SIZE, "%.400s: %s", path, reason);
     else if (strspn (text->bytes, " \t\n") == text->size)
-        snprintf (why, CONFIG_WHY_SIZE, "%.400s: is empty: nothing is taken from it", path);
+        snprintf (why, CONFIG_WHY_SIZE, "%.400s: is empty, and is ignored", path);
     return err == PX_OK;
 }
 
@@ -105,7 +106,7 @@ struct place {
     void *settings;
     config_texts *texts;
     uint64_t seen; /* a bit for each entry of the table */
-    char why[160];
+    char why[32 + HINT_SIZE];
 };
 
 /* Return NULL, or what is wrong with the line. *what becomes the part of the line that is wrong. */
@@ -116,11 +117,17 @@ static const char *set_line (struct place *in, char *line, char **what)
     if (!*key || *key == '#')
         return NULL;
     if (is_indented || !equal)
-        return is_indented ? "indented, but this file has no sections" : "expected key = value";
+        return is_indented ? "the line is indented: remove the indentation, because this file has "
+                             "no sections"
+                           : "expected key = value";
     *equal = '\0';
     const option_entry *entry = options_find (in->table, trim (key));
-    if (!entry || is_command (key))
-        return "no such key";
+    if (!entry || is_command (key)) {
+        char hint[HINT_SIZE];
+        snprintf (in->why, sizeof in->why, "no such key%s",
+                  entry ? "" : hint_for_option (in->table, key, "", hint));
+        return in->why;
+    }
     uint64_t bit = UINT64_C (1) << (entry - in->table->entries);
     if (in->seen & bit && entry->kind != OPTION_LIST)
         return "given twice";
@@ -128,7 +135,8 @@ static const char *set_line (struct place *in, char *line, char **what)
     const char *value = read_value (equal + 1),
                *kept = value && *value ? keep (in->texts, value) : NULL;
     if (!kept)
-        return value ? "has no value" : "a quote is open, or has text behind it";
+        return value ? "this key has no value: write one after the '=', or remove the line"
+                     : "a quote is not closed, or text follows it";
     return options_set (entry, in->settings, kept, in->why, sizeof in->why) ? NULL : in->why;
 }
 
@@ -144,7 +152,8 @@ bool config_read (const option_table *table, const char *path, void *settings, c
         return false;
     const char *at = text.bytes;
     for (unsigned n = 1; is_good && take_line (&at, line, &cut); n++) {
-        const char *fault = cut ? "longer than 1023 bytes" : set_line (&in, line, &what);
+        const char *fault =
+            cut ? "longer than 1023 bytes: shorten it" : set_line (&in, line, &what);
         is_good = !fault || fail (why, path, n, cut ? "line" : what, fault);
     }
     pxi_text_free (&text);
@@ -182,7 +191,9 @@ bool hosts_read (const char *path, list_option *list, config_texts *texts,
         if (!looks_like_address (text))
             good = fail (why, path, n, text, "expected an address: host:port");
         else if (list->n == ADDRESS_LIST_MAX)
-            good = fail (why, path, n, text, "more than 4096 addresses to join: any few will do");
+            good = fail (why, path, n, text,
+                         "more than 4096 addresses to join: list only a few, because the peers "
+                         "discover the rest");
         else
             list->items[list->n++] = keep (texts, text);
     }

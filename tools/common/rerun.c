@@ -45,7 +45,10 @@ bool rerun_open (rerun *of, const char *name)
         return output_complain ("standard input", strerror (errno));
     signal (SIGPIPE, SIG_IGN); /* the program need not read all of its input */
     return find_program (name, of->path) ||
-           output_complain (name, "no such program, or it is not executable");
+           output_complain (name, strchr (name, '/')
+                                      ? "no such program, or it is not executable"
+                                      : "no such program in PATH; a program in the current "
+                                        "directory needs ./ in front of its name");
 }
 
 void rerun_close (rerun *of)

@@ -36,7 +36,8 @@ static const option_entry ENTRIES[] = {
 static const option_table TABLE = {
     .program = CALL_DISPATCHER,
     .usage = "[OPTION]...",
-    .purpose = "Serve the calls of peer-cc, peer-sh and peer-run, which start this program.",
+    .purpose =
+        "Internal helper that runs commands for peer-cc, peer-sh and peer-run, which start it.",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES};
 
@@ -102,9 +103,12 @@ int main (int argc, char **argv)
         dispatcher_refuse (PXI_CHILD_FD_FIRST, all.peer || all.bell < 0 ? strerror (errno) : why);
         return 1;
     }
-    bool is_alone = cluster_is_none (settings.cluster, settings.join.n || settings.key);
+    const bool is_told = settings.join.n || settings.key;
+    const bool is_alone = cluster_is_none (settings.cluster, is_told);
+    /* peer-up itself reports the hosts that it cannot start */
+    const bool is_quiet = is_alone || cluster_expects_hosts (settings.cluster, is_told);
     if (!is_alone && px_peer_wait (all.peer, 1, px_deadline_ns (FIRST_NS)) == PX_OK)
         local_settle (all.peer);
-    dispatcher_run (PXI_CHILD_FD_FIRST, &all, secrets, is_alone);
+    dispatcher_run (PXI_CHILD_FD_FIRST, &all, secrets, is_quiet);
     return 0;
 }

@@ -1,13 +1,13 @@
 #!/bin/sh
 # Finds or makes the archive that peer-up sends to a host without peerexec, and prints its digest and its path:
 #
-#     px_pack MACHINE VERSION PEER_UP
+#     px_pack MACHINE VERSION PEER_UP CACHE
 #
 # An archive of packaging/bundle.sh comes first. Without one, this installation is packed with the libraries that it
 # loads. That works on hosts with the same CPU, and with a glibc at least as new as the one that it was built for.
 set -eu
 
-machine=$1 name=peerexec-$2-$1.tar.gz program=$3
+machine=$1 name=peerexec-$2-$1.tar.gz program=$3 cache=$4
 libexec=$(dirname "$0") prefix=$(dirname "$(dirname "$3")")
 bundles=${XDG_DATA_HOME:-${HOME-}/.local/share}/peerexec/bundles
 
@@ -51,20 +51,20 @@ list ()
         sort -u | sed 's/$/\nhost-lib/'
 }
 
+# Print the status of each file in the format $1.
+describe ()
+{
+    printf '%s\n' "$files" | sed -n 'p;n' | tr '\n' '\0' | xargs -0 stat -L -c "$1"
+}
+
 files=$(list)
-key=$(printf '%s\n' "$files" | sed -n 'p;n' | tr '\n' '\0' | xargs -0 stat -L -c '%n %s %y %z' | sha256sum |
-    cut -c 1-32)
-cache=${XDG_CACHE_HOME:-${HOME-}/.cache}/peerexec/packed
-if ! mkdir -p "$cache" 2>/dev/null || [ ! -w "$cache" ]; then
-    cache=${TMPDIR:-/tmp}/peerexec-packed-$(id -u)
-    mkdir -p "$cache"
-    [ "$(stat -c %u "$cache")" = "$(id -u)" ] || {
-        echo "$cache belongs to another user: set XDG_CACHE_HOME to a writable directory" >&2
-        exit 1
-    }
+key=$(describe '%n %s %y %z' | sha256sum | cut -c 1-32)
+if [ -z "$cache" ]; then
+    echo "this host has no writable directory for the archive: set CACHE_DIRECTORY or TMPDIR" >&2
+    exit 1
 fi
+touch -c "$cache/$key.tar.gz" 2>/dev/null || true # the time of its last use
 if [ ! -e "$cache/$key.tar.gz" ]; then
-    find "$cache" -mindepth 1 -maxdepth 1 -mtime +7 -exec rm -rf {} +
     stage=$(mktemp -d "$cache/new.XXXXXX")
     trap 'rm -rf "$stage"' EXIT
     printf '%s\n' "$files" | while IFS= read -r file && read -r directory; do
@@ -72,7 +72,10 @@ if [ ! -e "$cache/$key.tar.gz" ]; then
         ln -sf "$file" "$stage/peerexec/$directory"
     done
     # The same files give the same digest, so hosts keep their copy when the archive is made again.
-    tar -C "$stage" -I 'gzip -1n' --sort=name --mtime=@1000000000 -chf "$stage/archive" peerexec
+    # tar also exits with 1 if a file has only got a new hard link, for example from a backup program.
+    before=$(describe '%i %s %y')
+    tar -C "$stage" -I 'gzip -1n' --sort=name --mtime=@1000000000 -chf "$stage/archive" peerexec ||
+        { [ $? = 1 ] && [ "$(describe '%i %s %y')" = "$before" ]; } || exit
     mv "$stage/archive" "$cache/$key.tar.gz"
 fi
 found "$cache/$key.tar.gz"

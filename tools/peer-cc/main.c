@@ -24,9 +24,17 @@ static const option_entry ENTRIES[] = {CALL_ENTRIES (AT (join), AT (cluster.key)
 static const option_table TABLE = {
     .program = "peer-cc",
     .usage = "[OPTION]... COMPILER [ARGUMENT]...",
-    .purpose =
-        "Distribute gcc or clang over the cluster, like distcc: make -j 32 CC='peer-cc cc'.\n"
-        "Remote hosts need the same compiler, but none of your sources or headers.",
+    .purpose = "Distribute gcc or clang over the cluster, like distcc.\n"
+               "Remote hosts need the same compiler, but none of your sources or headers.",
+    .examples = "# Compile on all hosts of your cluster\n"
+                "make -j 32 CC='peer-cc gcc' CXX='peer-cc g++'\n"
+                "# Do the same in a CMake project\n"
+                "cmake -B build -DCMAKE_C_COMPILER_LAUNCHER=peer-cc\n"
+                "cmake --build build -j 32\n",
+    .groups = (const option_group[]){{"Where commands run", "jobs need"},
+                                     {"Choosing the cluster", "cluster join key transport"},
+                                     {NULL, NULL}},
+    .main_options = "jobs need join key",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .letters = (const option_letter[]){{'j', "jobs"}, {0, NULL}},
@@ -41,7 +49,7 @@ int main (int argc, char **argv)
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? 0 : EXIT_USAGE;
     if (first == argc) {
-        output_complain ("arguments", "want a compiler, as in make CC='peer-cc cc'");
+        output_complain ("arguments", "expected a compiler, as in make CC='peer-cc cc'");
         return EXIT_USAGE;
     }
     settings.cluster.join = settings.join.items;

@@ -29,11 +29,12 @@ struct settings {
 static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
     {FLAG ("all", AT (all), "include finished jobs")},
-    {TEXT ("show", AT (show), "JOB",
-           "show the last errors, CPU time and peak memory of the jobs with this name, or whose id "
-           "begins so")},
+    {TEXT (
+        "show", AT (show), "JOB",
+        "show the last errors, CPU time and peak memory of the jobs with this name or id prefix")},
     {FLAG ("users", AT (users),
-           "list the slot time of each user instead, on all peers since they started")},
+           "list users instead of jobs; shows how long each user's tasks have occupied slots, "
+           "summed over all peers since those peers started")},
     {FLAG ("json", AT (json), "print JSON")},
 };
 
@@ -41,18 +42,26 @@ static const option_table TABLE = {
     .program = "peer-jobs",
     .usage = "[--join ADDRESS] [OPTION]...",
     .purpose = "List the jobs of a cluster.",
+    .examples = "# List the running and the finished jobs of your cluster\n"
+                "peer-jobs --all\n"
+                "# Show the last errors and the resource use of the jobs named 'gzip'\n"
+                "peer-jobs --show gzip\n",
+    .groups = (const option_group[]){{"What to show", "all show users json"},
+                                     {"Choosing the cluster", "cluster join key transport"},
+                                     {NULL, NULL}},
+    .main_options = "all show users json join",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue = "DONE counts the finished tasks, out of those known so far. HEIRS counts the "
-                "standby peers\n"
-                "that hold a replica; 'peer-run --attach ID' waits for a job that has any. STATE "
-                "is waiting (for\n"
-                "its start time), running or lost (no peer can continue it), and with --all also "
-                "done, failed\n"
-                "or cancelled.\n"
-                "Exit codes: 0 success; 1 no peer responded, or --show found no job; 2 invalid "
-                "options,\nor the output "
-                "could not be written.\n",
+    .epilogue =
+        "DONE counts the finished tasks, out of those known so far. STANDBYS counts the peers "
+        "that\n"
+        "hold a replica of the job and can take it over. If a job has such peers, you can wait for "
+        "it\n"
+        "with 'peer-run --attach ID'. STATE is one of: waiting (for the job's start time), "
+        "running,\n"
+        "lost (no peer can continue the job), and with --all also done, failed or cancelled.\n"
+        "Exit codes: 0 success; 1 no peer responded, or --show found no job; 2 invalid options,\n"
+        "or the output could not be written.\n",
     .lost = EXIT_USAGE,
 };
 
@@ -139,7 +148,7 @@ static void print_job (const px_job_info *job, const pxi_description *about, uin
         size += snprintf (state + size, sizeof state - (size_t)size, ", starts in ");
         print_duration (job->starts_s - now_s, state + size, sizeof state - (size_t)size);
     }
-    printf ("%s %-24s %-16s %-12s %7s %13s %5" PRIu32 " %s", job->id, name_of (job),
+    printf ("%s %-24s %-16s %-12s %7s %13s %8" PRIu32 " %s", job->id, name_of (job),
             job->submitter[0] ? job->submitter : "?", job->user[0] ? job->user : "?", age, done,
             job->n_heirs, state);
     print_count (counts->failed, "failed");
@@ -198,8 +207,8 @@ static size_t print_table (const pxi_listing *listing, const struct settings *se
         if (!is_wanted (settings, job, &about))
             continue;
         if (n_shown++ == 0)
-            printf ("%-26s %-24s %-16s %-12s %7s %13s %5s %s\n", "ID", "JOB", "SUBMITTER", "USER",
-                    "AGE", "DONE", "HEIRS", "STATE");
+            printf ("%-26s %-24s %-16s %-12s %7s %13s %8s %s\n", "ID", "JOB", "SUBMITTER", "USER",
+                    "AGE", "DONE", "STANDBYS", "STATE");
         print_job (job, &about, now_s);
         if (settings->show)
             print_details (&about);
@@ -289,13 +298,15 @@ int main (int argc, char **argv)
     else
         n_shown = print_table (&listing, &settings);
     if (listing.n_left_out || listing.is_out_of_memory)
-        fprintf (stderr,
-                 "peer-jobs: the list is not complete: a peer reports at most %d jobs, and %" PRIu64
-                 " more exist\n",
-                 PXI_ROSTER_MAX, listing.n_left_out);
+        fprintf (
+            stderr,
+            "peer-jobs: the list is not complete: each peer reports at most %d jobs, and %" PRIu64
+            " more exist\n",
+            PXI_ROSTER_MAX, listing.n_left_out);
     pxi_listing_fini (&listing);
     if (n_shown || !settings.show)
         return EXIT_DONE;
-    output_tell ("peer-jobs: --show: no job has this name or id; see --all, or peer-top\n");
+    output_tell ("peer-jobs: --show: no job has this name or id; list all jobs with 'peer-jobs "
+                 "--all' or peer-top\n");
     return EXIT_NOBODY;
 }

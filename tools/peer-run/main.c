@@ -4,6 +4,7 @@
  * job and not the end of this program. Signals are waited for in a thread of their own: the first one
  * cancels the job everywhere, a second one ends at once. */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -86,28 +87,31 @@ static const option_entry ENTRIES[] = {
     {TEXT ("need", AT (need), "NEED",
            "run subtasks only on hosts that match this constraint, such as 'memory>=4G gpu=a100'")},
     {TEXT ("verify", AT (verify), "SHARE",
-           "run this fraction of remote subtasks (5% or 0.05) a second time in idle slots, and "
-           "compare the results")},
+           "run this fraction of remote subtasks (such as 5% or 0.05) a second time in idle slots, "
+           "and check that the results match")},
     {FLAG ("try", AT (tries),
-           "test whether TASK is safe to distribute: run it alone, then with local peers of which "
-           "one dies and one is slow, and compare")},
+           "test whether TASK is safe to distribute: run it without other peers, then with several "
+           "local peers (one is killed and one is slow), and compare the results")},
     {LIST ("branch-number", AT (numbers), "POINT=N",
-           "use at most N remote workers for each branch of POINT, or set the tunable POINT to N "
-           "(repeatable)")},
+           "use at most N remote workers for the parallel loop named POINT; the job's summary "
+           "lists the names. If POINT names a parameter that the program reads with px_tunable (), "
+           "set that parameter to N (repeatable)")},
     {TEXT ("profile", AT (profile), "PATH",
            "file or directory with branch numbers from peer-tune; default: "
            "$XDG_DATA_HOME/peerexec/profiles")},
     {FLAG ("no-profile", AT (no_profile), "ignore tuning profiles")},
-    {FLAG ("fixed-numbers", AT (fixed_numbers), "do not adapt branch numbers while the job runs")},
+    {FLAG ("fixed-numbers", AT (fixed_numbers),
+           "do not adapt branch numbers (each loop's limit on remote workers) while the job runs")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
              "number of tasks to run at once on this host; default: the number of CPUs")},
     DEVICES_ENTRY (AT (devices), "none"),
-    {TEXT ("name", AT (name), "NAME", "peer name of this process")},
+    {TEXT ("name", AT (name), "NAME", "name under which this process appears in the cluster")},
     SIZE_ENTRIES (AT (each.input_mib), AT (each.result_mib)),
     STACK_ENTRY (AT (each.stack_kib)),
     RESULTS_ENTRIES (AT (results_mib), AT (each.keep_results), AT (each.keep_results_mib)),
     DATA_ENTRY (AT (each.data_mib)),
-    {FLAG ("compute-again", AT (compute_again), "ignore memoized results, and replace them")},
+    {FLAG ("compute-again", AT (compute_again),
+           "recompute memoized results instead of reusing them, and store the new ones")},
     {REAL ("timeout", AT (timeout_s), "SECONDS", 0.001, 1e9,
            "cancel the job if it runs longer than this")},
     JOB_NAME_ENTRY (AT (terms)),
@@ -122,11 +126,13 @@ static const option_entry ENTRIES[] = {
     {TEXT ("attach", AT (attached.wait), "ID",
            "wait for a job that another process submitted, and print its result")},
     {TEXT ("result", AT (attached.result), "ID",
-           "print the result of such a job if it has finished, without waiting")},
+           "like --attach, but do not wait: print the result only if the job has finished")},
     {TEXT ("cancel", AT (attached.cancel), "ID", "cancel a job that another process submitted")},
-    {TEXT ("json", AT (json), "FILE", "write a summary as JSON; - = standard error")},
+    {TEXT ("json", AT (json), "FILE",
+           "write a summary as JSON to FILE, or to standard error if FILE is -")},
     {TEXT ("trace", AT (trace), "FILE",
-           "write a timeline of all attempts in Chrome's trace format, which Perfetto opens")},
+           "write a timeline of all task executions, including retries, in Chrome's trace format, "
+           "which Perfetto opens")},
     {TEXT ("output", AT (output), "DIR",
            "write the output of tasks to files in DIR, one for each peer and task; default: "
            "standard error")},
@@ -143,6 +149,26 @@ static const option_table TABLE = {
                "ARG is the task's input (- reads standard input). Its result goes to standard "
                "output, and a\n"
                "summary to standard error.",
+    .examples = "# Run the task 'fit' of a module, and write what each host has done\n"
+                "peer-run --json summary.json model.so fit \"--steps 1000\"\n"
+                "# Leave a job to the cluster, and fetch its result later\n"
+                "peer-run --detach model.so fit\n"
+                "peer-run --attach ID\n",
+    .groups =
+        (const option_group[]){
+            {"Choosing hosts",
+             "cluster join key transport sshlogin sshloginfile launcher local want need"},
+            {"This host", "slots devices name"},
+            {"Shipped files", "with also"},
+            {"Checking tasks", "try verify"},
+            {"Tuning", "branch-number profile no-profile fixed-numbers"},
+            {"Memory and stored results", "input-mib result-mib stack-kib data-mib results-mib "
+                                          "keep-results keep-results-mib compute-again"},
+            {"Detached and scheduled jobs",
+             "detach attach result cancel replicas copies job-name priority at every timeout"},
+            {"Output", "json trace output output-mib quiet"},
+            {NULL, NULL}},
+    .first_form = &commands_options,
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .epilogue = "PROGRAM is a module (MODULE.so), or an executable that uses px_main (). TASK is "
@@ -150,7 +176,6 @@ static const option_table TABLE = {
                 "'module.name'. Without a cluster, the job runs on this host. Ctrl-C cancels the "
                 "job on all\n"
                 "hosts; a second Ctrl-C exits immediately.\n"
-                "To run any command for many inputs, see 'peer-run --help -- COMMAND'.\n"
                 "Exit codes: 0 success; 1 the task failed; 2 invalid options, module or task, or "
                 "the output could\n"
                 "not be written; 3 a task crashed; 4 timeout; 5 no peer responded, or too few can "
@@ -183,7 +208,8 @@ static bool read_numbers (const list_option *from, px_point_number *numbers)
         long number = equals ? strtol (equals + 1, &end, 10) : -1;
         if (!equals || equals == point || end == equals + 1 || *end || number < 0 ||
             number > PX_TUNABLE_MAX) {
-            complain (from->items[i], "expected --branch-number POINT=N, N not below 0");
+            complain (from->items[i], "expected --branch-number POINT=N, where POINT is the name "
+                                      "of a loop and N is 0 or more");
             free (point);
             return false;
         }
@@ -220,17 +246,18 @@ static double extra_percent (const px_stats *stats)
 static void print_point (const px_job_point *point)
 {
     if (point->tunable) {
-        fprintf (stderr, "  %-20s tunable, %" PRId32 "\n", point->point, point->number);
+        fprintf (stderr, "  %-20s px_tunable () parameter, set to %" PRId32 "\n", point->point,
+                 point->number);
         return;
     }
     fprintf (stderr,
-             "  %-20s branch number %" PRId32 ": %" PRIu64 " branches offered %" PRIu64
-             " subtasks, %" PRIu64 " were done elsewhere\n",
+             "  %-20s branch number %" PRId32 ": %" PRIu64 " runs of this loop offered %" PRIu64
+             " subtasks, %" PRIu64 " ran remotely\n",
              point->point, point->number, point->branches, point->offered, point->elsewhere);
     if (point->least != point->number || point->most != point->number)
         fprintf (stderr,
-                 "  %-20s number in force: start %" PRId32 ", least %" PRId32 ", most %" PRId32
-                 ", last %" PRId32 "\n",
+                 "  %-20s branch number adapted during the job: start %" PRId32 ", min %" PRId32
+                 ", max %" PRId32 ", last %" PRId32 "\n",
                  "", point->number, point->least, point->most, point->last);
 }
 
@@ -256,7 +283,7 @@ static void print_request (const px_job_request *request)
 {
     const char *separator = " (";
     uint64_t n_computed = count (request, PX_ANSWER_PEER + 1, PX_ANSWERS_MAX - 1);
-    fprintf (stderr, "  %-20s %10" PRIu64 " shared results, %" PRIu64 " computed", request->task,
+    fprintf (stderr, "  %-20s %10" PRIu64 " memoized results, %" PRIu64 " computed", request->task,
              count (request, 0, PX_ANSWERS_MAX - 1), n_computed);
     for (int i = 0; i < PX_ANSWERS_MAX; i++) {
         if (!answers[i] || !request->n[i])
@@ -380,7 +407,8 @@ static bool print_result (const px_outcome *outcome, bool quiet)
     if (!is_done || (outcome->n_failures && !quiet)) {
         px_outcome_print (outcome, text, sizeof text);
         output_tell_lines ("peer-run: %s\n%s\n",
-                           is_done ? "done, after these failures:" : px_err_text (outcome->code),
+                           is_done ? "the job succeeded, but had to recover from these failures:"
+                                   : px_err_text (outcome->code),
                            text);
     }
     if (!is_done)
@@ -476,7 +504,8 @@ static int run_job (const struct settings *settings, px_peer *peer, const char *
     uint32_t n_others = settings->want ? (uint32_t)settings->want : settings->detach;
     bool are_there = px_peer_wait (peer, n_others, px_deadline_ns (WANTED_NS)) == PX_OK;
     if (settings->detach && !are_there) { /* else the job fails, and says why */
-        complain ("--detach", "too few other peers can take over the job");
+        complain ("--detach", "too few other peers can take over the job: check the cluster with "
+                              "peer-top, or leave out --detach");
         return EXIT_NOBODY;
     }
     options.profile = settings->no_profile ? NULL : settings->profile;
@@ -578,7 +607,8 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
     else if (px_peer_wait (peer, local->n, px_deadline_ns (10 * SECOND)) == PX_OK)
         code = run_with_trouble (settings, peer, task, run, local);
     else
-        complain ("--local", "the peers do not find each other");
+        complain ("--local", "the peers did not connect to each other within 10 s: check whether "
+                             "this host is overloaded");
     px_peer_close (&peer, 0);
     return code;
 }
@@ -589,7 +619,7 @@ static int tell_outcome (void *context, px_job *job, const px_outcome *outcome)
     if (settings->attached.cancel && outcome->code == PX_ECANCELLED)
         return EXIT_DONE;
     if (settings->attached.cancel && outcome->code == PX_OK) {
-        complain ("--cancel", "the job was done before; --result prints its result");
+        complain ("--cancel", "the job has already finished; --result prints its result");
         return EXIT_FAILED;
     }
     if (outcome->code == PX_ELOST && outcome->n_failures == 1 &&
@@ -669,6 +699,16 @@ static bool settle_trial (struct settings *settings)
     return !settings->tries || role != PXI_TRY_LEADS;
 }
 
+static bool is_script (const char *path)
+{
+    char start[2];
+    const int fd = open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    const bool has_mark = fd >= 0 && pread (fd, start, 2, 0) == 2 && !memcmp (start, "#!", 2);
+    if (fd >= 0)
+        close (fd);
+    return has_mark;
+}
+
 int main (int argc, char **argv)
 {
     static struct settings settings = {.results_mib = RESULTS_MIB};
@@ -683,16 +723,20 @@ int main (int argc, char **argv)
     if (commands_lack_dashes (argv, &TABLE))
         return complain (
             "arguments",
-            "write -- in front of a command, as peer-run -k -- gzip {} ::: a.log b.log");
+            "write -- in front of a command, as in peer-run -k -- gzip {} ::: a.log b.log");
     options_end end = options_parse (&TABLE, argc, argv, true, &settings, &first);
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? EXIT_DONE : EXIT_USAGE;
     settings.each.key = cluster_key (settings.each.key, settings.cluster, settings.join.items);
     if (settings.attached.wait || settings.attached.result || settings.attached.cancel)
-        return argc == first ? attach (&settings)
-                             : complain (argv[first], "a job that runs takes no arguments");
+        return argc == first
+                   ? attach (&settings)
+                   : complain (
+                         argv[first],
+                         "unexpected argument: --attach, --result and --cancel take only a job id");
     if (argc - first < 2 || argc - first > 3)
-        return complain ("arguments", "expected PROGRAM TASK [ARG|-]; see 'peer-run --help'");
+        return complain ("arguments", "expected -- and a command, as in peer-run -- gzip {} ::: "
+                                      "*.log, or PROGRAM TASK [ARG|-]; see 'peer-run --help'");
     char why[PX_WHY_SIZE];
     settings.detach |= settings.terms.every != NULL;
     if (settings.need && !pxi_need_check (settings.need, why))
@@ -702,23 +746,23 @@ int main (int argc, char **argv)
         return complain ("--verify", PXI_SHARE_WANTED);
     if (settings.tries && (settings.join.n || settings.local || settings.detach ||
                            settings.each.keep_results || settings.terms.at))
-        return complain ("--try",
-                         "does not go with --join, --local, --detach, --keep-results or --at");
+        return complain (
+            "--try", "cannot be combined with --join, --local, --detach, --keep-results or --at");
     const bool has_logins = login_options_are_given (&settings.logins);
     if (has_logins && (settings.join.n || settings.each.key || settings.cluster || settings.local ||
                        settings.detach || settings.tries))
-        return complain ("-S",
-                         "does not go with --join, --key, --cluster, --local, --detach or --try");
+        return complain (
+            "-S", "cannot be combined with --join, --key, --cluster, --local, --detach or --try");
     if (!settle_trial (&settings))
         return pxi_try ("peer-run", argv, "--with");
     if (!terms_read (&settings.terms, settings.quiet))
         return EXIT_USAGE;
     files_raise_limit ();
     if (settings.local && settings.join.n)
-        return complain ("--local", "does not go with --join");
+        return complain ("--local", "cannot be combined with --join");
     if (settings.local && settings.detach)
         return complain ("--detach",
-                         "does not go with --local, whose peers exit with this process");
+                         "cannot be combined with --local, whose peers exit with this process");
     run.printed = (struct printed){.program = "peer-run",
                                    .directory = settings.output,
                                    .progress = !settings.quiet && isatty (STDERR_FILENO)};
@@ -730,7 +774,8 @@ int main (int argc, char **argv)
     if (has_logins && !login_options_start (&settings.logins, 0, settings.each.transport, &up))
         return EXIT_USAGE;
     settings.cluster = has_logins ? up.cluster : settings.cluster;
-    watch_block (&run.watch, "peer-run: cancels everywhere; a second signal exits immediately");
+    watch_block (&run.watch,
+                 "peer-run: cancelling the job on all hosts; a second signal exits immediately");
     const char *modules[] = {argv[first], NULL};
     settings.each.n = (uint32_t)settings.local;
     settings.each.key =
@@ -741,6 +786,8 @@ int main (int argc, char **argv)
     int code = EXIT_NOBODY;
     if (!settings.local || local_start (&local, &settings.each))
         code = run_on (&settings, &local, argv + first, &run);
+    if (code == EXIT_USAGE && is_script (argv[first]))
+        complain (argv[first], "to run a script as a command, write -- in front of it");
     printed_end (&run.printed);
     if (run.printed.failed)
         code = EXIT_USAGE;

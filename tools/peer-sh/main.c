@@ -24,17 +24,29 @@ static const option_entry ENTRIES[] = {
            "shell that runs the command, such as bash; default: the SHELL of the makefile, "
            "$PEEREXEC_SHELL, or /bin/sh")},
     {FLAG ("exec", AT (plan.is_program),
-           "run a program with its arguments and without a shell, as a launcher does")},
+           "run PROGRAM directly, without a shell; for use as a wrapper, as in 'meson test "
+           "--wrapper'")},
     {LIST ("with", AT (with), "PATH",
-           "let remote commands read and write this file or directory, too (repeatable)")},
+           "let remote commands also read and write this file or directory (repeatable)")},
     {LIST ("env", AT (variables), "NAME",
            "send this environment variable even if it looks like a secret (repeatable)")},
 };
 static const option_table TABLE = {
     .program = "peer-sh",
     .usage = "[OPTION]... [SHELL-OPTION]... {-c COMMAND | SCRIPT | --exec PROGRAM} [ARGUMENT]...",
-    .purpose = "Run a shell command on any host of the cluster: 'make -j 64 SHELL=peer-sh'.\n"
+    .purpose = "Run a shell command on any host of the cluster.\n"
                "Remote hosts need no shared file system. Options such as -e go to the shell.",
+    .examples = "# Run the recipes of a Makefile on all hosts of your cluster\n"
+                "make -j 64 SHELL=peer-sh\n"
+                "# Run one command wherever a slot is free\n"
+                "peer-sh -c 'sort big.txt | uniq -c > counts.txt'\n"
+                "# Distribute the tests of a Meson project\n"
+                "meson test --num-processes 64 --wrapper 'peer-sh --exec'\n",
+    .groups = (const option_group[]){{"Running the command", "shell exec with env"},
+                                     {"Where commands run", "jobs need"},
+                                     {"Choosing the cluster", "cluster join key transport"},
+                                     {NULL, NULL}},
+    .main_options = "jobs need with shell",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .letters = (const option_letter[]){{'j', "jobs"}, {0, NULL}},
@@ -45,6 +57,8 @@ static const option_table TABLE = {
 static int skip_own_options (int argc, char **argv)
 {
     static const char *const of_bash[] = {"--login", "--noprofile", "--norc", "--posix", NULL};
+    if (argc == 2 && !strcmp (argv[1], "-h")) /* before a command, it is an option of the shell */
+        return argc;
     int i = 1;
     while (i < argc && pxi_names_find (of_bash, argv[i]) < 0) {
         const char *word = argv[i];

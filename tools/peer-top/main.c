@@ -17,12 +17,13 @@
 #include "peer-top/top.h"
 
 enum { EXIT_DONE = 0, EXIT_NOBODY = 1, EXIT_USAGE = 2, EXIT_FEWER = 3 };
+enum { NAGIOS_CRITICAL = 2, NAGIOS_UNKNOWN = 3 };
 enum { PERIOD_MS = 1000 };
 #define ASK_NS UINT64_C (1000000000)
 
 struct settings {
     struct asked asked;
-    bool once, json, only, errors;
+    bool once, json, only, errors, nagios;
     const char *sort, *filter;
     uint64_t expect;
 };
@@ -32,29 +33,45 @@ static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
     {FLAG ("once", AT (once),
            "print the status once and exit, instead of refreshing every second")},
-    {FLAG ("only", AT (only), "query only the peers of --join, not the rest of the cluster")},
+    {FLAG ("only", AT (only),
+           "query only the peers named with --join, not the rest of the cluster")},
     {TEXT ("sort", AT (sort), "KEY", "sort peers and jobs by name, busy, memory, age or done")},
     {TEXT ("filter", AT (filter), "TEXT", "show only peers and jobs whose name contains TEXT")},
     {NUMBER ("expect", AT (expect), "N", 1, PXI_STATUS_PEERS_MAX,
              "health check: print one line, and exit with 3 if fewer than N peers respond")},
+    {FLAG ("nagios", AT (nagios),
+           "health check with the exit codes of a Nagios plugin: 0 OK, 2 CRITICAL (fewer peers "
+           "than --expect, which is 1 by default), 3 UNKNOWN (the check could not run)")},
     {FLAG ("errors", AT (errors),
-           "print the end of the standard error or the traceback of recent failures, and exit")},
-    {FLAG ("json", AT (json), "print the status of all peers as a JSON array")},
+           "print the last error output (or traceback) of each recent failure, and exit")},
+    {FLAG ("json", AT (json),
+           "print the status as a JSON array, again at each refresh unless --once is given")},
 };
 
 static const option_table TABLE = {
     .program = "peer-top",
     .usage = "[--join ADDRESS] [OPTION]...",
     .purpose = "Monitor a cluster: its peers, slots, jobs and recent failures.",
+    .examples = "# Watch your cluster; press ? for the meaning of the columns\n"
+                "peer-top\n"
+                "# Print the error output of the tasks that have failed recently\n"
+                "peer-top --errors\n"
+                "# As a Nagios check: CRITICAL if fewer than five peers respond\n"
+                "peer-top --nagios --expect 5\n",
+    .groups = (const option_group[]){{"What to show", "once sort filter errors json"},
+                                     {"Health checks", "expect nagios"},
+                                     {"Choosing the cluster", "cluster join key transport only"},
+                                     {NULL, NULL}},
+    .main_options = "once sort filter json join",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .epilogue =
         "Keys: ? explains the columns, e opens the failures, s changes the sort order, the arrows\n"
         "scroll to further tables, q quits.\n"
-        "FREE is free memory, and COST% the share of slot time spent on distribution overhead.\n"
+        "FREE is free memory, and COST% the overhead of distributing tasks, in % of slot time.\n"
         "Flags of a peer: B paused by its owner (--busy-file, --load-max); L leaving; F refusing\n"
         "connections because it has reached its limit of open files.\n"
-        "The last table compares each task's estimated and measured run time.\n"
+        "The last table compares each task's expected and actual run time.\n"
         "Exit codes: 0 success; 1 no peer responded; 2 invalid options, or the output could not "
         "be\n"
         "written; 3 fewer peers than --expect.\n",
@@ -119,7 +136,8 @@ static void summarize (const struct top *top, struct text *text)
     uint64_t slots, used;
     cluster_count_slots (&top->cluster, top->now_ms, &slots, &used);
     text_section (text, 1, "%s", "");
-    text_row (text, "%zu peers answer, %" PRIu64 " of %" PRIu64 " slots busy; by %s%s%s%s",
+    text_row (text,
+              "peers responding: %zu, slots busy: %" PRIu64 " of %" PRIu64 "; sorted by %s%s%s%s",
               json_array_size (top->answers), used, slots, orders[top->order],
               top->filter ? "; only " : "", top->filter ? top->filter : "",
               top->is_live ? "; e errors, ? help" : "");
@@ -175,7 +193,8 @@ static int show_once (const struct settings *settings, struct top *top)
 {
     char why[PX_WHY_SIZE] = "";
     px_err err = ask (settings, top, why);
-    if (settings->expect && !is_usage (err))
+    const bool has_asked = err == PX_OK || err == PX_ENOPEER || err == PX_EVERSION;
+    if (settings->nagios ? has_asked : settings->expect && !is_usage (err))
         return report_expected (top, settings->expect);
     if (err != PX_OK) {
         output_tell ("peer-top: %s\n", *why ? why : px_err_text (err));
@@ -238,7 +257,7 @@ static bool find_order (const char *name, enum top_order *order)
     int found = name ? pxi_names_find (orders, name) : 0;
     *order = (enum top_order)found;
     if (found < 0)
-        output_tell ("peer-top: --sort %s: it is name, busy, memory, age or done\n", name);
+        output_tell ("peer-top: --sort %s: expected name, busy, memory, age or done\n", name);
     return found >= 0;
 }
 
@@ -256,27 +275,31 @@ static int run (const struct settings *settings, struct top *top)
     return code;
 }
 
-int main (int argc, char **argv)
+/* Return the exit code that the tool has without --nagios. */
+static int monitor (int argc, char **argv, struct settings *settings)
 {
-    static struct settings settings;
     static struct top top;
     int code;
-    if (!asked_read (&TABLE, argc, argv, &settings, &settings.asked, &code))
+    if (!asked_read (&TABLE, argc, argv, settings, &settings->asked, &code))
         return code;
-    if (!find_order (settings.sort, &top.order))
+    if (settings->nagios) {
+        settings->expect += !settings->expect;
+        output_check_at_end (NAGIOS_UNKNOWN);
+    }
+    if (!find_order (settings->sort, &top.order))
         return EXIT_USAGE;
-    top.filter = settings.filter;
-    top.reaches = !settings.only;
+    top.filter = settings->filter;
+    top.reaches = !settings->only;
     top.answers = json_array ();
     top.activity = json_object ();
     top.errors = json_object ();
-    top.shows_errors = settings.errors;
+    top.shows_errors = settings->errors;
     if (!top.errors || !top.answers || !top.activity || !cluster_init (&top.cluster)) {
         output_tell ("peer-top: %s\n", px_err_text (PX_ENOMEM));
         return EXIT_NOBODY;
     }
     files_raise_limit ();
-    code = run (&settings, &top);
+    code = run (settings, &top);
     json_decref (top.answers);
     json_decref (top.activity);
     json_decref (top.errors);
@@ -284,4 +307,19 @@ int main (int argc, char **argv)
     json_decref (top.finished);
     cluster_fini (&top.cluster);
     return code;
+}
+
+int main (int argc, char **argv)
+{
+    static struct settings settings;
+    /* An invalid option ends the parsing, perhaps before --nagios. */
+    const bool names_nagios = pxi_names_find ((const char *const *)argv, "--nagios") >= 0;
+    const int code = monitor (argc, argv, &settings);
+    if (code == EXIT_DONE || !(settings.nagios || names_nagios))
+        return code;
+    if (code == EXIT_FEWER)
+        return NAGIOS_CRITICAL;
+    output_check_at_end (NAGIOS_UNKNOWN);
+    puts ("PEEREXEC UNKNOWN - the check could not run; the reason is on standard error");
+    return NAGIOS_UNKNOWN;
 }

@@ -22,35 +22,39 @@
 #define AT(member) offsetof (settings_t, member)
 static const option_entry ENTRIES[] = {
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
-    {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX, "start N peers on this host to tune with")},
-    {TEXT ("profile", AT (profile), "PATH",
-           "profile to start from and to write, or a directory of profiles; default: "
-           "$XDG_DATA_HOME/peerexec/profiles")},
+    {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX,
+             "start N peers on this host, and tune on them")},
+    {TEXT (
+        "profile", AT (profile), "PATH",
+        "profile (file of tuned settings) to read and update, or a directory of profiles; default: "
+        "$XDG_DATA_HOME/peerexec/profiles")},
     {TEXT ("budget", AT (budget), "RUNS|TIME",
-           "stop after this many runs or this much time (90s, 10m, 2h); confirming a gain needs at "
-           "least 9 runs; default: 12 runs for each branch point (24 if they are noisy), and 6 to "
-           "40 for the confirmation")},
+           "stop after this many runs or this much time (90s, 10m, 2h). Allow at least 9 runs, "
+           "because peer-tune first searches for the best setting, and then repeats it to confirm "
+           "that it beats the default. Without --budget, the search takes up to 12 runs for each "
+           "parallel loop (24 if run times vary widely), and the confirmation takes 6 to 40 more")},
     {TEXT ("objective", AT (objective), "makespan|cost",
-           "makespan minimises elapsed time (the default); cost does so while duplicate work stays "
-           "below --extra")},
+           "what to minimise: 'makespan' (the default) is the elapsed time; 'cost' is the same, "
+           "but limits duplicate work (subtasks that run more than once) to --extra")},
     {REAL ("extra", AT (extra_percent), "PERCENT", 0.01, 1000,
-           "duplicate work that --objective cost allows; default 5")},
+           "duplicate work that --objective cost allows, as a percentage of the useful work; "
+           "default 5")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
              "number of tasks to run at once on this host; default: the number of CPUs")},
-    {TEXT ("name", AT (name), "NAME", "peer name of this process")},
+    {TEXT ("name", AT (name), "NAME", "name under which this process appears in the cluster")},
     KEY_ENTRY (AT (key)),
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
     TRANSPORT_ENTRY (AT (transport)),
     STACK_ENTRY (AT (stack_kib)),
     FILES_ENTRIES (AT (with), AT (also)),
-    {NUMBER ("seed", AT (seed), "N", 0, 1e15, "seed of the search; default 1")},
+    {NUMBER ("seed", AT (seed), "N", 0, 1e15, "random seed of the search; default 1")},
     {TEXT ("plot", AT (plot), "DIR",
-           "write an SVG chart of makespan against branch number for each branch point")},
+           "write an SVG chart of elapsed time against branch number for each loop")},
     {TEXT ("json", AT (json), "FILE",
-           "write all runs and the result as JSON; - = standard output")},
+           "write all runs and the result as JSON; if FILE is -, write to standard output")},
     {FLAG ("grain", AT (grain),
-           "also tune the granularity of subtasks: values of px_tunable () and the grain of px_for "
-           "()")},
+           "also tune the size of subtasks; this varies the chunk size (grain) of px_for (), and "
+           "the parameters that the program reads with px_tunable ()")},
     {FLAG ("ignore-output", AT (ignore_output),
            "do not check that the program's standard output stays the same")},
     {FLAG ("quiet", AT (quiet), "print neither progress nor the table of results")},
@@ -60,23 +64,34 @@ static const option_table TABLE = {
     .program = "peer-tune",
     .usage = "[OPTION]... {-- PROGRAM [ARGUMENT]... | PROGRAM TASK [ARG|-]}",
     .purpose =
-        "Autotune the branch numbers of a program, or of one task, on a cluster.\n"
-        "Numbers with a confirmed gain are saved in a profile, which later runs use automatically.",
+        "Find the best branch numbers (limits on remote workers) for a program or task.\n"
+        "Numbers that prove faster are saved in a profile, which later runs use automatically.",
+    .examples = "# Find the best branch numbers of a program. Its later runs use them\n"
+                "peer-tune -- ./sweep 0.01\n"
+                "# Tune one task of a module for peer-run, within ten minutes\n"
+                "peer-tune --budget 10m model.so fit \"--steps 1000\"\n",
+    .groups =
+        (const option_group[]){{"The search", "budget objective extra grain seed ignore-output"},
+                               {"Results", "profile plot json quiet"},
+                               {"Choosing the cluster", "cluster join key transport local"},
+                               {"Running the program", "slots name stack-kib with also"},
+                               {NULL, NULL}},
+    .main_options = "budget grain local profile plot json",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue =
-        "The first form runs any program that uses libpeerexec several times, and minimises its "
-        "elapsed\n"
-        "time. --join, --local, --key, --cluster, --transport and --slots apply unless the program "
-        "sets them.\n"
-        "In the second form, PROGRAM is a module (MODULE.so), or an executable that uses px_main "
-        "().\n"
-        "TASK is 'name' or 'module.name'. Results and output are not shown.\n"
-        "Ctrl-C stops the search, prints its results and saves nothing; a second Ctrl-C exits "
-        "immediately.\n"
-        "Exit codes: 0 success; 1 the program or task failed; 2 invalid options, module, task or "
-        "profile;\n"
-        "5 no other peer responded; 6 the output depends on the numbers; 130 interrupted.\n",
+    .epilogue = "The first form runs any program that uses libpeerexec several times, and "
+                "minimises its elapsed\n"
+                "time. --join, --local, --key, --cluster, --transport and --slots apply unless the "
+                "program sets them.\n"
+                "In the second form, PROGRAM is a module (MODULE.so), or an executable that uses "
+                "px_main ().\n"
+                "TASK is 'name' or 'module.name'. Results and output are not shown.\n"
+                "Ctrl-C stops the search, prints its results and saves nothing; a second Ctrl-C "
+                "exits immediately.\n"
+                "Exit codes: 0 success; 1 the program or task failed; 2 invalid options, module, "
+                "task or profile;\n"
+                "5 no other peer responded; 6 the program's output changes with the tuned "
+                "settings; 130 interrupted.\n",
     .lost = EXIT_USAGE,
 };
 
@@ -116,14 +131,18 @@ static int check_task (const settings_t *settings, int n_arguments)
 {
     char path[PATH_MAX];
     if (n_arguments < 2 || n_arguments > 3)
-        return complain (
-            "want", "-- PROGRAM [ARGUMENT]..., or PROGRAM TASK [ARG|-]; see 'peer-tune --help'");
+        return complain ("arguments", "expected -- and a program, as in peer-tune -- ./program "
+                                      "input.dat, or PROGRAM TASK [ARG|-]; see 'peer-tune --help'");
     const char *cluster =
         cluster_choose (settings->cluster, settings->join.n || settings->local || settings->key);
     bool is_told = settings->join.n || settings->local;
     if (!is_told && !(cluster && pxi_cluster_find (cluster[0] ? cluster : NULL, path))) {
         bool is_hidden = cluster && cluster_warn ("peer-tune", cluster);
-        return is_hidden ? EXIT_USAGE : complain ("--join or --local", "say on which peers");
+        return is_hidden
+                   ? EXIT_USAGE
+                   : complain (
+                         "--join or --local",
+                         "one of these options is required, because no cluster file was found");
     }
     return EXIT_DONE;
 }
@@ -132,20 +151,21 @@ static int check_program (const settings_t *settings)
 {
     if (settings->name || settings->stack_kib || settings->with.n || settings->also.n)
         return complain ("--name, --stack-kib, --with and --also",
-                         "are for a task. Give a program its own options, such as --px-with");
+                         "apply only to the form 'peer-tune PROGRAM TASK'. After --, use the "
+                         "program's own options instead, such as --px-with");
     return EXIT_DONE;
 }
 
 static int check_settings (const settings_t *settings, budget_t *budget)
 {
     if (settings->join.n && settings->local)
-        return complain ("--join", "does not go with --local");
+        return complain ("--join", "cannot be combined with --local");
     if (settings->objective && strcmp (settings->objective, "makespan") &&
         strcmp (settings->objective, "cost"))
-        return complain ("--objective", "want makespan or cost");
+        return complain ("--objective", "expected makespan or cost");
     if (!read_budget (settings->budget, budget))
-        return complain ("--budget",
-                         "want a number of runs from 2 to 1024, or a time such as 90s, 10m, 2h");
+        return complain (
+            "--budget", "expected a number of runs from 2 to 1024, or a time such as 90s, 10m, 2h");
     return EXIT_DONE;
 }
 
@@ -184,7 +204,7 @@ static int open_peer (const settings_t *settings, const struct local_cluster *lo
     const char *local_join[] = {local->peers[0].address, NULL};
     px_peer_options options = PX_PEER_OPTIONS_INIT;
     if (!executor_find (executor))
-        return complain (executor, "not there: is the installation complete?");
+        return complain (executor, "not found: is the installation complete?");
     options.name = settings->name;
     options.transport = settings->transport;
     options.key = cluster_key (settings->key, settings->cluster, settings->join.items);
@@ -223,7 +243,9 @@ static int run_on (const settings_t *settings, const struct local_cluster *local
     if (code == EXIT_DONE && bed_workers (bed))
         code = search_run (story, bed, budget);
     else if (code == EXIT_DONE)
-        code = fail (EXIT_NOBODY, "--join", "nobody else is there: there is nothing to tune");
+        code = fail (EXIT_NOBODY, "--join",
+                     "no other peer was found, so there is nothing to tune: check the cluster with "
+                     "peer-top, or use --local N");
     watch_end (bed->watch);
     px_peer_close (&bed->peer, 0);
     return code;

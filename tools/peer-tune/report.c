@@ -59,16 +59,19 @@ static uint32_t line_of (const story_t *story, uint32_t point, row_t *line)
 }
 
 /* Return the remark on a point without a proven effect. The absence of an effect has to be measured, too. */
-static const char *remark_on (const row_t *line, uint32_t n)
+static const char *remark_on (const pxi_tune_result *result, const row_t *line, uint32_t n)
 {
     double least_s = INFINITY, most_s = 0;
     for (uint32_t i = 0; i < n; i++) {
         least_s = fmin (least_s, line[i].belief.score_s);
         most_s = fmax (most_s, line[i].belief.score_s);
     }
-    return n > 1 && most_s < NO_EFFECT_RATIO * least_s
-               ? " (no effect beyond the noise)"
-               : " (too few runs to measure its effect: raise --budget)";
+    if (n > 1 && most_s < NO_EFFECT_RATIO * least_s)
+        return " (no effect beyond the noise)";
+    /* A search that has ended by itself may end at the same run with a larger budget. */
+    return result->n_runs >= result->runs_max
+               ? " (too few runs to measure its effect: raise --budget)"
+               : " (these runs do not show whether its setting matters)";
 }
 
 static void print_point (const story_t *story, uint32_t point)
@@ -76,8 +79,9 @@ static void print_point (const story_t *story, uint32_t point)
     static row_t line[RUNS_MAX + 1];
     const pxi_tune_result *result = &story->result;
     uint32_t n = line_of (story, point, line);
-    fprintf (stderr, "\n%s%s\n  %8s %5s  %10s  %23s  %10s  %9s\n", story->points[point].point,
-             result->matters[point] ? "" : remark_on (line, n),
+    fprintf (stderr, "\n%s '%s'%s\n  %8s %5s  %10s  %23s  %10s  %9s\n",
+             story->points[point].tunable ? "parameter" : "loop", story->points[point].point,
+             result->matters[point] ? "" : remark_on (result, line, n),
              story->points[point].tunable ? "grain" : "number", "runs", "time s", "95 % interval",
              "extra work", "messages");
     for (uint32_t i = 0; i < n; i++) {
@@ -97,8 +101,9 @@ static void print_point (const story_t *story, uint32_t point)
 static void print_setting (const story_t *story, const pxi_tune_setting *setting)
 {
     for (uint32_t i = 0; i < story->n_points; i++)
-        fprintf (stderr, "%s%s = %" PRIu32, i ? ", " : "", story->points[i].point,
-                 setting->values[i]);
+        fprintf (stderr, "%s%s %" PRIu32 " for %s '%s'", i ? ", " : "",
+                 story->points[i].tunable ? "value" : "branch number", setting->values[i],
+                 story->points[i].tunable ? "parameter" : "loop", story->points[i].point);
 }
 
 /* Print the pairs of the last confirmation, which ends the runs. */
@@ -142,19 +147,21 @@ static void print_verdict (const story_t *story, const pxi_tune_result *result)
         print_gain (&result->check);
     } else {
         fprintf (stderr,
-                 " looks best, but was not compared with the default in %d fresh pairs of runs.\n",
+                 " looks best, but was not compared with the default often enough: a confirmation "
+                 "needs %d pairs of runs after the search.\n",
                  PXI_CONFIRM_PAIRS_MIN);
     }
     if (result->check.verdict == PXI_CONFIRM_UNDECIDED ||
         (result->check.verdict == PXI_CONFIRM_OPEN && !story->settings->budget &&
          result->check.n_pairs && !story->interrupted))
-        fprintf (stderr, "The runs vary by %.0f %%. Try again when the hosts have less load.\n",
+        fprintf (stderr,
+                 "The run times vary by %.0f %%. Try again when the hosts have less load.\n",
                  100 * result->noise);
     else if (result->check.verdict == PXI_CONFIRM_OPEN && story->settings->budget &&
              !story->interrupted)
         fprintf (stderr,
-                 "Raise --budget: a confirmation needs at least %d runs in all, and more if they "
-                 "are noisy.\n",
+                 "Raise --budget: a confirmation needs at least %d runs in all, and more if their "
+                 "times vary.\n",
                  PXI_TUNE_RUNS_MIN + 1);
 }
 
@@ -167,7 +174,7 @@ static void print_profile (const story_t *story)
     if (story->result.verdict != PXI_TUNE_BETTER)
         fprintf (stderr, "%sThe defaults were saved.\n",
                  story->result.is_saved_refuted
-                     ? "The numbers of the existing profile were no faster than the defaults. "
+                     ? "The settings of the existing profile were no faster than the defaults. "
                      : "");
     fprintf (stderr, "profile: %s\n", story->profile_path);
 }
@@ -187,10 +194,10 @@ void report_print (const story_t *story)
         print_pairs (story);
     print_verdict (story, result);
     if (story->bed->program && story->bed->program->n_varying)
-        fprintf (
-            stderr,
-            "%zu lines of output differ between runs with the default, and were not compared.\n",
-            story->bed->program->n_varying);
+        fprintf (stderr,
+                 "Lines of output that were not compared, because they vary even with the default "
+                 "settings: %zu.\n",
+                 story->bed->program->n_varying);
     print_profile (story);
 }
 
@@ -293,7 +300,7 @@ static bool plot_point (const story_t *story, uint32_t point, const char *direct
     }
     const mark_t marks[] = {{1.0 + story->chosen.values[point], "chosen"},
                             {1.0 + story->config.points[point].standard, "default"}};
-    snprintf (title, sizeof title, "Makespan by %s: %s",
+    snprintf (title, sizeof title, "Elapsed time by %s: %s",
               story->points[point].tunable ? "grain" : "branch number", story->points[point].point);
     const chart_t chart = {.title = title,
                            .x = story->points[point].tunable ? "1 + grain" : "1 + branch number",

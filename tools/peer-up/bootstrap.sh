@@ -31,6 +31,7 @@
         if [ -d "$at/host-lib" ]; then
             export PEEREXEC_HOST_LIB="$at/host-lib" LD_LIBRARY_PATH="$at/host-lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
         fi
+        export PEEREXEC_BUNDLE_CACHE="$cache/bundles"
         exec "$at/bin/peer-up" --remote
     }
 
@@ -55,12 +56,13 @@
         done
         # Another run that shares this directory may have been faster.
         [ -x "$at/bin/peer-up" ] || { rm -rf "$at"; mv -T "$new" "$at" 2>/dev/null; }
+        # Without this estimate, the peer measures the cache again, and evicts old entries.
+        rm -f "$cache/.usage"
     }
 
     upload ()
     {
         { mkdir -p "$cache/bundles" && is_own; } 2>/dev/null || return
-        find "$cache/bundles" -mindepth 1 -maxdepth 1 -type d -mtime +30 -exec rm -rf {} + 2>/dev/null
         make_new 2>/dev/null || return
         rmdir "$new"
         ln -s "${new##*.}$$" "$cache/bundles/id" 2>/dev/null
@@ -75,7 +77,8 @@
     say need "$(uname -m)"
     read -r digest size || exit
     own=peerexec-$(id -u)
-    set -- "${XDG_CACHE_HOME:-$HOME/.cache}/peerexec" ${TMPDIR:+"$TMPDIR/$own"} \
+    # The order of src/store/locator.c.
+    set -- ${CACHE_DIRECTORY:+"$CACHE_DIRECTORY"} "${XDG_CACHE_HOME:-$HOME/.cache}/peerexec" ${TMPDIR:+"$TMPDIR/$own"} \
         "/tmp/$own" "/var/tmp/$own" "/dev/shm/$own"
     for cache; do run; done
     for cache; do at=$cache/bundles/$digest; upload; done

@@ -16,18 +16,35 @@
 
 static bundle *first;
 
-static bundle *begin (const char *machine)
+static void pack (bundle *of)
 {
     char packer[PATH_MAX], self[PATH_MAX];
+    module_find ("px_pack", packer);
+    sibling_find ("peer-up", self);
+    helper_start (
+        &of->packer, "exec sh \"$@\"",
+        (const char *[]){packer, of->machine, PX_VERSION_TEXT, self, of->cache.folder, NULL});
+}
+
+static bundle *begin (const char *machine)
+{
     bundle *made = memset (must_resize (NULL, sizeof *made), 0, sizeof *made);
     pxi_format (made->machine, sizeof made->machine, "%s", machine);
     made->next = first;
-    module_find ("px_pack", packer);
-    sibling_find ("peer-up", self);
-    /* If the cache directory is full, px_pack fails. Without one, it uses a temporary directory. */
-    helper_start (&made->packer, "sh \"$@\" || XDG_CACHE_HOME=/dev/null exec sh \"$@\"",
-                  (const char *[]){packer, machine, PX_VERSION_TEXT, self, NULL});
+    pxi_cache_open (&made->cache, PXI_CACHE_PACKED, NULL);
+    pack (made);
     return first = made;
+}
+
+/* px_pack fails if the cache directory is full. Return true if it runs again, with a temporary directory. */
+static bool pack_elsewhere (bundle *of)
+{
+    if (of->packer.has_succeeded || of->is_retried ||
+        !pxi_cache_open_spare (&of->cache, PXI_CACHE_PACKED))
+        return false;
+    of->is_retried = true;
+    pack (of);
+    return true;
 }
 
 /* px_pack prints "DIGEST PATH". */
@@ -46,6 +63,7 @@ static void load (bundle *of)
     pxi_format (of->packer.error, sizeof of->packer.error, "%s: %s", path,
                 fd < 0 ? strerror (errno) : "cannot be read");
     pxi_descriptor_close (fd);
+    pxi_cache_add (&of->cache, of->size);
 }
 
 const bundle *bundles_get (const char *machine)
@@ -54,7 +72,7 @@ const bundle *bundles_get (const char *machine)
     while (found && strcmp (found->machine, machine) != 0)
         found = found->next;
     found = found ? found : begin (machine);
-    if (!found->is_known && helper_has_ended (&found->packer)) {
+    if (!found->is_known && helper_has_ended (&found->packer) && !pack_elsewhere (found)) {
         found->is_known = true;
         load (found);
     }

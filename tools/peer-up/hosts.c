@@ -150,7 +150,8 @@ static bool reap (host *of, bool is_urgent)
     read_errors (of);
     diagnosis_add (&of->said, "\n", 1);
     if (!of->said.cause[0])
-        pxi_format (of->said.cause, sizeof of->said.cause, "its launcher has ended with %s",
+        pxi_format (of->said.cause, sizeof of->said.cause,
+                    "its launcher (ssh, srun or the --launcher command) exited with %s",
                     death.text);
     /* ssh may lose an established session without a word. Without one, this code may mean a wrong password. */
     if (of->said.kind == FAILURE_OTHER && death.code == EXIT_SSH &&
@@ -180,8 +181,11 @@ static void settle_loss (host *of)
     if (is_final)
         output_tell ("peer-up: warning: %s is not used: %s\n", of->login->host, of->said.cause);
     else if (!of->pause_ns)
-        output_tell ("peer-up: warning: %s is lost, and will be started again: %s\n",
-                     of->login->host, of->said.cause);
+        output_tell ("peer-up: warning: %s was lost, and will be restarted: %s\n", of->login->host,
+                     of->said.cause);
+    if (is_final && of->said.kind == FAILURE_DENIED)
+        output_tell ("peer-up: set up the login until 'ssh %s true' succeeds, and try again\n",
+                     of->login->host);
     of->pause_ns = pxi_min (2 * of->pause_ns + PXI_SECOND, PAUSE_MAX_NS);
     enter (of, is_final ? HOST_FAILED : HOST_IDLE);
 }
@@ -241,7 +245,7 @@ static void take_address (host *of, const char *text)
     if (strncmp (text, "tcp://", strlen ("tcp://")) != 0 ||
         pxi_address_check (text, &is_numeric, NULL) != PX_OK || !is_numeric ||
         pxi_address_parse (text, &address, NULL) != PX_OK) {
-        fail (of, "its peer has no address");
+        fail (of, "its peer did not report a valid TCP address; please report this as a bug");
         return;
     }
     const bool has_network = !pxi_address_is_loopback (&address);
@@ -375,7 +379,8 @@ static void start (host *of)
                  .was_up = of->was_up};
     const int result = launch (of);
     if (result) {
-        pxi_format (of->said.cause, sizeof of->said.cause, "cannot start its launcher: %s",
+        pxi_format (of->said.cause, sizeof of->said.cause,
+                    "cannot start its launcher (ssh, srun or the --launcher command): %s",
                     strerror (result));
         settle_loss (of);
         return;
@@ -432,7 +437,9 @@ static void check_patience (host *of)
         return;
     of->is_overdue = true;
     if (!of->was_up)
-        output_tell ("peer-up: warning: %s has not answered for 30 s\n", of->login->host);
+        output_tell (
+            "peer-up: warning: %s has not answered for 30 s; it will be used if it answers later\n",
+            of->login->host);
 }
 
 /* ---- all hosts -------------------------------------------------------------------------------- */
@@ -518,7 +525,8 @@ void hosts_end (void)
     for (host *at = hosts; at < hosts + n_hosts; at++) {
         if (!at->was_up && !at->is_overdue && at->state < HOST_CLOSES &&
             pxi_clock_ns () - began_ns >= NOTICED_NS)
-            output_tell ("peer-up: warning: %s was not used: it was still starting\n",
+            output_tell ("peer-up: warning: %s was not used: it was still starting when the "
+                         "cluster stopped\n",
                          at->login->host);
         at->is_overdue =
             at->state == HOST_LOGS_IN; /* which would not notice the end of its input */

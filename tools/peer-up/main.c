@@ -46,14 +46,15 @@ struct settings {
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
     {LIST ("ssh", AT (hosts), "HOSTS",
-           "start a peer on each of these logins, such as alice@lab1,4/lab2:2222. Runs use this "
-           "host too only if ':' is listed (repeatable)")},
+           "start a peer on each of these logins, such as alice@lab1,4/lab2:2222 (4/ means four "
+           "slots). Add ':' to the list to run tasks on the local host too; peer-sh and peer-cc "
+           "use the local host even without it (repeatable)")},
     {LIST ("sshloginfile", AT (files), "FILE",
-           "read such logins from FILE, one per line (repeatable)")},
+           "read ssh logins from FILE, one per line (repeatable)")},
     {TEXT ("launcher", AT (launcher), "COMMAND",
            "use COMMAND in place of ssh, such as 'docker exec -i {}'; {} is the host")},
     {TEXT ("slurm", AT (slurm.options), "OPTIONS",
-           "submit Slurm allocations with these options of sbatch while work waits")},
+           "request Slurm allocations with these sbatch options when tasks wait")},
     {NUMBER ("max", AT (slurm.n_max), "N", 1, 1024,
              "with --slurm: maximum number of allocations at once; default 1")},
     {NUMBER ("backlog", AT (slurm.backlog), "N", 1, 1024,
@@ -64,13 +65,13 @@ static const option_entry ENTRIES[] = {
     {NUMBER ("slots", AT (slurm.slots), "N", 1, 1024,
              "number of tasks to run at once on each host; default: its number of CPUs")},
     {TEXT ("cluster", AT (cluster), "NAME",
-           "name or path of the cluster file of a lasting cluster; default: the one that all tools "
-           "use")},
+           "name or path of the cluster file to create, or with --stop, of the cluster to stop; "
+           "default: the cluster file that all your tools read")},
     TRANSPORT_ENTRY (AT (slurm.transport)),
-    {FLAG ("stop", AT (stops), "end a lasting cluster")},
+    {FLAG ("stop", AT (stops), "stop a persistent cluster")},
     {FLAG ("attached", AT (is_attached),
-           "for programs: print the path of the cluster file, and end the cluster when standard "
-           "input ends")},
+           "for programs that start peer-up: print the path of the cluster file, and stop the "
+           "cluster when standard input is closed")},
 };
 
 static const option_table TABLE = {
@@ -80,11 +81,22 @@ static const option_table TABLE = {
                "With a command, the cluster lasts until the command exits. Otherwise it lasts "
                "until --stop.\n"
                "Inside a Slurm allocation, the hosts are its nodes unless you name others.",
+    .examples = "# Make two ssh logins your cluster, until you run 'peer-up --stop'\n"
+                "peer-up --ssh alice@lab1,lab2\n"
+                "# Run a program on all nodes of a Slurm allocation\n"
+                "sbatch -N 8 --wrap 'peer-up -- ./a.out'\n"
+                "# On a login node: submit up to four allocations while tasks are waiting\n"
+                "peer-up --slurm '--partition=short --time=30 --exclusive' --max 4\n",
+    .groups = (const option_group[]){{"Hosts from ssh", "ssh sshloginfile launcher"},
+                                     {"Hosts from Slurm", "slurm max backlog idle-exit"},
+                                     {"The cluster", "slots cluster transport stop attached"},
+                                     {NULL, NULL}},
+    .main_options = "ssh slurm slots stop max",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .letters = (const option_letter[]){{'S', "ssh"}, {0, NULL}},
     .epilogue =
-        "Exit codes: that of the command; 1 the cluster could not start; 2 invalid options.\n",
+        "Exit codes: the command's exit code; 1 the cluster could not start; 2 invalid options.\n",
 };
 
 /* The process or command for which the cluster lasts. */
@@ -102,24 +114,25 @@ static bool are_consistent (const struct settings *of, bool has_command)
 {
     const bool has_logins = of->hosts.n || of->files.n;
     if (of->stops && (has_logins || of->slurm.options || has_command || of->is_attached))
-        return output_complain ("--stop", "goes only with --cluster");
+        return output_complain ("--stop", "can be combined only with --cluster");
     if (of->slurm.options && has_logins)
-        return output_complain ("--slurm", "does not go with --ssh or --sshloginfile");
+        return output_complain ("--slurm", "cannot be combined with --ssh or --sshloginfile");
     if (!of->slurm.options && (of->slurm.n_max || of->slurm.idle_s))
         return output_complain (of->slurm.n_max ? "--max" : "--idle-exit", "needs --slurm");
     if (!of->slurm.options && of->slurm.backlog)
         return output_complain ("--backlog", "needs --slurm");
     if (of->launcher && !has_logins)
-        return output_complain ("--launcher", "needs a list of hosts");
+        return output_complain ("--launcher",
+                                "needs a list of hosts: name them with --ssh or --sshloginfile");
     if (of->is_attached && has_command)
-        return output_complain ("--attached", "takes no command");
+        return output_complain ("--attached", "cannot be combined with a command");
     if (of->cluster && (has_command || of->is_attached))
-        return output_complain (
-            "--cluster",
-            "is for a lasting cluster; a command finds its own through PEEREXEC_CLUSTER");
+        return output_complain ("--cluster",
+                                "cannot be combined with a command or --attached, which use a "
+                                "temporary cluster file: remove --cluster");
     return of->stops || has_logins || of->slurm.options || getenv ("SLURM_JOB_ID") ||
-           output_complain (
-               "hosts", "name them with --ssh, use --slurm, or run this inside a Slurm allocation");
+           output_complain ("hosts", "no hosts were given: name them with --ssh, use --slurm, or "
+                                     "run this inside a Slurm allocation");
 }
 
 static bool list_hosts (const struct settings *from, logins *to)
@@ -136,7 +149,8 @@ static bool list_hosts (const struct settings *from, logins *to)
         is_read = logins_add (to, from->hosts.items[i]);
     for (uint32_t i = 0; is_read && i < from->files.n; i++)
         is_read = logins_read (to, from->files.items[i]);
-    return is_read && (to->n || to->has_local || output_complain ("hosts", "the list is empty"));
+    return is_read && (to->n || to->has_local ||
+                       output_complain ("hosts", "the list is empty: name at least one host"));
 }
 
 /* ---- owners ----------------------------------------------------------------------------------- */
@@ -161,7 +175,12 @@ static bool start_command (owner *of, char **command, const char *cluster)
     sigprocmask (SIG_SETMASK, &of->mask, NULL);
     setenv ("PEEREXEC_CLUSTER", cluster, 1);
     execvp (command[0], command);
-    output_complain (command[0], strerror (errno));
+    const int error = errno;
+    const bool may_be_host = error == ENOENT && command[1] && !strchr (command[0], '/');
+    output_tell ("peer-up: cannot run the command '%s': %s%s\n", command[0], strerror (error),
+                 may_be_host
+                     ? "; if it is a host, separate the hosts with commas, as in --ssh lab1,lab2"
+                     : "");
     _exit (EXIT_NO_COMMAND);
 }
 
@@ -187,14 +206,15 @@ static bool finish_start (owner *of, const managed *cluster, const logins *all)
     char log[PATH_MAX + 8];
     if (all->n && !hosts_count_up ()) {
         of->code = EXIT_RUN;
-        return output_complain ("hosts", "none has started");
+        return output_complain (
+            "hosts", "none of them could be started; the warnings above give the reasons");
     }
     pxi_format (log, sizeof log, "%s.log", cluster->path);
     if (all->n)
-        output_tell ("peer-up: %u of %u hosts are up; 'peer-up --stop' ends them\n",
+        output_tell ("peer-up: %u of %u hosts are up; 'peer-up --stop' stops them\n",
                      hosts_count_up (), all->n);
     else
-        output_tell ("peer-up: running, with the log %s; 'peer-up --stop' ends it\n", log);
+        output_tell ("peer-up: running, and logging to %s; 'peer-up --stop' stops it\n", log);
     const int null = open ("/dev/null", O_RDWR | O_CLOEXEC),
               file = open (log, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
     dup2 (null, STDIN_FILENO);
@@ -283,6 +303,9 @@ static void serve (owner *of, const managed *cluster, const logins *all)
         waits_add (of->parent ? STDIN_FILENO : -1, POLLIN);
         waits_run (TICK_MS);
     } while (is_alive (of) && !is_stopped (cluster));
+    if (of->command && !of->code && hosts_are_starting () && !hosts_count_up ())
+        output_tell ("peer-up: warning: the command ended before any host had started; to test the "
+                     "hosts, use 'peer-top --once' as the command\n");
     hosts_end ();
     slurm_end ();
 }

@@ -14,7 +14,6 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include <peerexec/peerexec.h>
 
@@ -29,9 +28,9 @@
 #include "peer-up/prompts.h"
 #include "peer-up/tunnel.h"
 #include "peer-up/waits.h"
-#include "store/cache.h"
+#include "store/budget.h"
 
-enum { TICK_MS = 5000, CACHE_FREE_MIN = 64 << 20 };
+enum { TICK_MS = 5000 };
 
 static px_peer *peer;
 static int key_fd;
@@ -57,43 +56,33 @@ static uint32_t default_slots (void)
     return n < pxi_processors () ? (uint32_t)n : 0;
 }
 
-/* Return whether a cache directory (NULL = the usual one) can store and run programs. Only a write reveals a quota. */
-static bool is_usable (const char *directory)
-{
-    static const char block[4096];
-    pxi_cache cache;
-    pxi_begun probe;
-    struct statvfs disk;
-    if (pxi_cache_open (&cache, directory, NULL) != PX_OK || statvfs (cache.folder, &disk) != 0 ||
-        (disk.f_flag & ST_NOEXEC) ||
-        (disk.f_blocks && (uint64_t)disk.f_bavail * disk.f_frsize < CACHE_FREE_MIN) ||
-        pxi_cache_begin (&cache, &probe, NULL) != PX_OK)
-        return false;
-    /* NFS reports a failed write when a descriptor is closed. */
-    const bool has_room =
-        write (probe.fd, block, sizeof block) == sizeof block && close (dup (probe.fd)) == 0;
-    pxi_cache_forget (&probe);
-    return has_room;
-}
-
-/* Move the caches to a temporary directory if the home directory is full, read-only or mounted noexec. */
+/* Move the cache to a temporary directory if the home directory is full, read-only or mounted noexec. */
 static void choose_cache (void)
 {
-    const char *const parents[] = {getenv ("TMPDIR"), "/tmp", "/var/tmp", "/dev/shm"};
-    if (getenv ("CACHE_DIRECTORY") || is_usable (NULL))
+    char root[PATH_MAX];
+    pxi_cache cache;
+    if (getenv ("CACHE_DIRECTORY") ||
+        (pxi_cache_open (&cache, PXI_CACHE_PROGRAMS, NULL) == PX_OK &&
+         pxi_cache_is_usable (&cache)) ||
+        !pxi_cache_open_spare (&cache, PXI_CACHE_PROGRAMS))
         return;
-    for (size_t i = 0; i < sizeof parents / sizeof *parents; i++) {
-        char path[PATH_MAX];
-        struct stat status;
-        if (!parents[i] || parents[i][0] != '/')
-            continue;
-        pxi_format (path, sizeof path, "%s/peerexec-%u", parents[i], (unsigned)geteuid ());
-        mkdir (path, 0700);
-        if (lstat (path, &status) == 0 && status.st_uid == geteuid () && is_usable (path)) {
-            setenv ("CACHE_DIRECTORY", path, 1);
-            return;
-        }
-    }
+    pxi_cache_root (&cache, root);
+    setenv ("CACHE_DIRECTORY", root, 1);
+}
+
+/* If bootstrap.sh has started this program from the cache, keep its bundle from eviction until the process ends. */
+static void use_bundle (void)
+{
+    char self[PATH_MAX];
+    pxi_cache cache = {.kind = PXI_CACHE_BUNDLES};
+    const char *bundles = getenv ("PEEREXEC_BUNDLE_CACHE");
+    if (!bundles)
+        return;
+    pxi_format (cache.folder, sizeof cache.folder, "%s", bundles);
+    unsetenv ("PEEREXEC_BUNDLE_CACHE");
+    sibling_find ("peer-up", self);
+    pxi_cache_use (self);
+    pxi_cache_add (&cache, 0);
 }
 
 /* The submitting side shows the last line if this process fails. */
@@ -176,6 +165,7 @@ int remote_run (void)
     key_fd = pxi_descriptor_memory ("key");
     fchmod (key_fd, 0600);
     prompts_forget ();
+    use_bundle ();
     choose_cache ();
     files_raise_limit ();
     memory_reuse (true);

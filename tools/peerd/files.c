@@ -16,7 +16,9 @@
 #include "commands/protocol/shell.h"
 #include "cli/cluster.h"
 #include "cli/output.h"
+#include "cli/say.h"
 #include "net/search.h"
+#include "store/cluster.h"
 
 int make_key (const char *path)
 {
@@ -46,8 +48,8 @@ int change_keys (const struct settings *from)
     char why[PX_WHY_SIZE] = "", path[PX_PATH_SIZE] = "";
     const char *option = from->add_key ? "--add-key" : "--drop-old-keys";
     if (from->add_key && from->drop_old_keys) {
-        fprintf (stderr, "peerd: --add-key, --drop-old-keys: one after the other, when all peers "
-                         "have the new key\n");
+        fprintf (stderr, "peerd: --add-key cannot be combined with --drop-old-keys: add the key "
+                         "first, and drop the old ones when all peers have the new key\n");
         return EXIT_USAGE;
     }
     px_err err = find_file (from, path, why);
@@ -57,9 +59,10 @@ int change_keys (const struct settings *from)
         output_tell ("peerd: %s: %s\n", option, *why ? why : px_err_text (err));
         return EXIT_RUN;
     }
-    output_tell ("peerd: %s %s: copy it to each other host, and reload peerd on all%s\n", path,
-                 from->add_key ? "has a new key, and accepts the old one"
-                               : "has only its first key",
+    output_tell ("peerd: %s %s: copy it to each other host, and reload peerd on all hosts%s\n",
+                 path,
+                 from->add_key ? "now has a new key, in addition to the old one"
+                               : "now has only its newest key",
                  from->add_key ? "; then 'peerd --drop-old-keys' completes the change" : "");
     return 0;
 }
@@ -78,7 +81,7 @@ static void tell_copy (const char *name, const char *path)
     text_put (&words, " < ");
     shell_print (&words, path);
     output_tell ("peerd: the file of the new cluster is %s. Copy it to each other host, and start "
-                 "peerd on that host:\n",
+                 "peerd there without --new-cluster:\n",
                  path);
     if (!once.failed && !words.failed)
         output_tell ("    ssh %shost-b install -D -m %s /dev/stdin %s\n", is_service ? "root@" : "",
@@ -93,7 +96,8 @@ bool make_cluster (const struct settings *from)
     const char *name = cluster_choose (from->cluster, false);
     px_err err = name ? px_cluster_make (name, from->listen, path, why) : PX_EINVAL;
     if (err != PX_OK) {
-        output_tell ("peerd: --new-cluster: %s\n", name ? why : "does not go with --cluster none");
+        output_tell ("peerd: --new-cluster: %s\n",
+                     name ? why : "cannot be combined with --cluster none");
         return false;
     }
     tell_copy (name, path);
@@ -109,7 +113,31 @@ void warn_of_key (const struct settings *from)
         first[i] = from->join.items[i];
     const char *path = from->key ? NULL : cluster_key (NULL, from->cluster, first);
     if (path)
-        output_tell ("peerd: --join: that peer requires a key: add --key %s\n", path);
+        output_tell (
+            "peerd: --join: the peer at this address requires a key: add --key %s, "
+            "or run peerd without --join, which also listens where other hosts can reach it\n",
+            path);
+}
+
+void explain_no_cluster (const struct settings *from)
+{
+    char path[PATH_MAX], line[PATH_MAX + 200];
+    if (from->cluster || from->new_cluster || from->key || from->join.n)
+        return;
+    const char *option = from->listen ? "--listen" : from->beacon ? "--beacon" : NULL;
+    const bool has_file = pxi_cluster_find (NULL, path);
+    if (option && has_file) {
+        snprintf (
+            line, sizeof line,
+            "with %s, the cluster file is ignored, so this peer has no key and has not joined "
+            "your cluster: to join it, add --cluster %s",
+            option, path);
+        say_log (NULL, PX_LOG_WARNING, "cluster", line);
+    } else if (!option && !has_file) {
+        say_log (NULL, PX_LOG_NOTICE, "cluster",
+                 "there is no cluster file, so other hosts cannot reach this peer: run 'peerd "
+                 "--new-cluster' on one host, and copy its file to the others");
+    }
 }
 
 bool line_file_write (const char *path, const char *line)

@@ -11,6 +11,8 @@ int make_key (const char *path);
 int change_keys (const struct settings *from);
 /* Name the usual cluster file if a peer to join wants a key, and none is given. */
 void warn_of_key (const struct settings *from);
+/* Log why this peer is in no cluster, if the user has probably expected otherwise. */
+void explain_no_cluster (const struct settings *from);
 /* Make a cluster file with a new key, as --new-cluster asks. False: standard error says why not. */
 bool make_cluster (const struct settings *from);
 

@@ -90,7 +90,7 @@ static void say_fixed (const struct settings *opened, const struct settings *wan
 {
     char names[500], text[600];
     settings_fixed (opened, wanted, names, sizeof names);
-    snprintf (text, sizeof text, "needs a restart for changes of: %s", names);
+    snprintf (text, sizeof text, "restart peerd to apply the changes to these options: %s", names);
     if (names[0])
         say_log (NULL, PX_LOG_WARNING, "peerd", text);
 }
@@ -120,10 +120,12 @@ static void read_all (void *context)
     if (read_again (reload, &settings, why)) {
         reload->drain_ms = settings.drain_ms;
         say_fixed (reload->opened, &settings);
-        say_log (NULL, PX_LOG_NOTICE, "peerd", "has read its configuration again");
+        say_log (NULL, PX_LOG_NOTICE, "peerd", "this peer has reloaded its configuration");
     } else {
-        snprintf (text, sizeof text, "goes on as before, since its configuration has an error: %s",
-                  why);
+        snprintf (
+            text, sizeof text,
+            "this peer keeps its previous configuration, because the new one has an error: %s",
+            why);
         say_log (NULL, PX_LOG_ERROR, "peerd", text);
     }
     config_texts_free (&settings.texts);
@@ -212,8 +214,10 @@ static void serve (struct served *served, struct beacon *beacon)
     beacon_stop (&beacon);
     web_end (&served->web, loop);
     uint64_t drain_ms = is_shared_exit ? FOLLOW_MS : served->reload.drain_ms;
-    say_log (NULL, PX_LOG_NOTICE, "peerd", "leaves; a second signal exits immediately");
-    service_tell ("STOPPING=1\nSTATUS=leaves, and finishes what it runs\nEXTEND_TIMEOUT_USEC=%llu",
+    say_log (NULL, PX_LOG_NOTICE, "peerd",
+             "this peer is shutting down; a second signal exits immediately");
+    service_tell ("STOPPING=1\nSTATUS=shutting down, and waiting for its running "
+                  "tasks\nEXTEND_TIMEOUT_USEC=%llu",
                   (unsigned long long)(drain_ms + CLOSE_MS) * 1000);
     if (!leave (loop, drain_ms * 1000000))
         _exit (EXIT_RUN); /* executors end with this process */
@@ -278,6 +282,7 @@ static int run (struct served *served, const struct settings *settings,
     if (code == 0) {
         snprintf (why, sizeof why, "%s at %s", px_peer_name (peer), px_peer_address (peer));
         say_log (NULL, PX_LOG_NOTICE, "peerd", why);
+        explain_no_cluster (settings);
         serve (served, beacon);
         if (settings->ready_file)
             line_file_remove (settings->ready_file);

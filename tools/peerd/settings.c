@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/boolean.h"
 #include "base/error.h"
 #include "base/names.h"
 #include "cli/cluster.h"
+#include "cli/hints.h"
 #include "cli/say.h"
 
 enum { DETECT_MIN_MS = 60, DETECT_MAX_MS = 600000 };
@@ -19,8 +21,8 @@ static const option_entry ENTRIES[] = {
     {TEXT ("listen", AT (listen), "ADDRESS",
            "address to listen on; default tcp://127.0.0.1:* (loopback, any free port)")},
     {TEXT ("announce", AT (announce), "ADDRESS",
-           "address that other peers should connect to, if it differs from --listen, as behind "
-           "port forwarding")},
+           "address that other peers should connect to, if it differs from --listen, for example "
+           "because of port forwarding")},
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     {TEXT ("hosts", AT (hosts), "FILE",
            "file of addresses to join, one per line; # starts a comment")},
@@ -34,18 +36,19 @@ static const option_entry ENTRIES[] = {
            "first peer")},
     {FLAG ("add-key", AT (add_key),
            "start a key rotation: add a new key to the cluster file (or the --key file), and exit. "
-           "Peers use the newest key and accept all")},
+           "Peers use the newest key, and still accept the older ones")},
     {FLAG ("drop-old-keys", AT (drop_old_keys),
            "finish a key rotation: remove all keys but the newest, and exit")},
     {LIST ("module", AT (modules), "FILE",
            "load a shared object that contains tasks (repeatable)")},
-    {TEXT ("programs", AT (programs), "any|loaded|none",
-           "which code may run: any = also programs that other peers send (the default; without a "
-           "key, only from your own user on this host); loaded = only --module files; none = "
-           "nothing")},
+    {TEXT (
+        "programs", AT (programs), "any|loaded|none",
+        "which code this peer may run: 'any' (the default) allows --module files and programs that "
+        "other peers send; 'loaded' allows only --module files; 'none' allows nothing. If the "
+        "cluster has no key, only your own user on this host can send programs")},
     {TEXT ("commands", AT (commands), "yes|no",
-           "no = refuse commands from 'peer-run -- COMMAND'. This is no sandbox: any program can "
-           "start others")},
+           "whether to accept commands from 'peer-run -- COMMAND'. Refusing them is not a sandbox, "
+           "because a program that a peer sends can still start commands")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
              "number of tasks to run at once; default: the number of CPUs")},
     {LIST ("attribute", AT (attributes), "NAME=VALUE",
@@ -61,22 +64,24 @@ static const option_entry ENTRIES[] = {
     {REAL ("load-max", AT (load_max), "LOAD", 0, 1e6,
            "accept no new tasks while other programs keep the load average above LOAD")},
     {TEXT ("http", AT (http), "ADDRESS:PORT",
-           "serve the dashboard and Prometheus metrics, for example on 127.0.0.1:8080. Beyond "
-           "loopback, access requires the token")},
+           "serve the dashboard and Prometheus metrics, for example on 127.0.0.1:8080. On any "
+           "address other than loopback, clients need the access token (see --http-token)")},
     {TEXT ("http-token", AT (http_token), "FILE",
            "file with the dashboard's access token, created if it is missing; default "
            "~/.config/peerexec/http-token")},
     {TEXT ("busy-file", AT (busy_file), "FILE", "accept no new tasks while FILE exists")},
     {FLAG ("desktop", AT (desktop),
-           "run tasks at idle priority, suspend them while somebody uses this host, and accept "
-           "none on battery")},
+           "run tasks at idle priority, suspend them while somebody uses this host, and accept no "
+           "tasks on battery power")},
     {REAL ("hand-back-after", AT (hand_back_s), "SECONDS", 0.1, 1e7,
-           "with --desktop: let suspended tasks run elsewhere after this time; default 30")},
+           "with --desktop: move tasks to other hosts once they have been suspended this long; "
+           "default 30")},
     {LIST ("share", AT (shares), "USER=WEIGHT",
-           "weight of a user in the fair share of this host's slots; others have 1 (repeatable)")},
+           "give USER this weight when the host's slots are divided among users; other users have "
+           "weight 1 (repeatable)")},
     {REAL ("preempt-after", AT (preempt_s), "SECONDS", 0, 1e7,
-           "suspend a task of another user if a user has waited this long for a fair share; "
-           "default 5, 0 = never")},
+           "when a user has waited this long for a fair share of the slots, suspend another user's "
+           "task to make room; default 5, 0 = never")},
     {NUMBER ("detect-ms", AT (detect_ms), "MS", DETECT_MIN_MS, DETECT_MAX_MS,
              "declare an unresponsive peer dead after this time; default 2500")},
     STACK_ENTRY (AT (stack_kib)),
@@ -86,19 +91,20 @@ static const option_entry ENTRIES[] = {
     {REAL ("keep-outcomes", AT (keep_outcomes_h), "HOURS", 0.001, 8760,
            "how long to store the results of detached jobs; default 24")},
     {NUMBER ("keep-outcomes-mib", AT (keep_outcomes_mib), "MIB", 1, 1 << 20,
-             "disk quota for these results, of which the largest is evicted first; default 4096")},
+             "disk quota for the results of detached jobs; the largest result is evicted first; "
+             "default 4096")},
     {TEXT ("journal", AT (journal), "DIR",
-           "store replicas of jobs in DIR, so that they survive a power cut. Each peer needs its "
+           "save the state of jobs in DIR, so that they survive a power cut. Each peer needs its "
            "own directory")},
     {NUMBER ("drain-ms", AT (drain_ms), "MS", 0, 86400000,
              "how long running tasks may continue after SIGTERM; default 30000")},
     {NUMBER ("idle-exit", AT (idle_s), "SECONDS", 1, 31536000,
              "exit after this long without a task; default: never")},
     {TEXT ("idle-file", AT (idle_file), "FILE",
-           "with --idle-exit: exit together with all peers that name this shared file, when all of "
-           "them are idle")},
+           "with --idle-exit: exit only when all peers that use the same FILE are idle, so that "
+           "they exit together")},
     {FLAG ("no-speculation", AT (no_speculation),
-           "disable speculative execution: retry lost subtasks, but not stragglers")},
+           "do not start duplicates of slow subtasks; lost subtasks are still retried")},
     {FLAG ("in-process", AT (in_process),
            "run tasks inside the daemon. Latency is lower, but a task that crashes takes the "
            "daemon down")},
@@ -111,18 +117,18 @@ static const option_entry ENTRIES[] = {
            "maximum time that a task may run without finishing or waiting for subtasks; default: "
            "no limit")},
     {NUMBER ("task-files", AT (task_files), "N", 32, 1048576,
-             "maximum number of open files of an executor process")},
+             "maximum number of open files of each process that runs tasks")},
     {TEXT ("task-user", AT (task_user), "USER",
            "run tasks as USER, so that they cannot read the key; requires starting peerd as root")},
     {TEXT ("task-group", AT (task_group), "GROUP",
-           "isolate users from each other: run each user's tasks under another account of GROUP; "
-           "requires root, like --task-user")},
+           "isolate users from each other: run each user's tasks under a separate account that "
+           "belongs to GROUP; requires root, like --task-user")},
     {FLAG ("confine", AT (confine),
            "prevent tasks from signalling other processes and from gaining privileges; sudo and "
            "ping then fail in tasks")},
     TRANSPORT_ENTRY (AT (transport)),
     {FLAG ("tcp-only", AT (tcp_only),
-           "use TCP instead of Unix sockets for peers on this host, too")},
+           "use TCP instead of Unix sockets, even for peers on the same host")},
     {TEXT ("log-level", AT (log_level), "error|warning|notice|info|debug",
            "verbosity of the log; default notice")},
     {TEXT ("log-file", AT (log_file), "FILE",
@@ -133,6 +139,29 @@ static const option_table TABLE = {
     .program = "peerd",
     .usage = "[OPTION]...",
     .purpose = "The peerexec daemon: runs tasks for the other hosts of its cluster.",
+    .examples = "# Create a cluster. Other hosts get a copy of its file, and run 'peerd'\n"
+                "peerd --new-cluster\n"
+                "# Lend two CPUs of a workstation, but only while nobody uses it\n"
+                "peerd --slots 2 --desktop\n"
+                "# Join a cluster without a cluster file\n"
+                "peerd --key cluster.key --listen 'tcp://*:7000' --join tcp://10.0.0.5:7000\n",
+    .groups =
+        (const option_group[]){
+            {"Joining a cluster", "new-cluster cluster join hosts beacon name"},
+            {"Keys", "key new-key add-key drop-old-keys"},
+            {"Network", "listen announce transport tcp-only detect-ms"},
+            {"What this host offers",
+             "slots attribute devices module programs commands no-speculation"},
+            {"Sharing the host", "desktop hand-back-after load-max busy-file share preempt-after"},
+            {"Limits and isolation of tasks",
+             "job-memory job-processes task-seconds task-files task-user task-group confine "
+             "in-process stack-kib input-mib result-mib"},
+            {"Stored results", "results-mib keep-results keep-results-mib data-mib keep-outcomes "
+                               "keep-outcomes-mib journal"},
+            {"Starting and stopping", "config ready-file drain-ms idle-exit idle-file"},
+            {"Monitoring", "http http-token log-level log-file"},
+            {NULL, NULL}},
+    .main_options = "slots listen join config http log-file",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .epilogue =
@@ -155,8 +184,9 @@ int settings_read (int argc, char **argv, struct settings *to, char why[CONFIG_W
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? 0 : EXIT_USAGE;
     if (first < argc) {
-        snprintf (why, CONFIG_WHY_SIZE, "%.200s: unexpected argument: see 'peerd --help'",
-                  argv[first]);
+        char hint[HINT_SIZE];
+        snprintf (why, CONFIG_WHY_SIZE, "%.200s: unexpected argument%s", argv[first],
+                  hint_for_argument (&TABLE, argv[first], hint));
         return EXIT_USAGE;
     }
     if (flags.config && !config_read (&TABLE, flags.config, to, &to->texts, why))
@@ -233,7 +263,8 @@ static bool parse_level (const char *text, px_log_level *level, char *why)
     *level = (px_log_level)found;
     return found >= 0 ||
            !pxi_fail (PX_ECONFIG, why,
-                      "--log-level: '%.64s' is none of error, warning, notice, info, debug", text);
+                      "--log-level: '%.64s' is not one of error, warning, notice, info, debug",
+                      text);
 }
 
 static bool parse_programs (const struct settings *from, px_programs *programs, char *why)
@@ -248,18 +279,20 @@ static bool parse_programs (const struct settings *from, px_programs *programs, 
     int found = pxi_names_find (names, from->programs);
     *programs = (px_programs)found;
     if (found < 0)
-        return !pxi_fail (PX_ECONFIG, why, "--programs: '%.64s' is none of any, loaded, none",
+        return !pxi_fail (PX_ECONFIG, why, "--programs: '%.64s' is not one of any, loaded, none",
                           from->programs);
     return found != PX_PROGRAMS_ANY || !from->in_process ||
            !pxi_fail (PX_ECONFIG, why,
-                      "--in-process: programs shipped by other peers need processes of their own");
+                      "--in-process cannot be combined with --programs any: programs that other "
+                      "peers send need their own processes");
 }
 
 static bool parse_commands (const struct settings *from, const char **refuse, char *why)
 {
-    bool refuses = from->commands && !strcmp (from->commands, "no");
-    *refuse = refuses ? "command" : NULL;
-    if (!from->commands || refuses || !strcmp (from->commands, "yes"))
+    bool accepts = true;
+    const bool is_read = !from->commands || pxi_boolean_read (from->commands, &accepts);
+    *refuse = accepts ? NULL : "command";
+    if (is_read)
         return true;
     return !pxi_fail (PX_ECONFIG, why, "--commands: '%.64s' is neither yes nor no", from->commands);
 }
@@ -270,17 +303,18 @@ static bool check_limits (const struct settings *from, char *why)
     bool any = from->job_memory || from->job_processes || from->task_seconds > 0 ||
                from->task_files || from->task_user || from->confine;
     if (from->in_process && (from->desktop || from->task_group))
-        return !pxi_fail (
-            PX_ECONFIG, why,
-            "--in-process: --desktop and --task-group need tasks in processes of their own");
+        return !pxi_fail (PX_ECONFIG, why,
+                          "--in-process cannot be combined with --desktop or --task-group, which "
+                          "need tasks in separate processes");
     if (from->task_user && from->task_group)
         return !pxi_fail (PX_ECONFIG, why,
-                          "--task-user does not go with --task-group: remove one of them");
+                          "--task-user cannot be combined with --task-group: remove one of them");
     if (!any || !from->in_process)
         return true;
     return !pxi_fail (PX_ECONFIG, why,
-                      "--in-process: tasks in this process cannot have limits (--job-memory, "
-                      "--job-processes, --task-seconds, --task-files, --task-user, --confine)");
+                      "--in-process: tasks that run inside the daemon cannot have limits, so "
+                      "remove either --in-process or the limits (--job-memory, --job-processes, "
+                      "--task-seconds, --task-files, --task-user, --confine)");
 }
 
 /* Programs learn from a further attribute where the page is. The list lasts until the next call. */

@@ -11,11 +11,13 @@
  * obeys its own user on its own host.
  *
  * An application that cancels a job with copies hears its outcome (agent/failover/outcomes.c). If the job has no
- * copies, the peer that has stopped it answers. */
+ * copies, the peer that has stopped it answers. A request for a whole series needs the secret, and every peer that
+ * keeps a root of the series answers it. */
 #include <jansson.h>
 #include <string.h>
 
 #include "agent/jobs.h"
+#include "agent/blob.h"
 #include "agent/failover/failover.h"
 #include "agent/monitor/report.h"
 #include "agent/monitor/status.h"
@@ -58,25 +60,49 @@ static bool cancel_here (pxi_agent *agent, pxi_job_id id, uint64_t secret, bool 
     if (!runs_here (agent, id))
         return false;
     if (secret ? !pxi_spec_opens (job->spec, secret) : !is_near) {
-        pxi_log (&agent->log, PX_LOG_WARNING, "job", "another peer has tried to cancel a job %s",
-                 secret ? "with a wrong id" : "without its secret");
+        pxi_log (&agent->log, PX_LOG_WARNING, "job",
+                 "refused a request from another peer to cancel a job, because %s",
+                 secret ? "the secret part of the job id is wrong"
+                        : "the job id was given without its secret part");
         return false;
     }
-    return stop (agent, id, "cancelled by its id");
+    return stop (agent, id, "cancelled on request, by someone who has the job's id");
 }
 
+/* Between two occurrences no peer may be running a series, so every peer that keeps its root accepts the request. */
+static bool opens_series (const pxi_agent *agent, pxi_job_id id, uint64_t secret)
+{
+    if (!secret || !pxi_job_is_series (id))
+        return false;
+    const pxi_blob root = pxi_blobs_get (&agent->blobs, pxi_core_series_root (agent->core, id));
+    return root.first && pxi_spec_opens (root.first, secret);
+}
+
+/* A series gets a tombstone, which stops its current occurrence on any peer. */
 static void has_ended (pxi_agent *agent, pxi_job_id id)
 {
-    pxi_outcomes_end_attached (agent, id, PX_ECANCELLED, "cancelled by its id");
+    if (pxi_job_is_series (id))
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_RECUR, .job = id});
+    pxi_outcomes_end_attached (agent, id, PX_ECANCELLED,
+                               "cancelled on request, by someone who has the job's id");
 }
 
+static void cancel_everywhere (pxi_agent *agent, pxi_job_id id, uint64_t secret)
+{
+    const uint64_t words[WORDS] = {id.origin, id.number, secret};
+    pxi_tell_peers (agent, 0, PXI_CANCEL_JOB, words, WORDS);
+    if (cancel_here (agent, id, secret, true) || opens_series (agent, id, secret))
+        has_ended (agent, id);
+}
+
+/* The occurrence that was found for a series may have ended since, so the series is named, too. Released peers know
+ * only the ids of occurrences. */
 void pxi_cancel_elsewhere (pxi_agent *agent, pxi_root *root)
 {
-    const uint64_t words[WORDS] = {root->id.origin, root->id.number, root->secret};
     root->is_cancelled = true;
-    pxi_tell_peers (agent, 0, PXI_CANCEL_JOB, words, WORDS);
-    if (cancel_here (agent, root->id, root->secret, true))
-        has_ended (agent, root->id);
+    cancel_everywhere (agent, root->id, root->secret);
+    if (root->names_series)
+        cancel_everywhere (agent, pxi_job_occurrence (root->id, 0), root->secret);
 }
 
 bool pxi_cancel_receives (pxi_agent *agent, pxi_link link, const pxi_bytes *body)
@@ -85,7 +111,11 @@ bool pxi_cancel_receives (pxi_agent *agent, pxi_link link, const pxi_bytes *body
     if (!pxi_words_decode (body, words, WORDS))
         return false;
     const pxi_job_id id = {words[0], words[1]};
-    if (cancel_here (agent, id, words[2], pxi_transport_is_near (agent->transport, link)))
+    const bool is_series = opens_series (agent, id, words[2]);
+    if (is_series)
+        has_ended (agent, id);
+    if (is_series ||
+        cancel_here (agent, id, words[2], pxi_transport_is_near (agent->transport, link)))
         pxi_tell_back (agent, link, PXI_JOB_CANCELLED, words, WORDS - 1);
     return true;
 }
@@ -139,9 +169,10 @@ static const char *obey (pxi_agent *agent, pxi_link link, pxi_job_id id, const p
         return may && pass_on (agent, id.origin, question) ? "told" : "unknown";
     if (!may) {
         pxi_log (&agent->log, PX_LOG_WARNING, "job",
-                 "another host or user has tried to cancel a job, without a key");
-        *why = "this cluster has no key, so only the user who runs the job's peer can cancel it, "
-               "on its host";
+                 "refused a request from another host or user to cancel a job, because this "
+                 "cluster has no key");
+        *why = "this cluster has no key, so the job can be cancelled only on the host where it "
+               "runs, by the user who started the peer there";
         return "refused";
     }
     static const char how[] = "cancelled by an administrator of the cluster";

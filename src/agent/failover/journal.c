@@ -119,10 +119,11 @@ static void keep_program (pxi_recorder *recorder, const errand *todo)
     }
     recorder->lacks_program = err != PX_OK;
     if (err != PX_OK)
-        pxi_log (&recorder->agent->log, PX_LOG_WARNING, "journal",
-                 "%s: the program of a job is not kept: after a restart this peer may not be able "
-                 "to go on with it: %s",
-                 recorder->programs.folder, why);
+        pxi_log (
+            &recorder->agent->log, PX_LOG_WARNING, "journal",
+            "%s: cannot store the program of a job, so this peer may be unable to continue the job "
+            "after a restart: %s; check that this directory is writable and has free space",
+            recorder->programs.folder, why);
 }
 
 /* Write a large outcome to its file, and make the item name that file. On failure, an outcome of up to INLINE_BYTES
@@ -139,7 +140,7 @@ static void keep_outcome (pxi_recorder *recorder, errand *todo)
     if (!todo->mapped)
         pxi_log (&recorder->agent->log, PX_LOG_WARNING, "journal",
                  "%s: the result of a finished job cannot be written, and will not survive a "
-                 "restart: %s",
+                 "restart: %s; check that this directory is writable and has free space",
                  folder, strerror (errno));
     entry.kind = todo->mapped ? PXI_ENTRY_OUTCOME_FILE : PXI_ENTRY_EVICTED;
     entry.name.digest[0] =
@@ -363,7 +364,7 @@ static pxi_bytes *read_outcome (pxi_agent *agent, pxi_entry *entry)
         pxi_outcome_file_read (agent->config.journal, entry->job, entry->name.digest[0]);
     if (!mapped)
         pxi_log (&agent->log, PX_LOG_WARNING, "journal",
-                 "%s: the result of job %s cannot be read: %s: other peers may have it",
+                 "%s: the result of job %s cannot be read: %s; other peers may still have a copy",
                  agent->config.journal, id,
                  errno == EBADMSG ? "its file is damaged" : strerror (errno));
     entry->kind = PXI_ENTRY_OUTCOME;
@@ -396,9 +397,9 @@ static bool restore (void *context, const pxi_ledger_item *item)
         char id[PXI_ID_SIZE];
         pxi_id_print (entry.job, 0, id);
         pxi_log (&agent->log, PX_LOG_WARNING, "journal",
-                 "%s: the program of job %s is no longer here: another heir has to go on with it, "
-                 "or start this peer "
-                 "with that --module",
+                 "%s: the program of job %s is missing, so this peer cannot continue the job; "
+                 "unless another peer has a replica of the job and continues it, restart this peer "
+                 "with --module and the path of the program",
                  agent->config.journal, id);
     }
     if (is_root) {
@@ -437,7 +438,10 @@ px_err pxi_recorder_restore (pxi_agent *agent, char *why)
     pxi_cache_remove (&recorder->programs, is_needed, recorder->journal);
     int result = pxi_background_start (&recorder->thread, run, recorder);
     recorder->has_thread = !result;
-    return result ? pxi_fail (PX_ESYSTEM, why, "cannot start a thread: %s", strerror (result))
+    return result ? pxi_fail (PX_ESYSTEM, why,
+                              "cannot start a thread for the journal: %s; check the limits on "
+                              "processes and memory (ulimit -u, ulimit -v)",
+                              strerror (result))
                   : PX_OK;
 }
 
@@ -469,7 +473,7 @@ px_err pxi_recorder_open (pxi_agent *agent, char *why)
     if (err == PX_OK)
         err = pxi_journal_open (&config, &recorder->journal, why);
     if (err == PX_OK && agent->config.programs == PX_PROGRAMS_ANY)
-        err = pxi_cache_open (&recorder->programs, config.folder, why);
+        err = pxi_cache_open_in (&recorder->programs, config.folder, PXI_CACHE_JOURNALED, why);
     if (err != PX_OK) {
         pxi_journal_close (&recorder->journal);
         free (recorder);

@@ -18,6 +18,7 @@
 #include "agent/state.h"
 #include "base/clock.h"
 #include "wire/chain.h"
+#include "wire/id.h"
 
 #define FIRST_NS (200 * PXI_MS) /* time to the first question: many jobs have ended by then */
 
@@ -119,6 +120,13 @@ static void observer_free (pxi_agent *agent, observer *gone)
 void pxi_outcomes_await (pxi_agent *agent, void *awaited)
 {
     pxi_root *root = awaited;
+    if (root->names_series && pxi_core_is_cancelled (agent->core, root->id)) {
+        pxi_root_finish (root, &(pxi_outcome){.code = PX_ECANCELLED}, agent->name,
+                         "the periodic job was cancelled");
+        pxi_root_let_go (root);
+        pxi_root_release (root);
+        return;
+    }
     observer *added =
         agent->lasting->n_observers < PXI_KEPT_ROOTS_MAX ? calloc (1, sizeof *added) : NULL;
     if (!added && root->is_attached)
@@ -201,8 +209,9 @@ void pxi_outcomes_end_attached (pxi_agent *agent, pxi_job_id job, px_err code, c
 {
     PXI_LIST_EACH_OF_SAFE (observer, at, in_agent, &agent->lasting->observers) {
         bool is_cancelled = at->root->is_cancelled;
-        if (!pxi_same_job (at->root->id, job) || !at->root->is_attached ||
-            is_cancelled != (code == PX_ECANCELLED))
+        const bool is_meant = pxi_same_job (at->root->id, job) ||
+                              (pxi_job_is_series (job) && pxi_job_precedes (job, at->root->id));
+        if (!is_meant || !at->root->is_attached || is_cancelled != (code == PX_ECANCELLED))
             continue;
         pxi_root_finish (at->root, &(pxi_outcome){.code = code}, agent->name, message);
         observer_free (agent, at);
@@ -241,7 +250,7 @@ void pxi_outcomes_end (pxi_agent *agent)
 {
     PXI_LIST_EACH_OF_SAFE (observer, left, in_agent, &agent->lasting->observers) {
         pxi_root_finish (left->root, &(pxi_outcome){.code = PX_ECANCELLED}, agent->name,
-                         "its peer was closed");
+                         "the peer that ran the job was closed");
         observer_free (agent, left);
     }
 }

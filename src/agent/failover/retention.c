@@ -53,12 +53,12 @@ void pxi_retention_dropped (pxi_agent *agent, const pxi_action *forget)
         pxi_recorder_write (agent, &(pxi_action){.entry = &entry});
     if (!is_expired && !agent->config.guest)
         pxi_log (&agent->log, PX_LOG_WARNING, "jobs",
-                 "the result of a finished job (%" PRIu32
-                 " bytes) is evicted before it expires: %s",
-                 forget->size_bytes,
+                 "the result of a finished job (%" PRIu32 " KiB) is evicted before it expires: %s",
+                 forget->size_bytes / 1024 + (forget->size_bytes % 1024 != 0),
                  forget->size_bytes > PXI_OUTCOME_SMALL_BYTES
                      ? "raise --keep-outcomes-mib, or free disk space"
-                     : "this peer keeps too many small results");
+                     : "this peer has reached its limit on the number of stored results; fetch "
+                       "results sooner");
 }
 
 /* Return 0 if this peer knows nothing of the outcome. */
@@ -132,7 +132,7 @@ void pxi_retention_explain (pxi_agent *agent, const pxi_root *root, char why[PX_
     const char *peer = root && root->fate ? pxi_mail_name (agent, root->fate_peer) : NULL;
     if (!peer)
         snprintf (why, PX_WHY_SIZE,
-                  "no peer in reach knows this job, or can go on with it: its result may have "
+                  "no reachable peer knows this job, or can continue it: its result may have "
                   "expired (peerd --keep-outcomes), or its peers were lost or restarted without "
                   "--journal; see their logs");
     else if (root->fate == PXI_OUTCOME_EXPIRED)
@@ -143,6 +143,7 @@ void pxi_retention_explain (pxi_agent *agent, const pxi_root *root, char why[PX_
     else
         snprintf (why, PX_WHY_SIZE,
                   "the job has ended, but its result was evicted on %s for lack of space: run the "
-                  "job again; see that peer's log, and peerd --keep-outcomes-mib",
+                  "job again; to keep more results, raise peerd --keep-outcomes-mib or free disk "
+                  "space on that host",
                   peer);
 }

@@ -112,14 +112,13 @@ static const char *explain (const pxi_agent *agent, const char *name, px_answer 
     case PX_ANSWER_PROGRAM:
         if (task && task->is_meant)
             return NULL;
-        return "because the program's file has changed, or one that travels with it: a version in "
-               "PX_TASK_SHARED () "
-               "keeps them when the program is rebuilt";
+        return "because the program or a file that is shipped with it has changed: to keep results "
+               "when the program is rebuilt, give the task a version in PX_TASK_SHARED ()";
     case PX_ANSWER_ROOM:
-        return "because they had to go for lack of room: see --results-mib";
+        return "because they were evicted from the result cache: raise --results-mib";
     case PX_ANSWER_BOUND:
-        return "because they depend on their job: its task uses px_tunable (), px_best () or "
-               "px_for ()";
+        return "because the task uses px_tunable (), px_best () or px_for (): such results depend "
+               "on their job, and cannot be reused by another job";
     default:
         return NULL;
     }
@@ -135,7 +134,8 @@ void pxi_why_tell (pxi_agent *agent, pxi_root *root)
                 requests[i].n[answer] ? explain (agent, requests[i].task, (px_answer)answer) : NULL;
             if (why)
                 pxi_log (&agent->log, PX_LOG_WARNING, "results",
-                         "%" PRIu64 " results of %s were computed again, %s", requests[i].n[answer],
+                         "%" PRIu64 " result%s of %s had to be computed again, %s",
+                         requests[i].n[answer], requests[i].n[answer] == 1 ? "" : "s",
                          requests[i].task, why);
         }
     }

@@ -67,7 +67,7 @@ static void assign (const pxi_accounts *accounts, pxi_unix_account *account, con
 static void open_homes (pxi_accounts *accounts)
 {
     char path[PATH_MAX];
-    if (pxi_cache_open_folder (&accounts->cache, NULL, "accounts", NULL) != PX_OK)
+    if (pxi_cache_open (&accounts->cache, PXI_CACHE_ACCOUNTS, NULL) != PX_OK)
         return;
     pxi_cache_path (&accounts->cache, ".homes", path);
     mkdir (path, 0);
@@ -92,11 +92,14 @@ px_err pxi_accounts_open (pxi_agent *agent, char *why)
         pxi_format (accounts->all[accounts->n++].login, PX_USER_SIZE, "%s", *member);
     free (buffer);
     if (!found)
-        return pxi_fail (PX_EINVAL, why, "there is no group '%.64s' on this host", name);
+        return pxi_fail (PX_EINVAL, why,
+                         "there is no group '%.64s' on this host: create it, with the accounts "
+                         "that run tasks as its members",
+                         name);
     if (accounts->n <= FIRST_FOR_USERS)
         return pxi_fail (PX_EINVAL, why,
-                         "the group '%.64s' has %u members: add two accounts, and one for each "
-                         "user who may run tasks at the same time",
+                         "the group '%.64s' has too few members (%u): it needs one account for "
+                         "each user who may run tasks at the same time, plus two more",
                          name, accounts->n);
     open_homes (accounts);
     return PX_OK;
@@ -152,7 +155,7 @@ const pxi_unix_account *pxi_accounts_for_job (pxi_agent *agent, const pxi_agent_
     }
     if (!found && !least) {
         pxi_fail (PX_EFULL, why,
-                  "other users have all accounts of the group '%s': add members to it",
+                  "all accounts of the group '%s' are in use by other users: add members to it",
                   agent->config.task_group);
         return NULL;
     }

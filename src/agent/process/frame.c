@@ -185,7 +185,8 @@ static const frame_layout notices[] = {
                         {NOTE (read.data.sum, branch)},
                         {NOTE (read.data.holder, peer)}},
                        {{0}}},
-    [PXI_NOTE_ASK] = {{{NOTE (ask.token, token)}}, {{NOTE_PART (ask.bytes, 0)}}},
+    [PXI_NOTE_ASK] = {{{NOTE (ask.token, token)}, {NOTE (ask.is_shared, flag)}},
+                      {{NOTE_PART (ask.bytes, 0)}}},
 };
 
 /* ---- fields ---------------------------------------------------------------------------------- */

@@ -24,6 +24,7 @@
 #include "base/clock.h"
 #include "base/delay.h"
 #include "base/descriptor.h"
+#include "base/error.h"
 #include "base/origin.h"
 #include "base/sized.h"
 #include "module/files.h"
@@ -379,10 +380,13 @@ static bool load (exec_server *server, const char *path, uint64_t key)
     if (err != PX_OK)
         return refuse (server, why);
     if (server->host.files && !(server->module->files = pxi_files_open (server->host.files)))
-        return refuse (server, "the files that came with the program cannot be opened");
-    if (server->module->key != key)
-        return refuse (
-            server, "the module's file has changed since its peer was started: start that again");
+        return refuse (server, "cannot open the files that were shipped with the program");
+    if (server->module->key != key) {
+        pxi_fail (PX_ENOMODULE, why,
+                  "the file of module '%s' has changed since this peerd was started: restart peerd",
+                  server->module->name);
+        return refuse (server, why);
+    }
     /* the peer may not have loaded the module, and needs its tasks */
     pxi_frame frame = {
         .header = {.kind = PXI_FRAME_READY, .flag = PXI_READY_ARENA | PXI_READY_RETURNS},

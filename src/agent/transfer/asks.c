@@ -1,10 +1,12 @@
 /* Questions of tasks that run here, until their answers have come: the asking side of dialog.h.
  *
  * A question is sent at once, unless it is very large or the submitting peer is not known to understand it. Then a
- * CHECK goes first. One thread, the loop's. */
+ * CHECK goes first. A shared question first waits for the core, which may get its answer from another peer. One thread,
+ * the loop's. */
 #include <stdlib.h>
 
 #include "agent/jobs.h"
+#include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/monitor/monitor.h"
 #include "agent/process/executors.h"
@@ -28,6 +30,9 @@ typedef struct pxi_ask {
     uint64_t check_ns;
     uint32_t n_silent;  /* checks since the submitting peer was last heard */
     bool is_understood; /* that peer is known to take questions from this one */
+    bool is_shared;
+    bool is_held;        /* until the core has decided where its answer comes from */
+    pxi_piece_name name; /* of that answer */
 } pxi_ask;
 
 static void check_all (pxi_agent *agent, void *unused);
@@ -130,6 +135,7 @@ static void send_question (pxi_agent *agent, pxi_ask *ask, uint64_t frame_max)
 {
     pxi_dialog_message message = message_of (agent, ask, PXI_DIALOG_ASK);
     message.frame_max = frame_max;
+    message.round = ask->is_shared;
     ask->round++;
     px_err err = pxi_dialog_send (agent, &message, &ask->sent);
     if (err == PX_ETOOBIG)
@@ -153,7 +159,7 @@ static void check_all (pxi_agent *agent, void *unused)
     uint64_t now_ns = pxi_clock_ns ();
     asks->origin.id = 0; /* it may have moved */
     PXI_LIST_EACH_OF_SAFE (pxi_ask, ask, in_asks, &asks->all) {
-        if (ask->job.origin == agent->id)
+        if (ask->job.origin == agent->id || ask->is_held)
             continue;
         if (ask->check_ns > now_ns)
             pxi_dialog_wake (agent, &asks->due, check_all, ask->check_ns);
@@ -191,11 +197,35 @@ void pxi_asks_receive (pxi_agent *agent, const pxi_dialog_message *message)
         asks->origin.level = PXI_LEVEL_QUESTIONS;
     ask->is_understood = true;
     ask->n_silent = 0;
-    if (message->kind == PXI_DIALOG_ANSWER)
+    if (message->kind == PXI_DIALOG_ANSWER) {
+        const pxi_ask was = *ask;
         finish (agent, ask, message->err == PX_OK && !message->bytes ? PX_ENOMEM : message->err,
                 message->bytes);
-    else if (message->kind == PXI_DIALOG_LACK && message->round == ask->round)
+        if (was.is_shared)
+            pxi_relayed_came (agent, was.name, message->bytes);
+    } else if (message->kind == PXI_DIALOG_LACK && message->round == ask->round) {
         send_question (agent, ask, message->frame_max);
+    }
+}
+
+void pxi_asks_resume (pxi_agent *agent, pxi_piece_name name, pxi_bytes *answer)
+{
+    pxi_bytes *aligned = answer ? pxi_bytes_aligned (answer) : NULL;
+    bool is_wanted = answer != NULL;
+    PXI_LIST_EACH_OF_SAFE (pxi_ask, ask, in_asks, &agent->travel->asks.all) {
+        if (!ask->is_shared || !pxi_same_request (&ask->name, &name))
+            continue;
+        is_wanted = true;
+        if (answer) {
+            finish (agent, ask, aligned ? PX_OK : PX_ENOMEM, aligned);
+        } else if (ask->is_held) {
+            ask->is_held = false;
+            send_question (agent, ask, 0);
+        }
+    }
+    pxi_bytes_release (aligned);
+    if (!is_wanted) /* its task was cancelled, and other readers must not wait for this peer */
+        pxi_relayed_came (agent, name, NULL);
 }
 
 /* ---- executors ------------------------------------------------------------------------------- */
@@ -239,9 +269,15 @@ void pxi_asks_take (pxi_agent *agent, const pxi_agent_executor *executor, const 
     if (ask->job.origin == agent->id) {
         const pxi_dialog_message message = message_of (agent, ask, PXI_DIALOG_ASK);
         pxi_dialog_send (agent, &message, NULL);
-    } else if (is_understood && pxi_bytes_size (ask->bytes) <= AT_ONCE_MAX) {
-        send_question (agent, ask, 0);
-    } else {
+    } else if (!is_understood || pxi_bytes_size (ask->bytes) > AT_ONCE_MAX) {
         send_check (agent, ask);
+    } else if (note->is_shared) {
+        ask->is_shared = ask->is_held = true;
+        ask->name = pxi_dialog_name (ask->job, ask->bytes);
+        pxi_agent_step (
+            agent,
+            &(pxi_event){.kind = PXI_EV_PIECE_WANTED, .piece = ask->name, .peer = ask->job.origin});
+    } else {
+        send_question (agent, ask, 0);
     }
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/transfer/state.h"
+#include "base/digest.h"
 #include "base/error.h"
 #include "base/number.h"
 #include "wire/codec.h"
@@ -20,6 +21,17 @@ static void dispatch (pxi_agent *agent, const pxi_dialog_message *message)
         pxi_questions_receive (agent, message);
     else
         pxi_asks_receive (agent, message);
+}
+
+pxi_piece_name pxi_dialog_name (pxi_job_id job, const pxi_bytes *question)
+{
+    const pxi_digest_part parts[] = {{&job, sizeof job},
+                                     {pxi_bytes_data (question), pxi_bytes_size (question)}};
+    pxi_digest digest;
+    pxi_piece_name name;
+    pxi_digest_parts (parts, 2, &digest);
+    memcpy (&name, digest.bytes, sizeof name);
+    return pxi_piece_of_kind (name, PXI_PIECE_ANSWER);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */

@@ -43,7 +43,7 @@ typedef struct pxi_dialog_message {
     pxi_address address; /* for sending; kind 0 = none */
     uint64_t number;     /* of the question, unique at the asking peer */
     uint64_t job;        /* number of the job at the submitting peer */
-    uint64_t round;      /* CHECK, repeated by LACK: see asks.c */
+    uint64_t round;      /* CHECK, repeated by LACK: see asks.c. ASK: 1 = the question is shared */
     uint64_t size;       /* ASK, CHECK: of the question; ANSWER: of the answer */
     uint64_t frame_max;  /* bytes that the other peer takes in one frame; 0 = not known */
     px_err err;          /* ANSWER */
@@ -95,7 +95,12 @@ void pxi_dialog_drop (pxi_agent *agent, const pxi_dialog_sent *sent);
 /* Have `ring` called at this time, or sooner. */
 void pxi_dialog_wake (pxi_agent *agent, pxi_dialog_alarm *due, pxi_alarm_fn *ring, uint64_t at_ns);
 
-/* asks.c: ANSWER, HAVE and LACK. */
+/* Return the name of the answer to a shared question. It has the job in it, so no other job can get that answer. */
+pxi_piece_name pxi_dialog_name (pxi_job_id job, const pxi_bytes *question);
+
+/* asks.c: answer the shared questions of this name. With NULL, send them to the application instead. */
+void pxi_asks_resume (pxi_agent *agent, pxi_piece_name name, pxi_bytes *answer);
+/* ANSWER, HAVE and LACK. */
 void pxi_asks_receive (pxi_agent *agent, const pxi_dialog_message *message);
 void pxi_asks_fini (pxi_agent *agent);
 

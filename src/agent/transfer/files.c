@@ -31,7 +31,7 @@
 #define LOOK_NS (100 * PXI_MS)     /* time between looks at a transfer of another process */
 #define STUCK_NS (5 * PXI_SECOND)  /* without progress there, this process gets the file */
 #define SWEEP_NS (30 * PXI_SECOND) /* time between looks for files that no task uses */
-enum { EARLY_MAX = 2 * PXI_PARTS_MAX, CHUNK_SIZE = 65536 };
+enum { CHUNK_SIZE = 65536 };
 
 /* A task that waits for a file. */
 typedef struct pxi_wish {
@@ -53,11 +53,8 @@ typedef struct pxi_fetch {
     uint64_t look_ns;
     uint64_t near_bytes, near_ns; /* progress of that process, and when it was seen */
     bool alone;                   /* get the file although another process gets it */
-    /* Only the thread of errands uses these. */
-    pxi_coming *coming;
-    uint64_t here_bytes;       /* received without a gap */
-    uint64_t early[EARLY_MAX]; /* offsets of parts that came before their turn */
-    uint32_t n_early;
+    uint64_t here_bytes;          /* written without a gap, as the core has last said */
+    pxi_coming *coming;           /* only the thread of errands uses it */
 } pxi_fetch;
 
 /* ---- errands --------------------------------------------------------------------------------- */
@@ -194,13 +191,12 @@ static void describe (pxi_agent *agent, const px_file *file, px_err err, char *w
 {
     const char *name = pxi_mail_name (agent, file->peer);
     if (err == PX_ESTALE)
-        pxi_fail (err, why, "peer %s does not offer the file any more, or it has changed there",
-                  name);
+        pxi_fail (err, why,
+                  "peer %s no longer offers the file, or the file has changed on that host", name);
     else if (err == PX_ELOST)
         pxi_fail (err, why,
-                  "peer %s, which has the file, does not answer, or does not exchange files with "
-                  "this one: between "
-                  "hosts both need the same key",
+                  "peer %s, which has the file, does not answer or refuses the transfer: to "
+                  "exchange files between hosts, both peers need the same key",
                   name);
     else
         pxi_fail (err, why, "%s", px_err_text (err));
@@ -233,14 +229,17 @@ static void fail (pxi_agent *agent, pxi_fetch *fetch, px_err err, const char *te
 
 /* ---- is it here, or on its way? -------------------------------------------------------------- */
 
-/* Move the complete file into the stock. */
+/* Digest the parts that came before their turn, and move the complete file into the stock. */
 static void keep (pxi_errand *errand)
 {
     pxi_digest digest;
     pxi_fetch *fetch = errand->fetch;
     memcpy (digest.bytes, fetch->file.digest, sizeof digest.bytes);
-    errand->err = pxi_stock_keep (errand->stock, &fetch->coming, &digest, &errand->fd, errand->path,
-                                  errand->why);
+    errand->err =
+        pxi_coming_add (fetch->coming, fetch->file.size, "", 0, fetch->file.size, errand->why);
+    if (errand->err == PX_OK)
+        errand->err = pxi_stock_keep (errand->stock, &fetch->coming, &digest, &errand->fd,
+                                      errand->path, errand->why);
 }
 
 /* Copy a file that lies at this host. */
@@ -252,23 +251,15 @@ static void copy (pxi_errand *errand)
     while (errand->err == PX_OK && at < fetch->file.size) {
         ssize_t n = pxi_file_read_at (errand->source, chunk, sizeof chunk, (off_t)at);
         if (n <= 0) {
-            errand->err = pxi_fail (PX_ESTALE, errand->why, "the file has become shorter");
+            errand->err = pxi_fail (PX_ESTALE, errand->why,
+                                    "the file was truncated while it was being read: do not change "
+                                    "it while the job runs");
             return;
         }
         at += (uint64_t)n;
         errand->err =
             pxi_coming_add (fetch->coming, at - (uint64_t)n, chunk, (size_t)n, at, errand->why);
     }
-}
-
-/* Reserve room for the file. If there is none, remove files that nobody uses now. */
-static px_err reserve (pxi_errand *errand)
-{
-    const pxi_fetch *fetch = errand->fetch;
-    if (pxi_coming_reserve (fetch->coming, fetch->file.size, errand->why) == PX_OK)
-        return PX_OK;
-    pxi_stock_sweep (errand->stock, true);
-    return pxi_coming_reserve (fetch->coming, fetch->file.size, errand->why);
 }
 
 static void look (pxi_errand *errand)
@@ -282,14 +273,15 @@ static void look (pxi_errand *errand)
         return;
     }
     if (!fetch->coming) {
-        fetch->here_bytes = fetch->n_early = 0;
         errand->err = pxi_coming_new (errand->stock, pxi_file_key (&fetch->file), errand->alone,
                                       &fetch->coming, &errand->size, errand->why);
     }
     if (errand->err == PX_OK && pxi_digest_is_nonce (&digest))
         pxi_coming_skip_digest (fetch->coming);
-    if (errand->err == PX_OK)
-        errand->err = reserve (errand);
+    if (errand->err == PX_OK) {
+        pxi_cache_add (errand->stock, fetch->file.size);
+        errand->err = pxi_coming_reserve (fetch->coming, fetch->file.size, errand->why);
+    }
     if (errand->err == PX_OK && errand->source)
         copy (errand);
     if (errand->err == PX_OK && (errand->source || !fetch->file.size))
@@ -324,8 +316,12 @@ static void has_looked (pxi_agent *agent, pxi_errand *errand)
     } else if (errand->err != PX_OK) {
         fail (agent, fetch, errand->err, errand->why);
     } else {
+        const bool is_for_task =
+            PXI_LIST_FIND (const pxi_wish, wish, in_fetch, &fetch->wishes, wish->executor);
         fetch->is_asked = true;
+        fetch->here_bytes = 0;
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_FILE,
+                                            .left_bytes = is_for_task ? fetch->file.size : 0,
                                             .module = pxi_file_key (&fetch->file),
                                             .peer = fetch->file.peer});
     }
@@ -345,7 +341,7 @@ bool pxi_files_open_stock (pxi_agent *agent, char *why)
     pxi_agent_files *files = &agent->travel->files;
     if (files->stock.folder[0])
         return true;
-    if (pxi_stock_open (&files->stock, why) != PX_OK)
+    if (pxi_cache_open (&files->stock, PXI_CACHE_FILES, why) != PX_OK)
         return false;
     files->sweep_ns = pxi_clock_ns () + SWEEP_NS;
     pxi_files_wake (agent, files->sweep_ns);
@@ -382,33 +378,13 @@ static pxi_fetch *find_key (const pxi_agent *agent, uint64_t key)
                           !fetch->is_over && fetch->is_asked && pxi_file_key (&fetch->file) == key);
 }
 
-static void note_part (pxi_fetch *fetch, uint64_t offset)
-{
-    if (offset > fetch->here_bytes && fetch->n_early < EARLY_MAX)
-        fetch->early[fetch->n_early++] = offset;
-    bool is_next = offset == fetch->here_bytes;
-    while (is_next) {
-        fetch->here_bytes += PXI_PART_BYTES;
-        is_next = false;
-        for (uint32_t i = fetch->n_early; i-- > 0;) {
-            if (fetch->early[i] > fetch->here_bytes)
-                continue;
-            is_next |= fetch->early[i] == fetch->here_bytes;
-            fetch->early[i] = fetch->early[--fetch->n_early];
-        }
-    }
-    if (fetch->here_bytes > fetch->file.size)
-        fetch->here_bytes = fetch->file.size;
-}
-
 static void write_part (pxi_errand *errand)
 {
     pxi_fetch *fetch = errand->fetch;
     if (!fetch->coming) /* the fetch has ended meanwhile */
         return;
-    note_part (fetch, errand->offset);
     errand->err = pxi_coming_add (fetch->coming, errand->offset, pxi_bytes_data (errand->bytes),
-                                  pxi_bytes_size (errand->bytes), fetch->here_bytes, errand->why);
+                                  pxi_bytes_size (errand->bytes), errand->size, errand->why);
 }
 
 static void has_written (pxi_agent *agent, pxi_errand *errand)
@@ -456,6 +432,7 @@ bool pxi_files_take (pxi_agent *agent, const pxi_message *message, pxi_bytes *pa
                                            .accepted = true};
     errand->bytes = pxi_bytes_acquire (part);
     errand->offset = message->offset;
+    errand->size = fetch->here_bytes;
     add_errand (agent, fetch, errand);
     return true;
 }
@@ -480,6 +457,7 @@ bool pxi_files_heard (pxi_agent *agent, const pxi_action *action)
     if (!fetch)
         return false;
     pxi_blobs_forget (&agent->blobs, action->blob);
+    fetch->here_bytes = action->here_bytes;
     fetch->is_asked = action->blob && !action->flag;
     if (!action->blob)
         fail (agent, fetch, (px_err)action->err, NULL);
@@ -591,7 +569,7 @@ void pxi_files_wake (pxi_agent *agent, uint64_t at_ns)
 
 static void sweep (pxi_errand *errand)
 {
-    pxi_stock_sweep (errand->stock, false);
+    pxi_cache_sweep (errand->stock, PXI_EVICT_OLD);
 }
 
 static void sweep_if_due (pxi_agent *agent, uint64_t now_ns)
@@ -653,5 +631,5 @@ void pxi_files_fini (pxi_agent *agent)
     }
     pxi_offers_fini (agent);
     if (agent->travel->files.sweep_ns) /* this peer has used the stock */
-        pxi_stock_sweep (&agent->travel->files.stock, true);
+        pxi_cache_sweep (&agent->travel->files.stock, PXI_EVICT_ALL);
 }

@@ -224,11 +224,17 @@ static void describe (pxi_agent *agent, const pxi_offer *offer, px_err err, char
 {
     const char *name = pxi_mail_name (agent, offer->job.origin);
     if (err == PX_ESTALE)
-        pxi_fail (err, why, "the file has changed meanwhile, or the job has ended");
+        pxi_fail (err, why, "the file has changed during the transfer, or the job has ended");
     else if (err == PX_ELOST)
-        pxi_fail (err, why, "peer %s, which has submitted the job, does not answer", name);
+        pxi_fail (err, why,
+                  "peer %s, which has submitted the job, does not answer: check that it is still "
+                  "running and reachable",
+                  name);
     else
-        pxi_fail (err, why, "peer %s cannot keep the file: %s", name, px_err_text (err));
+        pxi_fail (err, why, "peer %s cannot store the file: %s", name,
+                  err == PX_ESYSTEM
+                      ? "check that its cache directory is writable and has free space"
+                      : px_err_text (err));
 }
 
 static void end_delivery (pxi_agent *agent, pxi_offer *offer, px_err err)
@@ -319,9 +325,8 @@ void pxi_offers_deliver (pxi_agent *agent, const pxi_agent_executor *executor, p
     if (!offer) {
         pxi_files_answer (agent, executor->number, note->token, is_known ? PX_ENOMEM : PX_ELOST, 0,
                           is_known ? NULL
-                                   : "the peer of the job's root is not in reach, or does not "
-                                     "exchange files with this "
-                                     "one: between hosts both need the same key");
+                                   : "cannot send the file to the submitting peer: check that it "
+                                     "still runs, and that both peers have the same key");
         return;
     }
     note->fd = 0;

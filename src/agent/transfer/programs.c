@@ -23,6 +23,7 @@
 #include "agent/transfer/state.h"
 #include "agent/transfer/transfer.h"
 #include "base/assert.h"
+#include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "module/bundle.h"
@@ -35,6 +36,7 @@ typedef struct pxi_brought {
     pxi_list in_programs;
     pxi_module *module; /* has no tasks until an executor has told them */
     bool is_own;        /* in the configuration of this peer: is not forgotten for lack of room */
+    int lock;           /* keeps its file from eviction; -1 = none */
 } pxi_brought;
 
 static void brought_free (pxi_programs *programs, pxi_brought *brought)
@@ -42,6 +44,7 @@ static void brought_free (pxi_programs *programs, pxi_brought *brought)
     pxi_list_remove (&brought->in_programs);
     programs->n_brought--;
     pxi_module_free (&brought->module);
+    pxi_descriptor_close (brought->lock);
     free (brought);
 }
 
@@ -65,12 +68,18 @@ void pxi_programs_fini (pxi_programs *programs)
 /* A peer without a cache still says that it takes programs, so that it is asked, and can name the true cause. */
 void pxi_programs_open (pxi_agent *agent)
 {
-    char why[PX_WHY_SIZE];
-    if (pxi_cache_open (&agent->travel->programs.cache, NULL, why) == PX_OK)
-        pxi_coming_sweep (&agent->travel->programs.cache);
-    else
+    char why[PX_WHY_SIZE] = "", root[PATH_MAX];
+    if (pxi_cache_open (&agent->travel->programs.cache, PXI_CACHE_PROGRAMS, why) != PX_OK) {
         pxi_log (&agent->log, PX_LOG_WARNING, "program",
-                 "%s: this peer helps only with its own modules", why);
+                 "%s; this peer cannot receive programs from other peers, and runs only the "
+                 "modules that it has loaded itself",
+                 why);
+        return;
+    }
+    pxi_cache_root (&agent->travel->programs.cache, root);
+    pxi_cache_limit_of (root, 0, why);
+    if (*why)
+        pxi_log (&agent->log, PX_LOG_WARNING, "cache", "%s; the setting is ignored", why);
 }
 
 /* ---- what is here ---------------------------------------------------------------------------- */
@@ -141,6 +150,7 @@ void pxi_programs_add (pxi_agent *agent, uint64_t key, pxi_module **module_p)
     pxi_brought *brought = find_brought (programs, key);
     if (!brought && *module_p && (brought = calloc (1, sizeof *brought))) {
         brought->module = *module_p;
+        brought->lock = -1;
         *module_p = NULL;
         pxi_list_add_last (&programs->brought, &brought->in_programs);
         programs->n_brought++;
@@ -191,6 +201,7 @@ static pxi_brought *brought_new (pxi_programs *programs, const char *path, const
         free (brought);
         return NULL;
     }
+    brought->lock = pxi_cache_use (path);
     hide_path (brought->module);
     pxi_list_add_last (&programs->brought, &brought->in_programs);
     programs->n_brought++;
@@ -218,6 +229,7 @@ typedef struct unpacked {
     pxi_list in_programs;
     pxi_digest digest;
     pxi_files *files; /* open until the executor has opened them, so that nobody removes them */
+    int lock;         /* of the bundle, for the same reason */
 } unpacked;
 
 static void unpacked_free (void *dropped)
@@ -225,6 +237,7 @@ static void unpacked_free (void *dropped)
     unpacked *done = dropped;
     pxi_list_remove (&done->in_programs);
     pxi_files_free (&done->files);
+    pxi_descriptor_close (done->lock);
     free (done);
 }
 
@@ -232,7 +245,9 @@ static void unpacked_free (void *dropped)
 static void unpack (pxi_errand *errand)
 {
     unpacked *program = errand->data;
-    pxi_files_unpack (errand->path, &program->files, NULL);
+    if (pxi_files_unpack (errand->path, &program->files, NULL) == PX_ESYSTEM &&
+        pxi_cache_make_room (errand->stock, 0))
+        pxi_files_unpack (errand->path, &program->files, NULL);
 }
 
 static void has_unpacked (pxi_agent *agent, pxi_errand *errand)
@@ -252,9 +267,11 @@ static bool begin_unpacking (pxi_agent *agent, const char *path, const pxi_diges
         return false;
     }
     program->digest = *digest;
+    program->lock = pxi_cache_use (path);
     pxi_list_add_last (&agent->travel->programs.unpacks, &program->in_programs);
     errand->data = program;
     errand->drop = unpacked_free;
+    errand->stock = &agent->travel->programs.cache;
     strcpy (errand->path, path);
     return pxi_errands_add (agent, &agent->travel->unpacks, errand);
 }
@@ -317,7 +334,7 @@ bool pxi_programs_near (pxi_agent *agent, const pxi_message *bring)
     if (is_known (agent, key))
         return true;
     if (!agent->travel->programs.cache.folder[0] &&
-        pxi_cache_open (&agent->travel->programs.cache, NULL, why) != PX_OK) {
+        pxi_cache_open (&agent->travel->programs.cache, PXI_CACHE_PROGRAMS, why) != PX_OK) {
         cannot (agent, key, why);
         return true;
     }
@@ -344,18 +361,41 @@ static void complete (pxi_agent *agent, pxi_coming **place, const pxi_action *ac
     pxi_digest digest;
     px_err err = pxi_coming_end (place, &digest, path, why);
     if (err == PX_EMALFORMED) {
-        pxi_log (&agent->log, PX_LOG_WARNING, "program", "%s: the last part came from peer %s", why,
-                 pxi_mail_name (agent, action->peer));
+        pxi_log (&agent->log, PX_LOG_WARNING, "program",
+                 "%s. If this repeats, check the program's file on peer %s, which sent the end of "
+                 "the file",
+                 why, pxi_mail_name (agent, action->peer));
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_PROGRAM_BAD, .module = action->module});
     } else if (err != PX_OK) {
         cannot (agent, action->module, why);
     } else {
-        pxi_log (&agent->log, PX_LOG_INFO, "program", "%llu KiB from peer %s: %s",
+        pxi_log (&agent->log, PX_LOG_INFO, "program", "received %llu KiB from peer %s: %s",
                  (unsigned long long)(action->file_bytes / 1024),
                  pxi_mail_name (agent, action->peer), path);
         if (!is_known (agent, action->module))
             begin (agent, path, &digest);
     }
+}
+
+/* A bundle takes its size again when it is unpacked. */
+static void account (pxi_errand *errand)
+{
+    pxi_cache_add (errand->stock, 2 * errand->size);
+}
+
+/* Only a full disk makes the loop wait for an eviction. */
+static px_err admit (pxi_agent *agent, pxi_coming *coming, uint64_t file_bytes, char *why)
+{
+    px_err err = pxi_coming_fits (file_bytes, why);
+    if (err == PX_OK)
+        err = pxi_coming_reserve (coming, file_bytes, why);
+    pxi_errand *errand = err == PX_OK ? pxi_errand_new (account, NULL) : NULL;
+    if (errand) {
+        errand->stock = &agent->travel->programs.cache;
+        errand->size = file_bytes;
+        pxi_errands_add (agent, &agent->travel->errands, errand);
+    }
+    return err;
 }
 
 static px_err write_part (pxi_agent *agent, pxi_coming **place, const pxi_action *action,
@@ -364,8 +404,8 @@ static px_err write_part (pxi_agent *agent, pxi_coming **place, const pxi_action
     px_err err = *place ? PX_OK
                         : pxi_coming_new (&agent->travel->programs.cache, action->module, true,
                                           place, NULL, why);
-    if (err == PX_OK && !action->offset)
-        err = pxi_coming_fits (action->file_bytes, why);
+    if (err == PX_OK && !pxi_coming_is_reserved (*place)) /* parts arrive in any order */
+        err = admit (agent, *place, action->file_bytes, why);
     return err == PX_OK ? pxi_coming_add (*place, action->offset, pxi_bytes_data (part),
                                           pxi_bytes_size (part), action->here_bytes, why)
                         : err;
@@ -402,7 +442,8 @@ static px_err learn_tasks (pxi_module *module, const pxi_bytes *table, const cha
     px_err err = pxi_module_told (pxi_bytes_data (table), pxi_bytes_size (table), module->path,
                                   &module->digest, &told, why);
     if (err == PX_OK && refused && !strcmp (told->name, refused)) {
-        err = pxi_fail (PX_ENOMODULE, why, "its owner lets nobody bring the module %s", refused);
+        err = pxi_fail (PX_ENOMODULE, why, "the owner of this peer does not allow the module '%s'",
+                        refused);
         pxi_module_free (&told);
     }
     if (err != PX_OK)

@@ -31,6 +31,8 @@ typedef struct pxi_question {
     uint64_t heard_ns; /* and when */
     enum { OPEN, ANSWERED, SENT } state;
     bool is_forgotten; /* its task no longer waits */
+    bool is_shared;
+    pxi_piece_name name; /* of its answer, if it is shared */
     pxi_bytes *answer;
     px_err err;
     pxi_dialog_sent sent;
@@ -93,6 +95,8 @@ static void send_answer (pxi_agent *agent, void *argument)
                                         .frame_max = question->frame_max,
                                         .err = question->err,
                                         .bytes = question->answer};
+    if (question->is_shared)
+        pxi_relayed_sent (agent, question->name, question->answer);
     bool is_sent =
         question->is_forgotten || pxi_dialog_send (agent, &message, &question->sent) == PX_OK;
     if (is_sent && !question->sent.large.number) {
@@ -177,6 +181,9 @@ static px_err add (pxi_agent *agent, pxi_root *root, const pxi_dialog_message *m
                                .frame_max = message->frame_max,
                                .link = message->link,
                                .heard_ns = pxi_clock_ns ()};
+    question->is_shared = message->round != 0;
+    if (question->is_shared)
+        question->name = pxi_dialog_name (root->id, message->bytes);
     const char *name = pxi_core_name_of (agent->core, message->peer);
     snprintf (question->peer_name, sizeof question->peer_name, "%s",
               *name ? name : pxi_mail_name (agent, message->peer));

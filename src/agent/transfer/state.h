@@ -57,11 +57,20 @@ struct pxi_travel {
     uint64_t spilling_bytes; /* of data that waits for the disk */
     struct pxi_spill *spill; /* NULL = nothing has needed the disk yet */
     pxi_agent_alarm trim;
+    pxi_list relayed; /* replies that relayed.c has not delivered yet */
+    pxi_agent_alarm relayed_due;
 };
 
 /* ---- programs.c ------------------------------------------------------------------------------ */
 
 void pxi_programs_fini (pxi_programs *programs);
+
+/* ---- relayed.c ------------------------------------------------------------------------------- */
+
+/* This peer has sent a piece of its own, or has got the reply of its source. `bytes` may be NULL. */
+void pxi_relayed_sent (pxi_agent *agent, pxi_piece_name name, const pxi_bytes *bytes);
+void pxi_relayed_came (pxi_agent *agent, pxi_piece_name name, pxi_bytes *bytes);
+void pxi_relayed_fini (pxi_agent *agent);
 
 /* ---- data.c ---------------------------------------------------------------------------------- */
 

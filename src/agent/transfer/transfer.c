@@ -18,6 +18,7 @@ bool pxi_travel_init (pxi_agent *agent)
     pxi_list_init (&agent->travel->files.fetches);
     pxi_list_init (&agent->travel->files.offers);
     pxi_list_init (&agent->travel->asks.all);
+    pxi_list_init (&agent->travel->relayed);
     pxi_questions_init (&agent->travel->questions);
     return true;
 }
@@ -37,6 +38,7 @@ void pxi_travel_fini (pxi_agent *agent)
     pxi_programs_fini (&agent->travel->programs);
     pxi_files_fini (agent);
     pxi_asks_fini (agent);
+    pxi_relayed_fini (agent);
     pxi_questions_fini (agent);
     pxi_spill_free (&agent->travel->spill);
     free (agent->travel);

@@ -128,6 +128,13 @@ void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const p
 void pxi_data_answer (pxi_agent *agent, const pxi_action *action); /* PXI_DO_READ */
 void pxi_data_spill (pxi_agent *agent, const pxi_action *action);  /* PXI_DO_SPILL */
 
+/* ---- relayed.c: replies that peers pass on to each other ------------------------------------- */
+
+/* Call these for each message with bytes that leaves, and each message that arrives. `bytes` may be NULL. */
+void pxi_relayed_send (pxi_agent *agent, const pxi_message *reply, const pxi_bytes *bytes);
+void pxi_relayed_receive (pxi_agent *agent, pxi_message *message, pxi_bytes *bytes);
+void pxi_relayed_apply (pxi_agent *agent, const pxi_action *action); /* PXI_DO_PIECE */
+
 /* ---- transfers.c: large messages on their way, which may no longer be wanted ----------------- */
 
 /* After a message was sent: remember it if it is large and carries one attempt, or one result. */

@@ -22,8 +22,9 @@ static void report_point (const pxi_tuning *tuning, size_t at)
     if (point->tunable)
         REPORT ("%s: grain %" PRId32 ", %s", point->point, point->number, source);
     else
-        REPORT ("%s: branch number %" PRId32 ", %s%s; %" PRIu64 " subtasks ran remotely",
-                point->point, point->number, source, changed, point->elsewhere);
+        REPORT ("%s: branch number %" PRId32 ", %s%s; %" PRIu64 " subtask%s ran remotely",
+                point->point, point->number, source, changed, point->elsewhere,
+                point->elsewhere == 1 ? "" : "s");
 }
 
 void pxi_tuning_report (const pxi_tuning *tuning)
@@ -33,9 +34,9 @@ void pxi_tuning_report (const pxi_tuning *tuning)
     REPORT ("%" PRIu64 " job%s in %.3f s, %s", tuning->n_jobs, tuning->n_jobs == 1 ? "" : "s",
             (double)tuning->busy_ns / 1e9, overhead);
     if (tuning->used)
-        REPORT ("profile %s, of %s", tuning->used->path, tuning->used->profile.date);
+        REPORT ("profile %s, tuned on %s", tuning->used->path, tuning->used->profile.date);
     else if (tuning->path[0])
-        REPORT ("no profile in %s fits this program and cluster", tuning->path);
+        REPORT ("no tuning profile in %s matches this program and cluster", tuning->path);
     for (size_t i = 0; i < tuning->n_points; i++)
         report_point (tuning, i);
     if (tuning->n_jobs && !tuning->n_points)

@@ -25,6 +25,7 @@
 #include "commands/protocol/protocol.h"
 #include "cli/executor.h"
 #include "cli/output.h"
+#include "store/cluster.h"
 
 enum { TRIES_MAX = 4 /* a dispatcher may end just when a call comes */ };
 
@@ -56,22 +57,26 @@ static void add_arguments (text *to, const char *program, const call_cluster *cl
     add_option (to, "--jobs", cluster->slots ? slots : NULL, false);
 }
 
-/* Name the socket by all that makes a dispatcher another one. It is abstract, so no file of it stays.
+/* Name the socket by all that makes a dispatcher another one. It is abstract, so no file of it stays. The cluster file
+ * counts, because each peer-up makes a new cluster while the previous dispatcher may still be running.
  * The ctime of the program is left out: a new hard link changes it, and a second dispatcher would double the slots. */
-static socklen_t name_socket (const text *arguments, const place_host *host,
+static socklen_t name_socket (const text *arguments, const place_host *host, const char *cluster,
                               struct sockaddr_un *address)
 {
-    char hex[PXI_DIGEST_HEX_SIZE], rest[3 * PATH_MAX];
-    struct stat program = {0};
+    char hex[PXI_DIGEST_HEX_SIZE], rest[3 * PATH_MAX], path[PATH_MAX];
+    struct stat program = {0}, file = {0};
     pxi_digest digest;
     const char *home = getenv ("HOME"), *settings = getenv ("XDG_CONFIG_HOME");
     const char *bench = getenv (PXI_BENCH_VARIABLE);
     stat (arguments->bytes, &program);
-    pxi_format (rest, sizeof rest, "%llu %llu %llu %lld.%ld %s %s%s",
+    if (pxi_cluster_find (cluster, path))
+        stat (path, &file);
+    pxi_format (rest, sizeof rest, "%llu %llu %llu %lld.%ld %llu %lld.%ld %s %s%s",
                 (unsigned long long)host->user, (unsigned long long)host->mounts,
                 (unsigned long long)program.st_ino, (long long)program.st_mtim.tv_sec,
-                program.st_mtim.tv_nsec, home ? home : "", settings ? settings : "",
-                bench ? bench : "");
+                program.st_mtim.tv_nsec, (unsigned long long)file.st_ino,
+                (long long)file.st_mtim.tv_sec, file.st_mtim.tv_nsec, home ? home : "",
+                settings ? settings : "", bench ? bench : "");
     pxi_digest_parts (
         (const pxi_digest_part[]){{arguments->bytes, arguments->size}, {rest, strlen (rest)}}, 2,
         &digest);
@@ -112,11 +117,11 @@ static int start_dispatcher (const text *arguments, const struct sockaddr_un *ad
 }
 
 /* Another client may have the name, and not listen yet. -1: errno says why. */
-static int reach_dispatcher (const text *arguments, const place_host *host)
+static int reach_dispatcher (const text *arguments, const place_host *host, const char *cluster)
 {
     enum { LOOKS_MAX = 2000 };
     struct sockaddr_un address;
-    socklen_t size = name_socket (arguments, host, &address);
+    socklen_t size = name_socket (arguments, host, cluster, &address);
     int fd = pxi_standard_avoid (socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
     for (int look = 0; fd >= 0 && connect (fd, (const struct sockaddr *)&address, size) != 0;
          look++) {
@@ -320,7 +325,8 @@ static int wait_for_end (call *of)
 static int ask (call *of, const text *arguments, const text *request)
 {
     const driver_request options = {.flags = 0};
-    int fd = reach_dispatcher (arguments, &of->plan->origin->place.from.host);
+    int fd =
+        reach_dispatcher (arguments, &of->plan->origin->place.from.host, of->plan->cluster.cluster);
     if (fd < 0)
         return IS_LOST;
     of->dispatcher = channel_open (fd);
@@ -400,7 +406,8 @@ int call_run_recipe (const call_plan *plan, const call_recipe *recipe)
     for (int i = 0;
          i < TRIES_MAX && status == IS_LOST && !stays && !arguments.failed && !request.failed; i++)
         status = ask (&own, &arguments, &request);
-    pxi_format (line, sizeof line, "this command runs here: %s: %s", program, strerror (errno));
+    pxi_format (line, sizeof line, "this command runs locally: cannot start %s: %s", program,
+                strerror (errno));
     if (status == IS_LOST && !stays)
         say (line);
     if (status == IS_LOST) {

@@ -151,7 +151,9 @@ static bool take_back (dispatcher *by, client *call)
         wake_at (by, px_deadline_ns (age_ns)); /* its host may still refuse it */
         return false;
     }
-    away_discard (by, call, WASTE_LOST, progress.attempts_away ? "it was late" : AWAY_LOST);
+    away_discard (by, call, WASTE_LOST,
+                  progress.attempts_away ? "it took much longer than the other commands"
+                                         : AWAY_LOST);
     away_cancel (by, call);
     run_here (call);
     return true;
@@ -161,7 +163,7 @@ static void tell_alone (dispatcher *by)
 {
     if (!by->alone_ns || by->hosts->has_others || !is_due (by, by->alone_ns))
         return;
-    text_push (&by->lines, "all commands run here: no other host is in reach");
+    text_push (&by->lines, "commands run locally for now, because no other host is reachable");
     by->alone_ns = 0;
 }
 
@@ -311,14 +313,14 @@ static void expect_signals (void)
     }
 }
 
-void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_alone)
+void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_quiet)
 {
     const desk_plan plan = {.peer = with->peer, .context = with, .wake = hosts_wake};
     dispatcher own = {.hosts = with,
                       .counts = PX_REPORT_INIT,
                       .maker = {.desk = desk_open (&plan), .secrets = secrets},
                       .samples = pxi_samples_open (getenv (PXI_BENCH_VARIABLE)),
-                      .alone_ns = is_alone ? 0 : px_deadline_ns (ALONE_NS)};
+                      .alone_ns = is_quiet ? 0 : px_deadline_ns (ALONE_NS)};
     expect_signals ();
     pxi_list_init (&own.clients);
     if (!own.maker.desk)

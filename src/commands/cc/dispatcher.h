@@ -10,8 +10,8 @@
 #include "commands/cc/hosts.h"
 
 /* Serve the clients of a listening socket, until none has come for a while. The peer of the hosts is closed then.
- * `secrets` are as in exports_plan. */
-void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_alone);
+ * `secrets` are as in exports_plan. `is_quiet`: do not warn if no other host is reachable. */
+void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_quiet);
 /* Tell all clients that wait there why nothing can run. */
 void dispatcher_refuse (int listener, const char *why);
 

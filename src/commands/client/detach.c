@@ -28,7 +28,7 @@
 #include "commands/client/backups.h"
 #include "commands/client/state.h"
 #include "cli/output.h"
-#include "store/cache.h"
+#include "store/locator.h"
 
 typedef struct memo_head {
     uint64_t nonce, n_inputs, n_sources;
@@ -46,7 +46,7 @@ static void find_lists (char directory[PATH_MAX])
 {
     char why[PX_WHY_SIZE];
     pxi_cache cache;
-    if (pxi_cache_open_folder (&cache, NULL, "attached", why) != PX_OK ||
+    if (pxi_cache_open (&cache, PXI_CACHE_ATTACHED, why) != PX_OK ||
         !realpath (cache.folder, directory))
         *directory = '\0';
 }
@@ -127,11 +127,11 @@ bool detach_all (struct run *in, char **options, int n_options)
     if (is_left)
         reserve_list (head.nonce, n_commands);
     if (is_left && common)
-        output_tell ("peer-run: the job has a snapshot of %sthe files that its commands name; %s\n",
+        output_tell ("peer-run: the job includes a copy of %sthe files named in its commands; %s\n",
                      snapshot_has_project (in->copies.common) ? "the project and " : "",
                      in->settings.fleet.head.must_copy
-                         ? "in copy mode they get no others"
-                         : "a command that needs more runs at --attach");
+                         ? "in copy mode, the commands cannot use any other files"
+                         : "a command that needs other files runs when you --attach");
     free (memo.bytes);
     return is_left;
 }
@@ -314,8 +314,8 @@ struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s)
     size_t magic = strlen (DETACHED_MAGIC);
     bool is_version1 = !memcmp (bytes, DETACHED_MAGIC_1, magic);
     if (!is_version1 && memcmp (bytes, DETACHED_MAGIC, magic)) {
-        output_complain ("--attach",
-                         "a later release has submitted these commands: attach with that one");
+        output_complain ("--attach", "these commands were submitted by a later release of "
+                                     "peerexec: attach with that release");
         return NULL;
     }
     struct kept *made = calloc (1, sizeof *made);
@@ -323,14 +323,17 @@ struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s)
         *made = (struct kept){.is_version1 = is_version1, .list = -1};
     if (!made || !read_all ((reader){bytes + magic, bytes + size}, made) ||
         !open_records (made, occurrence_s)) {
-        output_complain ("--attach", "the result of these commands is damaged, or memory ran out");
+        output_complain ("--attach",
+                         "the result of these commands is damaged, or memory ran out; run --attach "
+                         "again, and if the error remains, submit the commands again");
         kept_close (&made);
         return NULL;
     }
     if (chdir (made->directory.items[0]) == 0)
         return made;
-    output_tell ("peer-run: %s: %s: files come to the current directory\n",
-                 made->directory.items[0], strerror (errno));
+    output_tell (
+        "peer-run: cannot enter %s: %s; files are written to the current directory instead\n",
+        made->directory.items[0], strerror (errno));
     if (!getcwd (made->moved_to, sizeof made->moved_to) || *made->directory.items[0] != '/')
         *made->moved_to = '\0';
     return made;
@@ -381,7 +384,8 @@ bool kept_queue (struct kept *of, queue *to)
             return false;
     }
     if (n_later)
-        output_tell ("peer-run: left out: %zu of the commands, which ran at an earlier --attach\n",
+        output_tell ("peer-run: skipping %zu of the commands, which already ran during an earlier "
+                     "--attach\n",
                      n_later);
     return true;
 }
@@ -391,8 +395,8 @@ bool kept_take (struct kept *of, struct command *command, fleet_end *ended)
     kept_command *found = find (of, command->item.number);
     command_result *result = found->result ? malloc (found->result_size) : NULL;
     if (!result && !of->has_told)
-        output_tell ("peer-run: the cluster has no result of command %" PRIu64
-                     ": such commands run now\n",
+        output_tell ("peer-run: the cluster has no result for command %" PRIu64
+                     "; such commands will be run now\n",
                      command->item.number);
     of->has_told |= !result;
     if (!result)
@@ -479,7 +483,7 @@ void kept_settle (struct kept *of, const struct command *command, bool has_faile
     of->is_list_incomplete =
         !pxi_file_write (of->list, &noted, sizeof noted) || !pxi_file_flush (of->list);
     if (of->is_list_incomplete)
-        output_tell ("peer-run: cannot record in the cache directory which files were fetched: %s: "
+        output_tell ("peer-run: cannot record in the cache directory which files were fetched: %s; "
                      "another --attach would fetch them again\n",
                      strerror (errno));
 }

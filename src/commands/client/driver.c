@@ -61,8 +61,10 @@ static driver_status explain_failure (const struct command *of, const fleet_end 
         pxi_print (to, FAILED_ON "%s", result->peer, ended->verdict.why);
         return DRIVER_UNCOMMITTED;
     }
-    pxi_print (to, "the process of this call has ended: exit code %d, signal %d", death->exit_code,
-               death->signal);
+    if (death->signal)
+        pxi_print (to, "the process of this call has exited: killed by signal %d", death->signal);
+    else
+        pxi_print (to, "the process of this call has exited: exit code %d", death->exit_code);
     return of->is_cancelled       ? DRIVER_CANCELLED
            : death->exit_code < 0 ? DRIVER_TIMED_OUT
                                   : DRIVER_FAILED;
@@ -153,7 +155,8 @@ static const char *read_call (channel_message *from, call_info *to)
     size_t n = 0;
     if (!channel_take (from, &head, sizeof head) || !head.size || head.size > from->size ||
         from->bytes[head.size - 1])
-        return "the request has flag 8, but no name and paths that end with NUL bytes";
+        return "the request sets flag 8, which announces a function name and paths, but these are "
+               "missing or do not end with a NUL byte";
     if (!(to->strings = malloc (head.size)))
         return strerror (ENOMEM);
     channel_take (from, to->strings, head.size);
@@ -180,10 +183,12 @@ static bool take_request (struct run *in, channel_message *from)
     made->options = options;
     channel_take (from, made->need, options.need_size);
     pxi_list_add_last (&in->driver.pending, &made->in_driver);
-    const char *fault = options.flags & ~DRIVER_FLAGS ? "the request has unknown flags"
-                        : *made->need && !pxi_need_check (made->need, why) ? why
-                        : options.flags & DRIVER_HAS_CALL ? read_call (from, &made->call)
-                                                          : NULL;
+    const char *fault =
+        options.flags & ~DRIVER_FLAGS
+            ? "the request has unknown flags; use a peer-run that is at least as new as the driver"
+        : *made->need && !pxi_need_check (made->need, why) ? why
+        : options.flags & DRIVER_HAS_CALL                  ? read_call (from, &made->call)
+                                                           : NULL;
     made->options.flags &= (uint16_t)~DRIVER_HAS_CALL;
     if (!fault)
         fault = read_input (in, from, &made->item.inputs);
@@ -204,7 +209,8 @@ static void cancel (struct run *in, uint64_t id)
             driven_read (at->item.inputs.block, at->item.inputs.block_size, &head);
         at->is_cancelled = true;
         if (!head.worker.peer)
-            complete_unstarted (in, at, DRIVER_CANCELLED, "it was cancelled before its start");
+            complete_unstarted (in, at, DRIVER_CANCELLED,
+                                "the call was cancelled before it started");
         return;
     }
     EACH_COMMAND (at, in)
@@ -311,10 +317,11 @@ void driver_serve (struct run *in, bool is_readable)
     for (channel_message next; !in->driver.is_gone && channel_next (with, &next);) {
         if (take_message (in, &next))
             continue;
-        pxi_format (why, sizeof why,
-                    "the message of kind %u with id %" PRIu64
-                    " is unknown, too short or out of order",
-                    (unsigned)next.kind, next.id);
+        pxi_format (
+            why, sizeof why,
+            "the message of kind %u with id %" PRIu64
+            " is unknown, too short or out of order; check the program on the --driver socket",
+            (unsigned)next.kind, next.id);
         hang_up (in, why);
     }
     if (with->is_closed && !in->driver.is_gone)

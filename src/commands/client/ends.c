@@ -111,10 +111,11 @@ static void tell_failure (struct run *in, const struct command *failed, uint32_t
     char *command = run_line (in, &failed->item, slot);
     report_hide (in->report);
     if (failed->call.name)
-        output_tell ("peer-run: a call of %s: %.*s\n", failed->call.name, (int)size, why);
+        output_tell ("peer-run: a call of '%s': %.*s\n", failed->call.name, (int)size, why);
     else
-        output_tell ("peer-run: command %llu (%s): %.*s\n", (unsigned long long)failed->item.number,
-                     command, (int)size, why);
+        output_tell (*command ? "peer-run: command %llu (%s): %.*s\n"
+                              : "peer-run: command %llu%s: %.*s\n",
+                     (unsigned long long)failed->item.number, command, (int)size, why);
     free (command);
 }
 
@@ -136,9 +137,9 @@ static void serialize_copies (struct run *in, const struct command *command, con
     in->is_serial = true;
     send_resize (in);
     report_hide (in->report);
-    output_tell ("peer-run: warning: commands keep conflicting in copy mode, and now run one at a "
-                 "time: %s; remove "
-                 "scratch files in the command, or name its results with --return\n",
+    output_tell ("peer-run: warning: commands in copy mode keep changing the same files, so they "
+                 "now run one at a time: %s; make the command delete its scratch files, or name "
+                 "its output files with --return\n",
                  ended->verdict.why);
 }
 
@@ -188,7 +189,8 @@ static const char *explain_no_rerun (const struct run *in, const struct command 
     if (plan->is_left_out)
         return plan->is_managed
                    ? "; it would run locally if this host (':') were among the listed hosts"
-                   : "; it would run locally, but the cluster file keeps this host free";
+                   : "; it would run locally, but the cluster file says not to run commands on "
+                     "this host";
     if (plan->not_here)
         return "; without --not-here, it would run locally";
     return in->cancel_ns ? "" : "; it would run locally if this host met its requirements";
@@ -198,9 +200,17 @@ static void tell_uncommitted (struct run *in, const struct command *failed, cons
 {
     char why[2 * PX_WHY_SIZE];
     pxi_printer to = {why, sizeof why, 0};
-    pxi_print (&to, "%s", ended->verdict.why);
-    if (ended->verdict.answer != COMMIT_FAILED)
-        pxi_print (&to, "%s", explain_no_rerun (in, failed));
+    const char *reason = ended->verdict.why;
+    if (ended->verdict.answer == COMMIT_FAILED) {
+        pxi_print (&to, "%s", reason);
+    } else { /* many commands may fail alike, so each advice is given once */
+        const char *advice = explain_no_rerun (in, failed);
+        const bool is_new = waste_take_advice (&in->waste, reason);
+        pxi_print (&to, "%.*s%s",
+                   is_new ? (int)strlen (reason) : waste_size_without_advice (reason), reason,
+                   is_new || advice != in->no_rerun_advice ? advice : "");
+        in->no_rerun_advice = advice;
+    }
     if (ended->verdict.extent == COMMIT_UNCHANGED && ended->result->run_ns >= WASTE_LONG_NS)
         pxi_print (&to, "; discarded %.0f s of work", (double)ended->result->run_ns / 1e9);
     tell_failure (in, failed, ended->result->slot, why, strlen (why));
@@ -239,8 +249,8 @@ static void warn_of_scratch (struct run *in, const struct command *command, cons
     path += !strncmp (path, in->origin.home, n) && path[n] == '/' ? n + 1 : 0;
     report_hide (in->report);
     output_tell (
-        "peer-run: warning: several %s %s %s%s. Local ones share that file, and may produce "
-        "wrong results%s; give each its own name, or add --isolate\n",
+        "peer-run: warning: several %s %s '%s'%s. Those that run on this host share that file, and "
+        "may produce wrong results%s; use a different file name in each, or add --isolate\n",
         command->call.name ? "calls" : "commands", is_sure ? "use" : "overwrite", path,
         is_sure ? " as a scratch file" : "", is_sure ? "" : " if they read it back");
 }
@@ -286,9 +296,11 @@ static void forget_files (fleet_end *of)
 static void tell_memory (struct run *in, const struct command *killed, const command_result *result)
 {
     char why[PX_WHY_SIZE];
-    pxi_format (why, sizeof why, "memory limit: over %u MiB on %s%s, see --job-memory",
+    pxi_format (why, sizeof why,
+                "killed at the memory limit: over %u MiB on %s%s; use less memory, or raise "
+                "--job-memory of the peerd on that host",
                 result->memory_mib, result->peer,
-                result->fault == FAULT_CROWDED ? " with other commands" : "");
+                result->fault == FAULT_CROWDED ? ", together with other commands" : "");
     tell_failure (in, killed, result->slot, why, strlen (why));
 }
 
@@ -460,7 +472,8 @@ static bool doubt (struct run *in, struct command *command, fleet_end *ended)
     if (found != VERDICT_WAIT && found != VERDICT_FINAL &&
         (judged.fault || !in->settings.has_tries))
         losses_note_failure (in, command, result,
-                             judged.fault ? why : "it failed there, and may not fail locally");
+                             judged.fault ? why
+                                          : "it failed on that host, and may succeed locally");
     if (found == VERDICT_WAIT) {
         command->held = *ended;
         command->is_held = true;
@@ -662,8 +675,8 @@ static void take_for_abort (fleet_end *of)
     of->is_decided = true;
     of->verdict = (desk_verdict){.answer = COMMIT_ABORT, .cause = ABORT_UNSUPPORTED};
     pxi_format (of->verdict.why, sizeof of->verdict.why,
-                "it uses %.200s, which is not on a file system that %s shares, and that host has "
-                "no virtual root",
+                "it uses %.200s, which is not on a file system shared with %s, and that host "
+                "cannot mount your files with FUSE",
                 of->note, result->peer);
     result->note_size = 0;
     of->note = "";

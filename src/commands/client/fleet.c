@@ -92,6 +92,7 @@ struct fleet {
     watch_t watch;        /* of its submission */
     bool is_over;         /* the first job has ended, and all that it has told was returned */
     bool is_cancelled;    /* by fleet_cancel () */
+    bool has_roots;       /* a result has come from a virtual root */
     pthread_mutex_t lock; /* protects what follows */
     struct heard *first, *last;
     text printed, heartbeats;
@@ -145,7 +146,7 @@ static px_peer *open_peer (px_peer_options *options, const fleet_plan *plan, con
     options->result_size_max = OUTPUT_MAX;
     options->guest = 1;
     if (px_peer_open (options, &peer, why) != PX_OK)
-        output_complain ("this peer", why);
+        output_complain (plan->join ? "cannot join the cluster" : "cannot start", why);
     return peer;
 }
 
@@ -161,7 +162,8 @@ static void take_log (void *context, px_log_level level, const char *scope, cons
     if (level == PX_LOG_WARNING && !strcmp (scope, "journal"))
         output_tell ("peer-run: %s\n", line);
     if (level == PX_LOG_WARNING && !strcmp (scope, "cluster") && strstr (line, "is alone"))
-        output_tell ("peer-run: %s%s\n", plan->not_here ? "" : "all commands run here: ", line);
+        output_tell ("peer-run: %s%s\n",
+                     plan->not_here ? "" : "commands run locally until a peer answers: ", line);
 }
 
 /* People find a run among others by the name of its program. */
@@ -291,7 +293,7 @@ static bool open_peers (fleet *of, const fleet_plan *plan)
 {
     char executor[PATH_MAX], module[PATH_MAX];
     if (!executor_find (executor) || !module_find (COMMAND_MODULE, module))
-        return output_complain (COMMAND_MODULE, "not there: is the installation complete?");
+        return output_complain (COMMAND_MODULE, "not found: is the installation complete?");
     bool has_slots = !plan->not_here && !plan->head.is_detached;
     const char *modules[] = {module, NULL};
     const struct local_plan local = {.n = (uint32_t)plan->n_local,
@@ -304,14 +306,17 @@ static bool open_peers (fleet *of, const fleet_plan *plan)
     uint32_t n_wanted = of->local.n + has_slots;
     if (!n_wanted && fleet_is_alone (plan))
         return output_complain (plan->head.is_detached ? "--detach" : "--not-here",
-                                "there is no other host: name one with --join, or make a "
-                                "cluster with 'peerd --new-cluster'");
+                                "there is no other host: name one with --join, or create a cluster "
+                                "with 'peerd --new-cluster'");
     if ((!n_wanted && plan->is_managed) ||
         px_peer_wait (of->submitter, n_wanted ? n_wanted : 1,
                       px_deadline_ns (n_wanted ? OWN_NS : FIRST_NS)) == PX_OK)
         return true;
-    return output_complain ("hosts", n_wanted ? "the peers do not find each other"
-                                              : "no other peer answers");
+    return output_complain (
+        "hosts", n_wanted ? "the peers that peer-run started on this host cannot connect to each "
+                            "other; check that no firewall blocks local connections"
+                          : "no other peer answers; check that peerd runs on the other hosts, and "
+                            "that no firewall blocks its port");
 }
 
 static bool open_reserve (fleet *of)
@@ -396,6 +401,18 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
                                 input->bytes, input->size, &all, &to->job);
 }
 
+/* Return true if the job has found other peers, but only those that it spares because they are on this host. */
+static bool has_found_only_this_host (px_job *job)
+{
+    enum { LOOKED_MAX = 32 };
+    px_bystander all[LOOKED_MAX];
+    const size_t n = px_job_bystanders (job, all, LOOKED_MAX);
+    size_t i = 0;
+    while (i < n && i < LOOKED_MAX && !strcmp (all[i].why, COMMAND_SAME_HOST))
+        i++;
+    return n && i == n;
+}
+
 void fleet_explain (const fleet *of, int index, char *why, size_t size)
 {
     px_outcome outcome = {0};
@@ -404,7 +421,12 @@ void fleet_explain (const fleet *of, int index, char *why, size_t size)
     const char *need = of->lanes[index].terms.need;
     const bool is_typed = of->plan.need && !of->plan.head.memory && !strcmp (need, of->plan.need);
     px_job_wait (job, 0, &outcome);
-    if (outcome.code == PX_ENOBODY) {
+    if (outcome.code == PX_ENOBODY && of->plan.not_here && has_found_only_this_host (job)) {
+        pxi_format (why, size, "%s, and no other host is reachable; start peerd on another host%s",
+                    of->plan.is_left_out ? "the cluster file or -S excludes this host"
+                                         : "--not-here was given",
+                    of->plan.is_left_out ? "" : ", or remove --not-here");
+    } else if (outcome.code == PX_ENOBODY) {
         /* The job's own constraint has words that the user did not type, so it is not quoted. */
         if (!px_job_bystanders_print (job, details, sizeof details) && outcome.n_failures &&
             !strstr (outcome.failures[0].message, "--need '"))
@@ -412,11 +434,14 @@ void fleet_explain (const fleet *of, int index, char *why, size_t size)
         char *option = is_typed ? NULL : strstr (details, " --need");
         if (option)
             memmove (option, option + strlen (" --need"), strlen (option + strlen (" --need")) + 1);
-        pxi_format (why, size, "no host in reach can run the commands%s%s%s%s",
+        pxi_format (why, size, "no reachable host can run the commands%s%s%s%s%s",
                     !*need     ? ""
-                    : is_typed ? " and fits --need "
-                               : " and fits the constraint ",
-                    need, *details ? ": " : "", details);
+                    : is_typed ? " with --need "
+                               : " with the constraint ",
+                    need, *details ? ": " : "", details,
+                    of->plan.not_here && strstr (details, COMMAND_SAME_HOST)
+                        ? "; with --not-here, no peer on this host is used"
+                        : "");
     } else {
         px_outcome_print (&outcome, details, sizeof details);
         pxi_format (why, size, "%s\n%s", px_err_text (outcome.code), details);
@@ -500,6 +525,16 @@ static void add_end (fleet *to, const fleet_end *added)
     pthread_mutex_unlock (&to->lock);
 }
 
+/* Return true if remote workers may skip the question whether their answer counts. The library cancels the other
+ * attempts as soon as it has an answer, which must not hit one in place. So such a piece is refused to any host that
+ * wants to run it in place, and it is used only while no host has wanted that. */
+static bool is_unclaimed (const fleet *of, const lane *to)
+{
+    return of->plan.head.is_driven && of->has_roots && of->desk && !of->local_peer &&
+           !of->plan.is_ordered && !to->terms.is_shared && !has_live_files (&of->plan) &&
+           !desk_has_claims (of->desk);
+}
+
 uint64_t fleet_begin (fleet *of, const fleet_command *begun)
 {
     text *piece = &of->waiting;
@@ -508,6 +543,9 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
     driven_task head = begun->driven;
     if (head.worker.lane != begun->lane) /* it runs again, in other processes */
         head.worker = (driven_worker){0};
+    head.flags &= (uint16_t)~DRIVEN_IS_UNCLAIMED;
+    if (begun->inputs->block_size >= COMMAND_PACKET_HEAD + sizeof head && is_unclaimed (of, to))
+        head.flags |= DRIVEN_IS_UNCLAIMED;
     if (to->is_refused)
         add_end (of, &(fleet_end){.refused_lane = begun->lane});
     if (of->n_waiting && of->waiting_for != to)
@@ -531,7 +569,8 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
                                 .names = begun->names,
                                 .aborted_at = begun->aborted_at,
                                 .is_local = fleet_is_local_lane (of, begun->lane),
-                                .is_private = begun->is_private};
+                                .is_private = begun->is_private,
+                                .refuses_claims = head.flags & DRIVEN_IS_UNCLAIMED};
     if (of->desk && !of->n_waiting && !desk_add (of->desk, &ticket))
         fail ("inputs");
     text_add (piece, (const char *)&request, sizeof request);
@@ -663,8 +702,8 @@ static void add_results (const lane *from, const char *at, const char *end,
                 added.verdict = *verdict;
             add_end (to, &added);
         }
+        wakeup_ring (NULL);
     }
-    wakeup_ring (NULL);
 }
 
 /* On a thread of the desk. A persistent worker waits for the verdict, so its log is committed at once. */
@@ -685,7 +724,7 @@ static void tell_resumed (void *context, uint64_t number, const char *peer, cons
 {
     const fleet *of = context;
     output_tell ("peer-run: %s %" PRIu64
-                 " restarts on %s, with the live files that it has published from %s\n",
+                 " restarts on %s, with the --live files that it had sent back from %s\n",
                  of->plan.head.server ? "task" : "command", number,
                  fleet_is_here (of, peer) ? "this host" : peer, before);
 }
@@ -713,10 +752,10 @@ static void add_claim (void *context, uint64_t serial, uint64_t attempt, const c
     fleet *of = context;
     const size_t n = strlen (COMMAND_LACKS_ROOT);
     if (!strncmp (why, COMMAND_LACKS_ROOT, n) && !atomic_exchange (&of->has_announced, true))
-        output_tell (
-            "peer-run: warning: %s shares your directory and has no virtual root, so %s run "
-            "in place there, without transactions; for those, %s\n",
-            peer, of->plan.head.server ? "tasks" : "commands", why + n);
+        output_tell ("peer-run: warning: %s shares your directory but cannot use FUSE, so %s run "
+                     "in place there: they write directly to your files, and the writes of a "
+                     "failed run are not undone; to fix this on that host, %s\n",
+                     peer, of->plan.head.server ? "tasks" : "commands", why + n);
     queue_heartbeat (of, (fleet_heartbeat){.serial = serial, .attempt = attempt, .is_claim = true},
                      peer);
 }
@@ -759,14 +798,16 @@ static void *hear_all (void *context)
     const void *bytes;
     size_t size;
     while (px_job_hear (own->job, PX_FOREVER, &bytes, &size) == PX_OK) {
-        command_result first;
+        command_result first = {0};
         const char *end = (const char *)bytes + size;
+        const bool is_answer = of->plan.head.server && of->desk &&
+                               outputs_next (bytes, end, &first) &&
+                               !(first.flags & RESULT_IS_RECEIPT);
+        const uint64_t serial = first.serial | (uint64_t)(own - of->lanes) << COMMAND_LANE_SHIFT;
         /* A persistent worker on a peer before 0.4.0 cannot hand in its log as a question. */
-        if (of->plan.head.server && of->desk && outputs_next (bytes, end, &first) &&
-            first.files_size)
-            take_finished (of, first.serial | (uint64_t)(own - of->lanes) << COMMAND_LANE_SHIFT,
-                           bytes, size);
-        else
+        if (is_answer && first.files_size)
+            take_finished (of, serial, bytes, size);
+        else if (!is_answer || !first.slot || desk_accept (of->desk, serial))
             add_results (own, bytes, end, NULL);
     }
     own->is_over = true;
@@ -855,7 +896,7 @@ static int open_lane (fleet *of, fleet_terms terms, char *why)
     if (!error)
         return index;
     close_lane (made);
-    pxi_format (why, PX_WHY_SIZE, "no thread: %s", strerror (error));
+    pxi_format (why, PX_WHY_SIZE, "cannot start a thread: %s", strerror (error));
     return FLEET_REFUSED;
 }
 
@@ -911,7 +952,7 @@ int fleet_home (fleet *of, const driver_request *options, const char *need,
             return (int)(at - of->lanes);
     }
     if (terms.is_local && !of->local_peer && !open_reserve (of)) {
-        pxi_format (why, PX_WHY_SIZE, "the local peer cannot be started");
+        pxi_format (why, PX_WHY_SIZE, "cannot start a peer on this host to run the command");
         return FLEET_REFUSED;
     }
     return make_room (of, is_used, context) ? open_lane (of, terms, why) : FLEET_FULL;
@@ -1015,6 +1056,7 @@ static void note_end (fleet *of, const fleet_end *end)
     if (!end->result || end->serial >> COMMAND_LANE_SHIFT >= LANES_MAX)
         return;
     lane *from = &of->lanes[end->serial >> COMMAND_LANE_SHIFT];
+    of->has_roots |= (end->result->flags & RESULT_HAD_ROOT) != 0;
     from->n_ended += !(end->serial % COMMAND_BATCH_MAX);
     if (of->plan.head.is_driven && end->result->output_size >= COMMAND_PACKET_HEAD + sizeof head) {
         memcpy (&head, end->output + COMMAND_PACKET_HEAD, sizeof head);
@@ -1056,7 +1098,9 @@ static bool begin (fleet *made)
         pxi_format (made->reserve, sizeof made->reserve, "local-%d", (int)getpid ());
     pthread_mutex_init (&made->lock, NULL);
     if (plan->head.is_detached)
-        watch_block (&made->watch, "peer-run: cancels everywhere; once more ends at once");
+        watch_block (
+            &made->watch,
+            "peer-run: cancelling the job on all hosts; a second signal exits immediately");
     if (!open_peers (made, plan) ||
         (plan->prepare && !plan->prepare (plan->context, made->submitter, plan)))
         return false;

@@ -49,11 +49,12 @@ static bool tell_judged (const verdict_host *host, char why[PX_BYSTANDER_WHY_SIZ
         tell (host->name,
               !host->n_successes ? "was not used"
               : is_out           ? "was excluded"
-                                 : "was used in part",
+                                 : "was used for only some commands",
               why);
     else if (host->differs[0])
-        output_tell ("peer-run: %s has another version of %s; --same-programs leaves it out\n",
-                     host->name, host->differs);
+        output_tell (
+            "peer-run: %s has another version of '%s'; add --same-programs to exclude such hosts\n",
+            host->name, host->differs);
     return !host->n_successes && (is_out || host->redone_status);
 }
 
@@ -78,8 +79,8 @@ static void tell_paused (const struct run *in, const px_bystander *all, size_t n
         first = first ? first : &all[i];
     }
     if (first && n_more)
-        output_tell ("peer-run: %s was not used: %s; %zu more were paused, see peer-top\n",
-                     first->peer_name, first->why, n_more);
+        output_tell ("peer-run: %s was not used: %s; %zu other %s paused too (see peer-top)\n",
+                     first->peer_name, first->why, n_more, n_more == 1 ? "host is" : "hosts are");
     else if (first)
         tell (first->peer_name, "was not used", first->why);
 }
@@ -125,15 +126,19 @@ bool helpers_report (struct run *in, int exit_code)
         tell_missing_key (in);
     if (in->payoff.n_kept > in->payoff.n_remote && in->n_remote_slots && !lacks_key &&
         !in->settings.fleet.head.is_driven)
-        output_tell ("peer-run: commands ran locally, which is faster than sending their files; "
-                     "--not-here sends them anyway\n");
+        output_tell ("peer-run: commands ran locally, which is faster than sending their files; to "
+                     "run them remotely anyway, add --not-here\n");
     tell_paused (in, all, is_told ? 0 : n);
     for (size_t i = 0; i < n; i++) {
         const char *why = is_told ? NULL : explain (in, &all[i]);
         if (was_judged (&in->verdicts, all[i].peer_name))
             continue;
         if (why && !(lacks_key && all[i].cause == PX_BYSTANDER_NO_KEY))
-            tell (all[i].peer_name, "was not used", why);
+            tell (all[i].peer_name,
+                  all[i].cause == PX_BYSTANDER_SILENT && losses_has_host (in, all[i].peer_name)
+                      ? "was lost"
+                      : "was not used",
+                  why);
         all[n_left++] = all[i];
     }
     for (size_t i = 0; i < in->verdicts.n && n_left < BYSTANDERS_MAX; i++) {

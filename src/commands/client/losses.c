@@ -119,8 +119,20 @@ static bool is_open (const attempt_seen *of)
     return of->last.attempt && !of->is_told;
 }
 
+bool losses_has_host (const struct run *in, const char *peer)
+{
+    const text *all = &in->lost_hosts;
+    for (size_t at = 0; !all->failed && at < all->size; at += strlen (all->bytes + at) + 1) {
+        if (!strcmp (all->bytes + at, peer))
+            return true;
+    }
+    return false;
+}
+
 static void lose (struct run *in, const struct command *command, attempt_seen *lost, bool is_twin)
 {
+    if (!losses_has_host (in, lost->last.peer))
+        text_push (&in->lost_hosts, lost->last.peer);
     add (in, command,
          (waste_loss){.cause = is_twin ? WASTE_TWIN : WASTE_LOST,
                       .host = lost->last.peer,
@@ -154,10 +166,10 @@ static void tell_repeated (struct run *in, struct command *command, const char *
         return;
     run_name (in, command, subject);
     report_hide (in->report);
-    output_tell ("peer-run: warning: %s is repeated on %s after it has run in place on %s; the "
-                 "writes of that attempt were not undone, so check its files\n",
-                 subject, fleet_is_here (in->fleet, peer) ? "this host" : peer,
-                 command->in_place.peer);
+    output_tell (
+        "peer-run: warning: %s is repeated on %s after it has run in place on %s; the first run "
+        "wrote directly to your files and was not undone, so check those files\n",
+        subject, fleet_is_here (in->fleet, peer) ? "this host" : peer, command->in_place.peer);
     command->in_place.attempt = 0;
 }
 

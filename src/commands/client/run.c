@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cgroup.h"
@@ -134,6 +135,30 @@ static sources *open_sources (const struct settings *settings, char *why)
     return opened;
 }
 
+/* Inputs come from standard input. Say so if the user has probably forgotten or misspelled the separator. */
+static void warn_of_standard_input (const char *const *words)
+{
+    struct stat input, null;
+    for (; *words; words++) {
+        const size_t size = strlen (*words);
+        const bool is_glued = size > 3 && !strchr (*words, ' ') &&
+                              (!strncmp (*words, ":::", 3) || !strcmp (*words + size - 3, ":::"));
+        if (is_glued || !strcmp (*words, "::"))
+            output_tell ("peer-run: warning: '%s' is taken as part of the command; to list inputs, "
+                         "write ::: as a separate word\n",
+                         *words);
+    }
+    if (isatty (STDIN_FILENO))
+        fputs ("peer-run: reading inputs from the terminal, one per line; press Ctrl-D to finish, "
+               "or list the inputs after :::\n",
+               stderr);
+    else if (fstat (STDIN_FILENO, &input) == 0 && stat ("/dev/null", &null) == 0 &&
+             S_ISCHR (input.st_mode) && input.st_rdev == null.st_rdev)
+        fputs ("peer-run: warning: there are no inputs, because standard input is /dev/null; list "
+               "the inputs after :::\n",
+               stderr);
+}
+
 static bool read_sources (struct run *in, const char *const *words)
 {
     struct settings *settings = &in->settings;
@@ -153,11 +178,11 @@ static bool read_sources (struct run *in, const char *const *words)
         measure_places (words, settings->mark, plan);
     bool is_default = !words[sources_n_command (words)] && !settings->files.n;
     if (settings->driver && !is_default)
-        return !run_complain ("--driver", "inputs come from the driver: remove :::, :::: and -a");
-    if (is_default && !settings->driver && isatty (STDIN_FILENO))
-        fputs ("peer-run: type the inputs, one a line, and Ctrl-D at the end; or give them behind "
-               ":::\n",
-               stderr);
+        return !run_complain (
+            "--driver",
+            "the program on the --driver socket supplies the inputs: remove :::, :::: and -a");
+    if (is_default && !settings->driver)
+        warn_of_standard_input (words);
     in->sources = open_sources (settings, why);
     if (!in->sources)
         return !run_complain ("inputs", why);
@@ -233,7 +258,7 @@ static bool check_texts (const struct run *in, const char *const *given)
     if (!template_is_supported (words, n, settings->is_plus, why))
         return !run_complain ("command", why);
     if (settings->is_quoted && (!n || (n == 1 && template_is_for_shell (in->template))))
-        return !run_complain ("-q", "want the program and its arguments as separate words");
+        return !run_complain ("-q", "expected the program and its arguments as separate words");
     sources_need_columns (in->sources, template_n_positions (in->template));
     bool is_right = check_text (in, "--tagstring", in->tag) &&
                     check_text (in, "--results", in->to) &&
@@ -350,7 +375,7 @@ static bool prepare (struct run *in)
         return !run_complain (settings->results, strerror (errno));
     if (plan->head.isolates && settings->shared)
         return !run_complain ("--isolate",
-                              "does not go with --shared, which runs all commands in place");
+                              "cannot be combined with --shared, which runs all commands in place");
     if (!find_hosts (in))
         return false;
     const origin_plan from = origin_of (in, fleet_is_alone (plan) && !plan->head.isolates);
@@ -447,6 +472,7 @@ static int clean (struct run *in, int code)
     if (!in->settings.dry_run)
         staging_sweep ();
     verdicts_free (&in->verdicts);
+    free (in->lost_hosts.bytes);
     free (in->commands);
     printer_free (&in->printer);
     report_free (&in->report);

@@ -6,6 +6,8 @@
 
 #include "cli/options.h"
 
+extern const option_table commands_options; /* of peer-run -- COMMAND */
+
 /* Return true if the words behind -- are a command, or if the lines of standard input are commands.
  * `peer-run -- MODULE.so TASK`, or a program of px_main () in place of the module, runs a task. `tasks` has the options
  * for that. */

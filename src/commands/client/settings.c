@@ -14,6 +14,7 @@
 
 #include "base/cgroup.h"
 #include "base/compat.h"
+#include "commands/client/run.h"
 #include "commands/client/saved.h"
 #include "commands/input/blocks.h"
 #include "cli/cluster.h"
@@ -44,19 +45,21 @@ static const option_entry ENTRIES[] = {
            "use the first input of each source as column names, available as {NAME}")},
     {NUMBER ("max-args", AT (take), "N", 0, SOURCES_TAKE_MAX,
              "pass N inputs to each command; with 0, run once for each input without passing it")},
-    {FLAG (
-        "fill", AT (fills),
-        "pass as many inputs as fit on a command line; the last ones are spread over all slots")},
+    {FLAG ("fill", AT (fills),
+           "pass as many inputs as fit on a command line; the last inputs are spread over several "
+           "commands, so that all slots are used")},
     {FLAG ("multiple", AT (splits),
            "like --fill, but the text around {} is not repeated for each input")},
     {NUMBER ("max-lines", AT (lines), "N", 0, SOURCES_TAKE_MAX,
-             "like --max-args, but a line that ends with a blank continues on the next one. With "
-             "--pipe, a record has N lines")},
+             "like --max-args, but an input line that ends with a blank continues on the next "
+             "line. With --pipe, treat every N lines as one record")},
     {FLAG ("shuf", AT (from.shuffles),
            "read all inputs first, and run the commands in random order")},
     {FLAG ("plus", AT (is_plus),
            "enable more replacement strings, such as {..}, {+.}, {##}, {%.gz} and {/old/new}")},
-    {FLAG ("quote", AT (is_quoted), "pass words such as '>' to the program without a warning")},
+    {FLAG ("quote", AT (is_quoted),
+           "do not warn when shell syntax such as '>' is passed to the program as a literal "
+           "argument")},
     {TEXT ("workdir", AT (workdir), "DIR",
            "run each command in DIR, which is created if it is missing; DIR may contain {}")},
     {TEXT ("wd", AT (workdir), "DIR", "the same as --workdir")},
@@ -89,9 +92,9 @@ static const option_entry ENTRIES[] = {
            "use only hosts that match this constraint, such as 'memory>=4G gpu=a100'")},
     {FLAG ("same-programs", AT (fleet.head.same_programs),
            "use only hosts whose programs in /usr are identical to the local ones")},
-    {TEXT ("software", AT (software), "SIZE",
-           "host = use the programs and environments that each remote host has, instead of your "
-           "own. A size is accepted and ignored")},
+    {TEXT ("software", AT (software), "host",
+           "use the programs and environments installed on each remote host instead of your own. "
+           "Earlier releases took a size here, which is now ignored")},
     {FLAG (
         "detach", AT (fleet.head.is_detached),
         "print the job's id and exit; 'peer-run --attach ID' later fetches the output and files")},
@@ -99,36 +102,39 @@ static const option_entry ENTRIES[] = {
     PRIORITY_ENTRY (AT (fleet.terms)),
     AT_ENTRY (AT (fleet.terms)),
     EVERY_ENTRY (AT (fleet.terms)),
-    {TEXT (
-        "load", AT (load), "N",
-        "start no command on a host while N threads are running there; 100% = its number of CPUs")},
+    {TEXT ("load", AT (load), "N",
+           "do not start commands on a host whose load (number of running threads) is N or more; "
+           "100% means one thread for each CPU")},
     {TEXT ("memfree", AT (memory), "SIZE",
-           "start no command on a host with less free memory than SIZE, such as 2G")},
+           "do not start commands on a host with less free memory than SIZE, such as 2G")},
     {FLAG ("persistent", AT (from.lines),
-           "start the program once for each slot; it reads one line for each task from standard "
-           "input, and replies with one line")},
+           "start the program once for each slot; it keeps running, reads each input as a line "
+           "from standard input, and prints one line in reply")},
     {FLAG ("server", AT (from.lines), "the same as --persistent")},
     {FLAG ("packets", AT (from.packets),
-           "with --persistent: exchange binary messages, each after its length as four big-endian "
-           "bytes, instead of lines")},
+           "with --persistent: exchange binary messages instead of lines; each message is preceded "
+           "by its length, as four big-endian bytes")},
     {TEXT ("spool", AT (spool), "DIR",
-           "with --packets: each message starts with the names of the files in DIR that its task "
-           "needs")},
+           "with --packets: pass large task data as files in DIR; each message starts with the "
+           "names of the files that its task needs")},
     {NUMBER ("driver", AT (driver), "FD", 3, INT_MAX,
-             "take requests from a program that speaks the driver protocol on this socket")},
+             "take tasks from another program, such as the Python package, which sends them over "
+             "the socket FD in peer-run's driver protocol")},
     {NUMBER ("control", AT (control), "FD", 3, INT_MAX,
-             "with --persistent: the socket of the Python package of release 0.4.0")},
+             "with --persistent: an internal option, kept only for release 0.4.0 of the Python "
+             "package")},
     {TEXT ("shared", AT (shared), "DIR",
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
     {FLAG ("no-shared", AT (fleet.head.ignores_mounts),
-           "do not look for shared file systems: transfer all files, and only exported ones")},
+           "do not use shared file systems: remote commands get all files by transfer, and see "
+           "only the exported ones (see --list-exports)")},
     {FLAG ("copy", AT (fleet.head.must_copy),
            "run remote commands in a private directory with copies of the files that they name, "
-           "instead of a virtual root")},
+           "instead of mounting your files on the remote host with FUSE")},
     {FLAG ("isolate", AT (fleet.head.isolates),
-           "give local commands a private view of the files too, so that scratch files with a "
-           "fixed name do not collide")},
+           "hide each local command's file changes from the others until it ends, as is done for "
+           "remote commands, so that scratch files with the same name do not collide")},
     {LIST ("with", AT (with), "FILE",
            "also let remote commands read and write FILE, a file or directory; replacement strings "
            "such as {} work (repeatable)")},
@@ -136,15 +142,16 @@ static const option_entry ENTRIES[] = {
            "also let remote commands read FILE, a file or directory, except for credentials in it "
            "(repeatable)")},
     {CHOICE ("save-export", AT (saved_kind), "read|write|cache|list|private",
-             "save the paths that follow in your export list, which applies to all later commands, "
-             "Python calls and builds, and exit")},
+             "add the paths that follow to your export list, and exit; that list says which files "
+             "remote hosts may use in all later commands, Python calls and builds")},
     {FLAG ("list-exports", AT (lists_exports),
-           "print the default export list and your own, and exit")},
+           "print the default export list and your own (the paths that remote commands may use), "
+           "and exit")},
     {LIST ("return", AT (returns), "NAME",
            "copy back only the files that match NAME, such as '{.}.*' (repeatable)")},
     {LIST ("live", AT (live), "NAME",
-           "publish the files that match NAME, such as logs and checkpoints, while a remote "
-           "command runs (repeatable)")},
+           "copy back the files that match NAME, such as logs and checkpoints, while a remote "
+           "command is still running (repeatable)")},
     {LIST ("env", AT (environment), "NAME",
            "send this environment variable to remote hosts even if it looks like a secret; _ sends "
            "all (repeatable)")},
@@ -169,9 +176,9 @@ static const option_entry ENTRIES[] = {
            "show the estimated remaining time and the commands finished by each host")},
     {FLAG ("progress", AT (eta), "the same as --eta")},
     {TEXT ("json", AT (json), "FILE",
-           "write a JSON summary of each host's work, and of unused hosts with the reason; - = "
-           "standard error")},
-    {TEXT ("delay", AT (delay), "TIME", "wait at least TIME between two starts")},
+           "write a JSON summary of what each host did, or why it was not used; use - for standard "
+           "error")},
+    {TEXT ("delay", AT (delay), "TIME", "wait at least TIME between the starts of two commands")},
     {NUMBER ("retries", AT (tries), "N", 0, UINT32_MAX,
              "run a failing command up to N times in total; 0 = until it succeeds")},
     {FLAG ("once", AT (fleet.head.once),
@@ -179,12 +186,14 @@ static const option_entry ENTRIES[] = {
     {TEXT ("timeout", AT (timeout), "TIME",
            "kill a command after TIME: 2.5, 90s, 10m, or 300% of the median run time")},
     {TEXT ("termseq", AT (termseq), "LIST",
-           "signals used to kill a command, each followed by milliseconds to wait; default "
-           "TERM,2000, then KILL")},
-    {TEXT ("halt", AT (halt), "RULE", "stop early: soon,fail=1 or now,success=3 or soon,fail=10%")},
+           "signals used to kill a command, each followed by milliseconds to wait; the default, "
+           "TERM,2000, sends TERM, and KILL 2 s later")},
+    {TEXT ("halt", AT (halt), "RULE",
+           "stop early by a rule such as soon,fail=1 or now,success=3 or soon,fail=10%; 'soon' "
+           "lets running commands finish, and 'now' kills them")},
     {TEXT ("halt-on-error", AT (halt), "RULE", "the same as --halt")},
     {TEXT ("joblog", AT (joblog), "FILE",
-           "log each finished command to FILE; - = standard output, +FILE appends")},
+           "log each finished command to FILE; use - for standard output, or +FILE to append")},
     {FLAG ("resume", AT (resume), "skip the commands that are in the job log")},
     {FLAG ("resume-failed", AT (resume_failed),
            "skip only the commands that succeeded according to the job log")},
@@ -196,7 +205,9 @@ static const option_entry ENTRIES[] = {
     {FLAG ("will-cite", AT (ignored), "ignored, for compatibility with GNU parallel")},
     {FLAG ("no-notice", AT (ignored), "the same as --will-cite")},
     {FLAG ("gnu", AT (ignored), "the same as --will-cite")},
-    {FLAG ("citation", AT (cites), "ignored with a command; without one, exit at once")},
+    {FLAG ("citation", AT (cites),
+           "for compatibility with GNU parallel: ignored if a command is given; otherwise, say "
+           "that there is no citation notice and exit")},
 };
 static const option_letter LETTERS[] = {
     {'a', "arg-file"},        {'0', "null"},          {'d', "delimiter"}, {'C', "colsep"},
@@ -205,7 +216,7 @@ static const option_letter LETTERS[] = {
     {'I', "replace"},         {'v', "print-command"}, {'m', "multiple"},  {'L', "max-lines"},
     {'q', "quote"},           {'u', "ungroup"},       {'S', "sshlogin"},  {0, NULL}};
 
-static const option_table TABLE = {
+const option_table commands_options = {
     .program = "peer-run",
     .usage = "[OPTION]... -- COMMAND [::: INPUT...] [:::: FILE...]",
     .purpose =
@@ -213,6 +224,33 @@ static const option_table TABLE = {
         "Without ::: or ::::, each line of standard input is an input. In the command, {} is the "
         "input,\n"
         "{.} the input without its extension, {/} its base name, and {#} its sequence number.",
+    .examples = "# Compress each log file, on whichever host is free\n"
+                "peer-run -- gzip -9 {} ::: *.log\n"
+                "# Use two ssh logins that have nothing installed, and keep the output in order\n"
+                "peer-run -S lab1,lab2 -k -- sha256sum {} ::: *.iso\n"
+                "# Run a command for each row of a table\n"
+                "peer-run --colsep , -- ./simulate --mass {1} --speed {2} :::: runs.csv\n"
+                "# Skip the commands that an earlier, interrupted run has finished\n"
+                "peer-run --joblog jobs.log --resume -- ./convert {} {.}.png ::: *.svg\n",
+    .groups =
+        (const option_group[]){
+            {"Inputs", "arg-file null delimiter colsep csv header max-args max-lines fill multiple "
+                       "link shuf no-run-if-empty pipe block"},
+            {"The command line", "replace plus quote workdir wd dry-run dryrun"},
+            {"Resources", "jobs max-procs cpus memory gpu nice load memfree delay"},
+            {"Choosing hosts",
+             "cluster join key transport sshlogin sshloginfile launcher slf local not-here need"},
+            {"Files and environment", "with read return live env save-export list-exports shared "
+                                      "no-shared copy isolate software same-programs tmpdir"},
+            {"Output", "keep-order tag tagstring line-buffer lb linebuffer ungroup group results "
+                       "print-command verbose"},
+            {"Progress and logs", "bar eta progress json joblog resume resume-failed"},
+            {"Failures", "retries once timeout termseq halt halt-on-error"},
+            {"Detached and scheduled jobs", "detach job-name priority at every"},
+            {"Persistent workers", "persistent server packets spool driver control"},
+            {"Compatibility with GNU parallel", "will-cite no-notice gnu citation"},
+            {NULL, NULL}},
+    .main_options = "jobs keep-order bar memory retries joblog dry-run tag",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
     .letters = LETTERS,
@@ -241,13 +279,13 @@ static bool read_blocks (struct settings *settings)
     if (settings->fills &&
         (settings->pipe || settings->from.lines || settings->separator || settings->csv))
         return output_complain (settings->splits ? "-m" : "-X",
-                                "does not go with --pipe, --server, --colsep or --csv");
+                                "cannot be combined with --pipe, --persistent, --colsep or --csv");
     if (settings->from.shuffles && (settings->pipe || settings->from.packets))
-        return output_complain ("--shuf", "does not go with --pipe or --packets");
+        return output_complain ("--shuf", "cannot be combined with --pipe or --packets");
     if (settings->block && !settings->pipe)
-        return output_complain ("--block", "want --pipe, too");
+        return output_complain ("--block", "needs --pipe");
     if (settings->pipe && (settings->from.raw || settings->from.lines))
-        return output_complain ("--pipe", "does not go with -0 or --server");
+        return output_complain ("--pipe", "cannot be combined with -0 or --persistent");
     if (settings->block &&
         !(units_read_size (settings->block, &settings->from.block_size) &&
           settings->from.block_size && settings->from.block_size <= BLOCKS_SIZE_MAX))
@@ -266,7 +304,7 @@ static bool read_delimiter (struct settings *settings)
     settings->from.raw = true;
     settings->from.end = letter ? bytes[letter - letters] : given[0];
     return (given[0] && !given[letter ? 2 : 1]) ||
-           output_complain ("--delimiter", "want one character, \\n, \\t or \\0");
+           output_complain ("--delimiter", "expected one character, \\n, \\t or \\0");
 }
 
 /* Read a number, or one that depends on the processors. */
@@ -285,23 +323,26 @@ static bool read_jobs (struct settings *settings)
     is_read = is_read && (!*end || !strcmp (end, "%")) && n >= 1 && n <= JOBS_MAX;
     settings->fleet.slots = is_read ? (uint32_t)n : 0;
     return is_read ||
-           output_complain ("--jobs",
-                            "want a number from 1 to 1024, or 50%, +1 or -1 of the processors");
+           output_complain ("--jobs", "expected a number from 1 to 1024, or a value relative to "
+                                      "the number of CPUs, such as 50%, +1 or -1");
 }
 
 static bool read_header (const struct settings *settings)
 {
     if (settings->header && strcmp (settings->header, ":"))
-        return output_complain ("--header", "want a colon, for the first input of each source");
+        return output_complain ("--header", "the only supported value is ':', which uses the first "
+                                            "input of each source as column names");
     return !settings->header || !(settings->pipe || settings->from.lines) ||
-           output_complain ("--header", "does not go with --pipe or --server");
+           output_complain ("--header", "cannot be combined with --pipe or --persistent");
 }
 
 static bool read_host (struct settings *settings)
 {
     if (settings->load && !units_read_load (settings->load, &settings->fleet.head.limits.load,
                                             &settings->fleet.head.limits.load_percent))
-        return output_complain ("--load", "want a number of threads, as 4 or 100%");
+        return output_complain (
+            "--load",
+            "expected a number of threads, such as 4, or a percentage of the CPUs, such as 100%");
     if (settings->memory &&
         !units_read_size (settings->memory, &settings->fleet.head.limits.memory))
         return output_complain ("--memfree", UNITS_SIZE_WANTED);
@@ -309,7 +350,7 @@ static bool read_host (struct settings *settings)
     const char *software = settings->software ? settings->software : "0";
     settings->uses_hosts_software = !strcmp (software, "host");
     return settings->uses_hosts_software || units_read_size (software, &unused) ||
-           output_complain ("--software", UNITS_SIZE_WANTED "; or the word host");
+           output_complain ("--software", "expected the word 'host', as in --software host");
 }
 
 /* Hosts with less memory than one command needs run none. */
@@ -318,7 +359,9 @@ static bool read_reserved (struct settings *settings)
     fleet_plan *plan = &settings->fleet;
     if (!settings->control && !settings->driver && (settings->reserved || plan->head.cpus) &&
         settings->from.lines)
-        return output_complain ("--server", "does not go with --cpus or --memory: use -j");
+        return output_complain (
+            "--persistent",
+            "cannot be combined with --cpus or --memory: use -j to limit the number of workers");
     if (!settings->reserved)
         return true;
     if (!units_read_size (settings->reserved, &plan->head.memory) || !plan->head.memory)
@@ -326,12 +369,13 @@ static bool read_reserved (struct settings *settings)
     /* A size in a constraint has at most six digits. */
     const unsigned long long mib = ((plan->head.memory - 1) >> 20) + 1, most = 999999;
     if (mib >> 10 > most)
-        return output_complain ("--memory", "is too large: the limit is 999999G");
+        return output_complain ("--memory", "the size is too large: the limit is 999999G");
     int size = snprintf (settings->need, sizeof settings->need, "%s%smemory>=%llu%c",
                          plan->need ? plan->need : "", plan->need ? " " : "",
                          mib > most ? mib >> 10 : mib, mib > most ? 'G' : 'M');
     plan->need = settings->need;
-    return size < (int)sizeof settings->need || output_complain ("--need", "is too long");
+    return size < (int)sizeof settings->need ||
+           output_complain ("--need", "the constraint is too long: shorten it");
 }
 
 /* Read a signal, as TERM, SIGTERM or 15; 0 = it is none. */
@@ -367,8 +411,8 @@ static bool read_termseq (struct settings *settings)
         if (!*end)
             return true;
     }
-    return output_complain ("--termseq", "want up to 8 signals, each with milliseconds to wait, as "
-                                         "INT,500,TERM,10000");
+    return output_complain ("--termseq", "expected up to 8 signals, each followed by milliseconds "
+                                         "to wait, such as INT,500,TERM,10000");
 }
 
 /* The column of --csv is one byte. */
@@ -382,20 +426,21 @@ static bool read_texts (struct settings *settings)
                              : *separator && !separator[1] ? *separator
                                                            : 0;
     if (settings->csv && (!settings->from.csv || settings->pipe))
-        return output_complain ("--csv", "want one character as --colsep, and no --pipe");
-    if (settings->mark && !*settings->mark)
-        return output_complain ("-I", "want the text that stands for the input, as -I XX");
-    if (settings->workdir && !strcmp (settings->workdir, "..."))
         return output_complain (
-            "--workdir",
-            "... is not supported: name a directory for each command, such as 'tmp/{#}'");
+            "--csv", "needs --colsep to be one character, and cannot be combined with --pipe");
+    if (settings->mark && !*settings->mark)
+        return output_complain ("-I", "expected a replacement string, such as -I XX");
+    if (settings->workdir && !strcmp (settings->workdir, "..."))
+        return output_complain ("--workdir",
+                                "the directory '...' of GNU parallel is not supported: name a "
+                                "directory for each command, such as 'tmp/{#}'");
     if (settings->groups || settings->results)
         settings->fleet.head.streams = false;
     if (!settings->tmpdir)
         return true;
     if (stat (settings->tmpdir, &status) != 0 || !S_ISDIR (status.st_mode) ||
         access (settings->tmpdir, W_OK) != 0)
-        return output_complain ("--tmpdir", "want a folder in which you can write");
+        return output_complain ("--tmpdir", "expected an existing directory that you can write to");
     char *path = realpath (settings->tmpdir, NULL);
     bool is_set = path && setenv ("TMPDIR", path, 1) == 0;
     free (path);
@@ -428,11 +473,13 @@ static bool open_log (struct settings *settings, joblog **log)
     settings->appends = mode != JOBLOG_NEW;
     bool is_printed = settings->joblog && !strcmp (settings->joblog, "-");
     if (mode == JOBLOG_RESUME && !settings->joblog && !settings->results)
-        return output_complain ("--resume", "want --joblog FILE or --results DIR, too");
+        return output_complain ("--resume", "needs --joblog FILE or --results DIR");
     if (mode == JOBLOG_RESUME_FAILED && !settings->joblog)
-        return output_complain ("--resume-failed", "want --joblog FILE, too");
+        return output_complain ("--resume-failed", "needs --joblog FILE");
     if (is_printed && settings->appends)
-        return output_complain ("--joblog", "standard output cannot be read again: name a file");
+        return output_complain (
+            "--joblog",
+            "a job log on standard output cannot be appended to or resumed: name a file");
     if (!settings->joblog || (is_printed && settings->fleet.head.is_detached) ||
         (settings->dry_run && mode <= JOBLOG_APPEND))
         return true;
@@ -452,18 +499,21 @@ static bool is_right (struct settings *settings, control_limits *limits)
         return output_complain ("--delay", UNITS_TIME_WANTED);
     settings->fleet.head.limits.delay_ns = limits->delay_ns;
     if (settings->timeout && !control_read_timeout (settings->timeout, limits))
-        return output_complain ("--timeout", UNITS_TIME_WANTED ", or more than 100%");
+        return output_complain ("--timeout", UNITS_TIME_WANTED
+                                ", or a percentage of the median run time, such as 200%");
     char fault[PX_WHY_SIZE];
     if (settings->fleet.need && !pxi_need_check (settings->fleet.need, fault))
         return output_complain ("--need", fault);
     if (settings->from.packets && !settings->from.lines)
-        return output_complain ("--packets", "want --server, too");
+        return output_complain ("--packets", "needs --persistent");
     if (settings->from.packets &&
         (settings->from.raw || settings->take != 1 || settings->tag || settings->results))
-        return output_complain ("--packets",
-                                "does not go with -0, -n, --tag or --results: it is not text");
+        return output_complain (
+            "--packets",
+            "cannot be combined with -0, -n, --tag or --results, because packets are binary");
     if (settings->spool && (!settings->from.packets || settings->fleet.head.is_detached))
-        return output_complain ("--spool", "want --server and --packets, and no --detach");
+        return output_complain (
+            "--spool", "needs --persistent and --packets, and cannot be combined with --detach");
     if (settings->control && (!settings->from.lines || settings->fleet.head.is_detached))
         return output_complain ("--control", "needs --persistent, and does not work with --detach");
     if (settings->control && isfdtype ((int)settings->control, S_IFSOCK) != 1)
@@ -473,24 +523,24 @@ static bool is_right (struct settings *settings, control_limits *limits)
     if (login_options_are_given (&settings->logins) &&
         (settings->join.n || settings->fleet.key || settings->fleet.cluster ||
          settings->fleet.n_local))
-        return output_complain ("-S", "does not go with --join, --key, --cluster or --local");
+        return output_complain ("-S",
+                                "cannot be combined with --join, --key, --cluster or --local");
     if (login_options_are_given (&settings->logins) && settings->fleet.head.is_detached)
-        return output_complain ("--detach", "does not go with -S, whose hosts end with this "
-                                            "process: start them with 'peer-up --ssh HOSTS'");
+        return output_complain ("--detach", "cannot be combined with -S, whose peers exit with "
+                                            "this process: start them with 'peer-up --ssh HOSTS'");
     if (settings->fleet.n_local && settings->join.n)
-        return output_complain ("--local", "does not go with --join");
+        return output_complain ("--local", "cannot be combined with --join");
     if (settings->fleet.n_local && settings->fleet.head.is_detached)
-        return output_complain ("--detach",
-                                "does not go with --local, whose peers end with this process");
+        return output_complain (
+            "--detach", "cannot be combined with --local, whose peers exit with this process");
     if (settings->fleet.head.is_detached && settings->fleet.head.once)
-        return output_complain ("--detach",
-                                "does not go with --once: a peer that goes on with the job "
-                                "cannot know which commands have started");
+        return output_complain ("--detach", "cannot be combined with --once: a peer that takes "
+                                            "over the job cannot know which commands have started");
     if (settings->live.n && (settings->fleet.head.is_detached || settings->fleet.head.must_copy))
         return output_complain ("--live", "does not work with --detach, --every or --copy, which "
                                           "return files only when a command has ended");
     if (settings->fleet.terms.at && !settings->fleet.head.is_detached)
-        return output_complain ("--at", "commands that start later need --detach or --every");
+        return output_complain ("--at", "a start time needs --detach or --every");
     return terms_read (&settings->fleet.terms, false);
 }
 
@@ -502,7 +552,7 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
                               .lines = TAKE_DEFAULT,
                               .tries = TRIES_DEFAULT,
                               .is_attached = is_attached};
-    options_end parsed = options_parse (&TABLE, argc, argv, true, read, first);
+    options_end parsed = options_parse (&commands_options, argc, argv, true, read, first);
     read->tag = read->tagged && !read->tag ? "{}" : read->tag;
     if (is_attached)
         read->fleet.terms.at = read->fleet.terms.every = NULL;
@@ -543,7 +593,7 @@ static const option_entry *entry_of (const char *word, bool *has_value)
     if (word[1] == '-') {
         snprintf (name, sizeof name, "%.*s", (int)strcspn (word + 2, "="), word + 2);
         *has_value = strchr (word, '=') != NULL;
-        return options_find (&TABLE, name);
+        return options_find (&commands_options, name);
     }
     while (*++word && (!found || found->kind == OPTION_FLAG)) {
         const option_letter *letter = LETTERS;
@@ -551,7 +601,7 @@ static const option_entry *entry_of (const char *word, bool *has_value)
             letter++;
         if (!letter->letter)
             return NULL;
-        found = options_find (&TABLE, letter->name);
+        found = options_find (&commands_options, letter->name);
     }
     *has_value = *word != '\0';
     return found;
@@ -567,7 +617,7 @@ bool settings_are_among (char **argv, const option_table *others, bool *is_all)
         has_operands |= entry->offset == AT (saved_kind);
         word += 1 + (entry->kind != OPTION_FLAG && !has_value && word[1]);
     }
-    *is_all = !*word || has_operands;
+    *is_all = !*word || has_operands || !strcmp (*word, "-h") || !strcmp (*word, "--help");
     return are_among;
 }
 

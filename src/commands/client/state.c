@@ -50,11 +50,11 @@ void run_name (const struct run *in, const struct command *command, char name[PX
 {
     enum { LINE_MAX_SHOWN = 120 };
     if (command->call.name) {
-        pxi_format (name, PX_WHY_SIZE, "a call of %s", command->call.name);
+        pxi_format (name, PX_WHY_SIZE, "a call of '%s'", command->call.name);
         return;
     }
     char *line = run_line (in, &command->item, 1);
-    pxi_format (name, PX_WHY_SIZE, "command %llu (%.*s%s)",
+    pxi_format (name, PX_WHY_SIZE, *line ? "command %llu (%.*s%s)" : "command %llu%.*s%s",
                 (unsigned long long)command->item.number, LINE_MAX_SHOWN, line,
                 strlen (line) > LINE_MAX_SHOWN ? "..." : "");
     free (line);
@@ -151,7 +151,7 @@ void run_report (struct run *in, const struct command *command, const fleet_end 
         told.number = command->item.number;
     }
     if (has_ended && ended->verdict.answer != COMMIT_DONE) {
-        told.error = "its files were not committed";
+        told.error = "its output files were not written back";
         told.detail = ended->verdict.why;
         told.detail_size = strlen (told.detail);
     }

@@ -147,6 +147,8 @@ struct run {
     payoff payoff;
     fallback fallback;
     waste waste;
+    text lost_hosts;             /* names of the hosts whose attempts were lost, each with a NUL */
+    const char *no_rerun_advice; /* the last one that was printed */
     uint64_t n_sent_home; /* commands that have run locally since remote hosts could not run them */
     desk_verdict last_abort; /* which says why */
     bool is_serial;          /* a new command starts only when all others have finished */
@@ -268,6 +270,8 @@ void losses_look (struct run *in);
 void losses_note_end (struct run *in, struct command *command, const command_result *result);
 /* Report what is left at the end of the run. */
 void losses_finish (struct run *in);
+/* Return true if an attempt on this host was discarded without a result. */
+bool losses_has_host (const struct run *in, const char *peer);
 
 /* ---- send.c ----------------------------------------------------------------------------------- */
 

@@ -89,6 +89,25 @@ ticket *ticket_find (desk *in, uint64_t serial)
     return found;
 }
 
+bool desk_accept (desk *by, uint64_t serial)
+{
+    pthread_mutex_lock (&by->lock);
+    ticket *found = pxi_map_pointer (&by->by_serial, serial);
+    const bool counts = found && !found->is_done;
+    if (counts)
+        found->is_done = true;
+    pthread_mutex_unlock (&by->lock);
+    return counts;
+}
+
+bool desk_has_claims (desk *of)
+{
+    pthread_mutex_lock (&of->lock);
+    const bool has_claims = of->has_claims;
+    pthread_mutex_unlock (&of->lock);
+    return has_claims;
+}
+
 void desk_remove (desk *from, uint64_t serial)
 {
     pthread_mutex_lock (&from->lock);

@@ -48,7 +48,8 @@ typedef struct desk_ticket {
     const char *
         aborted_at; /* the path at which an earlier attempt aborted, which is copied; NULL = none */
     bool is_local;  /* only this host may run it */
-    bool is_private; /* its exports are for `own_peer` only, so no other peer gets an answer */
+    bool is_private;     /* its exports are for `own_peer` only, so no other peer gets an answer */
+    bool refuses_claims; /* no attempt may run in place */
 } desk_ticket;
 
 /* The outcome of a commit. */
@@ -79,6 +80,10 @@ void desk_close (desk **of);
 
 /* False: out of memory. */
 bool desk_add (desk *to, const desk_ticket *added);
+/* Accept a result that came without a QUESTION_FINISH. False: that of another attempt counts. */
+bool desk_accept (desk *by, uint64_t serial);
+/* Return true if any attempt has asked to run in place. */
+bool desk_has_claims (desk *of);
 /* Further questions about this ticket get REPLY_DONE. */
 void desk_remove (desk *from, uint64_t serial);
 /* Answer the questions that no longer have to wait. Call this when the turn has changed, by the time that it returns,

@@ -212,7 +212,8 @@ static void advise (facts *by, const char *path, bool is_secret, abort_cause cau
         if (!find_principal (application) ||
             (S_ISDIR (mode_at (application)) ||
              (rules_judge (of, application, 0) & (IS_NEVER | IS_PRIVATE)))) {
-            text_put (to, "; temporary files in that directory need a local run");
+            text_put (
+                to, "; a command that creates temporary files in that directory must run locally");
             return;
         }
         is_secret = lstat (application, &status) == 0 && looks_secret (by, application, &status);
@@ -259,7 +260,7 @@ static void advise_private (const exports *of, const char *path, text *to)
         spell_path (of->job, line, false, to);
         text_put (to, ", or");
     }
-    text_put (to, " remove the private line for ");
+    text_put (to, " remove the 'private' line for ");
     spell_path (of->job, line, false, to);
     text_put (to, " from ");
     spell_path (of->job, of->job->saved_path, false, to);
@@ -281,7 +282,7 @@ static void explain_refusal (const exports *command, const char *path, abort_cau
         ((verdict & IS_SECRET) || looks_secret (&by, path, &status) ||
          (S_ISREG (state.mode) && facts_has_credentials (&by, path, verdict, state.size)));
     bool is_private = (verdict & IS_PRIVATE) && !is_never;
-    text_put (to, is_private                    ? ", which your saved list keeps private"
+    text_put (to, is_private                    ? ", which your export list marks as private"
                   : cause != ABORT_NOT_EXPORTED ? phrase
                   : is_never                    ? ", which is never exported"
                   : is_secret ? ", which is not exported because it may contain secrets"
@@ -306,8 +307,9 @@ static void explain_refusal (const exports *command, const char *path, abort_cau
         show_path (command->job, application, to);
     } else if (with_cure && cause != ABORT_NOT_WRITABLE && !is_never && S_ISDIR (state.mode) &&
                (rules_is_too_wide (command, path) || (rules_at (command, path) & RULE_BASE))) {
-        text_put (to,
-                  "; to show remote hosts the names in it, run once: peer-run --save-export list ");
+        text_put (
+            to,
+            "; to let remote hosts list that directory, run once: peer-run --save-export list ");
         spell_path (command->job, path, false, to);
     } else if (with_cure && has_cure && !is_never && !(rules_at (command, path) & RULE_WITH)) {
         advise (&by, path, is_secret, cause, to);
@@ -325,19 +327,20 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
         [ABORT_SPECIAL] = {"it uses ", ", which is a socket, FIFO or device"},
         [ABORT_LOCK] = {"it locks ", ""},
         [ABORT_OWNER] = {"it changes the owner, group or ACL of ", ""},
-        [ABORT_UNSUPPORTED] = {"it uses an operation on ", " that only works locally"},
+        [ABORT_UNSUPPORTED] = {"it uses a file operation on ", " that only works locally"},
         [ABORT_BACKGROUND] = {"it leaves a process running in the background", NULL},
         [ABORT_NOT_IN_SNAPSHOT] = {"it uses ", ", which was not sent with the job"},
-        [ABORT_SHARED_LIVE] = {"it updates the live file ",
-                               " under a lock, but another process has changed it too; leave "
-                               "shared files out of --live"},
+        [ABORT_SHARED_LIVE] = {"it updates the --live file ",
+                               " under a lock, but another process has changed that file too; do "
+                               "not use --live for files that several commands write"},
         [ABORT_HOST_PATH] = {"it uses ",
                              " by an absolute path, which copy mode cannot provide; use a relative "
                              "path"},
-        [ABORT_PRIVATE_PATH] = {"it writes the temporary directory of copy mode into ", ""},
+        [ABORT_PRIVATE_PATH] =
+            {"in copy mode, it writes the path of a remote temporary directory into ", ""},
         [ABORT_UNOBSERVABLE] =
-            {"it makes a system call that copy mode cannot observe; with --copy, "
-             "it would run unobserved",
+            {"copy mode cannot observe which files it uses, because of a system call that it "
+             "makes; with --copy, it would run, but get only the files named on its command line",
              NULL},
         [ABORT_HARD_LINK] = {"it depends on the hard links of ",
                              ", which copy mode cannot reproduce"},
@@ -345,9 +348,9 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
     };
     static const char *const extents[] = {
         [COMMIT_UNCHANGED] = "; no file was changed",
-        [COMMIT_PENDING] = "; they are saved, and the next run of peer-run finishes them",
+        [COMMIT_PENDING] = "; the changes are saved, and the next run of peer-run applies the rest",
         [COMMIT_PARTIAL] = "; its other changes were made, and content that could not be written "
-                           "is in *" KEPT_SUFFIX,
+                           "is in files named *" KEPT_SUFFIX,
     };
     char path[PATH_MAX];
     abort_cause cause = fault->cause < ABORT_CAUSES ? fault->cause : ABORT_UNSUPPORTED;
@@ -361,6 +364,10 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
         text_put (to, extents[fault->extent]);
         return;
     }
+    if (cause == ABORT_UNSUPPORTED && !path[1]) { /* the worker could not name the file */
+        text_put (to, "it uses a file operation that only works locally");
+        return;
+    }
     text_put (to, phrases[cause][0]);
     if (!phrases[cause][1])
         return;
@@ -371,5 +378,5 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
     else
         text_put (to, phrases[cause][1]);
     if (cause == ABORT_HOST_PATH && command->job->has_options) /* which Python calls have not */
-        text_put (to, ", or have the program take it from its arguments");
+        text_put (to, ", or pass the path to the program as an argument");
 }

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/files/rules.h"
+#include "store/budget.h"
 
 enum { PATHS_MAX = 8192, RECENT_LOGS = 32, FILE_BYTES_MAX = 64 << 20 };
 
@@ -22,6 +23,7 @@ typedef struct recalled {
  * lines share 256 files, which bounds the cache. */
 struct recall {
     char file[PATH_MAX]; /* "" = none */
+    uint64_t file_bytes; /* when it was loaded */
     uint8_t key[BLOCK_DIGEST_SIZE];
     pthread_mutex_t lock; /* protects what follows */
     table paths;
@@ -51,13 +53,14 @@ static void load (recall *to)
         if (item)
             *item = (recalled){read.offset, read.state.size, read.flags};
     }
+    to->file_bytes = size;
     pxi_descriptor_close (fd);
     free (bytes);
 }
 
 recall *recall_open (const char *directory, const char *const *words)
 {
-    const char *cache = getenv ("XDG_CACHE_HOME"), *home = getenv ("HOME");
+    char root[PATH_MAX];
     text line = {0};
     text_push (&line, directory);
     for (; words && *words; words++)
@@ -66,10 +69,10 @@ recall *recall_open (const char *directory, const char *const *words)
     if (made) {
         pthread_mutex_init (&made->lock, NULL);
         block_digest (line.bytes, line.size, made->key);
-        const char *base = cache && *cache == '/' ? cache : home;
-        if (!base || *base != '/' ||
-            pxi_format (made->file, PATH_MAX, "%s%s/peerexec/recall-1/%02x", base,
-                        base == cache ? "" : "/.cache", made->key[0]) >= PATH_MAX)
+        /* A run that records nothing creates no directory. */
+        if (!pxi_cache_main_root (root) ||
+            pxi_format (made->file, PATH_MAX, "%s/%s/%02x", root, pxi_cache_name (PXI_CACHE_RECALL),
+                        made->key[0]) >= PATH_MAX)
             *made->file = '\0';
         load (made);
     }
@@ -79,7 +82,8 @@ recall *recall_open (const char *directory, const char *const *words)
 
 static void save (const recall *of)
 {
-    char directory[PATH_MAX];
+    char root[PATH_MAX];
+    pxi_cache cache;
     text all = {0};
     record_add (&all, &(record){RECORD_DIGEST, .offset = of->n_logs, .path = "/", .bytes = of->key,
                                 .size = sizeof of->key});
@@ -91,9 +95,10 @@ static void save (const recall *of)
                                         {.size = item->before_last},
                                         .path = table_key (item)});
     }
-    path_parent (of->file, directory);
-    if (!all.failed && pxi_folder_make (directory, 0700, 0700))
-        pxi_file_put (of->file, all.bytes, all.size, PXI_FILE_ANEW);
+    if (!all.failed && pxi_cache_main_root (root) &&
+        pxi_cache_open_in (&cache, root, PXI_CACHE_RECALL, NULL) == PX_OK &&
+        pxi_file_put (of->file, all.bytes, all.size, PXI_FILE_ANEW) && all.size > of->file_bytes)
+        pxi_cache_add (&cache, all.size - of->file_bytes);
     free (all.bytes);
 }
 

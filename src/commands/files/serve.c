@@ -5,8 +5,10 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/files/changes.h"
+#include "commands/files/grants.h"
 #include "commands/files/rules.h"
 
 enum {
@@ -14,7 +16,8 @@ enum {
     SHARED_INLINE_BYTES_MAX = 4 << 10, /* the same for a host that probably reads its own mount */
     HOT_NAMES_MAX = 2000,
     SIBLINGS_MAX = 256,
-    ALL_SIBLINGS_MAX = 16384,
+    ALL_SIBLINGS_MAX = 1 << 17,
+    LISTED_PER_SIBLING = 4,   /* a name in a listing costs less than its state */
     DIGESTED_MAX = 256 << 20, /* bytes that one reply reads */
 };
 
@@ -57,7 +60,11 @@ static void add_siblings (facts *of, const char *path, size_t n_max)
     path_parent (path, at);
     fact *parent = facts_add_entry (of, at, 0);
     if (parent && !parent->has_siblings && (!parent->is_listed || n_max > SIBLINGS_MAX))
-        facts_add_listing (of, parent, n_max > SIBLINGS_MAX ? SIZE_MAX : HOT_NAMES_MAX, &listing);
+        facts_add_listing (of, parent,
+                           n_max == ALL_SIBLINGS_MAX
+                               ? SIZE_MAX
+                               : pxi_max (LISTED_PER_SIBLING * n_max, HOT_NAMES_MAX),
+                           &listing);
     for (size_t i = 0; i < listing.size; i += 2 + strlen (listing.bytes + i + 1))
         n++;
     of->is_prefetching = true;
@@ -70,6 +77,13 @@ static void add_siblings (facts *of, const char *path, size_t n_max)
     if (n && (n <= n_max || n_max > SIBLINGS_MAX))
         parent->has_siblings = true;
     free (listing.bytes);
+}
+
+static size_t siblings_max (const record *want)
+{
+    if (!(want->flags & WANT_ALL_SIBLINGS))
+        return SIBLINGS_MAX;
+    return want->state.size ? pxi_min (want->state.size, ALL_SIBLINGS_MAX) : ALL_SIBLINGS_MAX;
 }
 
 static uint64_t size_of_block (const record *want)
@@ -105,6 +119,8 @@ static void add_block (facts *of, const versions *kept, const record *want, bool
     uint8_t digest[BLOCK_DIGEST_SIZE];
     uint64_t size = size_of_block (want);
     record reply = {RECORD_BLOCK, 0, want->offset, want->state, want->path, .size = size};
+    if ((want->flags & WANT_GRANT) && !as_digest && grants_add (of, want, size))
+        return;
     size_t before = of->to->size;
     record_add_head (of->to, &reply);
     reply.flags = size > *room ? BLOCK_POSTPONED : read_block (of, kept, want, size);
@@ -160,8 +176,7 @@ bool serve_with_versions (const exports *command, const void *requests, size_t s
         else if (file && want.kind == RECORD_WANT_LISTING)
             facts_add_listing (&of, file, SIZE_MAX, NULL);
         else if (want.flags & (WANT_SIBLINGS | WANT_ALL_SIBLINGS))
-            add_siblings (&of, want.path,
-                          want.flags & WANT_ALL_SIBLINGS ? ALL_SIBLINGS_MAX : SIBLINGS_MAX);
+            add_siblings (&of, want.path, siblings_max (&want));
     }
     changes_report_added (&of);
     facts_close (&of);

@@ -11,6 +11,7 @@
 #include "commands/files/rules.h"
 
 #define STEM "." RULES_REDO "-out-"
+enum { SWEPT_SIZE_MAX = 256 << 10 }; /* some thousand entries */
 
 typedef struct area {
     bool is_tried;
@@ -78,12 +79,21 @@ void staging_remove (staging *of)
     table_clear (&of->areas);
 }
 
+/* Listing a large directory would delay every run, so only a run that needs a mark or an area there does it. */
+static void sweep_in (const char *directory)
+{
+    struct stat status;
+    if (stat (directory, &status) == 0 && status.st_size <= SWEPT_SIZE_MAX &&
+        access (directory, W_OK) == 0)
+        scratch_sweep_in (directory, STEM, SCRATCH_MARK_STEM, geteuid ());
+}
+
 void staging_sweep (void)
 {
     char cache[PATH_MAX];
     const char *home = getenv ("HOME");
-    if (!home || pxi_format (cache, sizeof cache, "%s/.cache", home) >= PATH_MAX)
-        return;
-    scratch_sweep_in (cache, STEM, geteuid ());
-    scratch_sweep_in (cache, SCRATCH_MARK_STEM, geteuid ());
+    if (home && pxi_format (cache, sizeof cache, "%s/.cache", home) < PATH_MAX)
+        sweep_in (cache);
+    sweep_in (".");
+    sweep_in ("..");
 }

@@ -127,7 +127,10 @@ size_t sources_n_command (const char *const *words)
 static source *add_source (sources *all, bool linked, char *why)
 {
     if (all->n_sources == SOURCES_MAX) {
-        fail (why, "more than %d input sources", SOURCES_MAX);
+        fail (why,
+              "there are more than %d input sources (lists after :::, and files): combine some of "
+              "them",
+              SOURCES_MAX);
         return NULL;
     }
     source *added = &all->sources[all->n_sources++];
@@ -173,7 +176,7 @@ static bool add_all (sources *all, const sources_plan *plan, char *why)
             added->n_words = n;
         }
         if (kind->files && !n)
-            return fail (why, "%s: want the name of a file behind it", kind->text);
+            return fail (why, "%s: expected a file name after it", kind->text);
         for (size_t i = 0; kind->files && i < n; i++) {
             if (!add_file (all, word[i], kind->linked, why))
                 return false;
@@ -186,7 +189,7 @@ static bool add_all (sources *all, const sources_plan *plan, char *why)
 static bool has_file (const sources *all, const char *what, char *why)
 {
     return (all->n_sources == 1 && all->sources[0].file) ||
-           fail (why, "%s come from one file, or from standard input", what);
+           fail (why, "%s must come from a single file, or from standard input", what);
 }
 
 static bool is_table (const sources *all)
@@ -371,21 +374,26 @@ static sources_answer read_line (sources *all, source *from, const char **line, 
     *line = all->plan.raw ? all->line : clean (from, all->line, &size, byte == end);
     if (from->line == 1 && is_table (all) &&
         (!strncmp (*line, "PK\3\4", 4) || !strncmp (*line, "\xD0\xCF\x11\xE0", 4)))
-        return complain (from, "is a workbook or an archive, not text. Save the sheet as CSV", why);
+        return complain (
+            from, "the file is a workbook or an archive, not text. Save the sheet as CSV", why);
     if (byte == EOF && from->line == 1 && !all->plan.raw && memchr (*line, '\r', size))
         return complain (
             from,
-            "has a CR but no LF, as old Macintosh programs end lines. Save it with LF, or use -0",
+            "the file has CR line endings without LF (the old Macintosh format). Save the file "
+            "with LF line endings, or use -0",
             why);
     if (memchr (*line, '\0', size))
         return complain (
-            from, "has a NUL byte. Use -0 if such bytes separate the inputs; save UTF-16 as UTF-8",
+            from,
+            "the line has a NUL byte. If NUL bytes separate the inputs, use -0; if the file is "
+            "in UTF-16, save it as UTF-8",
             why);
     if (is_quoted)
-        return complain (from, "has a quote that does not end", why);
+        return complain (from, "the line has a quote that is not closed", why);
     if (size > SOURCES_INPUT_MAX)
-        return complain (from, "is longer than 131071 bytes, the longest argument of a program",
-                         why);
+        return complain (
+            from, "the line is longer than 131071 bytes, the maximum size of a program's argument",
+            why);
     return SOURCES_MORE;
 }
 
@@ -406,8 +414,8 @@ static sources_answer read_input (sources *all, source *from, char **input, char
     all->held_size += is_held && from->file ? strlen (found) + OVERHEAD_SIZE : 0;
     if (all->held_size > all->held_size_max) {
         fail (why,
-              "%s is over the limit of %zu MiB for inputs that are held in memory: make the "
-              "longest list the first source, without --link",
+              "%s exceeds the memory limit of %zu MiB for inputs that cannot be streamed: give the "
+              "longest list as the first source, and do not use --link",
               from->name ? from->name : "a source", all->held_size_max >> 20);
         return SOURCES_FAILED;
     }
@@ -490,7 +498,8 @@ static bool read_names (sources *all, char *why)
     for (size_t i = 0; i < all->n_sources; i++) {
         sources_answer answer = read_input (all, &all->sources[i], &all->names.items[i], why);
         if (answer == SOURCES_END)
-            return fail (why, "source %zu is empty, and has no header", i + 1);
+            return fail (why, "input source %zu is empty, so it has no header for --header to use",
+                         i + 1);
         if (answer == SOURCES_FAILED)
             return false;
         all->names.n++;
@@ -502,10 +511,10 @@ static bool read_names (sources *all, char *why)
 static bool begin_whole (sources *all, const sources_plan *plan, char *why)
 {
     if (plan->packets)
-        return has_file (all, "packets", why);
+        return has_file (all, "the input of --packets", why);
     if (!plan->block_size)
         return true;
-    if (!has_file (all, "blocks", why))
+    if (!has_file (all, "the input of --pipe", why))
         return false;
     all->blocks = blocks_new (fileno (all->sources[0].file), plan->block_size, plan->block_lines);
     if (all->blocks && plan->record_lines)
@@ -523,7 +532,7 @@ sources *sources_new (const sources_plan *plan, char why[PX_WHY_SIZE])
     all->plan = *plan;
     all->held_size_max = inputs_size_max ();
     if (plan->take > SOURCES_TAKE_MAX)
-        fail (why, "a command gets at most %d inputs", SOURCES_TAKE_MAX);
+        fail (why, "a command can take at most %d inputs", SOURCES_TAKE_MAX);
     else if (add_all (all, plan, why) && begin_whole (all, plan, why) &&
              detect_dialects (all, why) && (!plan->header || read_names (all, why)))
         return all;
@@ -556,11 +565,15 @@ static sources_answer next_packet (source *from, inputs *next, char *why)
     }
     free (packet);
     if (size > SOURCES_PACKET_MAX)
-        fail (why, "%s, packet %llu: %zu bytes are more than %d. Does it begin with its length?",
-              from->name, (unsigned long long)from->line, size - n, SOURCES_PACKET_MAX);
+        fail (why,
+              "%s, packet %llu: its size of %.1f MB exceeds the limit of %.1f MB. Check that each "
+              "packet begins with its length, as four big-endian bytes",
+              from->name, (unsigned long long)from->line, (double)(size - n) / 1e6,
+              SOURCES_PACKET_MAX / 1e6);
     else
         fail (why, "%s, packet %llu: %s", from->name, (unsigned long long)from->line,
-              ferror (from->file) ? strerror (errno) : "it ends too early");
+              ferror (from->file) ? strerror (errno)
+                                  : "the input ends in the middle of this packet");
     return SOURCES_FAILED;
 }
 
@@ -735,9 +748,10 @@ static bool has_columns (const sources *all, char *why)
                        (unsigned long long)line);
         }
     }
-    pxi_print (&to,
-               ": has %zu column%s, but the command uses column %zu. Check the row and --colsep", n,
-               n == 1 ? "" : "s", all->n_columns);
+    pxi_print (
+        &to,
+        ": the row has %zu column%s, but the command uses column %zu. Check the row and --colsep",
+        n, n == 1 ? "" : "s", all->n_columns);
     return false;
 }
 
@@ -758,9 +772,10 @@ static bool load (sources *all, char *why)
         for (size_t i = all->loaded.n - all->n_sources; i < all->loaded.n; i++)
             all->held_size += strlen (all->loaded.items[i]) + OVERHEAD_SIZE;
         if (all->held_size > all->held_size_max)
-            return fail (
-                why, "--shuf, {##} and {0#} hold all inputs in memory, and these exceed %zu MiB",
-                all->held_size_max >> 20);
+            return fail (why,
+                         "--shuf, {##} and {0#} need all inputs in memory, but the inputs exceed "
+                         "the limit of %zu MiB",
+                         all->held_size_max >> 20);
     }
     if (answer == SOURCES_FAILED)
         return false;
@@ -778,7 +793,8 @@ static bool load (sources *all, char *why)
 bool sources_count (sources *all, uint64_t *n, char why[PX_WHY_SIZE])
 {
     if (!all || all->blocks || all->plan.packets || all->plan.fill_places)
-        return fail (why, "{##} and {0#} do not go with -X, -m, --pipe, --packets or --detach");
+        return fail (why,
+                     "{##} and {0#} cannot be combined with -X, -m, --pipe, --packets or --detach");
     if (!all->is_loaded && !load (all, why))
         return false;
     size_t take = all->plan.take ? all->plan.take : 1;
@@ -899,8 +915,8 @@ static bool are_lines (const inputs *read, char *why)
 {
     for (size_t i = 0; i < read->n; i++) {
         if (strchr (read->items[i], '\n'))
-            return fail (why, "an input of several lines cannot be a line for a program that "
-                              "stays: use --packets");
+            return fail (why, "an input contains a newline, but a persistent worker reads one line "
+                              "for each task: use --packets");
     }
     return true;
 }

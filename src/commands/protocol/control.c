@@ -39,6 +39,7 @@ struct control {
     uint64_t next_ns;                             /* no command starts before */
     uint64_t times[TIMES_MAX], sorted[TIMES_MAX]; /* the first by age, as a ring */
     uint32_t n_times, next_time;
+    uint32_t n_used; /* slots that ever had a command; all others are free */
     slot slots[];
 };
 
@@ -121,7 +122,7 @@ uint64_t control_timeout (const control *of)
 /* NULL = none */
 static slot *find (control *in, state wanted)
 {
-    for (uint32_t i = 0; i < in->limits.slots; i++) {
+    for (uint32_t i = 0; i < in->limits.slots && i <= in->n_used; i++) {
         if (in->slots[i].state == wanted)
             return &in->slots[i];
     }
@@ -133,7 +134,7 @@ static slot *find_late (control *in, uint64_t now_ns, uint64_t *until_ns)
 {
     uint64_t limit_ns = control_timeout (in);
     *until_ns = 0;
-    for (uint32_t i = 0; limit_ns && i < in->limits.slots; i++) {
+    for (uint32_t i = 0; limit_ns && i < in->n_used; i++) {
         uint64_t end_ns = in->slots[i].began_ns + limit_ns + in->limits.slack_ns;
         if (in->slots[i].state != STATE_RUNS)
             continue;
@@ -164,7 +165,7 @@ static control_step start (const control *of, control_act act, uint64_t number, 
 static bool has_room (control *in)
 {
     uint32_t n = 0;
-    for (uint32_t i = 0; in->unfinished_max && i < in->limits.slots; i++)
+    for (uint32_t i = 0; in->unfinished_max && i < in->n_used; i++)
         n += in->slots[i].state != STATE_FREE;
     return in->unfinished_max ? n < pxi_min (in->unfinished_max, in->limits.slots)
                               : find (in, STATE_FREE) != NULL;
@@ -192,7 +193,7 @@ control_step control_next (control *of, uint64_t now_ns)
 
 static slot *find_number (control *in, uint64_t number)
 {
-    for (uint32_t i = 0; i < in->limits.slots; i++) {
+    for (uint32_t i = 0; i < in->n_used; i++) {
         if (in->slots[i].state != STATE_FREE && in->slots[i].number == number)
             return &in->slots[i];
     }
@@ -205,6 +206,7 @@ void control_begin (control *of, uint64_t number, uint64_t now_ns)
     if (!begun)
         begun = find (of, STATE_FREE);
     PXI_ASSERT (begun);
+    of->n_used += begun == of->slots + of->n_used;
     begun->tries = begun->state == STATE_FREE ? 1 : begun->tries + 1;
     begun->state = STATE_RUNS;
     begun->number = number;

@@ -42,6 +42,11 @@ enum {
         1, /* the task runs at `worker` unless that is lost, and never speculatively */
     DRIVEN_DROPS =
         2, /* the host removes the values instead of fetching them. The answer is empty */
+    /* The host removes its copies of the files. `worker` gets the task only if it still runs; else the answer is
+     * empty */
+    DRIVEN_RELEASES = 4,
+    /* Set by peer-run: no attempt of this task will run in place, so an answer without files needs no verdict */
+    DRIVEN_IS_UNCLAIMED = 8,
     /* `worker` exits when it has read the task, and the host sends an empty answer afterwards. No worker is started */
     DRIVEN_EXITS = 0x100,
 };

@@ -43,6 +43,9 @@ typedef enum question_kind {
     /* The reply has RECORD_FILEs for the paths that the command names. The host must share the directory in the bytes
      * of each, which has `state`. A record without bytes only helps to recognize its mount. */
     QUESTION_PATHS,
+    /* A shared question: the head has only its kind, and a RECORD_GRANT follows. The answer is the bare block, or empty
+     * if the file has changed. */
+    QUESTION_BLOCK,
 } question_kind;
 
 /* The directories that may get a mark: the user's home, the parent of the start directory, and that directory. */

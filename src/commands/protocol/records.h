@@ -16,6 +16,7 @@ enum {
     BLOCK_BYTES = 1 << 20, /* files are fetched and cached in blocks of this size */
     BLOCK_DIGEST_SIZE = 32,
     BLOCKS_REPLY_MAX = 8 << 20, /* bytes of blocks in one reply */
+    BLOCKS_AHEAD_MAX = 32,      /* blocks of one request; their grants take no room in the reply */
 };
 
 /* The metadata of a name on the submitter. Symbolic links are never followed. */
@@ -72,14 +73,17 @@ typedef enum record_kind {
      * `state`, with a NUL byte. */
     RECORD_WANT_STAGING,
     RECORD_STAGING, /* the reply */
+
+    RECORD_GRANT, /* in place of a RECORD_BLOCK. bytes: a block_grant (files/grants.h) */
     RECORD_KINDS
 } record_kind;
 
 enum {
     WANT_SIBLINGS = 1,     /* also the listing and all files of its directory, if that is small */
-    WANT_ALL_SIBLINGS = 2, /* the same for a large directory */
+    WANT_ALL_SIBLINGS = 2, /* the same for up to state.size names; 0 = the submitter's limit */
     WANT_DIGEST = 4,       /* the digest is enough, since the block may be in the worker's cache */
     WANT_VERSION = 8,      /* the file is open, so the command reads on if it is replaced */
+    WANT_GRANT = 16,       /* a grant is enough, since other hosts may have the block */
 };
 
 enum {
@@ -112,10 +116,11 @@ enum {
 };
 
 enum {
-    BLOCK_CHANGED = 1,   /* the file no longer has the requested state */
-    BLOCK_REFUSED = 2,   /* it is not exported, or cannot be read */
-    BLOCK_TOO_NEW = 3,   /* a further change might not show in its ctime yet: ask again shortly */
-    BLOCK_POSTPONED = 4, /* the reply is full: ask again */
+    BLOCK_CHANGED = 1,    /* the file no longer has the requested state */
+    BLOCK_REFUSED = 2,    /* it is not exported, or cannot be read */
+    BLOCK_TOO_NEW = 3,    /* a further change might not show in its ctime yet: ask again shortly */
+    BLOCK_POSTPONED = 4,  /* the reply is full: ask again */
+    BLOCK_UNREDEEMED = 5, /* its grant was of no use: ask for the block itself */
 };
 
 enum {
@@ -231,6 +236,12 @@ typedef enum abort_cause {
 typedef struct disk_state {
     uint64_t block_size, n_blocks, n_free, n_available, n_files, n_free_files;
 } disk_state;
+
+typedef struct block_grant {
+    uint64_t size;
+    uint64_t checksum; /* of the block of a racy file; else 0 */
+    uint8_t mac[16];
+} block_grant;
 
 typedef struct record {
     record_kind kind;

@@ -31,8 +31,7 @@ static uint64_t hash_advice (const char *why)
     return hash;
 }
 
-/* Return true if the advice of an abort is to be given now. */
-static bool take_advice (waste *in, const char *why)
+bool waste_take_advice (waste *in, const char *why)
 {
     const uint64_t hash = hash_advice (why);
     size_t i = 0;
@@ -53,7 +52,7 @@ static bool take_line (waste *in, uint64_t now_ns)
     return true;
 }
 
-static int size_without_advice (const char *why)
+int waste_size_without_advice (const char *why)
 {
     const char *advice = strstr (why, "; ");
     return (int)(advice ? (size_t)(advice - why) : strlen (why));
@@ -69,7 +68,8 @@ static void tell_loss (const waste *by, const waste_loss *loss, bool advises)
                                      : "");
     print_duration (&to, loss->run_ns);
     pxi_print (&to, " of work on %s: %.*s", loss->host,
-               advises ? (int)strlen (loss->why) : size_without_advice (loss->why), loss->why);
+               advises ? (int)strlen (loss->why) : waste_size_without_advice (loss->why),
+               loss->why);
     by->tell (by->context, line);
 }
 
@@ -94,7 +94,7 @@ static void tell_sum (waste *by, waste_cause cause)
 void waste_add (waste *to, const waste_loss *loss, uint64_t now_ns)
 {
     waste_sum *sum = &to->sums[loss->cause];
-    const bool advises = loss->cause == WASTE_ABORT && take_advice (to, loss->why);
+    const bool advises = loss->cause == WASTE_ABORT && waste_take_advice (to, loss->why);
     const bool is_long = loss->run_ns >= WASTE_LONG_NS && sum->run_ns < WASTE_PERIOD_NS;
     if (advises || (is_long && take_line (to, now_ns))) {
         tell_loss (to, loss, advises);
@@ -102,7 +102,8 @@ void waste_add (waste *to, const waste_loss *loss, uint64_t now_ns)
     }
     sum->n++;
     sum->run_ns += loss->run_ns;
-    pxi_format (sum->why, sizeof sum->why, "%.*s", size_without_advice (loss->why), loss->why);
+    pxi_format (sum->why, sizeof sum->why, "%.*s", waste_size_without_advice (loss->why),
+                loss->why);
     if (sum->run_ns >= WASTE_PERIOD_NS && take_line (to, now_ns))
         tell_sum (to, loss->cause);
 }
@@ -113,7 +114,7 @@ void waste_tell_local (waste *by, uint64_t n, const char *noun, const char *why)
     pxi_printer to = {line, sizeof line, 0};
     waste_sum *sum = &by->sums[WASTE_ABORT];
     pxi_print (&to, "%" PRIu64 " %s%s ran locally: %.*s", n, noun, n == 1 ? "" : "s",
-               size_without_advice (why), why);
+               waste_size_without_advice (why), why);
     if (sum->n) {
         pxi_print (&to, "; discarded ");
         print_duration (&to, sum->run_ns);

@@ -53,6 +53,9 @@ typedef struct waste {
     waste_sum sums[WASTE_CAUSES];
 } waste;
 
+/* Return true if the advice in the reason of an abort is new, and is to be given now. */
+bool waste_take_advice (waste *in, const char *why);
+int waste_size_without_advice (const char *why);
 void waste_add (waste *to, const waste_loss *loss, uint64_t now_ns);
 /* Say at the end that `n` commands or tasks (`noun`) have run locally, and why, with the aborts that are left. */
 void waste_tell_local (waste *by, uint64_t n, const char *noun, const char *why);

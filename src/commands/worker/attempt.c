@@ -13,6 +13,7 @@
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "base/prng.h"
+#include "commands/worker/outflow.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/wait.h"
 
@@ -172,6 +173,7 @@ reply_kind attempt_open_root (work *of)
         of->live = work_patterns (of, of->place.live);
     const vroot_plan plan = {.place = &of->place,
                              .ask = look,
+                             .task = of->task,
                              .context = of,
                              .is_persistent = of->plan->server != COMMAND_ENDS,
                              .is_once = of->plan->once,
@@ -258,11 +260,16 @@ int attempt_open_log (void)
 
 int attempt_write_log (work *of)
 {
+    if (!work_order (of->task).stop)
+        outflow_drain (of);
     /* A short command has written little, and saves the round trip. */
     if (of->watch.n_beats || work_order (of->task).stop)
         attempt_announce_end (of);
     char **returns = *of->place.returns ? work_patterns (of, of->place.returns) : NULL;
-    int fd = returns || !*of->place.returns ? attempt_open_log () : -1;
+    const bool is_small = of->root && !returns && !vroot_has_changes (of->root);
+    int fd = *of->place.returns && !returns ? -1
+             : is_small                     ? pxi_descriptor_memory ("log")
+                                            : attempt_open_log ();
     if (fd >= 0 && !(of->copy ? copy_collect (of->copy, returns, fd)
                               : vroot_write_log (of->root, returns, fd)))
         fd = pxi_descriptor_close (fd);

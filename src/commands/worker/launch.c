@@ -1,7 +1,7 @@
 /* posix_spawn () can give a child neither its own umask nor its own limits, so the child sets them. In place, it is a
- * child of vfork (), which shares this thread's memory. In a virtual root, or if it is observed, it is forked, since
- * this thread has to serve its files. Only the child sees those files, so it searches PATH itself. It makes nothing but
- * system calls. */
+ * child of vfork (), which shares this thread's memory. If it is observed, it is forked, since this thread has to serve
+ * its files. In a virtual root, it may be either. Only the child sees those files, so it searches PATH itself. It makes
+ * nothing but system calls. */
 #include "commands/worker/launch.h"
 
 #include <errno.h>
@@ -35,7 +35,8 @@ typedef struct launch {
     char *workdir;                      /* NULL = none */
     const char *folder;                 /* "" = that of the executor */
     char pwd[sizeof "PWD=" + PATH_MAX]; /* in the environment, if there is a workdir */
-    volatile int error;                 /* of the child */
+    const char *search; /* the directories of PATH that may have the program; NULL = none */
+    volatile int error; /* of the child */
 } launch;
 
 /* Do what mkdir -p and cd do. */
@@ -121,24 +122,44 @@ static void execute (launch *plan, const char *path)
     words[0] = name;
 }
 
+/* Write the program's path in the first directory of a list, or "" if it is too long. Return the rest; NULL = none. */
+static const char *next_path (const char *list, const char *name, char path[PATH_MAX])
+{
+    const char *end = strchrnul (list, ':');
+    *path = '\0';
+    if ((size_t)(end - list) + strlen (name) + 2 <= PATH_MAX)
+        strcpy (stpcpy (mempcpy (path, list, (size_t)(end - list)), end > list ? "/" : ""), name);
+    return *end ? end + 1 : NULL;
+}
+
+/* In a virtual root, each component of each directory would cost the child a FUSE request. */
+static void begin_search (launch *plan)
+{
+    char path[PATH_MAX];
+    const char *name = plan->words[0],
+               *all = variables_get (plan->environment, "PATH", strlen ("PATH"));
+    plan->search = !*name || strchr (name, '/') ? NULL : all ? all : "/usr/bin:/bin";
+    while (plan->search && plan->of->root) {
+        const char *rest = next_path (plan->search, name, path);
+        if (!vroot_lacks (plan->of->root, path))
+            return;
+        plan->search = rest;
+    }
+}
+
 /* Return why no program could be executed. */
 static int search (launch *plan)
 {
     char path[PATH_MAX];
     struct stat status;
-    const char *name = plan->words[0],
-               *all = variables_get (plan->environment, "PATH", strlen ("PATH"));
+    const char *name = plan->words[0];
     int error = ENOENT;
     if (strchr (name, '/')) {
         execute (plan, name);
         return errno;
     }
-    for (const char *at = all ? all : "/usr/bin:/bin", *end; at && *name;
-         at = *end ? end + 1 : NULL) {
-        end = strchrnul (at, ':');
-        if ((size_t)(end - at) + strlen (name) + 2 > sizeof path)
-            continue;
-        strcpy (stpcpy (mempcpy (path, at, (size_t)(end - at)), end > at ? "/" : ""), name);
+    for (const char *rest = plan->search; rest;) {
+        rest = next_path (rest, name, path);
         if (stat (path, &status) != 0 || !S_ISREG (status.st_mode))
             continue;
         execute (plan, path);
@@ -148,8 +169,9 @@ static int search (launch *plan)
     return error;
 }
 
-static int become (launch *plan)
+static int become (void *context)
 {
+    launch *plan = context;
     sigset_t none;
     sigemptyset (&none);
     return prepare (plan) && sigprocmask (SIG_SETMASK, &none, NULL) == 0 ? search (plan) : errno;
@@ -192,11 +214,10 @@ static int start (pxi_child *child, launch *plan)
 {
     int error = 0;
     vroot *root = plan->of->root;
-    pid_t pid = root ? vroot_fork (root, plan->streams, plan->of->store, child, &error)
+    const vroot_program program = {plan->streams, plan->of->store, become, plan};
+    pid_t pid = root                                ? vroot_start (root, &program, child, &error)
                 : copy_is_observed (plan->of->copy) ? start_observed (plan)
                                                     : start_in_place (plan);
-    if (pid == 0)
-        vroot_exit (become (plan));
     error = !root ? plan->error : pid < 0 ? LAUNCH_HOST_FAULT : error;
     if (pid > 0 && error)
         waitpid (pid, NULL, 0);
@@ -234,6 +255,7 @@ static int start_words (pxi_child *child, launch *plan, char *const *words)
     plan->words = all + (is_function ? 1 : 4);
     plan->is_for_bash = is_function || (*shell && is_for_bash (of, words));
     plan->words[0] = plan->is_for_bash ? shell : name;
+    begin_search (plan);
     int error = start (child, plan);
     free (all);
     return error;

@@ -32,12 +32,15 @@ typedef struct series {
     uint64_t left_ns,
         blocked_ns; /* when the library last got control, and how long it has waited */
     bool is_ready, is_over;
+    bool is_draining; /* the command has ended, and needs no service */
 } series;
 
 /* Serve the command until a chunk should be sent. False: the series ends. */
 static bool await_chunk (series *of)
 {
     work *by = of->by;
+    if (of->is_draining)
+        return vroot_has_chunk (by->root) && pxi_clock_ns () < of->until_ns;
     const uint64_t serving_ns = pxi_clock_ns () + SERVING_FACTOR * of->blocked_ns;
     of->blocked_ns = 0;
     for (;;) {
@@ -97,10 +100,10 @@ static void take_reply (void *context, const void *answer, size_t size)
         vroot_refuse_stream (of->by->root, one.state.inode);
 }
 
-static bool stream_outputs (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
+static bool run_series (series own)
 {
-    series own = {of, fds, n, pxi_min (until_ns, pxi_clock_ns () + SERIES_NS),
-                  .returns = *of->place.returns ? work_patterns (of, of->place.returns) : NULL};
+    work *of = own.by;
+    own.returns = *of->place.returns ? work_patterns (of, of->place.returns) : NULL;
     px_err err = px_task_ask_pipelined (of->task, CHUNKS_AHEAD, next_chunk, take_reply, &own);
     if (err != PX_OK)
         vroot_refuse_stream (of->root, 0);
@@ -115,6 +118,21 @@ bool outflow_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
     if (!of->root || !attempt_has_heartbeats (of))
         return watch_poll (of, fds, n, until_ns);
     until_ns = pxi_min (until_ns, publish_if_due (of));
-    bool streams = vroot_has_chunk (of->root) && px_task_ask_pipelined;
-    return (streams ? stream_outputs : watch_poll) (of, fds, n, until_ns);
+    if (!vroot_has_chunk (of->root) || !px_task_ask_pipelined)
+        return watch_poll (of, fds, n, until_ns);
+    until_ns = pxi_min (until_ns, pxi_clock_ns () + SERIES_NS);
+    return run_series ((series){.by = of, .fds = fds, .n = n, .until_ns = until_ns});
+}
+
+/* The bytes of a log are copied twice more than those of a stream: into the log, and out of it by the commit. */
+void outflow_drain (work *of)
+{
+    if (!of->root || !px_task_ask_pipelined)
+        return;
+    const series all = {.by = of, .until_ns = pxi_clock_ns () + SERIES_NS, .is_draining = true};
+    vroot_drain_streams (of->root, true);
+    while (attempt_has_heartbeats (of) && vroot_has_chunk (of->root) &&
+           pxi_clock_ns () < all.until_ns)
+        run_series (all);
+    vroot_drain_streams (of->root, false);
 }

@@ -168,10 +168,19 @@ static void wait_for_others (work *of, const drain *pipes, int errors)
     else if (of->plan->has_fallback || (of->root && setup_shares (of)))
         vroot_abort (of->root, ABORT_BACKGROUND, "/");
     else
-        dprintf (
-            errors,
-            "peer-run: a background process is still running on %s; its later writes are lost\n",
-            of->result.peer);
+        dprintf (errors,
+                 "peer-run: a command left a background process running on %s; what that process "
+                 "writes from now on is lost\n",
+                 of->result.peer);
+}
+
+/* Return what to do about a program that cannot be started. blame.c splits such lines at ": ", so none is added. */
+static const char *advise_on_start (const char *program, int error)
+{
+    if (error == ENOENT && !strchr (program, '/'))
+        return " (not found in PATH; a program in the current directory needs ./ in front, and a "
+               "bash function needs export -f)";
+    return error == EACCES ? " (if the program is not executable, run chmod +x on it)" : "";
 }
 
 /* Return false if this host cannot start the program now. */
@@ -197,7 +206,9 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
     }
     if (error) {
         bool is_shell = error == ENOENT && *of->place.shell && !strcmp (words[0], "/bin/sh");
-        dprintf (streams[2], "%s: %s\n", is_shell ? of->place.shell : words[0], strerror (error));
+        const char *program = is_shell ? of->place.shell : words[0];
+        dprintf (streams[2], "%s: %s%s\n", program, strerror (error),
+                 advise_on_start (program, error));
         result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
         result->is_unstarted = true;
     } else {
@@ -245,8 +256,8 @@ static px_err return_all (work *of, const int fds[2], int log)
     uint64_t size = result->output_size + result->error_size;
     if (err == PX_ETOOBIG || err == PX_ENOMEM)
         return px_task_fail (
-            of->task, "the command printed %llu bytes, and its files have %llu: %s",
-            (unsigned long long)size, (unsigned long long)result->files_size, px_err_text (err));
+            of->task, "cannot return the command's output (%.1f MiB) and files (%.1f MiB): %s",
+            (double)size / PX_MIB, (double)result->files_size / PX_MIB, px_err_text (err));
     if (err != PX_OK)
         return err;
     char *to = (char *)bytes + sizeof *result;
@@ -255,7 +266,8 @@ static px_err return_all (work *of, const int fds[2], int log)
         memcpy (to + size + result->files_size, of->note.bytes, of->note.size);
     return outputs_read (&printed, to)
                ? attempt_finish (of, bytes, command_result_size (result), NULL, NULL)
-               : px_task_fail (of->task, "the output cannot be read: %s", strerror (errno));
+               : px_task_fail (of->task, "the command's output cannot be read: %s",
+                               strerror (errno));
 }
 
 /* The command has not started, and may later. `why` is "" if only other commands of this job are in its way. */
@@ -432,12 +444,15 @@ static px_err run_one (work *of)
     char **words = work_words (of);
     px_err err = PX_OK;
     if (!words || !words[0])
-        err =
-            px_task_fail (of->task, "want a command_plan and a command_request with their strings");
+        err = px_task_fail (of->task,
+                            "malformed request: expected a command_plan and a command_request with "
+                            "their strings; please report this as a bug");
     else if (!open_streams (of, streams))
-        err = !of->result.is_like_here
-                  ? work_give_back (of, errno)
-                  : px_task_fail (of->task, "no file for input and output: %s", strerror (errno));
+        err =
+            !of->result.is_like_here
+                ? work_give_back (of, errno)
+                : px_task_fail (of->task, "cannot create temporary files for input and output: %s",
+                                strerror (errno));
     else if (of->is_copied)
         err = run_copied (of, words, streams);
     else if (!*of->place.folder && attempt_open_root (of) != REPLY_GO)
@@ -515,7 +530,8 @@ static bool wait_for_room (work *of, reservation *reserved, char *why)
         if ((!most || n <= most) && reserve_needs (reserved, of))
             return true;
         if (--in->n_running == 0)
-            strcpy (why, "commands of other jobs have what --cpus, --memory or --gpu asks for");
+            strcpy (why,
+                    "other jobs are using the resources that --cpus, --memory or --gpu requests");
         else
             *why = '\0';
         if (pxi_clock_ns () >= until_ns)
@@ -551,7 +567,7 @@ static px_err run_in_turn (work *of, reservation *reserved)
     if (answer != SETUP_READY)
         return answer == SETUP_UNSHARED ? return_unshared (of) : attempt_leave (of);
     if (is_back_too_soon (of))
-        return refuse (of, "it is over --load or under --memfree");
+        return refuse (of, "its load is above --load, or its free memory is below --memfree");
     const char *lack = reserve_begin (of);
     if (lack)
         return refuse (of, lack);
@@ -591,7 +607,8 @@ px_err run (px_task *task, const void *input, size_t input_size)
     reservation reserved = {.fd = -1, .needs_fd = -1};
     px_err err;
     if (!work_open (&of, task, input, input_size)) {
-        err = px_task_fail (task, "want a command_plan with a place, and a request");
+        err = px_task_fail (task, "malformed request: expected a command_plan with a place, and a "
+                                  "request; please report this as a bug");
     } else {
         of.result = (command_result){.serial = of.request->serial};
         snprintf (of.result.peer, sizeof of.result.peer, "%s", px_task_peer_name (task));

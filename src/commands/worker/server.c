@@ -51,7 +51,8 @@ enum {
     PIPE_WIDE = 1 << 16, /* for the rest of a message that is larger than a page */
     ROOM_MIN = 4096,
     ROOM_KEPT = 1 << 20,
-    EXIT_NO_ANSWER = 1, /* of a program that ends as if all were well */
+    DIRECT_MAX = 1 << 16, /* bytes of results that may pass through the root of the job */
+    EXIT_NO_ANSWER = 1,   /* of a program that ends as if all were well */
 };
 #define GRACE_NS UINT64_C (200000000) /* for a program to end that has closed its output */
 #define QUICK_NS (50 * PXI_MS)        /* for a cancelled call to end by itself */
@@ -439,7 +440,7 @@ static int prepare (const exchange *of)
     char **words = work_words (of->work);
     int error = words && words[0] ? start (in, words, of->work) : ENOMEM;
     if (error > 0)
-        say (in, "%s: %s\n", words && words[0] ? words[0] : "--server", strerror (error));
+        say (in, "%s: %s\n", words && words[0] ? words[0] : "--persistent", strerror (error));
     free (words);
     return error;
 }
@@ -464,9 +465,12 @@ static bool blame_copy_mode (const exchange *of, command_result *result)
     if (!obstacle && copy_is_aborted (copy))
         return false;
     if (obstacle)
-        say (of->place, "its Python does not start in copy mode, since it uses %s\n", obstacle);
+        say (of->place, "Python cannot start in copy mode on that host, because it uses %s\n",
+             obstacle);
     else
-        say (of->place, "%s does not start there in copy mode; it needs a virtual root\n",
+        say (of->place,
+             "%s does not start in copy mode on that host; the host needs FUSE to mount your "
+             "files\n",
              of->work->words[0]);
     result->fault = FAULT_SURE;
     result->signal = 0;
@@ -495,11 +499,12 @@ static void give_up (exchange *of, end_kind how, command_result *result)
     if (result->signal)
         result->exit_code = 0;
     else if (how == END_SILENT && !death.code)
-        say (in, "%s: ended without an answer\n", name);
+        say (in, "%s: exited without an answer\n", name);
     else if (how == END_MORE)
         say_printed (in, name, "printed more than one answer to a task", answer_size (of));
     else if (how == END_EARLY)
-        say_printed (in, name, "printed before it read its task, so this is no answer", 0);
+        say_printed (in, name,
+                     "printed output before it read its task, so the output is not an answer", 0);
 }
 
 /* Return how the exchange has ended. A program may end after any answer, so a message that it has not read is the next
@@ -616,16 +621,21 @@ static void complete_answer (const exchange *of, const command_result *result)
     memcpy (at, &head, sizeof head);
 }
 
-/* Fetch or drop the values of a driven message. Return true if that has answered it. */
+/* Fetch or drop the values and files of a driven message. Return true if that has answered it. */
 static bool take_values (exchange *of, command_result *result, text *to)
 {
     static const char empty[COMMAND_PACKET_HEAD];
     driven_task head;
     const char *values = driven_read (of->message, of->size, &head);
-    if (!(head.flags & DRIVEN_DROPS)) {
+    const char *files = values + head.n_values * sizeof (px_data);
+    if (head.flags & DRIVEN_RELEASES) {
+        store_remove_files (of->work, files, head.n_files);
+        if (work_wanted_slot (of->work) && of->place->program)
+            return false;
+    } else if (!(head.flags & DRIVEN_DROPS)) {
         of->timeout_ns = head.timeout_ns;
         store_fetch (of->work, values, head.n_values);
-        of->files = values + head.n_values * sizeof (px_data);
+        of->files = files;
         of->n_files = of->place->root || of->work->is_shared
                           ? head.n_files
                           : 0; /* otherwise the originals are here */
@@ -654,7 +664,7 @@ static void retire (exchange *of, command_result *result, text *to)
         end (of, how == END_SILENT || how == END_UNREAD, &death);
         in->exit_number = number;
         if (how == END_LATE || death.signal)
-            say (in, "a worker on %s did not finish its exit, so its files may be incomplete\n",
+            say (in, "a worker on %s did not exit cleanly, so its files may be incomplete\n",
                  result->peer);
     } else if (work_wanted_slot (of->work) && in->exit_number == number) {
         say (in,
@@ -694,7 +704,9 @@ static void answer (exchange *of, command_result *result, text *to)
     if (how == END_ANSWERED && of->work->plan->is_driven)
         complete_answer (of, result);
     if (how == END_TOO_LARGE)
-        say (in, "the answer is too large: %zu bytes have come\n", in->size);
+        say (in,
+             "the answer is too large: %.1f MiB received so far; write large results to a file\n",
+             (double)in->size / PX_MIB);
     add_result (to, in, result, result->err == PX_OK ? size : 0);
     if (in->room > ROOM_KEPT) {
         free (in->answer);
@@ -771,6 +783,17 @@ static px_err fail_piece (work *from, int error)
     return px_task_fail (from->task, "%s", fault);
 }
 
+/* Return true if the results can be the task's own, which saves the round trip of attempt_finish (). Nothing on this
+ * host may depend on whether they count, and no other attempt may run in place. */
+static bool needs_no_verdict (const work *from, const text *results, const remains *left)
+{
+    const bool is_alone = from->root ? from->driven.flags & DRIVEN_IS_UNCLAIMED
+                                     : from->setup->is_own && *from->place.folder;
+    return is_alone && from->plan->is_driven && from->plan->has_driver && !from->copy &&
+           !from->err && !left->values.size && !left->values.failed && !left->is_suspended &&
+           results->size <= DIRECT_MAX;
+}
+
 static px_err finish (work *from, place *in, text *results, size_t last, const remains *left)
 {
     reply_kind reply = REPLY_DONE;
@@ -785,8 +808,10 @@ static px_err finish (work *from, place *in, text *results, size_t last, const r
     else if (err == PX_OK && (err = results->failed ? PX_ENOMEM
                                                     : px_task_return (from->task, results->bytes,
                                                                       results->size)) != PX_OK)
-        err = px_task_fail (from->task, "the answer has %zu bytes: %s", results->size,
-                            px_err_text (err));
+        err = px_task_fail (from->task, "cannot return an answer of %.1f MiB: %s",
+                            (double)results->size / PX_MIB, px_err_text (err));
+    if (err == PX_OK && !is_at_fault && !has_log && needs_no_verdict (from, results, left))
+        return PX_OK;
     if (err == PX_OK && !is_at_fault)
         err = attempt_finish (from, results->bytes, results->size, &reply, &written);
     bool counts = reply == REPLY_GO && !work_is_aborted (from);
@@ -916,11 +941,13 @@ px_err server_answer (work *from)
     px_task *task = from->task;
     place *in = &places[from->result.slot - 1];
     if (strcmp (program_invocation_short_name, "px_exec") != 0) /* nobody would end the programs */
-        return px_task_cannot (task, "programs stay only where tasks have processes of their own");
+        return px_task_cannot (
+            task, "persistent workers need executor processes: start peerd without --in-process");
     if (!open_place (in))
         return !from->result.is_like_here
                    ? work_give_back (from, errno)
-                   : px_task_fail (task, "no file for standard error: %s", strerror (errno));
+                   : px_task_fail (task, "cannot create a temporary file for standard error: %s",
+                                   strerror (errno));
     from->root = in->root;
     from->copy = in->copy;
     /* This process had another job before. */

@@ -9,7 +9,7 @@
 #pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
 enum {
-    FILES_EACH = 16, /* descriptors that this process may need for a command */
+    FILES_EACH = 24, /* descriptors that this process may need for a command */
     SPARED_MAX = 2,  /* further workers that start so that those of impatient tasks stay free */
 };
 

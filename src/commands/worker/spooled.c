@@ -7,7 +7,7 @@
 
 typedef struct offer {
     uint64_t piece;
-    px_data data;
+    driven_file file;
 } offer;
 
 spooled_offers spooled_begin (px_task *task, const void *input, size_t input_size)
@@ -26,16 +26,28 @@ spooled_offers spooled_begin (px_task *task, const void *input, size_t input_siz
     return made;
 }
 
+static const offer *find (const offer *all, size_t n, const char *name)
+{
+    for (size_t i = n; i-- > 0;) {
+        if (!strcmp (all[i].file.name, name))
+            return &all[i];
+    }
+    return NULL;
+}
+
+/* All pieces that name a file get the same reference, so their hosts can fetch it from each other. */
 static void publish (spooled_offers *of, uint64_t piece, driven_file *file)
 {
     char path[PATH_MAX];
+    const offer *before =
+        find ((void *)of->published.bytes, of->published.size / sizeof *before, file->name);
     pxi_format (path, sizeof path, "%s/%s", of->spool, file->name);
-    int fd = open (path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    offer made = {piece, {0}};
-    if (fd >= 0 && !of->published.failed && px_task_publish (of->task, fd, &made.data) == PX_OK)
-        text_add (&of->published, (const char *)&made, sizeof made);
+    int fd = before ? -1 : open (path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    file->data = before ? before->file.data : (px_data){0};
+    if (before ||
+        (fd >= 0 && !of->published.failed && px_task_publish (of->task, fd, &file->data) == PX_OK))
+        text_add (&of->published, (const char *)&(offer){piece, *file}, sizeof (offer));
     pxi_descriptor_close (fd);
-    file->data = made.data;
 }
 
 void *spooled_offer (spooled_offers *of, const void *piece, size_t size)
@@ -59,12 +71,14 @@ void *spooled_offer (spooled_offers *of, const void *piece, size_t size)
 void spooled_withdraw (spooled_offers *of, uint64_t index)
 {
     offer *all = (void *)of->published.bytes;
+    const size_t n = of->published.size / sizeof *all;
     size_t n_left = 0;
-    for (size_t i = 0; i < of->published.size / sizeof *all; i++) {
-        if (all[i].piece == index)
-            px_task_unpublish (of->task, &all[i].data);
-        else
+    for (size_t i = 0; i < n; i++) {
+        if (all[i].piece != index)
             all[n_left++] = all[i];
+        else if (!of->published.failed && !find (all, n_left, all[i].file.name) &&
+                 !find (all + i + 1, n - i - 1, all[i].file.name))
+            px_task_unpublish (of->task, &all[i].file.data);
     }
     of->published.size = n_left * sizeof *all;
 }

@@ -3,7 +3,7 @@
  *
  * New pages cost more than copying into old ones. So the last value that was dropped stays as SPARE, and a worker
  * overwrites it if it can get an exclusive lock. Every mapping of a value holds a shared lock, the peer's too. In the
- * same way, each slot has a spare for the files that it fetches. */
+ * same way, each slot has a spare for the files that it fetches, and all slots have one for broadcast data. */
 #include "commands/worker/store.h"
 
 #include <errno.h>
@@ -69,6 +69,16 @@ static void retire (int store, const char *name, uint64_t size, const char *spar
         unlinkat (store, name, 0);
 }
 
+/* The lock is held. */
+static void remove_entry (entry *removed, const char *spare)
+{
+    retire (directory, removed->name, removed->size, spare);
+    pxi_list_remove (&removed->in_list);
+    n_kept--;
+    kept_bytes -= removed->size;
+    free (removed);
+}
+
 /* Remove files that no task uses, until no more than so many bytes are left. Files that only one task has used may
  * never be needed again, so they get little room. The lock is held. */
 static void evict (uint64_t bytes_max, const char *spare)
@@ -80,12 +90,8 @@ static void evict (uint64_t bytes_max, const char *spare)
         const bool is_due = kept_bytes > bytes_max || n_kept >= KEPT_MAX;
         if (oldest->n_users || !(is_due || (!oldest->is_reused && on_trial > ON_TRIAL_MAX)))
             continue;
-        retire (directory, oldest->name, oldest->size, spare);
-        pxi_list_remove (&oldest->in_list);
-        n_kept--;
-        kept_bytes -= oldest->size;
         on_trial -= oldest->is_reused ? 0 : oldest->size;
-        free (oldest);
+        remove_entry (oldest, spare);
     }
 }
 
@@ -138,12 +144,13 @@ static px_err write_file (px_task *task, int store, const px_data *value, const 
     pxi_format (part, sizeof part, "part-%d-%u", (int)getpid (), n_begun++);
     int fd = open_part (store, spare, part);
     if (fd < 0)
-        return px_task_fail (task, "cannot create a file for it: %s", strerror (errno));
+        return px_task_fail (task, "cannot create a file for the fetched data: %s",
+                             strerror (errno));
     px_err err = px_data_write (task, value, 1, fd);
     if ((!pxi_file_close (fd, err == PX_OK && ftruncate (fd, (off_t)value->size) == 0) ||
          renameat (store, part, store, name) != 0) &&
         err == PX_OK)
-        err = px_task_fail (task, "cannot write it: %s", strerror (errno));
+        err = px_task_fail (task, "cannot write the fetched data to a file: %s", strerror (errno));
     if (err != PX_OK)
         unlinkat (store, part, 0);
     return err;
@@ -196,7 +203,7 @@ static void name_file (const work *of, const driven_file *file, char name[NAME_S
                        char spare[NAME_SIZE])
 {
     pxi_format (name, NAME_SIZE, DRIVEN_FILE_PREFIX "%s", file->name);
-    pxi_format (spare, NAME_SIZE, SPARE "-%u", of->result.slot);
+    pxi_format (spare, NAME_SIZE, SPARE "-%u", file->is_reused ? 0 : of->result.slot);
 }
 
 /* Return the entry of a file, which is now the most recently used one. NULL = none. The lock is held. */
@@ -284,6 +291,22 @@ void store_release_files (const work *of, const char *files, size_t n)
     pthread_mutex_unlock (&lock);
 }
 
+void store_remove_files (const work *of, const char *files, size_t n)
+{
+    driven_file file;
+    char name[NAME_SIZE], spare[NAME_SIZE];
+    pthread_mutex_lock (&lock);
+    for (size_t i = 0; of->store && i < n && driven_read_file (files, i, &file); i++) {
+        name_file (of, &file, name, spare);
+        entry *found = find (&kept, name);
+        if (found && found->n_users)
+            found->is_reused = false;
+        else if (found)
+            remove_entry (found, spare);
+    }
+    pthread_mutex_unlock (&lock);
+}
+
 /* ---- values ----------------------------------------------------------------------------------- */
 
 /* The root of a job at the submitter. */
@@ -292,7 +315,8 @@ static px_err fetch (px_task *task, const void *input, size_t input_size)
     const px_data *value = input;
     const char *path = (const char *)(value + 1);
     if (input_size <= sizeof *value || path[input_size - sizeof *value - 1])
-        return px_task_fail (task, "want a px_data and a path");
+        return px_task_fail (
+            task, "malformed request: expected a px_data and a path; please report this as a bug");
     int store = open (path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     px_err err = store < 0 ? px_task_fail (task, "%s: %s", path, strerror (errno))
                            : fetch_into (task, store, value);

@@ -14,6 +14,8 @@ void store_fetch (const work *of, const char *values, size_t n);
 void store_fetch_files (const work *of, const char *files, size_t n);
 /* The task no longer needs these files. They stay until others need the room. */
 void store_release_files (const work *of, const char *files, size_t n);
+/* Remove files that no further task will name. One that is still in use is evicted later. */
+void store_remove_files (const work *of, const char *files, size_t n);
 /* Remove `n` values. */
 void store_drop (const work *of, const char *values, size_t n);
 /* Publish the file that a worker has named by value->id, and complete the reference. If that fails, the file is removed

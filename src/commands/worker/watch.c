@@ -14,6 +14,7 @@
 
 enum {
     BEATS_PER_VALIDATION = 2,
+    PATHS_PER_BEAT = 4096, /* a larger read set waits longer, or its cost would be quadratic */
     /* A read set is deferred if the heartbeat has so many bytes for each beat that the set has waited. */
     DEFERRAL_BYTES = 64 << 10,
 };
@@ -65,7 +66,8 @@ static void add_heartbeat (work *of, text *to)
     text one = {0};
     attempt_begin_question (of, QUESTION_ALIVE, &one);
     uint64_t age = ++of->watch.n_beats - of->watch.validated_beat;
-    if (of->root && age >= BEATS_PER_VALIDATION && to->size < age * DEFERRAL_BYTES) {
+    if (of->root && age >= BEATS_PER_VALIDATION + vroot_count_paths (of->root) / PATHS_PER_BEAT &&
+        to->size < age * DEFERRAL_BYTES) {
         vroot_add_reads (of->root, &one);
         of->watch.validated_beat = of->watch.n_beats;
     }

@@ -37,7 +37,7 @@ px_resources work_read_needs (const command_plan *plan, const void *piece, size_
     if (plan->is_driven)
         work_read_driven (piece, size, &driven);
     needs.cpus += !needs.cpus;
-    if (driven.flags & (DRIVEN_DROPS | DRIVEN_EXITS))
+    if (driven.flags & (DRIVEN_DROPS | DRIVEN_RELEASES | DRIVEN_EXITS))
         return (px_resources){.cpus = 1};
     return needs;
 }

@@ -1,7 +1,7 @@
 /* The data of one core from beginning to end, and which file handles which word of a DATA message. */
 #include "core/data/state.h"
 
-void pxi_data_init (pxi_core *core)
+bool pxi_data_init (pxi_core *core)
 {
     pxi_core_data *data = core->data;
     pxi_map *maps[] = {&data->recipes, &data->wanted, &data->branches, &data->reads};
@@ -10,6 +10,7 @@ void pxi_data_init (pxi_core *core)
     pxi_map_init (&data->held, 2 * PXI_DATA_MAX, core->config.seed); /* for others, and our own */
     PXI_LISTS_INIT (&data->all_branches, &data->owners, &data->all_reads, &data->copies,
                     &data->changed);
+    return pxi_relay_init (core);
 }
 
 void pxi_data_free_all (pxi_core *core)
@@ -18,6 +19,7 @@ void pxi_data_free_all (pxi_core *core)
     pxi_recipe_free_all (core);
     pxi_hold_free_all (core);
     pxi_read_free_all (core);
+    pxi_relay_free_all (core);
     pxi_map *maps[] = {&data->recipes, &data->held, &data->wanted, &data->branches, &data->reads};
     for (size_t i = 0; i < sizeof maps / sizeof *maps; i++)
         pxi_map_fini (maps[i]);
@@ -25,10 +27,17 @@ void pxi_data_free_all (pxi_core *core)
 
 void pxi_data_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    if (message->word == PXI_DATA_HOLD)
+    const bool is_of_piece = message->word >= PXI_DATA_WANT || pxi_message_is_relayed (message);
+    if (is_of_piece && !core->data->relay)
+        pxi_core_forget (core, message->blob);
+    else if (message->word == PXI_DATA_HOLD)
         pxi_recipe_listed (core, from, message);
     else if (message->word == PXI_DATA_DROP)
         pxi_hold_answered (core, from, message);
+    else if (message->word == PXI_DATA_WANT || message->word == PXI_DATA_GOT)
+        pxi_tracker_message (core, from, message);
+    else if (is_of_piece)
+        pxi_relay_message (core, from, message);
     else
         pxi_read_message (core, from, message);
 }

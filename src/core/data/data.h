@@ -6,6 +6,7 @@
 #ifndef PXI_CORE_DATA_DATA_H
 #define PXI_CORE_DATA_DATA_H
 
+#include "core/data/relay.h"
 #include "core/state.h"
 
 enum { PXI_SHUNNED_MAX = 8 };
@@ -29,6 +30,7 @@ typedef struct pxi_core_data {
     uint32_t n_queued; /* subtasks of all jobs */
     uint32_t n_redone; /* subtasks that compute lost data again: their executors do not know them */
     bool overdraws;    /* a subtask starts here now, with or without room for its attempt */
+    pxi_relay *relay;  /* NULL = this peer does not relay */
 } pxi_core_data;
 
 /* Waiting subtasks of a job, oldest first. */
@@ -50,7 +52,7 @@ typedef struct pxi_job_data {
     pxi_timer timer;
 } pxi_job_data;
 
-void pxi_data_init (pxi_core *core);
+bool pxi_data_init (pxi_core *core); /* false = out of memory */
 void pxi_data_free_all (pxi_core *core);
 void pxi_data_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
 

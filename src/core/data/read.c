@@ -263,11 +263,19 @@ static void ask (pxi_core *core, pxi_read *read, read_state state, const pxi_pee
     look_again (core, read, core->handshake_ns);
     if (run && !key)
         return;
-    pxi_message *question = SEND (core, peer, PXI_DATA, .word = PXI_DATA_READ, .data = read->data,
-                                  .sequence = read->number, .keys = key, .n_keys = key != NULL);
-    question->data.holder = run ? read->failed : 0;
+    pxi_message question = {.kind = PXI_DATA,
+                            .word = PXI_DATA_READ,
+                            .data = read->data,
+                            .sequence = read->number,
+                            .keys = key,
+                            .n_keys = key != NULL};
+    question.data.holder = run ? read->failed : 0;
     if (run)
         *key = run->spec.key;
+    if (run || read->worker) /* a piece has one request, and reads for workers share nothing */
+        pxi_core_send (core, peer, &question);
+    else
+        pxi_relay_request (core, peer, &question, read->data.size);
     SAY (core, "%llu bytes of data wanted -> %s asked", SAY_ID (read->data.size),
          pxi_core_name (peer));
 }
@@ -357,12 +365,6 @@ static const pxi_read *find_leader (const pxi_read *read)
                               covers (&other->data, &read->data));
 }
 
-/* Return whether a peer takes so many bytes in one message. */
-static bool fits (const pxi_peer_record *peer, uint64_t size_bytes)
-{
-    return size_bytes <= (peer->result_max ? peer->result_max : PXI_SIZE_MAX_DEFAULT);
-}
-
 /* Take the next step of a read: end it, or ask a peer. */
 static void advance (pxi_core *core, pxi_read *read)
 {
@@ -370,7 +372,7 @@ static void advance (pxi_core *core, pxi_read *read)
     bool may_follow = read->state == READ_FOLLOWS && !read->worker;
     const pxi_read *leader = may_follow ? find_leader (read) : NULL;
     pxi_recipe *recipe = pxi_recipe_find (core, read->data.id);
-    if (!fits (&core->self, read->data.size))
+    if (!pxi_data_fits (&core->self, read->data.size))
         fail (core, read, PX_ETOOBIG);
     else if (blob)
         end (core, read, (pxi_message){.word = PXI_DATA_PART, .blob = blob, .offset = offset});
@@ -393,7 +395,7 @@ static bool is_awaited (pxi_core *core, const pxi_read *read)
     uint64_t patience_ns = pxi_max (core->config.detect_ns / 2, pxi_view_patience_ns (core, asked));
     bool is_heard = asked->heard_ns > read->asked_ns;
     patience_ns <<= is_heard ? pxi_min (read->n_asked, DOUBLINGS) : 0;
-    return pxi_view_arrives (core, asked) ||
+    return pxi_view_arrives (core, asked) || pxi_relay_delays (core, asked) ||
            (!pxi_ended_seems (core, asked, read->asked_ns) &&
             pxi_silent_ns (core, read->asked_ns) < patience_ns) ||
            PXI_MUTANT (DATA_ASKED_ONCE);
@@ -501,7 +503,7 @@ static void asked_as_master (pxi_core *core, const pxi_peer *from, const pxi_mes
 static void asked (pxi_core *core, const pxi_peer *from, const pxi_message *question)
 {
     pxi_message what = {.word = PXI_DATA_PART, .data = question->data};
-    if (!fits (&from->record, what.data.size) && from->record.slots) {
+    if (!pxi_data_fits (&from->record, what.data.size) && from->record.slots) {
         what.word = PXI_DATA_GONE;
         what.err = PX_ETOOBIG;
     } else if (!(what.blob = find_here (core, &what.data, &what.offset)) && question->n_keys) {

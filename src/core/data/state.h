@@ -61,6 +61,12 @@ static inline bool pxi_data_is_known_to (const pxi_peer *peer)
     return (peer->record.flags & PXI_PEER_DATA) || !peer->record.slots;
 }
 
+/* Return whether a peer takes so many bytes in one message. */
+static inline bool pxi_data_fits (const pxi_peer_record *peer, uint64_t size_bytes)
+{
+    return size_bytes <= (peer->result_max ? peer->result_max : PXI_SIZE_MAX_DEFAULT);
+}
+
 /* ---- recipe.c ---- */
 pxi_recipe *pxi_recipe_find (const pxi_core *core, uint64_t id);
 /* Return whether the result can be read now. If it is lost, have it computed again. */

@@ -10,6 +10,14 @@
 #include "core/need.h"
 #include "core/state.h"
 
+uint64_t pxi_core_series_root (const pxi_core *core, pxi_job_id series)
+{
+    const pxi_kept_root *found =
+        PXI_LIST_FIND (const pxi_kept_root, kept, in_core, &core->lasting->roots,
+                       kept->has_root &&pxi_job_precedes (series, kept->job));
+    return found ? found->spec.blob : 0;
+}
+
 void pxi_periodic_ended (pxi_core *core, const pxi_kept_root *kept, uint64_t outcome)
 {
     if (!pxi_job_is_periodic (kept->job) || !kept->has_root ||

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "core/cost.h"
+#include "core/data/relay.h"
 #include "core/devices/devices.h"
 #include "core/forecast.h"
 #include "core/lease.h"
@@ -336,6 +337,7 @@ void pxi_view_leaves (pxi_core *core, pxi_peer *peer)
     SAY (core, "%s leaves -> no new work for it", pxi_core_name (peer));
     set_marks (core, peer, peer->unresponsive, true);
     pxi_place_forget_peer (core, peer);
+    pxi_relay_forget_source (core, peer);
 }
 
 /* The measures of its link and load are old: ask anew before the peer is ranked (docs/protocol.md, rule 5). */

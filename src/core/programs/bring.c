@@ -23,6 +23,7 @@
  * PXI_BRINGS_MAX entries; each reservation in them keeps its master known. */
 #include <string.h>
 
+#include "core/data/relay.h"
 #include "core/lease.h"
 #include "core/members/view.h"
 #include "core/pick.h"
@@ -254,7 +255,14 @@ static uint64_t patience_ns (const pxi_core *core, const pxi_peer *peer)
 static void ask_for (pxi_core *core, const pxi_program *program, const pxi_peer *peer,
                      uint64_t offset, bool alone)
 {
-    SEND (core, peer, PXI_BRING, .module = program->module, .offset = offset, .alone = alone);
+    const pxi_message request = {.kind = PXI_BRING,
+                                 .module = program->module,
+                                 .offset = offset,
+                                 .alone = alone,
+                                 .file_bytes = program->relayed_bytes};
+    pxi_relay_request (
+        core, peer, &request,
+        pxi_min (pxi_above (program->relayed_bytes, offset), core->config.part_bytes));
 }
 
 static void ask_for_missing (pxi_core *core, const pxi_program *program, const pxi_peer *peer,
@@ -275,7 +283,12 @@ static const pxi_peer *who_is_asked (pxi_core *core, const pxi_program *program)
 static void ask_for_more (pxi_core *core, pxi_program *program)
 {
     const pxi_peer *peer = who_is_asked (core, program);
-    while (peer && program->n_missing < PXI_PARTS_MAX && program->next < program->file_bytes) {
+    const uint32_t n_max =
+        pxi_relay_is_possible (core, peer,
+                               pxi_min (program->relayed_bytes, core->config.part_bytes))
+            ? PXI_RELAYED_PARTS_MAX
+            : PXI_PARTS_MAX;
+    while (peer && program->n_missing < n_max && program->next < program->file_bytes) {
         ask_for (core, program, peer, program->next, false);
         program->missing[program->n_missing++] = program->next;
         program->next += core->config.part_bytes;
@@ -489,10 +502,12 @@ void pxi_bring_file (pxi_core *core, const pxi_event *event)
         give_up (core, file, PX_OK);
     } else if (!event->flag && !file) {
         file = program_new (core, event->module, event->peer);
-        if (file)
+        if (file) {
+            file->relayed_bytes = event->left_bytes;
             let_next_begin (core);
-        else
+        } else {
             tell_end (core, &(pxi_program){.module = event->module, .err = PX_ENOMEM});
+        }
     }
 }
 
@@ -546,7 +561,7 @@ void pxi_bring_module (pxi_core *core, const pxi_event *event)
 static void has_not_come (pxi_core *core, pxi_program *program)
 {
     pxi_peer *peer = pxi_view_find (core, program->asked);
-    if (peer && pxi_view_arrives (core, peer)) {
+    if (peer && (pxi_view_arrives (core, peer) || pxi_relay_delays (core, peer))) {
         pxi_timer_set (core, &program->timer, part_lost, program,
                        core->now_ns + core->config.detect_ns / 2);
         return;

@@ -24,12 +24,14 @@ typedef struct pxi_program {
     /* peer that is asked for its parts; 0 = all are here, and the driver tries it */
     uint64_t asked;
     uint64_t asked_ns;
-    uint64_t from;       /* peer that has sent the last part */
-    uint32_t n_asked;    /* peers asked since a part came, and one more for each of n_bad */
-    uint32_t n_bad;      /* times that all came, and was another file */
-    uint64_t file_bytes; /* 0 = not known: no part has come */
-    uint64_t next;       /* offset of the first part that nobody was asked for */
-    uint64_t missing[PXI_PARTS_MAX]; /* offsets of parts that were asked for and have not come */
+    uint64_t from;          /* peer that has sent the last part */
+    uint32_t n_asked;       /* peers asked since a part came, and one more for each of n_bad */
+    uint32_t n_bad;         /* times that all came, and was another file */
+    uint64_t file_bytes;    /* 0 = not known: no part has come */
+    uint64_t relayed_bytes; /* size of a file whose parts may come from other peers; else 0 */
+    uint64_t next;          /* offset of the first part that nobody was asked for */
+    uint64_t
+        missing[PXI_RELAYED_PARTS_MAX]; /* offsets of parts that were asked for and have not come */
     uint32_t n_missing;
     /* another peer of this host gets the file: when it was last seen to have more; 0 = none */
     uint64_t near_ns;

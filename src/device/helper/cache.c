@@ -60,6 +60,7 @@ pxi_bytes *pxi_cache_load (const char *directory, const pxi_digest *digest)
     if (fd < 0)
         return NULL;
     pxi_bytes *bytes = read_entry (fd);
+    futimens (fd, NULL); /* for the eviction */
     close (fd);
     return bytes;
 }

@@ -56,13 +56,13 @@ static px_err check_groups (device_launch *run)
     if (required[0] &&
         (required[0] != local[0] || required[1] != local[1] || required[2] != local[2]))
         return pxi_fail (PX_EINVAL, run->why,
-                         "it has reqd_work_group_size (%zu, %zu, %zu), but is launched with work "
-                         "groups of %s: pass the required size in the range",
+                         "the kernel has reqd_work_group_size (%zu, %zu, %zu), but is launched "
+                         "with work groups of %s: pass the required size in the range",
                          required[0], required[1], required[2], sizes);
     PX_TRY (check_code (run,
                         helper->cl->GetDeviceInfo (helper->device, CL_DEVICE_MAX_WORK_ITEM_SIZES,
                                                    sizeof most, most, NULL),
-                        "the limits of the device"));
+                        "cannot query the limits of the device"));
     if (local[0] > most[0] || local[1] > most[1] || local[2] > most[2] ||
         local[0] * local[1] * local[2] > run->program->largest)
         return pxi_fail (PX_ETOOBIG, run->why,
@@ -82,23 +82,26 @@ static px_err check_memory (device_launch *run)
         local += arg->kind == PXI_LAUNCH_LOCAL ? arg->size : 0;
         global += pxi_launch_is_sliced (arg) ? arg->size : 0;
         if (pxi_launch_is_sliced (arg) && arg->size > helper->info.alloc_size_max)
-            return pxi_fail (PX_ETOOBIG, run->why,
-                             "argument %u has %" PRIu64 " bytes, but the device allows buffers of "
-                             "%" PRIu64,
-                             i + 1, arg->size, helper->info.alloc_size_max);
+            return pxi_fail (
+                PX_ETOOBIG, run->why,
+                "argument %u has %.1f MiB, but the device allows buffers of at most %.1f MiB",
+                i + 1, (double)arg->size / (1 << 20),
+                (double)helper->info.alloc_size_max / (1 << 20));
     }
     if (global + run->layout.shared_size > helper->info.memory_size)
         return pxi_fail (PX_ETOOBIG, run->why,
-                         "the buffers have %" PRIu64 " bytes, but the device has %" PRIu64,
-                         global + run->layout.shared_size, helper->info.memory_size);
+                         "the buffers need %.1f MiB, but the device has only %.1f MiB of memory",
+                         (double)(global + run->layout.shared_size) / (1 << 20),
+                         (double)helper->info.memory_size / (1 << 20));
     PX_TRY (check_code (run,
                         helper->cl->GetDeviceInfo (helper->device, CL_DEVICE_LOCAL_MEM_SIZE,
                                                    sizeof most, &most, NULL),
-                        "the limits of the device"));
+                        "cannot query the limits of the device"));
     if (local > most)
         return pxi_fail (PX_ETOOBIG, run->why,
-                         "a work group needs %" PRIu64 " bytes of local memory, but the device has "
-                         "%" PRIu64,
+                         "a work group needs %" PRIu64
+                         " bytes of local memory, but the device has %" PRIu64
+                         ": use less local memory",
                          local, (uint64_t)most);
     return PX_OK;
 }
@@ -129,10 +132,10 @@ static px_err check_args (device_launch *run)
     PX_TRY (check_code (run,
                         run->helper->cl->GetKernelInfo (run->program->kernel, CL_KERNEL_NUM_ARGS,
                                                         sizeof n, &n, NULL),
-                        "the parameters of the kernel"));
+                        "cannot query the parameters of the kernel"));
     if (n != run->launch.n_args)
         return pxi_fail (PX_EINVAL, run->why,
-                         "the number of its parameters is %u, but the launch has %u", n,
+                         "the kernel's number of parameters is %u, but the launch passes %u", n,
                          run->launch.n_args);
     for (uint32_t i = 0; i < n; i++)
         PX_TRY (check_kind (run, i));
@@ -221,7 +224,8 @@ static px_err set_arg (device_launch *run, uint32_t index, const pxi_device_arg 
         const pxi_helper_buffer *kept =
             whole->kept ? pxi_helper_buffer_find (run->helper, whole->kept) : NULL;
         if (!kept)
-            return pxi_fail (PX_ETOOBIG, run->why, "argument %u is not on the device", index + 1);
+            return pxi_fail (PX_ETOOBIG, run->why,
+                             "argument %u could not be stored in the device's memory", index + 1);
         run->wholes[index] = kept->memory.data;
         mem = is_staged (run, index) ? mem : kept->mem;
     }
@@ -235,7 +239,7 @@ static px_err set_arg (device_launch *run, uint32_t index, const pxi_device_arg 
         code == CL_INVALID_MEM_OBJECT)
         return pxi_fail (PX_EINVAL, run->why, "argument %u does not match the kernel's parameter",
                          index + 1);
-    return check_code (run, code, "an argument");
+    return check_code (run, code, "cannot set an argument of the kernel");
 }
 
 /* ---- staging --------------------------------------------------------------------------------- */
@@ -247,7 +251,7 @@ static px_err write_buffer (void *context, uint32_t arg, pxi_span span, const vo
     cl_int code =
         helper->cl->EnqueueWriteBuffer (helper->queues[0], helper->launch_buffers[arg].mem, CL_TRUE,
                                         span.at, span.size, bytes, 0, NULL, NULL);
-    return check_code (run, code, "a copy to the device");
+    return check_code (run, code, "cannot copy a buffer to the device");
 }
 
 static px_err read_buffer (void *context, uint32_t arg, pxi_span span, void *bytes)
@@ -256,7 +260,7 @@ static px_err read_buffer (void *context, uint32_t arg, pxi_span span, void *byt
     pxi_helper *helper = run->helper;
     cl_int code = helper->cl->EnqueueReadBuffer (helper->queues[0], helper->launch_buffers[arg].mem,
                                                  CL_TRUE, span.at, span.size, bytes, 0, NULL, NULL);
-    return check_code (run, code, "a copy from the device");
+    return check_code (run, code, "cannot copy a buffer from the device");
 }
 
 /* A part of the range. */
@@ -327,7 +331,8 @@ static px_err run_chunk (device_launch *run, const pxi_device_message *request, 
         result->kind != PXI_DEVICE_ARG_OUT ||
         !pxi_launch_parse (run->input, input->size, &run->launch, &run->layout, NULL) ||
         request->n_args != 2 + run->launch.n_args || result->size != run->layout.result_size)
-        return pxi_fail (PX_EMALFORMED, run->why, "the chunk is malformed");
+        return pxi_fail (PX_EMALFORMED, run->why,
+                         "the request to run the kernel is malformed: please report this as a bug");
     PX_TRY (check_args (run));
     PX_TRY (check_groups (run));
     PX_TRY (check_memory (run));

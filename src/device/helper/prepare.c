@@ -2,11 +2,16 @@
  * has no linker, and finds nothing without a home. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "device/helper/helper.h"
+#include "store/budget.h"
+
+/* The driver does not tell what it writes, so each helper accounts for this much. */
+enum { START_BYTES = 4 << 20 };
 
 static bool make_directory (const char *path)
 {
@@ -22,15 +27,18 @@ static bool try_directory (char path[PATH_MAX], const char *base, const char *re
            make_directory (path);
 }
 
+/* The lock lasts as long as the process: PoCL reads and writes its files whenever it likes. */
 static bool choose_cache (char path[PATH_MAX], const char *given)
 {
-    char own[64];
-    snprintf (own, sizeof own, "/peerexec-opencl-%u", (unsigned)geteuid ());
+    pxi_cache found;
     if (given)
         return try_directory (path, given, "");
-    return try_directory (path, getenv ("XDG_CACHE_HOME"), "/peerexec/opencl") ||
-           try_directory (path, getenv ("HOME"), "/.cache/peerexec/opencl") ||
-           try_directory (path, getenv ("TMPDIR"), own) || try_directory (path, "/tmp", own);
+    if (pxi_cache_open (&found, PXI_CACHE_OPENCL, NULL) != PX_OK)
+        return false;
+    pxi_cache_add (&found, START_BYTES);
+    pxi_cache_use (found.folder);
+    strcpy (path, found.folder);
+    return true;
 }
 
 bool pxi_helper_prepare (const char *given, const char *threads, char cache[PATH_MAX])

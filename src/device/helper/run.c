@@ -58,11 +58,12 @@ static bool fits (const pxi_helper *helper, uint64_t size, uint64_t largest,
     if (size <= memory && used <= memory - size && largest <= helper->info.alloc_size_max)
         return true;
     pxi_helper_refuse (answer, PX_ETOOBIG,
-                       "%llu bytes, the largest part %llu, do not fit the device: it has %llu, of "
-                       "which %llu are taken, and takes %llu at once",
-                       (unsigned long long)size, (unsigned long long)largest,
-                       (unsigned long long)memory, (unsigned long long)used,
-                       (unsigned long long)helper->info.alloc_size_max);
+                       "buffers of %.1f MiB in total (the largest has %.1f MiB) do not fit in the "
+                       "device's memory: the device has %.1f MiB, of which %.1f MiB are in use, "
+                       "and allows at most %.1f MiB per buffer",
+                       (double)size / (1 << 20), (double)largest / (1 << 20),
+                       (double)memory / (1 << 20), (double)used / (1 << 20),
+                       (double)helper->info.alloc_size_max / (1 << 20));
     return false;
 }
 
@@ -82,7 +83,7 @@ void pxi_helper_keep (pxi_helper *helper, const pxi_device_message *request,
     cl_mem mem =
         helper->cl->CreateBuffer (helper->context, flags, memory->size, memory->data, &code);
     if (code != CL_SUCCESS) {
-        refuse_code (answer, code, "shared input");
+        refuse_code (answer, code, "broadcast data");
         return;
     }
     *buffer = (pxi_helper_buffer){request->id, *memory, mem};
@@ -127,7 +128,9 @@ static bool parts_fit (pxi_helper *helper, const pxi_device_message *request,
     for (uint32_t i = 0; i < request->n_args; i++) {
         const pxi_device_arg *arg = &request->args[i];
         if (!arg_is_valid (arg, slot)) {
-            pxi_helper_refuse (answer, PX_EMALFORMED, "argument %u is malformed", i + 1);
+            pxi_helper_refuse (answer, PX_EMALFORMED,
+                               "the kernel's argument %u is malformed: please report this as a bug",
+                               i + 1);
             return false;
         }
         uint64_t more = is_part (arg) ? arg->size : 0;
@@ -373,8 +376,10 @@ static bool may_run (pxi_helper *helper, const pxi_device_message *request,
     if (!program || request->slot >= PXI_DEVICE_SLOTS || helper->slots[request->slot].busy ||
         !helper->slots[request->slot].memory.data || request->n_items == 0 ||
         request->n_items > SIZE_MAX / 2) {
-        pxi_helper_refuse (answer, PX_EMALFORMED, "chunk %llu is malformed",
-                           (unsigned long long)request->id);
+        pxi_helper_refuse (
+            answer, PX_EMALFORMED,
+            "request %llu to run the kernel is malformed: please report this as a bug",
+            (unsigned long long)request->id);
         return false;
     }
     if (program->err != PX_OK) {
@@ -414,6 +419,6 @@ bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,
         return true;
     helper->cl->Finish (slot->queue); /* what was enqueued before it uses the parts */
     slot_clear (helper, slot);
-    refuse_code (answer, code, "the chunk cannot be started");
+    refuse_code (answer, code, "the kernel cannot be started");
     return false;
 }

@@ -3,6 +3,8 @@
  * the snapshot's read-only pages, so results are copied from the handler's stack. */
 #include "snapshot/sandbox/state.h"
 
+#if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
+
 #include <errno.h>
 #include <linux/audit.h>
 #include <linux/filter.h>
@@ -245,3 +247,5 @@ void pxi_sandbox_filter_calls (void)
     NEED (SYS_prctl, PR_SET_NO_NEW_PRIVS, 1);
     NEED (SYS_seccomp, SECCOMP_SET_MODE_FILTER, SPEC_ALLOW, &filter);
 }
+
+#endif

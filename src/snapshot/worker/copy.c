@@ -46,11 +46,13 @@ static px_err fetch_layout (pxi_copy *copy, px_task *task, uint64_t snapshot)
     if (err != PX_OK)
         return err == PX_ECANCELLED
                    ? err
-                   : px_task_cannot (task, "cannot fetch the snapshot: %s", px_err_text (err));
+                   : px_task_cannot (task, "cannot fetch the snapshot of the program's memory: %s",
+                                     px_err_text (err));
     const pxi_layout *layout = answer;
     if (size < sizeof *layout || layout->n_regions > size || layout->n_segments > size ||
         (const char *)(segments_of (layout) + layout->n_segments) != (const char *)answer + size)
-        return px_task_fail (task, "the submitter cannot read its snapshot");
+        return px_task_fail (task, "the submitting host did not provide the snapshot of the "
+                                   "program's memory, perhaps because the loop has ended");
     pxi_layout *kept = malloc (size);
     if (!kept)
         return px_task_cannot (task, "out of memory");
@@ -179,13 +181,14 @@ px_err pxi_copy_update (pxi_copy *copy, px_task *task, uint64_t snapshot)
         return err;
     fetch of = {copy, segments_of (layout), .question.snapshot = snapshot};
     of.error = open_file (copy) ? 0 : errno;
-    err = px_task_ask_pipelined (task, QUESTIONS_AHEAD, next_question, take_answer, &of);
+    err = px_task_ask_shared (task, QUESTIONS_AHEAD, next_question, take_answer, &of);
     if (err == PX_ECANCELLED)
         return err;
     if (of.error == ESTALE)
-        return px_task_fail (task, "the submitter cannot read its snapshot");
+        return px_task_fail (task, "the submitting host did not provide the snapshot of the "
+                                   "program's memory, perhaps because the loop has ended");
     if (err != PX_OK || of.error)
-        return px_task_cannot (task, "cannot fetch the snapshot: %s",
+        return px_task_cannot (task, "cannot fetch the snapshot of the program's memory: %s",
                                of.error ? strerror (of.error) : px_err_text (err));
     copy->snapshot = snapshot;
     const void *answer;

@@ -2,6 +2,8 @@
  * system calls, and a few instructions that make them. These unmap all else, map the snapshot, and call into it. */
 #include "snapshot/worker/state.h"
 
+#if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
+
 #include <asm/prctl.h>
 #include <elf.h>
 #include <errno.h>
@@ -191,3 +193,5 @@ int pxi_sandbox_end (pxi_sandbox *sandbox)
     free (sandbox);
     return status;
 }
+
+#endif

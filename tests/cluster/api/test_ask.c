@@ -344,3 +344,39 @@ Test (ask, is_refused_between_hosts_without_a_key)
     cluster_end (&cluster);
     relay_close (&relay);
 }
+
+/* ---- shared questions ------------------------------------------------------------------------ */
+
+Test (ask, a_shared_question_is_answered_once_in_each_job)
+{
+    static unsigned char bytes[MIB];
+    char directory[] = "/tmp/ask-XXXXXX", key[64], why[PX_WHY_SIZE];
+    test_cluster cluster = {0};
+    px_peer_options options = cluster_options (IN_PROCESS);
+    cr_assert_not_null (mkdtemp (directory));
+    snprintf (key, sizeof key, "%s/key", directory);
+    cr_assert_eq (px_key_make (key, why), PX_OK, "%s", why);
+    options.key = key;
+    options.speculation = 0;
+    options.detect_ns = SECONDS (60);
+    for (int i = 0; i <= ASK_MANY; i++)
+        cluster_add (&cluster, &options);
+    cr_assert (unlink (key) == 0 && rmdir (directory) == 0);
+    for (int i = 0; i <= ASK_MANY; i++)
+        CLUSTER_UNTIL (cluster_stats (cluster.peers[i]).peers_known == ASK_MANY);
+    for (unsigned char seed = 1; seed <= 2; seed++) {
+        px_job *job = submit (&cluster, "work.ask_many_shared", &small, &context);
+        px_question *waiting[ASK_MANY];
+        for (int i = 0; i < ASK_MANY; i++)
+            waiting[i] = take (&cluster);
+        for (int i = 0; i < ASK_MANY; i++)
+            px_question_answer (&waiting[i], NULL, 0);
+        px_question *question = take (&cluster);
+        bytes[0] = seed;
+        px_question_answer (&question, bytes, sizeof bytes);
+        expect (job, (px_err)(ASK_MANY * seed));
+        expect_no_question (&cluster);
+        cr_expect_eq (CLUSTER_SUM (&cluster, relayed_bytes), seed * sizeof bytes);
+    }
+    end (&cluster);
+}

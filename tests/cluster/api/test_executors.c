@@ -35,7 +35,7 @@ Test (executors, turn_a_crash_of_a_root_into_its_outcome)
     } cases[] = {
         {"work.segv", "signal 11 in task work.segv of module work"},
         {"work.die", "signal 6 in task work.die of module work"},
-        {"work.overflow", "stack overflow in work.overflow: 8 MiB, see stack_size"},
+        {"work.overflow", "stack overflow in work.overflow: it needs over 8 MiB; raise stack_size"},
         {"work.leave", "exit code 3 in task work.leave of module work"},
     };
     test_cluster cluster;
@@ -60,7 +60,7 @@ Test (executors, try_a_crashing_subtask_at_most_three_times)
         const char *how;
     } cases[] = {
         {WORK_SEGV, "signal 11 in task work.segv of module work"},
-        {WORK_OVERFLOW, "stack overflow in work.overflow: 8 MiB, see stack_size"},
+        {WORK_OVERFLOW, "stack overflow in work.overflow: it needs over 8 MiB; raise stack_size"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         test_cluster cluster;
@@ -253,7 +253,8 @@ Test (executors, that_are_none_are_told)
     options.log = NULL;
     options.executor = "/bin/true";
     cluster_add (&cluster, &options);
-    expect_no_executor (cluster.peers[0], "the executor ended by exit code 0 before it was ready");
+    expect_no_executor (cluster.peers[0],
+                        "(the process that runs tasks) ended by exit code 0 before it was ready");
     cluster_end (&cluster);
     TEST_NO_LEAKS ();
 }
@@ -281,17 +282,16 @@ Test (executors, that_speak_nonsense_are_ended)
     expect_of_script ("#!/bin/sh\n"
                       "head -c 100000 /dev/urandom >&3\n"
                       "exec sleep 1000\n",
-                      "the executor ended by signal 9 before it was ready");
+                      "(the process that runs tasks) ended by signal 9 before it was ready");
 }
 
 /* Version and size of a header come first, in each release. */
 Test (executors, of_another_release_are_told)
 {
-    expect_of_script (
-        "#!/bin/sh\n"
-        "printf '\\002\\000\\000\\000\\100\\000\\000\\000' >&3\n",
-        "before it was ready: it is of another release than this peer (version 2 of the "
-        "pipe, here 1)");
+    expect_of_script ("#!/bin/sh\n"
+                      "printf '\\002\\000\\000\\000\\100\\000\\000\\000' >&3\n",
+                      "before it was ready: it belongs to another release than this peer (pipe "
+                      "protocol 2 instead of 1)");
 }
 
 static void copy_file (const char *from, const char *to)
@@ -357,7 +357,7 @@ Test (executors, do_not_load_a_file_that_was_written_over)
     test_cluster cluster = {0};
     open_with (&cluster, versions.path);
     copy_file (versions.other, versions.path);
-    expect_no_executor (cluster.peers[0], "file has changed since its peer was started");
+    expect_no_executor (cluster.peers[0], "has changed since this peerd was started");
     cluster_end (&cluster);
     remove (versions.path);
     remove (versions.other);

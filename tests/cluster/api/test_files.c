@@ -164,11 +164,11 @@ Test (files, that_have_changed_or_are_not_offered_do_not_come)
     path_of ("changed", path);
     write_file (path, 2, 3 * PART);
     expect_refused (cluster.peers[0], &changed,
-                    "does not offer the file any more, or it has changed");
+                    "no longer offers the file, or the file has changed");
     offer (cluster.peers[0], "withdrawn", 3, PART, &withdrawn);
     cr_assert_eq (px_peer_withdraw (cluster.peers[0], &withdrawn), PX_OK);
     cr_assert_eq (px_peer_withdraw (cluster.peers[0], &withdrawn), PX_ESTALE);
-    expect_refused (cluster.peers[0], &withdrawn, "does not offer the file any more");
+    expect_refused (cluster.peers[0], &withdrawn, "no longer offers the file");
     withdrawn.peer = 1;
     expect_refused (cluster.peers[0], &withdrawn, "does not answer");
     cr_assert_eq (px_peer_offer (cluster.peers[0], "/dev/null/file", &changed, why), PX_ESYSTEM);

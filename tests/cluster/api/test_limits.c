@@ -36,7 +36,7 @@ Test (limits, end_a_job_that_takes_more_memory)
     options.job_memory = (100 << 20) + 1;
     expect_failure (
         &options, "work.use_memory", "200", PX_ECRASH,
-        "memory limit: over 101 MiB in all processes of the job, see --job-memory on peer ");
+        "memory limit: over 101 MiB in all processes of the job; raise --job-memory on peer ");
 }
 
 Test (limits, count_shared_memory_once)
@@ -57,16 +57,16 @@ Test (limits, end_a_job_with_more_processes)
     px_peer_options options = quiet_options ();
     options.job_processes = 20;
     expect_failure (&options, "work.use_processes", "30", PX_ECRASH,
-                    "process limit: over 20 processes of the job, see --job-processes on peer ");
+                    "process limit: over 20 processes in the job; raise --job-processes on peer ");
 }
 
 Test (limits, end_a_task_without_an_end)
 {
     px_peer_options options = quiet_options ();
     options.task_ns = MILLISECONDS (300);
-    expect_failure (
-        &options, "work.deaf", "", PX_ECRASH,
-        "time limit in work.deaf: over 0.3 s without a pause, see --task-seconds on peer ");
+    expect_failure (&options, "work.deaf", "", PX_ECRASH,
+                    "time limit in work.deaf: over 0.3 s without finishing or waiting for "
+                    "subtasks; raise --task-seconds on peer ");
 }
 
 /* Each of them is short, but they run in one task, one after the other, for much longer than the limit. */
@@ -129,7 +129,7 @@ Test (limits, are_refused_where_nothing_can_keep_them)
     px_peer_options options = cluster_options (IN_PROCESS);
     options.job_memory = 1 << 30;
     cr_assert_eq (px_peer_open (&options, &peer, why), PX_EINVAL);
-    cr_assert_not_null (strstr (why, "set executor"), "%s", why);
+    cr_assert_not_null (strstr (why, "set px_peer_options.executor"), "%s", why);
     options = cluster_options (APART);
     options.task_files = 3;
     cr_assert_eq (px_peer_open (&options, &peer, why), PX_EINVAL);
@@ -145,7 +145,7 @@ Test (limits, of_the_processor_are_told)
 {
     px_peer_options options = quiet_options ();
     expect_failure (&options, "work.use_newer_code", "", PX_ECRASH,
-                    "built for a newer processor than this host's");
+                    "built for a newer CPU than the host has");
     expect_failure (&options, "work.trap", "", PX_ECRASH,
                     "signal 4 in task work.trap of module work on peer");
 }

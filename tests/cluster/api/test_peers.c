@@ -147,7 +147,7 @@ Test (peers, that_cannot_open_say_why)
         {PX_EINVAL, "the name 'a-name-of", long_name},
         {PX_EINVAL, "the name 'a name'", odd_name},
         {PX_EADDRESS, "tcp://nonsense", no_address},
-        {PX_EINVAL, "slots is 5000, not in 1..1024", no_slots},
+        {PX_EINVAL, "slots is 5000, but must be from 1 to 1024", no_slots},
         {PX_EINVAL, "stack_size is 100", small_stack},
         {PX_EINVAL, "/nowhere/px_exec cannot be started", no_executor},
         {PX_ENOMODULE, "/nowhere/module.so", no_module},
@@ -202,11 +202,10 @@ Test (peers, say_that_nobody_answers)
         if (listening)
             cr_assert_eq (listen (fd, 4), 0);
         snprintf (text, sizeof text, "tcp://127.0.0.1:%u", ntohs (address.sin_port));
-        snprintf (
-            expected, sizeof expected,
-            "%s: no answer in 0.3 s: not a peer, or not admitted; check that a peer runs there, "
-            "without a key: one with a key needs --key here, too",
-            text);
+        snprintf (expected, sizeof expected,
+                  "%s: no answer in 0.3 s: check that a peer runs at "
+                  "that address; if that peer has a key, give the same one with --key",
+                  text);
         options.join = join;
         options.join_timeout_ns = MILLISECONDS (300);
         cr_assert_eq (px_peer_open (&options, &peer, why), PX_ENOPEER);
@@ -377,7 +376,8 @@ Test (peers, end_a_job_at_its_time)
             PX_OK);
         cr_assert_eq (px_job_wait (job, px_deadline_ns (SECONDS (20)), &outcome), PX_OK);
         cr_assert_eq (outcome.code, PX_ETIMEOUT);
-        cr_assert_str_eq (outcome.failures[0].message, "not finished after 0.1 s");
+        cr_assert_str_eq (outcome.failures[0].message,
+                          "not finished after 0.1 s, which is the job's time limit");
         px_job_free (&job);
         CLUSTER_UNTIL (CLUSTER_SUM (&cluster, jobs) == 0);
         CLUSTER_UNTIL (CLUSTER_SUM (&cluster, slots_used) == 0);
@@ -397,7 +397,8 @@ Test (peers, end_a_subtask_at_its_time)
         for (int i = 1; i <= 4; i++) {
             cr_assert_eq (outcome.failures[i].code, PX_ETIMEOUT, "%s", text);
             cr_assert_str_eq (outcome.failures[i].task, "work.late");
-            cr_assert_str_eq (outcome.failures[i].message, "over its time limit of 0.1 s");
+            cr_assert_str_eq (outcome.failures[i].message,
+                              "the task exceeded its time limit of 0.1 s");
         }
         px_job_free (&job);
         cluster_end (&cluster);

@@ -120,7 +120,7 @@ Test (talk, needs_a_job_for_it)
     options.why = why;
     cr_assert_eq (px_job_submit (cluster.peers[0], "work.relay", NULL, 0, &options, &job),
                   PX_EINVAL);
-    cr_assert_not_null (strstr (why, "can have no copies"), "%s", why);
+    cr_assert_not_null (strstr (why, "cannot have replicas (px_job_options.copies)"), "%s", why);
     options = (px_job_options)PX_JOB_OPTIONS_INIT;
     cr_assert_eq (px_job_submit (cluster.peers[0], "work.relay", NULL, 0, &options, &job), PX_OK);
     cr_assert_eq (px_job_tell (job, "x", 1, 0), PX_ESTATE);

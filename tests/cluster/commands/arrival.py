@@ -16,6 +16,7 @@ from harness import Lan, Masked, Peerd, Tap  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 LARGE = 'seq 2400000'  # 18 MB, which a result has no room for
+UNSTREAMED_BYTES = 4_000_000  # a larger file could leave while its command still runs
 
 
 class Site:
@@ -48,7 +49,7 @@ class Site:
     def interrupted(self, size):
         """Press Ctrl-C when a command has written a file of this size. The host has two seconds to report its end."""
         self.enter()
-        command = f'head -c {size} /dev/zero >{{}}; echo saved; exec sleep 1000'
+        command = f'head -c {size} /dev/urandom >{{}}; echo saved; exec sleep 1000'
         with harness.start('env', '--default-signal=INT', *self.words, '--not-here', '--lb', '--termseq', 'TERM,1000',
                            '--', command, ':::', 'result', cwd=self.work, stdout=subprocess.PIPE,
                            stderr=subprocess.PIPE, **self.user) as process:
@@ -143,14 +144,15 @@ def interrupts(site):
     with site.interrupted(600000) as process:
         found = read_notice(process), process.wait(harness.TIMEOUT_S), process.stderr.read()
         yield 'command 1' in found[0] and found[1:] == (-signal.SIGINT, '') and \
-            site.files() == {'result': '\0' * 600000}, 'after Ctrl-C, peer-run waits for a file on a slow link', found
-    with site.interrupted('20M') as process:
+            [path.stat().st_size for path in site.work.iterdir()] == [600000], \
+            'after Ctrl-C, peer-run waits for a file on a slow link', found
+    with site.interrupted(UNSTREAMED_BYTES) as process:
         read_notice(process)
         process.send_signal(signal.SIGINT)
         found = process.wait(harness.TIMEOUT_S), process.stderr.read(), os.listdir(site.work)
-        yield found[0] == -signal.SIGINT and 'discarded the uncommitted files of command 1' in found[1] and \
+        yield found[0] == -signal.SIGINT and 'discarded the pending output files of command 1' in found[1] and \
             not found[2], 'a second one names what it discards', found
-    with site.interrupted('20M') as process:
+    with site.interrupted(UNSTREAMED_BYTES) as process:
         read_notice(process)
         frozen = [site.peer.process.pid, *harness.descendants_of(site.peer.process.pid)]
         harness.signal_all(frozen, signal.SIGSTOP)
@@ -158,7 +160,7 @@ def interrupts(site):
             found = process.wait(harness.TIMEOUT_S), process.stderr.read(), os.listdir(site.work)
         finally:
             harness.signal_all(frozen, signal.SIGCONT)
-        yield 'discarded the uncommitted files of command 1' in found[1] and not found[2], \
+        yield 'discarded the pending output files of command 1' in found[1] and not found[2], \
             'it does not wait for a frozen host', found
 
 

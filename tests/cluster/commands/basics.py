@@ -141,7 +141,7 @@ def endless(scratch):
     for options, sources in (['--halt', 'soon,fail=1%'], []), (['--resume', '--joblog', log], []), \
             (['--link'], []), ([], [':::', 'a', '::::', '-']):
         done = fed(line, '--dry-run', *options, '--', 'echo', *sources)
-        yield (done.returncode == 255 and 'over the limit of 48 MiB' in done.stderr, done), \
+        yield (done.returncode == 255 and 'the memory limit of 48 MiB' in done.stderr, done), \
             f'so is an endless list that has to be held in memory: {(options or sources)[0]}'
 
 

@@ -183,10 +183,10 @@ def here(site):
     """Calls that cannot leave, or fail elsewhere, end only when the slot is free."""
     (site.work / 'src/private.c').write_text('#include "../../private/limit.h"\n')
     for words, says in ((('-c', 'src/bad.c'), ''),
-                        (('-c', 'src/private.c'), 'peer-cc: src/private.c stays on this host: it uses '
+                        (('-c', 'src/private.c'), 'peer-cc: src/private.c runs locally: it uses '
                                                   '~/private/limit.h, which is not exported; to allow that on remote '
                                                   'hosts, run once: peer-run --save-export write ~/private\n'),
-                        (('-c', 'src/run.c', 'src/plus.cpp'), 'peer-cc: src/run.c stays on this host: its sources are '
+                        (('-c', 'src/run.c', 'src/plus.cpp'), 'peer-cc: src/run.c runs locally: its sources are '
                                                               'in several languages\n')):
         wanted = site.end(site.start('gcc', *words))
         with site.worker('far'), site.busy() as free:
@@ -199,7 +199,7 @@ def here(site):
             code, output, errors, made = site.end(process)
         errors = said + errors
         yield (has_waited and says in errors and (code, output, errors.replace(says, ''), made) == wanted,
-               (has_waited, code, errors, wanted[:3])), f'runs here: {" ".join(words)}'
+               (has_waited, code, errors, wanted[:3])), f'runs locally: {" ".join(words)}'
 
 
 def full_disk(site):

@@ -142,7 +142,7 @@ def detached(scene):
     for peer in scene.peers:
         scene.enter('echo old > setting; echo "cat setting" > script')
         job = scene.detach(peer, '--', 'mkdir -p out; sh script > out/{}; echo {} >> table; echo $FAR', ':::', *INPUTS)
-        yield 'runs at --attach' in job.stderr and sorted(tree(scene.start)) == ['script', 'setting'], \
+        yield 'runs when you --attach' in job.stderr and sorted(tree(scene.start)) == ['script', 'setting'], \
             f'{peer}: --detach changes nothing, and says what --attach will do', job
         for time in ('first', 'second'):
             done = scene.run(peer, '--attach', job.stdout.strip())
@@ -158,9 +158,10 @@ def detached(scene):
     if harness.has_virtual_root():
         job = scene.detach('far', '--', 'sh script; : {}', ':::', 1)
         done = scene.run('far', '--attach', job.stdout.strip())
-        yield (done.returncode, done.stdout) == (0, f'{70 << 20}\n'), 'a command that needs more runs at --attach', done
+        yield (done.returncode, done.stdout) == (0, f'{70 << 20}\n'), \
+            'a command that needs other files runs when you --attach', done
     else:
-        yield True, 'a command that needs more runs at --attach # SKIP no virtual root here'
+        yield True, 'a command that needs other files runs when you --attach # SKIP no virtual root here'
     done = scene.run('far', '--detach', '--', 'wc', ':::', 'large')
     yield done.returncode == 255 and '63 MiB' in done.stderr, 'an input that is too large is refused', done
 

@@ -91,7 +91,7 @@ def compare(scratch, number, wanted, *options, hosts=(None, None, None), key=())
         output = disturb(process, peers[1:], random.Random(number))
         code = process.wait()
     pieces = [piece.stdout for piece in wanted]
-    told = re.sub(b'peer-run: w[12] was not used: it did not respond\n', b'', errors.read_bytes())
+    told = re.sub(b'peer-run: w[12] was (not used|lost): it did not respond\n', b'', errors.read_bytes())
     if '-k' in options:
         good = output == b''.join(pieces) and told == b''.join(piece.stderr for piece in ran)
     else:
@@ -129,14 +129,14 @@ def on_one_host(scratch, wanted):
         done = harness.run(RUN, '--cluster', file, '--not-here', '--', 'echo', ':::', 'a')
         yield (done.returncode == 255 and not done.stdout, done), '--not-here keeps the peerd of this host free, too'
     done = harness.run(RUN, '--cluster', file, '--', 'echo', ':::', 'a')
-    yield (done.stdout == 'a\n' and 'all commands run here' in done.stderr, done), 'if none answers, that is said'
+    yield (done.stdout == 'a\n' and 'commands run locally' in done.stderr, done), 'if none answers, that is said'
     with Peerd(BUILD, scratch, 'w', '--cluster', 'none', '--commands', 'no', modules=()) as peer:
         done = harness.run(RUN, '--not-here', '--join', peer.address, '--', 'echo', ':::', 'a')
-    yield (done.returncode == 255 and 'lets nobody bring the module' in done.stderr, done), 'peerd --commands no'
+    yield (done.returncode == 255 and 'does not allow the module' in done.stderr, done), 'peerd --commands no'
     done = harness.run(RUN, '--cluster', 'none', '--not-here', '--', 'echo', ':::', 'a')
     yield (done.returncode == 255 and 'there is no other host' in done.stderr, done), '--not-here wants another host'
     done = harness.run(RUN, '--cluster', 'none', '--need', 'slots>100000', '--', 'echo', ':::', 'a')
-    yield (done.returncode == 255 and 'no host in reach' in done.stderr, done), 'no host fits: that is said at once'
+    yield (done.returncode == 255 and 'no reachable host' in done.stderr, done), 'no host fits: that is said at once'
 
 
 def large_inputs(scratch, host, there, *key):

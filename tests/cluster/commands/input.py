@@ -55,7 +55,7 @@ def mistakes():
     done = run('-k', 'echo', ':::', 'a')
     yield done.returncode == 2 and b'write -- in front' in done.stderr, 'a command without -- is told apart', done
     done = run('--pipe', '--', 'cat', ':::', 'a')
-    yield done.returncode == 255 and b'blocks come from one file' in done.stderr, 'words have no blocks', done
+    yield done.returncode == 255 and b'must come from a single file' in done.stderr, 'words have no blocks', done
 
 
 def between_hosts(scratch):
@@ -85,7 +85,7 @@ def jobs(scratch):
         yield done.stdout == b'a\n', f'-j {text}, of the processors', done
     for text in ('0', '', 'x', '5x', '1%%', '0%', '99999'):
         done = run('-j', text, '--', 'echo', ':::', 'a')
-        yield done.returncode == 255 and b'--jobs: want' in done.stderr, f'-j {text} is refused', done
+        yield done.returncode == 255 and b'--jobs: expected' in done.stderr, f'-j {text} is refused', done
 
 
 def no_input():
@@ -142,7 +142,7 @@ def missing_columns():
     for options, rows, line in ((['-C', ','], b'a,1\nb\n', 2), (['-C', ',', '--shuf'], b'a,1\nb\nc,3\n', 2),
                                 (['--csv', '--header', ':'], b'x,y\n"a\nb",1\n\nc\n', 5)):
         done = run(*options, '--', 'echo', '{2}', input=rows, stdin=None)
-        yield done.returncode == 255 and b'standard input, line %d: has 1 column' % line in done.stderr, \
+        yield done.returncode == 255 and b'standard input, line %d: the row has 1 column' % line in done.stderr, \
             f'a row without a used column is named: {" ".join(options)}', done
     done = run('-C', ',', '--tagstring', '{3}', '--', 'echo', ':::', 'a,b')
     yield done.returncode == 255 and b'uses column 3' in done.stderr, 'also if only an option uses it', done
@@ -197,12 +197,12 @@ def unusable_tables():
             ('"a","b"\n1,2\n', ['--header', ':', '-C', ',', '--', 'echo {a}'], 'Use --csv'),
             ('a,b\n1,2\n', ['--header', ':', '--', 'echo {a}'], 'Use --csv'),
             ('x;1,5\n', ['--csv', '--', 'echo {2}'], 'separated by semicolons'),
-            ('Date,today\na,b\n1,2\n', [*CSV, '--', 'echo {a}'], 'names are in row 2'),
+            ('Date,today\na,b\n1,2\n', [*CSV, '--', 'echo {a}'], 'row 2 looks like the header'),
             ('A,b\n1,2\n', [*CSV, '--', 'echo {a} {b}'], 'but {A} is'),
             ('a, b\n1, 2\n', [*CSV, '--', 'echo "{a} {b}"'], 'but { b} is'),
             ('1,2\n3,4\n', [*CSV, '--', 'echo', '{a}'], 'The header has {1} {2}'),
             ('a,b\n1,2\n', [*CSV, '--', 'sh', '-c', 'echo {a} >"/dev/null/{c d}"'], '{c d} is not a column'),
-            ('T\n\na;b\n1\n', [*CSV, '--', 'echo {b}'], 'line 4: has 1 column'),
+            ('T\n\na;b\n1\n', [*CSV, '--', 'echo {b}'], 'line 4: the row has 1 column'),
             ('PK\3\4\0', [*CSV, '--', 'echo {a}'], 'Save the sheet as CSV')):
         done = on_table(table, *arguments)
         yield done.returncode == 255 and not done.stdout and cause.encode() in done.stderr, \

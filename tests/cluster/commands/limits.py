@@ -64,8 +64,8 @@ def full_host(scratch):
     yield n_rounds < 8, 'commands that the full host gives back move to the other host', starts
     found = json.loads(summary.read_text())['bystanders']
     yield [(peer['peer'], peer['cause'], peer['why']) for peer in found] == \
-        [('w1', 'limit', 'under --memfree: 2M are free')], 'which --json names', found
-    yield re.fullmatch(r'peer-run: commands wait: w[01]: under --memfree: \d+M are free\n', told), \
+        [('w1', 'limit', 'free memory is below --memfree: only 2M is free')], 'which --json names', found
+    yield re.fullmatch(r'peer-run: commands wait: w[01]: free memory is below --memfree: only \d+M is free\n', told), \
         'commands that no host starts say why they wait', told
     yield served.stdout == lines, 'programs that stay do not begin there, either', served.stderr
 

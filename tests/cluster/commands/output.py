@@ -142,7 +142,7 @@ def progress():
 
 
 def has_heard_refusal(peer):
-    return any('lets nobody' in job['bystanders']
+    return any('does not allow the module' in job['bystanders']
                for status in harness.top(BUILD, peer.address) for job in status['jobs'])
 
 

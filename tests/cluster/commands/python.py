@@ -150,7 +150,7 @@ def options(build, scratch):
         found = set(executor.map(describe, [shared] * 9))
         yield found == {(len(data), 0, True, True)}, 'and so is a shared one, read-only', found
         failure = failure_of(executor.submit(bytes, 3 << 20))
-        yield re.search(r'31457\d\d bytes.*2 MiB.*result_mib', str(failure)), 'a result over the limit', failure
+        yield re.search(r'3\.0 MiB.*2 MiB.*result_mib', str(failure)), 'a result over the limit', failure
         yield len(executor.map(square, range(25), chunksize=10)) == 25, 'a progress bar finds the length'
         found = sorted(executor.imap_unordered(square, range(N), chunksize=3, ahead=5))
         yield found == list(map(square, range(N))), 'imap_unordered', found
@@ -471,7 +471,7 @@ def without_files(build, scratch):
             done = python('-m', 'pack.start')
             yield done.stdout == '3 3\n', 'a package with relative imports', done
             done = python('unguarded.py')
-            yield done.returncode == 1 and "behind if __name__" in done.stderr, 'a script without the guard', done
+            yield done.returncode == 1 and "under if __name__" in done.stderr, 'a script without the guard', done
             done = python('-iq', input=SESSION, stdin=None)
             wanted = ['2 3', '101 102', '2001 2002', 'True', f'True 1 {2 << 20}', f'http://{far.address}:8080/']
             yield done.stdout.splitlines() == wanted, 'a session: functions and modules change, data goes once', done
@@ -495,7 +495,7 @@ def without_files(build, scratch):
             yield done.stdout == 'roomy\n', 'with --not-here, a call moves away from a full disk', done
         with start('plain', host=Masked(far, script='[ ! -e /dev/fuse ] || mount --bind /dev/null /dev/fuse')) as peer:
             done = python('remote.py', 'copies', here=True)
-            yield done.stdout == 'True\n' and done.stderr.count('plain has no virtual root') == 1, \
+            yield done.stdout == 'True\n' and done.stderr.count('plain cannot mount your files') == 1, \
                 'a host without a virtual root gets the modules, with one warning', done
 
 

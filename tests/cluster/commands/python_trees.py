@@ -196,7 +196,7 @@ def on_one_slot(here, scratch):
         found = executor.submit(survive, scratch / 'survived').result(T)
         yield found == (1, ChildProcessError), 'a call whose worker dies starts again, and its subtasks do not', found
         failure = failure_of(executor.with_options(once=True).submit(survive_once))
-        yield 'only once' in str(failure), 'unless it may start only once', repr(failure)
+        yield 'once=True forbids a retry' in str(failure), 'unless it may start only once', repr(failure)
         yield executor.submit(is_on_main_thread).result(T), 'calls are back on the main thread after a tree'
     with PeerExecutor(1, max_tasks_per_child=2, **here) as executor:
         yield executor.submit(fib, 5).result(T) == 5, 'with max_workers=1 and max_tasks_per_child'

@@ -69,7 +69,7 @@ def ends(scratch):
     yield ([codes[number] for number in ('2', '4', '6', '8', '10')]
            == [('1', '0'), ('3', '0'), ('0', '9'), ('1', '0'), ('-1', '0')], codes), 'the log says how'
     yield (log.read_text().splitlines()[1].endswith('\ta'), log.read_text()), 'and names the task by its line'
-    yield ('ended without an answer' in done.stderr and 'more than one answer' in done.stderr, done), 'and it is said'
+    yield ('exited without an answer' in done.stderr and 'more than one answer' in done.stderr, done), 'and it is said'
     yield (time.monotonic() - began < 30, done), 'a program that hangs is ended'
     tries = scratch / 'tries'
     done = run('--retries', '3', '--', f'read line; echo >> {tries}; exit 5', ':::', 'a')
@@ -92,7 +92,7 @@ def unasked():
             ('before a long task', f'echo ready; exec {sys.executable} -c \'{python}\'', (long,), 'ready'),
             ('without reading', 'echo ready', ('a', 'b'), 'ready')):
         done = run('-k', '--', script, ':::', *tasks)
-        yield (not done.stdout and done.returncode == len(tasks) and f'no answer: "{shown}' in done.stderr, done), \
+        yield (not done.stdout and done.returncode == len(tasks) and f'not an answer: "{shown}' in done.stderr, done), \
             f'no answer: {what}'
     script = 'while read line; do echo "$line"; sleep 0.01; echo "late $line"; done'
     done = run('-j', '1', '-k', '--tag', '--', script, ':::', *NUMBERS[:6])
@@ -124,16 +124,17 @@ def many(scratch):
 
 
 def mistakes():
-    for arguments, why in ((('--', 'cat', '{}', ':::', 'a'), 'standard input'), (('--', ':::', 'a'), 'wants a program'),
+    for arguments, why in ((('--', 'cat', '{}', ':::', 'a'), 'standard input'), (('--', ':::', 'a'), 'needs a program'),
                            (('--', 'cat', ':::', 'a\nb'), '--packets'),
                            (('--packets', '--', 'cat', ':::', 'a'), 'standard input'),
-                           (('--packets', '-0', '--', 'cat'), 'does not go with')):
+                           (('--packets', '-0', '--', 'cat'), 'cannot be combined with')):
         done = run(*arguments)
         yield (done.returncode == 255 and why in done.stderr, done), f'refused: {arguments}'
     done = run('--packets', '--', 'cat', input='text', stdin=None)
     yield (done.returncode == 255 and 'packet 1' in done.stderr, done), 'text is no packet'
     done = run('--packets', '--', 'cat', input='\0\0\0\5abc', stdin=None)
-    yield (done.returncode == 255 and 'too early' in done.stderr, done), 'a packet may not end too early'
+    yield (done.returncode == 255 and 'ends in the middle of this packet' in done.stderr, done), \
+        'a packet may not end too early'
 
 
 def ask(process):
@@ -167,7 +168,7 @@ def pauses(scratch):
 def in_process(scratch):
     with Peerd(BUILD, scratch, 'p', '--cluster', 'none', '--in-process', modules=['tools/px_command.so']) as peer:
         done = run('--join', peer.address, '--not-here', '--', 'cat', ':::', 'a')
-        yield (done.returncode == 255 and 'processes of their own' in done.stderr, done), \
+        yield (done.returncode == 255 and 'need executor processes' in done.stderr, done), \
             'no program is started where nobody would end it'
 
 

@@ -93,18 +93,19 @@ def test_advice_covers_the_companions_of_a_file(user, name, script):
 
 
 def test_advice_names_no_temporary_file(user):
-    assert 'need a local run' in user.run('echo >~/.tmp$$').stderr
+    assert 'must run locally' in user.run('echo >~/.tmp$$').stderr
 
 
 def test_a_private_line_is_never_silent(user):
     user.put({'work/d/a': 'x\n', 'work/d/b': 'x\n', 'tables/a': 'x\n'})
     assert user.call('--save-export', 'private', 'd/b', '~/tables').returncode == 0
     done = user.run('grep -r x d', '--copy', '--with', 'd')
-    assert done.stdout == 'd/a:x\n' and 'work/d/b, so results may be incomplete' in done.stderr
+    assert done.stdout == 'd/a:x\n' and 'work/d/b or other files' in done.stderr
+    assert 'so results may be incomplete' in done.stderr
     done = user.run('cat ~/tables/a', '--read', '../tables/a')
-    assert not done.stdout and 'remove the private line for ~/tables from ~/.config/peerexec/exports' in done.stderr
+    assert not done.stdout and "remove the 'private' line for ~/tables from ~/.config/peerexec/exports" in done.stderr
     done = user.call('--save-export', 'write', '~/tables/a')
-    assert done.returncode == 255 and 'a private line' in done.stderr
+    assert done.returncode == 255 and "a 'private' line" in done.stderr
     assert 'nearly all your files' in user.call('--save-export', 'write', '/').stderr
 
 
@@ -124,7 +125,7 @@ def test_the_list_of_format_1_applies(user):
     user.environment['REFERENCES'] = str(user.home / 'ref')
     done = user.run('cd; cat tables/a "my data #1/a" ref/human/a sets/a.csv .tool/a .cache/tool/a')
     assert done.stdout.split() == list('123456'), done.stderr
-    assert 'keeps private' in user.run('cat ~/tables/salaries').stderr
+    assert 'marks as private' in user.run('cat ~/tables/salaries').stderr
 
 
 def test_saving_keeps_the_list_readable(user):
@@ -132,7 +133,7 @@ def test_saving_keeps_the_list_readable(user):
     for _ in range(2):
         assert user.call('--save-export', 'read', '../a #b/').returncode == 0
     for words, cause in ((['read'], 'name a path'), (['read', '~/typo'], 'No such file'),
-                         (['write', '~/.ssh'], 'never exported'), (['raed', '/opt'], 'read'),
+                         (['write', '~/.ssh'], 'cannot be exported'), (['raed', '/opt'], 'read'),
                          (['read', ''], 'name a path')):
         done = user.call('--save-export', *words)
         assert done.returncode == 255 and cause in done.stderr

@@ -3,6 +3,7 @@
 import contextlib
 import pathlib
 import re
+import signal
 import subprocess
 import tempfile
 
@@ -91,6 +92,14 @@ def test_advice_comes_once_while_the_run_goes_on(site):
     assert said().count('--with') == 1 and re.search(r'\d commands? ran locally', said())
 
 
+def test_advice_comes_once_if_commands_cannot_run_locally(site):
+    site.add_worker('far', 4)
+    (site.work / 'load.sh').write_text('cat ~/data/$1')
+    done = site.run('peer-run', *site.options, '--not-here', '--', 'sh', 'load.sh', ':::', *'abc')
+    assert done.returncode == done.stderr.count('which is not exported') == 3, done
+    assert done.stderr.count('--with') == done.stderr.count('without --not-here') == 1, done
+
+
 def test_a_function_that_aborts_leaves_the_cluster_to_the_others(site):
     site.add_worker('far', 4)
     run, said = site.start(*site.script('''
@@ -111,7 +120,8 @@ if __name__ == '__main__':
         print(*{pool.submit(host).result() for _ in range(200)}, flush=True)
         print(*[future.result() for future in loads])
 '''))
-    harness.wait_for(lambda: re.search(rf'a call of load restarts locally: {SECONDS} on far: .* write ~/data', said()))
+    restart = rf"a call of 'load' restarts locally: {SECONDS} on far: .* write ~/data"
+    harness.wait_for(lambda: re.search(restart, said()))
     print(file=run.stdin, flush=True)
     assert run.stdout.readline() == 'far\n'
     site.open_gate()
@@ -136,7 +146,7 @@ if __name__ == '__main__':
             except ChildProcessError:
                 pass
 '''))
-    assert set(re.findall(r'a call of (\w+)', done.stderr)) == {'by_dask', 'by_joblib'}, done.stderr
+    assert set(re.findall(r"a call of '(\w+)'", done.stderr)) == {'by_dask', 'by_joblib'}, done.stderr
 
 
 def test_a_failure_names_only_options_that_were_typed(site):
@@ -157,7 +167,7 @@ if __name__ == '__main__':
     cluster.chmod(0o600)
     (site.work / 'load.sh').write_text('cat ~/data/a')
     done = site.run('peer-run', '--cluster', cluster, '--', 'sh', ':::', 'load.sh')
-    assert 'the cluster file keeps this host free' in done.stderr and '--not-here' not in done.stderr
+    assert 'the cluster file says not to run commands on this host' in done.stderr and '--not-here' not in done.stderr
 
 
 def test_a_conflict_is_reported_with_its_duration(site):
@@ -183,6 +193,18 @@ def test_an_attempt_that_is_lost_with_its_host_is_reported(site):
     site.open_gate()
     site.peers[host].process.kill()
     assert run.wait() == 0 and re.search(rf'{SECONDS} .*: the host was lost', said())
+
+
+def test_a_host_that_freezes_during_an_attempt_is_not_called_unused(site):
+    """Only a run of at least five seconds names silent hosts, and only those that are unresponsive at its end."""
+    site.add_worker('one', 1)
+    site.add_worker('two', 1)
+    run, said = site.start('peer-run', *site.options, '--not-here', '--line-buffer', '--',
+                           'sleep {}; if [ -e /proc/$GATE ]; then echo $SLURM_HOST; sleep 600; fi', ':::', 3)
+    host = run.stdout.readline().strip()
+    site.open_gate()
+    site.peers[host].process.send_signal(signal.SIGSTOP)
+    assert run.wait() == 0 and f'{host} was not used' not in said()
 
 
 def test_paths_among_arguments_are_exported_to_their_call_only(site):
@@ -250,7 +272,7 @@ def test_only_a_fixed_scratch_file_gets_a_warning(site):
         done = site.run('peer-run', *site.options, '--need', 'name=far', '--', command, ':::', 1, 2, 3)
         assert done.returncode == 0, (command, done.stderr)
         assert re.findall('several commands (.*?)[.] ', done.stderr) == \
-            ['use tmp as a scratch file'] * (command in SCRATCH), command
+            ["use 'tmp' as a scratch file"] * (command in SCRATCH), command
 
 
 def test_attempts_that_conflict_show_their_scratch_file(site):
@@ -263,7 +285,7 @@ def test_attempts_that_conflict_show_their_scratch_file(site):
     assert {run.stdout.readline(), run.stdout.readline()} == {'1\n', '2\n'}
     (site.work / 'first').unlink()
     site.open_gate()
-    assert run.wait() == 0 and said().count('several commands use tmp as a scratch file') == 1, said()
+    assert run.wait() == 0 and said().count("several commands use 'tmp' as a scratch file") == 1, said()
 
 
 @pytest.fixture
@@ -277,7 +299,7 @@ def test_attempts_that_abort_at_a_leftover_file_show_that_they_overwrite_it(site
     site.add_worker('far', 2)
     (site.work / 'solve.sh').write_text(f'echo $1 {redirection} {leftover}')
     done = site.run('peer-run', *site.options, '--need', 'name=far', '--', 'sh', 'solve.sh', ':::', 1, 2, 3)
-    assert 'not exported' in done.stderr and done.stderr.count(f'several commands overwrite {leftover}.') == warns
+    assert 'not exported' in done.stderr and done.stderr.count(f"several commands overwrite '{leftover}'.") == warns
 
 
 @pytest.mark.parametrize('has_cluster', [False, True])
@@ -308,7 +330,7 @@ if __name__ == '__main__':
     with PeerExecutor('--need', 'name=far', *sys.argv[1:]) as pool:
         print(*[pool.submit(solve, x).result() for x in 'abc'])
 '''))
-    assert done.stdout == 'a b c\n' and done.stderr.count('several calls use tmp as a scratch file') == 1
+    assert done.stdout == 'a b c\n' and done.stderr.count("several calls use 'tmp' as a scratch file") == 1
 
 
 @pytest.mark.parametrize('has_fuse', [True, False])
@@ -340,7 +362,7 @@ def test_an_isolated_command_never_runs_in_place(site):
     assert done.returncode == 1 and re.search('--with ~/.data.*without --isolate', done.stderr)
     assert site.run('peer-run', '--isolate', '--with', site.home / '.data', '--', 'sh', ':::', 'load.sh').stdout == 'a'
     done = site.run('peer-run', '--isolate', '--shared', '.', '--', 'true', ':::', 1)
-    assert done.returncode == 255 and 'does not go with --shared' in done.stderr
+    assert done.returncode == 255 and 'cannot be combined with --shared' in done.stderr
 
 
 def test_the_search_for_paths_is_bounded_and_survives_odd_arguments(scratch):

@@ -186,7 +186,7 @@ echo began at $first > result''')
     harness.wait_for(lambda: len(harness.top(build, second.address, '--key', site.key, host=site.user['host'])) == 3)
     site.worker.kill()
     _, errors = finish(run)
-    assert 'command 1 restarts on second, with the live files that it has published from first' in errors
+    assert 'command 1 restarts on second, with the --live files that it had sent back from first' in errors
     assert (site.project / 'result').read_text() == 'began at 3\n'
     assert (site.project / 'log').read_text() == ''.join(f'step {n}\n' for n in range(1, 7))
 
@@ -214,7 +214,7 @@ def test_a_shared_live_file_fails_the_command_instead_of_losing_an_update(site, 
     harness.run('flock', 'lock', 'sh', '-c', 'sh add; sh add', cwd=site.project, check=True)
     release()
     _, errors = run.communicate(timeout=harness.TIMEOUT_S)
-    assert run.returncode == 255 and 'leave shared files out of --live' in errors
+    assert run.returncode == 255 and 'do not use --live for files that several commands write' in errors
     assert count.read_text() == '3\n'
 
 

@@ -213,7 +213,7 @@ def test_an_exported_file_is_read_by_its_absolute_path(site):
     assert (done.returncode, done.stdout) == (0, '.mode csv\na\nold\nmore\n1\nremoved\n'), done.stderr
     for line in f'cat {site.home}/.simrc', f'echo 1 > newer; [ -e {site.work}/newer ]':
         done = site.script(f'{line} || :')
-        assert (done.returncode, done.stdout) == (1, '') and 'take it from its arguments' in done.stderr, done.stderr
+        assert (done.returncode, done.stdout) == (1, '') and 'to the program as an argument' in done.stderr, done.stderr
 
 
 def test_a_path_that_is_attached_to_an_option_is_redirected(site):
@@ -268,7 +268,8 @@ def test_opening_a_directory_does_not_fetch_its_names(site):
 def test_paths_of_the_host_stay_readable_with_a_warning(site):
     done = site.script('cat $DATA/own ~/.toolrc', inputs='abc')
     assert (done.returncode, done.stdout) == (0, 'own\nhosts\n' * 3), done.stderr
-    assert [done.stderr.count(f'uses {site.data}/{name} of bare') for name in ('own', '.toolrc')] == [1, 1]
+    assert [done.stderr.count(f'uses {site.data}/{name} as it is on host bare')
+            for name in ('own', '.toolrc')] == [1, 1]
 
 
 def test_a_call_that_uses_a_path_of_the_host_runs_locally(site):
@@ -354,7 +355,8 @@ def test_a_virtual_environment_is_fetched(site):
 
 def test_a_file_that_is_left_in_a_temporary_directory_is_named(site):
     done = site.script('mkdir $TMPDIR/results; echo 1 > $TMPDIR/results/a; echo 2 > $TMPDIR/b; rm $TMPDIR/b')
-    assert done.returncode == 0 and done.stderr.count('leaves') == 1 and '/results/a on bare' in done.stderr
+    assert done.returncode == 0 and done.stderr.count('is not copied back') == 1
+    assert '/results/a on host bare' in done.stderr
 
 
 def test_paths_are_read_without_process_vm_readv(bare):
@@ -370,7 +372,7 @@ def test_a_host_that_cannot_observe_works_as_released(bare):
     done = bare.script('[ -e scale ] || echo missing')
     assert done.stdout == 'missing\n' and 'commands get only the files that' in done.stderr, done.stderr
     done = bare.python(VENV_CALL, make_venv(bare))
-    assert 'does not start there in copy mode' in done.stderr and 'exit code 127' not in done.stderr, done.stderr
+    assert 'does not start in copy mode on that host' in done.stderr and 'exit code 127' not in done.stderr, done.stderr
 
 
 def test_a_slash_is_no_path_to_send(site):

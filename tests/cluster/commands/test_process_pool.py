@@ -341,9 +341,9 @@ def test_terminate_flushes_idle_workers_and_waits_for_nothing(site):
 
 
 @pytest.mark.parametrize('hang, said, more', [
-    ('threading.Thread(target=time.sleep, args=[600], name="sleeper").start()', 'the thread sleeper', ''),
+    ('threading.Thread(target=time.sleep, args=[600], name="sleeper").start()', "the thread 'sleeper'", ''),
     ('atexit.register(lambda: time.sleep(600))', 'it is in <lambda>() at', 'max_tasks_per_child=1'),
-    ('atexit.register(os.kill, os.getpid(), 19), rows.flush()', 'did not finish its exit', '')],
+    ('atexit.register(os.kill, os.getpid(), 19), rows.flush()', 'did not exit cleanly', '')],
     ids=['thread', 'handler', 'stopped'])
 def test_a_worker_that_hangs_at_its_exit_is_killed(remote, hang, said, more):
     assert said in remote.run(f'''
@@ -503,8 +503,8 @@ def test_a_call_that_localhost_refuses_runs_again_locally(remote):
                         futures = submit_until(function, lambda futures: any(future.done() for future in futures))
                         assert isinstance(next(f for f in futures if f.done()).exception(), ConnectionRefusedError)
                     else:
-                        futures = submit_until(function, lambda _: function.__name__ + ' has failed' in str(said))
+                        futures = submit_until(function, lambda _: f'{function.__name__!r} has failed' in str(said))
                     pathlib.Path('released').touch()
                 assert function in (elsewhere, once) or {future.result() for future in futures} == {200}
-            assert [text.split()[1] for text in said] == ['fetch', 'connect', 'driver', 'once'], said
+            assert [text.split("'")[1] for text in said] == ['fetch', 'connect', 'driver', 'once'], said
         ''') == ''

@@ -66,14 +66,16 @@ class Site:
             cwd='/', modules=(), host=there, env=environment))
         self.options += '--join', self.peers[name].address
 
-    def add_logins(self, *names):
-        """Use hosts without FUSE through -S."""
+    def add_logins(self, *names, has_fuse=None):
+        """Use hosts through -S. Only the one that `has_fuse` names has FUSE, and a second slot."""
         for name in names:
-            there = self.add_host(f'mount -t tmpfs none {self.own}', NO_FUSE, 'mount -t tmpfs none /dev/shm')
+            there = self.add_host(f'mount -t tmpfs none {self.own}', ':' if name == has_fuse else NO_FUSE,
+                                  'mount -t tmpfs none /dev/shm')
             (self.scratch / f'{name}.enter').write_text(
                 f'exec {shlex.join(map(str, there.enter))} unshare -u sh -c '
                 f'\'hostname {name}; SLURM_HOST={name} TMPDIR={self.own} exec "$@"\' sh "$@"\n')
-        self.options = ['--launcher', self.scratch / 'enter', '-S', ','.join(f'1/{name}' for name in names)]
+        self.options = ['--launcher', self.scratch / 'enter', '-S',
+                        ','.join(f'{1 + (name == has_fuse)}/{name}' for name in names)]
 
     def words(self, *words):
         return 'env', '-C', self.home / 'project', *words
@@ -313,8 +315,23 @@ if __name__ == '__main__':
         print(*pool.submit(look, 'missing', b'').result())''')
     lines = ran.stdout.splitlines()
     assert lines[:2] == ['one True 5 True', f'one True {3 << 20} True'] and lines[-1] == 'one False 0 True', ran.stderr
-    assert f'{unshared.name}, which is not on a file system that' in ran.stdout + ran.stderr
+    assert f'{unshared.name}, which is not on a file system shared with' in ran.stdout + ran.stderr
     assert not lines[2].startswith('None')
+
+
+def test_a_call_runs_once_in_place_after_others_have_used_virtual_roots(site):
+    site.add_logins('one', 'two', has_fuse='one')
+    ran = site.python('''import time
+def note():
+    with open('rows', 'a') as rows:
+        print(os.environ['SLURM_HOST'], file=rows)
+if __name__ == '__main__':
+    with PeerExecutor(*sys.argv[1:]) as pool:
+        while pool.runner.n_hosts < 2:
+            time.sleep(0.05)
+        for slots in 2, 1, 2, 1:
+            pool.with_options(need=f'slots={slots}').submit(note).result()''')
+    assert ran.returncode == 0 and (site.work / 'rows').read_text() == 'one\ntwo\n' * 2, ran.stderr
 
 
 def test_every_repetition_in_place_is_reported(site):

@@ -13,7 +13,7 @@ import harness
 
 WHERE = 'readlink /proc/self/ns/net'
 PIPES = {'stdout': subprocess.PIPE, 'stderr': subprocess.PIPE}
-SLOW = re.compile('peer-sh: .*(no other host is in reach|is not used for now.*)\n')  # on a loaded machine
+SLOW = re.compile('peer-sh: .*(no other host is reachable|is not used for now.*)\n')  # on a loaded machine
 
 
 class Site:
@@ -233,7 +233,8 @@ def test_a_make_in_a_remote_script_gets_the_variables_but_no_secrets(site):
                sub_mk='WORD = old\nall:\n\techo $(WORD) $(API_TOKEN)\n')
     with site.busy():
         code, output, errors = site.run('make', '-s', f'SHELL={site.shell}', 'WORD=a b', 'API_TOKEN=x y')
-        assert (code, output) == (0, site.far + 'a b\n') and 'look like secrets: API_TOKEN; --env' in errors
+        assert (code, output) == (0, site.far + 'a b\n')
+        assert 'look like secrets: API_TOKEN; to send one, add --env' in errors
         site.user['env']['API_TOKEN'] = 'x'
         assert site.run(site.shell, '--env', 'API_TOKEN', '-c', 'printenv API_TOKEN') == (0, 'x\n', '')
 
@@ -271,7 +272,7 @@ def test_a_background_process_outlives_its_recipe_and_still_prints(site):
         process = site.start(site.shell, '-c', script, stderr=subprocess.STDOUT)
         assert next_line(process.stdout) == 'one\n'
         harness.signal_all(harness.wait_for(remote_sleepers(site)), signal.SIGKILL)
-        assert 'it failed there' in next_line(process.stdout)
+        assert 'it failed on that host' in next_line(process.stdout)
     assert process.wait(harness.TIMEOUT_S) == 0
     later.write_text('two\n')
     assert end(process)[1] == 'two\n'

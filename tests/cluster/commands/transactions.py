@@ -94,7 +94,7 @@ def aborts(site):
         yield (done.returncode, done.stdout) == (1, '') and word in done.stderr and '--not-here' in done.stderr and \
             not (site.work / 'begun').exists(), f'an abort commits nothing, and names its cure: {name}', done
     done = site.remote('sleep 600 &')
-    yield done.returncode == 0 and 'later writes are lost' in done.stderr, 'a lingering process is reported', done
+    yield done.returncode == 0 and 'from now on is lost' in done.stderr, 'a lingering process is reported', done
     done = site.remote('./run-hidden', '--with', site.home / '.toolrc')
     yield done.stdout == 'setting\nsurvived\n', '--with exports a hidden file', done
     done = site.remote('./run-ssh', '--with', site.home / '.ssh')
@@ -267,7 +267,7 @@ def precautions(site):
                        '-e', 'inject=unlinkat:signal=KILL')
     done = site.remote('ls; cat list b')
     yield killed.returncode == -signal.SIGKILL and done.stdout == 'b\nlist\nold\nnew\n2' and \
-        'completed the changes' in done.stderr, 'the next run completes an interrupted commit', (killed, done)
+        'have now been applied' in done.stderr, 'the next run completes an interrupted commit', (killed, done)
 
 
 def main():

@@ -80,7 +80,7 @@ def memory_of_the_group(_):
             return
         done = harness.run(BUILD / 'tools/peer-run', '--slots', 1, BUILD / 'tests/cluster/work.so', 'use_memory', '110',
                            preexec_fn=enter(group))
-        yield 'this host ran out of memory' in done.stderr, 'a job hears that memory ran out', done.stderr
+        yield 'the host ran out of memory' in done.stderr, 'a job hears that memory ran out', done.stderr
         done = shell('kill -9 $PPID', '--slots', 1, preexec_fn=enter(group))
         yield 'signal 9' in done.stderr and 'memory' not in done.stderr, 'and not if it was killed later', done.stderr
 

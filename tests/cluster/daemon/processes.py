@@ -108,7 +108,7 @@ def changed_in_place(scratch):
                                         lambda done: ' on written: ' in done.stderr)
             heard = 'lingered 4' in done.stdout and ' on written: ' in done.stderr
             yield heard, 'a job hears why a peer does nothing for it', done.stdout + done.stderr
-        yield peer.says('file has changed since its peer was started'), 'and so does the log of that peer'
+        yield peer.says('has changed since this peerd was started'), 'and so does the log of that peer'
         yield peer.end() == 0, 'which leaves as ever'
 
 
@@ -141,7 +141,7 @@ def signals_for_everybody(scratch):
             wait_for(lambda: sum(one['active'] for one in top(peer)['jobs']) == 2)
             executors = children_of(peer.process.pid)
             harness.signal_all([*executors, peer.process.pid], number)
-            peer.says('has read its configuration again' if number == signal.SIGHUP else 'leaves')
+            peer.says('has reloaded its configuration' if number == signal.SIGHUP else 'is shutting down')
             gate.open()
             said, _ = job.communicate(timeout=harness.TIMEOUT_S)
             good = {'code PX_OK', 'marked 3', 'stat.attempts_redone 0'} <= set(said.splitlines())

@@ -229,8 +229,8 @@ class Container:
 def refusals(scratch):
     own = pwd.getpwuid(os.geteuid()).pw_name
     for options, says in ((('--task-user', 'no-such-user'), "there is no user 'no-such-user' on this host"),
-                          (('--task-user', own), f"'{own}' is the user of this peer itself"),
-                          (('--task-user', USER, '--in-process'), 'tasks in this process cannot have limits')):
+                          (('--task-user', own), f"'{own}' is the user that runs this peer"),
+                          (('--task-user', USER, '--in-process'), 'inside the daemon cannot have limits')):
         done = harness.run(BUILD / 'tools/peerd', '--devices', 'none', *options)
         yield done.returncode in (1, 2) and says in done.stderr, f'{" ".join(options)} is refused', done.stderr
     who = {'user': USER} if may_change_users() else {}
@@ -240,7 +240,8 @@ def refusals(scratch):
 
 
 def containers(scratch):
-    for what, says in (('seccomp', 'there is no seccomp'), ('asking', 'this kernel cannot ask whom a signal is for')):
+    for what, says in (('seccomp', 'seccomp is not available'),
+                       ('asking', 'this kernel cannot filter signals by their target')):
         host = Container(what)
         if harness.run('/bin/true', host=host).returncode == 125:
             yield True, f'# SKIP system calls cannot be refused here ({what})'
@@ -269,7 +270,7 @@ def uncounted(scratch):
     folder.mkdir()
     shutil.chown(folder, 'daemon')
     options = ['--cluster', 'none', '--devices', 'none', '--task-user', USER, '--job-memory', '1G']
-    for hidepid, says in ((0, '--job-memory cannot tell what processes of a task share'),
+    for hidepid, says in ((0, '--job-memory cannot measure the memory that a task'),
                           (2, '/proc hides processes of other users (hidepid)')):
         host = Unprivileged(hidepid)
         if harness.run('/bin/true', host=host).returncode != 0:

@@ -82,10 +82,10 @@ def service_manager(scratch):
         manager = Manager(address)
         with Peerd(BUILD, scratch, 'service', '--cluster', 'none', env=manager.environment) as peer:
             yield manager.hears('READY=1') and peer.address, f'READY=1 at {address[:1]!r}, when it can be reached'
-            yield manager.hears('STATUS=') == ['STATUS=0 of 1 slots in use, 0 other peers there'], 'a status line'
+            yield manager.hears('STATUS=') == ['STATUS=0 of 1 slots in use, 0 other peers responding'], 'a status line'
             yield manager.hears('WATCHDOG=1'), 'the watchdog is fed'
             with Peerd(BUILD, scratch, 'other', '--join', peer.address, '--cluster', 'none'):
-                yield manager.hears('1 other peer there'), 'the status line follows'
+                yield manager.hears('1 other peer responding'), 'the status line follows'
             peer.signal(signal.SIGHUP)
             began, at = manager.hears('RELOADING=1')
             yield began == 'RELOADING=1' and re.fullmatch(r'MONOTONIC_USEC=\d+', at), 'RELOADING=1 with the time', at
@@ -166,9 +166,9 @@ def reloaded(scratch):
         changed_copy(BUILD / WORK, module)
         config.write_text(f'module = {module}\nprograms = loaded\nslots = 1\nattribute = gpu=h200\nload-max = 90\n')
         peer.signal(signal.SIGHUP)
-        yield peer.says('has read its configuration again'), 'SIGHUP: the configuration is read again'
-        yield 'needs a restart for changes of: slots' in peer.log.read_text(), 'what cannot change is named', \
-            peer.log.read_text()
+        yield peer.says('has reloaded its configuration'), 'SIGHUP: the configuration is read again'
+        yield 'restart peerd to apply the changes to these options: slots' in peer.log.read_text(), \
+            'what cannot change is named', peer.log.read_text()
         now = status_of(peer.address)
         yield now['facts']['gpu'] == 'h200' and now['slots'] == 2, 'the rest changes', now['facts']
         yield former < modules_of(peer.address), 'the new build of a module is there, beside that of the job'
@@ -212,7 +212,7 @@ def restarts(scratch):
             with Peerd(BUILD, scratch, 'crashes', '--cluster', 'none', '--join', peer.address):
                 wait_for(lambda: any(other['name'] == 'crashes' and not other['unresponsive']
                                      for other in status_of(peer.address)['peers']))
-        yield peer.says('has started again 3 times'), 'a member that restarts again and again is told', \
+        yield peer.says('has restarted 3 times'), 'a member that restarts again and again is told', \
             peer.log.read_text()
 
 

@@ -73,7 +73,7 @@ def refused_memory(scratch):
     if harness.run('/bin/true', host=host).returncode == 125:
         return
     with Peerd(BUILD, scratch, 'memory', '--devices', 'all', host=host, env=harness.with_devices()) as peer:
-        wait_for(lambda: 'everything runs in C: this system gives no shared memory' in peer.log.read_text())
+        wait_for(lambda: 'all tasks run on the CPU: cannot create shared memory' in peer.log.read_text())
         yield True, 'no memory to share with devices: it is said at the start'
         yield answers(tree(peer.address), 'and jobs run, by memory of another kind')
         yield runs_of(peer.address) > 0, 'also at this peer'
@@ -155,7 +155,8 @@ def log_that_is_read_late(scratch):
         process.send_signal(signal.SIGTERM)
         text = read_all(reader)
         yield process.wait(timeout=harness.TIMEOUT_S) == 0, 'a log that is read late: the peer leaves'
-    places = [text.find(line) for line in (f'late at {address}\n', 'started for module uts\n', 'leaves; a second')]
+    places = [text.find(line) for line in (f'late at {address}\n', 'started for module uts\n',
+                                           'is shutting down; a second')]
     yield 0 < places[0] < places[1] < places[2], 'and every line that waited is there', text[PIPE_SIZE:]
 
 
@@ -212,12 +213,12 @@ def log_file(scratch):
         directory.rename(scratch / 'away')
         peer.signal(signal.SIGHUP)
         moved = scratch / 'away/peerd.log'
-        wait_for(lambda: 'cannot be opened anew: No such file or directory: goes on in the old file' in
+        wait_for(lambda: 'No such file or directory; logging continues in the old file' in
                  moved.read_text())
         yield True, 'a file that cannot be opened anew is told in the old one'
         yield peer.end() == 0, 'it leaves when it is told to'
-        yield 'leaves; a second signal' in moved.read_text(), 'and says so there', moved.read_text()
-        yield 'leaves' not in (scratch / 'away/peerd.log.1').read_text(), 'not in the one that was moved away'
+        yield 'is shutting down; a second signal' in moved.read_text(), 'and says so there', moved.read_text()
+        yield 'shutting down' not in (scratch / 'away/peerd.log.1').read_text(), 'not in the one that was moved away'
         yield peer.log.read_text() == '', 'and nothing on standard error', peer.log.read_text()
     config = scratch / 'log.cfg'
     config.write_text(f'log-file = {scratch}/none/peerd.log\n')

@@ -22,11 +22,11 @@ def cases(hub):
     tool, program = [RUN, '--join', hub], [PROGRAM, '--px-join', hub]
     other = [*program, '--px-name', 'other', '--px-need', NEED]
     yield ('peer-run with commands', [*tool, '-j', 2, '--', 'true'], 2,
-           [*tool, '--not-here', '--need', NEED, '--', 'true', ':::', 1], 'no host in reach')
+           [*tool, '--not-here', '--need', NEED, '--', 'true', ':::', 1], 'no reachable host')
     yield ('peer-run with a module', [*tool, '--slots', 2, WORK, 'wait', ''], 1,
-           [*tool, '--name', 'other', '--need', NEED, WORK, 'lingers', '4 1'], 'fits no host')
-    yield 'a program', [*program, 'stay'], 1, other, 'fits no host'
-    yield 'a program with --px-processes', [*program, '--px-processes', 'stay'], 2, other, 'fits no host'
+           [*tool, '--name', 'other', '--need', NEED, WORK, 'lingers', '4 1'], 'matches no host')
+    yield 'a program', [*program, 'stay'], 1, other, 'matches no host'
+    yield 'a program with --px-processes', [*program, '--px-processes', 'stay'], 2, other, 'matches no host'
 
 
 def guests(scratch):

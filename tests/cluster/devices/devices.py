@@ -183,7 +183,7 @@ def bad_kernels(host):
     with host.peer('w', '--devices', 'all') as peer:
         the_device(peer)
         for task, words in (('broken', ['undeclared', 'tests/cluster/broken.cl:', '[tests/cluster/broken.cl:10']),
-                            ('outside', ['device helper died of']),
+                            ('outside', ['OpenCL helper process died of']),
                             ('liar', ['computed what C does not'])):
             good, detail, _ = until(lambda _, task=task: is_barred(peer, task), host, task, LARGE, LARGE,
                                     '--join', peer.address)
@@ -219,7 +219,7 @@ def program_prints_error(host):
         harness.until_placed(run, lambda done: done.stdout == 2 * f'0 of {LARGE} wrong\n',
                              lambda _: is_barred(peer, 'broken'))
         done = run()
-        yield done.stdout == 2 * f'0 of {LARGE} wrong\n' and done.stderr.count('done, after') == 1 and \
+        yield done.stdout == 2 * f'0 of {LARGE} wrong\n' and done.stderr.count('recover from') == 1 and \
             'undeclared' in done.stderr, "a program prints the compiler's message, once for its two jobs", done
 
 
@@ -228,7 +228,7 @@ def endless_kernel(host):
         the_device(peer)
         good, detail = right(ended(host.start('endless', LARGE, '--join', peer.address, '--need', 'name=w')), LARGE)
         yield good, 'endless: as in C', detail
-        wait_for(lambda: 'a chunk took longer than' in peer.log.read_text())
+        wait_for(lambda: 'on a chunk took longer than' in peer.log.read_text())
         yield True, 'endless: the device is taken from a kernel that does not end'
 
 
@@ -249,12 +249,12 @@ def no_opencl(scratch):
     loader.mkdir()
     (loader / 'libOpenCL.so.1').write_text('none')
     for name, more, words in (('no-vendor', {'OCL_ICD_VENDORS': '/nonexistent'}, 'no OpenCL|built without OpenCL'),
-                              ('no-loader', {'libraries': [loader]}, 'no OpenCL loader|built without OpenCL')):
+                              ('no-loader', {'libraries': [loader]}, 'load the OpenCL lib|built without OpenCL')):
         host = Host(scratch, name, **more)
         with host.peer('w', '--devices', 'all') as peer:
             yield the_device(peer) is None, f'{name}: there is no device'
-            wait_for(lambda peer=peer: 'no devices' in peer.log.read_text())
-            lines = [line for line in peer.log.read_text().splitlines() if 'no devices' in line]
+            wait_for(lambda peer=peer: 'no OpenCL devices are usable' in peer.log.read_text())
+            lines = [line for line in peer.log.read_text().splitlines() if 'no OpenCL devices are usable' in line]
             yield len(lines) == 1 and re.search(words, lines[0]), f'{name}: one line says why', peer.log.read_text()
             good, detail = right(ended(host.start('mixed', SMALL, '--join', peer.address)), SMALL)
             yield good, f'{name}: everything works in C', detail
@@ -265,7 +265,7 @@ def no_opencl(scratch):
 
 def wrong_lists(host):
     done = harness.run(host.tools / 'peerd', '--devices', '0,nonesuch', env=host.environment)
-    yield done.returncode == 1 and "no device 'nonesuch': this host has 0 (" in done.stderr, \
+    yield done.returncode == 1 and "no device 'nonesuch' was found: this host has 0 (" in done.stderr, \
         'a device that there is not is an error that says which there are', done.stderr
 
 

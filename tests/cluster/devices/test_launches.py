@@ -134,7 +134,7 @@ def test_without_a_device_only_a_version_in_c_runs(pocl):
     with pocl.daemon('w', devices='none') as peer:
         done = pocl.run('run', 'red-c', 'red', peers=[peer])
         away = pocl.run('--px-not-here', 'run', 'red-c', peers=[peer])
-    assert done.returncode == NO_DEVICE and 'kernel red has no version in C' in done.stderr, done.stderr
+    assert done.returncode == NO_DEVICE and "kernel 'red' has no C implementation" in done.stderr, done.stderr
     assert 'is available: enable' in done.stderr, done.stderr
     assert done.stdout == away.stdout == pocl.plain('red-c'), away.stderr
 
@@ -145,7 +145,7 @@ def test_a_device_that_differs_from_c_is_banned(pocl):
         def is_found():
             done = pocl.run('--px-not-here', 'run', 'wrong-c', peers=[peer])
             assert done.stdout == right, done.stderr
-            return 'otherwise than C' in done.stderr or 'computed what C does not' in done.stderr
+            return 'C implementation disagree' in done.stderr or 'computed what C does not' in done.stderr
         harness.wait_for(is_found, LIMIT_S)  # slots do not wait for the compiler
 
 
@@ -170,9 +170,9 @@ MISTAKES = {
     'no-group': 'the work-group size is 0 in dimension 1',
     'overlap': 'arguments 1 and 2 are both written, and share memory',
     'indivisible': 'the work-group size 16 does not divide the global size 7500 in dimension 0',
-    'required': 'it has reqd_work_group_size (16, 16, 1), but is launched with work groups of 8 x 8 x 1',
-    'few': 'the number of its parameters is 2, but the launch has 1',
-    'many': 'the number of its parameters is 2, but the launch has 3',
+    'required': 'the kernel has reqd_work_group_size (16, 16, 1), but is launched with work groups of 8 x 8 x 1',
+    'few': 'number of parameters is 2, but the launch passes 1',
+    'many': 'number of parameters is 2, but the launch passes 3',
     'kind': "argument 1 is a scalar, but the kernel's parameter is a buffer",
     'size': "argument 2 has 8 bytes, but the kernel's parameter has another size: use a variable of its type (uint)",
     'negative': 'argument 1 has a count, stride or halo that is negative or too large',
@@ -198,12 +198,12 @@ def test_a_kernel_that_casts_const_away_harms_no_other_job(pocl):
         verified = pocl.run('--px-verify', '100%', 'run', 'table-cast', 'table-cast-write', peers=[peer])
     assert after.stdout == verified.stdout == pocl.plain('table-cast'), (after.stderr, verified.stderr)
     assert verified.returncode and MISTAKES['table-write'] in verified.stderr, verified.stderr
-    assert 'the devices check the declared arguments' in verified.stderr, verified.stderr
+    assert 'are checked on their devices instead' in verified.stderr, verified.stderr
 
 
 def test_a_kernel_that_crashes_fails_its_launch(pocl):
     done = pocl.run('--px-devices', 'all', 'run', 'crash')
-    assert done.returncode == NO_DEVICE and 'the device helper died' in done.stderr, done.stderr
+    assert done.returncode == NO_DEVICE and 'the OpenCL helper process died' in done.stderr, done.stderr
 
 
 def test_a_device_that_is_too_small_leaves_the_launch_to_another(pocl):

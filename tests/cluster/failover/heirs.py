@@ -98,9 +98,9 @@ def program_brought(build):
 def unknown_job(build):
     with Cluster(build, 2) as cluster:
         heard = cluster.attach(cluster.peers[0], '0' * 39)
-        lost = 'no peer in reach knows this job' in heard.stderr
+        lost = 'no reachable peer knows this job' in heard.stderr
         yield heard.returncode == 1 and lost, 'an unknown job is lost', heard
-        for wrong, why in (('', 'no id is given'), ('x', 'it has 1 digits'), (39 * 'u', 'is no digit')):
+        for wrong, why in (('', 'no id is given'), ('x', 'it has 1 character,'), (39 * 'u', 'is invalid; an id')):
             heard = cluster.attach(cluster.peers[0], wrong)
             yield heard.returncode == 2 and why in heard.stderr, f"the id '{wrong}' is refused", heard
 

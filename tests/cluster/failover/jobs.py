@@ -75,7 +75,7 @@ def listed(build):
         found = jobs(cluster.build, cluster.peers[1], '--all')
         yield [job['state'] for job in found] == ['done'], 'but with --all, as done', found
         late = cluster.run(cluster.peers[1], '--cancel', job_id)
-        yield (late.returncode, late.stdout) == (1, '') and 'was done before' in late.stderr, \
+        yield (late.returncode, late.stdout) == (1, '') and 'has already finished' in late.stderr, \
             'and cannot be cancelled any more', late
 
 
@@ -148,14 +148,14 @@ def without_copies(build):
         yield (found[0]['submitter'], found[0]['name'], found[0]['heirs']) == (SUBMITTER, 'work.wait', 0), \
             'a job without copies is listed', found
         heard = cluster.attach(cluster.peers[1], found[0]['id'])
-        yield heard.returncode == 1 and 'only its submitter hears its outcome' in heard.stderr, \
+        yield heard.returncode == 1 and 'only its submitter can receive its result' in heard.stderr, \
             'to wait for it is refused', heard
         ended = cluster.run(cluster.peers[1], '--cancel', found[0]['id'])
         yield ended.returncode == 0, 'its user cancels it by the listed id', ended
         if ended.returncode:
             job.kill()
         said = job.communicate(timeout=TIMEOUT_S)[1]
-        yield job.returncode == 1 and 'cancelled by its id' in said, 'and its submitter hears that', said
+        yield job.returncode == 1 and 'cancelled on request' in said, 'and its submitter hears that', said
 
 
 def cancelled_as_a_whole(build):
@@ -165,7 +165,7 @@ def cancelled_as_a_whole(build):
         cancel = [build / 'tools/peer-run', '--join', cluster.peers[1].address, '--cancel', job_id[:PUBLIC]]
         if os.geteuid() == 0 and run('cat', cancel[0], user=USER, text=False).returncode == 0:
             refused = run(*cancel, user=USER, group=65534, extra_groups=[], cwd='/')
-            yield refused.returncode == 4 and 'the secret is missing' in refused.stderr, \
+            yield refused.returncode == 4 and "lacks the job's secret" in refused.stderr, \
                 'another user of the host cannot cancel a job by the listed id', refused
         else:
             yield True, 'another user cancels a job # SKIP needs root, and a build that other users can read'
@@ -212,7 +212,7 @@ def from_another_host(build):
             yield [job['id'] for job in found] == [job_id[:PUBLIC]], 'another host lists it', found
             cancel = [build / 'tools/peer-run', '--quiet', '--join', runner.address, '--cancel']
             refused = run(*cancel, job_id[:PUBLIC], host=other)
-            yield refused.returncode == 4 and 'the secret is missing' in refused.stderr, \
+            yield refused.returncode == 4 and "lacks the job's secret" in refused.stderr, \
                 'another host cannot cancel it by the listed id', refused
             found = jobs(build, first, host=here)
             yield [job['state'] for job in found] == ['running'], 'and it runs on', found

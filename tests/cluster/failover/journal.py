@@ -167,7 +167,7 @@ def refused_folders(build):
         wait_for(lambda: 'entries synced' in first.log.read_text())
         first.kill()
         other = cluster.start('p2', '--key', cluster.new_key(), journal=cluster.directory / 'shared')
-        tried += [(other, 'of another cluster')]
+        tried += [(other, 'belongs to another cluster')]
         os.chmod(cluster.directory / 'shared', 0o755)
         tried += [(cluster.start('p3', journal=cluster.directory / 'shared'), 'other users can read it')]
         for peer, why in tried:

@@ -33,8 +33,10 @@ KNOWN_S = 30         # until all know a peer that has started
 LAST_S = 15          # for the last restart of all
 ROUNDS_MIN = 4       # however slow the host is
 WARM_UP = 0.25       # of the rounds: buffers, lists and heaps reach their sizes
-# Large blocks go back to the system at once, so that what a peer has is what it uses.
-MALLOC = {'MALLOC_MMAP_THRESHOLD_': '65536', 'MALLOC_TRIM_THRESHOLD_': '65536', 'MALLOC_ARENA_MAX': '1'}
+# Large blocks go back to the system at once, so that what a peer has is what it uses. Huge pages (tools/check.sh) and
+# the filling of new blocks (meson) would make memory resident that a peer never touches.
+MALLOC = {'MALLOC_MMAP_THRESHOLD_': '65536', 'MALLOC_TRIM_THRESHOLD_': '65536', 'MALLOC_ARENA_MAX': '1',
+          'GLIBC_TUNABLES': 'glibc.malloc.hugetlb=0', 'MALLOC_PERTURB_': '0'}
 # By what a peer that stays may have grown at the end of the fitted line. It remembers the last 4,096 peers that it has
 # met, and each job brings one or two.
 MORE_KIB, MORE_DESCRIPTORS = 4096, 24
@@ -93,7 +95,7 @@ class Member:
         self.n_logs += 1
         self.log_file.rename(f'{self.log_file}.{self.n_logs}')
         self.peer.signal(signal.SIGHUP)
-        wait_for(lambda: self.log_file.exists() and 'has read its configuration again' in self.log_file.read_text())
+        wait_for(lambda: self.log_file.exists() and 'has reloaded its configuration' in self.log_file.read_text())
 
 
 class Site:

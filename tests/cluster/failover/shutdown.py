@@ -56,7 +56,7 @@ def shut_down(peer, order, hold):
         if group == 'programs':
             wait_for(lambda: status_of(programs[0], 'State') in ('0', 'Z'))
         elif group == 'peerd':
-            peer.says('leaves')
+            peer.says('is shutting down')
         else:
             wait_for(lambda: not any(map(is_pending, reapers)))
 
@@ -93,7 +93,7 @@ def case(scratch, kind, order):
         finally:
             job.kill()
     if 'once' in kind:
-        good = job.returncode == 1 and 'is not started again' in said and not printed
+        good = job.returncode == 1 and 'is not retried' in said and not printed
     else:
         good = (job.returncode, printed) == (0, output)
     return good, f'{kind} is lost with its host: SIGTERM for {order}', f'{job.returncode}: {printed}{said}'

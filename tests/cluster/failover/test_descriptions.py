@@ -186,7 +186,7 @@ def test_a_journal_that_cannot_be_written_is_reported(site):
     peer = site.start('a')
     assert WARNING not in site.submit('--at', '+1h', '--', 'true', ':::', 1).stderr
     resource.prlimit(peer.process.pid, resource.RLIMIT_FSIZE, (1, 1))
-    assert 'cannot write to the journal' in site.submit('--at', '+1h', '--', 'true', ':::', 1).stderr
+    assert 'cannot write to its journal' in site.submit('--at', '+1h', '--', 'true', ':::', 1).stderr
 
 
 @pytest.mark.parametrize('name', ['', 'x' * 56, 'a\033b'], ids=['empty', 'long', 'control'])

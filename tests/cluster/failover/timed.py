@@ -81,9 +81,10 @@ def alone(build):
     began_s = time.monotonic()
     heard = run(build / 'tools/peer-run', '--at', '+2s', build / 'tests/cluster/work.so', 'lingers', '1 1')
     yield heard.stdout == 'lingered 1' and time.monotonic() - began_s >= 2, 'a job waits for its start time', heard
-    yield 'begins at' in heard.stderr and '(in 2 s)' in heard.stderr, 'and its submitter says when that is', heard
+    yield 'the job starts at' in heard.stderr and '(in 2 s)' in heard.stderr, \
+        'and its submitter says when that is', heard
     heard = run(build / 'tools/peer-run', '--at', '2020-01-01T10:00Z', build / 'tests/cluster/work.so', 'wait')
-    yield heard.returncode == 2 and 'which has passed' in heard.stderr, 'a time that has passed is refused', heard
+    yield heard.returncode == 2 and 'which is in the past' in heard.stderr, 'a time that has passed is refused', heard
 
 
 def handed_on(build):

@@ -1,4 +1,4 @@
-"""Logins of peer-up: host lists, retries, prompts, the upload, and network pauses."""
+"""Logins of peer-up: host lists, retries, prompts, the upload, network pauses, and the commands that it runs."""
 
 import contextlib
 import fcntl
@@ -56,6 +56,42 @@ def hosts(build, scratch, home, lan):
             for name, host in made.items()) + 'esac')
         return made.values()
     return define
+
+
+# ---- commands of peer-up ----
+
+def test_each_build_uses_the_hosts_of_its_own_cluster(hosts):
+    """The dispatcher of the first build is still running when the second build starts."""
+    host, = hosts(a=':')
+    for _ in range(2):
+        recipe = shlex.join(['peer-sh', '--jobs', '1', '-c', Barrier(2).command])
+        done = harness.run('peer-up', *VIA, '--ssh', '1/a', '--', 'sh', '-c', f'{recipe} & {recipe}; wait')
+        assert ran_on(done, 2, namespaces(host, None)) and 'no other host' not in done.stderr, done
+
+
+def test_a_command_that_ends_before_any_host_starts_is_no_proof(hosts):
+    hosts(slow='exec sleep 1000')
+    done = harness.run('peer-up', *VIA, '--ssh', 'slow', '--', 'true')
+    assert done.returncode == 0 and 'the command ended before any host had started' in done.stderr, done
+    done = harness.run('peer-up', *VIA, '--ssh', 'slow', 'other-host', '--', 'true')
+    assert done.returncode == 127 and 'separate the hosts with commas' in done.stderr, done
+
+
+def test_peer_top_waits_for_the_first_host(hosts):
+    hosts(a=':', down='exit 255')
+    done = harness.run('peer-up', *VIA, '--ssh', 'a', '--', 'peer-top', '--once', '--expect', 1)
+    assert done.returncode == 0, done
+    done = harness.run('peer-up', *VIA, '--ssh', 'down', '--', 'peer-top', '--once')
+    assert done.returncode and 'no running host' in done.stderr, done
+
+
+@pytest.mark.parametrize('change, code', [('ln {} link', 0), ('touch -d yesterday {}', 1)])
+def test_packing_fails_only_if_a_file_is_modified(build, scratch, home, change, code):
+    """The mock of gzip makes its change while tar is blocked in the middle of the first file."""
+    program = shutil.copy(build / 'tools/peer-up', scratch)
+    meeting.script(scratch / 'bin/gzip', f'head -c 20000; cd {scratch}; {change.format(program)}; cat')
+    done = harness.run('sh', build / 'tools/px_pack', os.uname().machine, '0', program, home)
+    assert done.returncode == code and len([*home.glob('*.tar.gz')]) == 1 - code, done
 
 
 # ---- host lists ----
@@ -137,6 +173,7 @@ def test_a_dropped_login_is_retried(scratch, home, line):
 def test_a_failure_at_a_jump_host_is_final(scratch, home, cause):
     done, n_logins = count_logins(scratch, cause, DROPPED)
     assert (done.returncode, n_logins) == (255, 1) and f'far is not used: {cause}\n' in done.stderr
+    assert ("'ssh far true'" in done.stderr) == ('No route' not in cause)
 
 
 # ---- the real ssh ----

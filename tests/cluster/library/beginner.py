@@ -3,14 +3,17 @@ its mistakes are named. Each host has the same two processors, or one.
 
     beginner.py BUILD_DIRECTORY      writes TAP"""
 
+import fcntl
 import os
 import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
+import termios
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
@@ -19,7 +22,7 @@ from harness import Lan, Peerd, Tap, wait_for  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 MANUAL = pathlib.Path(__file__).parents[3] / 'docs'
 PROGRAM = BUILD / 'tests/cluster/beginner'
-POINTER = 'the input has a pointer, which means nothing on another host'
+POINTER = 'the input contains a pointer, which is not valid on another host'
 PROCESSORS = sorted(os.sched_getaffinity(0))[:2]
 
 
@@ -74,6 +77,35 @@ def is_reserved(hosts, peer):
     return re.search('"reservations": [1-9]', done.stdout)
 
 
+def is_idle(pid):
+    """Return whether all threads sleep. Two equal readings show that none has run in between."""
+    def read():
+        text = ''.join(path.read_text() for path in pathlib.Path(f'/proc/{pid}/task').glob('*/status'))
+        return re.findall(r'State:\s*(\w)', text), re.findall(r'ctxt_switches:\s*(\d+)', text)
+    first = read()
+    return set(first[0]) == {'S'} and first == read()
+
+
+def hears(hosts):
+    """The program is alone in this network, so it has the first seat. Unread datagrams count against their sender."""
+    command = hosts.command('host', 1, 60000, '--px-cluster', 'none')
+    with harness.start(*command) as program, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
+        def is_unread():
+            return any(fcntl.ioctl(sender, termios.TIOCOUTQ, bytes(4)))
+
+        try:
+            wait_for(lambda: os.listdir(command[4]))
+            n_missed = 0
+            for _ in range(50):
+                sender.sendto(b'?', '\0peerexec/seat/0')
+                while is_unread() and not is_idle(program.pid):
+                    os.sched_yield()
+                n_missed += is_unread()
+            yield not n_missed, 'a program reads all datagrams of its neighbours before it sleeps', n_missed
+        finally:
+            program.kill()
+
+
 def mistakes(hosts):
     done = hosts.run('pointer', 12, 100, '--px-slots', 1, together=2)
     yield POINTER in done.stderr, 'a pointer in an input is named', done
@@ -83,7 +115,7 @@ def mistakes(hosts):
     small = harness.Masked(hosts.a['host'], script=f'mount --bind {hosts.scratch}/memory /proc/meminfo')
     for options in (('--px-slots', 1, '--px-cluster', 'none'), ('--px-cluster', 'none')):
         done = harness.run(*hosts.command('endless', 0, 0, *options), **{**hosts.a, 'host': small})
-        yield done.returncode == 1 and 'have used 16 MiB, 1/16 of the memory' in done.stderr, \
+        yield done.returncode == 1 and 'memory limit of 16 MiB (1/16 of the total memory)' in done.stderr, \
             'a task that spawns itself for ever fails', done
 
 
@@ -94,7 +126,7 @@ def printing(hosts):
         'standard output of tasks arrives as it was written, once, although one has crashed', done
     yield sorted(re.findall(r'^error (\d+)$', done.stderr, re.M), key=int) == [*map(str, range(12))], \
         'so does standard error', done
-    yield done.returncode == 0 and re.search('done, after these failures:\n.*signal 11', done.stderr), \
+    yield done.returncode == 0 and re.search('recover from these failures:\n.*signal 11', done.stderr), \
         'a crash that was survived is listed', done
     for options in (('--px-slots', 1), ('--px-slots', 1, '--px-processes')):
         done = hosts.run('late', 24, 50, *options)
@@ -136,8 +168,8 @@ def main():
             told = harness.run(BUILD / 'tools/peer-top', '--once', '--json', **hosts.a).stdout
             n = int(re.search(r'"slots": (\d+)', told)[1])
             with hosts.peerd('b'):
-                tap.run(counted_once(hosts, n), yields(hosts, first, n), mistakes(hosts), printing(hosts),
-                        needs(hosts, n))
+                tap.run(counted_once(hosts, n), yields(hosts, first, n), hears(hosts), mistakes(hosts),
+                        printing(hosts), needs(hosts, n))
     return tap.end()
 
 

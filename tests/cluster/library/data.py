@@ -101,7 +101,8 @@ def calm(hosts):
             yield is_right(said), what, cluster.detail(said)
         yield {*sum(cluster.marks('make').values(), [])} == {'here'}, 'keeps its subtasks here', cluster.detail(said)
         said = cluster.end(cluster.begin('stale'))
-        yield 'its branch is closed' in said and not is_right(said), 'data of a closed branch is refused', said
+        yield 'the branch that created it is closed' in said and not is_right(said), \
+            'data of a closed branch is refused', said
         said = cluster.end(cluster.begin('cancel'))
         yield 'cancelled' in said and cluster.is_idle(), 'a cancelled branch leaves nothing', said
         said = cluster.end(cluster.made('plain', '--verify', '100%'))
@@ -226,7 +227,7 @@ def released(hosts, builds):
     with Cluster(hosts, builds=[BUILD, *builds[:2]]) as cluster:
         said = cluster.end(cluster.made('plain', by=['w0', 'w2']))
         yield is_right(said), 'a peer of 0.2.0 makes data, which travels to its owner', cluster.detail(said)
-        yield 'has a release that takes no programs' in said, 'one of 0.1.0 is named as no help', said
+        yield 'runs a release that is too old to accept programs' in said, 'one of 0.1.0 is named as no help', said
         yield {*sum(cluster.marks('use').values(), [])} <= {'here', 'w0'}, 'neither gets a subtask with data', \
             cluster.detail(said)
     with Cluster(hosts, builds=[BUILD, *builds[2:4]]) as cluster:

@@ -51,11 +51,12 @@ def set_later(program, scratch):
     done = harness.run(program, *HELPED, '--px-compute-again', 'unread=1', 'steps=5')
     yield 'do not see what this program has written to steps: ' in done.stderr, 'an array that is set after a job', done
     done = harness.run(program, *ALONE, 'factor=10', 'factor=20', 'factor=30')
-    yield done.stderr.count('shared tasks are found again, whatever this program has written to factor: ') == 1, \
+    yield done.stderr.count('memoized results are reused regardless of what this program has written to '
+                            'factor: ') == 1, \
         'results that are found again without regard to a variable', done
     for n in 1, 2:
         done = harness.run(program, *ALONE, '--px-keep-results', scratch / 'kept', f'factor={n}')
-    yield 'shared tasks are found again' in done.stderr, 'the same with results of an earlier run', done
+    yield 'memoized results are reused' in done.stderr, 'the same with results of an earlier run', done
     done = harness.run(program, *ALONE, '--px-keep-results', scratch / 'kept', 'carried=5', 'unread=7')
     yield done.stdout.splitlines()[:2] == values(5, 5) and not done.stderr, 'and not with PX_GLOBAL ()', done
 

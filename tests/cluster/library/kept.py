@@ -39,7 +39,8 @@ def runs(build, scratch):
     yield evaluations(build) == 16, 'without the option nothing is found'
     with tempfile.NamedTemporaryFile() as file:
         n, says = recurrence(build, '--px-keep-results', file.name)
-    yield n == 16 and 'results cannot be kept' in says, 'a file in place of the directory: a line, and the result', says
+    yield n == 16 and 'cannot store memoized results' in says, \
+        'a file in place of the directory: a line, and the result', says
 
 
 def peer_run(build, scratch):
@@ -62,7 +63,7 @@ def peer_run(build, scratch):
         memory = answers.pop('memory', 0)
         yield len(found) == 1 and found[0]['task'] == 'fold.fold' and list(answers) == [expected] and \
             found[0]['asked'] == memory + answers[expected], f'peer-run says that results were: {expected}', found
-        hint = "the program's file has changed" in done.stderr
+        hint = "the program or a file that is shipped with it has changed" in done.stderr
         yield hint == (expected == 'new program'), 'it says so for people if they can change it', done.stderr
 
 
@@ -169,7 +170,7 @@ def stalled(build, scratch):
     with harness.start(*words, env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as program:
         says, value = program.stderr.readline(), program.stdout.readline()
         gate.touch()
-    yield 'does not answer' in says and value == 'value 265, evaluations 16\n', \
+    yield 'does not respond' in says and value == 'value 265, evaluations 16\n', \
         'while a disk stalls, results are computed', (says, value)
 
 

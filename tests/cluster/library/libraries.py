@@ -110,7 +110,7 @@ def unused_hosts_are_named(site, far, program, module):
     with site.peer('own', '--programs', 'loaded', '--module', module) as own:
         yield uses(1, site.run(module, own), 'a peer with the same module and library is used')
         own.process.send_signal(signal.SIGHUP)
-        wait_for(lambda: 'configuration again' in own.log.read_text())
+        wait_for(lambda: 'has reloaded' in own.log.read_text())
         yield uses(1, site.run(module, own), 'also after it has reloaded its configuration')
         yield says("the job needs the submitter's libhelps.so",
                    lambda: site.run(program, own, n_peers=1, LD_LIBRARY_PATH=new), 'a peer that takes no programs')

@@ -78,7 +78,7 @@ def other_files(scratch):
     binary.write_bytes(UTS.read_bytes()[:4096])
     unmarked.write_bytes('# ours\nslots = 2\n'.encode('utf-16-le'))
     for option, code in (('--config', 2), ('--hosts', 2), ('--key', 1)):
-        for path, words in ((scratch, 'a directory, not a file'), (binary, 'line 1: has a zero byte'),
+        for path, words in ((scratch, 'a directory, not a file'), (binary, 'line 1: contains a NUL byte'),
                             (unmarked, 'save it as UTF-8')):
             yield says(run('peerd', option, path), code, f'{path}: ', words), f'peerd {option}: {words}'
     yield says(run('peerd', '--key', empty), 1, f'{empty}: is empty'), 'an empty key is refused'
@@ -86,7 +86,7 @@ def other_files(scratch):
         with Peerd(BUILD, scratch, 'peer', option, empty) as peer:
             yield (peer.says(f'{empty}: is empty'), ''), f'an empty file is told: {option}'
     profile = scratch / 'own.zpl'
-    for source, words in ((binary, 'has a zero byte'), (empty, 'is empty')):
+    for source, words in ((binary, 'contains a NUL byte'), (empty, 'is empty')):
         shutil.copy(source, profile)
         yield says(run('peer-run', '--profile', profile, UTS, 'tree'), 2, f'{profile}: ', words), \
             f'peer-run --profile: {words}'
@@ -102,8 +102,8 @@ def other_modules(scratch):
     part.write_bytes(UTS.read_bytes()[:20000])
     text.write_text('PX_MODULE ("text", "1.0")\n')
     empty.touch()
-    for path, words in ((part, 'the end is missing'), (text, 'build one with cc -shared'), (empty, 'it is empty'),
-                        (scratch, 'it is a directory'), (PROGRAM, 'is not linked with')):
+    for path, words in ((part, 'is a truncated shared object'), (text, 'build one with cc -shared'),
+                        (empty, 'it is empty'), (scratch, 'it is a directory'), (PROGRAM, 'is not linked with')):
         yield says(run('peerd', '--module', path), 1, str(path), words), f'peerd --module: {words}'
         yield says(run('peer-run', path, 'tree'), 2, str(path), words), f'peer-run: {words}'
 
@@ -135,22 +135,23 @@ def slips(scratch):
             ('mnius', 2, ("no task 'mnius' in module 'slips'", 'there are: ', 'minus')),
             ('forgotten', 2, ('register it with PX_TASK (forgotten)',)),
             ('silps.minus', 2, ("no module 'silps'", 'there is: slips')),
-            ('minus', 1, ('the task returned -1, which is no px_err', 'px_task_fail (...)')),
+            ('minus', 1, ('the task returned -1, which is not a px_err', 'px_task_fail (...)')),
             ('calls', 1, ('cannot begin', 'forgotten', 'register it with PX_TASK (forgotten)'))):
         yield says(run('peer-run', SLIPS, task), code, *words), f'peer-run: {words[0]}'
         yield says(run('peer-tune', '--local', 1, '--profile', scratch / 'slips.zpl', SLIPS, task), code, *words), \
             f'peer-tune: {words[0]}'
-    for task, words in (('leaves', 'slips.leaves has ended its thread'),
-                        ('opens', 'slips.opens has subtasks in a thread that it has started'),
-                        ('spawns', 'slips.spawns has subtasks in a thread that it has started'),
-                        ('closes', 'closed files that are not its own')):
+    for task, words in (('leaves', 'slips.leaves has exited its thread'),
+                        ('opens', 'slips.opens uses subtasks in a thread that it has started'),
+                        ('spawns', 'slips.spawns uses subtasks in a thread that it has started'),
+                        ('closes', 'closed a file descriptor that belongs to peerexec')):
         yield says(run('peer-run', SLIPS, task), 3, words), f'peer-run: {words}'
     done = run('peer-run', SLIPS, 'forks')
-    yield (done.returncode == 0 and done.stdout == 'parent\n' and 'a child that slips.forks has forked' in done.stderr,
+    yield (done.returncode == 0 and done.stdout == 'parent\n' and
+           'task slips.forks has forked a child process' in done.stderr,
            f'{done.stdout}{done.stderr}'), 'peer-run: a child that returns'
     done = harness.run(BUILD / 'tests/cluster/typo')
     yield says(done, 1, "no task 'squaer' in module 'typo'", 'there is: square'), 'a program of px_main ()'
-    for mib, code, words in ((1, 1, ('over this peer\'s limit of 1048576', '--px-input-mib')), (2, 0, ()),
+    for mib, code, words in ((1, 1, ('limit of 1048576 bytes (1 MiB)', '--px-input-mib')), (2, 0, ()),
                              (0, 2, ('expected MiB, from 1 to 1024',))):
         done = harness.run(BUILD / 'tests/cluster/typo', '--px-input-mib', mib, 'large')
         yield says(done, code, *words), f'--px-input-mib {mib}'
@@ -160,17 +161,17 @@ def overflows(scratch):
     """A task that needs more stack than it has, and where that can be changed."""
     module, program = BUILD / 'tests/cluster/deep.so', BUILD / 'tests/cluster/deep-program'
     for task in ('recursion', 'table'):
-        words = f'stack overflow in deep.{task}: 8 MiB, see --stack-kib'
+        words = f'stack overflow in deep.{task}: it needs over 8 MiB; raise --stack-kib'
         yield says(run('peer-run', module, task), 3, words), f'peer-run: {words}'
-        words = f'stack overflow in deep.{task}: 8 MiB, see --px-stack-kib'
+        words = f'stack overflow in deep.{task}: it needs over 8 MiB; raise --px-stack-kib'
         yield says(harness.run(program, f'deep.{task}'), -signal.SIGSEGV, words), f'a program of px_main (): {words}'
-    words = 'stack overflow in deep.in_peerd: 8 MiB, see --stack-kib'
+    words = 'stack overflow in deep.in_peerd: it needs over 8 MiB; raise --stack-kib'
     with harness.Peerd(BUILD, scratch, 'within', '--in-process', modules=[module]) as peer:
         done = run('peer-run', '--slots', 1, '--join', peer.address, module, 'spread')
         died, told = peer.process.wait(harness.TIMEOUT_S), peer.log.read_text()
         yield (done.returncode == 0 and died == -signal.SIGSEGV and words in told, f'{done.stderr}{died}: {told}'), \
             f'peerd --in-process: {words}'
-    yield says(run('peer-run', '--stack-kib', 300, module, 'recursion'), 3, ': 300 KiB, see'), 'a given size holds'
+    yield says(run('peer-run', '--stack-kib', 300, module, 'recursion'), 3, ' 300 KiB; raise'), 'a given size holds'
     yield says(run('peer-run', '--stack-kib', 65536, '--local', 1, module, 'table'), 0), 'and is large enough'
     yield says(harness.run(program, '--px-stack-kib', 65536, 'deep.table'), 0), 'in a program of px_main (), too'
     yield says(harness.run(program, '--px-stack-kib', 5, 'deep.table'), 2, '--px-stack-kib'), 'a wrong size is refused'

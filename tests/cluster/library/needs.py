@@ -56,8 +56,9 @@ def hosts(scratch):
         yield done.returncode == 0 and set(worked) == {'mine'}, 'a need that only this host fits', \
             f'{worked} {done.stderr}'
         done, worked, _ = shares(scratch, *join, '--need', 'gpu=h100 rack=7')
-        yield done.returncode == 5 and "--need 'gpu=h100 rack=7' fits no host: no gpu, no rack here, gpu=a100 at the " \
-            'nearest peer, new' in done.stderr, 'no host fits: the job fails at once and says what is nearest', \
+        yield done.returncode == 5 and "--need 'gpu=h100 rack=7' matches no host: this host has no gpu, " \
+            'no rack, and the closest match, new, has gpu=a100' in done.stderr, \
+            'no host fits: the job fails at once and says what is nearest', \
             f'{done.returncode} {done.stderr}'
         done = harness.until_placed(lambda: run(SELF, '--px-join', plain.address, '--px-need', 'gpu=a100', TREE),
                                     lambda done: done.returncode == 0, lambda done: ': 2 do not' in done.stderr)
@@ -66,13 +67,14 @@ def hosts(scratch):
         yield new.says('KiB from') and 'KiB from' not in plain.log.read_text() + old.log.read_text(), \
             'as the logs say', plain.log.read_text()
         done = run(SELF, '--px-join', plain.address, '--px-need', 'gpu=h100', TREE)
-        yield done.returncode == 5 and 'fits no host' in done.stderr, 'so does a program of px_main ()', \
+        yield done.returncode == 5 and 'matches no host' in done.stderr, 'so does a program of px_main ()', \
             f'{done.returncode} {done.stderr}'
 
 
 def alone(scratch):
     done, _, _ = shares(scratch, '--cluster', 'none', '--need', 'memory>=900000T')
-    yield done.returncode == 5 and 'fits no host: memory=' in done.stderr, 'without any other peer', done.stderr
+    yield done.returncode == 5 and 'matches no host: this host has memory=' in done.stderr, \
+        'without any other peer', done.stderr
     done, worked, _ = shares(scratch, '--cluster', 'none', '--need', 'memory>=1M slots=1')
     yield done.returncode == 0 and worked, 'a need that this host fits changes nothing', done.stderr
 
@@ -90,7 +92,7 @@ def slow_login(scratch):
 
 def wrong(scratch):
     """Nothing starts."""
-    for need, says in (('memory>=lots', 'not a number or size'), ('memmory>=4G', 'but memory is one'),
+    for need, says in (('memory>=lots', 'not a number or size'), ('memmory>=4G', 'did you mean memory?'),
                        ('gpu', 'has no operator'), ('gpu=', 'has no value'), ('', 'is empty')):
         done = run(RUN, '--need', need, *MODULE, TREE)
         yield done.returncode == 2 and says in done.stderr and 'processors' in done.stderr, f'--need "{need}"', \

@@ -77,7 +77,7 @@ def files(scratch):
     yield (found == wanted, found), 'and names that say whose they are'
     done = run('--quiet', '--output', folder, '--output-mib', 1, MODULE, 'shell', 'yes | head -c 2000000')
     size = (folder / 'here.out').stat().st_size
-    told = re.findall(r'(\d+) bytes that tasks printed are missing in ', done.stderr)
+    told = re.findall(r'(\d+) bytes of the tasks\' output were dropped, and are missing in ', done.stderr)
     yield (1000000 < size <= 1 << 20 and size + sum(map(int, told)) == 2000000, f'{size} {done.stderr}'), \
         'what is over the limit is counted'
     for path, words in ((scratch / 'said/here.out', 'Not a directory'), ('/nowhere/said', 'No such file')):

@@ -23,13 +23,16 @@ def own_checks(program):
 
 
 def types():
-    for case, error in (('number', 'twice takes int64_t, but resident result 0 has floating-point numbers'),
-                        ('struct', 'peek takes other, but resident result 0 has integers'),
-                        ('block', 'total takes numbers, but resident result 0 was made as another type')):
+    for case, error in (('number', "'twice' takes the type 'int64_t', but its input 0 (a result kept on a worker) "
+                                   'contains floating-point numbers'),
+                        ('struct', "'peek' takes the type 'other', but its input 0 (a result kept on a worker) "
+                                   'contains integers'),
+                        ('block', "'total' takes the type 'numbers', but its input 0 (a result kept on a worker) "
+                                  'was created with another type')):
         done = run(ARRAYS, case)
         yield done.returncode == 1 and error in done.stderr, f'a {case} cannot be read as another type', done
     done = run(ARRAYS, 'alias')
-    yield done.returncode == 0 and 'spell them alike' in done.stderr, 'a typedef of released calls is a warning', done
+    yield done.returncode == 0 and 'same type name' in done.stderr, 'a typedef of released calls is a warning', done
 
 
 def messages():

@@ -75,7 +75,7 @@ def test_the_limit_of_the_submitter_applies(build, way):
 def test_the_limit_of_a_worker_applies(build, scratch):
     with start_worker(build, scratch, '--input-mib', 64) as worker:
         done = run_on(build, worker, 'main')
-    assert done.returncode == NOBODY and 'no lower --input-mib' in done.stderr, done
+    assert done.returncode == NOBODY and 'an --input-mib at least as large' in done.stderr, done
 
 
 def test_a_higher_limit_of_a_worker_admits_the_data(build, scratch):

@@ -48,7 +48,7 @@ def test_a_changed_variable_is_named_once_in_each_run(remote, program, case, nam
 
 
 @pytest.mark.parametrize('program, case, words', [
-    *(('effects', how, 'used data.txt, which is missing there: add --px-with')
+    *(('effects', how, 'used data.txt, which is missing on that host: add --px-with')
       for how in ('fopen', 'openat', 'stat', 'access', 'syscall')),
     ('effects', 'opendir', 'used inputs, '), ('effects', 'write', 'written to out.txt, '),
     ('effects-cpp', 'ifstream', 'used data.txt, '), ('effects-cpp', 'exists', 'used data.txt, ')])
@@ -60,7 +60,7 @@ def test_a_file_is_named_once(remote, program, case, words):
 def test_a_file_of_the_initialization_is_named(remote, home):
     (home / 'texture.txt').write_text('5')
     lines = remote('correct')
-    assert is_only(lines, 'initialization on worker has used texture.txt, which is missing there'), lines
+    assert is_only(lines, 'initialization on worker has used texture.txt, which is missing on that host'), lines
 
 
 def test_a_variable_that_begins_with_another_value_is_named(remote):

@@ -49,7 +49,7 @@ def test_threads_give_the_same_answer(programs, name):
 def test_a_warning_names_the_fortran_index_and_variable(programs, elsewhere):
     done = run(programs / 'loops', 'counter', *elsewhere)
     assert done.returncode == 0, done.stderr
-    assert re.search(f"the loop effects continues .* item {ITEMS} changes the variable '.*hits'", done.stderr)
+    assert re.search(f"the loop 'effects' continues .* item {ITEMS} changes the variable '.*hits'", done.stderr)
 
 
 @pytest.mark.parametrize('name', ['print', 'string', 'random'])
@@ -57,7 +57,7 @@ def test_the_state_of_the_fortran_runtime_keeps_a_loop_local(programs, elsewhere
     done = run(programs / 'loops', name, *elsewhere)
     printed = [f'item {i}' for i in range(1, ITEMS + 1)] if name == 'print' else []
     assert (done.returncode, done.stdout.splitlines()) == (0, printed + ['remote 0']), done.stderr
-    assert done.stderr.count('the loop effects continues on this host only') == 1, done.stderr
+    assert done.stderr.count("the loop 'effects' continues on this host only") == 1, done.stderr
 
 
 @pytest.mark.parametrize('name, message', [

@@ -155,7 +155,7 @@ def test_the_submitter_finishes_after_its_only_worker_is_killed(cluster):
 def test_a_cpu_without_an_instruction_is_not_used(cluster):
     cluster.add('old')
     output, warnings, code = cluster.run('loop')
-    assert (output, code) == ('', 5) and 'an item uses an instruction that its CPU lacks' in warnings, warnings
+    assert (output, code) == ('', 5) and 'its CPU lacks an instruction that the loop uses' in warnings, warnings
     cluster.add()
     output, warnings, code = cluster.run('loop')
     assert (output, code) == (ALL_REMOTE, 0), warnings

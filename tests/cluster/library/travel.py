@@ -98,9 +98,9 @@ def peers_decide(scratch, lan):
         with Peerd(BUILD, scratch, word, '--programs', word, **options, **a) as peer:
             yield names(peer.address) == {'mine'}, f'--programs {word}: {what}', peer.log.read_text()
     done = run(BUILD / 'tools/peerd', '--programs', 'some', **a)
-    yield done.returncode == 2 and "'some' is none of any, loaded, none" in done.stderr, 'another word', done.stderr
+    yield done.returncode == 2 and "'some' is not one of any, loaded, none" in done.stderr, 'another word', done.stderr
     done = run(BUILD / 'tools/peerd', '--programs', 'any', '--in-process', **a)
-    yield done.returncode == 2 and 'processes of their own' in done.stderr, 'tasks in the peer itself', done.stderr
+    yield done.returncode == 2 and 'need their own processes' in done.stderr, 'tasks in the peer itself', done.stderr
 
 
 def large_programs(scratch, lan):
@@ -119,7 +119,7 @@ def large_programs(scratch, lan):
         yield logs.count(f'{80 << 10} KiB from peer') == 1, 'once for a host', logs
         os.truncate(program, (1 << 30) + 1)
         done = run(program, 1, *command[2:], **host)
-        yield 'the program has 1025 MiB: at most 1024 MiB can be shipped' in done.stderr, \
+        yield 'the program is too large: it has 1025 MiB, and at most 1024 MiB can be shipped' in done.stderr, \
             '1 GiB and a byte do not', done.stderr
 
 

@@ -17,7 +17,7 @@ FINDINGS = {
     'nanoseconds': ('tried.nanoseconds is impure', 'Tasks call clock_gettime ()'),
     'chance': ('tried.chance is impure', 'Tasks call rand (): pass a seed'),
     'file': ('tasks read ', '/only here.txt, which other hosts may lack'),
-    'pointer': ('signal 11 in task tried.pointer', 'A pointer in an input or a result leads nowhere'),
+    'pointer': ('signal 11 in task tried.pointer', 'A pointer in an input or a result is not valid'),
     'returned': (' pointer',),
     'later': ('a variable that another task has set',),
 }
@@ -40,11 +40,12 @@ def findings(how, attempt):
         yield done.returncode == NOT_READY and all(word in done.stdout for word in words) and not done.stderr, \
             f'{how}: {case}', done
     done = attempt('alone')
-    yield done.returncode == UNTRIED and 'got no subtask' in done.stdout, f'{how}: nothing ran elsewhere', done
+    yield done.returncode == UNTRIED and 'no subtask ran on another peer' in done.stdout, \
+        f'{how}: nothing ran elsewhere', done
     done = attempt('nonsense')
-    yield done.returncode == FAILED and 'alone it has already failed' in done.stderr, f'{how}: it fails alone', done
+    yield done.returncode == FAILED and 'the program already fails with' in done.stderr, f'{how}: it fails alone', done
     done = attempt('good', '--px-local' if how == '--px-try' else '--local', 2)
-    yield done.returncode == USAGE and 'does not go with' in done.stderr, f'{how}: options that contradict', done
+    yield done.returncode == USAGE and 'cannot be combined with' in done.stderr, f'{how}: options that contradict', done
 
 
 def only_programs(attempt, scratch):

@@ -93,7 +93,7 @@ def waiting_jobs(peer):
     job = submit(peer, 'wait')
     wait_for(lambda: ('work.wait', False) in bars(peer) and not status(peer)['slots_used'])
     text = shown(peer)
-    yield text.count('suspended') == 2 and 'for a slot' not in text, 'a task that sleeps does not wait for a slot', text
+    yield text.count('sleeping') == 2 and 'for a slot' not in text, 'a task that sleeps does not wait for a slot', text
     cancel(peer, job)
 
 

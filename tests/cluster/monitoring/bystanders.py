@@ -65,12 +65,13 @@ def causes(scratch):
             Peerd(BUILD, scratch, 'paused', '--busy-file', busy, '--join', able.address, **options) as paused:
         wait_for(lambda: len(harness.top(BUILD, able.address)) == 3)
         where = ['--px-slots', 1, '--px-join', able.address, '--px-join', paused.address]
-        good, done = says(': 3 of 3 other peers were not used: 1 lacks libnvidia-absent.so.27, 1 takes no programs '
-                          '(peerd --programs), 1 was busy (paused: its busy file exists)\n', scratch / 'needs', *where,
+        good, done = says(': 3 of 3 other peers were not used: 1 lacks libnvidia-absent.so.27, 1 does not accept '
+                          'programs (see peerd --programs), 1 was busy (paused: its --busy-file exists)\n',
+                          scratch / 'needs', *where,
                           env=mine)
         yield good and done.stderr.count('\n') == 1, 'each cause is told, in one line', done.stderr
-        good, done = says(': 2 of 3 other peers were not used: 1 takes no programs (peerd --programs), 1 was busy '
-                          '(paused: its busy file exists)\n', scratch / 'travels', *where, 2, env=home)
+        good, done = says(': 2 of 3 other peers were not used: 1 does not accept programs (see peerd --programs), '
+                          '1 was busy (paused: its --busy-file exists)\n', scratch / 'travels', *where, 2, env=home)
         yield good, 'nothing of a peer that helped', done.stderr
         summary = scratch / 'summary'
         (scratch / 'two').write_bytes((2).to_bytes(4, sys.byteorder))  # the job goes on until two peers have worked
@@ -116,7 +117,7 @@ def older_processor(scratch):
         done = harness.until_placed(
             lambda: run(scratch / 'travels', '--px-slots', 1, '--px-join', peer.address, env=home),
             lambda done: done.returncode == 0, lambda done: 'signal 4' in done.stderr)
-        yield done.returncode == 0 and 'built for a newer processor' in done.stderr, \
+        yield done.returncode == 0 and 'built for a newer CPU' in done.stderr, \
             'a host with an older processor does not end the job', done
 
 

@@ -23,8 +23,9 @@ class Web:
     """The web server of a peerd. On another host, a process there asks."""
 
     def __init__(self, peerd):
-        assert peerd.says('page and metrics at'), peerd.log.read_text()
-        found = re.search(r'page and metrics at http://(\S+):(\d+)/; the token .* is in (\S+)', peerd.log.read_text())
+        assert peerd.says('dashboard and metrics at'), peerd.log.read_text()
+        found = re.search(r'dashboard and metrics at http://(\S+):(\d+)/; the token .* is in (\S+)',
+                          peerd.log.read_text())
         self.address, self.port, self.host = found[1].strip('[]'), int(found[2]), peerd.host
         self.token_file = pathlib.Path(found[3])
         self.token = {'Authorization': f'Bearer {self.token_file.read_text().strip()}'}
@@ -128,10 +129,10 @@ def guards(_, build):
                 (401, 'token is wrong', 'POST', cancel, {'Authorization': 'Bearer ' + 64 * 'x'}),
                 (401, 'token is wrong', 'POST', cancel, {'Authorization': ''}),
                 (404, 'no peer knows', 'POST', cancel, {**web.token, 'Origin': f'http://{here}'}),
-                (400, 'wants POST', 'POST', '/api/v1/jobs/nonsense/cancel', web.token),
-                (405, 'this wants POST', 'GET', cancel, {}),
+                (400, 'expected POST', 'POST', '/api/v1/jobs/nonsense/cancel', web.token),
+                (405, 'this URL needs POST', 'GET', cancel, {}),
                 (405, 'use GET', 'POST', '/metrics', web.token),
-                (404, 'nothing is here', 'GET', '/../etc/passwd', {}),
+                (404, 'not found: the dashboard is at', 'GET', '/../etc/passwd', {}),
                 (413, 'body', 'POST', cancel, {**web.token, 'Content-Length': '100000000'}),
                 (431, '', 'GET', '/metrics', {'X-Long': 40000 * 'x'})):
             found = web.ask(url, method, **headers)
@@ -164,7 +165,7 @@ def mistakes(_, build):
         (folder / 'short').chmod(0o600)
         tool = [build / 'tools/peerd', '--cluster', 'none']
         for code, words, *arguments in (
-                (2, 'wants an address of this host and a port', '--http', '8080x'),
+                (2, 'expected an address of this host and a port', '--http', '8080x'),
                 (2, 'chmod 600', '--http', '127.0.0.1:*', '--http-token', folder / 'open'),
                 (2, 'remove it', '--http', '127.0.0.1:*', '--http-token', folder / 'short'),
                 (1, '--http-token FILE', '--http', '127.0.0.1:*', '--http-token', '/proc/x/y')):
@@ -196,7 +197,7 @@ def taken_port(_, build):
     with tempfile.TemporaryDirectory() as scratch, contextlib.ExitStack() as other:
         port = other.enter_context(socket.create_server(('127.0.0.1', 0))).getsockname()[1]
         with peer(build, scratch, 'patient', http=f'127.0.0.1:{port}') as peerd:
-            told = peerd.address and peerd.says('no page and no metrics yet: 127.0.0.1')
+            told = peerd.address and peerd.says('cannot start the dashboard and metrics yet: 127.0.0.1')
             yield told, 'a port in use costs only the page, and a warning says so', peerd.log.read_text()
             other.close()
             yield Web(peerd).ask('/metrics')[0] == 200, 'the page is there once the port is free'

@@ -121,7 +121,7 @@ def goes(scratch, first, lan):
                                  if gone['name'] == 'third' and not gone['left']])
         yield gone[0]['restarts'] == 1, 'one that has restarted, and was killed', gone
         text = shown(first).stdout
-        yield re.search(r'\nthird .* went silent', text), 'peer-top shows it', text
+        yield re.search(r'\nthird .* stopped responding', text), 'peer-top shows it', text
 
 
 # ---- peer-top -------------------------------------------------------------------------------------------
@@ -140,7 +140,7 @@ def hidden(scratch, first, lan):
     host = lan.host()
     with Peerd(BUILD, scratch, 'hidden', '--cluster', 'none', '--listen', f'tcp://{host.address}:*', '--announce',
                f'tcp://{host.address}:1', '--join', first.address, host=host):
-        line = r'\nhidden .* no answer at its address, although other peers hear it'
+        line = r'\nhidden .* no answer at its address, although other peers are in contact'
         text = harness.observe(lambda shows: re.search(line, shows), lambda: shown(first).stdout)
         yield re.search(line, text), 'a peer that does not answer is listed, with the reason', text
 
@@ -161,7 +161,7 @@ def far(scratch, lan):
             Peerd(BUILD, scratch, 'far', '--cluster', 'none', '--listen', f'tcp://{relay.host.address}:{PORT}',
                   '--join', near, host=relay.host):
         job = submit(peer, 'examples/uts.so', 'uts.tree', '-t 1 -a 3 -d 16 -b 4 -r 19')
-        line = r'\nfar .* slow link: \d+ ms to near and back'
+        line = r'\nfar .* slow link: \d+ ms round trip to near'
         wait_for(lambda: re.search(line, shown(peer).stdout))
         yield True, 'a slow host is called slow'
         job.send_signal(signal.SIGINT)

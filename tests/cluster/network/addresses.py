@@ -170,7 +170,8 @@ def moves_back(scratch, lan):
         with peer(scratch, 'mover', mover, was, *joins) as moved:
             mover.move(f'10.9.0.{ADDRESSES_MAX}')
             with peer(scratch, 'other', other, other.address, '--join', first.address) as last:
-                yield moved.says(f'joined by way of {late}'), 'a peer joins from an address that it does not state'
+                yield moved.says(f'joined the cluster through {late}'), \
+                    'a peer joins from an address that it does not state'
                 mover.move(was)
                 moved_at = time.monotonic()
 
@@ -188,7 +189,7 @@ def protocol_unreachable(scratch, lan):
     with harness.start(sys.executable, '-c', WALL, wall.address, host=wall, stdout=-1) as answers:
         answers.stdout.readline()
         with peer(scratch, 'joins', host, '*', '--join', f'{wall.address}:{PORT}') as joins:
-            wait_for(lambda: 'goes on alone' in joins.log.read_text() or joins.process.poll() is not None)
+            wait_for(lambda: 'continues alone' in joins.log.read_text() or joins.process.poll() is not None)
             yield joins.process.poll() is None and joins.end() == 0, \
                 'a host that answers "protocol unreachable" ends no peer', joins.log.read_text()
         answers.kill()

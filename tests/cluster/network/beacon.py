@@ -91,7 +91,7 @@ def quiet(network):
         peer = network.peers[name]
         log = peer.log.read_text()
         for other in 'abc':
-            joins = log.count(f'joined by way of {network.peers[other].address}\n')
+            joins = log.count(f'joined the cluster through {network.peers[other].address}\n')
             yield joins <= 1, f'{name} joined {other} at most once', log
         warned = log.count('nothing is encrypted')
         yield warned == 1, f'{name} warns once that its address is open', log

@@ -22,7 +22,7 @@ import harness  # noqa: E402
 from harness import Tap, run, start, wait_for  # noqa: E402
 
 PORT, PAGE_PORT, ROUTER, LINKS_MAX = 7000, 8000, '169.254.1.1', 16
-BLAME = re.compile('not a peer|another key|no key|key file|shake hands')
+BLAME = re.compile('not a peer|another key|no key|key file|did not authenticate|did not identify')
 
 
 def batch(lines, host=None):

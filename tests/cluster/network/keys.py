@@ -148,7 +148,7 @@ def changes(site):
     yield not site.wrong, f'{site.n_jobs} jobs are right', '\n'.join(site.wrong)
     for host in today:
         yield not host.known(old), f'{host.name} does not answer who has only the old key'
-        yield host.peer.says('has another key, refused'), f'the log of {host.name} says so', host.peer.log.read_text()
+        yield host.peer.says('has another key'), f'the log of {host.name} says so', host.peer.log.read_text()
 
 
 def costs(site, n_rounds):

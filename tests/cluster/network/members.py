@@ -79,7 +79,7 @@ def members(scratch, lan):
     yield done.returncode == 0 and 'no peer of the cluster' in done.stderr, 'no peer answers: it runs locally', \
         done.stderr
     done = c.run('peer-bench', 'rate', '--calls', 50, '--repeats', 1, '--json', '-')
-    yield done.returncode == 0 and 'on this host alone' in done.stderr, 'so does a measurement', done.stderr
+    yield done.returncode == 0 and 'only this host is measured' in done.stderr, 'so does a measurement', done.stderr
     done = c.run('peer-run', '--cluster', 'none', *UTS)
     yield done.returncode == 0 and 'nobody' not in done.stderr, '--cluster none', done.stderr
     done = c.run('peer-run', '--cluster', 'other', *UTS)
@@ -132,7 +132,7 @@ def damaged(scratch, lan):
     home = Home(scratch, lan.host(), 'd')
     file = home.path / FILE
     file.parent.mkdir(parents=True)
-    for text, words in (('', 'with a format'), ('cluster\n', 'with a format'),
+    for text, words in (('', "with a 'format' line"), ('cluster\n', "with a 'format' line"),
                         ('cluster\n    format = 2\n', 'later release'), ('cluster\n    format = 1\n', 'no address')):
         file.write_text(text)
         done = home.run('peer-run', *UTS)

@@ -62,10 +62,10 @@ def name_that_is_known_later(scratch):
             Peerd(BUILD, scratch, 'early', '--join', f'seed-host:{PORT}', '--join', other.address,
                   host=names) as early:
         yield knows(early, 'other'), 'a name that is not known: other addresses are joined meanwhile'
-        wait_for(lambda: 'asked for again until it is known' in early.log.read_text())
+        wait_for(lambda: 'retrying until the name can be resolved' in early.log.read_text())
         names.lead('seed-host', '127.0.0.2')
         yield comes_to_know(early, 'seed', 'it is joined when it is known')
-        wait_for(lambda: 'is known now' in early.log.read_text())
+        wait_for(lambda: 'the name can be resolved now' in early.log.read_text())
         yield True, 'and the log says so'
 
 
@@ -75,7 +75,7 @@ def name_that_moves(scratch):
     hosts.write_text(f'seed-host:{PORT}  # ours\n')
     with Peerd(BUILD, scratch, 'first', *at('127.0.0.4')) as first, \
             Peerd(BUILD, scratch, 'follower', '--hosts', hosts, '--detect-ms', 500, host=names) as follower:
-        wait_for(lambda: 'goes on alone' in follower.log.read_text())
+        wait_for(lambda: 'continues alone' in follower.log.read_text())
         yield True, 'nobody answers at the address of a name: it goes on'
         names.lead('seed-host', '127.0.0.4')
         yield comes_to_know(follower, 'first', 'it is joined where its name leads then')
@@ -146,7 +146,7 @@ def many_names(scratch):
         lines.write('cluster\n    format = 1\n' + ''.join(f'    address = node{n}:{PORT}\n' for n in range(1024)))
     with Peerd(BUILD, scratch, 'listed', '--cluster', file, host=names) as listed:
         yield listed.address.endswith(f':{PORT}'), 'a peer finds its line among many names', listed.log.read_text()
-        yield listed.says('cannot resolve 924 of the names'), 'and logs the unknown ones in one line'
+        yield listed.says('cannot resolve 924 of the host names'), 'and logs the unknown ones in one line'
         for tool in ('peer-top', '--once'), ('peer-jobs',), ('peer-run', '--want', 1, UTS, 'tree', '-d 3'):
             done = harness.run(BUILD / 'tools' / tool[0], '--cluster', file, *tool[1:], host=names)
             yield done.returncode == 0, f'{tool[0]} finds it', done.stderr
@@ -157,7 +157,7 @@ def own_name(scratch):
     names = Names(scratch / 'own')
     names.lead('this-host', '127.0.1.1')
     with Peerd(BUILD, scratch, 'apart', '--listen', f'this-host:{PORT}', host=names) as apart:
-        yield apart.says('this-host leads to tcp://127.0.1.1:7431 on this host'), \
+        yield apart.says('this-host resolves to tcp://127.0.1.1:7431 on this host'), \
             'a peer that listens on a name for loopback says that others cannot reach it', apart.log.read_text()
     names.lead(socket.gethostname(), '127.0.1.1')
     harness.ip('addr add 10.6.0.1/32 dev lo')

@@ -131,7 +131,7 @@ def restarts(site):
             wait_for(lambda: any(peer['name'] == 'old' and peer['runs']
                                  for peer in harness.top(BUILD, own, '--key', site.key, host=site.hosts[2])))
             old.signal(signal.SIGTERM)
-            old.says('leaves')
+            old.says('is shutting down')
             with start(BUILD / 'tools/peerd', '--devices', 'none', *cluster, host=site.hosts[0],
                        stderr=subprocess.PIPE) as new:
                 waits = new.stderr.readline()

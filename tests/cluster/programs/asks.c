@@ -66,6 +66,35 @@ static px_err ask_series (px_task *task, const void *input, size_t input_size)
 }
 PX_TASK (ask_series)
 
+static void take_seed (void *context, const void *answer, size_t size)
+{
+    ((series *)context)->n_right = size ? *(const unsigned char *)answer : 0;
+}
+
+/* Wait for the application, then ask one shared question, and return the first byte of its answer. */
+static px_err ask_shared (px_task *task, const void *input, size_t input_size)
+{
+    const void *answer;
+    size_t size;
+    series own = {.n = 1};
+    PX_TRY (px_task_ask (task, "", 0, &answer, &size));
+    PX_TRY (px_task_ask_shared (task, 1, next_number, take_seed, &own));
+    return px_task_return (task, &own.n_right, sizeof own.n_right);
+}
+PX_TASK (ask_shared)
+
+/* Return the sum of what ASK_MANY such subtasks have got. */
+static px_err ask_many_shared (px_task *task, const void *input, size_t input_size)
+{
+    uint64_t seeds[ASK_MANY] = {0}, sum = 0;
+    PX_TRY (px_map (task, "asks.shared", ask_shared, (uint64_t[ASK_MANY]){0}, sizeof *seeds,
+                    ASK_MANY, seeds, sizeof *seeds));
+    for (size_t i = 0; i < ASK_MANY; i++)
+        sum += seeds[i];
+    return px_task_return (task, &sum, sizeof sum);
+}
+PX_TASK (ask_many_shared)
+
 /* Run ask () in one subtask, `depth` levels below this one. */
 static px_err ask_below (px_task *task, const void *input, size_t input_size)
 {

@@ -498,7 +498,10 @@ static px_err loads (px_task *task, const void *input, size_t input_size)
         return px_task_fail (task, "want COUNT US IN OUT HELD, got '%s'", text);
     work_load what = {us * UINT64_C (1000), out};
     size_t size = in > sizeof what ? in : sizeof what;
-    char *bytes = calloc (1, size);
+    char *bytes = malloc (size);
+    uint64_t noise = 1; /* a slow link would compress zeros */
+    for (size_t i = 0; bytes && i < size; i++)
+        bytes[i] = (char)((noise = noise * UINT64_C (6364136223846793005) + 1) >> 56);
     px_branch branch;
     uint64_t began_ns = px_now_ns (), right = 0;
     px_err err = bytes ? px_branch_open (task, "work.loads", NULL, &branch) : PX_ENOMEM;

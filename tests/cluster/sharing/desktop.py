@@ -139,7 +139,8 @@ def without_hint(at):
     def why(part):
         return observe(lambda now: part in now, lambda: at.status(desktop.peer)['why'])
 
-    yield 'paused: the desktop has never set' in (seen := why('paused')), 'without any sign, the host says why', seen
+    yield 'paused: the desktop may be in use: it has never set' in (seen := why('paused')), \
+        'without any sign, the host says why', seen
     shown = at.call(run, ALICE, 'peer-top', '--once').stdout
     yield 'paused: the desktop' in shown, 'peer-top shows it', shown
     lab, gate = at.peer('lab'), at.close_gate()
@@ -158,7 +159,7 @@ def without_hint(at):
     keyboard = at.enter_context(open(desktop.devices / 'event3', 'r+b', buffering=0))
     yield not observe(lambda now: not now, lambda: at.status(desktop.peer)['host_busy']), 'or if a keyboard is quiet'
     seen = observe(lambda now: 'keyboard' in now, lambda: keyboard.write(bytes(24)) and at.status(desktop.peer)['why'])
-    yield seen == 'paused: somebody uses the keyboard or the mouse', 'typing pauses it', seen
+    yield seen == 'paused: somebody is using the keyboard or the mouse', 'typing pauses it', seen
     yield not observe(lambda now: not now, lambda: at.status(desktop.peer)['host_busy']), 'for a while'
 
 

@@ -3,6 +3,7 @@
     periodic.py BUILD_ROOT [PART]      writes TAP"""
 
 import re
+import signal
 
 from department import ALICE, BUILD, WORK, main
 import harness
@@ -66,6 +67,21 @@ def tasks(at):
     yield done.returncode == 0 and wait_for(lambda: not series(at)), 'a running one is cancelled with its series', done
 
 
+def silent_host(at):
+    """The search for the current occurrence waits for a frozen peer, which takes longer than the period."""
+    at.peer('lab0'), at.peer('lab1')
+    name = at.run(ALICE, '--every', 1, '--', 'true', ':::', 'x').stdout.strip()
+    wait_for(lambda: [job for job in series(at) if job['periodic']['last']])
+    frozen = at.peer('lab2')
+    wait_for(lambda: len(harness.top(BUILD, frozen.address, '--key', at.key, host=at.desk)) == 3)
+    frozen.process.send_signal(signal.SIGSTOP)
+    try:
+        done = at.run(ALICE, '--cancel', name)
+    finally:
+        frozen.kill()
+    yield done.returncode == 0 and wait_for(lambda: not series(at)), 'a series is cancelled beside a silent host', done
+
+
 def restart(at):
     host = at.lan.host()
     peer = at.peer('lab', '--journal', at.directory / 'journal', host=host)
@@ -79,4 +95,4 @@ def restart(at):
     yield wait_for(lambda: len(log.read_text().split()) >= n + 3), 'the only peer goes on from its journal'
 
 
-main(commands, files, tasks, restart)
+main(commands, files, tasks, silent_host, restart)

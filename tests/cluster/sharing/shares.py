@@ -90,7 +90,7 @@ def interfaces(at):
 
 def mistakes(at):
     for words, said in ((['--share', 'alice'], 'USER=WEIGHT'), (['--share', 'alice=0'], 'USER=WEIGHT'),
-                        (['--desktop', '--in-process'], 'processes of their own'),
+                        (['--desktop', '--in-process'], 'separate processes'),
                         (['--task-group', 'no-such-group'], "no group 'no-such-group'")):
         done = run(BUILD / 'tools/peerd', '--cluster', 'none', *words)
         yield done.returncode in (1, 2) and said in done.stderr, f'peerd refuses {" ".join(words)}', done

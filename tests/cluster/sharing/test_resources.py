@@ -133,7 +133,7 @@ def test_waiting_commands_leave_the_slots_to_others(build, scratch, worker, subm
     assert len(list(scratch.glob('*.began'))) == 1
 
 
-@pytest.mark.parametrize('size, reason', [('900T', 'memory>=921600G'), ('1000T', '--memory: is too large')])
+@pytest.mark.parametrize('size, reason', [('900T', 'memory>=921600G'), ('1000T', '--memory: the size is too large')])
 def test_terabytes_of_memory_are_refused_with_the_reason(build, size, reason):
     done = run(build / 'tools/peer-run', *ALONE, '--memory', size, '--', 'true', ':::', 1)
     assert done.returncode > 0 and reason in done.stderr, done.stderr
@@ -157,7 +157,7 @@ def test_small_commands_do_not_starve_a_large_one(scratch, worker, submit, most_
 def test_commands_that_fit_no_host_end_the_run(submit):
     process = submit(*ALONE, '--gpu', '--', 'true', ':::', 1, 2, CUDA_VISIBLE_DEVICES='')
     assert process.wait(TIMEOUT_S) == 255
-    assert re.fullmatch('peer-run: no host.*GPU.*\n', process.stderr.read())
+    assert re.fullmatch('peer-run: no reachable host.*GPU.*\n', process.stderr.read())
 
 
 def test_a_persistent_worker_keeps_its_gpu(build):
@@ -216,7 +216,7 @@ def test_a_stopped_neighbour_keeps_its_gpu_but_not_its_turn(scratch, submit):
     wait_for((scratch / 'a.began').exists)
     holder.send_signal(signal.SIGSTOP)
     waiter = submit(*ALONE, '--gpu', '--', 'true', ':::', 1)
-    assert '--gpu asks for' in waiter.stderr.readline()
+    assert '--gpu requests' in waiter.stderr.readline()
     waiter.send_signal(signal.SIGSTOP)
     (scratch / 'a.end').touch()
     holder.send_signal(signal.SIGCONT)

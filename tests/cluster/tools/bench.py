@@ -130,43 +130,43 @@ COMPARED_WITH = {'call': 'libzmq', 'call-bandwidth': 'libzmq', 'call-curve': 'li
 # arguments, exit code, words of stderr
 REFUSALS = [
     ('', 2, 'no command'),
-    ('fly', 2, 'fly: a command must come first'),
+    ('fly', 2, 'fly: expected a command (see --help)'),
     ('call --sizes 64,none', 2, '"none" is not a size'),
     ('call --sizes 0', 2, 'a size from 1 to'),
     ('call --sizes 1.5', 2, 'a size from 1 to'),
     ('call --repeats 0', 2, 'whole number from 1 to'),
     ('call --speed', 2, 'no such option'),
     ('call more', 2, 'unexpected argument'),
-    ('call --local 1 --join tcp://127.0.0.1:9', 2, 'does not go with --join'),
-    ('call --key /nowhere/key', 2, 'it goes with --join only'),
-    ('call --curve --join tcp://127.0.0.1:9', 2, 'wants --key'),
+    ('call --local 1 --join tcp://127.0.0.1:9', 2, 'cannot be combined with --join'),
+    ('call --key /nowhere/key', 2, 'needs --join'),
+    ('call --curve --join tcp://127.0.0.1:9', 2, 'give --key'),
     ('call --key /nowhere/key --join tcp://127.0.0.1:9', 1, '/nowhere/key: cannot be read'),
-    ('call --no-key --curve', 2, 'does not go with --curve'),
-    ('call --in-process --executors', 2, 'does not go with --executors'),
+    ('call --no-key --curve', 2, 'cannot be combined with --curve'),
+    ('call --in-process --executors', 2, 'cannot be combined with --executors'),
     ('slots --each 0', 2, 'a number of slots'),
     ('rate --workers 0', 2, 'a number of peers from 1 to 64'),
-    ('rate --workers 2 --join tcp://127.0.0.1:9', 2, 'does not go with --join'),
+    ('rate --workers 2 --join tcp://127.0.0.1:9', 2, 'cannot be combined with --join'),
     ('spawn --fib 1', 2, 'from 2 to 45'),
-    ('spawn --local 2', 2, 'needs no other peers'),
+    ('spawn --local 2', 2, 'uses no other peers'),
     ('uts --tree T9', 2, 'no such tree'),
     ('uts -- -t 9', 2, 'must be between'),
-    ('task', 2, 'want PROGRAM TASK'),
+    ('task', 2, 'expected PROGRAM TASK'),
     ('task /bin/true any', 1, 'the program is not linked'),
-    ('spawn --cluster lab', 2, 'needs peers of its own'),
-    ('call --cluster lab --local 1', 2, 'does not go with'),
+    ('spawn --cluster lab', 2, 'cannot use an existing cluster'),
+    ('call --cluster lab --local 1', 2, 'cannot be combined with'),
     ('queens -- --colour', 2, 'unknown option'),
-    ('stencil --size 5 --parts 6', 2, 'not so many points'),
-    ('sort --size 100000000 --parts 2', 2, 'more are needed'),
+    ('stencil --size 5 --parts 6', 2, 'must not exceed --size'),
+    ('sort --size 100000000 --parts 2', 2, 'too few buckets for this --size'),
     ('shared --size 61', 2, 'whole number from 1 to 60'),
     ('tail --faults tired', 2, '"tired" is not one of none, slowed, frozen, killed'),
-    ('tail --join tcp://127.0.0.1:9', 2, 'needs peers of its own'),
-    ('startup --once', 2, 'it goes with --join only'),
+    ('tail --join tcp://127.0.0.1:9', 2, 'cannot use an existing cluster'),
+    ('startup --once', 2, 'needs --join'),
     ('devices 3', 2, 'unexpected argument'),
     ('rivals --what speed', 2, '"speed" is not one of fib, t1, t3'),
     ('ranges --what speed', 2, '"speed" is not one of compute, memory, split'),
-    ('ranges --devices 0,1', 2, 'it wants one, by its number'),
+    ('ranges --devices 0,1', 2, 'expected the index of one device'),
     ('ranges --devices 99 --what compute', 1, "no device '99'"),
-    ('devices --once', 2, 'a device and two numbers of items'),
+    ('devices --once', 2, 'a device index and two item counts'),
     ('call --join tcp://127.0.0.1:9', 5, '127.0.0.1:9'),
     ('spawn --fib 5 --repeats 1 --json /nowhere/file', 1, '/nowhere/file: No such file'),
 ]
@@ -228,7 +228,7 @@ def commands():
         environment = harness.with_devices() if command in ('devices', 'ranges') else harness.ENVIRONMENT
         done = bench(command, '--repeats', repeats, '--json', '-', *before.split(), *words, env=environment)
         faults = []
-        if command == 'devices' and 'nothing to measure' in done.stderr:
+        if command == 'devices' and 'no OpenCL device to measure' in done.stderr:
             yield opencl.without_device(f'{command} {arguments}', done.stderr)
             continue
         if done.returncode == 0:
@@ -266,10 +266,11 @@ def joined(scratch):
             right = done.returncode == 0 and json.loads(done.stdout)['tables'][0]['table'] == table
             yield right, f'{words[0]} on a cluster with a key', done
         done = bench('call', '--join', first.address, '--repeats', 1, '--sizes', 64)
-        yield done.returncode == 5 and 'needs --key' in done.stderr, 'without it nobody answers', done
+        yield done.returncode == 5 and 'give the same one with --key' in done.stderr, 'without it nobody answers', done
     with Peerd(BUILD, scratch, 'c', '--programs', 'loaded') as other:
         done = bench('call', '--join', other.address, '--repeats', 1, '--sizes', 64)  # 300 s are its time-out
-        yield done.returncode == 1 and 'takes no programs' in done.stderr, 'nobody can run it: it is told why', done
+        yield done.returncode == 1 and 'does not accept programs' in done.stderr, \
+            'nobody can run it: it is told why', done
         with Peerd(BUILD, scratch, 'e', '--join', other.address):
             done = bench('call', '--join', other.address, '--repeats', 1, '--sizes', 64, '--calls', 20)
             yield done.returncode == 0, 'a peer that takes programs needs no module', done
@@ -312,7 +313,7 @@ def on_a_terminal():
     except OSError:  # the other side is closed
         pass
     os.close(ours)
-    yield done.wait() == 0 and b'fib, px_spawn: 2 of 2' in said, 'progress is told on a terminal', said
+    yield done.wait() == 0 and b'fib, px_spawn: run 2 of 2' in said, 'progress is told on a terminal', said
 
 
 def text_and_plots(scratch):

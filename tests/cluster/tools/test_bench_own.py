@@ -67,7 +67,7 @@ def test_every_host_has_a_row_with_results_or_a_reason(site, scratch):
     assert rows['good']['version'] == found['version'] and rows['good']['devices'] == []
     assert rows['good']['file_mode'] == ('virtual root' if harness.has_virtual_root() else 'shared')
     assert rows['no-commands']['file_mode'] == 'no commands'
-    for name, reason in ('paused', 'paused'), ('closed', 'takes no programs'), ('frozen', 'does not respond'):
+    for name, reason in ('paused', 'paused'), ('closed', 'does not accept programs'), ('frozen', 'does not respond'):
         assert reason in rows[name]['problem']
     assert found['min_task_s'] > 0 and not list(site.work.iterdir())
 
@@ -127,7 +127,7 @@ def test_the_report_has_a_row_for_each_step_and_a_curve(site):
     assert done.stdout.count('O', done.stdout.index('speed-up'), done.stdout.index(' hosts\n')) == 3
     assert 'On 3 hosts, the program is limited by' in done.stdout and 'only 1 of 3 hosts ran tasks' in done.stdout
     done = site.bench('--hosts', '1,4', *line)
-    assert done.returncode == 5 and 'asks for 4 hosts, but peer-run can use only 3' in done.stderr
+    assert done.returncode == 5 and "asks for 4 hosts, but the program 'peer-run' can use only 3" in done.stderr
 
 
 def test_join_and_key_reach_a_program_without_a_cluster_file(site, scratch):
@@ -156,14 +156,14 @@ def test_every_run_gets_the_same_standard_input(site):
 @pytest.mark.parametrize('words, code, message', [
     (['--', 'no-such-program'], 2, 'no such program'),
     (['--'], 2, 'expected -- PROGRAM'),
-    (['--hosts', '2,1', '--', 'true'], 2, 'rising numbers'),
+    (['--hosts', '2,1', '--', 'true'], 2, 'in increasing order'),
     (['--key', 'k', '--', 'true'], 2, 'needs --join'),
-    (['cluster', '-S', 'a', '--join', 'b'], 2, 'does not go with'),
+    (['cluster', '-S', 'a', '--join', 'b'], 2, 'cannot be combined with'),
     (['cluster', 'extra'], 2, 'unexpected argument'),
     (['--', 'true'], 1, 'did not use peerexec'),
     (['--', 'sh', '-c', 'echo broken >&2; exit 3'], 1,
      'exit code 3 in the warm-up run; its last messages were:\nbroken'),
-    (['--prepare', 'false', '--', 'true'], 1, '--prepare failed'),
+    (['--prepare', 'false', '--', 'true'], 1, "'false' failed with exit code 1 during --prepare"),
     (['--timeout', 0.1, '--', 'sleep', 1000], 1, 'exceeded the --timeout'),
     (['--hosts', 1, '--', 'sh', '-c', 'test -e made || peer-run -- touch ::: made'], 1, 'use --prepare'),
 ])

@@ -69,7 +69,7 @@ def wrong_inputs(scratch):
             (run('peer-run', MODULE, 'nosuch'), 2, ("no task 'nosuch'", "'uts'"), 'no such task'),
             (run('peer-run', '--join', '127.0.0.1:1', MODULE, 'tree'), 5, ('no answer',),
              'an address that is no peer'),
-            (run('peer-run', '--join', '127.0.0.1:1', '--local', '2', MODULE, 'tree'), 2, ('does not go with',),
+            (run('peer-run', '--join', '127.0.0.1:1', '--local', '2', MODULE, 'tree'), 2, ('cannot be combined with',),
              '--join with --local'),
             (run('peer-run', '--branch-number', 'uts.children', MODULE, 'tree'), 2, ('POINT=N',), 'branch number'),
             (run('peer-run', MODULE, 'tree', '-t 9'), 1, ('uts.tree',), 'a task that fails'),
@@ -108,9 +108,9 @@ def keys(scratch):
     kept = key.read_text()
     yield says(run('peerd', '--new-key', key), 1, str(key), 'already exists'), 'it is not overwritten'
     yield (key.read_text() == kept, ''), 'and stays as it was'
-    yield says(run('peerd', '--new-key', '/nowhere/key'), 1, '/nowhere/key', 'cannot be made'), 'nor made nowhere'
+    yield says(run('peerd', '--new-key', '/nowhere/key'), 1, '/nowhere/key', 'cannot be created'), 'nor made nowhere'
     public.write_text(''.join(line for line in kept.splitlines(True) if 'secret-key' not in line))
-    for path, words in ((scratch / 'none', ('none', 'No such file')), (MODULE, ('not a CURVE certificate',)),
+    for path, words in ((scratch / 'none', ('none', 'No such file')), (MODULE, ('not a key file',)),
                         (public, ('the secret half of the key is missing', '--new-key')), (scratch, ('not a file',))):
         yield says(run('peerd', '--key', path), 1, *words), f'peerd --key: {words[-1]}'
         yield (run('peer-run', '--key', path, MODULE, 'tree').returncode == 2, ''), 'peer-run refuses it as well'
@@ -122,7 +122,7 @@ def keys(scratch):
     key.chmod(0o644)
     with Peerd(BUILD, scratch, 'keyed', '--key', key, '--tcp-only') as first, \
             Peerd(BUILD, scratch, 'keyed2', '--key', key, '--tcp-only', '--join', first.address):
-        yield (first.says('others than its owner can read it'), ''), 'a key that others can read is told'
+        yield (first.says('other users can read it'), ''), 'a key that others can read is told'
         done = run('peer-run', '--key', key, '--join', first.address, MODULE, 'tree', '-g 2')
         yield (done.returncode == 0 and done.stdout == COUNTS, done.stderr), 'peers with a key: exact'
         done = run('peer-top', '--once', '--json', '--join', first.address, '--key', key)
@@ -130,11 +130,12 @@ def keys(scratch):
         yield (sorted(peer['name'] for peer in told) == ['keyed', 'keyed2'], done.stderr), 'peer-top has it, too'
         yield (sum(peer['stats']['subtasks_run'] for peer in told) > 0, str(told)), 'and they worked'
         done = run('peer-run', '--join', first.address, MODULE, 'tree')
-        yield says(done, 5, 'no answer', 'needs --key'), 'who has none is told what to do'
+        yield says(done, 5, 'no answer', 'give the same one with --key'), 'who has none is told what to do'
         done = run('peer-run', '--key', other, '--join', first.address, MODULE, 'tree')
-        yield says(done, 5, 'no answer', 'same key file', 'its log says'), 'who has another, too'
-        yield says(run('peer-top', '--once', '--join', first.address), 1, 'no answer', 'needs --key'), 'and peer-top'
-        wait_for(lambda: 'has another key, refused' in first.log.read_text())
+        yield says(done, 5, 'no answer', 'same key file', 'its log lists'), 'who has another, too'
+        yield says(run('peer-top', '--once', '--join', first.address), 1, 'no answer',
+                   'give the same one with --key'), 'and peer-top'
+        wait_for(lambda: 'was refused, because it has another key' in first.log.read_text())
         yield (True, ''), 'the log says who was refused'
         done = run(BUILD / 'examples/uts', '--px-key', key, '--px-local', 2, '-d', 5)
         yield (done.returncode == 0, done.stderr), 'a program that is its own cluster has a key'

@@ -39,7 +39,7 @@ def wrong_inputs(scratch):
             ((), 2, ('PROGRAM TASK',)),
             (('--local', 2, MODULE), 2, ('PROGRAM TASK',)),
             ((MODULE, 'tree'), 2, ('--join or --local',)),
-            (('--local', 2, '--join', '127.0.0.1:1', MODULE, 'tree'), 2, ('does not go with',)),
+            (('--local', 2, '--join', '127.0.0.1:1', MODULE, 'tree'), 2, ('cannot be combined with',)),
             (('--local', 2, '--objective', 'fame', MODULE, 'tree'), 2, ('makespan or cost',)),
             (('--local', 2, '--budget', '1', MODULE, 'tree'), 2, ('--budget', '10m')),
             (('--local', 2, '--budget', '5x', MODULE, 'tree'), 2, ('--budget', '10m')),
@@ -111,7 +111,7 @@ def profiles(scratch):
     yield (names_of(done) == {'mine'}, done.stdout), 'but the numbers are used'
     own.write_text(own.read_text().replace('peers = 2', 'peers = 40'))
     done = used_by_several(own)
-    yield says(done, 0, 'own.zpl: ignored: it is of another cluster', '40 peers'), 'another cluster: a notice'
+    yield says(done, 0, 'own.zpl: ignored: it was tuned for another cluster', '40 peers'), 'another cluster: a notice'
     yield (len(names_of(done)) > 1, done.stdout), 'and the numbers are not used'
     broken = scratch / 'broken.zpl'
     broken.write_text(text.replace('    number', '    nubmer'))
@@ -208,7 +208,7 @@ def beside_another_job(scratch):
         other = run('peer-run', '--join', peer.address, '--name', 'other', '--slots', 1, '--no-profile', MODULE,
                     'tree', '--width 9 --depth 1 --sleep 200')
         said += job.communicate(timeout=TIMEOUT_S)[1]
-        yield (job.returncode == other.returncode == 0 and 'peer other' not in said, said), \
+        yield (job.returncode == other.returncode == 0 and "peer 'other'" not in said, said), \
             'another job on the cluster is load, and discards no run'
 
 
@@ -226,7 +226,7 @@ def coming_and_going(scratch):
                             '--width 16 --depth 1 --sleep 150', stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         said = read_until(job, 'run 1 of')
         peer('h', '--join', first.address)
-        said += read_until(job, 'does not count: peer h joined')
+        said += read_until(job, "does not count: peer 'h' joined")
         second.signal(signal.SIGSTOP)
         said += read_until(job, 'does not count')
         second.signal(signal.SIGCONT)
@@ -234,7 +234,7 @@ def coming_and_going(scratch):
         said += job.communicate(timeout=TIMEOUT_S)[1]
         told = json.loads((scratch / 'e.json').read_text())
         yield (job.returncode == 0, said), 'peers join, stand still and leave: the search goes on'
-        yield ('count: peer h joined' in said and said.count('does not count: ') >= 2, said), \
+        yield ("count: peer 'h' joined" in said and said.count('does not count: ') >= 2, said), \
             'and says what was in the way'
         yield (2 <= told['n_spoiled'] <= 6 and told['n_runs'] >= 4, str(told)), 'a run or two for each'
 

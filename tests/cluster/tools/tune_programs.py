@@ -50,15 +50,15 @@ def set_number(profile, name, number):
 def mistakes(user):
     for words, code, says in (
             (('--', user.home / 'none'), 2, 'no such program'),
-            (('--', 'true'), 2, 'it ran no job'),
+            (('--', 'true'), 2, 'the program ran no job'),
             (('--', 'sh', '-c', 'echo oops >&2; exit 3'), 1, 'exit code 3\noops'),
             (('--', PROGRAM), 5, 'without other peers'),
             (('--with', PROGRAM, '--', PROGRAM), 2, '--px-with'),
-            ((PROGRAM,), 2, '-- PROGRAM')):
+            ((PROGRAM,), 2, '-- and a program')):
         done = user.tune(*words)
         yield done.returncode == code and says in done.stderr, f'peer-tune says: {says.splitlines()[0]}', done
     for words, says in ((('--px-profile', user.home / 'none'), 'No such file'),
-                        (('--px-profile', 'none', '--px-tune'), 'does not go with')):
+                        (('--px-profile', 'none', '--px-tune'), 'cannot be combined with')):
         done = user.run(PROGRAM, *words)
         yield done.returncode == 2 and says in done.stderr, f'a program says: {says}', done
     done = user.tune('--local', 2, '--slots', 1, '--json', '-', '--', BUILD / 'examples/bogosity.so', 'tree',
@@ -71,7 +71,7 @@ def whole_program(user):
     summary = json.loads(done.stdout)
     yield {point['name'] for point in summary['points']} == {'square', 'cube', 'tuned.grain'}, \
         'the loops of all jobs are found', done
-    yield '1 lines of output differ' in done.stderr, 'each run gets the input, and a time is not compared', done
+    yield 'default settings: 1.' in done.stderr, 'each run gets the input, and a time is not compared', done
     profile, = user.files()
     set_number(profile, 'tuned.grain', 7)
     set_number(profile, 'cube', 0)
@@ -84,7 +84,8 @@ def whole_program(user):
     done = user.run(PROGRAM, *LOCAL, 'grain', '--px-profile', 'none')
     yield 'grain 32' in done.stdout, '--px-profile none', done
     done = user.run(PROGRAM, 'grain', '--px-report')
-    yield 'grain 32' in done.stdout and 'of another cluster' in done.stderr, 'another cluster has its defaults', done
+    yield 'grain 32' in done.stdout and 'tuned for another cluster' in done.stderr, \
+        'another cluster has its defaults', done
     profile.write_text(re.sub('digest = "....', 'digest = "0000', profile.read_text()))
     done = user.run(PROGRAM, *LOCAL, 'grain')
     yield 'grain 7' in done.stdout and not done.stderr, 'a profile survives a recompilation', done
@@ -105,7 +106,8 @@ def whole_program(user):
 def changing_output(user):
     """A trial that is cut off for being slow has no output to compare, so the budget allows for several."""
     done = user.tune('--grain', '--', PROGRAM, 'grain', budget=24)
-    yield done.returncode == 6 and "only the default prints 'grain 32'" in done.stderr and not user.files(), \
+    yield done.returncode == 6 and "only the run with the default settings prints 'grain 32'" in done.stderr and \
+        not user.files(), \
         'output that depends on a number ends the search', done
     done = user.tune('--grain', '--ignore-output', '--', PROGRAM, 'grain')
     yield done.returncode == 0 and user.files(), '--ignore-output', done
@@ -196,7 +198,7 @@ def confirmation(user):
         summary['numbers']['cube'] == 1, 'peer-tune keeps a profile if it cannot confirm a gain', done
     write_history(history, 'recheck', {'cube': 1}, {}, (20, 10))
     done = user.run(PROGRAM, *LOCAL, '--px-tune')
-    yield 'was withdrawn' in done.stderr and 'number = 1' not in profile.read_text(), \
+    yield 'was removed' in done.stderr and 'number = 1' not in profile.read_text(), \
         'a number that has stopped paying is withdrawn', done
 
 

@@ -27,6 +27,7 @@ N_TASKS = 20
 SEEDS = range(60)
 PINNED = [
     '24+commands+killed+shared-home+settings+second-user',  # only a run that made a mark removed old ones
+    '17986265124+commands+killed+no-fuse+shared-home+team',  # the same for a mark outside the home directory
     'python+once+not-here',  # the first commit created ~/.local, which the other workers had found missing
     '269+detached+full-submitter+rerun',  # a full home had no room to record results, so they were appended twice
     'detached+ssh+no-fuse+team',  # --attach kept a backup of its own marker file

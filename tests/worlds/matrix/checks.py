@@ -11,9 +11,9 @@ from .user import TABLE
 
 PREEMPT_AFTER_S = 5
 LEFT_S = 15  # idle time in which a peer must notice that a job is gone
-# Paths that may stay: the caches and empty directories of docs/reference/configuration.md.
+# Paths that may stay: the caches and empty directories of docs/guides/cache.md.
 CACHES = 'attached|blocks|bundles|opencl|packed|programs|recall-1'
-KEPT = re.compile(rf'/home/\w+/(\.cache(/peerexec(/[\w-]+|/({CACHES})/.*)?)?|'
+KEPT = re.compile(rf'/home/\w+/(\.cache(/peerexec(/[.\w-]+|/({CACHES})/.*)?)?|'
                   r'\.local(/state(/peerexec-(redo|attach-1))?)?|\.config(/peerexec(/cluster\.conf\.(log|lock))?)?)|'
                   r'(/var)?/tmp/peerexec-(redo-)?\d+')
 # Temporary files of the user's own programs, which an interrupted local run would leave, too.
@@ -128,6 +128,8 @@ def slots(run):
     most = collections.Counter()
     for attempt in run.witness.attempts:
         limit = run.case.slots.get(attempt.host, 0)
+        # A released daemon gives a detached root a slot of its own, in which the job then runs a command.
+        limit += bool(attempt.host == 'far1' and run.case.has('detached') and run.case.has(*RELEASES))
         together = [each for each in (attempt, *attempt.beside) if each.is_released]
         if run.second and attempt.began_s > run.second_began_s + PREEMPT_AFTER_S:  # the other user's may be suspended
             together = [each for each in together if (each.number > 0) == (attempt.number > 0)]
@@ -173,7 +175,9 @@ def leftovers(run):
         if new := sorted(path for path in now - run.files_before[host]
                          if not KEPT.fullmatch(path) and not (was_interrupted and TEMPORARY.fullmatch(path))):
             yield f'files on {host.name}: {new[:8]}'
-        if gone := sorted(run.files_before[host] - now):
+        may_evict = run.case.has('full-worker', 'full-submitter')  # a full disk makes room in the cache
+        if gone := sorted(path for path in run.files_before[host] - now
+                          if not (may_evict and re.fullmatch(r'/home/\w+/\.cache/peerexec/opencl/.*', path))):
             yield f'files have vanished from {host.name}: {gone[:8]}'
 
 

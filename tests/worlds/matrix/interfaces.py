@@ -63,8 +63,9 @@ def program(case, n_tasks, is_serial):
 
 
 def make(case, n_tasks, is_serial):
+    need = 'memory>=10M' if case.has('peer-sh') else '"memory>=10M"'  # a shell reads CC, but not SHELL
     launcher = [case.has('peer-sh') or 'peer-cc', *local_slots(case, '-j'), *transport(case),
-                *chosen(case, {'memory': ['--need', '"memory>=10M"']})]
+                *chosen(case, {'memory': ['--need', need]})]
     joined = ' '.join(launcher)
     tools = ['CC=gcc', f'SHELL={joined}'] if case.has('peer-sh') else [f'CC={joined} gcc']
     return ['make', '-kr', *(['CC=gcc'] if is_serial else ['-j', 10, *tools]),

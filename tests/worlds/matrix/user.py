@@ -43,6 +43,7 @@ class Project:
         if self.sharing == 'acl':
             os.setxattr(self.path, ACLS[1], TEAM_ACL)
         self.put('settings', b'enum{SCALE=7};\n')
+        self.put('reference', b''.join(b'%09d\n' % n for n in range(120_000)))  # hosts pass its blocks on
         program = {'c': build / 'tests/worlds/branch', 'cpp': build / 'tests/worlds/map', 'make': PROGRAMS / 'Makefile',
                    'python': PROGRAMS / 'calls.py'}.get(self.case.interface, PROGRAMS / 'task.sh')
         self.put(program.name, program.read_bytes())

@@ -25,7 +25,7 @@ class Results(Iterator[T]):
 
     def __len__(self) -> int:
         if self.n is None:
-            raise TypeError('a map with buffersize has no length')
+            raise TypeError('len() is not available for the results of map() with buffersize')
         return self.n
 
     def __bool__(self) -> bool:

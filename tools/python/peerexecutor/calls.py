@@ -24,6 +24,7 @@ class Call:
     paths = b''                            # among its arguments, each with a NUL byte
     arguments: list[Handle] = []           # values of the futures among its arguments, and then its blobs
     n_blobs = 0
+    chain_inputs: list[Handle] = []        # of its fused batch, from which a further attempt can recompute its own
     digest = b''                           # of memo.digest_call (), if it is to be memoized
     is_subtask = False
     future: Any = None                     # futures.Result; None for a subtask, and when a value is recomputed

@@ -32,9 +32,9 @@ def give_up(seconds: float, host: str, exiting: int) -> None:
     time.sleep(seconds)
     others = [thread.name for thread in threading.enumerate() if not thread.daemon and thread.ident != exiting]
     frame = sys._current_frames().get(exiting)
-    cause = f'the thread {others[0]} is still running' if others else \
+    cause = f'the thread {others[0]!r} is still running' if others else \
         'it is in {0.name}() at {0.filename}:{0.lineno}'.format(traceback.extract_stack(frame, 1)[0]) if frame else \
-        'it is finalizing'
+        'its interpreter is still shutting down'
     os.write(2, f'peerexecutor: a worker on {host} has not exited within {seconds:g} s, and is killed: {cause}; to '
                 'wait longer, set exit_timeout\n'.encode(errors='replace'))
     exit_now()

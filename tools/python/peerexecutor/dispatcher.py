@@ -112,7 +112,8 @@ class Dispatcher:
     def fetch(self, handle: Handle, timeout: Optional[float]) -> Value:
         """Return a resident value once it is on this host."""
         if self.pid != os.getpid():
-            raise RuntimeError('a forked process cannot fetch a large result of its parent: call result() before')
+            raise RuntimeError('a forked process cannot fetch a large result of its parent: '
+                               'call result() before fork()')
         arrived: concurrent.futures.Future[None] = concurrent.futures.Future()
         with self.lock:
             if self.has_ended:
@@ -188,7 +189,8 @@ class Dispatcher:
         while self.has_spared():
             self.turn()
         for value in [value for value in self.values.large if not self.has_readers and not value.is_here()]:
-            self.values.resolve(value, None, error=RuntimeError('this result was not read before Python began to exit'))
+            self.values.resolve(value, None, error=RuntimeError(
+                'this result was not read before Python began to exit: call result() earlier'))
         while not self.has_collected():
             self.turn()
 

@@ -26,7 +26,7 @@ from .paths import PathFinder
 from .pickles import Main, Pickled, dumps, dumps_call
 from .programs import find_program
 from .scheduler import Rules
-from .settings import Options, check
+from .settings import Options, check, explain_keywords
 from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
 from .spool import LARGE, Shared, Spool, make_spool, remove
 from .subtasks import current_executor
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 T = TypeVar('T')
 FEW_MODULES = 32  # of the user: up to so many are checked for a reload even within a series of calls
 SERIES_S = 0.001  # for each of these modules: how long a series of calls goes on without any other check
+DASK_METHODS = {'gather': '[future.result() for future in futures]', 'scatter': 'share()', 'close': 'shutdown()'}
 
 executors: set['PeerExecutor'] = set()  # those whose calls have not all ended
 
@@ -121,6 +122,7 @@ class PeerExecutor(BaseExecutor):
         exit_timeout: The seconds that an exiting worker gets for its threads and `atexit` handlers, or `None` for no
             limit."""
 
+    @explain_keywords
     def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
                  initializer: Optional[Callable[..., object]] = None, initargs: Iterable[Any] = (),
                  cluster: Union[str, 'os.PathLike[str]', None] = None, progress: bool = False,
@@ -131,9 +133,15 @@ class PeerExecutor(BaseExecutor):
                  priority: Optional[int] = None, job_name: Optional[str] = None,
                  exit_timeout: Optional[float] = 10) -> None:
         if worker.current and worker.current.is_loading:
-            raise RuntimeError("each worker runs the script again: put PeerExecutor behind if __name__ == '__main__':")
+            raise RuntimeError("each worker runs the script again: "
+                               "create the PeerExecutor under if __name__ == '__main__':")
         if options and isinstance(options[0], int):
             max_workers, options = options[0], options[1:]
+        if options and options[0] is None:  # as in ProcessPoolExecutor(None)
+            options = options[1:]
+        if options and not str(options[0]).startswith('-'):
+            raise ValueError(f'{options[0]!r} is not an option of peer-run: name hosts with ssh=..., a cluster file '
+                             'with cluster=..., or a number of workers with max_workers=...')
         if max_workers is not None and max_workers < 1:
             raise ValueError('max_workers must be greater than 0')
         if not isinstance(max_tasks_per_child, (int, type(None))):
@@ -147,7 +155,7 @@ class PeerExecutor(BaseExecutor):
         if not (found := find_program(program)):
             raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
         if ssh is not None and cluster is not None or launcher and ssh is None:
-            raise ValueError('ssh does not go with cluster, and launcher needs ssh')
+            raise ValueError('ssh=... cannot be combined with cluster=..., and launcher=... needs ssh=...')
         for option, value in ('--priority', check({'priority': priority})['priority']), ('--job-name', job_name):
             options += () if value is None else (option, value)
         logins = None if ssh is None else Logins(found, ssh, launcher)
@@ -213,10 +221,16 @@ class PeerExecutor(BaseExecutor):
         Its arrays are read-only."""
         pickled = dumps(value, self.names)
         if pickled.awaited:
-            raise pickle.PicklingError('a shared object cannot contain futures: give them to submit()')
+            raise pickle.PicklingError('a shared object cannot contain futures: pass them as arguments of submit()')
         shared = self.files.share(pickled)
         shared.paths = self.finder.find(pickled, None, (value,), {})
         return shared
+
+    if not TYPE_CHECKING:  # or else type checkers would accept any attribute
+        def __getattr__(self, name: str) -> object:
+            if name in DASK_METHODS:
+                raise AttributeError(f"PeerExecutor has no {name}(), unlike Dask's Client: use {DASK_METHODS[name]}")
+            return object.__getattribute__(self, name)
 
     def __reduce__(self) -> tuple[Callable[[], BaseExecutor], tuple[()]]:
         """As an argument, the executor stands for that of the running call."""
@@ -275,7 +289,7 @@ class PeerExecutor(BaseExecutor):
         # The key of a memoized call depends on the form of its pickle.
         pickled, kind = dumps_call((fn, args, kwargs), self.names, not options.memoize), kind_of(fn)
         if pickled.awaited and any(other.owner is not self.dispatcher for other in pickled.awaited):
-            raise pickle.PicklingError('a future of another executor cannot be an argument: give its result()')
+            raise pickle.PicklingError('a future of another executor cannot be an argument: pass its result() instead')
         files = self.find_script(kind)
         if not self.dispatcher.name:
             self.dispatcher.rename(name_of_function(fn))
@@ -307,6 +321,7 @@ class PeerExecutor(BaseExecutor):
         with contextlib.suppress(OSError):
             return self.blobs.split(pickled)
         self.blobs.trim(0, 0)  # the disk may be full
+        self.files.spares.trim(0)
         return self.blobs.split(pickled)
 
     @property
@@ -349,8 +364,8 @@ class PeerExecutor(BaseExecutor):
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Refuse further calls, and stop the workers after the pending calls have finished.
 
-        The resident results of all futures that still exist are fetched first. Those that other calls have used stay
-        on their hosts until they are read, for up to a minute.
+        Large results that are still on workers are fetched first, if their futures still exist. A result that another
+        call has used is fetched later: when you read it, or after a minute.
 
         Args:
             wait: Whether to return only after the workers have stopped.

@@ -16,7 +16,7 @@ from .transport import Runner
 NAME = b'atexit'  # in the warnings of peer-run, in place of a function
 QUEUE_S = 15      # beyond the time limit of an exit: for a free slot, and for the commit
 LOOK_S = 0.5
-LOST = 'the data that a worker on %s had buffered or wrote at its exit may be lost: %s'
+LOST = 'a worker on %s did not confirm its exit, so its buffered output, or what it writes at exit, may be lost: %s'
 
 
 class Exits:

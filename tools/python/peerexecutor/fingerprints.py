@@ -182,7 +182,7 @@ class Walk:
         outer, self.scope = self.scope, id(term)
         at = max(index for index, value in enumerate(term.args) if type(value) is str)
         if not re.fullmatch('[0-9a-f]{32}', term.args[at]):
-            raise ValueError('this version of cloudpickle is not known')
+            raise ValueError('this version of cloudpickle is not supported')
         self.class_ids.append(term.args[at].encode())
         parts = [self.each('', [term.maker, *term.args[:at], *term.args[at + 1:]]),
                  *(self.namespace(names) for _, state in term.changes for names in state)]

@@ -2,6 +2,7 @@
 
 import mmap
 import time
+import weakref
 from concurrent.futures import CancelledError, Future, InvalidStateError
 from typing import Any, Callable, Generic, Optional, Protocol, TypeVar
 
@@ -34,7 +35,7 @@ def load(value: Value) -> tuple[Any, Optional[BaseException]]:
     except BaseException as error:
         if isinstance(error, KeyboardInterrupt):
             raise
-        return None, with_trace(error, 'its result cannot be read here')
+        return None, with_trace(error, "the call has finished, but its result cannot be unpickled in this process")
     return (None, with_trace(found, value.trace)) if value.trace else (found, None)
 
 
@@ -74,6 +75,11 @@ class Result(Future, Generic[T]):
         callbacks = self._done_callbacks  # type: ignore[attr-defined]
         return bool(callbacks) and any(type(callback) is not Watcher for callback in callbacks)
 
+    def is_observed(self) -> bool:
+        """Return whether a callback, a waiter or a weak reference could still get this future."""
+        observers = self._done_callbacks or self._waiters  # type: ignore[attr-defined]
+        return bool(observers or weakref.getweakrefcount(self))
+
     def is_resident(self) -> bool:
         return self._result is RESIDENT  # type: ignore[has-type]
 
@@ -100,7 +106,7 @@ class Result(Future, Generic[T]):
             pass
 
     def result(self, timeout: Optional[float] = None) -> T:
-        """Wait for the call, and return its result or raise its exception. A resident result is fetched from its host.
+        """Wait for the call, and return its result or raise its exception. A large result is fetched from its worker.
 
         Args:
             timeout: The seconds after which `TimeoutError` is raised. By default, there is no limit."""

@@ -8,7 +8,9 @@ import traceback
 from typing import Optional
 
 from .notices import notify
+from .settings import Options
 
+COMBINATIONS_MAX = 8  # of need, priority and once, for which peer-run keeps its workers
 DISK_ERRORS = errno.ENOSPC, errno.EDQUOT, errno.EROFS
 LOOPBACK = r'localhost|\b127\.\d+\.\d+\.\d+|(?<![\da-f:])::1?(?![\da-f:])|\b0\.0\.0\.0'
 REFUSED = 'a service on localhost has refused its connection'  # a suspicion that is no fault of the host
@@ -84,17 +86,31 @@ class Hosts:
         self.reported: set[str] = set()
         self.refused: set[bytes] = set()  # names of functions
         self.reports_restarts = reports_restarts
-        self.has_reported_loss = self.has_reported_memmap = False
+        self.combinations: set[object] = {(None, None, False)}
+        self.has_reported_loss = self.has_reported_memmap = self.has_timed_out = False
 
-    def meet(self, token: bytes, host: str, slot: object) -> None:
+    def note_options(self, options: Options) -> None:
+        if len(self.combinations) <= COMBINATIONS_MAX:
+            self.combinations.add((options.need, options.priority, options.once))
+
+    def list_restart_causes(self, n_hosts: int, is_bound: bool, has_cancelled: bool) -> str:
+        """`peer-run` does not report why it has replaced a worker, so name the causes that are possible in this run."""
+        causes = {'a crash': True, 'a timeout': self.has_timed_out, 'a cancelled call': has_cancelled,
+                  'a conflict with another call over a file': is_bound or n_hosts > 1,
+                  'speculative execution, which kills the slower attempt of a call': n_hosts > 1,
+                  f'more than {COMBINATIONS_MAX} combinations of the options need, priority and once':
+                      len(self.combinations) > COMBINATIONS_MAX}
+        return ', or '.join(cause for cause, is_possible in causes.items() if is_possible)
+
+    def meet(self, token: bytes, host: str, slot: object, n_hosts: int, is_bound: bool, has_cancelled: bool) -> None:
         """A second worker in a slot has replaced the first."""
         if not self.reports_restarts:
             return
         self.workers.add(token)
         if slot in self.slots and host not in self.reported:
             self.reported.add(host)
-            notify(f'a worker on {host} was restarted after a crash, a conflict or a cancelled call, or because calls '
-                   'use more than 8 combinations of need, priority and once: it ran the script and the initializer '
+            causes = self.list_restart_causes(n_hosts, is_bound, has_cancelled)
+            notify(f'a worker on {host} was restarted because of {causes}: it ran the script and the initializer '
                    'again, and lost its other state')
         self.slots.add(slot)
 
@@ -108,14 +124,15 @@ class Hosts:
         if not self.has_reported_memmap:
             self.has_reported_memmap = True
             notify(f'calls that get a writable memmap ({filename or "a file without a name"}) run on this host only, '
-                   "whatever their options are: to use other hosts, open it with mode='r' and return the results")
+                   "regardless of their options: to use other hosts, open it with mode='r' and return the results")
 
     def note_refusal(self, function: bytes, host: str, is_retried: bool) -> None:
         if function not in self.refused:
             self.refused.add(function)
-            outcome = 'such calls run again' if is_retried else 'its options do not let it run again'
-            notify(f'{function.decode(errors="replace") or "a call"} has failed on {host}, where {REFUSED}; {outcome} '
-                   "on this host. To use a service from all hosts, connect to its host's name")
+            outcome = 'such calls run again' if is_retried else "the call's options do not let it run again"
+            call = f'a call of {function.decode(errors="replace")!r}' if function else 'a call'
+            notify(f'{call} has failed on {host}, because it could not connect to localhost there; {outcome} '
+                   "on this host. To reach a service from all hosts, use its host name instead of localhost")
 
     def judge(self, host: str, suspicion: str, trace: str) -> None:
         """A call that failed on that host has run here, with this traceback."""
@@ -127,4 +144,4 @@ class Hosts:
     def bar(self, host: str, why: str) -> None:
         if host not in self.barred:
             self.barred = {**self.barred, host: f'its Python says: {why}'}
-            notify(f'{host} gets no more calls, and its failed ones run elsewhere: {why}')
+            notify(f'{host} gets no more calls, and the calls that failed there run elsewhere: {why}')

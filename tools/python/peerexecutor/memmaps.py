@@ -43,7 +43,8 @@ def open_mapped_file(memmap: Any) -> int:
             if os.readlink(link).replace(b'\n', b'\\012') == path and (
                     not path.endswith(b' (deleted)') or os.stat(link).st_ino == int(inode)):
                 return os.open(link, os.O_PATH)  # closing this releases none of the script's locks
-    raise OSError(f'calls cannot write to the memmap of {os.fsdecode(path)}, because its file is no longer open')
+    raise OSError(f'calls cannot write to the memmap of {os.fsdecode(path)}, because its file is no longer open: '
+                  'create the memmap again')
 
 
 def load_memmap(link: str, kind: Any, filename: Any, offset: int, dtype: Any, shape: Any, order: str) -> Any:

@@ -109,7 +109,10 @@ class Memo:
     def __init__(self) -> None:
         cache = os.environ.get('XDG_CACHE_HOME', '')
         cache = cache if os.path.isabs(cache) else os.path.expanduser('~/.cache')
-        self.directory = os.path.join(cache, 'peerexec/calls')
+        self.usual = os.path.join(cache, 'peerexec/calls')  # release 0.4.0 ignored CACHE_DIRECTORY
+        named = os.environ.get('CACHE_DIRECTORY', '')
+        is_usable = os.path.isabs(named) and (os.access(named, os.W_OK) or not os.path.exists(named))
+        self.directory = os.path.join(named, 'calls') if is_usable else self.usual
         self.digests: weakref.WeakKeyDictionary[Shared[Any], bytes] = weakref.WeakKeyDictionary()
         self.fingerprints: weakref.WeakKeyDictionary[object, dict[object, Fingerprint]] = weakref.WeakKeyDictionary()
         self.has_written = self.has_warned = False
@@ -170,12 +173,13 @@ class Memo:
         return self.read_file(key.released) if isinstance(key, Key) and key.released != key else None
 
     def read_file(self, name: str) -> Optional[bytes]:
-        with contextlib.suppress(OSError), open(os.path.join(self.directory, name), 'rb') as file:
-            head, data = file.read(len(HEAD) + DIGEST_SIZE), file.read()
-            if head == HEAD + hashlib.sha256(data).digest():
-                with contextlib.suppress(OSError):
-                    os.utime(file.fileno())
-                return data
+        for directory in dict.fromkeys([self.directory, self.usual]):
+            with contextlib.suppress(OSError), open(os.path.join(directory, name), 'rb') as file:
+                head, data = file.read(len(HEAD) + DIGEST_SIZE), file.read()
+                if head == HEAD + hashlib.sha256(data).digest():
+                    with contextlib.suppress(OSError):
+                        os.utime(file.fileno())
+                    return data
         return None
 
     def write(self, key: str, value: 'Value') -> None:
@@ -192,8 +196,8 @@ class Memo:
             remove(path, os.getpid())
             if not self.has_warned:
                 self.has_warned = True
-                notify(f'cannot memoize results in {self.directory}: {error.strerror}; set XDG_CACHE_HOME to a '
-                       'directory with room')
+                notify(f'cannot memoize results in {self.directory}: {error.strerror}; set CACHE_DIRECTORY to a '
+                       'directory with free space')
 
     def trim(self) -> None:
         files, size = [], 0

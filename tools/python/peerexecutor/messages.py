@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, Optional, Union
 
 LENGTH = struct.Struct('>I')
 TASK = struct.Struct('<16sQIHH')  # driven_task: the worker, the timeout in ns, the number of values, flags, and files
-IS_ANCHORED, DROPS, EXITS = 1, 2, 0x100  # its flags
+IS_ANCHORED, DROPS, RELEASES, EXITS = 1, 2, 4, 0x100  # its flags
 IS_ORDERLY = 0x200                # with EXITS; only the worker reads it
 NOBODY = bytes(16)                # a driven_worker that stands for any
 REFERENCE = struct.Struct('<Q16xQ32x')  # px_data: the size and the id
@@ -61,6 +61,7 @@ class Raised(NamedTuple):
 
 
 Input = Union[bytes, Stored, Raised]
+PASSED = b''  # in place of a pickle: a result that goes from one call of a batch to the next (chains.py)
 
 
 class Resumption(NamedTuple):
@@ -75,6 +76,7 @@ class RequestDetails(NamedTuple):
     barred: dict[str, str] = {}  # hosts that are to leave, with the reason
     inputs: list[Input] = []     # values of the futures among the arguments
     resumption: Optional[Resumption] = None
+    released: str = ''           # in place of a call: a shared object that was freed
 
 
 class Subtask(NamedTuple):

@@ -12,6 +12,8 @@ import types
 from typing import Any, Callable, NamedTuple, Optional, Union
 
 Part = Union[bytes, memoryview]
+ADVICE = ('Functions, arguments and results are pickled, because they are sent between processes. Create objects such '
+          'as locks, open files and connections inside the function, and pass or return only plain data.')
 ALIGNMENT = 64
 COLUMN_MIN = 1 << 14
 IMMUTABLE = frozenset([str, bytes, int, float, bool, type(None), datetime.date, datetime.datetime])
@@ -160,16 +162,27 @@ def dumps_call(value: Any, main: Main, nests: bool) -> Pickled:
         pickling.nests = outer
 
 
+def advise(error: Exception) -> None:
+    """Add a note, which Python 3.11 and later print below the exception. Its type and text stay those of `pickle`."""
+    if hasattr(error, 'add_note') and 'pickle' in str(error) and ADVICE not in getattr(error, '__notes__', ()):
+        error.add_note(ADVICE)
+
+
 def dumps(value: Any, main: Main = WHOLE) -> Pickled:
     try:
         return dump(value, main.pickler, False)
     except (pickle.PicklingError, AttributeError, TypeError) as error:  # the last for modules, views of dicts and so on
         if not (pickler := main.cloud_pickler()):
             if isinstance(error, TypeError):
+                advise(error)
                 raise
-            raise pickle.PicklingError(f'{error}: lambdas, closures and functions of a session need cloudpickle, '
-                                       'which this Python lacks (pip install cloudpickle)') from None
-    return dump(value, pickler, True)
+            raise pickle.PicklingError(f'{error}: lambdas, closures and interactively defined functions need '
+                                       'cloudpickle, which this Python lacks (pip install cloudpickle)') from None
+    try:
+        return dump(value, pickler, True)
+    except (pickle.PicklingError, TypeError) as error:
+        advise(error)
+        raise
 
 
 def loads(view: memoryview, take: Callable[[memoryview], Any] = memoryview) -> Any:

@@ -11,7 +11,7 @@ import concurrent.futures
 import functools
 from typing import Any, Callable, NamedTuple, Optional
 
-from . import logs
+from . import chains, logs
 from .calls import Call, describe
 from .exits import Exits
 from .futures import load
@@ -19,9 +19,11 @@ from .hosts import REFUSED, Hosts, is_surely_hosts
 from .lanes import Lane
 from .loop import Loop
 from .memo import Memo
-from .messages import NO_VALUE, NOBODY, REFERENCE, Answer, InputLost, Status
+from .messages import NO_VALUE, NOBODY, PASSED, REFERENCE, Answer, InputLost, Status
 from .protocol import ONLY_CALL
+from .releases import Releases
 from .settings import DEFAULTS
+from .spares import SPARE_S
 from .spool import Spool
 from .trees import Children
 from .values import ARGUMENT_MAX, INPUTS_MAX, Handle, Value, Values
@@ -45,8 +47,10 @@ class Scheduler:
     def __init__(self, spool: Spool, hosts: Hosts, rules: Rules, recompute: Callable[[Call], bool]) -> None:
         self.spool, self.hosts, self.rules = spool, hosts, rules
         self.loop, self.records, self.memo = Loop(), logs.Receiver(), Memo()
+        spool.spares.on_add = functools.partial(self.loop.post, self.loop.later, SPARE_S, spool.spares.expire)
         self.values = Values(self.loop, spool, hosts, recompute)
         self.exits = Exits(self.loop, rules.exit_timeout)
+        self.releases = Releases(self.loop, self.exits)
         self.open: set[Call] = set()
         self.lanes: dict[Lane, None] = {}  # in which calls wait
         self.n_sent = self.n_suspended = 0
@@ -78,6 +82,7 @@ class Scheduler:
             if not self.values.prepare(handle.value, is_needed_here and index < len(call.inputs) - call.n_blobs):
                 call.n_awaited += 1
                 handle.value.await_(functools.partial(self.count_input, call))
+                handle.value.consumer = call
         return call.n_awaited > 0
 
     def inherits_failure(self, call: Call) -> bool:
@@ -126,14 +131,18 @@ class Scheduler:
                 lane.resumptions = collections.deque(sorted(lane.resumptions, key=lambda call: call.worker))
             for calls in lane.resumptions, lane.waiting:
                 while not self.may_grow(calls, lane) and (batch := self.take_batch(calls, lane)):
+                    if len(batch) == 1 and batch[0].value.consumer and self.rules.may_batch:
+                        chains.extend(batch, lane.window, self.mark_begun)
                     self.send(batch, lane)
             if not lane.resumptions and not lane.waiting:
                 del self.lanes[lane]
 
     def may_grow(self, calls: 'collections.deque[Call]', lane: Lane) -> bool:
-        """As in Nagle's algorithm, a small batch waits for further calls or for an answer while all slots have work."""
-        return not self.n_suspended and lane.n_requests >= 2 * lane.window.slots and bool(calls) and \
-            len(calls) < lane.window.batch(calls[0].kind)
+        """As in Nagle's algorithm, a small batch waits for further calls or for room while all slots have work."""
+        if self.n_suspended or lane.n_requests < 2 * lane.window.slots or not calls:
+            return False
+        n = lane.window.batch(calls[0].kind)
+        return len(calls) < n or not lane.window.fits(n * lane.window.weigh(calls[0].kind))
 
     def take_batch(self, calls: 'collections.deque[Call]', lane: Lane) -> list[Call]:
         """Take the next calls that fit into the window and into one request. Idle slots get equal shares."""
@@ -157,7 +166,6 @@ class Scheduler:
                 batch.append(call)
                 call.weight = weight
                 window.load += weight
-                self.n_sent += 1
                 if not may_share or n_max < 2:
                     break
         return batch
@@ -169,6 +177,10 @@ class Scheduler:
             return False
         if call.children and call.resumption and any(handle.value.is_void() for handle in call.delivered):
             call.children.void()
+        return self.mark_begun(call)
+
+    def mark_begun(self, call: Call) -> bool:
+        """Return False if the call was cancelled."""
         has_begun, call.has_begun = call.has_begun, True
         if not has_begun and (future := call.future):
             if not future.set_running_or_notify_cancel():
@@ -184,6 +196,7 @@ class Scheduler:
         is_killed = False
         lane.n_requests += 1
         self.n_requests += 1
+        self.n_sent += len(batch)
         if batch[0].memmaps and (self.rules.is_bound or lane.runner.n_hosts > 1):
             self.hosts.note_memmap(batch[0].memmaps[0].filename)
         for call in batch:
@@ -201,6 +214,8 @@ class Scheduler:
             is_killed |= call.is_killed
         options = ONLY_CALL if first.options is DEFAULTS and not first.is_local else \
             first.options.encode(first.is_local)
+        if first.options is not DEFAULTS:
+            self.hosts.note_options(first.options)
         lane.runner.send(batch, options + describe(batch), b''.join(parts))
         if is_killed:
             lane.runner.cancel(request)
@@ -218,8 +233,10 @@ class Scheduler:
     def answered(self, batch: list[Call], answers: list[Answer]) -> None:
         lane, first = self.count_out(batch), answers[0]
         if first.token not in self.hosts.workers:
-            self.hosts.meet(first.token, first.host, (lane.runner.process.pid, first.worker))
+            self.hosts.meet(first.token, first.host, (lane.runner.process.pid, first.worker),
+                            lane.runner.n_hosts, self.rules.is_bound, lane.runner.has_cancelled)
         self.exits.meet(lane.runner, first, batch)
+        self.releases.meet((lane.runner, first.worker), batch[0])
         for call in reversed(batch[len(answers):]):
             self.defer(call)
         for call, answer in zip(batch, answers):
@@ -275,11 +292,16 @@ class Scheduler:
         if call.doubt:
             self.hosts.judge(*call.doubt, trace)
             call.doubt = None
-        if answer.reference == NO_VALUE:
+        if answer.reference == NO_VALUE and answer.pickle == PASSED:
+            self.values.trace_back(call.value, call)
+            self.values.wake(call.value)
+            self.close(call)
+        elif answer.reference == NO_VALUE:
             if not trace or not (self.moves(call, lane, answer) or self.retries(call)):
                 self.finish(call, answer.pickle, trace, None, answer)
         elif not REFERENCE.unpack(answer.reference)[0]:
-            self.finish(call, None, error=OSError(f'{answer.host} could not keep the result of this call'))
+            self.finish(call, None, error=OSError(f'{answer.host} could not store the result of this call: check '
+                                                  'the free memory and disk space of that host'))
         elif call.is_cancelled:
             self.values.discard(lane.runner, answer)
             self.finish(call, None)
@@ -291,6 +313,7 @@ class Scheduler:
         """Any call of a batch may have ended its worker or failed the commit, so each is sent again by itself.
         That would repeat the changes of a commit which stopped halfway."""
         self.count_out(batch)
+        self.hosts.has_timed_out |= is_late
         for call in reversed(batch):
             if len(batch) > 1 and isinstance(error, OSError) and not has_effects:
                 call.is_alone = True
@@ -356,7 +379,7 @@ class Scheduler:
         call.is_local |= call.n_restarts > 2 and self.may_be_local(call)
         is_hopeless = call.children.n_diverged > DIVERGED_MAX or call.n_restarts > DIVERGED_MAX + len(call.children.all)
         if call.options.once or call.is_cancelled or is_hopeless:
-            why = f'{call.n_restarts} times' if is_hopeless else 'and it may start only once'
+            why = f'and this happened {call.n_restarts} times' if is_hopeless else 'and once=True forbids a retry'
             return self.finish(call, None, error=ChildProcessError(
                 f'the worker of this call was lost while the call waited for its subtasks, {why}'))
         self.start_again(call)
@@ -420,7 +443,7 @@ class Scheduler:
         if call.n_blobs and self.spooled.pop(call, 0):
             self.n_unspooled += 1
         call.files, call.pickle, call.arguments, call.children = [], b'', [], None
-        call.memmaps = []
+        call.memmaps, call.chain_inputs = [], []
         self.report(call)
 
     def report(self, call: Call, _: Optional[Handle] = None) -> None:

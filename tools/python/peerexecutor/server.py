@@ -24,12 +24,14 @@ import time
 from typing import Any, NamedTuple, NoReturn, Optional
 
 from . import store
+from .chains import CHAIN_S
 from .cleanup import exit_worker, flush_files
 from .context import Context, Origin, find_origin, start_afresh
 from .logs import Forwarder
 from .messages import (ANSWER, ANY, CALL, EXITS, FILE, INSIDE_MAX, IS_IMPATIENT, IS_ORDERLY, LENGTH, NO_VALUE, NOBODY,
-                       OUTCOME, REFERENCE, TASK, AnswerDetails, Input, RequestDetails, Status)
+                       OUTCOME, PASSED, REFERENCE, TASK, AnswerDetails, Input, RequestDetails, Status)
 from .pickles import Part, Pickled
+from .spool import unload_shared
 
 DETACH_S = 0.005  # for which submitted subtasks wait for further ones
 IDLE_MAX = 8      # threads that are kept
@@ -55,6 +57,9 @@ class Reply(NamedTuple):
     details: Optional[AnswerDetails] = None
     result: Optional[Pickled] = None
     reference: bytes = NO_VALUE
+
+
+PASSED_ON = Reply(Status.RETURNED)
 
 
 class Frame:
@@ -110,8 +115,8 @@ class Server:
     def check_inside(self, subject: str, size: int, limit: int) -> None:
         """Raise an error if bytes that could not be stored do not fit into an answer either."""
         if size > (limit or INSIDE_MAX):
-            raise OSError(errno.ENOSPC, f'{subject} {size} bytes, for which {self.host} has no room: free some space '
-                                        'in /dev/shm or $TMPDIR there')
+            raise OSError(errno.ENOSPC, f'{subject} {size / (1 << 20):.1f} MiB, but {self.host} has no room for that: '
+                                        'free some space in /dev/shm or $TMPDIR on that host')
 
     # ---- packets ----
 
@@ -144,6 +149,14 @@ class Server:
         self.call_at = time.monotonic()
         return self.batch.popleft()
 
+    def is_chained(self) -> bool:
+        """Return whether the next call of the batch needs the result of the last one that was read."""
+        return bool(self.batch) and PASSED in self.batch[0].details.inputs
+
+    def may_pass_on(self) -> bool:
+        return self.is_chained() and time.monotonic() - self.batch_at < CHAIN_S and not self.calls_max and \
+            not self.result_max
+
     def measure(self, now: float) -> tuple[float, int]:
         """Return the CPU time since the last measurement, and the peak memory of this worker or a child in KiB."""
         children, before = resource.getrusage(resource.RUSAGE_CHILDREN), self.cpu_seconds
@@ -164,8 +177,11 @@ class Server:
         self.parts += OUTCOME.pack(status, now - max(self.call_at, self.ready_at), cpu, peak, len(told), size), told
         self.size += OUTCOME.size + len(told) + size
         self.has_suspended |= status is SUSPENDED
-        goes_on = self.batch and not ends_batch and reference is NO_VALUE and now - self.batch_at < BATCH_S and \
-            self.size < BATCH_BYTES
+        if self.is_chained():
+            goes_on = reply is PASSED_ON
+        else:
+            goes_on = bool(self.batch) and not ends_batch and reference is NO_VALUE and \
+                now - self.batch_at < BATCH_S and self.size < BATCH_BYTES
         if result:  # a later call may change the buffers
             self.parts += [b''.join(result.parts)] if goes_on else result.parts
         if goes_on:
@@ -218,6 +234,8 @@ class Server:
         """Handle a request that is no plain new call. Return None if the thread reads on; else as rest () does."""
         resumption = request.details.resumption
         missing = [index for index, value in enumerate(request.details.inputs) if store.is_missing(value)]
+        if request.details.released:
+            unload_shared(request.details.released)
         with self.lock:
             frame = self.frames.get(resumption.frame) if resumption else None
             if resumption and not frame:
@@ -269,7 +287,8 @@ class Server:
         while not (turn is self.main and 0 < self.calls_max <= self.n_calls and not self.frames):
             request, stays = self.read(), None
             details = request.details
-            if self.running or details.resumption or details.inputs and any(map(store.is_missing, details.inputs)):
+            if self.running or details.resumption or details.released or \
+                    details.inputs and any(map(store.is_missing, details.inputs)):
                 stays = self.route(request, turn)
             else:
                 self.execute(request)

@@ -1,8 +1,9 @@
 """Options for single calls and for functions."""
 
+import functools
 import math
 import re
-from typing import Any, Callable, NamedTuple, Optional, TypeVar, Union
+from typing import Any, Callable, NamedTuple, Optional, TypeVar, Union, cast
 
 from .protocol import HAS_CALL, HAS_PRIORITY, LOCAL, ONCE, REQUEST_HEAD
 
@@ -35,6 +36,8 @@ class Options(NamedTuple):
 
 
 DEFAULTS = Options()
+SYNONYMS = {**dict.fromkeys(['n_jobs', 'jobs', 'processes', 'workers', 'n_workers', 'num_workers'], 'max_workers'),
+            **dict.fromkeys(['host', 'hosts', 'nodes', 'sshlogin'], 'ssh'), 'env': 'environment', 'address': 'cluster'}
 RULES: dict[str, tuple[Callable[[Any], object], str]] = {
     'cpus': (lambda n: type(n) is int and 1 <= n <= 1024, 'a whole number from 1 to 1024'),
     'memory': (lambda size: size is None or re.fullmatch(r'[1-9]\d*|\d+(\.\d+)?[kKmMgGtT]', str(size)),
@@ -59,6 +62,27 @@ def check(given: dict[str, Any]) -> dict[str, Any]:
     if given.get('once') and given.get('retries'):
         raise ValueError('a call with once=True cannot have retries')
     return given
+
+
+def explain_keywords(function: F) -> F:
+    """Decorate a constructor, so that it suggests a replacement for a keyword that it does not have."""
+    code = function.__code__
+    known = code.co_varnames[code.co_argcount:code.co_argcount + code.co_kwonlyargcount]
+
+    def advise(name: str) -> str:
+        if name in RULES:
+            return f'this option is set per call, so use executor.with_options({name}=...)'
+        import difflib  # only here, because it would slow down the start of each worker
+        meant = [SYNONYMS[name]] if name in SYNONYMS else difflib.get_close_matches(name, known, 1, 0.75)
+        return f'did you mean {meant[0]!r}?' if meant else f'leave it out, or choose from {", ".join(known)}'
+
+    @functools.wraps(function)
+    def checked(self: object, *arguments: Any, **keywords: Any) -> None:
+        faults = [f'an unexpected keyword argument {name!r}: {advise(name)}' for name in keywords if name not in known]
+        if faults:
+            raise TypeError(f'{type(self).__name__}() got ' + '\nIt also got '.join(faults))
+        function(self, *arguments, **keywords)
+    return cast(F, checked)
 
 
 def options(**given: Any) -> Callable[[F], F]:

@@ -12,6 +12,7 @@ from typing import Any, BinaryIO, Callable, Generic, TypeVar
 
 from .messages import FILE_PREFIX, STORE_FD
 from .pickles import Part, Pickled, loads, pickling
+from .spares import SPARES_MAX, Spares
 
 T = TypeVar('T')
 LARGE = 1 << 20          # bytes from which on arguments go by a file, and results stay on their host
@@ -28,15 +29,20 @@ class Shared(Generic[T]):
     is_blob = False
     is_reused = True  # hosts are to keep it
 
-    def __init__(self, path: str, pickled: Pickled) -> None:
+    def __init__(self, path: str, pickled: Pickled, spares: Spares) -> None:
         """Without parts, the caller puts the file in place."""
         self.path, self.name, self.size = path, os.path.basename(path), pickled.size
         self.by_value, self.shared = pickled.by_value, pickled.shared
         self.paths = b''  # in the object, each with a NUL byte
-        weakref.finalize(self, remove, path, os.getpid()).atexit = False  # calls that finish at exit still need it
+        removal = weakref.finalize(self, remove, path, os.getpid())
+        removal.atexit = False  # calls that finish at exit still need it
         if pickled.parts:
-            with open(path, 'wb') as file:
+            with spares.create(path, self.size) as file:
                 file.writelines(pickled.parts)
+                file.truncate()
+            if self.size >= LARGE:
+                removal.detach()
+                weakref.finalize(self, spares.add, path, self.size).atexit = False
 
     def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
         if pickling.named:
@@ -50,9 +56,10 @@ class Spool:
 
     def __init__(self, path: str) -> None:
         self.path, self.numbers, self.shared_numbers = path, itertools.count(), itertools.count()
+        self.spares = Spares(SPARES_MAX if path.startswith('/dev/shm/') else 0)  # other hosts may map other files
 
     def add(self, pickled: Pickled) -> Shared[Any]:
-        return Shared(f'{self.path}/{next(self.numbers)}', pickled)
+        return Shared(f'{self.path}/{next(self.numbers)}', pickled, self.spares)
 
     def add_bytes(self, *parts: Part) -> Shared[Any]:
         return self.add(Pickled(list(parts), sum(map(len, parts)), False, [], []))
@@ -63,7 +70,7 @@ class Spool:
         return disk.free - disk.total // 2
 
     def share(self, pickled: Pickled) -> Shared[Any]:
-        return Shared(f'{self.path}/shared-{next(self.shared_numbers)}', pickled)
+        return Shared(f'{self.path}/shared-{next(self.shared_numbers)}', pickled, self.spares)
 
 
 def remove(path: str, owner: int) -> None:
@@ -139,6 +146,12 @@ def load_shared(name: str) -> Any:
     if len(known) > LOADED_MAX:
         del known[next(iter(known))]
     return loaded.value
+
+
+def unload_shared(name: str) -> None:
+    for key, loaded in list(Loaded.known.items()):
+        if loaded.name == name:
+            Loaded.known.pop(key, None)
 
 
 def load_copy(name: str) -> Any:

@@ -106,8 +106,8 @@ class SubtaskFuture(Future[T]):
         return self.cancelled()
 
     def add_done_callback(self, fn: object) -> None:
-        raise RuntimeError('the future of a subtask takes no callbacks, since waiting for one could block the only '
-                           'slot: use result(), concurrent.futures.wait() or as_completed()')
+        raise RuntimeError('add_done_callback() is not supported for the future of a subtask, because it could '
+                           'deadlock: use result(), concurrent.futures.wait() or as_completed()')
 
     def receive(self, value: Any, error: Optional[BaseException]) -> None:
         if not super().done():
@@ -136,7 +136,8 @@ class Subtasks(BaseExecutor):
 
     def check_usable(self) -> None:
         if self.is_closed or os.getpid() != self.server.pid:
-            raise RuntimeError('an executor of subtasks works only within its own call: use current_executor()')
+            raise RuntimeError('the executor from current_executor() works only within the call that obtained it: '
+                               'call current_executor() again')
         if self.is_void:
             raise InputLost
 
@@ -154,13 +155,13 @@ class Subtasks(BaseExecutor):
             kwargs = {name: self.by_name(value) for name, value in kwargs.items()}
         pickled = dumps((fn, args, kwargs))
         if any(other.owner is not self for other in pickled.awaited):
-            raise pickle.PicklingError('a future of another call cannot be an argument: give its result()')
+            raise pickle.PicklingError('a future of another call cannot be an argument: pass its result() instead')
         if self.server.result_max and pickled.size > self.server.result_max // 2:
-            raise ValueError(f'the arguments of a subtask have {pickled.size} bytes, more than half of result_mib: '
-                             'pass the future of a subtask that makes them, or raise the limit')
+            raise ValueError(f'the arguments of a subtask have {pickled.size / (1 << 20):.1f} MiB, more than half of '
+                             'result_mib: create them in another subtask and pass its future, or raise result_mib')
         with self.shelf.lock:
             pickle_, blobs = self.split(pickled)
-            self.server.check_inside('the arguments of a subtask have', len(pickle_), self.server.result_max)
+            self.server.check_inside('the arguments of a subtask take', len(pickle_), self.server.result_max)
             return self.add(Subtask(pickle_, pickled.by_value, kind_of(fn, hash),
                                     tuple(other.index for other in pickled.awaited), options, is_chunk(fn),
                                     tuple(blob.number for blob in blobs), hash(tuple(blob.digest for blob in blobs)),

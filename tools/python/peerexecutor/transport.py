@@ -126,7 +126,7 @@ class Runner:
         self.exit_code: Optional[int] = None  # set once all output is read
         self.slots = self.n_hosts = 0         # of the cluster; 0 = not known
         self.is_settled = threading.Event()   # the initial search for hosts is over, or the process has exited
-        self.has_waited = False
+        self.has_waited = self.has_cancelled = False
         self.n_finished: dict[str, int] = collections.defaultdict(int)  # calls, by host
         self.printed: queue.Queue[Optional[tuple[int, bytes]]] = queue.Queue(PRINTED_MAX)  # with the request's id
         self.open_line: Optional[int] = None  # the request whose unfinished line was shown last
@@ -166,6 +166,7 @@ class Runner:
 
     def cancel(self, request: int) -> None:
         if request in self.running:
+            self.has_cancelled = True
             self.put(protocol.CANCEL, request)
 
     def fetch(self, reference: bytes, then: Fetched) -> None:
@@ -277,7 +278,8 @@ class Runner:
 
     def fail_all(self) -> None:
         code = self.process.returncode
-        how = f'was stopped by signal {-code}' if code < 0 else f'has ended with exit code {code}'
+        how = f'was stopped by signal {-code}' if code < 0 else f'has exited with code {code}'
+        how += '; it has printed the reason on standard error' if code > 0 else ''
         while self.running:
             self.client.failed(self.running.popitem()[1], concurrent.futures.BrokenExecutor(f'peer-run {how}'), False)
         while self.fetches:

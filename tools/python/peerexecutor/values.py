@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, Callable, NamedTuple, Optional,
 
 from .hosts import Hosts, describe
 from .loop import Loop
-from .messages import DROPS, IS_ANCHORED, REFERENCE, TASK, Answer, Input, InputLost, Raised, Stored, name_of
+from .messages import DROPS, IS_ANCHORED, PASSED, REFERENCE, TASK, Answer, Input, InputLost, Raised, Stored, name_of
 from .pickles import Part, Pickled, dumps
 from .protocol import LOST, NO_OPTIONS, SUCCEEDED
 from .spool import LARGE, Shared, Spool, remove
@@ -56,6 +56,7 @@ class Value:
     digest = b''                          # see memo.py
     handle: Callable[[], Optional['Handle']] = type(None)
     waiters: Optional[list[Callable[[], None]]] = None
+    consumer: Optional['Call'] = None     # the last call that was added to the waiters
 
     def has_failed(self) -> bool:
         return bool(self.trace) or self.error is not None
@@ -150,7 +151,7 @@ class Values:
         value.is_pending = False
         for then in value.waiters or ():
             self.loop.soon(then)
-        value.waiters = None
+        value.waiters = value.consumer = None
 
     def resolve(self, value: Value, data: Optional[bytes], trace: str = '',
                 error: Optional[BaseException] = None) -> None:
@@ -170,14 +171,18 @@ class Values:
         if value.reference and (place := (runner, worker[:8] + bytes(2) + worker[10:])) not in value.places:
             value.places = [*value.places, place]
 
-    def keep(self, value: Value, call: 'Call', runner: Runner, answer: Answer) -> None:
-        """The result is in a store. If its lineage costs more than two copies of it, one is made instead."""
+    def trace_back(self, value: Value, call: 'Call') -> None:
+        """Give a value the lineage of the call that has made it."""
         inputs = [handle.value for handle in call.arguments]
-        value.reference, value.host, value.is_relayed, value.digest = answer.reference, answer.host, False, b''
-        self.add_place(value, runner, answer.worker)
         value.lineage = Lineage(call.copy(), inputs)
         value.weight = LINEAGE_BYTES + len(call.pickle) + sum(one.weight for one in inputs if not one.lineage) + \
             max([one.weight for one in inputs if one.lineage], default=0)
+
+    def keep(self, value: Value, call: 'Call', runner: Runner, answer: Answer) -> None:
+        """The result is in a store. If its lineage costs more than two copies of it, one is made instead."""
+        value.reference, value.host, value.is_relayed, value.digest = answer.reference, answer.host, False, b''
+        self.add_place(value, runner, answer.worker)
+        self.trace_back(value, call)
         self.large.add(value)
         handle = value.handle()
         self.release(value)
@@ -276,7 +281,8 @@ class Values:
         value.is_pending = True
         if call.options.once or value.n_losses > LOSSES_MAX or not self.recompute(call):
             self.resolve(value, None, error=concurrent.futures.BrokenExecutor(
-                f'a result was lost with its worker on {value.host}, and cannot be computed again'))
+                f'a result was lost with its worker on {value.host}, and cannot be computed again: submit its call '
+                'again if that is safe'))
         elif value.n_losses:
             self.hosts.note_loss(value.host)
 
@@ -302,7 +308,9 @@ class Values:
         files: list[Shared[Any]] = []
         references, room = [], INPUTS_MAX
         for value in (handle.value for handle in handles):
-            if value.has_failed():
+            if value.is_pending:  # the call before it in the batch makes it
+                inputs.append(PASSED)
+            elif value.has_failed():
                 inputs.append(Raised(value.data or pickle_error(value.error), value.trace))
             elif self.is_served(value):
                 inputs.append(Stored(name_of(value.reference), True))

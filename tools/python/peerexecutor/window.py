@@ -8,7 +8,7 @@ from typing import Any, Callable
 SLOT = 512      # the room of one slot; a call takes between 2 and half of it
 AHEAD_S = 0.02  # of work that may wait at a slot, beyond one call
 KINDS_MAX = 1024
-BATCH_S = 0.003    # of work that may be sent to one slot together
+BATCH_S = 0.01     # of work that may be sent to one slot together
 OVERHEAD_S = 1e-5  # of a call in its worker
 SMALL = 4096       # bytes of a call or a result; larger ones are sent singly
 
@@ -29,13 +29,15 @@ class Window:
         self.slots, self.load = len(os.sched_getaffinity(0)), 0
         self.seconds: dict[object, float] = {}  # by kind: a mean that rises at once and falls slowly
 
+    def expect(self, kind: object) -> float:
+        return self.seconds.get(kind, 1)
+
     def weigh(self, kind: object) -> int:
-        seconds = self.seconds.get(kind, 1)
-        return max(int(SLOT / (2 + AHEAD_S / (seconds + 1e-6))), 2)
+        return max(int(SLOT / (2 + AHEAD_S / (self.expect(kind) + 1e-6))), 2)
 
     def batch(self, kind: object) -> int:
         """Return how many such calls may go to one slot together."""
-        return min(int(BATCH_S / (self.seconds.get(kind, 1) + OVERHEAD_S)), SLOT // 4)
+        return min(int(BATCH_S / (self.expect(kind) + OVERHEAD_S)), SLOT // 4)
 
     def fits(self, weight: int) -> bool:
         return self.load + weight <= self.slots * SLOT

@@ -10,15 +10,15 @@ import tempfile
 import time
 import traceback
 import types
-from typing import Any, NoReturn, Optional
+from typing import Any, Callable, NoReturn, Optional
 
-from . import store
+from . import chains, store
 from .edits import Edit
 from .hosts import find_suspicion
 from .importer import SentFinder, SentFirst, SentLoader, sent
-from .messages import NO_VALUE, AnswerDetails, Status
+from .messages import NO_VALUE, PASSED, AnswerDetails, Input, Status
 from .pickles import Pickled, dumps, loads, pickling
-from .server import Frame, Reply, Request, Server
+from .server import PASSED_ON, Frame, Reply, Request, Server
 from .sources import AUTHKEY, Script, attribute, is_installed
 from .spool import FOLDER, load_copy, map_file
 
@@ -47,6 +47,7 @@ class Worker(Server):
         self.path: list[str] = []               # of the last script
         self.initializer_module = ''
         self.failure: Optional[BaseException] = None  # of the script or the initializer
+        self.passed: list[Callable[[], Any]] = []     # returns the result of the last call, for the next one
 
     def is_elsewhere(self) -> bool:
         return self.spool != self.script.spool
@@ -180,17 +181,17 @@ class Worker(Server):
                 self.failure = error
             self.ready_at = time.monotonic()
         if by_value and self.script_name:
-            self.check_version(self.script.version, 'lambdas or functions of a session need')
+            self.check_version(self.script.version, 'lambdas and interactively defined functions need')
         if self.failure:
             raise self.failure
 
     def pack(self, result: Pickled, stays_from: int) -> Reply:
         if self.result_max and result.size > self.result_max - (1 << 12):  # peer-run adds some
-            raise ValueError(f'the result has {result.size} bytes, and the limit is {self.result_max // MIB}'
-                             ' MiB: see PeerExecutor(result_mib=...)')
+            raise ValueError(f'the result has {result.size / MIB:.1f} MiB, and the limit is {self.result_max // MIB}'
+                             ' MiB, including a small header: raise it with PeerExecutor(result_mib=...)')
         if result.size >= stays_from and (reference := store.keep(result.parts, result.size)):
             return Reply(RETURNED, reference=reference)
-        self.check_inside('the result has', result.size, self.result_max)
+        self.check_inside('the result takes', result.size, self.result_max)
         return Reply(RETURNED, None, result, NO_VALUE)
 
     def pack_error(self, error: BaseException) -> Reply:
@@ -203,6 +204,9 @@ class Worker(Server):
             return Reply(Status.RAISED, details, result)
         return Reply(Status.RAISED, details, dumps(RuntimeError(repr(error))))
 
+    def load(self, value: Input) -> Any:
+        return self.passed.pop()() if value == PASSED else store.load(value)
+
     def run(self, frame: Frame, request: Request) -> Reply:
         function = None
         try:
@@ -212,13 +216,19 @@ class Worker(Server):
             self.begin(frame, request.names)
             if inputs := request.details.inputs:
                 frame.blobs = inputs[len(inputs) - request.n_blobs:]
-                pickling.load = lambda index: store.load(inputs[index])
+                pickling.load = lambda index: self.load(inputs[index])
                 pickling.view = lambda index: store.view(inputs[index])
             function, arguments, keywords = loads(request.call)
-            value = function(*arguments, **keywords)
+            held = [function(*arguments, **keywords)]
             if frame.subtasks:
                 frame.subtasks.join()
-            return self.pack(dumps(value), request.stays_from)
+            elif self.may_pass_on():
+                del arguments, keywords
+                take, size = chains.pass_on(held)
+                self.passed[:] = [take]
+                store.reuse_memory(size)
+                return PASSED_ON
+            return self.pack(dumps(held[0]), request.stays_from)
         except BaseException as error:
             if not self.script_name or isinstance(error, ImportError) and not function and self.is_elsewhere():
                 self.leave(f'its Python says: {error}')

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/files/desk/state.h"
+#include "commands/files/grants.h"
 #include "commands/files/rules.h"
 #include "commands/files/serve.h"
 #include "commands/protocol/detached.h"
@@ -143,6 +144,15 @@ static void answer_mounts (desk *in, px_question *asked)
     free (reply.bytes);
 }
 
+static void answer_block (px_question *asked)
+{
+    size_t size = 0;
+    void *block = grants_read ((const char *)asked->bytes + sizeof (question_head),
+                               asked->size - sizeof (question_head), &size);
+    px_question_answer (&asked, block, size);
+    free (block);
+}
+
 static void note_claim (const desk *in, const question_head *head, const px_question *asked)
 {
     char why[PX_WHY_SIZE];
@@ -188,6 +198,10 @@ static void answer (desk *in, px_question *asked)
     memcpy (&head, asked->bytes, pxi_min (asked->size, sizeof head));
     if (head.kind == QUESTION_HEARTBEATS && asked->size >= sizeof head) {
         answer_heartbeats (in, asked);
+        return;
+    }
+    if (head.kind == QUESTION_BLOCK && asked->size > sizeof head) {
+        answer_block (asked);
         return;
     }
     if (head.kind == QUESTION_MODE && asked->size > sizeof head) {

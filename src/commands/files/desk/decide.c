@@ -98,6 +98,9 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
         return REPLY_DONE;
     if (head->kind == QUESTION_PATHS)
         return REPLY_GO;
+    in->has_claims |= head->kind == QUESTION_CLAIM;
+    if (head->kind == QUESTION_CLAIM && of->told.refuses_claims)
+        return REPLY_BACK;
     const tenant_visit visit = decide_visit (in, of, head);
     tenants_renew (in->tenants, &visit);
     bool is_oldest = of->runner == head->attempt || in->now_ns >= of->runner_lost_ns;

@@ -72,7 +72,7 @@ struct desk {
     uint64_t now_ns, ticked_ns;
     uint64_t turn, turn_ns;
     uint64_t senders[SENDERS_MAX]; /* serial numbers plus 1 of the tickets that got a sender last */
-    bool is_closing;
+    bool is_closing, has_claims;
 };
 
 /* ---- ../desk.c -------------------------------------------------------------------------------- */

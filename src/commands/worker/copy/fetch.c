@@ -24,6 +24,7 @@
 #include "base/print.h"
 #include "base/wait.h"
 #include "commands/worker/copy/state.h"
+#include "commands/worker/redeem.h"
 
 enum {
     WAITS_MAX = 200,      /* for a file that has just changed */
@@ -158,42 +159,47 @@ static void abort_unsent (copy_tree *in, const char *path)
 
 /* ---- contents --------------------------------------------------------------------------------- */
 
-/* Write the blocks of one reply from `*at` on. Return 0, or the BLOCK_ that has stopped that. */
-static uint32_t fetch_blocks (copy_tree *in, const item *of, int fd, uint64_t *at)
+typedef struct filling {
+    copy_tree *in;
+    int fd;
+    uint64_t at;  /* bytes that are written */
+    uint32_t why; /* the BLOCK_ that has stopped that in this reply; 0 = none has */
+} filling;
+
+static void write_block (void *context, const record *block)
 {
-    text requests = {0};
-    record_reader reply;
-    const char *path = table_key (of);
-    for (uint64_t next = *at; next < pxi_min (of->sent.size, *at + BLOCKS_REPLY_MAX);
-         next += BLOCK_BYTES)
-        record_add (&requests, &(record){RECORD_WANT_BLOCK, 0, next, of->sent, .path = path});
-    uint32_t why = BLOCK_CHANGED;
-    if (!ask (in, &requests, path, &reply))
-        return why;
-    for (record block; record_next (&reply, &block);) {
-        if (block.kind != RECORD_BLOCK || block.offset != *at)
-            continue;
-        if ((why = block.flags ? block.flags : block.size ? 0 : BLOCK_CHANGED))
-            break;
-        if (!pxi_file_write_at (fd, block.bytes, block.size, (off_t)*at)) {
-            observer_fail (in);
-            break;
-        }
-        *at += block.size;
-    }
-    return why;
+    filling *file = context;
+    if (block->kind != RECORD_BLOCK || block->offset != file->at || *file->in->aborted)
+        return;
+    file->why = block->flags ? block->flags : block->size ? 0 : BLOCK_CHANGED;
+    if (file->why)
+        return;
+    if (pxi_file_write_at (file->fd, block->bytes, block->size, (off_t)file->at))
+        file->at += block->size;
+    else
+        observer_fail (file->in);
 }
 
 static void fill_by_asking (copy_tree *in, const item *of, int fd)
 {
-    uint64_t at = 0;
-    for (int n_waits = 0; at < of->sent.size && !*in->aborted;) {
-        const uint32_t why = fetch_blocks (in, of, fd, &at);
-        if (why == BLOCK_TOO_NEW && n_waits++ < WAITS_MAX)
+    filling file = {in, fd, 0, 0};
+    const char *path = table_key (of);
+    uint32_t flags = redeem_flag ();
+    for (int n_waits = 0; file.at < of->sent.size && !*in->aborted;) {
+        text requests = {0};
+        record_reader reply = {0};
+        const uint64_t most = flags ? 2 * BLOCKS_REPLY_MAX : BLOCKS_REPLY_MAX;
+        for (uint64_t at = file.at; at < pxi_min (of->sent.size, file.at + most); at += BLOCK_BYTES)
+            record_add (&requests, &(record){RECORD_WANT_BLOCK, flags, at, of->sent, .path = path});
+        file.why = BLOCK_CHANGED;
+        if (ask (in, &requests, path, &reply))
+            redeem_each (in->plan.task, reply, write_block, &file);
+        if (file.why == BLOCK_UNREDEEMED)
+            flags = 0;
+        else if (file.why == BLOCK_TOO_NEW && n_waits++ < WAITS_MAX)
             pxi_poll_until (NULL, 0, pxi_clock_ns () + WAIT_NS);
-        else if (why && why != BLOCK_POSTPONED)
-            copy_abort (in, why == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
-                        table_key (of));
+        else if (file.why && file.why != BLOCK_POSTPONED)
+            copy_abort (in, file.why == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED, path);
     }
 }
 

@@ -7,13 +7,14 @@
  *
  * The input of one command is rarely found under another name, so no digest is computed for it. Its blocks are named by
  * their link and a fast checksum. */
-#include <dirent.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
+#include "base/clock.h"
 #include "base/compat.h"
 #include "base/descriptor.h"
 #include "base/digest.h"
@@ -21,21 +22,21 @@
 #include "base/flush.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "commands/worker/redeem.h"
 #include "commands/worker/root/state.h"
-#include "store/cache.h"
+#include "store/budget.h"
 
-#define CACHE_BYTES (UINT64_C (4) << 30)
+#define AHEAD_NS UINT64_C (3000000000)
 #define PREFETCH_BYTES (UINT64_C (256) << 20)
 /* Checksums show that a file whose ctime has changed still has the same content. Each later validation reads it. */
 #define SUMMED_BYTES_MAX (UINT64_C (64) << 20)
 
 enum {
     NAME_SIZE = 2 * BLOCK_DIGEST_SIZE + 1,
-    ENTRY_BYTES = 4096, /* that a file takes at least */
-    SWEEPS = 16,        /* on average, while CACHE_BYTES are added */
-    AHEAD_MAX = BLOCKS_REPLY_MAX / BLOCK_BYTES,
+    USE_NOTED_S = 60,                           /* the time of a block's last use is this exact */
+    AHEAD_MIN = BLOCKS_REPLY_MAX / BLOCK_BYTES, /* however slow the link is */
     CHECKED_MAX = 1 << 17,
-    CHECKED_INPUTS_MAX = CACHE_BYTES / BLOCK_BYTES,
+    CHECKED_INPUTS_MAX = 1 << 12,
     STRIPES = 16,
     TOO_NEW_MS = 10,
     UNHASHED = 'x', /* begins the name of a block without a digest */
@@ -48,7 +49,7 @@ typedef struct checked {
 } checked;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */
-static char cache[PATH_MAX];
+static pxi_cache cache;
 static table checked_digests,
     checked_inputs;      /* each command brings new inputs, so fewer are kept */
 static table known_sums; /* of blocks, by the names of their links */
@@ -67,22 +68,29 @@ static bool is_in_shared_home (const vroot *in, const char *path)
 /* Without a cache directory of this host's own, blocks last as long as the job's temporary directory. */
 static int open_cache (const vroot *in)
 {
-    char why[PX_WHY_SIZE];
-    pxi_cache found;
+    char root[PATH_MAX];
+    const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
     pthread_mutex_lock (&lock);
-    int fd = *cache ? open (cache, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    int fd = *cache.folder ? open (cache.folder, flags) : -1;
     if (fd < 0) {
-        if (pxi_cache_open_local (&found, "blocks", why) == PX_OK &&
-            !is_in_shared_home (in, found.folder))
-            strcpy (cache, found.folder);
-        else
-            pxi_format (cache, sizeof cache, "%.*s/blocks",
-                        (int)(strrchr (in->scratch, '/') - in->scratch), in->scratch);
-        mkdir (cache, S_IRWXU);
-        fd = open (cache, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        pxi_format (root, sizeof root, "%.*s/peerexec-%u",
+                    (int)(strrchr (in->scratch, '/') - in->scratch), in->scratch,
+                    (unsigned)geteuid ());
+        if ((pxi_cache_open (&cache, PXI_CACHE_BLOCKS, NULL) == PX_OK &&
+             !is_in_shared_home (in, cache.folder)) ||
+            pxi_cache_open_in (&cache, root, PXI_CACHE_BLOCKS, NULL) == PX_OK)
+            fd = open (cache.folder, flags);
     }
     pthread_mutex_unlock (&lock);
     return fd;
+}
+
+static pxi_cache current_cache (void)
+{
+    pthread_mutex_lock (&lock);
+    const pxi_cache copy = cache;
+    pthread_mutex_unlock (&lock);
+    return copy;
 }
 
 static void write_name (const uint8_t *digest, char hex[NAME_SIZE])
@@ -119,46 +127,6 @@ static void name_link (const vroot *in, const file_state *file, uint64_t offset,
     name_bytes (&key, sizeof key, hex);
 }
 
-typedef struct aged {
-    char leaf[NAME_SIZE + 16];
-    time_t used;
-    uint64_t size;
-} aged;
-
-static int by_use (const void *one, const void *other)
-{
-    time_t left = ((const aged *)one)->used, right = ((const aged *)other)->used;
-    return (left > right) - (left < right);
-}
-
-/* Remove the least recently used entries, until those that are left fit the limit, or with `halves` half of the
- * room. */
-static void sweep (int directory, bool halves)
-{
-    text all = {0};
-    struct stat status;
-    uint64_t size = 0;
-    DIR *entries = fdopendir (openat (directory, ".", O_RDONLY | O_CLOEXEC));
-    for (const struct dirent *next; (next = pxi_folder_next (&entries));) {
-        if (fstatat (directory, next->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0 ||
-            S_ISDIR (status.st_mode))
-            continue;
-        aged one = {.used = status.st_atime,
-                    .size = pxi_max ((uint64_t)status.st_size, ENTRY_BYTES)};
-        pxi_format (one.leaf, sizeof one.leaf, "%s", next->d_name);
-        text_add (&all, (const char *)&one, sizeof one);
-        size += one.size;
-    }
-    aged *oldest = (void *)all.bytes;
-    size_t n = all.size / sizeof *oldest;
-    uint64_t most = halves ? size / 2 : CACHE_BYTES - 2 * CACHE_BYTES / SWEEPS;
-    if (n && size > most)
-        qsort (oldest, n, sizeof *oldest, by_use);
-    for (size_t i = 0; i < n && size > most; size -= oldest[i++].size)
-        unlinkat (directory, oldest[i].leaf, 0);
-    free (all.bytes);
-}
-
 static bool is_checked (const char *hex, const file_state *now, bool sets)
 {
     const checked state = {now->inode, now->mtime_ns};
@@ -174,16 +142,26 @@ static bool is_checked (const char *hex, const file_state *now, bool sets)
     return is_same;
 }
 
-/* Open a block, and remove it if it is damaged. -1 = there is none. */
-static int open_block (int directory, const char *hex, uint64_t size)
+/* Tell the eviction that a block and its link are used. */
+static void note_use (int directory, const char *link, int fd)
 {
     static const struct timespec used[2] = {{.tv_nsec = UTIME_NOW}, {.tv_nsec = UTIME_OMIT}};
+    futimens (fd, used);
+    if (link)
+        utimensat (directory, link, used, AT_SYMLINK_NOFOLLOW);
+}
+
+/* Open a block, and remove it if it is damaged. `link` may be NULL. -1 = there is none. */
+static int open_block (int directory, const char *link, const char *hex, uint64_t size)
+{
     char found[NAME_SIZE] = "";
     struct stat status;
     int fd = openat (directory, hex, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0 || fstat (fd, &status) != 0)
         return pxi_descriptor_close (fd);
     const file_state state = file_state_of (&status);
+    if (time (NULL) - status.st_atime > USE_NOTED_S)
+        note_use (directory, link, fd);
     if (state.size == size && is_checked (hex, &state, false))
         return fd;
     char *bytes = state.size == size ? malloc (size) : NULL;
@@ -194,7 +172,6 @@ static int open_block (int directory, const char *hex, uint64_t size)
         unlinkat (directory, hex, 0);
         return pxi_descriptor_close (fd);
     }
-    futimens (fd, used);
     is_checked (hex, &state, true);
     return fd;
 }
@@ -210,7 +187,7 @@ static int open_linked (const vroot *in, int directory, const file_state *file, 
     name_link (in, file, offset, link);
     if (readlinkat (directory, link, hex, NAME_SIZE - 1) != NAME_SIZE - 1 || strchr (hex, '/'))
         return -1;
-    return open_block (directory, hex, size_at (file, offset));
+    return open_block (directory, link, hex, size_at (file, offset));
 }
 
 static bool is_cached (const vroot *in, int directory, const file_state *file, uint64_t offset)
@@ -228,40 +205,46 @@ static bool put_link (const vroot *in, int directory, const record *wanted, cons
     return symlinkat (hex, directory, link) == 0 || errno == EEXIST;
 }
 
-static bool put_block (int directory, const record *told, const char *hex)
+/* Return the block, open for reading; -1 = errno says why it could not be written. */
+static int put_block (int directory, const record *told, const char *hex)
 {
     char beside[NAME_SIZE + 16];
     struct stat status;
     pxi_format (beside, sizeof beside, "%s~%d", hex, (int)pxi_gettid ());
-    int fd =
-        openat (directory, beside, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    bool is_put =
-        fd >= 0 && pxi_file_write (fd, told->bytes, told->size) && fstat (fd, &status) == 0;
-    if (pxi_file_close (fd, is_put) && renameat (directory, beside, directory, hex) == 0) {
+    int fd = openat (directory, beside, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd >= 0 && pxi_file_write (fd, told->bytes, told->size) && pxi_file_flush (fd) &&
+        fstat (fd, &status) == 0 && renameat (directory, beside, directory, hex) == 0) {
         const file_state state = file_state_of (&status);
         is_checked (hex, &state, true);
-        return true;
+        return fd;
     }
     int error = errno;
     unlinkat (directory, beside, 0);
     errno = error;
-    return false;
+    return pxi_descriptor_close (fd);
 }
 
-/* The digest serves as a random number, so processes need no common count of what they have added. */
-static bool keep (const vroot *in, int directory, const record *wanted, const record *told,
-                  bool is_input)
+static int put_linked (const vroot *in, int directory, const record *wanted, const record *told,
+                       const char *hex)
+{
+    int fd = put_block (directory, told, hex);
+    return fd < 0 || put_link (in, directory, wanted, hex) ? fd : pxi_descriptor_close (fd);
+}
+
+/* Return the block as put_block () does. Another process may have made room at the same time, so it is tried again in
+ * any case. */
+static int keep (const vroot *in, int directory, const record *wanted, const record *told,
+                 bool is_input)
 {
     char hex[NAME_SIZE];
     name_link (in, &wanted->state, wanted->offset, hex);
     (is_input ? name_unhashed : name_bytes) (told->bytes, told->size, hex);
-    if (strtoull (hex + NAME_SIZE - 9, NULL, 16) % (CACHE_BYTES / SWEEPS) <
-        told->size + 2 * ENTRY_BYTES)
-        sweep (directory, false);
-    if (put_block (directory, told, hex) && put_link (in, directory, wanted, hex))
-        return true;
-    sweep (directory, true);
-    return put_block (directory, told, hex) && put_link (in, directory, wanted, hex);
+    int fd = put_linked (in, directory, wanted, told, hex);
+    if (fd >= 0)
+        return fd;
+    const pxi_cache full = current_cache ();
+    pxi_cache_make_room (&full, told->size);
+    return put_linked (in, directory, wanted, told, hex);
 }
 
 /* ---- fetching --------------------------------------------------------------------------------- */
@@ -270,9 +253,21 @@ typedef struct batch {
     text requests;    /* that are still open */
     uint32_t refusal; /* BLOCK_CHANGED or BLOCK_REFUSED, of the first block */
     uint64_t n_hits;  /* blocks that were there under their digest */
-    bool waits;       /* for the first block, if it is too new */
-    bool is_input;    /* as FILE_IS_INPUT */
+    uint64_t added;   /* bytes that the budget does not know of yet */
+    int first;     /* with `waits`: the first block, open so that no eviction takes it; -1 = none */
+    bool waits;    /* for the first block, if it is too new */
+    bool is_input; /* as FILE_IS_INPUT */
 } batch;
+
+/* Take the descriptor of a block that has just got a link. */
+static void hold (batch *of, int fd, bool is_first)
+{
+    of->added += PXI_CACHE_ENTRY_BYTES;
+    if (is_first && of->waits && of->first < 0)
+        of->first = fd;
+    else
+        pxi_descriptor_close (fd);
+}
 
 /* Take one reply. Return true if the block has to be requested again. */
 static bool take (vroot *in, int directory, batch *of, record *wanted, const record *told,
@@ -281,12 +276,16 @@ static bool take (vroot *in, int directory, batch *of, record *wanted, const rec
     char hex[NAME_SIZE];
     if (told->kind == RECORD_DIGEST) {
         write_name (told->bytes, hex);
-        int fd = open_block (directory, hex, size_at (&wanted->state, wanted->offset));
+        int fd = open_block (directory, NULL, hex, size_at (&wanted->state, wanted->offset));
         bool is_hit = fd >= 0 && put_link (in, directory, wanted, hex);
-        pxi_descriptor_close (fd);
+        hold (of, is_hit ? fd : pxi_descriptor_close (fd), is_first);
         of->n_hits += is_hit;
         wanted->flags &= ~(uint32_t)WANT_DIGEST;
         return !is_hit;
+    }
+    if (told->flags == BLOCK_UNREDEEMED) {
+        wanted->flags &= ~(uint32_t)WANT_GRANT;
+        return true;
     }
     if (told->flags == BLOCK_TOO_NEW && is_first && of->waits) {
         poll (NULL, 0, TOO_NEW_MS);
@@ -294,26 +293,53 @@ static bool take (vroot *in, int directory, batch *of, record *wanted, const rec
     }
     if (told->flags && told->flags != BLOCK_POSTPONED && is_first)
         of->refusal = told->flags;
-    else if (!told->flags && !keep (in, directory, wanted, told, of->is_input))
-        root_fail (in);
+    if (!told->flags) {
+        int fd = keep (in, directory, wanted, told, of->is_input);
+        if (fd < 0)
+            root_fail (in);
+        of->added += told->size + PXI_CACHE_ENTRY_BYTES;
+        hold (of, fd, is_first);
+    }
     return told->flags == BLOCK_POSTPONED;
+}
+
+/* The replies to one question. */
+typedef struct exchange {
+    vroot *in;
+    int directory;
+    batch *of;
+    record_reader requests;
+    text again;
+    bool is_first;  /* the next reply is for the first block of the batch */
+    bool has_first; /* that block is among those that are requested again */
+} exchange;
+
+static void take_next (void *context, const record *told)
+{
+    exchange *own = context;
+    record wanted;
+    if (!record_next (&own->requests, &wanted))
+        return;
+    if (take (own->in, own->directory, own->of, &wanted, told, own->is_first)) {
+        record_add (&own->again, &wanted);
+        own->has_first |= own->is_first;
+    }
+    own->is_first = false;
 }
 
 static void fetch_all (vroot *in, int directory, batch *of)
 {
     record_reader replies;
     for (bool has_first = true; of->requests.size && root_ask (in, &of->requests, &replies);) {
-        text again = {0};
-        record wanted, told;
-        record_reader requests = records_of (of->requests.bytes, of->requests.size);
-        for (size_t i = 0; record_next (&requests, &wanted) && record_next (&replies, &told); i++) {
-            bool is_open = take (in, directory, of, &wanted, &told, has_first && !i);
-            if (is_open)
-                record_add (&again, &wanted);
-            has_first = has_first && (i || is_open);
-        }
+        exchange next = {in, directory, of, records_of (of->requests.bytes, of->requests.size),
+                         .is_first = has_first};
+        redeem_each (in->plan.task, replies, take_next, &next);
+        has_first = next.has_first;
         free (of->requests.bytes);
-        of->requests = again;
+        of->requests = next.again;
+        const pxi_cache grown = current_cache ();
+        pxi_cache_add (&grown, of->added);
+        of->added = 0;
     }
     free (of->requests.bytes);
 }
@@ -321,7 +347,8 @@ static void fetch_all (vroot *in, int directory, batch *of)
 static void want (batch *in, const char *path, const file_state *file, uint64_t offset,
                   uint32_t flags)
 {
-    record_add (&in->requests, &(record){RECORD_WANT_BLOCK, flags, offset, *file, path, NULL, 0});
+    record_add (&in->requests,
+                &(record){RECORD_WANT_BLOCK, flags | redeem_flag (), offset, *file, path, NULL, 0});
 }
 
 /* Return the state under which a file is cached. The blocks of a racy file may be stale, so they are kept apart, and a
@@ -343,28 +370,46 @@ static bool has_only_new_ctime (vroot *in, const node *file)
     return file->base.ctime_ns != ctime_ns;
 }
 
-/* While a file is read from front to back, each fetch takes twice as many blocks as the one before. */
+/* While a file is read from front to back, each fetch takes more blocks than the one before. Long fetches keep the
+ * links of many hosts busy, but the command waits for all of a fetch, and sends no heartbeat meanwhile. */
+static uint64_t count_ahead (uint64_t n_before, uint64_t took_ns)
+{
+    const uint64_t n_in_time = pxi_max (n_before * AHEAD_NS / (took_ns + 1), AHEAD_MIN);
+    return n_before == 1 ? 2 : pxi_min (pxi_min (4 * n_before, n_in_time), BLOCKS_AHEAD_MAX);
+}
+
+static void want_siblings (vroot *in, int directory, const node *file, batch *to)
+{
+    const fact *all[AHEAD_FILES_MAX];
+    for (size_t i = 0, n = catalog_read_ahead (in, file, all); i < n; i++) {
+        if (!is_cached (in, directory, &all[i]->state, 0))
+            want (to, table_key (all[i]), &all[i]->state, 0, to->is_input ? 0 : WANT_DIGEST);
+    }
+}
+
 static int fetch_block (vroot *in, int directory, node *file, const file_state *base,
                         uint64_t offset)
 {
-    batch next = {.waits = true, .is_input = file->flags & FILE_IS_INPUT};
-    file->n_ahead = offset && offset == file->fetched ? pxi_min (2 * file->n_ahead, AHEAD_MAX) : 1;
-    file->fetched = pxi_min (offset + file->n_ahead * BLOCK_BYTES, base->size);
+    batch next = {.first = -1, .waits = true, .is_input = file->flags & FILE_IS_INPUT};
+    const uint64_t n = offset && offset == file->fetched ? file->n_ahead : 1,
+                   began_ns = pxi_clock_ns ();
+    file->fetched = pxi_min (offset + n * BLOCK_BYTES, base->size);
     for (uint64_t at = offset; at < file->fetched; at += BLOCK_BYTES) {
         if (at == offset || !is_cached (in, directory, base, at))
             want (&next, file->origin, base, at,
                   WANT_VERSION | (file->skips_digests || next.is_input ? 0 : WANT_DIGEST));
     }
+    want_siblings (in, directory, file, &next);
     fetch_all (in, directory, &next);
+    file->n_ahead = count_ahead (n, pxi_clock_ns () - began_ns);
     file->skips_digests = !next.n_hits;
-    int fd = open_linked (in, directory, base, offset);
+    int fd = next.first;
     if (fd < 0 && next.refusal == BLOCK_CHANGED && has_only_new_ctime (in, file)) {
         file_state touched = *base;
         touched.ctime_ns = file->base.ctime_ns;
         return fetch_block (in, directory, file, &touched, offset);
     }
-    if (fd <
-        0) /* a sweep of another process may have taken it at once: then the command runs again */
+    if (fd < 0)
         vroot_abort (in, next.refusal == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
                      file->origin);
     return fd;
@@ -533,7 +578,7 @@ void blocks_drop_consumed (vroot *in)
 
 void blocks_prefetch (vroot *in)
 {
-    batch hot = {.waits = false};
+    batch hot = {.first = -1, .waits = false};
     uint64_t size = 0;
     int directory = -1;
     pthread_mutex_lock (&fetching[STRIPES]);

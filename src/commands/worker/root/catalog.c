@@ -5,11 +5,15 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/worker/root/state.h"
 
 /* After so many round trips for names in one directory, its other names are requested, too. */
 enum { MISSES_SMALL = 1, MISSES_LARGE = 8 };
+enum { SIBLINGS_LEAST = 2048, SIBLINGS_PER_MISS = 64 };
+/* After so many round trips for small files in one directory, each further one also fetches others. */
+enum { FETCHES_ALONE = 16, AHEAD_FILE_BYTES_MAX = 16 << 10 };
 
 static bool keep_bytes (fact *in, const record *told)
 {
@@ -32,7 +36,7 @@ static bool is_frozen (const vroot *in, const fact *directory)
 static void set_listing (const vroot *in, fact *directory, const char *names, size_t size)
 {
     table_clear (&directory->listed);
-    directory->listing.size = 0;
+    directory->listing.size = directory->ahead = 0;
     text_add (&directory->listing, names, size);
     refresh_stamp_listing (in, directory);
 }
@@ -128,11 +132,26 @@ static void expire (vroot *in, fact *above, fact *found)
         return;
     if (above->is_promised && has_old_listing (in, above))
         fetch_listing (in, above);
-    if (above->n_misses > MISSES_LARGE && refresh_has_expired (in, above, &above->view.listed)) {
+    if (above->n_misses > MISSES_LARGE && above->listing.bytes &&
+        refresh_has_expired (in, above, &above->view.listed))
         above->n_misses = 0;
-        if (!above->listing.bytes)
-            refresh_stamp_listing (in, above);
+}
+
+/* Fetch a name, and now and then all names of its directory. The submitter's work for those stays in proportion to what
+ * the command has done there: the limit grows with the misses, unless the command has listed the directory anyway. */
+static void fetch_name (vroot *in, fact *above, const char *path)
+{
+    const uint32_t n = above->n_misses++;
+    text request = {0};
+    record want = {
+        .kind = RECORD_WANT_FILE, .flags = n == MISSES_SMALL ? WANT_SIBLINGS : 0, .path = path};
+    if (n >= MISSES_LARGE && !(n & (n - 1))) {
+        want.flags = WANT_ALL_SIBLINGS;
+        want.state.size =
+            above->is_listed ? 0 : pxi_max (SIBLINGS_LEAST, (uint64_t)n * SIBLINGS_PER_MISS);
     }
+    record_add (&request, &want);
+    refresh_ask (in, &request);
 }
 
 /* Return true if the listing of a directory is known, and lacks this name. */
@@ -181,12 +200,7 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
                        (strcmp (leaf, "__pycache__") ? 0 : FILE_IS_CACHE);
         found->view.known = above->view.listed;
     } else if (!found->is_known) {
-        uint32_t n = above->n_misses++;
-        catalog_fetch (in, RECORD_WANT_FILE,
-                       n == MISSES_SMALL   ? WANT_SIBLINGS
-                       : n == MISSES_LARGE ? WANT_ALL_SIBLINGS
-                                           : 0,
-                       path);
+        fetch_name (in, above, path);
         if (!found->is_known)
             vroot_abort (in, ABORT_NOT_EXPORTED, path);
     }
@@ -210,6 +224,41 @@ fact *catalog_list (vroot *in, const node *directory)
         vroot_abort (in, in->plan.ask ? cause : ABORT_NOT_IN_SNAPSHOT, directory->origin);
     found->is_listed = true;
     return in->is_aborted ? NULL : found;
+}
+
+static bool is_small_file (const file_state *state)
+{
+    return S_ISREG (state->mode) && state->size && state->size <= AHEAD_FILE_BYTES_MAX;
+}
+
+/* A cached block of a racy file would make its read binding. */
+static bool is_worth_fetching (const fact *of)
+{
+    enum { READABLE = FILE_READS | FILE_MAY_READ };
+    return of->is_known && is_small_file (&of->state) && !of->bytes && !(of->saw & SAW_CONTENT) &&
+           (of->flags & (READABLE | FILE_IS_RACY)) == READABLE;
+}
+
+/* The order of the command's reads does not matter: each round trip leaves fewer files to fetch. */
+size_t catalog_read_ahead (vroot *in, const node *file, const fact *chosen[AHEAD_FILES_MAX])
+{
+    char path[PATH_MAX + NAME_MAX + 2];
+    const char *directory = file->parent ? file->parent->origin : NULL;
+    fact *above = directory ? table_find (&in->facts, directory) : NULL;
+    size_t n = 0;
+    if (!above || !is_small_file (&file->base) || ++above->n_fetches <= FETCHES_ALONE)
+        return 0;
+    while (n < AHEAD_FILES_MAX && above->ahead < above->listing.size) {
+        const char *leaf = above->listing.bytes + above->ahead + 1;
+        pxi_format (path, sizeof path, "%s/%s", directory[1] ? directory : "", leaf);
+        const fact *sibling = table_find (&in->facts, path);
+        if (!sibling)
+            break; /* the states of the names are still to come */
+        above->ahead += strlen (leaf) + 2;
+        if (sibling != file->fact && is_worth_fetching (sibling))
+            chosen[n++] = sibling;
+    }
+    return n;
 }
 
 void catalog_forget (fact *of)

@@ -30,9 +30,13 @@ static void name_scratch (const vroot *in, const node *of, char path[PATH_MAX])
                     number);
 }
 
-int content_scratch (vroot *in, node *of)
+static int open_scratch (vroot *in, const node *of)
 {
     char path[PATH_MAX];
+    if (!root_make_scratch (in)) {
+        root_fail (in);
+        return -1;
+    }
     name_scratch (in, of, path);
     int fd = open (path, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
     if (fd < 0 && errno == ENOENT && mkdir (dirname (strdupa (path)), S_IRWXU) == 0)
@@ -50,16 +54,49 @@ static void close_written (vroot *in)
 }
 
 /* Programs write a file in many small pieces, so its descriptor is kept. -1: the command was aborted. */
+static int keep_scratch (vroot *in, const node *file)
+{
+    if (in->written != file) {
+        close_written (in);
+        in->written_fd = open_scratch (in, file);
+        in->written = in->written_fd < 0 ? NULL : file;
+    }
+    return in->written_fd;
+}
+
+/* Empty the write buffer. A full disk aborts the command, so it does not matter that its write () has returned. */
+static bool flush (vroot *in)
+{
+    write_buffer *of = &in->unwritten;
+    if (!of->file)
+        return true;
+    int fd = keep_scratch (in, of->file);
+    of->file = NULL;
+    return fd >= 0 &&
+           (pxi_file_write_at (fd, of->bytes, of->size, (off_t)of->begin) || !root_fail (in));
+}
+
+int content_scratch (vroot *in, node *of)
+{
+    return in->unwritten.file != of || flush (in) ? open_scratch (in, of) : -1;
+}
+
+/* Return a descriptor with all that was written to a file, which the root owns. -1: the command was aborted. */
 static int open_written (vroot *in, node *file)
 {
     if (file->staged.path)
         return staging_open (in, file);
-    if (in->written != file) {
-        close_written (in);
-        in->written_fd = content_scratch (in, file);
-        in->written = in->written_fd < 0 ? NULL : file;
-    }
-    return in->written_fd;
+    return in->unwritten.file != file || flush (in) ? keep_scratch (in, file) : -1;
+}
+
+/* False: errno says why. */
+static bool store (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset)
+{
+    if (!file->staged.path && (buffer_add (in, file, bytes, size, offset) ||
+                               (flush (in) && buffer_add (in, file, bytes, size, offset))))
+        return true;
+    int fd = open_written (in, file);
+    return fd >= 0 && pxi_file_write_at (fd, bytes, size, (off_t)offset);
 }
 
 void content_close (vroot *in, node *file)
@@ -73,6 +110,8 @@ void content_drop (vroot *in, node *of)
     char path[PATH_MAX];
     if (in->written == of)
         close_written (in);
+    if (in->unwritten.file == of)
+        buffer_release (&in->unwritten);
     if (of->state.n_links)
         streams_forget (of);
     else
@@ -88,6 +127,8 @@ void content_drop (vroot *in, node *of)
 void content_prune (const vroot *in)
 {
     char path[PATH_MAX];
+    if (!in->has_scratch)
+        return;
     for (node at = {.number = pxi_max (in->n_pruned, FILES_PER_DIRECTORY)}; at.number < in->n_nodes;
          at.number += FILES_PER_DIRECTORY) {
         name_scratch (in, &at, path);
@@ -171,6 +212,11 @@ int content_read (vroot *in, node *file, char *to, size_t *size, uint64_t offset
     int error = n_kept ? blocks_read (in, file, to, n_kept, offset) : 0;
     if (error || n_kept == *size)
         return error;
+    const char *buffered = buffer_find (&in->unwritten, file, offset + n_kept, *size - n_kept);
+    if (buffered) {
+        memcpy (to + n_kept, buffered, *size - n_kept);
+        return 0;
+    }
     int fd = open_written (in, file);
     file->has_scratch = true;
     ssize_t n =
@@ -181,10 +227,11 @@ int content_read (vroot *in, node *file, char *to, size_t *size, uint64_t offset
 }
 
 /* Fetch the part of the prefix from `offset` on into the scratch file. */
-static int copy_up (vroot *in, node *file, int fd, uint64_t offset)
+static int copy_up (vroot *in, node *file, uint64_t offset)
 {
     char *bytes = malloc (BLOCK_BYTES);
-    int error = bytes ? 0 : root_fail (in);
+    const int fd = open_written (in, file);
+    int error = bytes && fd >= 0 ? 0 : root_fail (in);
     for (uint64_t at = offset, n; !error && at < file->kept; at += n) {
         n = pxi_min (file->kept - at, BLOCK_BYTES - at % BLOCK_BYTES);
         error = blocks_read (in, file, bytes, n, at);
@@ -260,8 +307,7 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
     int error = touch (in, file);
     if (!error)
         staging_begin (in, file, offset + size);
-    int fd = error ? -1 : open_written (in, file);
-    if (fd < 0)
+    if (error || in->is_aborted)
         return EIO;
     appends_note_write (file, bytes, size);
     file->has_scratch = true;
@@ -269,13 +315,13 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
     if (!file->only_appends && file->cut)
         tree_observe (file, 0);
     if (offset < file->kept)
-        error = copy_up (in, file, fd, offset - offset % BLOCK_BYTES);
+        error = copy_up (in, file, offset - offset % BLOCK_BYTES);
     if (!error && kind == WRITING_PAGES && offset < file->cut)
         error = add_stores (in, file, bytes, size, offset);
     else
         content_add_extent (file, offset, offset + size);
     errno = ENOMEM;
-    if (!error && (file->extents.failed || !pxi_file_write_at (fd, bytes, size, (off_t)offset)))
+    if (!error && (file->extents.failed || !store (in, file, bytes, size, offset)))
         error = staging_fail (in, file);
     if (!file->staged.path)
         streams_note_write (in, file, size);

@@ -1,7 +1,7 @@
 /* Requests of the kernel, through the low-level interface of libfuse3. The library is loaded at its first use, since
  * this module is shipped to hosts that may lack it.
  *
- * A fresh mount has nothing in the kernel's caches, so each name that the command uses is looked up here. Whatever
+ * A command's mount has nothing in the kernel's caches, so each name that the command uses is looked up here. Whatever
  * would hide that is off: READDIRPLUS, cached listings, and the kernel's own checks of permissions and locks. */
 #define FUSE_USE_VERSION 31
 
@@ -16,8 +16,10 @@
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
 
+#include "base/clock.h"
 #include "base/delay.h"
 #include "base/descriptor.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "base/prng.h"
 #include "commands/protocol/protocol.h"
@@ -92,7 +94,8 @@ bool vroot_is_installed (char why[PX_WHY_SIZE])
     bool is_loaded = fuse.is_loaded;
     if (!is_loaded)
         strcpy (why, is_known ? COMMAND_LACKS_ROOT "install libfuse3"
-                              : "it is out of resources: it cannot load libfuse3");
+                              : "it is out of resources: too little memory or too few file "
+                                "descriptors to load libfuse3");
     pthread_mutex_unlock (&lock);
     return is_loaded;
 }
@@ -106,7 +109,7 @@ static vroot *root_of (fuse_req_t request)
 
 static node *node_of (fuse_req_t request, fuse_ino_t number)
 {
-    return number == FUSE_ROOT_ID ? root_of (request)->top : (node *)(uintptr_t)number;
+    return reuse_node (root_of (request), number);
 }
 
 /* Return the request as the kernel sent it. Releases of libfuse with one soname disagree on the bit fields of
@@ -140,7 +143,7 @@ uint64_t fuse_inode (const vroot *in, const node *of)
 void fuse_invalidate (vroot *in, const node *of)
 {
     if (in->session)
-        fuse.lowlevel_notify_inval_inode (in->session, (uintptr_t)of, -1, 0);
+        fuse.lowlevel_notify_inval_inode (in->session, reuse_id (of), -1, 0);
 }
 
 static struct stat status_of (const vroot *in, const node *of)
@@ -163,7 +166,7 @@ static struct stat status_of (const vroot *in, const node *of)
 static struct fuse_entry_param entry_of (const vroot *in, node *of, bool is_final)
 {
     struct fuse_entry_param entry = {
-        .ino = (uintptr_t)of, .attr_timeout = LONG_S, .entry_timeout = is_final ? LONG_S : 0};
+        .ino = reuse_id (of), .attr_timeout = LONG_S, .entry_timeout = is_final ? LONG_S : 0};
     if (of) {
         entry.attr = status_of (in, of);
         of->n_kernel++;
@@ -199,6 +202,7 @@ static void on_lookup (fuse_req_t request, fuse_ino_t parent, const char *leaf)
     int error =
         found ? 0
               : tree_lookup (root_of (request), node_of (request, parent), leaf, &found, &is_final);
+    reuse_note_lookup (root_of (request), parent, leaf, error, found);
     reply_entry (request, error, found, is_final);
 }
 
@@ -460,6 +464,13 @@ static bool count_open (node *of, int flags)
     return is_mappable;
 }
 
+/* Return true if writes can bypass the kernel's page cache, which saves a copy. A file that is open only for writing
+ * cannot be mapped. Older kernels may leave stale pages to a concurrent reader. */
+static bool writes_directly (int flags)
+{
+    return (flags & O_ACCMODE) == O_WRONLY && root_has_linux ("7.0");
+}
+
 static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_t mode,
                        struct fuse_file_info *file)
 {
@@ -478,6 +489,7 @@ static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, 
         entry_of (in, made, !in->plan.is_persistent && !made->only_appends);
     entry.attr_timeout = made->only_appends ? 0 : LONG_S;
     file->fh = count_open (made, file->flags);
+    file->direct_io = writes_directly (file->flags);
     file->keep_cache = true;
     fuse.reply_create (request, &entry, file);
 }
@@ -500,6 +512,7 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
     const struct fuse_open_out reply = {
         .fh = count_open (of, file->flags),
         .open_flags = (is_of_proxy (request) && of->has_stale_pages ? 0 : FOPEN_KEEP_CACHE) |
+                      (writes_directly (file->flags) ? FOPEN_DIRECT_IO : 0) |
                       (of->flags & FILE_IS_CHANGEABLE ? 0 : NO_FLUSH)};
     fuse.reply_buf (request, (const char *)&reply, sizeof reply);
 }
@@ -521,6 +534,8 @@ static void on_read (fuse_req_t request, fuse_ino_t number, size_t size, off_t o
 static void on_write (fuse_req_t request, fuse_ino_t number, const char *bytes, size_t size,
                       off_t offset, struct fuse_file_info *file)
 {
+    root_of (request)->has_synced |=
+        (file->flags & O_DSYNC) != 0; /* no fsync follows a direct write */
     write_kind kind = file->writepage          ? WRITING_PAGES
                       : file->flags & O_APPEND ? WRITING_AT_END
                                                : WRITING_BYTES;
@@ -804,6 +819,41 @@ void fuse_serve_pending (vroot *in)
     enum { REQUESTS_MAX = 1024 }; /* threads of the command may never stop */
     for (int n = 0; n < REQUESTS_MAX && in->session && !in->is_aborted && fuse_serve (in); n++)
         continue;
+}
+
+static bool was_small_write (const vroot *in)
+{
+    enum { SMALL_BYTES = 32 << 10 };
+    const struct fuse_in_header *head = in->buffer;
+    return in->session && !in->is_aborted && head->opcode == FUSE_WRITE && head->len < SMALL_BYTES;
+}
+
+/* Waking this thread costs more than a write, so it spins for the next one. That fails if the command computes between
+ * its writes, or needs this CPU, and is then tried less and less often. */
+static bool serve_next (vroot *in)
+{
+    enum { SPIN_NS = 30000, BACKOFF_MAX = 256 };
+    spinning *own = &in->spinning;
+    if (own->n_skips) {
+        own->n_skips--;
+        return false;
+    }
+    const uint64_t until_ns = pxi_clock_ns () + SPIN_NS;
+    bool is_served;
+    while (!(is_served = fuse_serve (in)) && in->session && pxi_clock_ns () < until_ns)
+        continue;
+    own->backoff =
+        is_served ? own->backoff / 2 : (uint32_t)pxi_min (2 * own->backoff + 1, BACKOFF_MAX);
+    own->n_skips = is_served ? 0 : own->backoff;
+    return is_served;
+}
+
+void fuse_serve_burst (vroot *in)
+{
+    enum { BURST_MAX = 64 }; /* the caller has other duties */
+    bool is_served = fuse_serve (in);
+    for (int n = 1; n < BURST_MAX && is_served && was_small_write (in); n++)
+        is_served = serve_next (in);
 }
 
 void fuse_end (vroot *in)

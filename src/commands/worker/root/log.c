@@ -73,6 +73,11 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
     }
 }
 
+size_t vroot_count_paths (const vroot *of)
+{
+    return of->facts.n;
+}
+
 void vroot_add_reads (vroot *of, text *to)
 {
     add_reads (of, true, to);
@@ -172,6 +177,24 @@ static void add_extent (writer *by, int fd, const extent *written)
     }
 }
 
+/* Add an extent if the write buffer has it. */
+static bool add_buffered (writer *by, const node *file, const extent *written)
+{
+    const uint64_t size = written->end - written->begin;
+    const char *bytes = buffer_find (&by->root->unwritten, file, written->begin, size);
+    if (!bytes)
+        return false;
+    record_add_head (&by->pending,
+                     &(record){RECORD_DATA, .offset = written->begin, .path = "/", .size = size});
+    if (by->pending.size + size < FLUSH_BYTES) {
+        text_add (&by->pending, bytes, size);
+    } else {
+        flush (by);
+        by->has_failed = by->has_failed || !pxi_file_write (by->fd, bytes, size);
+    }
+    return true;
+}
+
 static void add_data (writer *by, node *file)
 {
     if (file->staged.path) {
@@ -180,8 +203,7 @@ static void add_data (writer *by, node *file)
     }
     size_t n = content_merge_extents (file);
     const extent *all = (const void *)file->extents.bytes;
-    int fd = file->has_scratch && n ? content_scratch (by->root, file) : -1;
-    by->has_failed |= by->root->is_aborted;
+    int fd = -1;
     if (file->stream.end > file->stream.begin)
         add (by,
              &(record){RECORD_DATA,
@@ -189,8 +211,14 @@ static void add_data (writer *by, node *file)
                        file->stream.begin,
                        {.inode = file->stream.id, .size = file->stream.end - file->stream.begin},
                        .path = "/"});
-    for (size_t i = 0; fd >= 0 && i < n; i++)
-        add_extent (by, fd, &all[i]);
+    for (size_t i = 0; file->has_scratch && i < n && !by->root->is_aborted; i++) {
+        if (all[i].begin == all[i].end || add_buffered (by, file, &all[i]))
+            continue;
+        fd = fd < 0 ? content_scratch (by->root, file) : fd;
+        if (fd >= 0)
+            add_extent (by, fd, &all[i]);
+    }
+    by->has_failed |= by->root->is_aborted;
     pxi_descriptor_close (fd);
 }
 

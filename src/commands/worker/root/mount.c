@@ -1,20 +1,23 @@
 /* The namespaces of a virtual root. A child gets user, mount and IPC namespaces of its own, in which it has the
  * submitter's user and group. It mounts the file system, hands its descriptor to the parent, binds the host's system
- * directories into it, and makes it its root. This needs no privilege, and nothing of it is seen outside. */
+ * directories into it, and makes it its root. This needs no privilege, and nothing of it is seen outside.
+ * Later commands of the job join the user and mount namespaces, as far as reuse.c allows. */
 #include <errno.h>
 #include <sched.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
-#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include <linux/filter.h>
+#include <linux/nsfs.h>
 #include <linux/seccomp.h>
 
 #include "base/compat.h"
@@ -22,75 +25,14 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/protocol/driven.h"
-#include "commands/protocol/outage.h"
-#include "commands/protocol/paths.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
 
-enum { SOCKET = STDERR_FILENO + 1 /* in the child */, SERVED_MAX = 256 };
+#ifndef SYS_fspick
+#define SYS_fspick 433
+#endif
 
-/* The host's own paths: its system, what its packages generate, and what name resolution needs. */
-static const char *const HOST_PATHS[] = {"/usr",
-                                         "/bin",
-                                         "/sbin",
-                                         "/lib",
-                                         "/lib32",
-                                         "/lib64",
-                                         "/libx32",
-                                         "/etc",
-                                         "/dev",
-                                         "/proc",
-                                         "/sys",
-                                         "/var/cache/fontconfig",
-                                         "/var/lib/ca-certificates",
-                                         "/var/lib/ghostscript",
-                                         "/var/lib/sss",
-                                         "/var/lib/texmf",
-                                         "/run/NetworkManager",
-                                         "/run/avahi-daemon",
-                                         "/run/netconfig",
-                                         "/run/nscd",
-                                         "/run/resolvconf",
-                                         "/run/systemd/resolve",
-                                         "/run/systemd/userdb",
-                                         NULL};
-
-static host_part part_among (const char *const *all, const char *path)
-{
-    host_part found = HOST_NONE;
-    for (size_t size = strlen (path); all && *all && found != HOST_ITSELF; all++) {
-        size_t own = strlen (*all);
-        const char *longer = own > size ? *all + size : path + own;
-        if (!strncmp (*all, path, own > size ? size : own) && (!*longer || *longer == '/'))
-            found = own > size ? HOST_ABOVE : own < size ? HOST_BELOW : HOST_ITSELF;
-    }
-    return found;
-}
-
-host_part mount_host_part (const vroot *in, const char *path)
-{
-    host_part own = part_among (HOST_PATHS, path),
-              more = part_among (in->plan.place->software, path);
-    return own > more ? own : more;
-}
-
-bool vroot_is_hosts_software (const command_place *place, const char *path)
-{
-    return part_among (place->software, path) >= HOST_BELOW;
-}
-
-bool vroot_is_hosts (const command_place *place, const char *path)
-{
-    return part_among (HOST_PATHS, path) >= HOST_BELOW || vroot_is_hosts_software (place, path);
-}
-
-void vroot_add_requests (const command_place *place, text *to)
-{
-    static const char *const above[] = {"/var", "/var/cache",   "/var/lib", "/var/run",
-                                        "/run", "/run/systemd", NULL};
-    for (const char *const *path = above; *path; path++)
-        record_add (to, &(record){RECORD_WANT_FILE, .path = *path});
-}
+enum { SOCKET = STDERR_FILENO + 1 /* in the child */ };
 
 /* ---- in the child ----------------------------------------------------------------------------- */
 
@@ -99,6 +41,7 @@ typedef enum step {
     STEP_DEVICE,
     STEP_MOUNT,
     STEP_BIND,
+    STEP_KEEP,   /* its `error` is a reuse_fd */
     STEP_FILTER, /* the last one before the program, always reported */
     STEP_PROGRAM
 } step;
@@ -107,12 +50,13 @@ typedef enum step {
 typedef struct report {
     step step;
     int error;
+    pid_t pid;
 } report;
 
 static bool send_report (step at, int error, int fd)
 {
     pxi_attachment room;
-    struct iovec part = {&(report){at, error}, sizeof (report)};
+    struct iovec part = {&(report){at, error, getpid ()}, sizeof (report)};
     struct msghdr header = {.msg_iov = &part, .msg_iovlen = 1};
     if (fd >= 0)
         pxi_attach (&header, &room, fd);
@@ -129,7 +73,7 @@ static void demand (step at, bool is_done)
     _exit (EXIT_NOT_STARTED);
 }
 
-void vroot_exit (int error)
+static _Noreturn void leave (int error)
 {
     send_report (STEP_PROGRAM, error, -1);
     _exit (EXIT_NOT_STARTED);
@@ -155,89 +99,6 @@ static bool separate (const place_process *from)
            mount (NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0;
 }
 
-/* A write into the host's system would stay on the host. A user namespace has to keep the other flags of a mount. */
-static bool bind_host (const char *path)
-{
-    struct stat status;
-    struct statvfs disk;
-    if (lstat (path, &status) != 0 || S_ISLNK (status.st_mode))
-        return true;
-    if (mount (path, path + 1, NULL, MS_BIND | MS_REC, NULL) != 0)
-        return false;
-    if (!path_is_of_kernel (path) && statvfs (path, &disk) == 0)
-        mount (NULL, path + 1, NULL,
-               MS_BIND | MS_REMOUNT | MS_RDONLY |
-                   (disk.f_flag & (ST_NOSUID | ST_NODEV | ST_NOEXEC)),
-               NULL);
-    return true;
-}
-
-/* Open the submitter's version of a path in a directory of the host, or of its nearest ancestor that the host has.
- * `path` becomes that one. -1: the submitter has none, and the host's is hidden if it is a directory. */
-static int open_served (char *path)
-{
-    struct stat hosts, own;
-    bool is_there = lstat (path + 1, &own) == 0;
-    while (is_there && strrchr (path, '/') > path &&
-           (lstat (path, &hosts) != 0 || (hosts.st_mode & S_IFMT) != (own.st_mode & S_IFMT) ||
-            S_ISLNK (own.st_mode))) {
-        *strrchr (path, '/') = '\0';
-        own.st_mode = S_IFDIR;
-    }
-    return is_there ? open (path + 1, O_PATH | O_CLOEXEC) : -1;
-}
-
-static bool bind_served (const char *path, int fd)
-{
-    char source[32];
-    pxi_format (source, sizeof source, "/proc/self/fd/%d", fd);
-    return fd >= 0 ? mount (source, path + 1, NULL, MS_BIND, NULL) == 0 && close (fd) == 0
-                   : mount ("none", path + 1, "tmpfs", MS_RDONLY, "mode=755") == 0 ||
-                         errno == ENOENT || errno == ENOTDIR;
-}
-
-/* Put the submitter's entry in front of the host's, unless the host has the same. False: a resource is exhausted. */
-static bool bind_entry (const char *path, const char *line, const char *scratch)
-{
-    char copy[PATH_MAX], first[1024] = "";
-    errno = 0;
-    int from = *line ? open (path, O_RDONLY | O_CLOEXEC) : -1;
-    if (from >= 0 && read (from, first, sizeof first - 1) > 0 &&
-        !strncmp (first, line, strlen (line)))
-        from = pxi_descriptor_close (from);
-    pxi_format (copy, sizeof copy, "%s%s", scratch, strrchr (path, '/'));
-    int fd = from >= 0 ? open (copy, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644) : -1;
-    bool is_bound = fd >= 0 && pxi_file_write (fd, line, strlen (line)) &&
-                    pxi_file_copy (from, 0, PXI_FILE_REST, fd) &&
-                    mount (copy, path + 1, NULL, MS_BIND, NULL) == 0;
-    pxi_descriptor_close (from);
-    pxi_descriptor_close (fd);
-    return is_bound || !outage_is_shortage (errno);
-}
-
-/* The current directory is the file system's root. The submitter's paths are opened before the host's hide them. */
-static bool bind_all (vroot *in)
-{
-    char memory[] = "/dev/shm", *served[SERVED_MAX + 1] = {memory};
-    int fds[SERVED_MAX + 1];
-    size_t n = 1;
-    const command_place *place = in->plan.place;
-    for (size_t at = 0; at < in->served.size; at += strlen (served[n++]) + 1)
-        served[n] = in->served.bytes + at;
-    for (size_t i = 0; i < n; i++)
-        fds[i] = open_served (served[i]);
-    bool is_bound = true;
-    for (const char *const *path = HOST_PATHS; is_bound && *path; path++)
-        is_bound = bind_host (*path);
-    for (const char *const *path = place->software; is_bound && path && *path; path++)
-        is_bound = bind_host (*path);
-    is_bound = is_bound && bind_entry ("/etc/passwd", place->user, in->scratch) &&
-               bind_entry ("/etc/group", place->group, in->scratch);
-    for (size_t i = 0; is_bound && i < n; i++)
-        is_bound = bind_served (served[i], fds[i]);
-    return is_bound;
-}
-
 #define LOAD(field) BPF_STMT (BPF_LD | BPF_W | BPF_ABS, offsetof (struct seccomp_data, field))
 #define IF(value, n_then, n_else) BPF_JUMP (BPF_JMP | BPF_JEQ | BPF_K, value, n_then, n_else)
 #define END(answer) BPF_STMT (BPF_RET | BPF_K, answer)
@@ -248,13 +109,19 @@ static bool bind_all (vroot *in)
 #define XATTRS(call)                                                                               \
     IF (SYS_##call, 2, 0), IF (SYS_l##call, 1, 0), IF (SYS_f##call, 0, 1), END (for_xattrs)
 
+_Static_assert(SYS_syncfs > SYS_fchownat && SYS_syncfs > SYS_fremovexattr,
+               "syncfs () is the newest call of the filter");
+
 /* The kernel refuses chown () to an id that the namespace lacks before the file system hears of it. A filter reports
  * such calls. Without one, the command gets EINVAL, and a failure runs again on the submitter. The filter also
  * reports sync (), which never reaches a FUSE server, and the calls of acls.c, if the kernel can resume them. */
 static void watch_owners (uint32_t user, uint32_t group)
 {
     uint32_t for_xattrs = root_has_linux ("5.5") ? PXI_SECCOMP_ASK : SECCOMP_RET_ALLOW;
+    /* The kernel runs a new filter for every number to fill its cache, so most numbers should leave it early. */
     struct sock_filter code[] = {LOAD (nr),
+                                 BPF_JUMP (BPF_JMP | BPF_JGT | BPF_K, SYS_syncfs, 0, 1),
+                                 END (SECCOMP_RET_ALLOW),
                                  IF (SYS_sync, 1, 0),
                                  IF (SYS_syncfs, 0, 1),
                                  END (PXI_SECCOMP_ASK),
@@ -274,8 +141,9 @@ static void watch_owners (uint32_t user, uint32_t group)
     demand (STEP_BIND, send_report (STEP_FILTER, 0, fd));
 }
 
-/* Return the device of a new FUSE mount in new namespaces. */
-static int mount_fuse (const place_process *from, const char *point)
+/* Return the device of a new FUSE mount in new namespaces. It covers the root directory, so it needs no mount point.
+ * Until chroot (), only the path "/.." leads into it, and all others into the host's files. */
+static int mount_fuse (const place_process *from)
 {
     char options[128];
     demand (STEP_NAMESPACE, separate (from));
@@ -283,43 +151,112 @@ static int mount_fuse (const place_process *from, const char *point)
     demand (STEP_DEVICE, device >= 0);
     pxi_format (options, sizeof options, "fd=%d,rootmode=40000,user_id=%u,group_id=%u", device,
                 (unsigned)from->host.user, (unsigned)from->group);
-    demand (STEP_MOUNT, mount ("peerexec", point, "fuse", MS_NOSUID | MS_NODEV, options) == 0);
+    demand (STEP_MOUNT, mount ("peerexec", "/", "fuse", MS_NOSUID | MS_NODEV, options) == 0);
     return device;
 }
 
-/* Take the privileged steps of enter (). The mount point is any directory, so that no disk space is needed. */
+/* Take the privileged steps of enter (). */
 static _Noreturn void probe (const place_process *from, int socket)
 {
     if (dup2 (socket, SOCKET) < 0)
         _exit (EXIT_NOT_STARTED);
     pxi_close_from (SOCKET + 1);
-    mount_fuse (from, "/dev");
+    mount_fuse (from);
     demand (STEP_MOUNT,
             mount ("/etc", "/etc", NULL, MS_BIND | MS_REC, NULL) == 0 && chroot ("/") == 0);
-    vroot_exit (0);
+    leave (0);
 }
 
 /* Descriptors of other commands are closed first: their readers wait for the last close. */
-static void enter (vroot *in, const int streams[3], int store, int socket)
+static void take_streams (const vroot_program *program, int socket)
 {
-    char point[PATH_MAX];
-    const place_process *from = &in->plan.place->from;
+    const int *streams = program->streams;
     int input = streams[0] < 0 ? open ("/dev/null", O_RDONLY) : streams[0];
     int moved = fcntl (socket, F_DUPFD_CLOEXEC, DRIVEN_STORE_FD + 1),
-        last = store ? DRIVEN_STORE_FD : SOCKET;
+        last = program->store ? DRIVEN_STORE_FD : SOCKET;
     if (setpgid (0, 0) != 0 || dup2 (input, STDIN_FILENO) < 0 ||
         dup2 (streams[1], STDOUT_FILENO) < 0 || dup2 (streams[2], STDERR_FILENO) < 0 ||
-        !driven_pass_store (store) || dup3 (moved, SOCKET, O_CLOEXEC) < 0)
+        !driven_pass_store (program->store) || dup3 (moved, SOCKET, O_CLOEXEC) < 0)
         _exit (EXIT_NOT_STARTED);
     pxi_close_from (last + 1);
-    pxi_format (point, sizeof point, "%s/root", in->scratch);
-    demand (STEP_BIND, mkdir (point, S_IRWXU) == 0 || errno == EEXIST);
-    int device = mount_fuse (from, point);
-    demand (STEP_BIND, send_report (STEP_MOUNT, 0, device) && chdir (point) == 0 && bind_all (in) &&
-                           mount (".", "/", NULL, MS_MOVE, NULL) == 0 && chroot (".") == 0);
+}
+
+static _Noreturn void execute (const place_process *from, const vroot_program *program)
+{
+    watch_owners ((uint32_t)from->host.user, (uint32_t)from->group);
+    leave (program->execute (program->context));
+}
+
+static void send_kept (int which, int fd)
+{
+    if (fd >= 0)
+        send_report (STEP_KEEP, which, fd);
+}
+
+/* The start directory itself is left to each command, since its lookup shows whether it has changed. */
+static void send_all_kept (const char *start)
+{
+    enum { PICK_CLOEXEC = 1 };
+    char above[PATH_MAX];
+    const char *last = strrchr (start, '/');
+    pxi_format (above, sizeof above, "%.*s", last ? (int)(last - start) : 0, start);
+    const char *const held[REUSE_FDS - REUSE_FIRST_HELD] = {above, "/bin", "/lib", "/lib64"};
+    send_kept (REUSE_NAMESPACE, open ("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC));
+    send_kept (REUSE_MOUNTS, open ("/proc/self/mounts", O_RDONLY | O_CLOEXEC));
+    send_kept (REUSE_SETTINGS, (int)syscall (SYS_fspick, AT_FDCWD, "/", PICK_CLOEXEC));
+    for (int i = REUSE_FIRST_HELD; i < REUSE_FDS; i++)
+        send_kept (i, open (held[i - REUSE_FIRST_HELD], O_PATH | O_NOFOLLOW | O_CLOEXEC));
+}
+
+static _Noreturn void enter (vroot *in, const vroot_program *program, int socket)
+{
+    const command_place *place = in->plan.place;
+    take_streams (program, socket);
+    int device = mount_fuse (&place->from);
+    demand (STEP_BIND, send_report (STEP_MOUNT, 0, device) && chdir ("/..") == 0 &&
+                           binds_make (in) && chroot (".") == 0);
     int top = open ("/", O_PATH | O_CLOEXEC);
     demand (STEP_BIND, top >= 0 && send_report (STEP_BIND, 0, top));
-    watch_owners ((uint32_t)from->host.user, (uint32_t)from->group);
+    if (in->reuse)
+        send_all_kept (place->home);
+    execute (&place->from, program);
+}
+
+typedef struct joining {
+    const place_process *from;
+    const vroot_program *program;
+    int mount_ns, socket;
+    pid_t pid;
+    sem_t done;
+} joining;
+
+/* A mount namespace gives the process its root. The IPC namespace is new for each command. Standard input is opened
+ * first, as it is for a new mount. */
+__attribute__ ((noinline)) static _Noreturn void join (const joining *plan)
+{
+    vroot_program program = *plan->program;
+    const int *given = program.streams;
+    const int streams[] = {given[0] < 0 ? open ("/dev/null", O_RDONLY) : given[0], given[1],
+                           given[2]};
+    if (streams[0] < 0 || setns (ioctl (plan->mount_ns, NS_GET_USERNS), CLONE_NEWUSER) != 0 ||
+        setns (plan->mount_ns, CLONE_NEWNS) != 0 || unshare (CLONE_NEWIPC) != 0)
+        _exit (EXIT_NOT_STARTED);
+    program.streams = streams;
+    take_streams (&program, plan->socket);
+    execute (plan->from, &program);
+}
+
+/* This runs in the thread of the mount. The end of the socket tells the task's thread that the child has executed. */
+static void vfork_joining (void *context)
+{
+    joining *plan = context;
+    const pid_t pid = vfork ();
+    if (pid == 0)
+        join (plan);
+    const int socket = plan->socket;
+    plan->pid = pid;
+    sem_post (&plan->done);
+    close (socket);
 }
 
 /* ---- in the parent ---------------------------------------------------------------------------- */
@@ -352,16 +289,16 @@ static bool is_refusal (const report *failed)
 /* Explain the last report of a child and the signal that ended it. A seccomp filter may refuse a call with SIGSYS. */
 static void explain (const report *last, int signal, char why[PX_WHY_SIZE])
 {
-    const char *cure = last->step == STEP_DEVICE
-                           ? "allow /dev/fuse (Docker: --device /dev/fuse)"
-                           : "allow user namespaces (Docker: --security-opt seccomp=unconfined and "
-                             "apparmor=unconfined; Ubuntu: AppArmor "
-                             "profile; no peerd --confine)";
+    const char *cure =
+        last->step == STEP_DEVICE
+            ? "allow /dev/fuse (Docker: --device /dev/fuse)"
+            : "allow user namespaces (Docker: --security-opt seccomp=unconfined and "
+              "apparmor=unconfined; Ubuntu: add an AppArmor profile; peerd: omit --confine)";
     if (is_refusal (last) || signal == SIGSYS)
         pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "%s", cure);
     else
         pxi_format (why, PX_WHY_SIZE, "it cannot create a virtual root: %s",
-                    last->error ? strerror (last->error) : "the process died");
+                    last->error ? strerror (last->error) : "the process that mounts it died");
 }
 
 /* Wait for a child. Return the signal that ended it; 0 = none. */
@@ -436,7 +373,7 @@ vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE])
     pid_t pid = fork_connected (&socket);
     if (pid == 0)
         probe (&place->from, socket);
-    report last = {STEP_BIND, pid < 0 ? errno : 0};
+    report last = {.step = STEP_BIND, .error = pid < 0 ? errno : 0};
     int signal = reap (pid);
     recv (socket, &last, sizeof last, MSG_DONTWAIT);
     pxi_descriptor_close (socket);
@@ -446,62 +383,107 @@ vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE])
     return vroot_is_lacking (why) ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
 }
 
-/* Serve the child until it has executed its program. Return its last report. */
-static report hear_child (vroot *in, int socket)
+/* Return false when the child has executed its program, or has ended. */
+static bool hear_report (vroot *in, int socket, report *last)
 {
-    for (report last = {STEP_BIND, 0};;) {
-        report told;
-        pxi_attachment room;
-        struct iovec part = {&told, sizeof told};
-        struct msghdr header = {
-            .msg_iov = &part, .msg_iovlen = 1, .msg_control = &room, .msg_controllen = sizeof room};
-        vroot_await (in, socket);
-        if (recvmsg (socket, &header, MSG_CMSG_CLOEXEC) != sizeof told)
-            return last;
-        last = told;
-        if (told.step == STEP_BIND && !told.error)
-            in->mount = pxi_attached (&header);
-        in->serves_acls |=
-            told.step == STEP_FILTER && header.msg_controllen && root_has_linux ("5.5");
-        if (told.step == STEP_FILTER)
-            in->listener = pxi_attached (&header);
-        errno = EMFILE; /* if the kernel has dropped the descriptor */
-        if ((header.msg_flags & MSG_CTRUNC) ||
-            (told.step == STEP_MOUNT && !told.error &&
-             ((in->fuse = pxi_attached (&header)) < 0 || !fuse_begin (in))))
-            root_fail (in);
+    report told;
+    pxi_attachment room;
+    struct iovec part = {&told, sizeof told};
+    struct msghdr header = {
+        .msg_iov = &part, .msg_iovlen = 1, .msg_control = &room, .msg_controllen = sizeof room};
+    vroot_await (in, socket);
+    if (recvmsg (socket, &header, MSG_CMSG_CLOEXEC) != sizeof told)
+        return false;
+    if (told.step == STEP_KEEP) {
+        reuse_keep (in, (reuse_fd)told.error, pxi_attached (&header));
+        return true;
     }
+    *last = told;
+    if (told.step == STEP_BIND && !told.error)
+        in->mount = pxi_attached (&header);
+    if (told.step == STEP_FILTER) {
+        in->serves_acls |= header.msg_controllen && root_has_linux ("5.5");
+        in->listener = pxi_attached (&header);
+        reuse_end_recording (in);
+    }
+    errno = EMFILE; /* if the kernel has dropped the descriptor */
+    if ((header.msg_flags & MSG_CTRUNC) ||
+        (told.step == STEP_MOUNT && !told.error &&
+         ((in->fuse = pxi_attached (&header)) < 0 || !fuse_begin (in))))
+        root_fail (in);
+    return true;
 }
 
-/* The child is adopted before it is served: a failed adoption waits for its death, which open files would block. */
-pid_t vroot_fork (vroot *of, const int streams[3], int store, pxi_child *child, int *error)
+/* The child is adopted before it is served: a failed adoption waits for its death, which open files would block. Return
+ * 0 or an errno. */
+static int adopt (vroot *in, pxi_child *child, pid_t pid)
+{
+    const int error = pxi_child_adopt (child, pid);
+    if (error)
+        return error;
+    setpgid (pid, pid);
+    in->pid = pid;
+    if (in->is_aborted)
+        kill (pid, SIGKILL);
+    return 0;
+}
+
+/* Start the child in a new mount, and serve it until it has executed its program. Return its last report. */
+static report start_new (vroot *in, const vroot_program *program, pxi_child *child)
 {
     int socket;
-    size_t n_served = 0;
-    root_forget_processes (of);
-    for (size_t i = 0; i < of->served.size; i++)
-        n_served += !of->served.bytes[i];
-    if (n_served > SERVED_MAX) {
-        vroot_abort (of, ABORT_UNSUPPORTED, of->served.bytes);
-        of->served.size = 0;
-    }
-    pid_t pid = fork_connected (&socket);
-    if (pid == 0) {
-        enter (of, streams, store, socket);
-        return 0;
-    }
-    report last = {STEP_BIND, pid < 0 ? errno : pxi_child_adopt (child, pid)};
-    if (!last.error) {
-        setpgid (pid, pid);
-        of->pid = pid;
-        if (of->is_aborted)
-            kill (pid, SIGKILL);
-        last = hear_child (of, socket);
-    }
+    const pid_t pid = fork_connected (&socket);
+    if (pid == 0)
+        enter (in, program, socket);
+    report last = {.step = STEP_BIND, .error = pid < 0 ? errno : adopt (in, child, pid)};
+    while (in->pid && hear_report (in, socket, &last))
+        continue;
     pxi_descriptor_close (socket);
+    return last;
+}
+
+/* The same in a reused mount. The last report is before STEP_FILTER if the child could not enter it. */
+static report start_again (vroot *in, const vroot_program *program, int mount_ns, pxi_child *child)
+{
+    int ends[2];
+    report last = {.step = STEP_NAMESPACE};
+    if (socketpair (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+        return last;
+    joining plan = {&in->plan.place->from, program, mount_ns, ends[1], .pid = -1};
+    sem_init (&plan.done, 0, 0);
+    reuse_call (in, vfork_joining, &plan);
+    const bool has_joined = hear_report (in, ends[0], &last) && last.step == STEP_FILTER;
+    const int error = has_joined ? adopt (in, child, last.pid) : 0;
+    while (hear_report (in, ends[0], &last))
+        continue;
+    while (sem_wait (&plan.done) != 0)
+        continue;
+    sem_destroy (&plan.done);
+    pxi_descriptor_close (ends[0]);
+    if (!has_joined)
+        reap (plan.pid);
+    errno = error;
+    if (error)
+        root_fail (in);
+    return last;
+}
+
+pid_t vroot_start (vroot *of, const vroot_program *program, pxi_child *child, int *error)
+{
+    binds_limit (of);
+    const uint64_t key = binds_key (of);
+    const int mount_ns = reuse_resume (of, key);
+    report last = {.step = STEP_NAMESPACE};
+    if (mount_ns >= 0)
+        last = start_again (of, program, mount_ns, child);
+    if (last.step < STEP_FILTER) {
+        root_forget_processes (of);
+        reuse_begin (of, key);
+        last = start_new (of, program, child);
+    }
     *error = last.step == STEP_PROGRAM ? last.error : 0;
     if (of->pid && (last.step >= STEP_FILTER || (of->is_aborted && !*of->fault)))
-        return pid;
+        return of->pid;
     fuse_end (of);
     int signal = reap (of->pid);
     if (of->pid)

@@ -19,13 +19,19 @@ typedef struct proxy {
     int done, error;
 } proxy;
 
+/* ThreadSanitizer assumes one table of descriptors for all threads, and would take dup2 () for a race. */
+static bool copy_to (int fd, int to)
+{
+    return fd == to || syscall (SYS_dup3, fd, to, 0) == to;
+}
+
 /* The thread must hold no /dev/fuse. If this process were killed, it would wait forever for its own answer. */
 static void *run (void *context)
 {
     proxy *own = context;
     own->root->proxy = pxi_gettid ();
-    bool is_apart = unshare (CLONE_FILES) == 0 && dup2 (own->root->mount, MOUNT) == MOUNT &&
-                    dup2 (own->done, DONE) == DONE;
+    bool is_apart = unshare (CLONE_FILES) == 0 && copy_to (own->root->mount, MOUNT) &&
+                    copy_to (own->done, DONE);
     if (is_apart)
         pxi_close_from (N_KEPT);
     own->error = is_apart ? own->call (own->context, MOUNT) : errno;

@@ -112,7 +112,12 @@ void vroot_serve (vroot *of, const struct pollfd fds[VROOT_FDS])
     else if (fds[1].revents) /* its last process has ended */
         of->listener = pxi_descriptor_close (of->listener);
     if (fds[0].revents && of->session)
-        fuse_serve (of);
+        fuse_serve_burst (of);
+}
+
+bool vroot_has_changes (const vroot *of)
+{
+    return of->changes.size != 0;
 }
 
 uint64_t vroot_count_requests (const vroot *of)
@@ -146,9 +151,11 @@ bool vroot_must_settle (const vroot *of)
 void vroot_await (vroot *of, int fd)
 {
     struct pollfd all[] = {[VROOT_FDS] = {.fd = fd, .events = POLLIN}};
-    while (!all[VROOT_FDS].revents) {
+    for (;;) {
         vroot_list_fds (of, all);
         poll (all, VROOT_FDS + 1, -1);
+        if (all[VROOT_FDS].revents)
+            return;
         vroot_serve (of, all);
     }
 }
@@ -169,11 +176,16 @@ bool vroot_has_processes (vroot *of)
 
 /* ---- beginning and end ------------------------------------------------------------------------ */
 
-void root_forget_processes (vroot *in)
+static void drop_mount (vroot *in)
 {
     fuse_end (in);
-    in->listener = pxi_descriptor_close (in->listener);
     in->mount = pxi_descriptor_close (in->mount);
+    reuse_end (in);
+}
+
+static void forget_command (vroot *in)
+{
+    in->listener = pxi_descriptor_close (in->listener);
     in->pid = 0;
     locks_release (in, NULL, LOCKS_ANY_OWNER);
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
@@ -182,22 +194,58 @@ void root_forget_processes (vroot *in)
         tree_forget (at, at->n_kernel);
 }
 
+void root_forget_processes (vroot *in)
+{
+    drop_mount (in);
+    forget_command (in);
+}
+
+/* Reset everything but the mount. */
+static void reset (vroot *of)
+{
+    *of = (vroot){.reuse = of->reuse,
+                  .session = of->session,
+                  .buffer = of->buffer,
+                  .fuse = of->fuse,
+                  .mount = of->mount,
+                  .listener = -1};
+    pxi_list_init (&of->nodes);
+    pxi_list_init (&of->retired);
+    pxi_list_init (&of->listings);
+    pxi_list_init (&of->due_streams);
+}
+
+void root_destroy (vroot *emptied)
+{
+    drop_mount (emptied);
+    free (emptied);
+}
+
+bool root_make_scratch (vroot *in)
+{
+    static const char pattern[] = "XXXXXX";
+    if (in->has_scratch)
+        return true;
+    strcpy (in->scratch + strlen (in->scratch) - strlen (pattern), pattern);
+    return (in->has_scratch = mkdtemp (in->scratch) != NULL);
+}
+
+/* Many short commands write no file, so their scratch directory is made on demand. A host that cannot make one should
+ * start no command, so it is made at once unless the previous command has shown that this works. */
 vroot *vroot_new (const vroot_plan *plan)
 {
     const char *within = getenv ("TMPDIR");
-    vroot *made = calloc (1, sizeof *made);
-    if (!made)
-        return NULL;
-    *made = (vroot){.plan = *plan, .fuse = -1, .listener = -1, .mount = -1};
-    pxi_list_init (&made->nodes);
-    pxi_list_init (&made->retired);
-    pxi_list_init (&made->listings);
-    pxi_list_init (&made->due_streams);
-    pxi_format (made->scratch, sizeof made->scratch, "%s/root-XXXXXX",
-                within && *within == '/' ? within : "/tmp");
-    if (!mkdtemp (made->scratch))
-        made->scratch[0] = '\0';
-    if (made->scratch[0] && tree_open (made))
+    vroot *made = plan->is_persistent ? NULL : reuse_take ();
+    if (!made) {
+        if (!(made = calloc (1, sizeof *made)))
+            return NULL;
+        made->fuse = made->mount = -1;
+        reset (made);
+    }
+    made->plan = *plan;
+    pxi_format (made->scratch, sizeof made->scratch, "%s/root-%06x",
+                within && *within == '/' ? within : "/tmp", (unsigned)pxi_clock_ns () & 0xffffff);
+    if (((made->reuse && !plan->is_once) || root_make_scratch (made)) && tree_open (made))
         return made;
     int error = errno;
     vroot_free (&made);
@@ -241,14 +289,18 @@ void vroot_free (vroot **of)
     *of = NULL;
     if (!freed)
         return;
-    root_forget_processes (freed);
+    const bool is_reusable = reuse_prepare (freed);
+    if (!is_reusable)
+        drop_mount (freed);
+    forget_command (freed);
     if (freed->written)
         pxi_descriptor_close (freed->written_fd);
+    buffer_release (&freed->unwritten);
     blocks_drop_consumed (freed);
     tree_close (freed);
     catalog_clear (freed);
     table_clear (&freed->acls);
-    if (freed->scratch[0] && rmdir (freed->scratch) != 0)
+    if (freed->has_scratch && rmdir (freed->scratch) != 0)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
     free (freed->served.bytes);
     free (freed->closings.bytes);
@@ -256,5 +308,10 @@ void vroot_free (vroot **of)
     free (freed->locks.holders.bytes);
     free (freed->locks.waiting.bytes);
     free (freed->locks.released.bytes);
-    free (freed);
+    if (!is_reusable) {
+        free (freed);
+        return;
+    }
+    reset (freed);
+    reuse_offer (freed);
 }

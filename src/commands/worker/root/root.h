@@ -12,6 +12,8 @@
 #include <sys/types.h>
 
 #include "base/child.h"
+#include <peerexec/task.h>
+
 #include "commands/protocol/place.h"
 #include "commands/protocol/records.h"
 #include "commands/worker/mounts.h"
@@ -25,6 +27,7 @@ typedef struct vroot_plan {
     const command_place *place; /* valid during each call, like `context` */
     vroot_ask_fn *ask;          /* NULL = there is only a snapshot */
     void *context;
+    px_task *task;      /* that asks */
     bool is_persistent; /* several transactions follow each other */
     bool is_once;       /* the command cannot run again, so only real conflicts may count */
     char *const *live;  /* patterns of absolute paths, valid like `place`; NULL = none */
@@ -57,13 +60,22 @@ void vroot_continue (vroot *of, const vroot_plan *plan);
 /* Take the first facts, and fetch the hot files among them. `now_ns` is the submitter's Unix time; 0 = not known. */
 void vroot_learn (vroot *of, record_reader facts, int64_t now_ns);
 
-/* Fork a process in a process group of its own. The child gets 0 inside the root, with these standard streams (-1 =
- * /dev/null) and all signals blocked, and earlier processes lose the root; it executes a program, or calls
- * vroot_exit (). The parent then gets its pid, and *error is 0 or what the child gave to vroot_exit (). -1: this host
- * cannot make the root, and vroot_fault () says why. `store` is as for driven_pass_store (). The parent
- * adopts the process as `child`. */
-pid_t vroot_fork (vroot *of, const int streams[3], int store, pxi_child *child, int *error);
-_Noreturn void vroot_exit (int error);
+/* Return true if a process would find nothing at an absolute path, and put that into the read set as its stat () would.
+ * This is much cheaper than the kernel's requests. False: the path exists, or only the kernel can tell. */
+bool vroot_lacks (vroot *of, const char *path);
+
+typedef struct vroot_program {
+    const int *streams; /* the three standard ones; -1 = /dev/null */
+    int store;          /* as for driven_pass_store () */
+    /* Executes the program, or returns an errno. It runs inside the root with all signals blocked, and may be in a
+     * child of vfork (). */
+    int (*execute) (void *context);
+    void *context;
+} vroot_program;
+
+/* Start a process in a process group of its own, adopt it as `child`, and return its pid. Earlier processes lose the
+ * root. *error is 0 or what `execute` has returned. -1: this host cannot make the root, and vroot_fault () says why. */
+pid_t vroot_start (vroot *of, const vroot_program *program, pxi_child *child, int *error);
 enum { VROOT_FDS = 2 };
 /* Fill in the descriptors to poll, and serve the file system after the poll. `of` may be NULL. */
 void vroot_list_fds (vroot *of, struct pollfd fds[VROOT_FDS]);
@@ -93,6 +105,8 @@ typedef enum vroot_chunk { VROOT_NO_CHUNK, VROOT_CHUNK, VROOT_FIRST_CHUNK } vroo
 bool vroot_has_chunk (const vroot *of);
 /* Then add its records. `returns` is as for vroot_write_log (). Await the reply to a first chunk. */
 vroot_chunk vroot_add_chunk (vroot *of, char *const *returns, size_t size_max, text *to);
+/* While `drains` is set, chunks also take the last bytes of each stream. */
+void vroot_drain_streams (vroot *of, bool drains);
 /* The submitter does not have this stream; 0 = it has none. */
 void vroot_refuse_stream (vroot *of, uint64_t id);
 
@@ -114,6 +128,8 @@ void vroot_take_published (vroot *of, record_reader changed);
 /* `refusal` is the submitter's RECORD_ABORT; NULL = try again later. */
 void vroot_take_unpublished (vroot *of, const record *refusal);
 
+/* Return the number of paths that the transaction knows, which bounds its read set. */
+size_t vroot_count_paths (const vroot *of);
 /* Add the read set so far, for a heartbeat. */
 void vroot_add_reads (vroot *of, text *to);
 /* Take the reply to that. Return true if the root's own thread has to be woken. */
@@ -125,6 +141,8 @@ bool vroot_must_settle (const vroot *of);
 bool vroot_write_log (vroot *of, char *const *returns, int fd);
 /* Add the paths of the command's scratch files to the note of its result, as FAULT_NONE has them. `of` may be NULL. */
 void vroot_note_scratch (const vroot *of, text *note);
+/* Return false if the log is sure to have only reads. */
+bool vroot_has_changes (const vroot *of);
 /* Return true if the log would be empty. */
 bool vroot_is_idle (const vroot *of);
 /* The log of a persistent root was committed: begin the next transaction. `written` has facts about the files that the

@@ -5,6 +5,7 @@
  *     direct.c    the same on a shared file system
  *     tree.c      nodes and names: the file system as the command has changed it
  *     content.c   reading and writing regular files
+ *     buffer.c    the latest writes, in memory
  *     appends.c   looks at the size of a file that is only appended to
  *     live.c      files that are published while the command runs
  *     streams.c   large outputs that are sent while they grow
@@ -20,7 +21,10 @@
  *     proxy.c     a thread for calls that wait for this file system
  *     log.c       the read set and the changes, as records
  *     scratch.c   temporary files that local commands would share
- *     mount.c     namespaces and mounts
+ *     search.c    names that are missing from PATH
+ *     binds.c     the host's own paths
+ *     mount.c     namespaces, the mount, and the start of a process in it
+ *     reuse.c     the mount of a finished command, for the next one
  *     root.c      the life of a root
  *
  * Functions that serve the kernel return 0 or an errno. After an abort, no process of the command sees the errno. */
@@ -38,6 +42,7 @@
 #define NOWHERE UINT64_MAX /* as an offset */
 
 typedef struct node node;
+typedef struct reuse reuse;
 
 /* The replies, by their numbers, between which something is known to have held on the submitter. */
 typedef struct period {
@@ -85,11 +90,13 @@ typedef struct fact {
     bool is_known, is_used;
     file_state state;
     permissions permissions;
-    uint32_t flags;    /* FILE_ */
-    char *bytes;       /* the target of a link, or the content of a file; NULL = not known */
-    text listing;      /* bytes NULL = not known */
-    table listed;      /* the names of the listing; made at its first use */
-    uint32_t n_misses; /* names in this directory that took a round trip */
+    uint32_t flags;     /* FILE_ */
+    char *bytes;        /* the target of a link, or the content of a file; NULL = not known */
+    text listing;       /* bytes NULL = not known */
+    table listed;       /* the names of the listing; made at its first use */
+    uint32_t n_misses;  /* names in this directory that took a round trip */
+    uint32_t n_fetches; /* small files in it that took one */
+    size_t ahead;       /* the offset in `listing` at which read-ahead continues */
     /* The kernel looks a name up once for each system call, until it may cache it. An open () that truncates or appends
      * takes its own lookup back. So 0 means that the command does not depend on what was there. */
     uint32_t n_lookups;
@@ -134,6 +141,19 @@ typedef struct staged_file {
     bool is_tried, is_handed_over;
 } staged_file;
 
+/* Bytes of a file that are newer than those of its scratch file. */
+typedef struct write_buffer {
+    node *file; /* NULL = it is empty */
+    char *bytes;
+    uint64_t begin; /* their offset in the file */
+    size_t size, room;
+} write_buffer;
+
+/* How a root waits for the next request after a small write; see fuse.c. */
+typedef struct spinning {
+    uint32_t n_skips, backoff; /* writes until the next attempt, and after its failure */
+} spinning;
+
 /* The evidence for a file's group in this transaction; see groups.c. */
 typedef struct provenance {
     uint32_t creator, remover; /* processes; 0 = none */
@@ -150,7 +170,7 @@ typedef struct opening {
     const node *file;
 } opening;
 
-/* An inode. Its address is its number for the kernel. */
+/* An inode. The kernel knows it by reuse_id (), which is usually its address. */
 struct node {
     pxi_list in_root;
     uint64_t number;             /* names its file in the scratch directory */
@@ -160,7 +180,8 @@ struct node {
     uint32_t flags;              /* FILE_ */
     permissions permissions;
     provenance provenance;
-    node *parent; /* with `leaf`, one of its names; NULL = none is known */
+    uint32_t fixed_id; /* see reuse.c; 0 = none */
+    node *parent;      /* with `leaf`, one of its names; NULL = none is known */
     char *leaf;
     char *origin;      /* its path on the submitter; NULL = new */
     file_state base;   /* its state there */
@@ -204,7 +225,7 @@ struct node {
     int direct;                /* a descriptor of `origin` on this host's own mount; 0 = none */
     bool is_unshared;          /* there is no such file */
     text sums;                 /* as in RECORD_SAW; see blocks_are_summed () */
-    uint64_t fetched, n_ahead; /* the end of the last blocks that were fetched, and their number */
+    uint64_t fetched, n_ahead; /* the end of the last fetch, and the blocks of the next one */
     bool skips_digests;        /* the cache had none of those blocks under another name */
 };
 
@@ -236,7 +257,8 @@ typedef struct lock_state {
 struct vroot {
     vroot_plan plan;
     char scratch[PATH_MAX];
-    int64_t skew_ns; /* the submitter's clock minus this host's */
+    bool has_scratch; /* that directory exists; its name is not final before */
+    int64_t skew_ns;  /* the submitter's clock minus this host's */
     disk_state disk;
     text served; /* paths of RECORD_SERVED, each with a NUL byte */
     table facts, inodes, acls;
@@ -258,6 +280,7 @@ struct vroot {
     bool must_settle;  /* the commit needs locks, or directories that others have reserved */
     pxi_list listings; /* of open directories */
     pxi_list due_streams;
+    bool is_draining;     /* the command has ended, so streams get their last bytes, too */
     text dropped_streams; /* records for the submitter */
     uint64_t n_requests;  /* of the kernel */
     struct {
@@ -265,10 +288,13 @@ struct vroot {
         bool has_new_paths;           /* among the selected changes */
     } live;
     text closings; /* see fuse.c */
+    reuse *reuse;  /* NULL = the mount ends with this command */
     struct fuse_session *session;
     void *buffer;        /* for a request of the kernel */
     const node *written; /* last, whose scratch file is still open; NULL = none */
     int written_fd;
+    write_buffer unwritten;
+    spinning spinning;
     int fuse, listener;  /* descriptors; -1 = none */
     int mount;           /* a descriptor of the top directory; -1 = none */
     _Atomic pid_t proxy; /* the thread of proxy.c; 0 = none */
@@ -295,6 +321,10 @@ int root_abort_path (vroot *in, abort_cause cause, const char *path);
 int root_fail (vroot *in);
 /* Drop the mount, and all that its processes had open. The files stay. */
 void root_forget_processes (vroot *in);
+/* Call this before using in->scratch. False: errno says why. */
+bool root_make_scratch (vroot *in);
+/* Drop the mount of a root that has no files, and free it. */
+void root_destroy (vroot *emptied);
 int64_t root_now_ns (const vroot *in);
 /* Ask the submitter. False: the command was aborted. */
 bool root_ask (vroot *in, const text *requests, record_reader *reply);
@@ -307,6 +337,10 @@ void catalog_learn (vroot *in, record_reader facts);
 fact *catalog_find (vroot *in, const char *directory, const char *leaf, const node *assumed);
 /* Return the fact of a directory with its listing, which joins the read set. NULL: the command was aborted. */
 fact *catalog_list (vroot *in, const node *directory);
+enum { AHEAD_FILES_MAX = 15 };
+/* Note that a file is about to be fetched, and choose other files of its directory to fetch with it. Return their
+ * number. */
+size_t catalog_read_ahead (vroot *in, const node *file, const fact *chosen[AHEAD_FILES_MAX]);
 /* Send one request to the submitter, and learn the reply. */
 void catalog_fetch (vroot *in, record_kind kind, uint32_t flags, const char *path);
 /* Take a directory for empty as long as the submitter lacks it. */
@@ -443,7 +477,7 @@ void tree_forget (node *of, uint64_t n);
 
 /* ---- content.c -------------------------------------------------------------------------------- */
 
-/* Return the descriptor of a node's scratch file, or -1 after an abort. */
+/* Return the descriptor of a node's scratch file, which then has all that was written, or -1 after an abort. */
 int content_scratch (vroot *in, node *of);
 /* Note that the last descriptor of a file was closed. */
 void content_close (vroot *in, node *file);
@@ -468,6 +502,15 @@ void content_add_extent (node *file, uint64_t begin, uint64_t end);
 size_t content_merge_extents (node *file);
 /* Update the checksums of a file whose changes were committed, before it gets its new base. */
 void content_renew_sums (vroot *in, node *file);
+
+/* ---- buffer.c --------------------------------------------------------------------------------- */
+
+/* Return false if the bytes do not fit, or do not continue those in the buffer. */
+bool buffer_add (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset);
+/* Return the bytes of a range; NULL = the buffer does not have all of them. */
+const char *buffer_find (const write_buffer *in, const node *file, uint64_t offset, uint64_t size);
+/* Discard its content, and give up its memory. */
+void buffer_release (write_buffer *of);
 
 /* ---- appends.c -------------------------------------------------------------------------------- */
 
@@ -569,6 +612,8 @@ bool fuse_begin (vroot *in);
 /* Answer one request. False: none waits. */
 bool fuse_serve (vroot *in);
 void fuse_serve_pending (vroot *in);
+/* Answer one request, and the next ones as long as they are small writes in quick succession. */
+void fuse_serve_burst (vroot *in);
 /* Answer the requests that had to wait for others. Not during a request of the kernel. */
 void fuse_tend (vroot *in);
 void fuse_end (vroot *in);
@@ -580,12 +625,52 @@ uint64_t fuse_inode (const vroot *in, const node *of);
 /* Have the kernel drop the attributes that it has cached. */
 void fuse_invalidate (vroot *in, const node *of);
 
-/* ---- mount.c ---------------------------------------------------------------------------------- */
+/* ---- reuse.c ---------------------------------------------------------------------------------- */
+
+/* The descriptors of a reusable mount. */
+typedef enum reuse_fd {
+    REUSE_NAMESPACE,
+    REUSE_MOUNTS,   /* /proc/self/mounts, which reports changes */
+    REUSE_SETTINGS, /* of fspick () */
+    REUSE_FIRST_HELD, /* names that the kernel keeps, since almost every command needs them; optional */
+    REUSE_FDS = REUSE_FIRST_HELD + 4
+} reuse_fd;
+
+/* Convert between a node, or NULL, and the id that the kernel has for it. */
+uint64_t reuse_id (const node *of);
+node *reuse_node (const vroot *in, uint64_t id);
+/* Call these in order while a new mount is made. `key` stands for all that the mount depends on, except lookups. */
+void reuse_begin (vroot *in, uint64_t key);
+void reuse_note_lookup (vroot *in, uint64_t parent, const char *leaf, int error, node *found);
+void reuse_keep (vroot *in, reuse_fd which, int fd);
+void reuse_end_recording (vroot *in);
+/* After a command, have the kernel forget it. False: the mount cannot be reused. */
+bool reuse_prepare (vroot *in);
+/* Then hand over the root, once its files are freed. */
+void reuse_offer (vroot *emptied);
+/* Return such a root; NULL = none. */
+vroot *reuse_take (void);
+/* Connect its mount with the new tree, and return its mount namespace. -1: a new mount is needed. */
+int reuse_resume (vroot *in, uint64_t key);
+/* Then have the mount's own thread make a call. This does not wait. */
+void reuse_call (vroot *in, void (*call) (void *context), void *context);
+void reuse_end (vroot *in);
+
+/* ---- binds.c ---------------------------------------------------------------------------------- */
 
 typedef enum host_part { HOST_NONE, HOST_ABOVE, HOST_BELOW, HOST_ITSELF } host_part;
 
 /* Return whether this path shows the host's own file, or lies above or below such a path. */
 host_part mount_host_part (const vroot *in, const char *path);
+/* Abort the command if the submitter serves too many paths below the host's. */
+void binds_limit (vroot *in);
+/* Make all bind mounts. The current directory is the file system's root. False: errno says why. */
+bool binds_make (const vroot *in);
+/* Return a checksum of the submitting process, and of all that binds_make () takes from it and from this host. */
+uint64_t binds_key (const vroot *in);
+
+/* ---- mount.c ---------------------------------------------------------------------------------- */
+
 /* Have the kernel forget the nodes that no process uses. False: it forgets them only when memory is short. */
 bool mount_prune (vroot *in);
 

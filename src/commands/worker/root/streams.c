@@ -82,6 +82,11 @@ static extent *find_tail (node *file)
 /* A hole reads as zeros. */
 static void add_bytes (vroot *in, node *file, size_t size, text *to)
 {
+    const char *buffered = buffer_find (&in->unwritten, file, file->stream.end, size);
+    if (buffered || !size) {
+        text_add (to, buffered ? buffered : "", size);
+        return;
+    }
     char *bytes = text_grow (to, size);
     int fd = bytes ? content_scratch (in, file) : -1;
     ssize_t n = fd < 0 ? -1 : pxi_file_read_at (fd, bytes, size, (off_t)file->stream.end);
@@ -105,8 +110,17 @@ static void add_chunk (vroot *in, node *file, extent *tail, const char *path, si
     tail->begin = of->end += size;
     if (rewritten.begin < rewritten.end)
         content_add_extent (file, rewritten.begin, rewritten.end);
-    if (left - size < size_max)
+    if (left - size < (in->is_draining ? 1 : size_max))
         postpone (file);
+}
+
+void vroot_drain_streams (vroot *of, bool drains)
+{
+    of->is_draining = drains;
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        if (drains && at->stream.id && !at->stream.in_due.next)
+            pxi_list_add_last (&of->due_streams, &at->stream.in_due);
+    }
 }
 
 bool vroot_has_chunk (const vroot *of)

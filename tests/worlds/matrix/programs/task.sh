@@ -16,6 +16,7 @@ add ()
 }
 
 case $USES in *settings*) add settings ;; esac
+case $USES in *settings*) [ ! -e reference ] || answer=$answer-$(cksum <reference | tr ' ' -) ;; esac
 case $USES in *dotfiles*) add "$HOME/.gitconfig" ;; esac
 case $USES in *caches*) rmdir "$(mktemp -d "$HOME/.cache/tool/XXXXXX")" ;; esac
 add "${3-}"

@@ -63,7 +63,7 @@ async function cancel (job)
 export function askToCancel (job, title, whose)
 {
     const of = whose ? `, submitted by ${whose}` : '';
-    ask ('Cancel this job?', `${title}${of}. All hosts stop working for it, and its submitter is told.`,
+    ask ('Cancel this job?', `${title}${of}. All hosts stop its tasks, and its submitter is notified.`,
          {yes: 'Cancel the job', no: 'Let it run'}, () => cancel (job));
 }
 
@@ -86,7 +86,7 @@ export async function askToRead (again)
 {
     const dialog = byId ('ask');
     sessionStorage.removeItem (KEY);
-    ask ('This page needs the token', 'The peer serves other hosts, too, so it wants to know who looks.',
+    ask ('This page needs the token', 'This dashboard is reachable from other hosts, so access requires the token.',
          {yes: 'Show the cluster', no: 'Not now'}, async () => {
              if (await again ())
                  return '';

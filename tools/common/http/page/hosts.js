@@ -50,8 +50,8 @@ function updateHost (item, host, data, clock)
     setText (machine, host.follows ? '' : hostOf (host));
     setText (who.children[0], host.name);
     setText (who.children[1], stateOf (host, isSilent, silentMs));
-    setText (who.children[2], [host.address.replace ('tcp://', ''), host.guest && `here for a job of ${host.user || 'its own'}`,
-                                host.older && `release ${host.version} tells less`, note].filter (Boolean).join (' · '));
+    setText (who.children[2], [host.address.replace ('tcp://', ''), host.guest && `submits a job${host.user ? ` as ${host.user}` : ''}`,
+                                host.older && `release ${host.version} reports fewer details`, note].filter (Boolean).join (' · '));
     setMeter (slots, host.slots && !(host.guest && host.state === 'paused') ? `${count (host.slots_used)} of ${count (host.slots)}` : '', host.slots_used / host.slots);
     setMeter (memory, total && !host.follows ? `${bytes (total - free)} of ${bytes (total)}` : '', (total - free) / total);
     memory.title = jobs ? `jobs use ${bytes (jobs)}` : '';
@@ -63,9 +63,9 @@ function drawGone (data)
 {
     const n = data.gone.length;
     byId ('gone-box').hidden = !n;
-    setText (byId ('gone-title'), `${count (n)} ${n === 1 ? 'peer was' : 'peers were'} here in the last day`);
+    setText (byId ('gone-title'), `${count (n)} ${n === 1 ? 'peer left or was' : 'peers left or were'} lost in the last day`);
     keep (byId ('gone'), data.gone, (one) => `${one.name} ${one.address}`, () => make ('li'), (item, one) => {
-        const how = one.left ? 'left' : 'fell silent', starts = one.restarts ? `, started ${count (one.restarts)} times anew` : '';
+        const how = one.left ? 'left' : 'stopped responding', starts = one.restarts ? `, restarts: ${count (one.restarts)}` : '';
         setText (item, `${one.name} (${one.address}) ${how} ${duration (Math.max (1000, one.heard_ms_ago))} ago${starts}`);
     });
 }

@@ -52,9 +52,9 @@ function expectedEnd (job, data)
     if (hasEnded (job))
         return job.state;
     if (data.hosts.find ((host) => host.name === job.host)?.state === 'silent')
-        return 'its host is silent';
+        return 'its host is unresponsive';
     if (job.state !== 'running')
-        return job.state === 'lost' ? 'lost: no peer can go on with it' : 'waiting';
+        return job.state === 'lost' ? 'lost: no peer can continue it' : 'waiting';
     if (!job.left_ms || !job.description?.total)
         return '';
     return job.left_ms < 1000 ? 'almost done' : `about ${duration (job.left_ms)} left`;

@@ -155,7 +155,7 @@ function updateHost (row, {host, lanes}, colours)
     setText (name, host.name);
     name.title = host.name;
     setText (used, isSilent ? 'silent' : `${host.slots_used}/${host.slots}`);
-    canvas.setAttribute ('aria-label', `${host.name}: ${host.slots_used} of ${host.slots} slots used. Arrow keys tell of each task.`);
+    canvas.setAttribute ('aria-label', `${host.name}: ${host.slots_used} of ${host.slots} slots used. Use the arrow keys to inspect each task.`);
     shown.set (canvas, {host, lanes, height});
     draw (canvas, host, lanes, height, colours);
 }

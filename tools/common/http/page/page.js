@@ -27,7 +27,7 @@ function summarize ()
 function drawState (lateMs)
 {
     const isLost = !data || lateMs > PATIENCE_MS;
-    const silence = `The peer at ${location.host} has not answered for ${duration (lateMs)}. This is what it told last; the page keeps trying.`;
+    const silence = `The peer at ${location.host} has not answered for ${duration (lateMs)}. The dashboard shows its last report, and keeps retrying.`;
     const problem = isRefused ? 'This page needs the token of the peer. Reload the page to type it in.'
         : data?.problem || (isLost && receivedAt ? silence : '');
     byId ('live').dataset.state = isLost ? receivedAt ? 'lost' : 'waits' : 'live';

@@ -1,0 +1,62 @@
+/* Where the cache is. A cache directory, or root, has one subdirectory for each kind of entry. store/budget.h limits
+ * the size of a root, and store/eviction.h removes its entries. Any thread. */
+#ifndef PXI_STORE_LOCATOR_H
+#define PXI_STORE_LOCATOR_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#include <peerexec/error.h>
+
+typedef enum pxi_cache_kind {
+    PXI_CACHE_PROGRAMS,
+    PXI_CACHE_FILES,
+    PXI_CACHE_BLOCKS,
+    PXI_CACHE_OPENCL,
+    PXI_CACHE_RECALL,
+    PXI_CACHE_PACKED,
+    PXI_CACHE_BUNDLES,
+    PXI_CACHE_SOFTWARE, /* only release 0.3.0 writes these two */
+    PXI_CACHE_COMMANDS,
+    PXI_CACHE_KINDS, /* the kinds below cannot be fetched again, and are never counted or evicted */
+    PXI_CACHE_ATTACHED = PXI_CACHE_KINDS,
+    PXI_CACHE_ACCOUNTS,
+    PXI_CACHE_JOURNALED, /* the programs of a journal, in its own directory */
+} pxi_cache_kind;
+
+/* The subdirectory of one kind. */
+typedef struct pxi_cache {
+    char folder[PATH_MAX]; /* absolute; "" = none could be made */
+    pxi_cache_kind kind;
+} pxi_cache;
+
+/* Return the name of a kind's subdirectory. */
+const char *pxi_cache_name (pxi_cache_kind kind);
+
+/* Find or create the subdirectory in the first root that only this user can write to. PX_ESYSTEM: there is none; `why`
+ * as for pxi_fail (). */
+px_err pxi_cache_open (pxi_cache *cache, pxi_cache_kind kind, char *why);
+/* The same in a given root, which may be relative. */
+px_err pxi_cache_open_in (pxi_cache *cache, const char *root, pxi_cache_kind kind, char *why);
+/* The same in the first temporary directory that is usable, for a caller that cannot use the usual root. */
+bool pxi_cache_open_spare (pxi_cache *cache, pxi_cache_kind kind);
+/* Return whether a subdirectory has free space, and allows running programs if its kind needs that. */
+bool pxi_cache_is_usable (const pxi_cache *cache);
+
+void pxi_cache_root (const pxi_cache *cache, char root[PATH_MAX]);
+/* Write the root that the environment names, which need not exist. False: it names none. */
+bool pxi_cache_main_root (char root[PATH_MAX]);
+
+/* A root, or a directory in which an earlier release kept one kind alone. */
+typedef struct pxi_cache_place {
+    char path[PATH_MAX];
+    pxi_cache_kind only; /* PXI_CACHE_KINDS = it is a root */
+} pxi_cache_place;
+
+enum { PXI_CACHE_PLACES_MAX = 16 };
+
+/* List each existing place of this user once, the main root first, and return their number. Creates nothing. */
+size_t pxi_cache_list_places (pxi_cache_place places[PXI_CACHE_PLACES_MAX]);
+
+#endif

@@ -1,0 +1,51 @@
+"""The digits and ratios of the benchmark page, and the redirection of the rivals' route probes."""
+
+import pathlib
+import sys
+
+import pytest
+
+import harness
+
+SCRIPTS = pathlib.Path(__file__).resolve().parents[2] / 'bench/scripts'
+sys.path.insert(0, str(SCRIPTS))
+import page_render  # noqa: E402
+
+
+@pytest.mark.parametrize('runs, text', [
+    ([0.767, 0.847, 0.936], '0.85'), ([9.74, 15.3, 17.3], '15'), ([410, 565, 707], '600'),
+    ([7.17, 7.41, 31.1], '7'), ([0.0229, 0.0261, 0.0309], '0.026'), ([12134, 12187, 12203], '12,200'),
+    ([0.84401, 0.84402, 0.84403], '0.844'), ([5.4412] * 3, '5.44'), ([3.456], '3.5'), ([9.99], '10'),
+    ([0.9995, 0.9996, 0.9997], '1.00'), ([0.97, 0.998, 1.02], '1.00'), ([0.2, 0.74, 3], '0.7'), ([0, 0, 1], '0')])
+def test_a_median_has_the_digits_that_its_range_supports(runs, text):
+    assert page_render.median(runs, '') == text
+
+
+@pytest.mark.parametrize('rows, better, last', [
+    ({'peerexec': [1, 1.1, 1.2], 'Dask': [4, 4, 4], 'Ray': [2, 2, 2], 'ideal': [1]}, 'lower',
+     '| *ratio: peerexec / Ray* | *0.55* | *0.50–0.60* | |'),
+    ({'peerexec': [6, 6], 'Dask': [4, 4], 'Ray': [2, 2]}, 'higher',
+     '| *ratio: peerexec / Dask* | *1.50* | *1.50–1.50* | |'),
+    ({'peerexec': [9, 10, 11], 'ideal': [8]}, 'lower', '| *ratio: peerexec / ideal* | *1.2* | *1.1–1.4* | |'),
+    ({'Dask': [4], 'Ray': [2]}, 'lower', '| Ray | 2.0 s |  | 1 |')])
+def test_the_ratio_is_to_the_best_rival_or_else_to_the_baseline(rows, better, last):
+    assert page_render.table([page_render.Panel('title', 's', rows, better)]).splitlines()[-1] == last
+
+
+def test_route_probes_are_redirected_in_a_new_process(scratch):
+    """The modules stand in for Dask and Ray. They return the address instead of using it."""
+    for path, text in {
+            'distributed/utils.py': 'def get_ip(host="public", port=80): return host\n'
+                                    'def get_ipv6(host="public", port=80): return host\n',
+            'ray/_common/network_utils.py': 'def node_ip_address_from_perspective(address=None): return address\n',
+            'ray/_private/services.py': 'from ray._common.network_utils import node_ip_address_from_perspective\n'
+    }.items():
+        (scratch / path).parent.mkdir(parents=True)
+        (scratch / path).write_text(text)
+        for package in pathlib.Path(path).parents[0], pathlib.Path(path).parts[0]:
+            (scratch / package / '__init__.py').touch()
+    done = harness.run(sys.executable, '-B', '-c', 'from distributed.utils import *; '
+                       'from ray._private.services import node_ip_address_from_perspective as probe; '
+                       'print(get_ip(), get_ipv6(), probe(None), probe("10.9.0.1:1"))', cwd=scratch,
+                       env={**harness.ENVIRONMENT, 'PYTHONPATH': str(SCRIPTS / 'rival_site')})
+    assert done.stdout == '10.9.0.40 ::ffff:10.9.0.40 10.9.0.40:53 10.9.0.1:1\n', done.stderr
