@@ -23,7 +23,7 @@ static void check (cl_int code, const char *what)
 
 static void open_device (void)
 {
-    char cache[PATH_MAX], why[PX_WHY_SIZE] = "no directory for kernels can be written";
+    char cache[PATH_MAX], why[PX_WHY_SIZE] = "no writable directory for compiled kernels";
     cl_int code;
     if (!pxi_helper_prepare (NULL, NULL, cache) || !pxi_opencl_find (&cl, why))
         check (CL_DEVICE_NOT_FOUND, why);

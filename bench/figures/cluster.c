@@ -63,8 +63,8 @@ void cluster_fini (cluster_t *cluster)
 
 static _Noreturn void broken (const cluster_t *cluster, const char *what, const char *why)
 {
-    output_tell ("peer-figures: seed %llu: %s: %s\n", (unsigned long long)cluster->config.seed,
-                 what, why);
+    output_tell ("peer-figures: seed %llu: %s: %s; please report this as a bug\n",
+                 (unsigned long long)cluster->config.seed, what, why);
     exit (EXIT_SHORT);
 }
 
@@ -74,7 +74,7 @@ void cluster_until (cluster_t *cluster, uint64_t ns)
         return;
     pxi_world_report report;
     pxi_world_read (cluster->world, &report);
-    broken (cluster, "an invariant broke", report.why);
+    broken (cluster, "the simulation violated an invariant", report.why);
 }
 
 void cluster_finish (cluster_t *cluster, pxi_world_report *report)
@@ -82,9 +82,10 @@ void cluster_finish (cluster_t *cluster, pxi_world_report *report)
     bool fine = pxi_world_run_jobs (cluster->world, PATIENCE_NS);
     pxi_world_read (cluster->world, report);
     if (!fine)
-        broken (cluster, "an invariant broke", report->why);
+        broken (cluster, "the simulation violated an invariant", report->why);
     if (report->n_jobs_done < cluster->config.n_jobs)
-        broken (cluster, "stuck", "not every job was done after an hour");
+        broken (cluster, "the simulation is stuck",
+                "some jobs had not finished after an hour of simulated time");
 }
 
 pxi_tree cluster_split (uint64_t work_ns, uint64_t leaf_ns)

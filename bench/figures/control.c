@@ -53,9 +53,9 @@ static double spread (const figure_t *figure, uint32_t line)
 int command_control (const settings_t *settings)
 {
     figure_t figure = {.settings = settings,
-                       .title = "Messages about who is there and alive",
+                       .title = "Gossip and heartbeat messages",
                        .x = "peers",
-                       .y = "messages per peer and second",
+                       .y = "messages per second per peer",
                        .log_x = true,
                        .lines = {"idle", "at work"},
                        .values = {"control", "membership", "handshakes", "work", "packets"},
@@ -65,8 +65,9 @@ int command_control (const settings_t *settings)
     figure_run (&figure);
     double idle = spread (&figure, IDLE), at_work = spread (&figure, AT_WORK);
     bool flat = idle <= FLAT && at_work <= FLAT;
-    printf ("largest over smallest: idle %.2f, at work %.2f: %s\n", idle, at_work,
-            flat ? "flat" : "NOT FLAT");
+    printf ("across cluster sizes, the message rate varies by a factor of %.2f when idle and %.2f "
+            "when busy: %s\n",
+            idle, at_work, flat ? "within the tolerance" : "OUTSIDE the tolerance");
     int end = figure_end (&figure, json_pack ("{s:f, s:f, s:b}", "idle_spread", idle,
                                               "at_work_spread", at_work, "flat", flat));
     return flat ? end : EXIT_SHORT;

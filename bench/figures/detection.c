@@ -132,18 +132,19 @@ static double default_found_s (const figure_t *figure)
 int command_detection (const settings_t *settings)
 {
     mark_t chosen = {.text = "default"};
-    figure_t figure = {.settings = settings,
-                       .title = "A dead peer is found, and a living one is taken for dead",
-                       .x = "seconds until a killed peer is found",
-                       .y = "false alarms per relation and hour (0 is not drawn)",
-                       .log_x = true,
-                       .log_y = true,
-                       .x_is_second = true,
-                       .values = {"false_alarms_per_hour", "found_after_s", "found"},
-                       .n_seeds = 4,
-                       .n_peers = peers_of (settings, PEERS),
-                       .marks = &chosen,
-                       .run_point = run_point};
+    figure_t figure = {
+        .settings = settings,
+        .title = "Failure detection: trade-off between detection time and false positives",
+        .x = "seconds until a killed peer is detected",
+        .y = "false positives per hour per peer pair (0 is not drawn)",
+        .log_x = true,
+        .log_y = true,
+        .x_is_second = true,
+        .values = {"false_alarms_per_hour", "found_after_s", "found"},
+        .n_seeds = 4,
+        .n_peers = peers_of (settings, PEERS),
+        .marks = &chosen,
+        .run_point = run_point};
     for (uint32_t i = 0; i < N_KINDS; i++)
         figure.lines[i] = kinds[i].name;
     figure_points (&figure, "--points", settings->points, "0.25,0.5,1,2.5,5,10", 0.05, 60);

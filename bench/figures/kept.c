@@ -63,7 +63,8 @@ void kept_add (const plan_t *plan, const policy_t *policy, double load, uint64_t
         size += (size_t)snprintf (line + size, sizeof line - size, " %a", outcome->figures[i]);
     FILE *file = fopen (plan->settings->runs, "a");
     if (!file || fprintf (file, "%s\n", line) < 0 || fclose (file)) {
-        output_tell ("peer-figures: %s: %s\n", plan->settings->runs, strerror (errno));
+        output_tell ("peer-figures: cannot write to the --runs file %s: %s\n", plan->settings->runs,
+                     strerror (errno));
         exit (EXIT_SHORT);
     }
 }

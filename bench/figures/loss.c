@@ -14,7 +14,7 @@ enum { PEERS = 64, SLOTS = 4, JOBS = 8, STEP_MS = 500, STEPS = 88, KILLED_PERCEN
 
 /* In seconds. */
 static const mark_t marks[] = {
-    {8, "30 % killed"}, {18, "back"}, {26, "cut in two"}, {36, "healed"}};
+    {8, "30 % killed"}, {18, "back"}, {26, "partitioned"}, {36, "healed"}};
 enum { KILL, BACK, CUT, HEAL, N_MARKS };
 
 static bool is_home (const cluster_t *cluster, uint32_t peer)
@@ -90,7 +90,7 @@ static void run_line (const figure_t *figure, uint32_t line, uint64_t seed, doub
 int command_loss (const settings_t *settings)
 {
     figure_t figure = {.settings = settings,
-                       .title = "Work done through the loss of peers and a partition",
+                       .title = "Throughput while peers are lost and the network is partitioned",
                        .x = "seconds",
                        .y = "% of all slots",
                        .lines = {"cluster"},

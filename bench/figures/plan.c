@@ -15,8 +15,9 @@ uint32_t peers_of (const settings_t *settings, uint32_t usual)
 {
     double peers = usual;
     if (settings->peers)
-        numbers_of ("--peers", settings->peers, "a number from 2 to 1000000, and only one", 2, 1e6,
-                    &peers, 1);
+        numbers_of ("--peers", settings->peers,
+                    "a number from 2 to 1000000 (this command takes only one number, not a list)",
+                    2, 1e6, &peers, 1);
     return (uint32_t)peers;
 }
 
@@ -25,9 +26,9 @@ static void set_policy (void *context, const char *name)
     plan_t *plan = context;
     const policy_t *policy = policy_find (name);
     if (!policy)
-        wrong ("--policies", name, "a policy: see --help");
+        wrong ("--policies", name, "a policy; --help lists the scheduling policies");
     if (plan->n_policies == POLICIES_MAX)
-        wrong ("--policies", name, "one of the first 32");
+        wrong ("--policies", name, "accepted, because the list can have at most 32 policies");
     plan->policies[plan->n_policies++] = policy;
 }
 
@@ -39,9 +40,9 @@ uint32_t or_default (uint64_t value, uint32_t usual)
 void plan_make (plan_t *plan, const settings_t *settings, const defaults_t *defaults)
 {
     *plan = (plan_t){.settings = settings};
-    plan->n_loads =
-        numbers_of ("--loads", settings->loads ? settings->loads : defaults->loads,
-                    "a load over 0 and up to 0.995", DBL_MIN, LOAD_MAX, plan->loads, LOADS_MAX);
+    plan->n_loads = numbers_of ("--loads", settings->loads ? settings->loads : defaults->loads,
+                                "a load greater than 0 and at most 0.995", DBL_MIN, LOAD_MAX,
+                                plan->loads, LOADS_MAX);
     each_word (plan, settings->policies ? settings->policies : defaults->policies, set_policy);
     plan->stream.n_tasks = or_default (settings->tasks, defaults->tasks);
     plan->stream.n_peers = peers_of (settings, defaults->peers);
@@ -49,7 +50,8 @@ void plan_make (plan_t *plan, const settings_t *settings, const defaults_t *defa
     plan->stream.mean_ns = MEAN_NS;
     plan->stream.law = PXI_STREAM_JOBS;
     if (settings->law && !pxi_stream_law_by_name (settings->law, &plan->stream.law))
-        wrong ("--law", settings->law, "a law: see --help");
+        wrong ("--law", settings->law,
+               "a distribution of run times; --help lists the distributions");
     plan->n_jobs = or_default (settings->jobs, defaults->jobs);
     plan->n_seeds = or_default (settings->seeds, defaults->seeds);
     plan->first_seed = settings->seed ? settings->seed : 1;
@@ -57,7 +59,8 @@ void plan_make (plan_t *plan, const settings_t *settings, const defaults_t *defa
     plan->view = or_default (settings->view, VIEW);
     plan->trace = settings->trace ? output_open (settings->trace) : NULL;
     if (settings->trace && !plan->trace) {
-        output_tell ("peer-figures: %s: %s\n", settings->trace, strerror (errno));
+        output_tell ("peer-figures: cannot open the --trace file %s: %s\n", settings->trace,
+                     strerror (errno));
         exit (EXIT_SHORT);
     }
 }

@@ -51,7 +51,7 @@ static void make_row (const plan_t *plan, const policy_t *policy, uint32_t slots
     *row = (struct row){.slots = slots, .load = load, .q = full_share (slots, load)};
     for (uint32_t i = 0; i < plan->n_seeds; i++) {
         outcome_t outcome;
-        progress (plan->settings->quiet, "%u slots at %g: seed %u of %u ", slots, load, i + 1,
+        progress (plan->settings->quiet, "%u slots at load %g: seed %u of %u ", slots, load, i + 1,
                   plan->n_seeds);
         run_policy (&here, policy, load, plan->first_seed + i, &outcome);
         row->measured_q += outcome.figures[REFUSED] / plan->n_seeds;
@@ -77,7 +77,7 @@ static bool end (const plan_t *plan, json_t *json, const struct row *rows, uint3
     }
     for (uint32_t i = 0; i < 2 * n_counts; i++)
         lines[i] = names[i];
-    chart_t chart = plan_chart (plan, "Random peers asked until one is free", "probes", ys);
+    chart_t chart = plan_chart (plan, "Probes needed to find a free peer", "probes", ys);
     chart.lines = lines;
     chart.n_lines = 2 * n_counts;
     return plan_end (plan, json, &chart);
@@ -113,7 +113,9 @@ int command_probes (const settings_t *settings)
                                                     row->probes, "inside", row->inside));
         }
     }
-    printf ("%u of %u within %g of theory\n", n - n_outside, n, BAND);
+    printf ("in %u of %u rows, the measured fraction of busy peers is within %g of the theoretical "
+            "one (q)\n",
+            n - n_outside, n, BAND);
     json_object_set_new (json, "rows", list);
     bool fine = end (&plan, json, rows, n_counts);
     return fine && !n_outside ? EXIT_FINE : EXIT_SHORT;

@@ -17,23 +17,30 @@
 static const policy_t all[] = {
     {"central", "a central queue that knows the state of every slot", false, PXI_RIVAL_CENTRAL, 1,
      NULL},
-    {"random", "each task to a random queue", false, PXI_RIVAL_RANDOM, 1, NULL},
-    {"pairs", "each task to the shorter of two random queues", false, PXI_RIVAL_PAIRS, 2, NULL},
-    {"batch", "a job's n tasks to the n shortest of 2 n queues", false, PXI_RIVAL_BATCH, 2, NULL},
-    {"late", "late binding, 2 reservations per task, never cancelled", false, PXI_RIVAL_LATE, 2,
+    {"random", "send each task to a random peer's queue", false, PXI_RIVAL_RANDOM, 1, NULL},
+    {"pairs", "send each task to the shorter of two random queues", false, PXI_RIVAL_PAIRS, 2,
      NULL},
-    {"late2", "late binding with cancellation", false, PXI_RIVAL_CANCEL, 2, NULL},
-    {"late3", "late binding with cancellation, 3 reservations per task", false, PXI_RIVAL_CANCEL, 3,
-     NULL},
+    {"batch", "send a job's n tasks to the n shortest of 2n random queues", false, PXI_RIVAL_BATCH,
+     2, NULL},
+    {"late", "late binding: reserve 2 places in queues per task, and never cancel them", false,
+     PXI_RIVAL_LATE, 2, NULL},
+    {"late2", "like 'late', but cancel the reservations that are not needed", false,
+     PXI_RIVAL_CANCEL, 2, NULL},
+    {"late3", "like 'late2', with 3 reservations per task", false, PXI_RIVAL_CANCEL, 3, NULL},
     {"ask", "probe one random peer after another, without keeping state", false, PXI_RIVAL_ASK, 1,
      NULL},
-    {"steal", "work stealing, half of the victim's queue", false, PXI_RIVAL_STEAL_HALF, 1, NULL},
-    {"steal1", "work stealing, one task", false, PXI_RIVAL_STEAL_ONE, 1, NULL},
+    {"steal", "work stealing that takes half of another peer's queue", false, PXI_RIVAL_STEAL_HALF,
+     1, NULL},
+    {"steal1", "work stealing that takes one task at a time", false, PXI_RIVAL_STEAL_ONE, 1, NULL},
     {"ours", "peerexec", true, 0, 0, ""},
-    {"ours-reservations", "peerexec without reservations", true, 0, 0, "reservations"},
-    {"ours-inlining", "peerexec without inlining small tasks in probes", true, 0, 0, "inlining"},
-    {"ours-volunteers", "peerexec without volunteers", true, 0, 0, "volunteers"},
-    {"ours-backoff", "peerexec without backoff", true, 0, 0, "backoff"},
+    {"ours-reservations", "peerexec without reservations (queueing at busy peers)", true, 0, 0,
+     "reservations"},
+    {"ours-inlining", "peerexec without sending small tasks along with probes", true, 0, 0,
+     "inlining"},
+    {"ours-volunteers", "peerexec without volunteers (peers that offer free slots)", true, 0, 0,
+     "volunteers"},
+    {"ours-backoff", "peerexec without backoff (waiting after failed probes)", true, 0, 0,
+     "backoff"},
     {"ours-speculation", "peerexec without speculative execution", true, 0, 0, "speculation"},
 };
 
@@ -101,7 +108,8 @@ static void run_ours (const plan_t *plan, const policy_t *policy, const pxi_stre
     pxi_flat_report report;
     pxi_world_without (&config.core, policy->without);
     if (!pxi_flat_run (&config, delays_ns, &report) || report.n_stuck) {
-        output_tell ("peer-figures: %s, load %g, seed %llu: %u jobs never ended: %s\n",
+        output_tell ("peer-figures: policy '%s', load %g, seed %llu: the simulation failed with %u "
+                     "unfinished jobs: %s\n",
                      policy->name, stream->config.load, (unsigned long long)seed, report.n_stuck,
                      report.world.why);
         exit (EXIT_SHORT);

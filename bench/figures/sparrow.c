@@ -78,7 +78,7 @@ static void make_row (const plan_t *plan, const policy_t *policy, double load, s
     double *messages = zeroed (plan->n_seeds, sizeof *messages);
     for (uint32_t i = 0; i < plan->n_seeds; i++) {
         outcome_t outcome;
-        progress (plan->settings->quiet, "%s at %g: seed %u of %u ", policy->name, load, i + 1,
+        progress (plan->settings->quiet, "%s at load %g: seed %u of %u ", policy->name, load, i + 1,
                   plan->n_seeds);
         run_as_sparrow (plan, policy, load, plan->first_seed + i, &outcome);
         delays[i] = outcome.figures[DELAY_MS];
@@ -137,7 +137,8 @@ int command_sparrow (const settings_t *settings)
     for (uint32_t i = 0; i < plan.n_policies; i++) {
         if (!plan.policies[i]->ours)
             continue;
-        output_tell ("peer-figures: --policies: \"%s\" is none of Sparrow's set-up: see delay\n",
+        output_tell ("peer-figures: --policies: \"%s\" is not part of Sparrow's experiment; use "
+                     "'peer-figures delay' to simulate peerexec\n",
                      plan.policies[i]->name);
         return EXIT_USAGE;
     }
@@ -155,15 +156,17 @@ int command_sparrow (const settings_t *settings)
         }
     }
     if (n_compared)
-        printf ("%u of %u figures are inside the band of the noise of both (%d sd)\n",
+        printf ("%u of %u results agree with Sparrow's to within %d standard errors\n",
                 n_compared - n_outside, n_compared, BAND);
     else
-        puts ("nothing to compare with: Sparrow's figures are of its own sizes and loads, and it "
-              "takes 5 seeds");
+        puts ("The results were not compared with Sparrow's, which exist only for certain cluster "
+              "sizes, workloads and loads. To compare them, use the default options and at least 5 "
+              "seeds.");
     json_object_set_new (json, "rows", list);
     json_object_set_new (json, "outside", json_integer (n_outside));
-    const chart_t chart = plan_chart (&plan, "Sparrow's set-up: delay beyond the longest task",
-                                      "ms, mean", delays_ms);
+    const chart_t chart =
+        plan_chart (&plan, "Sparrow's experiment: response time minus the time of the longest task",
+                    "ms, mean", delays_ms);
     bool fine = plan_end (&plan, json, &chart);
     return fine && !n_outside ? EXIT_FINE : EXIT_SHORT;
 }

@@ -89,23 +89,25 @@ static uint32_t count_over (const figure_t *figure)
 
 int command_speculation (const settings_t *settings)
 {
-    figure_t figure = {.settings = settings,
-                       .title = "Doing late subtasks again: 2 to 100 % extra attempts at once",
-                       .x = "work in vain, % of the work",
-                       .y = "gain: makespan without over makespan with",
-                       .x_is_second = true,
-                       .values = {"gain", "vain_percent", "with_ms", "without_ms", "started",
-                                  "runs_over_budget_percent"},
-                       .n_seeds = 10,
-                       .n_peers = peers_of (settings, PEERS),
-                       .run_line = run_line};
+    figure_t figure = {
+        .settings = settings,
+        .title = "Speculative execution (extra copies of slow tasks): speedup and wasted work",
+        .x = "wasted work, % of the total",
+        .y = "speedup from speculative execution",
+        .x_is_second = true,
+        .values = {"gain", "vain_percent", "with_ms", "without_ms", "started",
+                   "runs_over_budget_percent"},
+        .n_seeds = 10,
+        .n_peers = peers_of (settings, PEERS),
+        .run_line = run_line};
     for (uint32_t i = 0; i < N_KINDS; i++)
         figure.lines[i] = kinds[i].name;
     figure_points (&figure, "--points", settings->points, "2,5,10,20,100", 1, 100);
     figure_run (&figure);
     uint32_t n_over = count_over (&figure);
-    printf ("in vain over %d %% of the work, in some run: at %u of %u points\n", BUDGET_PERCENT,
-            n_over, figure.n_lines * figure.n_points);
+    printf ("speculative execution wasted more than %d %% of the work at least once in %u of the "
+            "%u rows\n",
+            BUDGET_PERCENT, n_over, figure.n_lines * figure.n_points);
     int end = figure_end (&figure, json_pack ("{s:i, s:i}", "budget_percent", BUDGET_PERCENT,
                                               "points_over_budget", (int)n_over));
     return settings->demand && n_over ? EXIT_SHORT : end;

@@ -72,8 +72,8 @@ static void run_cell (sweep_t *sweep, uint32_t policy, uint32_t load)
     for (uint32_t i = 0; i < plan->n_seeds; i++) {
         uint64_t seed = plan->first_seed + i;
         outcome_t *outcome = outcome_at (sweep, policy, load, i);
-        progress (plan->settings->quiet, "%s at %g: seed %u of %u ", what->name, plan->loads[load],
-                  i + 1, plan->n_seeds);
+        progress (plan->settings->quiet, "%s at load %g: seed %u of %u ", what->name,
+                  plan->loads[load], i + 1, plan->n_seeds);
         if (kept_find (plan, what, plan->loads[load], seed, outcome))
             continue;
         run_policy (plan, what, plan->loads[load], seed, outcome);
@@ -105,7 +105,9 @@ static void judge (sweep_t *sweep)
     if (sweep->against == plan->n_policies || ours == plan->n_policies || ours == sweep->against)
         return;
     sweep->judged = true;
-    printf ("\nours less %s, %s, paired by seed:\n", plan->policies[sweep->against]->name,
+    printf ("\nDifference between peerexec and policy '%s' (%s) at each load; negative = peerexec "
+            "is better:\n",
+            plan->policies[sweep->against]->name,
             sweep->messages ? "messages per task" : "delay in ms");
     for (uint32_t load = 0; load < plan->n_loads; load++) {
         cell_t *cell = cell_at (sweep, ours, load);
@@ -117,9 +119,10 @@ static void judge (sweep_t *sweep)
                 2 * cell->difference.error,
                 !worse   ? "no worse"
                 : counts ? "WORSE"
-                         : "worse (beyond the load that counts)");
+                         : "worse (but loads this high are not checked)");
     }
-    printf ("%s up to load %g: %s\n", sweep->messages ? "fewer messages" : "never slower", load_max,
+    printf ("Is peerexec's %s at all loads up to %g? %s\n",
+            sweep->messages ? "message count no worse" : "delay no worse", load_max,
             sweep->n_worse ? "no" : "yes");
 }
 
@@ -164,10 +167,11 @@ static bool end (sweep_t *sweep)
     double ys[POLICIES_MAX * LOADS_MAX];
     for (uint32_t i = 0; i < plan->n_policies * plan->n_loads; i++)
         ys[i] = sweep->cells[i].figures[sweep->messages ? MESSAGES : DELAY_MS].mean;
-    const chart_t chart = plan_chart (plan,
-                                      sweep->messages ? "Messages per task, results included"
-                                                      : "Delay beyond the longest task",
-                                      sweep->messages ? "messages" : "ms, mean", ys);
+    const chart_t chart =
+        plan_chart (plan,
+                    sweep->messages ? "Messages per task, results included"
+                                    : "Job delay: response time minus the time of the longest task",
+                    sweep->messages ? "messages" : "ms, mean", ys);
     return plan_end (plan, sweep_json (sweep), &chart);
 }
 
@@ -187,7 +191,8 @@ int command_sweep (const settings_t *settings)
     const plan_t *plan = &sweep.plan;
     sweep.against = index_of (plan, settings->against ? settings->against : "late2");
     if (settings->against && sweep.against == plan->n_policies) {
-        output_tell ("peer-figures: --against: \"%s\" is not among the policies that run\n",
+        output_tell ("peer-figures: --against: \"%s\" is not among the policies that are "
+                     "simulated; add it to --policies\n",
                      settings->against);
         return EXIT_USAGE;
     }

@@ -34,19 +34,19 @@ static void run_point (const figure_t *figure, uint32_t line, uint32_t point, ui
 int command_tree (const settings_t *settings)
 {
     bool by_grain = !strcmp (settings->command, "grain");
-    figure_t figure = {.settings = settings,
-                       .title = by_grain
-                                    ? "One tree: 1 s of work per peer, by the size of its leaves"
-                                    : "One tree: 1 s of work per peer, leaves of at most 10 ms",
-                       .x = by_grain ? "largest leaf over round trip" : "peers",
-                       .y = "efficiency: ideal over makespan",
-                       .y2 = "messages per leaf",
-                       .log_x = true,
-                       .lines = {"split"},
-                       .values = {"efficiency", "messages_per_leaf", "makespan_s", "ideal_s"},
-                       .n_seeds = by_grain ? 5 : 3,
-                       .n_peers = by_grain ? peers_of (settings, GRAIN_PEERS) : 0,
-                       .run_point = run_point};
+    figure_t figure = {
+        .settings = settings,
+        .title = by_grain ? "Efficiency of a recursive job by task size (1 s of work per peer)"
+                          : "Efficiency of a recursive job by cluster size (tasks of up to 10 ms)",
+        .x = by_grain ? "longest leaf task / round-trip time" : "peers",
+        .y = "efficiency (ideal makespan / makespan)",
+        .y2 = "messages per leaf",
+        .log_x = true,
+        .lines = {"split"},
+        .values = {"efficiency", "messages_per_leaf", "makespan_s", "ideal_s"},
+        .n_seeds = by_grain ? 5 : 3,
+        .n_peers = by_grain ? peers_of (settings, GRAIN_PEERS) : 0,
+        .run_point = run_point};
     if (by_grain)
         figure_points (&figure, "--points", settings->points, "1,2,5,10,20,50,100", 0.01, 1e6);
     else

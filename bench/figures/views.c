@@ -200,16 +200,17 @@ int command_views (const settings_t *settings)
 {
     char sizes[N_SIZES][32];
     figure_t dead = {.settings = settings,
-                     .title = "Half of the cluster killed at once: what is known of the dead",
-                     .x = "seconds after",
-                     .y = "% of the links in views",
+                     .title =
+                         "Dead peers that are still listed after half of the cluster is killed",
+                     .x = "seconds after the kill",
+                     .y = "% of the entries in lists of known peers",
                      .values = {"dead_percent", "dead_of_asked_percent", "survivors_apart_percent"},
                      .n_seeds = 3,
                      .n_peers = peers_of (settings, PEERS),
                      .run_line = dead_links};
     figure_t degrees = {.settings = settings,
-                        .title = "Who is known by how many others",
-                        .x = "known by so many",
+                        .title = "Number of other peers that know each peer",
+                        .x = "number of peers that know a given peer",
                         .y = "% of the peers",
                         .values = {"peers_percent"},
                         .n_points = BINS,

@@ -26,7 +26,8 @@ static const char SIZE_WANTED[] = "a size from 1 to 67108864 bytes";
 enum { N_SHARES = 4 };
 static const double shares[N_SHARES] = {0.5, 0.9, 0.99, 1};
 static const char *const share_names[N_SHARES] = {"p50", "p90", "p99", "max"};
-_Static_assert(SIZES_MAX * 3 * N_SHARES <= FIGURES_MAX, "a table holds all ways and shares");
+_Static_assert(SIZES_MAX * 3 * N_SHARES <= FIGURES_MAX,
+               "one table has room for all variants and percentiles");
 
 typedef struct call_run {
     bench_t *bench;
@@ -61,7 +62,9 @@ static bool our_calls (call_run_t *run, uint64_t size, uint64_t n, uint64_t *dur
         return false;
     if (result.n_elsewhere >= n)
         return true;
-    return complain (run->bench, "call", "calls did not run at another peer");
+    return complain (run->bench, "invalid measurement",
+                     "some calls ran locally instead of on another peer; check that the other "
+                     "peers are running and idle");
 }
 
 /* One repeat of calls that travel in one way. All others are compared with libzmq. */
@@ -103,7 +106,7 @@ static bool measure_size (call_run_t *run, double size)
     bool fine = our_calls (run, (uint64_t)size, n_warm, durations);
     raw_calls (&run->client, (uint64_t)size, n_warm, 0, durations);
     for (uint32_t i = 0; i < settings->repeats && fine; i++) {
-        progress (settings->quiet, "call: %.0f bytes%s: %u of %u ", size,
+        progress (settings->quiet, "call: %.0f bytes%s: run %u of %u ", size,
                   run->key ? ", encrypted" : "", i + 1, (uint32_t)settings->repeats);
         fine = call_round (run, (uint64_t)size, durations);
     }
@@ -124,7 +127,9 @@ static bool call_open (call_run_t *run)
            (!run->with_net || raw_server_start (&run->net_server, net_echo)) &&
            peers_open (run->bench, &plan, &run->peers) &&
            (raw_open (&run->client, &run->server, (size_t)SIZE_LARGEST) ||
-            complain (run->bench, "libzmq", "its other end cannot be reached"));
+            complain (run->bench, "cannot measure libzmq for comparison",
+                      "the connection to the benchmark's own echo server failed; run the benchmark "
+                      "again"));
 }
 
 static table_t *begin_table (bench_t *bench, const char *name, const char *title, const char *unit)
@@ -144,13 +149,15 @@ static bool measure_calls (bench_t *bench, const raw_key_t *key, const char *usu
                                  SIZE_WANTED, SIZE_LARGEST, run.sizes, SIZES_MAX);
     run.table = begin_table (
         bench, key ? "call-curve" : "call",
-        key ? "The round trip over TCP, encrypted (CURVE), both peerexec and libzmq"
-            : "Round trip of a call without work, input and result of that size, one at a time",
+        key ? "Round-trip time of an empty call over TCP, with encryption in peerexec and in "
+              "libzmq (CURVE)"
+            : "Round-trip time of an empty call, one at a time, by size of input and result",
         "us");
-    run.bandwidth = begin_table (bench, key ? "call-curve-bandwidth" : "call-bandwidth",
-                                 key ? "Bytes there and back in the median round trip, encrypted"
-                                     : "Bytes there and back in the median round trip",
-                                 "MiB/s");
+    run.bandwidth = begin_table (
+        bench, key ? "call-curve-bandwidth" : "call-bandwidth",
+        key ? "Encrypted throughput: size of input plus result, divided by median round-trip time"
+            : "Throughput: size of input plus result, divided by median round-trip time",
+        "MiB/s");
     bool fine = call_open (&run);
     for (uint32_t i = 0; i < run.n_sizes && fine; i++)
         fine = measure_size (&run, run.sizes[i]);
@@ -182,12 +189,13 @@ static const option_entry call_entries[] = {
            "sizes of input and result in bytes (default 1,64,1024,16384,\n"
            "262144,4194304,16777216,67108864)")},
     {NUMBER ("calls", AT (calls), "N", 1, 100000,
-             "calls per repetition (default 1000); fewer for large sizes, to stay within 128 MiB")},
+             "calls per repetition (default 1000); large sizes get fewer, to stay within 128 MiB")},
     {NUMBER ("every", AT (every_ms), "MS", 1, 10000,
              "sleep MS before each call, to measure the latency after idling")},
     CURVE_ENTRY,
     HOSTS_ENTRY,
-    {FLAG ("through-net", AT (net), "also measure the transport layer (src/net) alone")},
+    {FLAG ("through-net", AT (net),
+           "also measure peerexec's transport layer alone, in the rows named 'src/net'")},
 };
 
 const command_t command_call = {
@@ -205,8 +213,9 @@ const command_t command_call = {
         "  MiB/s                         bytes in both directions divided by the p50\n"
         "Percentiles are computed per repetition; median, minimum and maximum are over "
         "repetitions.\n"
-        "The same measurement over TCP with CURVE follows (64 bytes to 1 MiB, or --sizes). With\n"
-        "--curve or --key, only that one runs. Without a key, peers on one host do not use TCP.\n",
+        "The measurement is then repeated over encrypted TCP (64 bytes to 1 MiB, or --sizes).\n"
+        "With --curve or --key, only the encrypted measurement runs. Without a key, peers on one\n"
+        "host do not use TCP.\n",
     OPTIONS (call_entries),
     .local = 1,
     .run = call_main,
@@ -239,8 +248,9 @@ static bool many_calls (rate_run_t *run, peers_t *peers, uint64_t n, double *s, 
     px_peer_stats (peers->peer, &after);
     *s = (double)ns * 1e-9;
     *messages = (double)(after.messages_work - before.messages_work);
-    return result.n_elsewhere >= n ||
-           complain (run->bench, "rate", "calls did not run at other peers");
+    return result.n_elsewhere >= n || complain (run->bench, "invalid measurement",
+                                                "some calls ran locally instead of on other peers; "
+                                                "check that the other peers are running and idle");
 }
 
 static bool our_rate (rate_run_t *run, double workers)
@@ -289,7 +299,7 @@ static bool rate_round (rate_run_t *run, uint32_t repeat)
     const settings_t *settings = &run->bench->settings;
     bool fine = raw_rates (run);
     for (uint32_t i = 0; i < run->n_workers && fine; i++) {
-        progress (settings->quiet, "rate: %u of %u, %.0f workers ", repeat + 1,
+        progress (settings->quiet, "rate: run %u of %u, %.0f workers ", repeat + 1,
                   (uint32_t)settings->repeats, run->workers[i]);
         fine = our_rate (run, run->workers[i]);
     }
@@ -302,7 +312,7 @@ static int rate_main (bench_t *bench)
     const settings_t *settings = &bench->settings;
     char one[24];
     if (settings->workers && settings->join.n)
-        return complain (bench, "--workers", "does not go with --join"), EXIT_USAGE;
+        return complain (bench, "--workers", "cannot be combined with --join"), EXIT_USAGE;
     snprintf (one, sizeof one, "%u", (uint32_t)settings->local);
     run.bench = bench;
     run.n_calls = settings->calls ? settings->calls : RATE_USUAL;
@@ -312,12 +322,13 @@ static int rate_main (bench_t *bench)
         whole_numbers ("--workers", settings->workers ? settings->workers : usual,
                        "a number of peers from 1 to 64", LOCAL_MAX, run.workers, WORKERS_MAX);
     run.rates = report_table (bench, "rate",
-                              *bench->key.path ? "Remote calls without work, many under way, "
-                                                 "encrypted (CURVE), both peerexec and libzmq"
-                                               : "Remote calls without work, many under way",
+                              *bench->key.path ? "Rate of empty remote calls with many in flight; "
+                                                 "peerexec and libzmq are both encrypted (CURVE)"
+                                               : "Rate of empty remote calls with many in flight",
                               "workers", "per second");
-    run.messages = report_table (bench, "rate-messages", "What the asking process sends for each",
-                                 "workers", "messages");
+    run.messages =
+        report_table (bench, "rate-messages", "Messages that the submitting process sends per call",
+                      "workers", "messages");
     bool fine = true;
     for (uint32_t i = 0; i < settings->repeats && fine; i++)
         fine = rate_round (&run, i);

@@ -76,7 +76,8 @@ static bool run_beside (compare_t *compare, double *s)
         if (children[i] == 0)
             _exit (compare->serial (compare, s) ? EXIT_SUCCESS : EXIT_SHORT);
         if (children[i] < 0)
-            fine = complain (compare->bench, "serial, at once", "no further process can be had");
+            fine = complain (compare->bench, "cannot run the serial version once per slot",
+                             "no more processes can be started; lower --slots");
     }
     fine = fine && compare->serial (compare, s);
     for (uint32_t i = 1; i < n; i++) {
@@ -101,7 +102,7 @@ static bool run_round (compare_t *compare, uint32_t repeat)
         report_value (compare->times, "serial, at once", compare->n_beside, beside_s,
                       serial_line (compare));
     for (uint32_t i = 0; i < compare->n_set_ups && fine; i++) {
-        progress (settings->quiet, "%s: %u of %u, %s, %.0f ", compare->bench->command->name,
+        progress (settings->quiet, "%s: run %u of %u: %s (%.0f) ", compare->bench->command->name,
                   repeat + 1, (uint32_t)settings->repeats, compare->set_ups[i].line,
                   compare->set_ups[i].x);
         fine = run_set_up (compare, &compare->set_ups[i], repeat);

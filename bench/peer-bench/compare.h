@@ -37,15 +37,15 @@ struct compare {
 
 /* The meaning of the tables, for --help. */
 #define COMPARE_FIGURES                                                                            \
-    "Results: seconds from job submission to the result, without starting the peers, and\n"        \
+    "Results: seconds from job submission to the result (peer start-up is not counted), and\n"     \
     "the speedup over the serial run that precedes each repetition. Each job's result is\n"        \
     "checked against the serial one.\n"                                                            \
     "  serial              the same source without peerexec, in this process\n"                    \
     "  serial, at once     one serial run per slot in parallel, with the time divided by\n"        \
     "                      their number: the best that the CPUs can do\n"                          \
-    "  one peer            with 1 slot, and with --slots\n"                                        \
-    "  peers of one slot   this process and one or --local other peers, on loopback\n"             \
-    "  the cluster         this process and the peers of --join; x counts peers, not slots\n"
+    "  one peer            the local peer alone, with 1 slot and with --slots\n"                   \
+    "  peers of one slot   this process and other peers on loopback: first 1, then --local\n"      \
+    "  the cluster         this process and the peers of --join; shows peers instead of slots\n"
 
 /* All repeats, and the report. Returns the program's exit code. */
 int compare_run (compare_t *compare);

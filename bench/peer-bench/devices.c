@@ -72,7 +72,9 @@ static bool begin (devices_run_t *run, const chunk_plan_t *plan, uint32_t number
         memcpy (chunk.args[chunk.n_args++].value, &a, sizeof a);
     }
     if (pxi_device_run (run->client, slot, &chunk, px_now_ns ()) != PX_OK)
-        return fail (run, "the chunk is malformed");
+        return fail (
+            run,
+            "the device rejected the benchmark's work as malformed; please report this as a bug");
     run->slots[slot] = bytes;
     return true;
 }
@@ -147,7 +149,8 @@ static double measure_rate (devices_run_t *run, const char *kernel, uint64_t n, 
 static bool answers_are_right (devices_run_t *run, plain_kind kind, uint64_t n)
 {
     return (!run->failed && plain_is_right (kind, run->x, run->y, run->z, n)) ||
-           fail (run, "it computed something else than C");
+           fail (run, "the device computed a different result than the same code in C; check its "
+                      "OpenCL driver");
 }
 
 static bool measure_helper (devices_run_t *run, device_figures_t *figures)
@@ -170,7 +173,9 @@ static int once_main (bench_t *bench)
     device_figures_t figures = {0};
     char **words = bench->words;
     if (!words[0] || !words[1] || !words[2])
-        return complain (bench, "--once", "it wants a device and two numbers of items"), EXIT_USAGE;
+        return complain (bench, "--once",
+                         "expected three arguments: a device index and two item counts"),
+               EXIT_USAGE;
     plain_sizes_t sizes = {.n_blend = strtoull (words[1], NULL, 10),
                            .n_iterate = strtoull (words[2], NULL, 10)};
     bool fine = plain_measure ((uint32_t)strtoul (words[0], NULL, 10), &sizes, &figures) &&
@@ -195,7 +200,8 @@ static bool measure_plain (devices_run_t *run, uint32_t device, device_figures_t
 {
     const plain_sizes_t sizes = {.n_blend = run->n, .n_iterate = run->n / COMPUTE_PART};
     return plain_alone (run->bench, device, &sizes, figures) ||
-           fail (run, "the program alone has no figures");
+           fail (run, "the plain OpenCL program that serves as the baseline failed; check the "
+                      "device's driver");
 }
 
 /* ---- the run ---------------------------------------------------------------------------------- */
@@ -221,7 +227,7 @@ static bool measure (devices_run_t *run, uint32_t device)
     pxi_device_step (run->client, px_now_ns ());
     for (uint32_t i = 0; i < settings->repeats && !run->failed; i++) {
         device_figures_t figures = {0};
-        progress (settings->quiet, "device %u: %u of %u ", device, i + 1,
+        progress (settings->quiet, "device %u: run %u of %u ", device, i + 1,
                   (uint32_t)settings->repeats);
         if (measure_helper (run, &figures))
             keep (run, device, 0, i, &figures);
@@ -250,19 +256,22 @@ static void report_kind (devices_run_t *run, uint32_t kind, table_t *table, cons
 static void report (devices_run_t *run)
 {
     static char title[512];
-    size_t used = (size_t)snprintf (title, sizeof title, "Time of a launch;");
+    size_t used =
+        (size_t)snprintf (title, sizeof title, "Latency of a kernel launch on each device;");
     for (uint32_t i = 0; i < run->finder.n_devices && used < sizeof title; i++)
         used += (size_t)snprintf (title + used, sizeof title - used, " %u: %s (%s)", i,
                                   run->finder.devices[i].name, run->finder.devices[i].platform);
     table_t *table = report_table (run->bench, "devices-launch", title, "chunk", "us");
     report_kind (run, 0, table, "one item");
-    table = report_table (run->bench, "devices-copy",
-                          "Copies between a program's memory and the device", "way", "GB/s");
+    table =
+        report_table (run->bench, "devices-copy",
+                      "Transfer rate between the program's memory and the device", "way", "GB/s");
     report_kind (run, 1, table, "to it");
     report_kind (run, 2, table, "from it");
-    table = report_table (run->bench, "devices-rate",
-                          "Ranges, from inputs in a program's memory to results there", "kernel",
-                          "million items/s");
+    table = report_table (
+        run->bench, "devices-rate",
+        "Throughput of data-parallel kernels, including the transfer of inputs and results",
+        "kernel", "million items/s");
     report_kind (run, 3, table, "compute-bound");
     report_kind (run, 4, table, "memory-bound");
 }
@@ -276,7 +285,8 @@ static bool find_devices (devices_run_t *run)
         poll (&fd, 1, 1000);
         pxi_device_finder_step (&run->finder, px_now_ns ());
     }
-    return run->finder.n_devices || complain (run->bench, "nothing to measure", run->finder.reason);
+    return run->finder.n_devices ||
+           complain (run->bench, "no OpenCL device to measure", run->finder.reason);
 }
 
 static int devices_main (bench_t *bench)
@@ -289,7 +299,9 @@ static int devices_main (bench_t *bench)
         return complain (bench, *bench->words, "unexpected argument"), EXIT_USAGE;
     run.n = (bench->settings.size ? bench->settings.size : 8192) * 1024;
     if (!device_helper_find (run.program))
-        return complain (bench, run.program, "no such program"), EXIT_SHORT;
+        return complain (bench, run.program,
+                         "this file of peerexec is missing; reinstall or rebuild peerexec"),
+               EXIT_SHORT;
     if (!find_devices (&run))
         return EXIT_SHORT;
     run.x = zeroed (run.n, sizeof *run.x);
@@ -310,25 +322,25 @@ static int devices_main (bench_t *bench)
 
 static const option_entry devices_entries[] = {
     {NUMBER ("size", AT (size), "N", 16, 1 << 20,
-             "items of a range, in units of 1024, 4 bytes each (default 8192); the compute-bound "
-             "range has 1/64 as many")},
+             "each kernel processes this number times 1024 items of 4 bytes (default 8192); the "
+             "compute-bound kernel gets 1/64 as many")},
     {FLAG ("once", AT (once),
            "internal: run as the standalone OpenCL program, and write binary results")},
 };
 
 const command_t command_devices = {
     .name = "devices",
-    .purpose = "OpenCL devices through px_device, compared with a standalone program",
+    .purpose = "speed of OpenCL devices under peerexec, compared with a standalone program",
     .figures =
         "Results, for each device of this host:\n"
-        "  one item       latency of a chunk of one item, in microseconds\n"
+        "  one item       latency of a kernel launch with one item, in microseconds\n"
         "  to it, from it GB/s between the program's memory and the device; through the helper\n"
         "                 process (px_device), this includes a kernel launch\n"
         "  compute-bound, memory-bound\n"
         "                 items per second, including the transfer of inputs and results, for\n"
         "                 2,000 steps of x * x + c, and for a * x + y\n"
-        "Each is measured for a plain OpenCL program in its own process (alone), and for chunks\n"
-        "that a peer's helper process computes.\n",
+        "Each result is measured for a plain OpenCL program ('alone'), and for the process\n"
+        "px_device, which runs kernels for a peer ('by its helper').\n",
     .words = "[DEVICE ITEMS STEPPED]",
     OPTIONS (devices_entries),
     .company = COMPANY_NONE,

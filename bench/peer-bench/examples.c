@@ -49,7 +49,8 @@ static bool add_words (program_run_t *run, const char *words)
     size_t used = strlen (run->text);
     int n = snprintf (run->text + used, sizeof run->text - used, "%s ", words);
     return (n > 0 && (size_t)n < sizeof run->text - used) ||
-           complain (run->compare.bench, "arguments", "they are too long");
+           complain (run->compare.bench, "too many arguments after --",
+                     "they do not fit in the benchmark's buffer; give fewer or shorter ones");
 }
 
 /* The last word about an option counts, so that defaults come first. */
@@ -60,7 +61,7 @@ static bool take_words (program_run_t *run)
     const char *name = bench->settings.tree;
     bool fine = true;
     if (name && !tree_find (name))
-        return complain (bench, "--tree", "no such tree: see --help");
+        return complain (bench, "--tree", "no such tree; --help lists the sample trees");
     if (name)
         usual = tree_find (name)->words;
     if (name && !*bench->words)
@@ -82,10 +83,13 @@ static bool load (program_run_t *run)
     void *handle = dlopen (path, RTLD_NOW | RTLD_LOCAL);
     run->program = handle ? dlsym (handle, "example") : NULL;
     if (!run->program)
-        return complain (run->compare.bench, path, handle ? "no example" : dlerror ());
+        return complain (
+            run->compare.bench, path,
+            handle ? "this module is not one of peerexec's examples; reinstall or rebuild peerexec"
+                   : dlerror ());
     run->options = zeroed (1, run->program->options_size);
     return example_parse (run->program, run->text, strlen (run->text), run->options, why) == 0 ||
-           complain (run->compare.bench, "arguments", why);
+           complain (run->compare.bench, "invalid arguments", why);
 }
 
 /* ---- running it ------------------------------------------------------------------------------- */
@@ -98,7 +102,9 @@ static bool is_published (const program_run_t *run)
     memcpy (text, run->answer.bytes,
             run->answer.size < sizeof text ? run->answer.size : sizeof text - 1);
     return (sscanf (text, "nodes %" SCNu64, &nodes) == 1 && nodes == run->published) ||
-           complain (run->compare.bench, "serial", "not the published number of nodes");
+           complain (run->compare.bench, "wrong result",
+                     "the serial version did not count the published number of nodes for this "
+                     "tree; please report this as a bug");
 }
 
 static bool run_serial (compare_t *compare, double *s)
@@ -109,7 +115,7 @@ static bool run_serial (compare_t *compare, double *s)
     run->answer = (example_answer){0};
     uint64_t began_ns = px_now_ns ();
     if (run->program->serial (run->options, &run->answer, why) < 0)
-        return complain (run->compare.bench, "the serial program", why);
+        return complain (run->compare.bench, "the serial version failed", why);
     *s = (double)(px_now_ns () - began_ns) * 1e-9;
     return !run->published || is_published (run);
 }
@@ -120,7 +126,9 @@ static bool is_right (const program_run_t *run, const result_t *result)
     bool same = run->program->same ? run->program->same (&answer, &run->answer)
                                    : result->size == run->answer.size &&
                                          !memcmp (result->bytes, run->answer.bytes, result->size);
-    return same || complain (run->compare.bench, "answer", "it is not the serial one");
+    return same ||
+           complain (run->compare.bench, "wrong result",
+                     "the parallel and serial versions disagree; please report this as a bug");
 }
 
 static bool run_parallel (compare_t *compare, peers_t *peers, const char *words, double *s)
@@ -177,8 +185,8 @@ const command_t command_uts = {
     .purpose = "Unbalanced Tree Search, compared with the serial version",
     .figures = COMPARE_FIGURES
     "  a task per node     no cutoff: one task for every node that has children\n"
-    "The options of the UTS paper (-t -a -b -d -r -q -m -f -g) and of examples/uts go after --,\n"
-    "or start at the first short option.\n",
+    "The options of the UTS paper (-t -a -b -d -r -q -m -f -g) and of examples/uts go after --.\n"
+    "You can omit the -- if the first of them is a short option.\n",
     .words = "[UTS OPTION]...",
     OPTIONS (uts_entries),
     .local = 3,

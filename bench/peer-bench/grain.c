@@ -59,7 +59,9 @@ static bool granularity_of (metg_run_t *run, uint64_t grain_ns, uint64_t steps, 
                     &result))
         return false;
     *ns = (double)took_ns * run->slots / (double)n;
-    return result.n_elsewhere >= n || complain (run->bench, "metg", "tasks did not run elsewhere");
+    return result.n_elsewhere >= n || complain (run->bench, "invalid measurement",
+                                                "some tasks ran locally instead of on other peers; "
+                                                "check that the other peers are running and idle");
 }
 
 /* Task Bench plots the efficiency against the granularity, and interpolates where it falls below a half. */
@@ -118,14 +120,14 @@ static const option_entry metg_entries[] = {
 
 const command_t command_metg = {
     .name = "metg",
-    .purpose = "minimum effective task granularity of remote tasks, as Task Bench defines it",
+    .purpose = "how long a remote task must run to reach 50 % efficiency (METG)",
     .figures =
         "Independent compute-bound tasks run on the other peers, which share\n"
         "--slots among them. The submitting peer runs none, but uses the same CPUs.\n"
         "Results:\n"
         "  efficiency   the throughput, divided by that of a plain thread for each slot\n"
         "  METG         the slot time per task, overhead included, at which the efficiency falls\n"
-        "               to 50 %; the time of the largest task if even that is below\n",
+        "               to 50 %; if no task size reaches 50 %, the time of the largest task\n",
     OPTIONS (metg_entries),
     .repeats = 3,
     .local = 1,
@@ -158,7 +160,9 @@ static bool naps_on (slots_run_t *run, uint32_t slots)
     bool fine =
         peers_open (run->bench, &plan, &peers) &&
         run_fixed (&peers, "bench.naps", &loop, sizeof loop, &n_done, sizeof n_done, &result) &&
-        (n_done == loop.n || complain (run->bench, "answer", "not all tasks were done"));
+        (n_done == loop.n ||
+         complain (run->bench, "wrong result",
+                   "the loop ended without running all its tasks; please report this as a bug"));
     peers_close (&peers);
     if (fine) {
         report_value (run->times, "ideal", slots, (double)(rounds * nap_ms) / 1000, NULL);
@@ -183,14 +187,16 @@ static int slots_main (bench_t *bench)
     const char *counts = bench->settings.sizes ? bench->settings.sizes : "2,32,128";
     run.n_counts = whole_numbers ("--each", counts, "a number of slots from 1 to 1024", 1024,
                                   run.counts, SLOT_COUNTS_MAX);
-    run.times = report_table (bench, "slots", "One loop of sleeping tasks on many slots",
+    run.times = report_table (bench, "slots",
+                              "Run time of one loop of sleeping tasks, by number of slots per peer",
                               "slots per peer", "s");
     run.times->log_x = true;
     return repeat_all (bench, slots_once, &run) ? report_end (bench) : EXIT_SHORT;
 }
 
 static const option_entry slots_entries[] = {
-    {TEXT ("each", AT (sizes), "LIST", "slots of each other peer (default 2,32,128)")},
+    {TEXT ("each", AT (sizes), "LIST",
+           "slot counts to measure, per worker peer (default 2,32,128)")},
     {NUMBER ("tasks", AT (tasks), "N", 1, 100000, "tasks per slot (default 300)")},
     {NUMBER ("task-ms", AT (task_ms), "MS", 1, 60000, "run time of each task (default 10)")},
     HOSTS_ENTRY,
@@ -199,11 +205,12 @@ static const option_entry slots_entries[] = {
 const command_t command_slots = {
     .name = "slots",
     .purpose = "one loop on hosts with many slots, compared with the ideal time",
-    .figures = "The tasks sleep in their slots, so a few CPUs show the scheduling cost of a large\n"
-               "cluster. The submitting peer has 2 slots, or --slots.\n"
-               "Results:\n"
-               "  peerexec   from job submission to the result, on peers that have just started\n"
-               "  ideal      tasks per slot, times their run time\n",
+    .figures =
+        "The tasks sleep in their slots, so a few CPUs are enough to measure the scheduling\n"
+        "cost of a large cluster. The submitting peer has 2 slots, or --slots.\n"
+        "Results:\n"
+        "  peerexec   from job submission to the result, on peers that have just started\n"
+        "  ideal      tasks per slot, times their run time\n",
     OPTIONS (slots_entries),
     .repeats = 3,
     .local = 4,

@@ -61,7 +61,9 @@ static bool known_open (known_run_t *run)
     return raw_server_start (&run->server, raw_echo) &&
            peers_open (run->bench, &run->plan, &run->peers) &&
            (raw_open (&run->client, &run->server, sizeof run->first) ||
-            complain (run->bench, "libzmq", "its other end cannot be reached"));
+            complain (run->bench, "cannot measure libzmq for comparison",
+                      "the connection to the benchmark's own echo server failed; run the benchmark "
+                      "again"));
 }
 
 static int known_main (bench_t *bench)
@@ -71,7 +73,8 @@ static int known_main (bench_t *bench)
     run = (known_run_t){.bench = bench, .plan = {.n_others = 1, .slots = 1}};
     run.n = settings->calls ? settings->calls : CALLS_USUAL;
     run.durations = zeroed (run.n + WARM, sizeof *run.durations);
-    run.table = report_table (bench, "known", "A request whose result is known", "peers", "us");
+    run.table =
+        report_table (bench, "known", "Latency of a request for a memoized result", "peers", "us");
     run.table->log_y = true;
     bool fine = known_open (&run);
     if (fine)
@@ -90,7 +93,7 @@ static const option_entry known_entries[] = {
 
 const command_t command_known = {
     .name = "known",
-    .purpose = "latency of memoized results: same job, earlier job, and another peer",
+    .purpose = "time to reuse a cached (memoized) result, locally and from another peer",
     .figures = "Results, in microseconds per request for a memoized result:\n"
                "  of the same job      100 identical subtasks in one branch\n"
                "  of an earlier job    a branch with one subtask, from opening to closing\n"

@@ -7,43 +7,49 @@
 
 #include <zmq.h>
 
+#include "base/print.h"
+#include "base/spelling.h"
 #include "bench.h"
 #include "cli/cluster.h"
 #include "common/files.h"
 #include "cli/hosts.h"
+#include "cli/help.h"
 #include "cli/local.h"
 #include "cli/output.h"
 #include "cli/reference.h"
 
 static const option_entry common[] = {
-    {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX, "start N peers on loopback for the run")},
+    {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX,
+             "start N other peers on this host for the benchmark")},
     {LIST ("join", AT (join), "ADDRESS",
-           "use the cluster of the peer at ADDRESS instead; peers that accept no programs need "
-           "--module for each file that --modules prints")},
+           "use the running cluster of the peer at ADDRESS; if its peers do not accept programs "
+           "from other hosts, start them with --module FILE for each file that 'peer-bench "
+           "--modules' prints")},
     CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
     KEY_ENTRY (AT (key)),
     TRANSPORT_ENTRY (AT (transport)),
     {NUMBER ("repeats", AT (repeats), "N", 1, REPEATS_MAX, "repeat each measurement N times")},
-    {NUMBER ("slots", AT (slots), "N", 1, 1024,
-             "slots of the local peer in measurements that use all of them (default: the number of "
-             "CPUs)")},
-    {FLAG (
-        "executors", AT (executors),
-        "run the local peer's tasks in executor processes too, instead of as an application does")},
+    {NUMBER (
+        "slots", AT (slots), "N", 1, 1024,
+        "slots of the local peer, except in one-slot measurements (default: the number of CPUs)")},
+    {FLAG ("executors", AT (executors),
+           "run the local peer's tasks in separate executor processes, as peerd does, instead of "
+           "inside this process")},
     {FLAG ("in-process", AT (in_process),
-           "start the other peers without executor processes, which is not peerd's default")},
+           "make the other peers run tasks inside peerd itself, instead of in separate executor "
+           "processes")},
     {FLAG ("no-key", AT (no_key),
            "start the other peers without a key, so that nothing is encrypted")},
     DEVICES_ENTRY (AT (devices), "none (applies to the local peer)"),
     {REAL ("timeout", AT (timeout_s), "SECONDS", 0.01, 1e6,
            "time limit of each job (default 300)")},
     {TEXT ("json", AT (json), "FILE",
-           "write all results as JSON; - = standard output, instead of the tables")},
+           "write all results as JSON; if FILE is -, print JSON instead of the tables")},
     {TEXT ("plot", AT (plot), "DIR", "write an SVG plot of each table to DIR (needs gnuplot)")},
     {FLAG ("quiet", AT (quiet), "do not show progress")},
 };
 
-#define IGNORES_CLUSTER "\nIt runs on this host only, and ignores your cluster."
+#define IGNORES_CLUSTER ".\nIt runs on this host only, and ignores your cluster."
 
 enum { N_COMMON = sizeof common / sizeof *common, ENTRIES_MAX = N_COMMON + 8 };
 
@@ -66,20 +72,28 @@ static const struct {
 enum { N_USERS_COMMANDS = sizeof users_commands / sizeof *users_commands };
 
 static const option_entry own[] = {
-    {FLAG ("modules", 0,
-           "print the modules that peers must load for --join if they accept no programs")},
+    {FLAG ("modules", 0, "list the benchmarks' shared objects, to load them with peerd --module")},
 };
 static const option_table table_of_all = {
     .program = "peer-bench",
-    .usage = "COMMAND [OPTION]...",
+    .usage = "{COMMAND [OPTION]... | [OPTION]... -- PROGRAM [ARG]...}",
     .purpose =
         "Measure the hosts of your cluster, the speed-up of your program, or peerexec itself.",
+    .examples = "# Find the slow hosts of your cluster\n"
+                "peer-bench cluster\n"
+                "# Measure how a program scales, and what limits it\n"
+                "peer-bench -- ./program input.dat\n"
+                "# Measure the round-trip time of a remote call\n"
+                "peer-bench call\n"
+                "# Measure how a peer-run line and a build scale\n"
+                "peer-bench -- peer-run -- gzip -kf {} ::: *.log\n"
+                "peer-bench --prepare 'make clean' -- make -j32 CC='peer-cc gcc'\n",
     .entries = own,
     .n_entries = sizeof own / sizeof *own,
     .epilogue =
         "Exit codes: 0 success; 1 a job or your program failed, a result was wrong, or a file\n"
         "could not be written; 2 invalid options; 5 no peer answered, or too few hosts can be\n"
-        "used; 130 cluster or program was interrupted.\n",
+        "used; 130 'peer-bench cluster' or 'peer-bench program' was interrupted.\n",
 };
 
 static void print_commands (const char *heading, bool use_cluster)
@@ -93,32 +107,54 @@ static void print_commands (const char *heading, bool use_cluster)
 
 static void print_help (void)
 {
-    printf (
-        "Examples:\n"
-        "  peer-bench cluster                 which host of your cluster is slow?\n"
-        "  peer-bench -- ./program ARGS       how does your program scale, and what limits it?\n"
-        "  peer-bench -- peer-run -- gzip -kf {} ::: *.log\n"
-        "  peer-bench --prepare 'make clean' -- make -j32 CC='peer-cc gcc'\n"
-        "\n"
-        "Usage: %s %s\n"
-        "       %s [OPTION]... -- PROGRAM [ARG]...\n"
-        "%s\n"
-        "\n"
-        "Your cluster and your programs:\n",
-        table_of_all.program, table_of_all.usage, table_of_all.program, table_of_all.purpose);
+    help_print_head (&table_of_all);
+    puts ("\nYour cluster and your programs:");
     for (size_t i = 0; i < N_USERS_COMMANDS; i++)
         printf ("  %-12s %s\n", users_commands[i].name, users_commands[i].purpose);
-    print_commands ("peerexec itself, on your cluster if you have one:", true);
-    print_commands ("peerexec itself, on this host only; these commands ignore your cluster:",
-                    false);
-    printf ("\n"
+    print_commands ("Benchmarks of peerexec itself, which use your cluster if you have one:", true);
+    print_commands (
+        "Benchmarks of peerexec itself, which run on this host only and ignore your cluster:",
+        false);
+    printf ("\nOptions:\n"
             "  --modules    %s\n"
             "  --version    print the version\n"
             "  --help       print this help; 'peer-bench COMMAND --help' describes the options\n"
-            "               and results of a command\n"
+            "               and results of a command; -h prints a summary\n"
             "\n"
             "%s",
             own[0].text, table_of_all.epilogue);
+}
+
+/* Return the name of a command, where the user's commands come first; NULL = there are no more. */
+static const char *name_of_command (size_t index)
+{
+    if (index < N_USERS_COMMANDS)
+        return users_commands[index].name;
+    return index - N_USERS_COMMANDS < N_COMMANDS ? commands[index - N_USERS_COMMANDS]->name : NULL;
+}
+
+static void print_short_help (void)
+{
+    char names[512];
+    pxi_printer to = {names, sizeof names, 0};
+    for (size_t i = 0; name_of_command (i); i++)
+        pxi_print (&to, "%s%s", i ? ", " : "", name_of_command (i));
+    help_print_commands (&table_of_all, names);
+}
+
+static int complain_of_command (const char *name)
+{
+    char hint[128];
+    pxi_spelling meant = {.typed = name};
+    for (size_t i = 0; name_of_command (i) && !strchr (name, '/'); i++)
+        pxi_spelling_consider (&meant, name_of_command (i));
+    output_tell ("peer-bench: %s: expected a command (see --help), or '--' followed by the program "
+                 "to measure%s\n",
+                 *name ? name : "no command",
+                 pxi_spelling_print (&meant, "", hint, sizeof hint)
+                     ? hint
+                     : ", as in peer-bench -- ./program");
+    return EXIT_USAGE;
 }
 
 static int print_modules (void)
@@ -144,7 +180,7 @@ bool repeat_all (const bench_t *bench, bool (*once) (void *run, uint32_t repeat)
     uint32_t n = (uint32_t)bench->settings.repeats;
     bool fine = true;
     for (uint32_t i = 0; i < n && fine; i++) {
-        progress (bench->settings.quiet, "%s: %u of %u ", bench->command->name, i + 1, n);
+        progress (bench->settings.quiet, "%s: run %u of %u ", bench->command->name, i + 1, n);
         fine = once (run, i);
     }
     return fine;
@@ -165,21 +201,23 @@ static bool check (bench_t *bench)
 {
     settings_t *settings = &bench->settings;
     if (settings->local && settings->join.n)
-        return complain (bench, "--local", "does not go with --join");
+        return complain (bench, "--local", "cannot be combined with --join");
     if (settings->key && !settings->join.n)
-        return complain (bench, "--key",
-                         "it goes with --join only; peers that are started here get a new key");
+        return complain (
+            bench, "--key",
+            "needs --join; without --join, peer-bench starts its own peers and creates their key");
     if (settings->curve && settings->join.n)
         return complain (bench, "--curve",
-                         "does not go with --join: a cluster with a key wants --key");
+                         "cannot be combined with --join: for a cluster with a key, give --key");
     if (settings->no_key && (settings->curve || settings->key))
-        return complain (bench, "--no-key", "does not go with --curve or --key");
+        return complain (bench, "--no-key", "cannot be combined with --curve or --key");
     if (settings->in_process && settings->executors)
-        return complain (bench, "--in-process", "does not go with --executors");
+        return complain (bench, "--in-process", "cannot be combined with --executors");
     if (bench->command->company != COMPANY_ANY && settings->join.n)
-        return complain (bench, "--join", "what this measures needs peers of its own");
+        return complain (bench, "--join",
+                         "this benchmark cannot use an existing cluster; omit the option");
     if (bench->command->company == COMPANY_NONE && settings->local)
-        return complain (bench, "--local", "what this measures needs no other peers");
+        return complain (bench, "--local", "this benchmark uses no other peers; omit the option");
     if (*bench->words && !bench->command->words)
         return complain (bench, *bench->words, "unexpected argument");
     if (!settings->repeats)
@@ -199,9 +237,11 @@ static bool prepare (bench_t *bench)
            (!has_key || raw_key_make (&bench->key));
 }
 
-/* Where a program's own options begin: at its first short one, if not at "--". We have none. */
+/* Where a program's own options begin: at its first short one, if not at "--". Ours is only a sole -h. */
 static int n_ours (const command_t *command, int argc, char **argv)
 {
+    if (argc == 2 && !strcmp (argv[1], "-h"))
+        return argc;
     for (int i = 1; i < argc && command->words && strcmp (argv[i], "--") != 0; i++) {
         if (argv[i][0] == '-' && argv[i][1] && argv[i][1] != '-')
             return i;
@@ -213,11 +253,26 @@ static int run (const command_t *command, int argc, char **argv)
 {
     bench_t bench = {.command = command, .settings = {.timeout_s = 300}};
     option_entry entries[ENTRIES_MAX];
-    char program[64], usage[64], purpose[256];
+    char program[64], usage[64], purpose[256], examples[320], names[256] = "";
     int first;
     memcpy (entries, common, sizeof common);
-    for (uint32_t i = 0; i < command->n_entries; i++)
+    for (uint32_t i = 0; i < command->n_entries; i++) {
         entries[N_COMMON + i] = command->entries[i];
+        snprintf (names + strlen (names), sizeof names - strlen (names), "%s ",
+                  command->entries[i].name);
+    }
+    snprintf (names + strlen (names), sizeof names - strlen (names),
+              "repeats timeout json plot quiet");
+    const char *operands = command == &command_task ? " -- model.so fit" : "";
+    snprintf (examples, sizeof examples,
+              "# Run the benchmark\npeer-bench %s%s\n# Repeat it 11 times, and save the results\n"
+              "peer-bench %s --repeats 11 --json results.json%s\n",
+              command->name, operands, command->name, operands);
+    const option_group groups[] = {
+        {"The measurement", names},
+        {"The local peer", "slots executors devices"},
+        {"The other peers", "local in-process no-key cluster join key transport"},
+        {NULL, NULL}};
     snprintf (program, sizeof program, "peer-bench %s", command->name);
     snprintf (usage, sizeof usage, "[OPTION]...%s%s", command->words ? " -- " : "",
               command->words ? command->words : "");
@@ -226,6 +281,9 @@ static int run (const command_t *command, int argc, char **argv)
     const option_table table = {.program = program,
                                 .usage = usage,
                                 .purpose = purpose,
+                                .examples = examples,
+                                .groups = groups,
+                                .main_options = names,
                                 .entries = entries,
                                 .n_entries = N_COMMON + command->n_entries,
                                 .epilogue = command->figures};
@@ -259,6 +317,10 @@ int main (int argc, char **argv)
         printf ("peer-bench %s\n", PX_VERSION_TEXT);
         return EXIT_DONE;
     }
+    if (!strcmp (name, "-h")) {
+        print_short_help ();
+        return EXIT_DONE;
+    }
     if (!strcmp (name, "--help")) {
         print_help ();
         return EXIT_DONE;
@@ -275,8 +337,5 @@ int main (int argc, char **argv)
         if (!strcmp (argv[i], "--"))
             return scaling_command (argc, argv);
     }
-    output_tell ("peer-bench: %s: a command must come first, one of those that --help lists, or -- "
-                 "and a program\n",
-                 *name ? name : "no command");
-    return EXIT_USAGE;
+    return complain_of_command (name);
 }

@@ -133,7 +133,9 @@ static bool measure_once (void *context, uint32_t repeat)
     /* A process for each job, so that nothing is left of others. */
     for (uint32_t i = 0; i < N_JOBS; i++) {
         if (!child_run (run->bench, write_growth, &jobs[i], &bytes, sizeof bytes))
-            return complain (run->bench, "a process of its own", "it did not measure");
+            return complain (run->bench, "cannot measure memory use",
+                             "the measuring process ended without a result; check that this host "
+                             "has enough free memory");
         report_label (run->memory, "peerexec", jobs[i].label, bytes / 1024 / jobs[i].n, NULL);
     }
     return true;
@@ -144,8 +146,7 @@ static int memory_main (bench_t *bench)
     memory_run_t run = {
         .bench = bench,
         .memory = report_table (bench, "memory", "Resident memory", "of each", "KiB"),
-        .idle = report_table (bench, "memory-idle", "An idle peer's share of one processor",
-                              "of each", "%")};
+        .idle = report_table (bench, "memory-idle", "CPU use of an idle peer", "of each", "%")};
     run.memory->log_y = true;
     return repeat_all (bench, measure_once, &run) ? report_end (bench) : EXIT_SHORT;
 }
@@ -168,7 +169,7 @@ const command_t command_memory = {
         "                    the stack, and all bookkeeping\n"
         "  waiting subtask   memory per subtask while 100,000 without input are queued in a "
         "branch\n"
-        "  subtask away      the master's memory per subtask while 1,000 are at another peer\n"
+        "  subtask away      memory per subtask at the sending peer, while 1,000 are at a worker\n"
         "  branch of 10 million  peak memory of a px_for () with one subtask per index; only the\n"
         "                    subtasks in flight should need memory\n",
     OPTIONS (memory_entries),

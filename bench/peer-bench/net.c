@@ -19,7 +19,10 @@ struct end {
 
 static _Noreturn void lost (const char *what)
 {
-    fprintf (stderr, "peer-bench: through src/net: %s\n", what);
+    fprintf (
+        stderr,
+        "peer-bench: cannot measure the transport layer: %s; run again, or omit --through-net\n",
+        what);
     exit (1);
 }
 
@@ -79,7 +82,7 @@ static void call (struct end *end, const pxi_address *to, size_t size)
         lost ("out of memory");
     memset (pxi_bytes_data (frame), 0, size);
     if (pxi_transport_send (end->transport, to, 0, &frame, 1) != PX_OK)
-        lost ("a message was not sent");
+        lost ("a message could not be sent");
     while (end->n_answers == before)
         end_wait (end);
 }
@@ -90,7 +93,7 @@ void net_calls (const raw_server_t *server, size_t size, uint64_t n, uint64_t *d
     pxi_address to;
     end_open (&end, "", count);
     if (pxi_address_parse (server->endpoint, &to, NULL) != PX_OK)
-        lost ("no address");
+        lost ("the echo server's address is invalid");
     call (&end, &to, size); /* connects */
     for (uint64_t i = 0; i < n; i++) {
         uint64_t begin_ns = pxi_clock_ns ();

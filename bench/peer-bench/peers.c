@@ -17,7 +17,8 @@ bool peers_find (const char *name, char path[PATH_MAX])
 {
     if (module_find (name, path))
         return true;
-    output_tell ("peer-bench: %s: not there: is the installation complete?\n", path);
+    output_tell (
+        "peer-bench: %s: this file of peerexec is missing; reinstall or rebuild peerexec\n", path);
     return false;
 }
 
@@ -76,7 +77,8 @@ static bool open_own (peers_t *peers, const peers_plan_t *plan)
     options.modules = peers->modules;
     options.speculation = !plan->redo_only_lost;
     if (settings->executors && !executor_find (executor))
-        return complain (peers->bench, executor, "not there: is the installation complete?");
+        return complain (peers->bench, executor,
+                         "this file of peerexec is missing; reinstall or rebuild peerexec");
     options.executor = settings->executors ? executor : NULL;
     options.return_output = 1; /* as at a peerd */
     device_helper_find (device_helper);
@@ -89,7 +91,7 @@ static bool open_own (peers_t *peers, const peers_plan_t *plan)
         output_tell ("peer-bench: %s\n", why);
         exit (EXIT_NOBODY); /* nothing was started: they are there already */
     }
-    return complain (peers->bench, "peer", *why ? why : px_err_text (err));
+    return complain (peers->bench, "cannot start the local peer", *why ? why : px_err_text (err));
 }
 
 static bool open_joined (peers_t *peers, const peers_plan_t *plan)
@@ -98,7 +100,9 @@ static bool open_joined (peers_t *peers, const peers_plan_t *plan)
     if (!open_own (peers, plan))
         return false;
     return px_peer_wait (peers->peer, n, px_deadline_ns (JOIN_NS)) == PX_OK ||
-           complain (peers->bench, "peers", "they do not find each other");
+           complain (peers->bench, "cannot start measuring",
+                     "the peers did not connect to each other in time; run the benchmark again "
+                     "when the hosts are less busy");
 }
 
 bool peers_renew (const peers_plan_t *plan, peers_t *peers)
@@ -144,7 +148,9 @@ bool peers_know (const peers_t *peers)
     for (uint32_t i = 0; i < cluster->n; i++) {
         while (n_known (cluster->peers[i].address, peers->key) + 1 < cluster->n) {
             if (px_now_ns () >= deadline_ns)
-                return complain (peers->bench, "peers", "they do not find each other");
+                return complain (peers->bench, "cannot start measuring",
+                                 "the peers did not connect to each other in time; run the "
+                                 "benchmark again when the hosts are less busy");
         }
     }
     return true;
@@ -240,7 +246,10 @@ bool run_fixed (peers_t *peers, const char *task, const void *input, size_t size
     if (fits)
         memcpy (output, result->bytes, output_size);
     else
-        complain (peers->bench, task, "its result has another size: other peers' module differs");
+        complain (peers->bench, task,
+                  "this task's result has an unexpected size, so the other peers probably have "
+                  "another version of the benchmark; restart them with the files that 'peer-bench "
+                  "--modules' lists");
     result_fini (result);
     return fits;
 }

@@ -26,7 +26,8 @@ typedef struct plain {
 static void check (plain_t *plain, cl_int code, const char *what)
 {
     if (code != CL_SUCCESS && !plain->failed)
-        fprintf (stderr, "peer-bench devices: %s: %s\n", what, pxi_opencl_text (code));
+        fprintf (stderr, "peer-bench devices: OpenCL failed at step '%s': %s\n", what,
+                 pxi_opencl_text (code));
     plain->failed = plain->failed || code != CL_SUCCESS;
 }
 
@@ -37,7 +38,7 @@ static double now_s (void)
 
 static bool open_device (plain_t *plain, uint32_t device)
 {
-    char why[PX_WHY_SIZE] = "no such device";
+    char why[PX_WHY_SIZE] = "no OpenCL device has this index; 'peer-bench devices' lists them";
     if (!pxi_opencl_find (&plain->cl, why) || device >= plain->cl.n_devices) {
         output_tell ("peer-bench devices: %s\n", why);
         return false;
@@ -160,7 +161,9 @@ bool plain_measure (uint32_t device, const plain_sizes_t *sizes, device_figures_
     plain_t plain = {.n = n};
     char cache[PATH_MAX];
     if (!pxi_helper_prepare (NULL, NULL, cache)) {
-        fputs ("peer-bench devices: no directory for kernels can be written\n", stderr);
+        fputs ("peer-bench devices: cannot create a cache directory for compiled kernels; set "
+               "XDG_CACHE_HOME to a writable directory\n",
+               stderr);
         return false;
     }
     plain.x = calloc (n, sizeof *plain.x);
@@ -174,7 +177,9 @@ bool plain_measure (uint32_t device, const plain_sizes_t *sizes, device_figures_
     figures->compute = measure_range (&plain, PLAIN_ITERATE, sizes->n_iterate);
     figures->memory = measure_range (&plain, PLAIN_BLEND, sizes->n_blend);
     if (plain.failed)
-        fprintf (stderr, "peer-bench devices: device %u failed, or computed something else\n",
+        fprintf (stderr,
+                 "peer-bench devices: device %u failed, or computed a wrong result; check its "
+                 "OpenCL driver\n",
                  device);
     return !plain.failed; /* the process ends: drivers are not taken apart */
 }

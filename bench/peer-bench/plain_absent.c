@@ -6,6 +6,8 @@
 bool plain_measure (uint32_t device, const plain_sizes_t *sizes, device_figures_t *figures)
 {
     (void)device, (void)sizes, (void)figures;
-    fputs ("peer-bench devices: built without OpenCL\n", stderr);
+    fputs ("peer-bench devices: cannot measure devices, because this peer-bench was built without "
+           "OpenCL; rebuild it with the OpenCL headers installed\n",
+           stderr);
     return false;
 }

@@ -49,8 +49,9 @@ static bool run_range (const ranges_run_t *run, peers_t *peers, const range_inpu
     if (!run_fixed (peers, "bench.range", input, sizeof *input, &output, sizeof output, &result))
         return false;
     *s = (double)output.duration_ns * 1e-9;
-    return output.right ||
-           complain (run->bench, kind_names[input->kind], "it computed something else than C");
+    return output.right || complain (run->bench, kind_names[input->kind],
+                                     "this loop computed a different result than the same code in "
+                                     "plain C; check the device's OpenCL driver");
 }
 
 /* Until kernels are there, and what there is to know of their speed. */
@@ -106,7 +107,7 @@ static bool measure_kind (ranges_run_t *run, pair_t *pair, plain_kind kind, uint
     for (int line = LINE_C; line < N_LINES && fine; line++) {
         double s;
         range_input input = line_input (run, kind, line);
-        progress (run->bench->settings.quiet, "ranges: %u of %u, %s, %s ", repeat + 1,
+        progress (run->bench->settings.quiet, "ranges: run %u of %u, %s, %s ", repeat + 1,
                   (uint32_t)run->bench->settings.repeats, kind_names[kind], line_names[line]);
         fine = run_range (run, line_peers (pair, line), &input, &s);
         if (fine)
@@ -126,7 +127,8 @@ static bool measure_choices (ranges_run_t *run)
     for (uint32_t i = 0; i < run->bench->settings.repeats && fine; i++) {
         device_figures_t plain;
         fine = plain_alone (run->bench, run->device, &run->sizes, &plain) ||
-               complain (run->bench, "the plain program", "it has no figures");
+               complain (run->bench, "cannot measure the baseline",
+                         "the plain OpenCL program failed; check the device's driver");
         for (uint32_t kind = 0; kind < N_KINDS && fine; kind++) {
             if (!run->parts[kind])
                 continue;
@@ -232,7 +234,9 @@ static bool run_held (const ranges_run_t *run, peers_t *peers, pid_t of, const r
 {
     held_t held;
     if (!held_begin (&held, held_helper_of (of)))
-        return complain (run->bench, "px_device", "the device has no helper that can be held");
+        return complain (run->bench, "cannot slow the device down for the measurement 'split'",
+                         "the device's helper process, px_device, was not found; skip this "
+                         "measurement with --what compute,memory");
     bool fine = run_range (run, peers, input, s);
     held_end (&held);
     return fine;
@@ -250,7 +254,7 @@ static bool measure_split (ranges_run_t *run, peers_t *peers, uint32_t repeat)
     range_input alone = both;
     double s[N_SPLITS];
     alone.at_home = 1;
-    progress (run->bench->settings.quiet, "ranges: %u of %u, two peers ", repeat + 1,
+    progress (run->bench->settings.quiet, "ranges: run %u of %u, two peers ", repeat + 1,
               (uint32_t)run->bench->settings.repeats);
     bool fine = run_range (run, peers, &alone, &s[SPLIT_FREE]) &&
                 run_held (run, peers, getpid (), &alone, &s[SPLIT_HELD]) &&
@@ -272,7 +276,9 @@ static bool warm_up_both (const ranges_run_t *run, peers_t *peers)
             return true;
         fine = warm_up (run, peers, &both);
     }
-    return fine && complain (run->bench, "two peers", "one of them never has its device compute");
+    return fine && complain (run->bench, "cannot run the measurement 'split'",
+                             "one of the two peers did not use its OpenCL device during the "
+                             "warm-up; skip this measurement with --what compute,memory");
 }
 
 static bool measure_splits (ranges_run_t *run)
@@ -307,20 +313,21 @@ static int ranges_main (bench_t *bench)
     run.bench = bench;
     run.devices = settings->devices ? settings->devices : "0";
     if (!*run.devices || run.devices[strspn (run.devices, "0123456789")])
-        return complain (bench, "--devices", "it wants one, by its number"), EXIT_USAGE;
+        return complain (bench, "--devices", "expected the index of one device"), EXIT_USAGE;
     run.device = (uint32_t)strtoul (run.devices, NULL, 10);
     run.sizes =
         (plain_sizes_t){.n_iterate = (settings->stepped ? settings->stepped : ITERATE_USUAL) * 1024,
                         .n_blend = (settings->size ? settings->size : BLEND_USUAL) * 1024};
     each_word (&run, settings->what ? settings->what : "compute,memory,split", want);
     if (run.parts[0] || run.parts[1])
-        run.rates = report_table (bench, "ranges", "A range through one peer that has a device",
-                                  "range", "million items/s");
+        run.rates = report_table (
+            bench, "ranges", "Throughput of a data-parallel loop on one peer with an OpenCL device",
+            "range", "million items/s");
     if (run.parts[N_KINDS])
-        run.seconds = report_table (
-            bench, "ranges-split",
-            "A range on the devices of two peers, one of them held to half of its time", "range",
-            "s");
+        run.seconds = report_table (bench, "ranges-split",
+                                    "Run time of a data-parallel loop on the devices of two peers, "
+                                    "one of them slowed to half speed",
+                                    "range", "s");
     bool fine = (!run.rates || measure_choices (&run)) && (!run.seconds || measure_splits (&run));
     return fine ? report_end (bench) : EXIT_SHORT;
 }
@@ -329,25 +336,25 @@ static const option_entry ranges_entries[] = {
     {TEXT ("what", AT (what), "LIST",
            "measurements to run: compute, memory, split (default: all)")},
     {NUMBER ("size", AT (size), "N", 16, 1 << 20,
-             "items of the memory-bound range, in units of 1024 (default 16384)")},
+             "items of the memory-bound loop, in units of 1024 (default 16384)")},
     {NUMBER ("stepped", AT (stepped), "N", 1, 1 << 20,
-             "items of the compute-bound range, in units of 1024 (default 128)")},
+             "items of the compute-bound loop, in units of 1024 (default 128)")},
 };
 
 const command_t command_ranges = {
     .name = "ranges",
-    .purpose = "data-parallel branches on peers with an OpenCL device",
+    .purpose = "speed of data-parallel loops on peers with an OpenCL device",
     .figures =
         "--devices selects one device by its index in 'peer-bench devices' (default 0).\n"
         "Results: items per second, from inputs to results in the program's memory, for a\n"
-        "compute-bound range (2,000 steps of x * x + c) and a memory-bound one (a * x + y), after\n"
+        "compute-bound loop (2,000 steps of x * x + c) and a memory-bound one (a * x + y), after\n"
         "the kernels have been compiled and their speeds measured:\n"
         "  plain OpenCL         a program without peerexec, in its own process\n"
         "  all C                one peer without a device\n"
         "  all OpenCL           one peer with a device, and C code too slow to be chosen\n"
         "  as the peer chooses  one peer with a device; also compared with the better of those "
         "two\n"
-        "Seconds for the compute-bound range:\n"
+        "Seconds for the compute-bound loop:\n"
         "  one device           one peer with one slot; and the same while its helper process is\n"
         "                       stopped for 2 ms of every 4\n"
         "  the ideal split      computed for known speeds and messages without latency\n"

@@ -30,7 +30,10 @@ bool raw_key_make (raw_key_t *key)
                          key->public_text, key->secret_text) > 0;
     snprintf (key->path, sizeof key->path, "/proc/%ld/fd/%d", (long)getpid (), fd);
     if (!made)
-        fprintf (stderr, "peer-bench: no key can be made: %s\n", zmq_strerror (zmq_errno ()));
+        fprintf (stderr,
+                 "peer-bench: cannot create an encryption key: %s; --no-key measures without "
+                 "encryption\n",
+                 zmq_strerror (zmq_errno ()));
     return made;
 }
 
@@ -104,7 +107,8 @@ bool raw_server_start (raw_server_t *server, void (*serve_it) (const raw_key_t *
     if (server->pid > 0 || !started)
         close (ends[0]);
     if (!started)
-        fprintf (stderr, "peer-bench: the other end for libzmq alone could not be started\n");
+        fprintf (stderr, "peer-bench: cannot start the echo server for the comparison with libzmq; "
+                         "run the benchmark again\n");
     return started;
 }
 
@@ -150,7 +154,9 @@ void raw_close (raw_client_t *client)
 
 static _Noreturn void lost (void)
 {
-    fprintf (stderr, "peer-bench: libzmq's other end does not answer: %s\n",
+    fprintf (stderr,
+             "peer-bench: the echo server for the comparison with libzmq does not answer: %s; "
+             "run the benchmark again\n",
              zmq_strerror (zmq_errno ()));
     exit (1);
 }

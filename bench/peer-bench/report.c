@@ -142,8 +142,8 @@ static json_t *machine_json (void)
 static void machine_print (void)
 {
     machine_t machine = look ();
-    printf ("peerexec %s, commit %s, %s, %s build\n%s, %ld processors, %ld MiB, Linux %s, load "
-            "average %.2f\n",
+    printf ("peerexec %s, commit %s, %s, %s build\n%s, %ld CPUs, %ld MiB, Linux %s, load average "
+            "%.2f\n",
             PX_VERSION_TEXT, BUILD_COMMIT, BUILD_COMPILER, BUILD_TYPE, machine.processor,
             machine.n_processors, machine.memory_mib, machine.name.release, machine.load);
 }
@@ -266,7 +266,7 @@ static bool draw (const bench_t *bench, const table_t *table)
     char path[PATH_MAX];
     fill (&drawing, table);
     if (snprintf (path, sizeof path, "%s/%s.svg", bench->settings.plot, table->name) >= PATH_MAX)
-        return complain (bench, "--plot", "the name is too long");
+        return complain (bench, "--plot", "the directory name is too long");
     const chart_t chart = {.title = table->title,
                            .x = table->x,
                            .y = table->unit,

@@ -21,19 +21,21 @@ typedef struct test {
 } test_t;
 
 static const test_t tests[] = {
-    {"fib", "fib, a task for every call", "fib", "30", "12", NULL, "bench.typed_fib_again", "",
-     NULL},
-    {"t1", "UTS T1, a task for every node with children", "uts", "-t 1 -a 3 -d 10 -b 4 -r 19",
-     "-t 1 -a 3 -d 5 -b 4 -r 19", "uts.so", "uts.tree", " --chunk 1", "nodes "},
-    {"t3", "UTS T3, the same for a deep tree", "uts", "-t 0 -b 2000 -q 0.124875 -m 8 -r 42",
-     "-t 0 -b 50 -q 0.1 -m 8 -r 42", "uts.so", "uts.tree", " --chunk 1", "nodes "},
+    {"fib", "Fibonacci, with a task for every call", "fib", "30", "12", NULL,
+     "bench.typed_fib_again", "", NULL},
+    {"t1", "Unbalanced Tree Search benchmark on its sample tree T1, one task per inner node", "uts",
+     "-t 1 -a 3 -d 10 -b 4 -r 19", "-t 1 -a 3 -d 5 -b 4 -r 19", "uts.so", "uts.tree", " --chunk 1",
+     "nodes "},
+    {"t3", "Unbalanced Tree Search benchmark on its deep sample tree T3, one task per inner node",
+     "uts", "-t 0 -b 2000 -q 0.124875 -m 8 -r 42", "-t 0 -b 50 -q 0.1 -m 8 -r 42", "uts.so",
+     "uts.tree", " --chunk 1", "nodes "},
     {"loop", "A loop that adds up numbers", "sum", "30000000", "30000", NULL, "bench.sum", "",
      NULL},
-    {"short-loop", "A thirtieth of that loop", "sum", "1000000", "1000", NULL, "bench.sum", "",
-     NULL},
-    {"rested-loop", "The short loop after a rest", "rested", "1000000", "1000", NULL,
-     "bench.sum_rested", "", NULL},
-    {"queens", "N queens, a task for every queen of the first 3 rows", "queens", "--size 14",
+    {"short-loop", "A short loop that adds up numbers (1/30 as many as the workload 'loop')", "sum",
+     "1000000", "1000", NULL, "bench.sum", "", NULL},
+    {"rested-loop", "A short loop that adds up numbers, started after an idle period", "rested",
+     "1000000", "1000", NULL, "bench.sum_rested", "", NULL},
+    {"queens", "N queens, with a task for every queen in the first 3 rows", "queens", "--size 14",
      "--size 8", "queens.so", "queens.count", "", "solutions "},
 };
 enum { N_TESTS = sizeof tests / sizeof *tests };
@@ -118,7 +120,9 @@ static bool run_rival (const rivals_run_t *run, const test_t *test, const set_up
     snprintf (slots, sizeof slots, "%" PRIu32, set_up->slots);
     const char *words[] = {set_up->path, slots, test->contest, words_of (run, test), NULL};
     return program_run (run->bench, words, answer, sizeof *answer) ||
-           complain (run->bench, set_up->path, "it gave no answer");
+           complain (run->bench, set_up->path,
+                     "this program ended without a result; if you gave it with --rival, check that "
+                     "it runs");
 }
 
 static bool measure_once (rivals_run_t *run, const test_t *test, uint32_t repeat)
@@ -131,8 +135,9 @@ static bool measure_once (rivals_run_t *run, const test_t *test, uint32_t repeat
             continue;
         own.task = set_up->fib ? set_up->fib : test->task;
         contest_answer answer = {0};
-        progress (run->bench->settings.quiet, "rivals: %s: %s, %u: %u of %u ", test->name,
-                  set_up->line, set_up->slots, repeat + 1, (uint32_t)run->bench->settings.repeats);
+        progress (run->bench->settings.quiet, "rivals: %s: %s on %u threads: run %u of %u ",
+                  test->name, set_up->line, set_up->slots, repeat + 1,
+                  (uint32_t)run->bench->settings.repeats);
         bool fine = i == 0         ? contest_run (test->contest, words_of (run, test), &answer)
                     : set_up->path ? run_rival (run, test, set_up, &answer)
                                    : run_peer (run, &own, set_up->slots, &answer);
@@ -140,7 +145,9 @@ static bool measure_once (rivals_run_t *run, const test_t *test, uint32_t repeat
             return false;
         expected = i == 0 ? answer.value : expected;
         if (answer.value != expected)
-            return complain (run->bench, set_up->line, "its answer is not the serial one");
+            return complain (run->bench, set_up->line,
+                             "this implementation computed a different result than the serial "
+                             "program, so it cannot be compared");
         report_value (run->table, set_up->line, set_up->slots,
                       (double)answer.duration_ns * run->scale,
                       set_up->path || set_up->fib ? "peerexec" : "serial");
@@ -227,21 +234,23 @@ static int rivals_main (bench_t *bench)
 static const option_entry rivals_entries[] = {
     {TEXT ("what", AT (what), "LIST",
            "workloads to run: fib, t1, t3, loop, short-loop, rested-loop, queens (default: all)")},
-    {TEXT ("rival", AT (rival), "PROGRAM",
-           "also measure this program, which implements the workloads with another runtime")},
+    {TEXT (
+        "rival", AT (rival), "PROGRAM",
+        "also measure this program, which must implement the same workloads with another library")},
     {FLAG ("small", AT (small), "use tiny workloads, as a smoke test of about a second")},
 };
 
 const command_t command_rivals = {
     .name = "rivals",
-    .purpose = "local tasks, compared with OpenMP, oneTBB and a serial program",
+    .purpose = "speed of tasks on one host, compared with OpenMP, oneTBB and a serial program",
     .figures =
         "Results: milliseconds, or nanoseconds per task, on one thread and on --slots threads.\n"
         "Each program runs its workload twice, and the second run is measured. peerexec is "
         "compared\n"
         "with the serial program, and each other library with peerexec on as many threads.\n"
         "  fib          fib (30), where one of the two recursive calls is a task at every level.\n"
-        "               The row peerexec uses PX_SPAWN (), and the row PX_FORK a value task\n"
+        "               peerexec is measured with PX_SPAWN () and, in the row PX_FORK,\n"
+        "               with PX_FORK ()\n"
         "  t1, t3       Unbalanced Tree Search, with a task for every node that has children\n"
         "  loop         a sum of 30 million numbers, at most a nanosecond each\n"
         "  short-loop   the same for 1 million numbers\n"

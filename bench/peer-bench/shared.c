@@ -20,7 +20,9 @@ static bool read_sent (const shared_run_t *run, const peers_t *peers, uint32_t n
 {
     px_stats stats = {.size = sizeof stats};
     if (px_peer_stats (peers->peer, &stats) != PX_OK)
-        return complain (run->bench, "counters", "they cannot be read");
+        return complain (
+            run->bench, "cannot count the bytes sent",
+            "the statistics of the local peer cannot be read; please report this as a bug");
     *sent = (double)stats.bytes_sent / (double)run->loop.size / n_workers;
     return true;
 }
@@ -41,7 +43,8 @@ static bool run_fresh (const shared_run_t *run, bool in_each, uint32_t n_workers
         read_sent (run, &peers, n_workers, sent);
     peers_close (&peers);
     if (fine && n_right != loop.n)
-        return complain (run->bench, "answer", "a subtask read other bytes");
+        return complain (run->bench, "wrong result",
+                         "a subtask received corrupted data; please report this as a bug");
     *s = fine ? result.s : 0;
     return fine;
 }
@@ -52,8 +55,8 @@ static bool measure (const shared_run_t *run, uint32_t n_workers)
     uint32_t n = (uint32_t)settings->repeats;
     for (uint32_t i = 0; i < n; i++) {
         for (uint32_t line = 0; line < LINES; line++) {
-            progress (settings->quiet, "shared: %u workers, %s: %u of %u ", n_workers, lines[line],
-                      i + 1, n);
+            progress (settings->quiet, "shared: %u workers, %s: run %u of %u ", n_workers,
+                      lines[line], i + 1, n);
             double s, sent;
             if (!run_fresh (run, line == 0, n_workers, &s, &sent))
                 return false;
@@ -74,9 +77,12 @@ static int shared_main (bench_t *bench)
         .duration_ns = (settings->task_ms ? settings->task_ms : TASK_MS_USUAL) * UINT64_C (1000000),
     };
     run.times =
-        report_table (bench, "shared", "A loop over bytes that all subtasks read", "workers", "s");
-    run.bytes = report_table (bench, "shared-bytes", "What its peer sends, in all", "workers",
-                              "times those bytes for each worker");
+        report_table (bench, "shared", "Run time of a loop whose subtasks all read the same data",
+                      "workers", "s");
+    run.bytes = report_table (
+        bench, "shared-bytes",
+        "Data that the submitting peer sends per worker, as a multiple of the loop's data size",
+        "workers", "multiple of the data size");
     uint32_t n_workers = (uint32_t)settings->local, half = n_workers / 2;
     bool fine = (!half || measure (&run, half)) && measure (&run, n_workers);
     return fine ? report_end (bench) : EXIT_SHORT;
@@ -87,7 +93,7 @@ static const option_entry shared_entries[] = {
              "size of the data that all subtasks read (default 4)")},
     {NUMBER ("tasks", AT (tasks), "N", 1, 100000, "number of subtasks (default 64)")},
     {NUMBER ("task-ms", AT (task_ms), "MS", 1, 60000,
-             "run time of each subtask, not counting reading (default 20)")},
+             "run time of each subtask, excluding the time to read the data (default 20)")},
 };
 
 const command_t command_shared = {

@@ -47,7 +47,9 @@ static bool once (peers_t *peers, const measure_t *what, double *ns, double *cpu
         return false;
     *ns = result.s * 1e9 / (double)what->n;
     *cpu_ns = result.cpu_s * 1e9 / (double)what->n;
-    return value == what->expected || complain (peers->bench, what->task, "its answer is wrong");
+    return value == what->expected ||
+           complain (peers->bench, what->task,
+                     "this task computed a wrong result; please report this as a bug");
 }
 
 static bool measure (spawn_run_t *run, const measure_t *what)
@@ -58,7 +60,7 @@ static bool measure (spawn_run_t *run, const measure_t *what)
     double ns, cpu_ns;
     bool fine = peers_open (run->bench, &plan, &peers) && once (&peers, what, &ns, &cpu_ns);
     for (uint32_t i = 0; i < settings->repeats && fine; i++) {
-        progress (settings->quiet, "spawn: %s: %u of %u ", what->line, i + 1,
+        progress (settings->quiet, "spawn: %s: run %u of %u ", what->line, i + 1,
                   (uint32_t)settings->repeats);
         fine = once (&peers, what, &ns, &cpu_ns);
         report_value (what->grows ? run->growth : run->time, what->line, what->x, ns,
@@ -109,14 +111,16 @@ static bool measure_growth (spawn_run_t *run, const char *task, const char *line
 
 static void begin_tables (spawn_run_t *run)
 {
-    run->time = report_table (run->bench, "spawn",
-                              "One spawned and joined subtask: fib with a task for every call",
-                              "slots", "ns");
+    run->time = report_table (
+        run->bench, "spawn",
+        "Cost of spawning and joining a subtask: Fibonacci with a task for every call", "slots",
+        "ns");
     run->cpu = report_table (run->bench, "spawn-cpu",
-                             "The same on processors, all threads together", "slots", "ns");
-    run->growth =
-        report_table (run->bench, "spawn-growth",
-                      "One subtask when many wait, or many branches are open", "at once", "ns");
+                             "CPU time to spawn and join a subtask, summed over all threads",
+                             "slots", "ns");
+    run->growth = report_table (
+        run->bench, "spawn-growth",
+        "Cost of a subtask when many subtasks wait, or many branches are open", "at once", "ns");
     run->growth->log_x = true;
 }
 
@@ -153,7 +157,7 @@ const command_t command_spawn = {
         "  serial                   fib with plain calls that are not inlined\n"
         "  a loop ...               px_spawn () and px_sync () of an empty subtask\n"
         "  fib, px_spawn            one of fib's two calls is spawned, at every level\n"
-        "  fib, PX_SPAWN            the same with typed calls\n"
+        "  fib, PX_SPAWN            the same with the typed macro PX_SPAWN ()\n"
         "  fib, a branch per call   the same with px_branch_open, _add, _join, _result, _close\n"
         "  ... on processors        CPU time of this process instead of elapsed time\n"
         "  subtasks in one branch   the cost when that many subtasks are queued in one branch\n"

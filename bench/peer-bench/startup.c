@@ -49,7 +49,9 @@ static bool start_once (startup_run_t *run, const char *address, const char *key
         words[n] = key;
     }
     if (!program_run (run->bench, words, moments, sizeof moments))
-        return complain (run->bench, "a process of its own", "it had no remote result");
+        return complain (run->bench, "cannot measure the start-up time",
+                         "the test process got no result from another peer; check that the other "
+                         "peers are running and idle");
     for (uint32_t i = 0; i < N_MOMENTS; i++)
         ms[i] = (double)(moments[i] - began_ns) * 1e-6;
     return true;
@@ -91,16 +93,17 @@ static int startup_main (bench_t *bench)
     const settings_t *settings = &bench->settings;
     run.bench = bench;
     if (settings->once && !settings->join.n)
-        return complain (bench, "--once", "it goes with --join only"), EXIT_USAGE;
+        return complain (bench, "--once", "needs --join"), EXIT_USAGE;
     if (settings->once)
         return once_main (bench);
-    run.moments = report_table (bench, "startup",
-                                "A process that joins a running cluster, from before its start",
-                                "moment", "ms");
+    run.moments =
+        report_table (bench, "startup", "Start-up time of a process that joins a running cluster",
+                      "moment", "ms");
     if (settings->local)
-        run.together =
-            report_table (bench, "startup-together",
-                          "From starting the first of N peerd until all know all", "peers", "ms");
+        run.together = report_table (
+            bench, "startup-together",
+            "Time from starting the first of N daemons until all have discovered each other",
+            "peers", "ms");
     return repeat_all (bench, measure_once, &run) ? report_end (bench) : EXIT_SHORT;
 }
 

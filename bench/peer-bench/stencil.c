@@ -15,7 +15,9 @@ typedef struct sized_run {
 
 static bool is_same (sized_run_t *run, uint64_t hash)
 {
-    return hash == run->hash || complain (run->compare.bench, "answer", "it is not the serial one");
+    return hash == run->hash ||
+           complain (run->compare.bench, "wrong result",
+                     "the parallel and serial versions disagree; please report this as a bug");
 }
 
 static int run_sized (bench_t *bench, sized_run_t *run, uint64_t size, uint64_t parts)
@@ -59,12 +61,13 @@ static bool wave_parallel (compare_t *compare, peers_t *peers, const char *words
 
 static int stencil_main (bench_t *bench)
 {
-    static sized_run_t run = {.compare = {.title = "An autoregressive wave over a square",
+    static sized_run_t run = {.compare = {.title = "A wavefront stencil on a square grid",
                                           .serial = wave_serial,
                                           .parallel = wave_parallel}};
     uint64_t size = bench->settings.size ? bench->settings.size : WAVE_SIZE;
     if (bench->settings.parts > size)
-        return complain (bench, "--parts", "there are not so many points"), EXIT_USAGE;
+        return complain (bench, "--parts", "must not exceed --size, the number of points per row"),
+               EXIT_USAGE;
     return run_sized (bench, &run, size, size < WAVE_PARTS ? size : WAVE_PARTS);
 }
 
@@ -76,7 +79,7 @@ static const option_entry stencil_entries[] = {
 
 const command_t command_stencil = {
     .name = "stencil",
-    .purpose = "a wavefront stencil, whose tiles depend on their neighbours",
+    .purpose = "a grid computation (wavefront stencil) whose tiles depend on their neighbours",
     .figures = COMPARE_FIGURES
     "Each point of a square is computed from three neighbours. A tile is added to the branch\n"
     "when the tiles above and beside it are complete.\n",
@@ -115,7 +118,7 @@ static bool sort_parallel (compare_t *compare, peers_t *peers, const char *words
 
 static int sort_main (bench_t *bench)
 {
-    static sized_run_t run = {.compare = {.title = "Sorting 64-bit values, dealt out by samples",
+    static sized_run_t run = {.compare = {.title = "Sample sort of 64-bit values",
                                           .serial = sort_serial,
                                           .parallel = sort_parallel}};
     const settings_t *settings = &bench->settings;
@@ -123,7 +126,8 @@ static int sort_main (bench_t *bench)
     uint64_t parts = settings->parts ? settings->parts : SORT_PARTS;
     if (size / parts > PART_VALUES_MAX)
         return complain (bench, "--parts",
-                         "more are needed for so many values: an input has at most 64 MiB"),
+                         "too few buckets for this --size: their mean size exceeds 32 MiB; raise "
+                         "--parts or lower --size"),
                EXIT_USAGE;
     return run_sized (bench, &run, SORT_SIZE, SORT_PARTS);
 }

@@ -78,14 +78,17 @@ static int survive_main (bench_t *bench)
     const uint32_t n_jobs = settings->calls ? (uint32_t)settings->calls : JOBS_USUAL;
     const uint32_t n = (uint32_t)settings->repeats;
     static const char *const lines[COPIES_SHOWN + 1] = {"without copies", "1 copy", "2 copies"};
-    table_t *table = report_table (bench, "survive", "Jobs that are lost when peers keep dying",
-                                   "seconds between two deaths", "%");
+    table_t *table = report_table (bench, "survive",
+                                   "Percentage of jobs that are lost when peers fail repeatedly",
+                                   "seconds per failure", "%");
     table->log_x = true;
     for (uint32_t i = 0; i < N_PAUSES; i++) {
         for (uint32_t copies = 0; copies <= COPIES_SHOWN; copies++) {
             for (uint32_t repeat = 0; repeat < n; repeat++) {
                 uint32_t n_lost = 0;
-                progress (settings->quiet, "survive: %u s between deaths, %u copies, %u of %u ",
+                progress (settings->quiet,
+                          "survive: simulating a peer failure every %u s, with %u job replicas: "
+                          "run %u of %u ",
                           pauses_s[i], copies, repeat + 1, n);
                 for (uint32_t k = 0; k < n_jobs; k++)
                     n_lost +=
@@ -105,7 +108,7 @@ static const option_entry survive_entries[] = {
 
 const command_t command_survive = {
     .name = "survive",
-    .purpose = "jobs lost while peers keep failing, with and without replicas (simulated)",
+    .purpose = "jobs lost to repeated peer failures, with and without replicas (simulated)",
     .figures =
         "Results, for a loop on 16 simulated peers with one slot each. From time to time one peer\n"
         "fails, and returns 10 s later:\n"

@@ -49,7 +49,9 @@ static bool strike (tail_run_t *run, struct local_peer *victim, fault_kind fault
     if (fault == FAULT_NONE)
         return true;
     if (px_job_wait (job, px_deadline_ns (run->half_ns), &outcome) == PX_OK)
-        return complain (run->bench, "fault", "the loop was over before it");
+        return complain (
+            run->bench, "invalid measurement",
+            "the loop finished before the fault was injected; raise --tasks or --task-ms");
     if (fault == FAULT_SLOWED)
         return true; /* the tasks know */
     victim->fault = fault_names[fault];
@@ -69,7 +71,9 @@ static bool wait_for_all (tail_run_t *run, peers_t *peers, px_job *job, uint64_t
     if (result.size == sizeof n_done)
         memcpy (&n_done, result.bytes, sizeof n_done);
     result_fini (&result);
-    return n_done == run->n_tasks || complain (run->bench, "answer", "not every task was done");
+    return n_done == run->n_tasks ||
+           complain (run->bench, "wrong result",
+                     "the loop ended without running all its tasks; please report this as a bug");
 }
 
 static bool run_loop (tail_run_t *run, peers_t *peers, fault_kind fault, uint32_t repeat, double *s,
@@ -92,7 +96,9 @@ static bool run_loop (tail_run_t *run, peers_t *peers, fault_kind fault, uint32_
     }
     px_stats stats = {.size = sizeof stats};
     if (px_peer_stats (peers->peer, &stats) != PX_OK || !stats.work_ns)
-        return complain (run->bench, "counters", "they cannot be read");
+        return complain (run->bench, "cannot compute the wasted work",
+                         "the statistics of the local peer cannot be read, or show no completed "
+                         "work; please report this as a bug");
     *extra_percent = 100.0 * (double)stats.extra_ns / (double)stats.work_ns;
     return true;
 }
@@ -117,8 +123,8 @@ static bool measure_fault (tail_run_t *run, fault_kind fault)
     report_label (run->times, "at best", fault_names[fault], at_best_s (run, fault), NULL);
     for (uint32_t i = 0; i < n; i++) {
         for (uint32_t on = 0; on < 2; on++) {
-            progress (settings->quiet, "tail: %s, %s: %u of %u ", fault_names[fault], lines[on],
-                      i + 1, n);
+            progress (settings->quiet, "tail: fault '%s', %s: run %u of %u ", fault_names[fault],
+                      lines[on], i + 1, n);
             double s, extra;
             if (!run_fresh (run, fault, on, i, &s, &extra))
                 return false;
@@ -143,7 +149,7 @@ static void want (void *context, const char *name)
     while (i < FAULTS && strcmp (fault_names[i], name) != 0)
         i++;
     if (i == FAULTS || wanted->n == FAULTS)
-        wrong ("--faults", name, "one of none, slowed, frozen, killed, each once");
+        wrong ("--faults", name, "one of none, slowed, frozen, killed (list each at most once)");
     wanted->faults[wanted->n++] = (fault_kind)i;
 }
 
@@ -157,11 +163,14 @@ static int tail_main (bench_t *bench)
                       .n_peers = (uint32_t)settings->local + 1};
     run.task_ns = (settings->task_ms ? settings->task_ms : TASK_MS_USUAL) * UINT64_C (1000000);
     run.half_ns = (uint64_t)(at_best_s (&run, FAULT_NONE) * 0.5e9);
-    run.times = report_table (bench, "tail",
-                              "A loop, one of its peers at fault from half of its best time on",
-                              "fault", "s");
-    run.extra = report_table (bench, "tail-extra", "Work whose result was not used", "fault",
-                              "% of the work that was");
+    run.times = report_table (
+        bench, "tail",
+        "Run time of a loop when one peer is slowed, frozen or killed about halfway through",
+        "fault", "s");
+    run.extra = report_table (
+        bench, "tail-extra",
+        "Wasted work (subtask runs whose result was not used), as a percentage of the useful work",
+        "fault", "% of the useful work");
     bool fine = true;
     for (uint32_t i = 0; i < wanted.n && fine; i++)
         fine = measure_fault (&run, wanted.faults[i]);
@@ -177,7 +186,7 @@ static const option_entry tail_entries[] = {
 
 const command_t command_tail = {
     .name = "tail",
-    .purpose = "a loop while one of its peers is slowed, frozen or killed",
+    .purpose = "run time of a loop while one of its peers is slowed, frozen or killed",
     .figures =
         "Results, in seconds from job submission to the result:\n"
         "  at best          computed for a scheduler that foresees the fault and has no latency\n"

@@ -30,8 +30,8 @@ static void wait_for_hosts (const target *of, const char *program, uint64_t dead
            pxi_rendezvous_is_fresh (of->up.cluster, PXI_RENDEZVOUS_STARTING, "",
                                     PXI_RENDEZVOUS_FRESH_S)) {
         if (px_now_ns () >= deadline_ns) {
-            output_tell ("%s: some hosts of -S have not started within %.0f s, and may be missing "
-                         "from the results\n",
+            output_tell ("%s: some hosts given with -S have not started within %.0f s, and may be "
+                         "missing from the results; check that you can log in to them\n",
                          program, (double)(px_now_ns () - began_ns) / 1e9);
             return;
         }
@@ -43,13 +43,13 @@ int target_open (target *of, const char *program, uint64_t deadline_ns)
 {
     const bool has_logins = login_options_are_given (&of->logins);
     if (has_logins && (of->asked.join.n || of->asked.key || of->asked.cluster)) {
-        output_tell ("%s: -S does not go with --join, --key or --cluster\n", program);
+        output_tell ("%s: -S cannot be combined with --join, --key or --cluster\n", program);
         return EXIT_USAGE;
     }
     if (has_logins && !login_options_start (&of->logins, 0, of->asked.transport, &of->up))
         return EXIT_USAGE;
     if (!interrupt_catch ()) {
-        output_tell ("%s: cannot watch for signals: %s\n", program, strerror (errno));
+        output_tell ("%s: cannot set up the handling of signals: %s\n", program, strerror (errno));
         pxi_up_end (&of->up);
         return EXIT_SHORT;
     }

@@ -18,8 +18,9 @@ typedef struct target {
         LOGIN_ENTRIES ((at) + offsetof (target, logins))
 #define JSON_ENTRY(at)                                                                             \
     {                                                                                              \
-        TEXT ("json", at, "FILE",                                                                  \
-              "write the results as JSON; '-' or no FILE = standard output, instead of the table") \
+        TEXT (                                                                                     \
+            "json", at, "FILE",                                                                    \
+            "write the results as JSON; if FILE is - or omitted, print JSON instead of the table") \
     }
 
 extern const option_letter target_letters[];

@@ -40,7 +40,8 @@ static int task_main (bench_t *bench)
     static task_run_t run;
     char **words = bench->words;
     if (!words[0] || !words[1] || (words[2] && words[3]))
-        return complain (bench, "arguments", "want PROGRAM TASK [ARG|-]"), EXIT_USAGE;
+        return complain (bench, "wrong number of arguments", "expected PROGRAM TASK [ARG|-]"),
+               EXIT_USAGE;
     if (!program_input (words[2], &run.input))
         return complain (bench, "standard input", run.input.why), EXIT_USAGE;
     bench->settings.executors = true; /* a program runs in processes of its own only */
@@ -58,14 +59,14 @@ static int task_main (bench_t *bench)
 
 const command_t command_task = {
     .name = "task",
-    .purpose = "your own task on one slot, on this host, and with other peers",
+    .purpose = "run time of your own task on one slot, on this host, and with other peers",
     .figures =
-        "Results: seconds from job submission to the result, without starting the peers, and\n"
+        "Results: seconds from job submission to the result (peer start-up is not counted), and\n"
         "the speedup over the one-slot run that precedes each repetition.\n"
         "  one slot            the local peer alone, with one slot\n"
         "  one peer            the local peer with --slots\n"
-        "  peers of one slot   this process and one or --local other peers, on loopback\n"
-        "  the cluster         this process and the peers of --join; x counts peers, not slots\n"
+        "  peers of one slot   this process and other peers on loopback: first 1, then --local\n"
+        "  the cluster         this process and the peers of --join; shows peers instead of slots\n"
         "PROGRAM is a module (MODULE.so), or a program that calls px_main (). TASK is 'name' or\n"
         "'module.name', and ARG is its input (- = standard input). Task results are not "
         "compared.\n",

@@ -33,9 +33,9 @@ static bool use (bench_t *bench, const pxi_cluster *cluster)
         bench->settings.join.items[bench->settings.join.n++] = answered;
         bench->settings.key = cluster->path;
     } else if (err == PX_ENOPEER) {
-        output_tell (
-            "peer-bench %s: nobody of the cluster '%s' answers: measured on this host alone\n",
-            bench->command->name, cluster->name);
+        output_tell ("peer-bench %s: no peer of the cluster '%s' answers, so only this host is "
+                     "measured; start peerd on the other hosts to include them\n",
+                     bench->command->name, cluster->name);
     } else {
         return complain (bench, cluster->path, why);
     }
@@ -52,22 +52,28 @@ bool whom_find (bench_t *bench)
     char path[PATH_MAX], why[PX_WHY_SIZE] = "";
     if (settings->cluster && is_told)
         return complain (bench, "--cluster",
-                         "does not go with options that say which peers are meant");
+                         "cannot be combined with options that select or start peers, such as "
+                         "--join, --key and --local");
     const char *name = cluster_choose (settings->cluster, is_told);
     if (!name)
         return true;
     if (bench->command->company != COMPANY_ANY && !settings->cluster) {
         if (pxi_cluster_find (NULL, path))
-            output_tell ("peer-bench %s: measures this host only, and ignores your cluster; see "
-                         "'peer-bench cluster' and 'peer-bench -- PROGRAM'\n",
-                         bench->command->name);
+            output_tell (
+                "peer-bench %s: this benchmark measures this host only, and ignores your cluster; "
+                "to measure the cluster, use 'peer-bench cluster' or 'peer-bench -- PROGRAM'\n",
+                bench->command->name);
         return true;
     }
     if (bench->command->company != COMPANY_ANY)
-        return complain (bench, "--cluster", "what this measures needs peers of its own, or none");
+        return complain (bench, "--cluster",
+                         "this benchmark cannot use an existing cluster; omit the option");
     if (!pxi_cluster_find (*name ? name : NULL, path)) {
         bool is_hidden = cluster_warn ("peer-bench", name);
-        return !settings->cluster || (!is_hidden && complain (bench, path, "no such cluster file"));
+        return !settings->cluster ||
+               (!is_hidden && complain (bench, path,
+                                        "no such cluster file; check --cluster, or create a "
+                                        "cluster with 'peerd --new-cluster'"));
     }
     return pxi_cluster_read (path, &cluster, why) == PX_OK ? use (bench, &cluster)
                                                            : complain (bench, path, why);

@@ -60,50 +60,59 @@ static const option_entry entries[] = {
     {LIST ("tree", AT (trees), "SPEC",
            "task tree of each job, see below (default split:work=8s,leaf=10ms,parts=2)")},
     {NUMBER ("load", AT (load_percent), "P", 1, 1000,
-             "instead of --jobs, simulate random arrivals from four applications (loops and trees "
-             "with lognormal run times) that use P % of all slots")},
+             "instead of --jobs, submit jobs at random times, so that they use P % of all slots. "
+             "The jobs are loops and task trees from four simulated applications, with lognormal "
+             "run times")},
     {NUMBER ("for-s", AT (for_s), "N", 1, 1000000,
-             "with --load: simulated seconds (default 3600)")},
+             "with --load: submit jobs for N simulated seconds (default 3600)")},
     {NUMBER ("mean-ms", AT (mean_ms), "N", 1, 1000000,
-             "with --load: mean task run time of the largest application (default 5000)")},
+             "with --load: mean task run time in milliseconds, for the largest of the four "
+             "simulated applications (default 5000)")},
     {NUMBER ("view", AT (view), "N", PXI_RECORDS_MAX, PXI_VIEW_MAX,
-             "maximum size of each peer's membership view (default 1024; 128 above 1,024 peers; 64 "
-             "above 32,768 peers)")},
+             "maximum number of other peers that each peer knows (default 1024, but 128 with more "
+             "than 1,024 peers, and 64 with more than 32,768)")},
     {NUMBER ("number", AT (number), "B", 0, PXI_NUMBER_MAX,
-             "branch number of every branch (default 65535)")},
+             "branch number, the limit on remote workers of each loop or group of subtasks "
+             "(default 65535)")},
     {NUMBER ("tune", AT (tune), "LEVELS", 1, PXI_TREE_NUMBERS_MAX,
-             "tune the branch numbers of the first LEVELS levels of the tree (1 to 4), as "
-             "peer-tune does; --number is the default for the search (64)")},
+             "search for the best branch numbers for the top LEVELS levels of the task tree (1 to "
+             "4), as peer-tune does; the baseline is --number, or 64 if that is not given")},
     {NUMBER ("rtt-us", AT (rtt_us), "N", 0, 60000000,
-             "round-trip time between any two peers (default 1000)")},
+             "round-trip time between any two peers, in microseconds (default 1000)")},
     {NUMBER ("loss-ppm", AT (loss_ppm), "N", 0, 1000000, "messages lost, per million (default 0)")},
     {NUMBER ("duplicate-ppm", AT (duplicate_ppm), "N", 0, 1000000,
              "messages duplicated, per million (default 0)")},
     {NUMBER ("reorder-ppm", AT (reorder_ppm), "N", 0, 1000000,
              "messages reordered, per million (default 0)")},
     {TEXT ("faults", AT (fault_list), "LIST",
-           "faults to inject: none (default), all, or a list such as crash=2,pause,partition; see "
+           "faults to inject, such as crash=2,pause,partition; also all, or none (default); see "
            "below")},
-    {LIST ("without", AT (without), "LIST",
-           "features to disable: speculation, inlining, reservations, volunteers, backoff, "
-           "adaptation")},
+    {LIST (
+        "without", AT (without), "LIST",
+        "scheduler features to disable: speculation (extra copies of slow tasks), inlining (small "
+        "tasks sent along with probes), reservations (queueing at busy peers), volunteers (peers "
+        "that offer free slots), backoff (waiting after failed probes), adaptation (of branch "
+        "numbers at run time)")},
     {TEXT ("seed", AT (seeds), "S", "random seed (default 1)")},
-    {TEXT ("seeds", AT (seeds), "A..B", "run one simulation for each seed from A to B")},
-    {FLAG ("swarm", AT (swarm),
-           "also derive the scenario from the seed: size, tree, limits and faults")},
+    {TEXT ("seeds", AT (seeds), "A..B",
+           "run one simulation for each seed from A to B; the summary calls them 'worlds'")},
+    {FLAG (
+        "swarm", AT (swarm),
+        "generate a random scenario from the seed: cluster size, task trees, limits and faults")},
     {TEXT ("keep", AT (keep), "LIST",
-           "with --swarm: inject only these faults, given by their numbers in --verbose or as "
-           "loss, duplicates, ...; none = no faults")},
+           "with --swarm: inject only these faults of the scenario. Give the numbers that "
+           "--verbose prints, or kinds such as loss or duplicates; none = no faults")},
     {FLAG ("shrink", AT (shrink),
            "reduce a failing scenario to the faults that cause the failure, and print the command "
            "that reproduces it")},
     {TEXT ("wrong", AT (wrong_what), "WHAT",
-           "make one executor misbehave once, to test the invariant checks: result or hang")},
+           "test the invariant checks by making one task misbehave once: result = it returns a "
+           "wrong result, hang = it never finishes")},
     {FLAG ("unchecked", AT (unchecked),
            "skip the invariant checks, which speeds up large simulations")},
     {TEXT ("trace", AT (trace), "FILE",
-           "write each decision of each peer as a line; - = standard output")},
-    {FLAG ("messages", AT (messages), "also trace every message")},
+           "write the peers' decisions to FILE, one per line; - = standard output")},
+    {FLAG ("messages", AT (messages), "with --trace: also write every message between peers")},
     {FLAG ("json", AT (json), "print results as JSON, one object per simulation run")},
     {FLAG ("verbose", AT (verbose), "also print a line for each run, and all counters")},
 };
@@ -118,10 +127,10 @@ static const char *epilogue (void)
                                pxi_fault_name ((pxi_fault_kind)kind));
     snprintf (
         text + n, sizeof text - n,
-        "\n"
-        "\n"
+        "\n\n"
         "Exit codes: 0 all runs passed; 1 an invariant was violated, or a run made no progress;\n"
-        "2 invalid options; 130 interrupted.\n");
+        "2 invalid options; 130 interrupted. A failed run is reported as 'broken' (an invariant)\n"
+        "or 'stuck' (no progress), with the command that replays it.\n");
     return text;
 }
 
@@ -168,7 +177,7 @@ static void set_fault (void *context, const char *text)
     pxi_fault_kind kind;
     snprintf (name, sizeof name, "%.*s", (int)strcspn (text, "="), text);
     if (!pxi_fault_by_name (name, &kind))
-        wrong ("--faults", name, "a fault: see --help");
+        wrong ("--faults", name, "a fault; --help lists the faults");
     options->faults[kind] = count ? fault_count (count + 1) : usual_faults (options);
 }
 
@@ -189,7 +198,7 @@ static void parse_faults (options_t *options, const char *text)
 static void switch_off (void *core, const char *feature)
 {
     if (!pxi_world_without (core, feature))
-        wrong ("--without", feature, "a feature: see --help");
+        wrong ("--without", feature, "a feature that can be disabled; --help lists those features");
 }
 
 /* "S" or "A..B": the later of --seed and --seeds counts, so that a command which is to be repeated with another seed
@@ -202,7 +211,7 @@ static void parse_seeds (options_t *options, const char *text)
     if (known && !strncmp (end, "..", 2))
         known = tree_number (end + 2, &end, &options->last_seed);
     if (!known || *end || options->last_seed < options->seed)
-        wrong ("--seed or --seeds", text, "a number, or A..B with A not over B");
+        wrong ("--seed or --seeds", text, "a number, or a range A..B with A <= B");
 }
 
 static void parse_options (options_t *options, int argc, char **argv)
@@ -212,6 +221,21 @@ static void parse_options (options_t *options, int argc, char **argv)
         .usage = "[OPTION]...",
         .purpose =
             "Simulate clusters in virtual time, check their invariants, and print the results.",
+        .examples = "# Simulate one job on 100 peers, two of which crash\n"
+                    "peer-sim --peers 100 --faults crash=2\n"
+                    "# Check the invariants in a hundred random scenarios\n"
+                    "peer-sim --swarm --seeds 1..100\n"
+                    "# Keep ten thousand peers half busy for an hour of virtual time\n"
+                    "peer-sim --peers 10000 --slots 1 --load 50 --unchecked\n",
+        .groups =
+            (const option_group[]){
+                {"The cluster", "peers slots view number tune without"},
+                {"The workload", "jobs tree load for-s mean-ms"},
+                {"Network and faults", "rtt-us loss-ppm duplicate-ppm reorder-ppm faults"},
+                {"Random scenarios and checks", "seed seeds swarm keep shrink wrong unchecked"},
+                {"Output", "trace messages json verbose"},
+                {NULL, NULL}},
+        .main_options = "peers slots jobs faults seed trace json",
         .entries = entries,
         .n_entries = sizeof entries / sizeof *entries,
         .epilogue = epilogue ()};
@@ -228,8 +252,12 @@ static void parse_options (options_t *options, int argc, char **argv)
     parse_seeds (options, options->seeds);
     parse_faults (options, options->fault_list);
     options->wrong = wrong_of (options->wrong_what);
-    if ((options->keep || options->shrink) && !options->swarm)
-        wrong (options->keep ? "--keep" : "--shrink", "", "for other worlds than those of --swarm");
+    if ((options->keep || options->shrink) && !options->swarm) {
+        output_tell ("peer-sim: %s is not allowed without --swarm, since it applies only to random "
+                     "scenarios\n",
+                     options->keep ? "--keep" : "--shrink");
+        exit (EXIT_USAGE);
+    }
 }
 
 /* ---- the world that the options describe ----------------------------------------------------- */
@@ -254,7 +282,9 @@ static uint32_t describe_load (described_t *world, const options_t *options, uin
                      .for_ns = options->for_s * PXI_SECOND};
     world->jobs = pxi_load_draw (&load, &n_jobs);
     if (!world->jobs) {
-        fputs ("peer-sim: --load: out of memory, or more jobs than 2,147,483,647\n", stderr);
+        fputs ("peer-sim: --load: out of memory, or more than 2,147,483,647 jobs are needed; lower "
+               "--load, --for-s or --peers\n",
+               stderr);
         exit (EXIT_USAGE);
     }
     return n_jobs;
@@ -387,30 +417,32 @@ static double extra_percent (const px_stats *stats)
 static void print_text (const pxi_world_report *report, const figures_t *figures, bool verbose)
 {
     const px_stats *stats = &report->stats;
-    printf ("makespan %.3f s, ideal %.3f s, efficiency %.3f; %llu tasks, %u jobs done, %u ended\n",
+    printf ("makespan %.3f s, ideal %.3f s, efficiency %.3f; %llu tasks, %u jobs done, %u "
+            "cancelled or lost\n",
             figures->makespan_s, figures->ideal_s, figures->efficiency,
             (unsigned long long)report->n_tasks, report->n_jobs_done, report->n_jobs_ended);
-    printf ("%llu messages, %.2f per task beside the membership's; %llu lost, %llu twice\n",
+    printf ("%llu messages, %.2f per task (not counting gossip); %llu lost, %llu duplicated\n",
             (unsigned long long)figures->n_messages, figures->messages_per_task,
             (unsigned long long)report->n_lost, (unsigned long long)report->n_duplicated);
-    printf (
-        "probes %llu: free %llu, busy %llu, lost %llu; sent %llu, redone %llu, speculative %llu, "
-        "extra work %.2f %%\n",
-        (unsigned long long)stats->probes_sent, (unsigned long long)stats->probes_free,
-        (unsigned long long)stats->probes_busy, (unsigned long long)stats->probes_lost,
-        (unsigned long long)stats->subtasks_sent, (unsigned long long)stats->attempts_redone,
-        (unsigned long long)stats->attempts_speculative, extra_percent (stats));
+    printf ("%llu probes: %llu found a free peer, %llu found a busy one, %llu were lost\n"
+            "%llu subtasks sent, %llu retried, %llu speculative copies; %.2f %% of the work was "
+            "wasted\n",
+            (unsigned long long)stats->probes_sent, (unsigned long long)stats->probes_free,
+            (unsigned long long)stats->probes_busy, (unsigned long long)stats->probes_lost,
+            (unsigned long long)stats->subtasks_sent, (unsigned long long)stats->attempts_redone,
+            (unsigned long long)stats->attempts_speculative, extra_percent (stats));
     if (report->n_requests)
-        printf ("%llu requests, evaluated %llu times: %llu were lost, %llu repeated\n",
+        printf ("%llu distinct memoized calls, evaluated %llu times: %llu evaluations were lost, "
+                "%llu were redundant\n",
                 (unsigned long long)report->n_requests, (unsigned long long)report->n_evaluations,
                 (unsigned long long)report->n_evaluations_lost,
                 (unsigned long long)report->n_repeated);
-    printf ("%llu events in %.1f s of virtual time, %.0f per second; %.0f bytes per peer; "
-            "%u crashes\n",
+    printf ("%llu events in %.1f s of virtual time (%.0f events per real second); %.0f bytes of "
+            "state per peer; %u simulated crashes\n",
             (unsigned long long)report->n_events, (double)report->now_ns / 1e9,
             figures->events_per_s, figures->bytes_per_peer, report->n_crashes);
-    printf ("%.1f s of wall time, %.1f of a processor; %.0f MiB of memory\n", figures->wall_s,
-            figures->cpu_s, (double)figures->peak_bytes / (1 << 20));
+    printf ("the simulation took %.1f s, and used %.1f s of CPU time and %.0f MiB of memory\n",
+            figures->wall_s, figures->cpu_s, (double)figures->peak_bytes / (1 << 20));
     if (!verbose)
         return;
 #define LINE(name, text)                                                                           \
@@ -457,7 +489,7 @@ static FILE *open_trace (const char *path)
 {
     FILE *trace = output_open (path);
     if (!trace) {
-        output_tell ("peer-sim: %s: %s\n", path, strerror (errno));
+        output_tell ("peer-sim: cannot open the --trace file %s: %s\n", path, strerror (errno));
         exit (EXIT_USAGE);
     }
     return trace;
@@ -502,7 +534,7 @@ static void show_world (void *context, const pxi_world_progress *progress)
     double events_per_s = (double)(progress->n_events - shown->events_then) / passed_s;
     shown->shown_ns = now_ns;
     shown->events_then = progress->n_events;
-    fprintf (stderr, "\r%.1f s: %llu events, %.0f per second, %u of %u jobs over, %.0f s passed ",
+    fprintf (stderr, "\rat %.1f s: %llu events, %.0f/s, %u of %u jobs finished, %.0f s elapsed ",
              (double)progress->now_ns / 1e9, (unsigned long long)progress->n_events, events_per_s,
              progress->n_jobs_over, shown->n_jobs, (double)(now_ns - shown->from_ns) / 1e9);
 }
@@ -527,7 +559,9 @@ static void run (const options_t *options, pxi_world_config config, FILE *trace,
     config.progress_context = &shown;
     pxi_world *world = pxi_world_new (&config);
     if (!world) {
-        fputs ("peer-sim: out of memory, or the tree is larger than 100 million tasks\n", stderr);
+        fputs ("peer-sim: out of memory, or the task tree has more than 100 million tasks; lower "
+               "--peers, or give a smaller --tree\n",
+               stderr);
         exit (EXIT_USAGE);
     }
     pxi_world_play (world, &interrupted, report);
@@ -563,7 +597,8 @@ static void keep_of (const pxi_swarm *swarm, const char *text, uint8_t *keep)
     if (!text || pxi_swarm_keep_parse (swarm, text, keep, &wrong_at))
         return;
     free (keep);
-    wrong ("--keep", wrong_at, "a fault of this world by number, or a part of it: see --verbose");
+    wrong ("--keep", wrong_at,
+           "the number or kind of a fault in this scenario; --verbose lists its faults");
 }
 
 static bool still_fails (void *context, const uint8_t *keep)
@@ -598,8 +633,10 @@ static void shrink (const options_t *options, uint64_t seed, const pxi_world_rep
         n_left += keep[i];
     char *text = zeroed (1, KEEP_SIZE);
     pxi_swarm_keep_print (&swarm, keep, text, KEEP_SIZE);
-    fprintf (stderr, "shrunk from %u faults and parts to %u, in %u runs\n", n_before, n_left,
-             n_runs);
+    fprintf (stderr,
+             "reduced the failing scenario from %u to %u faults and random settings; this took %u "
+             "simulation runs\n",
+             n_before, n_left, n_runs);
     if (still_fails (suspect, keep))
         print_reason (seed, &suspect->report);
     print_replay (options, seed, text, argv);
@@ -685,7 +722,7 @@ static void print_tuned (const options_t *options, const pxi_tune *tune)
     printf (options->json
                 ? "],\"verdict\":\"%s\",\"gain_percent\":%.2f,\"gain_low_percent\":%.2f,\"gain_"
                   "high_percent\":%.2f,\"noise_percent\":%.2f,\"runs\":%" PRIu32 "}\n"
-                : "): %s; gain %.1f %% (95 %% sure: %.1f to %.1f), noise %.1f %%, %" PRIu32
+                : "): %s; gain %.1f %% (95 %% interval: %.1f to %.1f), noise %.1f %%, %" PRIu32
                   " runs\n",
             verdicts[result.verdict], 100 * result.check.gain, 100 * result.check.gain_low,
             100 * result.check.gain_high, 100 * result.noise, result.n_runs);
@@ -717,7 +754,7 @@ static pxi_tune_sample sample_of (const options_t *options, const pxi_tune_setti
     double extra_ratio = work_ns > 0 ? (double)report->stats.extra_ns / work_ns : 0;
     bool cut = cut_s > 0 && makespan_s > cut_s;
     if (!options->json) {
-        printf ("numbers ");
+        printf ("branch numbers ");
         print_numbers (options, setting->values);
         printf ("  makespan %.4f s  extra work %.1f %%  messages %" PRIu64 "\n", makespan_s,
                 100 * extra_ratio, pxi_world_n_work (report));
@@ -738,7 +775,8 @@ static int tune (const options_t *options)
     pxi_tune_setting setting;
     double cut_s;
     if (options->swarm || options->load_percent)
-        wrong ("--tune", options->swarm ? "--swarm" : "--load", "for it: it tunes one tree");
+        wrong ("--tune", options->swarm ? "--swarm" : "--load",
+               "allowed with --tune, which tunes a single task tree");
     for (uint32_t i = 0; i < config.n_points; i++)
         config.points[i] = (pxi_tune_point){0, high, number < high ? number : high, high / 4};
     pxi_tune *tune = pxi_tune_new (&config);
@@ -766,7 +804,7 @@ static void show_progress (const options_t *options, uint64_t done, uint64_t fai
 {
     if (options->seed == options->last_seed || !isatty (STDERR_FILENO))
         return;
-    fprintf (stderr, "\r%llu of %llu worlds, %llu failed ", (unsigned long long)done,
+    fprintf (stderr, "\r%llu of %llu simulation runs, %llu failed ", (unsigned long long)done,
              (unsigned long long)(options->last_seed - options->seed + 1),
              (unsigned long long)failed);
 }

@@ -21,6 +21,8 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
+from rival_isolation import isolate
+
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
 import harness  # noqa: E402
 
@@ -105,6 +107,7 @@ def with_dask(scheduler: str, name: str, *words: str) -> None:
 
 @contextlib.contextmanager
 def dask_cluster(hosts: list[Any], scratch: pathlib.Path) -> Iterator[Started]:
+    isolate()
     address, quiet = f'tcp://{hosts[0].address}:8786', {'stderr': subprocess.DEVNULL, 'cwd': scratch}
     started = [harness.start(sys.executable, '-m', 'distributed.cli.dask_scheduler', '--no-dashboard',
                              '--host', address, host=hosts[0], **quiet)]

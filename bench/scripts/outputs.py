@@ -22,11 +22,11 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'
 import harness  # noqa: E402
 
 N_BYTES, LINK_BITS, RATIO_MAX, DELAY_MAX_S = 200_000_000, 400_000_000, 1.15, 1
-PRODUCER = f'''import time
+PRODUCER = f'''import os, time
 began = time.monotonic()
 with open("out", "wb") as out:
     for step in range(1, 2001):
-        out.write(step.to_bytes(4, "big") * {N_BYTES // 2000 // 4})
+        out.write(os.urandom({N_BYTES // 2000}))
         time.sleep(max(0, began + step / 400 - time.monotonic()))'''
 LOGGER = 'for i in $(seq 40); do date +%s.%N >> log; sleep 0.25; done'
 

@@ -44,17 +44,22 @@ class Section(NamedTuple):
 # Those of the README come first, in case the time runs out. `memory` reads the size of its own process, so it must not
 # have --executors.
 SECTIONS = {
-    'fib': Section(11, 100, 'rivals --what fib', '--small'),
+    'fib': Section(7, 100, 'rivals --what fib', '--small'),
     'call': Section(5, 50, 'call --hosts 2 --curve --sizes 64,65536,1000000', '--calls 10'),
     'rate': Section(5, 30, 'rate --hosts 2 --curve --workers 1', '--calls 500'),
     'call-zeromq': Section(5, 50, 'call --hosts 2 --curve --sizes 64,65536,1000000 --transport zeromq', '--calls 10'),
     'rate-zeromq': Section(5, 30, 'rate --hosts 2 --curve --workers 1 --transport zeromq', '--calls 500'),
     'uts': Section(5, 80, 'uts --executors --local 1', '-- -t 1 -a 3 -d 5 -b 4 -r 19'),
     'true': Section(3, 60),
-    'python-peerexec': Section(3, 90),
-    'python-Dask': Section(3, 80),
-    'python-Ray': Section(3, 80),
-    'python-TaskVine': Section(3, 150),
+    'python-peerexec': Section(3, 120),
+    'python-Dask': Section(3, 120),
+    'python-Ray': Section(3, 120),
+    'python-TaskVine': Section(1, 120),
+    'commands-peerexec': Section(3, 120),
+    'commands-TaskVine': Section(3, 120),
+    'wide': Section(3, 70),
+    'spread': Section(2, 200),
+    'loops': Section(3, 120),
     'faults-peerexec': Section(3, 90),
     'faults-Dask': Section(3, 110),
     'compile': Section(3, 100),
@@ -145,7 +150,7 @@ def main() -> int:
                         help='a further program for peer-bench rivals')
     parser.add_argument('--only', action='append', choices=SECTIONS, metavar='SECTION',
                         help=f'run this section, and keep the results of the others: {", ".join(SECTIONS)}')
-    parser.add_argument('--limit', type=float, default=760, help='seconds for the whole run (default 760)')
+    parser.add_argument('--limit', type=float, default=1200, help='seconds for the whole run (default 1200)')
     parser.add_argument('--smoke', action='store_true', help='use tiny sizes; the results are marked as placeholders')
     parser.add_argument('--print', action='store_true', help='print the tables, and change no file')
     parser.add_argument('--render', action='store_true', help='run nothing, and use the stored results')

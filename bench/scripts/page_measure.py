@@ -10,6 +10,7 @@ import concurrent.futures
 import contextlib
 import importlib
 import json
+import math
 import os
 import pathlib
 import platform
@@ -28,10 +29,15 @@ import compile as compiling
 import python as pools
 import rival_systems
 import rivals
+import snapshots
+import spread
+from rival_isolation import isolate
 from rival_systems import NEAR, PeerExecutor, harness
 
-SIZES = {'empty': 300, 'arguments': 50, 'broadcast': 50, 'chain': 12, 'files': 50, 'sort': 250, 'sort-hosts': 250,
-         'true': 1000, 'pool': 5000, 'faults': 64, 'sources': 16, 'small sources': 30, 'matrix': 1024, 'grid': 2048}
+SIZES = {**rivals.SIZES, 'sort': 250, 'sort-hosts': 250, 'true': 1000, 'pool': 5000, 'faults': 64, 'sources': 16,
+         'small sources': 30, 'matrix': 1024, 'grid': 2048, 'wide': 1024, 'mandelbrot': 1000, 'stencil': 200,
+         'table': 200, 'spread': 100, 'spread hosts': 16}
+WIDE_HOSTS, WIDE_SLOTS, WIDE_S = 8, 32, 2
 SMOKE_SHARE = 25
 WORKER_TTL = '1s'  # Dask checks this often, but waits for at least ten heartbeats, which is 5 s
 
@@ -85,21 +91,53 @@ class Run:
     def python(self, name: str) -> None:
         needs, opened = next(row[1:] for row in rival_systems.ALL if row[0] == name)
         far = self.lan.host()
-        with self.suite('empty', 'arguments', 'broadcast', 'chain', 'files') as suite:
-            if name != 'peerexec':  # rivals.py gives a rival a tenth of the calls; here all get the same number
-                rivals.SIZES['empty'] *= 10
+        with self.suite('empty', 'python-metg', 'arguments', 'broadcast', 'chain') as suite:
             with opened(self.build, self.scratch, far) as system:
                 suite.measure_calls(name, system)
-                if system.filter_files:
-                    suite.measure_files(name, system.filter_files)
             if name == 'peerexec':
                 suite.measure_tls(far)
         if name == 'peerexec':
             self.versions['Python'] = platform.python_version()
         else:
-            self.figures[f'empty|{name}|'] = [round(took / 10, 5) for took in self.figures[f'empty|{name}|']]
             module = importlib.import_module('ndcctools.taskvine' if name == 'TaskVine' else needs)
             self.versions[name] = module.__version__
+
+    def commands(self, name: str) -> None:
+        opened = next(row[2] for row in rival_systems.ALL if row[0] == name)
+        with self.suite(*rivals.COMMANDS) as suite, opened(self.build, self.scratch, self.lan.host()) as system:
+            suite.measure_commands(name, system)
+
+    def wide(self) -> None:
+        key, n = ('--key', self.scratch / 'key'), self.sizes['wide']
+        hosts = [self.lan.host() for _ in range(WIDE_HOSTS)]
+        harness.run(self.build / 'tools/peerd', '--new-key', key[1])
+        with harness.workers(self.build, self.scratch, hosts, *key, slots=WIDE_SLOTS) as peers:
+            harness.wait_for(lambda: len(harness.top(self.build, peers[0].address, *key)) >= WIDE_HOSTS)
+            for _ in self.rounds:
+                with self.timed('wide', 'peerexec'):
+                    harness.run(self.program, *key, '--not-here', '--no-shared', '--join', peers[0].address, '--',
+                                'sleep', ':::', *[WIDE_S] * n, cwd=self.scratch, check=True)
+        self.figures['wide|ideal (computed)|'] = [math.ceil(n / WIDE_HOSTS / WIDE_SLOTS) * WIDE_S]
+
+    def spread(self) -> None:
+        size = self.sizes['spread'] * rivals.MB
+        one_transfer_s = round(spread.one_transfer_s(size), 5)
+        for case, kills in ('none', 0), ('killed', 1):
+            self.figures[f'{case}|peerexec|'] = [
+                round(spread.measure(self.build, self.sizes['spread hosts'], size, kills), 5) for _ in self.rounds]
+            self.figures[f'{case}|one transfer|'] = [one_transfer_s]
+
+    def loops(self) -> None:
+        mandelbrot, alone = ('mandelbrot', self.sizes['mandelbrot'], 1), snapshots.ALONE
+        stencil, table = ('stencil', 2000, self.sizes['stencil']), ('table', self.sizes['table'], 1)
+        with snapshots.two_hosts(self.build, self.scratch, self.lan) as (run, join, _):
+            rows: list[Any] = [(f'local {work[0]}', 'OpenMP', ('px', *work, *alone), (schedule, *work, *alone))
+                               for schedule, work in (('dynamic', mandelbrot), ('static', stencil))]
+            rows += [(f'remote {work[0]}', 'one local slot', ('px', *work, *join, '--px-not-here'),
+                      ('px', *work, *alone, '--px-slots', 1)) for work in (mandelbrot, table)]
+            for case, other, *sides in rows:
+                times = snapshots.alternate(case, len(self.rounds), run, *sides)
+                self.figures[f'{case}|peerexec|'], self.figures[f'{case}|{other}|'] = times
 
     def pool(self) -> None:
         pools.N = max(100, self.sizes['pool'])
@@ -131,6 +169,7 @@ class Run:
 
     @contextlib.contextmanager
     def dask_cluster(self, hosts: list[Any]) -> Iterator[tuple[Any, int]]:
+        isolate()
         importlib.import_module('dask').config.set({'distributed.scheduler.worker-ttl': WORKER_TTL})
         distributed = importlib.import_module('distributed')
         with distributed.LocalCluster(n_workers=0, host=NEAR, dashboard_address=None, silence_logs=50) as cluster, \
@@ -170,6 +209,8 @@ class Run:
     # ---- compiling ----
 
     def compile(self) -> None:
+        for environment in os.environ, harness.ENVIRONMENT:  # a compiler cache would answer in place of gcc
+            environment['PATH'] = ':'.join(path for path in environment['PATH'].split(':') if 'ccache' not in path)
         hosts = [self.lan.host() for _ in range(3)]
         cluster = compiling.Cluster(self.build, self.scratch, hosts)
         entries = [entry for entry in json.loads((self.build / 'compile_commands.json').read_text())
@@ -209,6 +250,8 @@ def main() -> None:
     parser.add_argument('--smoke', action='store_true')
     parser.add_argument('--json', type=pathlib.Path, required=True)
     options = parser.parse_args()
+    if options.smoke:
+        rivals.METG_EFFICIENCY = 0.05  # which a busy machine reaches too
     harness.enter_own_network()
     with harness.Lan() as lan:
         harness.ip(f'addr add {NEAR}/24 dev lan')

@@ -5,7 +5,6 @@ Each block of the page stands between <!-- figures: NAME --> and <!-- end of fig
 from __future__ import annotations
 
 import html
-import math
 import pathlib
 import re
 import statistics
@@ -15,10 +14,11 @@ from typing import Any, NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = 'docs/benchmarks.md'
 RIVAL = re.compile('OpenMP|oneTBB|Lace|libfork|libzmq|Dask|Ray|TaskVine|xargs|GNU|distcc|ProcessPool')
-BASELINE = re.compile('(?i)serial|ideal|radix|gcc|one TLS|plain OpenCL')
+BASELINE = re.compile('(?i)serial|ideal|radix|gcc|one TLS|one local|one transfer|plain OpenCL')
 OVER_ZEROMQ = 'peerexec over ZeroMQ'
 WIDTH, LABEL_WIDTH, BAR_WIDTH, ROW_HEIGHT = 400, 160, 155, 21
 PYTHON = 'python-peerexec python-Dask python-Ray python-TaskVine'
+COMMANDS = 'commands-peerexec commands-TaskVine'
 Rows = dict[str, list[float]]  # the values of all runs, by label
 
 
@@ -36,14 +36,39 @@ class Block(NamedTuple):
     has_chart: bool = True
 
 
-def number(value: float) -> str:
-    """Format a value with three significant digits."""
-    digits = 2 - math.floor(math.log10(abs(float(f'{value:.3g}')))) if value else 0
-    return f'{round(value, digits):,.{max(0, digits)}f}'
+def number(value: float, runs: list[float]) -> str:
+    """Format a value with the digits that the range of the runs supports: its last digit has the place of the first
+    digit of half the range. It has one to three significant digits, and two if there is only one run."""
+    def place(amount: float) -> int:
+        return int(f'{amount:e}'.partition('e')[2])
+
+    if not value:
+        return '0'
+    error = (max(runs) - min(runs)) / 2
+    first = place(float(f'{value:.{2 if len(runs) == 1 else 3}g}'))  # 0.9996 counts as 1.00
+    last = first - 1 if len(runs) == 1 else min(first, max(first - 2, place(error))) if error else first - 2
+    return f'{round(value, -last):,.{max(0, -last)}f}'
 
 
 def median(values: list[float], unit: str) -> str:
-    return f'{number(statistics.median(values))} {unit}'.strip()
+    return f'{number(statistics.median(values), values)} {unit}'.strip()
+
+
+def ratio_row(panel: Panel) -> list[str]:
+    """Return the row that divides the first row by the best rival, or else by the first baseline. Its range runs from
+    the smallest to the largest quotient of any two runs."""
+    (label, ours), *others = panel.rows.items()
+    rivals = sorted((row for row in others if RIVAL.match(row[0])), key=lambda row: statistics.median(row[1]),
+                    reverse=panel.better == 'higher')
+    candidates = rivals or [row for row in others if BASELINE.match(row[0])]
+    if not candidates or RIVAL.match(label) or BASELINE.match(label) or min(candidates[0][1]) <= 0:
+        return []
+    other, theirs = candidates[0]
+    quotients = [mine / their for mine in ours for their in theirs]
+    ratio, low, high = (number(value, quotients) for value in (statistics.median(ours) / statistics.median(theirs),
+                                                               min(quotients), max(quotients)))
+    span = f'*{low}–{high}*' if len(quotients) > 1 else ''
+    return [f'| *ratio: {label} / {other}* | *{ratio}* | {span} | |']
 
 
 def blocks(results: dict[str, Any]) -> dict[str, Block]:
@@ -62,7 +87,7 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
         return dict(sorted(found.items(), key=lambda row: 2 if BASELINE.match(row[0]) else bool(RIVAL.match(row[0]))))
 
     def case(sections: str, name: str, title: str, unit: str = 's', size: str = '') -> Panel:
-        n = results.get(sections.split()[0], {}).get('sizes', {}).get(size or name, 0)
+        n = max(results.get(section, {}).get('sizes', {}).get(size or name, 0) for section in sections.split())
         return Panel(title.format(f'{n:,}'), unit, ours_first(rows(sections, f'{name},(.*),')))
 
     def by_threads(section: str, title: str, unit: str) -> list[Panel]:
@@ -96,10 +121,19 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
         'python': Block(PYTHON, [case(PYTHON, 'empty', '{} empty calls'),
                                  case(PYTHON, 'arguments', '{} calls, 8 MB argument each'),
                                  case(PYTHON, 'broadcast', '{} MB broadcast to 100 calls'),
-                                 case(PYTHON, 'chain', 'Chain of {} calls on 50 MB')]),
+                                 case(PYTHON, 'chain', 'Chain of {} calls on 50 MB'),
+                                 case(PYTHON, 'python-metg', 'METG', 'ms')]),
         'pool': Block('pool', [case('pool', 'single', '{} single calls', size='pool'),
                                case('pool', 'chunked', '{} calls in chunks of 100', size='pool')]),
-        'files': Block('python-peerexec python-TaskVine', [case(PYTHON, 'files', '{} commands, 5 MB in and out')]),
+        'files': Block(COMMANDS, [case(COMMANDS, 'files', '{} commands, 5 MB in and out'),
+                                  case(COMMANDS, 'remote-true', '{} commands that do nothing')]),
+        'wide': Block('wide', [case('wide', 'wide', '{} commands of 2 s')]),
+        'spread': Block('spread', [case('spread', 'none', '{} MB, no fault', size='spread'),
+                                   case('spread', 'killed', '{} MB, one host killed', size='spread')]),
+        'loops': Block('loops', [case('loops', 'local mandelbrot', 'Mandelbrot, one host'),
+                                 case('loops', 'local stencil', '{} stencil steps, one host', size='stencil'),
+                                 case('loops', 'remote mandelbrot', 'Mandelbrot, one remote slot'),
+                                 case('loops', 'remote table', '{} MB table, one remote slot', size='table')]),
         'faults': Block(faults, [case(faults, 'none', 'No fault'), case(faults, 'killed', 'One worker killed'),
                                  case(faults, 'frozen', 'One worker frozen')]),
         'tail': Block('tail', [Panel(f'One peer {fault}', 's', named('tail', {
@@ -128,8 +162,10 @@ def table(panels: list[Panel]) -> str:
     lines = ['| | median | range | runs |', '|---|--:|--:|--:|']
     for panel in panels:
         lines.append(f'| **{panel.title}** | | | |')
-        lines += [f'| {label} | {median(values, panel.unit)} | {number(min(values))}–{number(max(values))} '
-                  f'| {len(values)} |' for label, values in panel.rows.items()]
+        for label, values in panel.rows.items():
+            span = f'{number(min(values), values)}–{number(max(values), values)}' if len(values) > 1 else ''
+            lines.append(f'| {label} | {median(values, panel.unit)} | {span} | {len(values)} |')
+        lines += ratio_row(panel)
     return '\n'.join(lines)
 
 
@@ -174,6 +210,10 @@ def machine_text(results: dict[str, Any], gaps: list[str]) -> str:
     def each(form: str) -> str:
         return '; '.join(sorted({form.format(**result['machine']) for result in results.values()}))
 
+    commits = [result['machine']['commit'] for result in results.values()]
+    usual = max(commits, key=commits.count)
+    others = ''.join(f'; the benchmark `{name}` was measured at commit {commit}'
+                     for name, commit in zip(results, commits) if commit != usual)
     times = sorted(result['began'] for result in results.values())
     versions = [f'{name} {version}' for result in results.values()
                 for name, version in result.get('versions', {}).items() if version]
@@ -182,7 +222,7 @@ def machine_text(results: dict[str, Any], gaps: list[str]) -> str:
     return warning * bool(gaps) + '\n'.join(textwrap.fill(line, 120, subsequent_indent='  ') for line in [
         f'- **Date:** {times[0]} to {times[-1].removeprefix(times[0][:11])} UTC',
         '- **Machine:** ' + each('{processor}, {processors} CPUs, {memory_mib:,} MiB of memory, Linux {kernel}'),
-        '- **peerexec:** ' + each('{version} (commit {commit}), {build} build, {compiler}'),
+        '- **peerexec:** ' + each('{version}, {build} build, {compiler}') + f', commit {usual}{others}',
         f'- **Other software:** {", ".join(sorted(versions, key=str.lower))}'])
 
 
@@ -190,26 +230,17 @@ def headlines(found: dict[str, Block]) -> str:
     """Return the table of the README. Each row repeats one panel of the page."""
     lines = ['| benchmark | peerexec | compared with |', '|---|---|---|']
     for name, index, heading, text, rest in [
-            ('fib', 0, 'local-fork-join-overhead', 'Overhead of a local task', ', spawned and joined'),
-            ('uts', 0, 'unbalanced-tree-search', 'Unbalanced Tree Search', ''),
-            ('call', 0, 'latency-of-a-remote-call', 'Latency of a remote call', ', encrypted'),
             ('true', 0, 'short-commands', '{}', ' that do nothing, on one host'),
-            ('python', 0, 'python-calls-on-a-remote-host', '{}', ' from Python'),
-            ('python', 1, 'python-calls-on-a-remote-host', '{}', ', from Python'),
-            ('python', 3, 'python-calls-on-a-remote-host', '{}', ', from Python'),
-            ('files', 0, 'remote-commands-with-files', '{}', ', on a remote host'),
+            ('python', 0, 'python-calls-on-a-remote-host', '{}', ' from Python, remote'),
+            ('loops', 0, 'parallel-loops-with-snapshots', 'A C++ loop', ' on one host'),
             ('faults', 2, 'a-killed-or-frozen-worker', 'One of four workers freezes',
-             " during a short job; Dask's `worker-ttl` is at its minimum"),
-            ('compile', 0, 'compiling', 'Compiling a small file', ' on a remote host'),
-            ('sort', 1, 'sorting', 'Sorting {}', ' that share the CPUs of one machine')]:
+             " (Dask's `worker-ttl` at its minimum)"),
+            ('files', 0, 'remote-commands-with-files', '{}', ', remote')]:
         for panel in found[name].panels[index:index + 1]:
-            shown = [label for label in panel.rows if label != OVER_ZEROMQ]
-            ours = [label for label in shown if not RIVAL.match(label) and not BASELINE.match(label)]
-            cells = ['; '.join(f'{label}: ' * (labels is not ours or len(ours) > 1) +
-                               median(panel.rows[label], panel.unit) for label in labels)
-                     for labels in (ours, [label for label in shown if label not in ours])]
-            if ours:
-                lines.append(f'| [{text.format(panel.title)}]({PAGE}#{heading}){rest} | {cells[0]} | {cells[1]} |')
+            medians = {label: median(values, panel.unit) for label, values in panel.rows.items()}
+            others = '; '.join(f'{label}: {figure}' for label, figure in medians.items() if RIVAL.match(label))
+            lines += [f'| [{text.format(panel.title)}]({PAGE}#{heading}){rest} | {figure} | {others} |'
+                      for label, figure in medians.items() if not RIVAL.match(label) and not BASELINE.match(label)]
     return '\n'.join(lines) + '\n'
 
 

@@ -21,6 +21,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from rival_isolation import isolate
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = str(ROOT / 'tests/lib'), str(ROOT / 'tools/python')
 import harness  # noqa: E402
@@ -79,6 +81,7 @@ def arrays(executor: Any, shares: bool = False) -> None:
 
 @contextlib.contextmanager
 def dask_here() -> Iterator[Any]:
+    isolate()
     client = importlib.import_module('distributed').Client
     with client(n_workers=os.cpu_count(), threads_per_worker=1, dashboard_address=None, silence_logs=50) as opened:
         yield opened
@@ -129,6 +132,7 @@ def with_faults(executor: Any, workers: list[int]) -> str:
 
 
 def dask_with_faults(hosts: list[Any]) -> str:
+    isolate()
     distributed = importlib.import_module('distributed')
     with distributed.LocalCluster(n_workers=0, host='10.9.0.40', dashboard_address=None, silence_logs=50) as cluster, \
             distributed.Client(cluster) as client:

@@ -12,8 +12,11 @@ import pathlib
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+import time
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Optional
+
+from rival_isolation import isolate
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = str(ROOT / 'tests/lib'), str(ROOT / 'tools/python')
@@ -28,16 +31,25 @@ FILTER = 'tr a b <{} >{}.out'
 class System(NamedTuple):
     submit: Callable[..., Any]
     get: Callable[[Any], Any]
+    map: Callable[[Callable[[Any], Any], list[Any]], list[Any]]  # the system's batch interface; returns the results
     share: Callable[[Any], Any]
     tree: Optional[Callable[[int], int]] = None  # returns the number of its calls
     depth: int = DEPTH
     filter_files: Optional[Callable[[list[pathlib.Path]], object]] = None  # runs FILTER on each
+    run_true: Optional[Callable[[int], object]] = None  # runs so many commands `true`
 
 
 # ---- what the workers run ---------------------------------------------------------------------------------
 
 def nothing(number: int) -> int:
     return number
+
+
+def spin(duration_s: float) -> None:
+    """Compute for so much CPU time, which the other processes of the machine cannot shorten."""
+    end = time.thread_time() + duration_s
+    while time.thread_time() < end:
+        pass
 
 
 def zeros(size: int) -> object:
@@ -74,8 +86,7 @@ def ray_tree(itself: Any, depth: int) -> int:
 
 @contextlib.contextmanager
 def started(*command: object, host: Any = None) -> Iterator[None]:
-    environment = {**os.environ, 'PYTHONPATH': os.path.dirname(os.path.abspath(__file__)),
-                   'PATH': os.pathsep.join([os.path.dirname(sys.executable), os.environ['PATH']])}
+    environment = {**os.environ, 'PATH': os.pathsep.join([os.path.dirname(sys.executable), os.environ['PATH']])}
     process = harness.start(*command, host=host, env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         yield
@@ -90,33 +101,42 @@ def ours(build: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
     harness.run(build / 'tools/peerd', '--new-key', key[1])
     with harness.workers(build, scratch, [far], *key) as peers:
         options = *key, '--not-here', '--no-shared', '--join', peers[0].address
+
+        def run(command: str, arguments: list[str], directory: pathlib.Path) -> None:
+            subprocess.run([program, *options, '--', command, ':::', *arguments], cwd=directory, check=True)
+
         with PeerExecutor(*options, program=program) as executor:
-            yield System(executor.submit, lambda future: future.result(), executor.share,
-                         lambda n: executor.submit(our_tree, n).result(),
-                         filter_files=lambda paths: subprocess.run(
-                             [program, *options, '--', FILTER, ':::', *(path.name for path in paths)],
-                             cwd=paths[0].parent, check=True))
+            yield System(executor.submit, lambda future: future.result(), lambda *call: list(executor.map(*call)),
+                         executor.share, lambda n: executor.submit(our_tree, n).result(),
+                         filter_files=lambda paths: run(FILTER, [path.name for path in paths], paths[0].parent),
+                         run_true=lambda n: run('true', list(map(str, range(n))), scratch))
 
 
 @contextlib.contextmanager
 def dask(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
+    isolate()
     address = f'tcp://{NEAR}:8786'
     with started(sys.executable, '-m', 'distributed.cli.dask_scheduler', '--host', NEAR, '--no-dashboard'), \
             started(sys.executable, '-m', 'distributed.cli.dask_worker', address, '--host', far.address,
                     '--nworkers', 2, '--nthreads', 1, '--no-dashboard', '--local-directory', scratch, host=far), \
             importlib.import_module('distributed').Client(address, timeout=GIVE_UP_S) as client:
+        def map_calls(function: Callable[[Any], Any], items: list[Any]) -> list[Any]:
+            """Arrays go directly to the workers, as Dask advises. In the task graph, they take longer."""
+            if hasattr(items[0], 'nbytes'):
+                items = client.scatter(items, direct=True, hash=False)
+            return client.gather(client.map(function, items, pure=False))
+
         client.wait_for_workers(2)
-        yield System(lambda *call: client.submit(*call, pure=False), lambda future: future.result(),
+        yield System(lambda *call: client.submit(*call, pure=False), lambda future: future.result(), map_calls,
                      lambda value: client.scatter(value, broadcast=True, hash=False),
                      lambda n: client.submit(dask_tree, n, pure=False).result(GIVE_UP_S))
 
 
 @contextlib.contextmanager
 def ray(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
-    """Without the bootstrap file, Ray would query the metadata services of clouds. It starts a process for each call
-    that waits, so its tree is smaller."""
-    (scratch / 'ray_bootstrap_config.yaml').write_text('max_workers: 1\n')
-    os.environ.update(HOME=str(scratch), RAY_USAGE_STATS_ENABLED='0', RAY_TMPDIR=str(scratch))
+    """Ray starts a process for each call that waits, so its tree is smaller."""
+    isolate()
+    os.environ['RAY_TMPDIR'] = str(scratch)
     module, address = importlib.import_module('ray'), f'{NEAR}:6379'
     start = pathlib.Path(sys.executable).with_name('ray'), 'start', '--block', '--disable-usage-stats'
 
@@ -132,9 +152,11 @@ def ray(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
         harness.wait_for(connect)
         nodes.enter_context(started(*start, '--address', address, '--node-ip-address', far.address, '--num-cpus', 2,
                                     host=far))
-        remote = {function: module.remote(function) for function in (nothing, zeros, step, sample, ray_tree)}
+        remote = {function: module.remote(function) for function in (nothing, spin, zeros, step, sample, ray_tree)}
         try:
-            yield System(lambda function, *arguments: remote[function].remote(*arguments), module.get, module.put,
+            yield System(lambda function, *arguments: remote[function].remote(*arguments), module.get,
+                         lambda function, items: module.get([remote[function].remote(item) for item in items]),
+                         module.put,
                          lambda n: module.get(remote[ray_tree].remote(remote[ray_tree], n), timeout=GIVE_UP_S),
                          RAY_DEPTH)
         finally:
@@ -143,8 +165,8 @@ def ray(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
 
 @contextlib.contextmanager
 def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
-    """Calls run in a library, which is its fastest way. Its catalog server would be a public one."""
-    os.environ['CATALOG_HOST'] = '127.0.0.1'
+    """Calls run in a library, which is its fastest way."""
+    isolate()
     vine, numpy = importlib.import_module('ndcctools.taskvine'), importlib.import_module('numpy')
     os.chdir(scratch)
     executor = vine.FuturesExecutor(port=0, factory=False)
@@ -169,20 +191,29 @@ def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
         shared[name] = manager.declare_file(name)
         return name
 
-    def filter_files(paths: list[pathlib.Path]) -> None:
+    def get(future: Any) -> Any:
+        return future.result(GIVE_UP_S)
+
+    def run(tasks: Iterable[Any]) -> None:
         installed.close()  # the library holds both cores
-        for path in paths:
-            task = vine.Task(FILTER.format('in', 'in'))
+        for task in tasks:
             task.set_cores(1)
-            task.add_input(manager.declare_file(str(path), cache=False), 'in')
-            task.add_output(manager.declare_file(f'{path}.out', cache=False), 'in.out')
             manager.submit(task)
         while not manager.empty():
-            manager.wait(1)
+            done = manager.wait(1)
+            assert not done or done.successful()
+
+    def filter_task(path: pathlib.Path) -> Any:
+        task = vine.Task(FILTER.format('in', 'in'))
+        task.add_input(manager.declare_file(str(path), cache=False), 'in')
+        task.add_output(manager.declare_file(f'{path}.out', cache=False), 'in.out')
+        return task
 
     with started(pathlib.Path(sys.executable).with_name('vine_worker'), '--cores', 2, '--workspace', scratch / 'worker',
                  NEAR, manager.port, host=far):
-        yield System(submit, lambda future: future.result(GIVE_UP_S), share, filter_files=filter_files)
+        yield System(submit, get, lambda function, items: list(map(get, [submit(function, item) for item in items])),
+                     share, filter_files=lambda paths: run(map(filter_task, paths)),
+                     run_true=lambda n: run(vine.Task(f'true {number}') for number in range(n)))
     manager.__exit__(None, None, None)  # which writes into the scratch directory
     os.chdir('/')
 

@@ -11,6 +11,7 @@ import collections
 import contextlib
 import importlib
 import importlib.util
+import math
 import os
 import pathlib
 import socket
@@ -25,16 +26,19 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import rival_systems
-from rival_systems import NEAR, VALUE_BYTES, System, harness, nothing, sample, step, zeros
+from rival_systems import NEAR, VALUE_BYTES, System, harness, nothing, sample, spin, step, zeros
 
 numpy = importlib.import_module('numpy')
 MB = 1_000_000
+METG_EFFICIENCY = 0.5
 TITLES = {'empty': '{} empty calls', 'arguments': '{} calls with an 8 MB argument',
           'broadcast': '{} MB broadcast to 100 calls', 'chain': 'a chain of {} calls on 50 MB',
           'tree': 'a tree of nested calls, for each {}', 'files': '{} commands, 5 MB in and out',
-          'true': '{} x true on one host', 'sort': 'sort {} MB on one slot', 'sort-hosts': 'sort {} MB on three hosts'}
-SIZES = {'empty': 10_000, 'arguments': 200, 'broadcast': 200, 'chain': 50, 'tree': 1000, 'files': 200, 'true': 2000,
-         'sort': 500, 'sort-hosts': 500}
+          'true': '{} x true on one host', 'sort': 'sort {} MB on one slot', 'sort-hosts': 'sort {} MB on three hosts',
+          'remote-true': '{} x true on a second host', 'python-metg': 'METG from Python'}
+SIZES = {'empty': 1000, 'arguments': 200, 'broadcast': 200, 'chain': 50, 'tree': 1000, 'files': 200, 'true': 2000,
+         'sort': 500, 'sort-hosts': 500, 'remote-true': 2000, 'python-metg': 300}  # the last is ms per task length
+CALLS, COMMANDS = ('empty', 'arguments', 'broadcast', 'chain', 'tree', 'python-metg'), ('remote-true', 'files')
 OF_PEER_BENCH = {'call': 'call --hosts 2 --curve --sizes 64,65536,1048576', 'metg': 'metg --hosts 2',
                  'slots': 'slots --hosts 2'}
 TLS_READER = '''import socket, ssl, sys
@@ -51,6 +55,27 @@ Timed = Callable[[], contextlib.AbstractContextManager[None]]
 def machine_cpu_s() -> float:
     user, nice, system, _, _, *interrupts = map(int, pathlib.Path('/proc/stat').read_text().split()[1:8])
     return (user + nice + system + sum(interrupts)) / os.sysconf('SC_CLK_TCK')
+
+
+def efficiency(system: System, length_s: float, ideal_s: float) -> float:
+    """Return the share of the time in which the two workers compute, if each gets calls for about `ideal_s`."""
+    n_each, began = math.ceil(ideal_s / length_s), time.monotonic()
+    system.map(spin, [length_s] * 2 * n_each)
+    return n_each * length_s / (time.monotonic() - began)
+
+
+def metg_s(efficiency_at: Callable[[float], float]) -> float:
+    """Return the time per call, with its overhead, at an efficiency of 50 %: twice the length of such a call. The
+    length is halved or doubled until the efficiency crosses 50 %, and then interpolated."""
+    length_s = 0.002
+    before = efficiency_at(length_s)
+    factor = 0.5 if before >= METG_EFFICIENCY else 2
+    while 1e-5 < length_s < 0.2:
+        after = efficiency_at(length_s * factor)
+        if (after >= METG_EFFICIENCY) != (before >= METG_EFFICIENCY):
+            return 2 * length_s * factor ** ((before - METG_EFFICIENCY) / (before - after))
+        length_s, before = length_s * factor, after
+    raise RuntimeError('the efficiency does not cross 50 %; METG needs two idle CPUs')
 
 
 class Suite:
@@ -77,35 +102,44 @@ class Suite:
 
     def print(self) -> None:
         for case, systems in self.figures.items():
+            unit = 'ms' if case == 'python-metg' else 's'
             print(f'\n{TITLES[case].format(self.size(case)):30}')
             medians = {name: [statistics.median(row[i] for row in rows) for i in (0, 1)]
                        for name, rows in systems.items()}
             for name, (took_s, cpu_s) in medians.items():
                 times, ours = [row[0] for row in systems[name]], medians.get('peerexec')
-                ratio = f'  ours: {ours[0] / took_s:.2f} x the time, {ours[1] / max(cpu_s, 0.01):.2f} x the CPU time' \
-                    if ours and name != 'peerexec' else ''
-                print(f'  {name:20}{took_s:7.2f} s [{min(times):.2f} .. {max(times):.2f}]{cpu_s:7.2f} CPU s{ratio}')
+                line = f'  {name:20}{took_s:7.2f} {unit} [{min(times):.2f} .. {max(times):.2f}]'
+                line += f'{cpu_s:7.2f} CPU s' * (unit == 's')
+                if ours and name != 'peerexec':
+                    line += f'  ours: {ours[0] / took_s:.2f} x the time'
+                    line += f', {ours[1] / max(cpu_s, 0.01):.2f} x the CPU time' * (unit == 's')
+                print(line)
 
     # ---- on another host ----
 
     def measure_calls(self, name: str, system: System) -> None:
+        if not any(map(self.wants, CALLS)):
+            return
         for future in [system.submit(sample, system.submit(zeros, MB)) for _ in range(8)]:  # all workers have started
             system.get(future)
         for _ in self.rounds('empty'):
-            numbers = list(range(self.size('empty') // (1 if name == 'peerexec' else 10)))
-            with self.timed('empty', name, self.size('empty') / len(numbers)):
-                assert list(map(system.get, [system.submit(nothing, n) for n in numbers])) == numbers
+            numbers = list(range(self.size('empty')))
+            with self.timed('empty', name):
+                assert system.map(nothing, numbers) == numbers
+        for _ in self.rounds('python-metg') if name != 'TaskVine' else ():
+            metg_ms = 1000 * metg_s(lambda length_s: efficiency(system, length_s, self.size('python-metg') / 1000))
+            self.figures['python-metg'].setdefault(name, []).append((metg_ms, math.nan))
         for round_ in self.rounds('arguments'):
             arrays = [numpy.arange(MB) + round_ * MB + n for n in range(self.size('arguments'))]
             with self.timed('arguments', name):
-                found = list(map(system.get, [system.submit(sample, array) for array in arrays]))
+                found = system.map(sample, arrays)
             assert found == list(map(sample, arrays))
             del arrays
         for round_ in self.rounds('broadcast'):
             array = numpy.arange(self.size('broadcast') * MB // 8) + round_
             with self.timed('broadcast', name):
                 shared = system.share(array)
-                found = list(map(system.get, [system.submit(sample, shared) for _ in range(100)]))
+                found = system.map(sample, [shared] * 100)
             assert found == [sample(array)] * 100
             del shared
         for _ in self.rounds('chain'):
@@ -119,15 +153,21 @@ class Suite:
             with contextlib.suppress(TimeoutError), self.timed('tree', name, self.size('tree') / n_calls):
                 assert system.tree and system.tree(system.depth) == n_calls
 
-    def measure_files(self, name: str, filter_files: Callable[[list[pathlib.Path]], object]) -> None:
-        """Each round has new contents, so that no cache helps."""
+    def measure_commands(self, name: str, system: System) -> None:
+        """Each round has new file contents, so that no cache helps."""
+        if not (system.run_true and system.filter_files and any(map(self.wants, COMMANDS))):
+            return
+        system.run_true(4)  # the worker is ready
+        for _ in self.rounds('remote-true'):
+            with self.timed('remote-true', name):
+                system.run_true(self.size('remote-true'))
         for _ in self.rounds('files'):
             with tempfile.TemporaryDirectory(dir=self.scratch) as directory:
                 paths = [pathlib.Path(directory, str(n)) for n in range(self.size('files'))]
                 for path in paths:
                     path.write_bytes(numpy.random.default_rng().bytes(5 * MB))
                 with self.timed('files', name):
-                    filter_files(paths)
+                    system.filter_files(paths)
                 assert all(pathlib.Path(f'{path}.out').read_bytes() == path.read_bytes().replace(b'a', b'b')
                            for path in paths)
 
@@ -151,8 +191,7 @@ class Suite:
                 continue
             with tempfile.TemporaryDirectory() as scratch, opened(self.build, pathlib.Path(scratch), far) as system:
                 self.measure_calls(name, system)
-                if system.filter_files:
-                    self.measure_files(name, system.filter_files)
+                self.measure_commands(name, system)
         self.measure_tls(far)
 
     # ---- beside plain programs ----
@@ -194,7 +233,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as scratch, harness.Lan() as lan:
         suite, hosts = Suite(options, pathlib.Path(scratch)), [lan.host(), lan.host()]
         harness.ip(f'addr add {NEAR}/24 dev lan')
-        if any(map(suite.wants, ['empty', 'arguments', 'broadcast', 'chain', 'tree', 'files'])):
+        if any(map(suite.wants, CALLS + COMMANDS)):
             suite.measure_systems(hosts[0])
         suite.measure_true()
         if suite.wants('sort') or suite.wants('sort-hosts'):

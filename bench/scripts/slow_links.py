@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measure loops with large inputs, and a large file, between hosts whose links have a rate (tc tbf).
 
-    python3 bench/scripts/slow_links.py BUILD [--repeats N] [--only loops|file]
+    python3 bench/scripts/slow_links.py BUILD [--repeats N] [--only loops|file|compression] [--mbit N] [--seconds S]
 
 Loops: twelve cells of tests/sim/matrix.c, each alone and beside two helpers, in turns. Every host has one slot, and
 subtasks sleep. Each run is a new process, which knows nothing of links or tasks. The ideal gain is that of helpers and
@@ -9,14 +9,21 @@ a link that never wait: 1 + min (helpers, run time x rate / bytes).
 
 File: a command at another host with a file of --with, beside a plain TCP connection and a copy on the disk.
 
+Compression: a command at another host reads text, random data, or this Python's standard library file by file. The time
+and the bytes on the link are divided by those of a plain TCP connection that sends the same bytes as one file. The
+time of a run that reads nothing is subtracted. The data is cut to what the link sends plainly in S seconds (default 4).
+The last column is the same time ratio for the transport alone, without files and commands, in messages of 1 MiB.
+
 Needs root, or namespaces for users. Exit: 0; 1 a loop took over 1.1 times its time alone; 2 usage."""
 
 import argparse
 import os
 import pathlib
+import random
 import shutil
 import statistics
 import sys
+import sysconfig
 import tempfile
 import time
 from typing import Any, Callable
@@ -34,6 +41,7 @@ CELLS = [(3000, 1, KB, 10), (3000, 1, 64 * KB, 100), (3000, 1, 64 * KB, 1000), (
          (400, 10, 64 * KB, 100), (400, 10, MB, 100), (400, 10, MB, 1000), (60, 100, MB, 100),
          (60, 100, 8 * MB, 1000), (12, 200, 40 * MB, 100), (4, 1000, 64 * MB, 10), (18, 1000, 64 * MB, 1000)]
 FILE_MIB, FILE_MBITS = 900, (1000, 0)
+COMPRESSION_MBITS, COMPRESSION_BYTES_MAX = (10, 100, 1000, 0), 400 * MB
 RECEIVE = f'''import socket
 server = socket.create_server(("", {PORT + 1}))
 print(flush=True)
@@ -114,11 +122,80 @@ def measure_file(build: pathlib.Path, lan: Any, joins: list[Any], folder: pathli
               flush=True)
 
 
+def sent_bytes(host: Any) -> int:
+    return int(run('awk', '/eth0:/ { print $10 }', '/proc/net/dev', host=host).stdout)
+
+
+def write_data(kind: str, directory: pathlib.Path, size: int) -> int:
+    """Write about `size` bytes, and return how many. Each file is new to the worker's cache."""
+    library = pathlib.Path(sysconfig.get_path('stdlib'))
+    paths = sorted(path for path in library.rglob('*.py' if kind == 'text' else '*')
+                   if path.is_file() and 'site-packages' not in path.parts)
+    random.Random(1).shuffle(paths)
+    directory.mkdir()
+    written = 0
+    if kind == 'environment':
+        for number, path in enumerate(paths):
+            if written + path.stat().st_size <= size:
+                written += (directory / str(number)).write_bytes(os.urandom(4) + path.read_bytes())
+        return written
+    with open(directory / 'one', 'wb') as file:
+        while written < size:
+            for path in paths:
+                content = os.urandom(4) + path.read_bytes() if kind == 'text' else os.urandom(MB)
+                written += file.write(content[:size - written])
+                if written == size:
+                    break
+    return written
+
+
+def measure_compression(build: pathlib.Path, lan: Any, joins: list[Any], folder: pathlib.Path, given: Any) -> None:
+    def read_remotely() -> float:
+        return timed(lambda: run(build / 'tools/peer-run', *joins, '--need', 'name=helper1', '--',
+                                 'find {} -type f | xargs -r cat >/dev/null', ':::', 'data',
+                                 host=lan.hosts[0], cwd=folder))
+
+    def transport_s() -> float:
+        words = build / 'tests/cluster/transfer', joins[1], f'tcp://{lan.hosts[1].address}:{PORT + 2}', 0
+        with harness.start(*words, host=lan.hosts[1], stdout=-1) as receiver:
+            try:
+                receiver.stdout.readline()
+                return float(run(*words, whole, 1 << 20, 4, host=lan.hosts[0], check=True).stdout)
+            finally:
+                receiver.kill()
+
+    print('data        Mbit/s     MB  files  plain s  ours s  of plain time  of plain bytes  transport alone')
+    data, whole = folder / 'data', folder.parent / 'whole'
+    for mbit in COMPRESSION_MBITS if given.mbit is None else [given.mbit]:
+        set_rate(lan, mbit)
+        data.mkdir()
+        empty_s = min(read_remotely() for _ in range(3))
+        data.rmdir()
+        for kind in 'text', 'environment', 'random':
+            rows = []
+            for _ in range(given.repeats):
+                size = write_data(kind, data, min(int((mbit or 1000) * MB / 8 * given.seconds), COMPRESSION_BYTES_MAX))
+                files = list(data.iterdir())
+                with open(whole, 'wb') as file:
+                    file.writelines(path.read_bytes() for path in files)
+                os.sync()
+                before = sent_bytes(lan.hosts[0])
+                plain, between = plain_s(lan, whole), sent_bytes(lan.hosts[0])
+                rows.append((plain, read_remotely() - empty_s,
+                             (sent_bytes(lan.hosts[0]) - between) / (between - before), transport_s()))
+                shutil.rmtree(data)
+            plain, ours, share, alone = (float(statistics.median(each)) for each in zip(*rows))
+            print(f'{kind:11} {mbit or "-":>6} {size / MB:6.1f} {len(files):6} {plain:8.2f} {ours:7.2f} '
+                  f'{ours / plain:14.2f} {share:15.2f} {alone / plain:16.2f}', flush=True)
+
+
 def main() -> int:
-    parser = argparse.ArgumentParser(usage='slow_links.py BUILD [--repeats N] [--only loops|file]')
+    parser = argparse.ArgumentParser(usage=__doc__.splitlines()[2].strip())
     parser.add_argument('build', type=pathlib.Path)
     parser.add_argument('--repeats', type=int, default=3)
-    parser.add_argument('--only', choices=('loops', 'file'))
+    parser.add_argument('--only', choices=('loops', 'file', 'compression'))
+    parser.add_argument('--mbit', type=int)
+    parser.add_argument('--seconds', type=float, default=4)
     given = parser.parse_args()
     harness.enter_own_network()
     build, fine = given.build.resolve(), True
@@ -134,10 +211,12 @@ def main() -> int:
             return Peerd(build, directory, f'helper{number}', '--listen', f'tcp://{hosts[number].address}:{PORT}',
                          *joins[:2 * number], host=Masked(hosts[number], folder), modules=('tests/cluster/work.so',))
         with helper(1), helper(2):
-            if given.only != 'file':
+            if given.only in (None, 'loops'):
                 fine = measure_loops(build, lan, joins, given.repeats)
-            if given.only != 'loops':
+            if given.only in (None, 'file'):
                 measure_file(build, lan, joins, folder, given.repeats)
+            if given.only in (None, 'compression'):
+                measure_compression(build, lan, joins, folder, given)
     return 0 if fine else 1
 
 

@@ -7,11 +7,13 @@ The workloads are in bench/snapshots.cpp. The two sides of a row run alternately
 figures are medians of elapsed times, without a first loop that warms up. Needs root and 3 GB of memory."""
 
 import argparse
+import contextlib
 import pathlib
 import re
 import statistics
 import sys
 import tempfile
+from collections.abc import Iterator
 from typing import Any, Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
@@ -37,7 +39,8 @@ SLOWDOWN = {
 Run = Callable[..., Any]
 
 
-def compare(name: str, repeats: int, run: Run, ours: tuple[Any, ...], other: tuple[Any, ...]) -> None:
+def alternate(name: str, repeats: int, run: Run, ours: tuple[Any, ...], other: tuple[Any, ...]) -> list[list[float]]:
+    """Return the times of both sides."""
     times: list[list[float]] = [[], []]
     results = set()
     for turn in range(2 * repeats):
@@ -47,6 +50,11 @@ def compare(name: str, repeats: int, run: Run, ours: tuple[Any, ...], other: tup
         results.add(result)
     if len(results) != 1:
         sys.exit(f'{name}: the results differ: {results}')
+    return times
+
+
+def compare(name: str, repeats: int, run: Run, ours: tuple[Any, ...], other: tuple[Any, ...]) -> None:
+    times = alternate(name, repeats, run, ours, other)
     medians = [statistics.median(own) for own in times]
     cells = [f'{median:.3f} s ({min(own):.3f}-{max(own):.3f})' for median, own in zip(medians, times)]
     print(f'{name:40}', *cells, f'ratio {medians[0] / medians[1]:.2f}', sep='   ', flush=True)
@@ -73,6 +81,27 @@ def measure(part: str, repeats: int, run: Run, join: tuple[Any, ...], limit: Cal
                     ('px', *workload, *ALONE, '--px-slots', 1))
 
 
+@contextlib.contextmanager
+def two_hosts(build: pathlib.Path, scratch: pathlib.Path, lan: Any) -> Iterator[tuple[Run, tuple[Any, ...], Any]]:
+    """Yield a function that runs a workload, the options that join the worker, and a function that limits its link."""
+    near, far = lan.host(), lan.host()
+    user, key = harness.user_at(near, scratch / 'home'), scratch / 'key'
+    harness.run(build / 'tools/peerd', '--new-key', key)
+
+    def run(*words: Any) -> Any:
+        return harness.run(build / 'bench/snapshots', *words, check=True, timeout_s=300, **user)
+
+    def limit(rate: Any) -> None:
+        if rate:
+            harness.run('tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', 'rate', rate, 'burst', '256kb',
+                        'latency', '50ms', host=near, check=True)
+
+    with harness.Peerd(build, scratch, 'far', '--key', key, '--listen', f'tcp://{far.address}:*',
+                       host=harness.Masked(far, scratch / 'home'), slots=1, modules=(),
+                       env=harness.without_programs(scratch)) as peer:
+        yield run, ('--px-key', key, '--px-join', peer.address), limit
+
+
 def main() -> None:
     parts = ['local', 'slot', 'changes', 'slowdown']
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -81,24 +110,11 @@ def main() -> None:
     parser.add_argument('--only', action='append', choices=parts)
     given = parser.parse_args()
     harness.enter_own_network()
-    with tempfile.TemporaryDirectory() as directory, harness.Lan() as lan:
-        scratch, near, far = pathlib.Path(directory), lan.host(), lan.host()
-        user, key = harness.user_at(near, scratch / 'home'), scratch / 'key'
-        harness.run(given.build / 'tools/peerd', '--new-key', key)
-
-        def run(*words: Any) -> Any:
-            return harness.run(given.build / 'bench/snapshots', *words, check=True, timeout_s=300, **user)
-
-        def limit(rate: Any) -> None:
-            if rate:
-                harness.run('tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', 'rate', rate, 'burst', '256kb',
-                            'latency', '50ms', host=near, check=True)
-
-        with harness.Peerd(given.build, scratch, 'far', '--key', key, '--listen', f'tcp://{far.address}:*',
-                           host=harness.Masked(far, scratch / 'home'), slots=1, modules=(),
-                           env=harness.without_programs(scratch)) as peer:
-            for part in given.only or parts:
-                measure(part, given.repeats, run, ('--px-key', key, '--px-join', peer.address), limit)
+    with tempfile.TemporaryDirectory() as directory, harness.Lan() as lan, \
+            two_hosts(given.build, pathlib.Path(directory), lan) as cluster:
+        for part in given.only or parts:
+            measure(part, given.repeats, *cluster)
 
 
-main()
+if __name__ == '__main__':
+    main()

@@ -38,7 +38,7 @@ typedef struct cluster_settings {
 static const option_entry entries[] = {
     TARGET_ENTRIES (IN (target)),
     {REAL ("time-limit", IN (limit_s), "SECONDS", 10, 3600,
-           "finish within this time; default 20. Hundreds of hosts, or distant ones, need more")},
+           "time limit of the measurement; default 20. Raise it for many or distant hosts")},
     JSON_ENTRY (IN (json)),
     {FLAG ("quiet", IN (quiet), "do not show progress")},
 };
@@ -47,6 +47,15 @@ static const option_table table = {
     .program = PROGRAM,
     .usage = "[OPTION]...",
     .purpose = "Measure each host of your cluster, and mark the slow ones.",
+    .examples = "# Find the slow hosts of your cluster\n"
+                "peer-bench cluster\n"
+                "# Compare two ssh logins\n"
+                "peer-bench cluster -S lab1,lab2\n",
+    .groups = (const option_group[]){{"The measurement", "time-limit json quiet"},
+                                     {"Choosing the cluster",
+                                      "cluster join key transport sshlogin sshloginfile launcher"},
+                                     {NULL, NULL}},
+    .main_options = "sshlogin join time-limit json",
     .entries = entries,
     .n_entries = sizeof entries / sizeof *entries,
     .letters = target_letters,
@@ -55,9 +64,11 @@ static const option_table table = {
         "  SPEED           millions of multiply-add steps per second in one slot\n"
         "  ROUND TRIP      time for an empty task from this host\n"
         "  SEND, RECEIVE   bandwidth of task inputs to the host, and of results from it\n"
-        "  MIN TASK        run time from which sending a task adds at most 10 %\n"
-        "  FILES           how commands see your files: virtual root, in place, shared or copy\n"
-        "  !               an outlier: a CPU 1.5 times, or a link 3 times slower than the median\n",
+        "  MIN TASK        shortest task for which sending it adds at most 10 % to its run time\n"
+        "  FILES           how commands see your files: virtual root (served from this host),\n"
+        "                  in place (directly), shared (a shared file system) or copy\n"
+        "  !               an outlier: its CPU is 1.5 times slower than the median host's, or its\n"
+        "                  network link is 3 times slower\n",
 };
 
 /* Each root waits for its host without a slot, but a peer admits only as many roots as it has slots. */
@@ -124,7 +135,7 @@ static int report (const cluster_settings *settings, host_list *hosts)
     if (settings->json && !json_write (settings->json, table_json (hosts)))
         return EXIT_SHORT;
     if (!has_results)
-        output_tell (PROGRAM ": no host could be measured\n");
+        output_tell (PROGRAM ": no host could be measured; each host's result gives the reason\n");
     return has_results ? EXIT_DONE : EXIT_NOBODY;
 }
 

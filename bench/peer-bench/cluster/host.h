@@ -8,8 +8,8 @@
 #include <peerexec/peer.h>
 
 enum { HOSTS_MAX = 1024 };
-#define HOST_IS_TOO_OLD "its release is too old: upgrade peerd"
-#define HOST_TIME_IS_UP "the time was up; raise --time-limit"
+#define HOST_IS_TOO_OLD "its peerd is too old; upgrade it"
+#define HOST_TIME_IS_UP "the time limit was reached; raise --time-limit"
 
 typedef enum metric {
     METRIC_SPEED,      /* steps of grain_compute () per second, in one slot */

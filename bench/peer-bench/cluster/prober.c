@@ -45,11 +45,13 @@ static const char *explain (const px_bystander *host_itself)
 {
     switch (host_itself->cause) {
     case PX_BYSTANDER_BUSY:
-        return "it is busy: it had no free slot";
+        return "it had no free slot; measure again when it is idle";
     case PX_BYSTANDER_LATE:
-        return "it was still fetching the benchmark's module";
+        return "it was still downloading the benchmark's code; measure again, or raise "
+               "--time-limit";
     case PX_BYSTANDER_NO_KEY:
-        return "it takes programs of other hosts and users only with a key";
+        return "it accepts programs from other hosts or users only in a cluster with a key; see "
+               "'peerd --new-cluster'";
     case PX_BYSTANDER_OLDER:
     case PX_BYSTANDER_RELEASE:
         return HOST_IS_TOO_OLD;
@@ -72,9 +74,11 @@ static void give_up (const prober *of, const host *at, px_job **job, char why[PX
     if (!reason && outcome.code == PX_ENOBODY) /* a job that fails at once lists no unused peers */
         reason = at->refusal;
     if (!reason && outcome.code != PX_ECANCELLED && outcome.n_failures)
-        reason = outcome.code == PX_ENOBODY ? "it takes no tasks from this host"
-                                            : outcome.failures[0].message;
-    pxi_format (why, PX_WHY_SIZE, "%s", reason ? reason : "it did not finish a task in time");
+        reason = outcome.code == PX_ENOBODY
+                     ? "it does not accept tasks from this host; see the log of its peerd"
+                     : outcome.failures[0].message;
+    pxi_format (why, PX_WHY_SIZE, "%s",
+                reason ? reason : "it did not finish a benchmark task in time; raise --time-limit");
     pxi_print_plain (why);
     px_job_free (job);
 }
@@ -168,7 +172,8 @@ static px_job *begin_probing (prober *of, host *at)
     if (job)
         px_job_tell (job, &(probe_order){.wants_kernel = 1}, sizeof (probe_order), 0);
     else
-        pxi_format (at->problem, sizeof at->problem, "no job could be submitted for it");
+        pxi_format (at->problem, sizeof at->problem,
+                    "peer-bench could not submit the job that measures it; measure again");
     return job;
 }
 

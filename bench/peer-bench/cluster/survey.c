@@ -18,7 +18,7 @@
 #include "wire/text.h"
 
 #define SETTLE_NS PXI_SECOND /* for the tool's peer to hear of all hosts */
-#define SILENT "it does not respond: frozen, down or unreachable"
+#define SILENT "it does not respond; check that its peerd is running and reachable"
 enum { BYTES_MAX_DEFAULT = 64 << 20 };
 
 typedef struct survey {
@@ -94,11 +94,12 @@ static void take_status (void *context, const char *address, const json_t *answe
     row->slots = (uint32_t)json_integer_value (json_object_get (answer, "slots"));
     row->slots_used = (uint32_t)json_integer_value (json_object_get (answer, "slots_used"));
     row->devices = device_names (answer);
-    const char *problem = is_set (answer, "draining") ? "it is shutting down"
-                          : is_set (answer, "host_busy")
-                              ? "it is paused by its owner, or by its load"
-                          : row->slots_used >= row->slots ? "it is busy: all its slots are in use"
-                                                          : "";
+    const char *problem =
+        is_set (answer, "draining") ? "it is shutting down"
+        : is_set (answer, "host_busy")
+            ? "it is paused by its owner, or because the host is busy with other work"
+        : row->slots_used >= row->slots ? "all its slots are in use; measure again when it is idle"
+                                        : "";
     pxi_format (row->problem, sizeof row->problem, "%s", problem);
 }
 
@@ -183,8 +184,9 @@ static void take_record (host_list *hosts, const pxi_peer_record *record)
     if (!strcmp (row->version, "0.1.0") && record->level > PXI_LEVEL_0_1_0)
         strcpy (row->version, "0.2.0"); /* which still calls itself 0.1.0 */
     if (!(record->flags & PXI_PEER_PROGRAMS))
-        row->refusal = record->level == PXI_LEVEL_0_1_0 ? HOST_IS_TOO_OLD
-                                                        : "it takes no programs (peerd --programs)";
+        row->refusal = record->level == PXI_LEVEL_0_1_0
+                           ? HOST_IS_TOO_OLD
+                           : "it does not accept programs (see peerd --programs)";
     if (record->input_max && record->result_max)
         row->bytes_max = (uint32_t)pxi_min (record->input_max, record->result_max);
 }

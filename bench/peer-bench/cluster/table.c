@@ -77,7 +77,7 @@ static void print_outliers (host_list *hosts)
         }
     }
     if (n_open)
-        printf ("%u low results could not be confirmed: " HOST_TIME_IS_UP ".\n", n_open);
+        printf ("%u results look slow, but could not be confirmed: " HOST_TIME_IS_UP ".\n", n_open);
     else if (!n && n_measured > 1)
         printf ("No outliers among the %u measured hosts.\n", n_measured);
 }
@@ -85,16 +85,18 @@ static void print_outliers (host_list *hosts)
 static void print_notes (const host *of)
 {
     if (*of->problem)
-        printf ("%s: measured only in part: %s\n", of->name, of->problem);
+        printf ("Host '%s' was measured only in part: %s\n", of->name, of->problem);
     if (of->quota > 0)
-        printf ("%s: its control group allows only %.0f %% of a CPU\n", of->name, 100 * of->quota);
+        printf ("Host '%s' is limited to %.0f %% of a CPU by its CPU quota (cgroup).\n", of->name,
+                100 * of->quota);
     if (of->slots_used)
-        printf ("%s: %u of its slots were in use, which may have lowered its results\n", of->name,
-                of->slots_used);
+        printf ("Host '%s' was using %u of its slots for other work, which may have lowered its "
+                "results.\n",
+                of->name, of->slots_used);
     if (!of->file_mode && !*of->file_note && !*of->problem)
-        printf ("%s: files: " HOST_TIME_IS_UP "\n", of->name);
+        printf ("File access on host '%s' was not checked: " HOST_TIME_IS_UP "\n", of->name);
     if (*of->file_note)
-        printf ("%s: files: %s\n", of->name, of->file_note);
+        printf ("File access for commands on host '%s': %s\n", of->name, of->file_note);
 }
 
 static void print_worth (const host_list *hosts)
@@ -102,12 +104,13 @@ static void print_worth (const host_list *hosts)
     const worth usual = worth_of_cluster (hosts->all, hosts->n);
     if (!(usual.task_s > 0))
         return;
-    printf ("A task is worth sending if it runs for at least %s",
+    printf ("A task is worth sending to another host if it runs for at least %s",
             amount_of_time (usual.task_s).text);
     if (usual.input_s > 0 && usual.result_s > 0)
         printf (", plus %s per MB of input and %s per MB of result",
                 amount_of_time (usual.input_s).text, amount_of_time (usual.result_s).text);
-    printf (".\nSending it then adds at most 10 %% on the median host.\n");
+    printf (".\n"
+            "Sending it to a typical (median) host then adds at most 10 %% to its run time.\n");
 }
 
 void table_print (host_list *hosts)

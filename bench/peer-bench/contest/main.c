@@ -10,12 +10,17 @@ int main (int argc, char **argv)
     contest_answer answer;
     long n_threads = argc == 4 ? strtol (argv[1], NULL, 10) : 0;
     if (n_threads < 1 || n_threads > 1024) {
-        fputs ("Start 'peer-bench rivals': it runs this program.\n", stderr);
+        fputs (
+            "This program is not meant to be started directly. Run 'peer-bench rivals' instead.\n",
+            stderr);
         return 2;
     }
     contest_begin ((uint32_t)n_threads);
     if (!contest_run (argv[2], argv[3], &answer)) {
-        fprintf (stderr, "no test '%s %s'\n", argv[2], argv[3]);
+        fprintf (stderr,
+                 "unknown workload or invalid arguments: '%s %s'; run 'peer-bench rivals' instead "
+                 "of this program\n",
+                 argv[2], argv[3]);
         return 2;
     }
     return fwrite (&answer, sizeof answer, 1, stdout) == 1 ? 0 : 1;

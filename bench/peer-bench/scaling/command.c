@@ -16,7 +16,7 @@
 
 #define PROGRAM "peer-bench program"
 #define LOGINS_NS (60 * SECOND)
-#define COUNTS_WANTED "a list of rising numbers of hosts, such as 1,2,4"
+#define COUNTS_WANTED "a list of host counts in increasing order, such as 1,2,4"
 
 typedef struct scaling_settings {
     target target;
@@ -38,7 +38,7 @@ static const option_entry entries[] = {
            "time limit of each run; default none")},
     {FLAG ("show-output", IN (shows_output), "copy the program's output to standard error")},
     JSON_ENTRY (IN (json)),
-    {TEXT ("plot", IN (plot), "DIR", "write the curve to DIR/speedup.svg (needs gnuplot)")},
+    {TEXT ("plot", IN (plot), "DIR", "plot the speed-up in DIR/speedup.svg (needs gnuplot)")},
     {FLAG ("quiet", IN (quiet), "do not show progress")},
 };
 
@@ -48,19 +48,30 @@ static const option_table table = {
     .purpose =
         "Measure the speed-up of a program or peer-run line on 1, 2, 4, ... hosts, and show\n"
         "what limits it. You can omit the word 'program'.",
+    .examples = "# Measure how a program scales on your cluster\n"
+                "peer-bench -- ./program input.dat\n"
+                "# Measure a build on one, two and four hosts\n"
+                "peer-bench --hosts 1,2,4 --prepare 'make clean' -- make -j32 CC='peer-cc gcc'\n",
+    .groups = (const option_group[]){{"The runs", "hosts repeats prepare timeout"},
+                                     {"Output", "show-output json plot quiet"},
+                                     {"Choosing the cluster",
+                                      "cluster join key transport sshlogin sshloginfile launcher"},
+                                     {NULL, NULL}},
+    .main_options = "hosts repeats prepare timeout show-output json",
     .entries = entries,
     .n_entries = sizeof entries / sizeof *entries,
     .letters = target_letters,
-    .epilogue = "Results:\n"
-                "  TIME, SPREAD   median time of the runs, and their range in percent of it\n"
-                "  SPEED-UP       time of the first row divided by this time\n"
-                "  EFFICIENCY     speed-up divided by the increase in slots\n"
-                "The other columns are the slot time that is lost:\n"
-                "  SERIAL         while the program has no subtasks\n"
-                "  TRANSFERS      while tasks and their data are on their way\n"
-                "  FEW TASKS      because there are fewer tasks than slots\n"
-                "  LAST TASK      while the last tasks finish\n"
-                "  SLOWER         because the same tasks take longer than in the first row\n",
+    .epilogue =
+        "Results:\n"
+        "  TIME, SPREAD   median time of the runs, and their range as a percentage of the median\n"
+        "  SPEED-UP       time of the first row divided by this time\n"
+        "  EFFICIENCY     speed-up divided by the increase in slots\n"
+        "The other columns show the share of the slot time (slots x run time) that is lost:\n"
+        "  SERIAL         while the program has no subtasks\n"
+        "  TRANSFERS      while tasks and their data are on their way\n"
+        "  FEW TASKS      because there are fewer tasks than slots\n"
+        "  LAST TASK      while the last tasks finish\n"
+        "  SLOWER         because the same tasks take longer than in the first row\n",
 };
 
 /* One benchmark. */
@@ -95,16 +106,16 @@ static int check_hosts (const session *of)
     const uint32_t n_hosts = hosts_count (order);
     for (uint32_t i = 0; i < order->n_unable; i++) {
         const member *at = &order->usable[order->n_usable + i];
-        output_tell ("peer-bench: %s is left out: %s\n", at->unused.peer_name,
-                     results_explain (at));
+        output_tell ("peer-bench: host '%s' is left out of the measurement: %s\n",
+                     at->unused.peer_name, results_explain (at));
     }
     if (!order->n_usable && !(n_hosts && of->n_counts))
-        output_tell (
-            "peer-bench: %s found no other host that can run it; see 'peer-bench cluster', "
-            "or name hosts with --join or -S\n",
-            of->results.words[0]);
+        output_tell ("peer-bench: no other host can run the program '%s'; check your hosts with "
+                     "'peer-bench cluster', or name some with --join or -S\n",
+                     of->results.words[0]);
     else if (of->n_counts && of->counts[of->n_counts - 1] > n_hosts)
-        output_tell ("peer-bench: --hosts asks for %u hosts, but %s can use only %u\n",
+        output_tell ("peer-bench: --hosts asks for %u hosts, but the program '%s' can use only %u; "
+                     "lower --hosts, or check your hosts with 'peer-bench cluster'\n",
                      of->counts[of->n_counts - 1], of->results.words[0], n_hosts);
     else
         return EXIT_DONE;
@@ -132,12 +143,13 @@ static int plan (session *of)
         return EXIT_SHORT;
     const records *seen = &of->warm_up.records;
     if (!seen->has_tasks) {
-        output_tell (
-            seen->n_processes
-                ? "peer-bench: %s opened a peer, but ran no tasks or parallel loops\n"
-                : "peer-bench: %s did not use peerexec, had nothing to do (see --prepare), "
-                  "or has a libpeerexec older than 0.5\n",
-            to->words[0]);
+        output_tell (seen->n_processes
+                         ? "peer-bench: the program '%s' started peerexec, but ran no tasks or "
+                           "parallel loops, so there is nothing to measure\n"
+                         : "peer-bench: the program '%s' did not use peerexec, so there is nothing "
+                           "to measure; check that it uses libpeerexec 0.5 or later, and if it "
+                           "skips finished work, remove its results with --prepare\n",
+                     to->words[0]);
         return EXIT_SHORT;
     }
     to->warm_up_s = of->warm_up.s;
@@ -174,20 +186,22 @@ static bool run_once (session *of, step *at, measured_run *run)
     if (!is_valid)
         progress (of->settings->quiet, "%s", "");
     if (!run->records.n_processes)
-        output_tell ("peer-bench: %s had nothing to do when it ran again; use --prepare to remove "
-                     "its results before each run\n",
+        output_tell ("peer-bench: the program '%s' had nothing to do when it ran again; use "
+                     "--prepare to remove its results before each run\n",
                      name);
     else if (other && other->is_local)
-        output_tell ("peer-bench: %s also used %s, a new peer on this host; remove --px-local or "
-                     "--local, since the hosts must stay the same in all runs\n",
-                     name, other->unused.peer_name);
+        output_tell (
+            "peer-bench: the program '%s' used a new peer '%s' on this host, but all runs must "
+            "use the same peers; remove --px-local or --local from its arguments\n",
+            name, other->unused.peer_name);
     else if (other)
-        output_tell ("peer-bench: %s also used %s, which was not available in the warm-up run; the "
-                     "hosts must stay the same, so start them before peer-bench, or with its -S\n",
+        output_tell ("peer-bench: the program '%s' used host '%s', which it did not use in the "
+                     "warm-up run, so the times cannot be compared; start all hosts before "
+                     "peer-bench, or pass -S to peer-bench, not to the program\n",
                      name, other->unused.peer_name);
     else if (lost)
-        output_tell ("peer-bench: %s has stopped responding, so the times cannot be compared; run "
-                     "peer-bench again to measure without it\n",
+        output_tell ("peer-bench: host '%s' has stopped responding, so the times cannot be "
+                     "compared; run peer-bench again to measure without it\n",
                      lost->unused.peer_name);
     return is_valid;
 }
@@ -226,7 +240,7 @@ static int measure (session *of)
     results *to = &of->results;
     for (uint32_t round = 0; round < to->n_repeats; round++) {
         for (uint32_t i = 0; i < to->n_steps; i++) {
-            progress (settings->quiet, "run %u of %u, hosts: %u ", round * to->n_steps + i + 1,
+            progress (settings->quiet, "run %u of %u, on %u host(s) ", round * to->n_steps + i + 1,
                       to->n_repeats * to->n_steps, to->steps[i].hosts.n_hosts);
             if (!run_once (of, &to->steps[i], &of->runs[(size_t)i * to->n_repeats + round]))
                 return EXIT_SHORT;

@@ -20,9 +20,13 @@ static bool use_file (const char *name)
 {
     char path[PATH_MAX], absolute[PATH_MAX];
     if (!strcmp (name, "none"))
-        return output_complain ("--cluster none", "speed-up needs other hosts");
+        return output_complain (
+            "--cluster none",
+            "other hosts are needed to measure a speed-up; name a cluster, or omit the option");
     if (!pxi_cluster_find (name, path) || !realpath (path, absolute))
-        return !cluster_warn ("peer-bench", name) && output_complain (path, "no such cluster file");
+        return !cluster_warn ("peer-bench", name) &&
+               output_complain (path, "no such cluster file; check --cluster, or create a cluster "
+                                      "with 'peerd --new-cluster'");
     return setenv ("PEEREXEC_CLUSTER", absolute, 1) == 0;
 }
 
@@ -98,9 +102,10 @@ bool handover_begin (handover *made, const struct asked *cluster, char *const *w
         add_option ("--px-transport", cluster->transport);
     memcpy (to, words + 1, n_words * sizeof *words);
     if (cluster->key && !cluster->join.n)
-        return output_complain ("--key", "it needs --join; a cluster file is named by --cluster");
+        return output_complain ("--key",
+                                "this option needs --join; to name a cluster file, use --cluster");
     if (cluster->cluster && cluster->join.n)
-        return output_complain ("--cluster", "does not go with --join");
+        return output_complain ("--cluster", "cannot be combined with --join");
     if (!cluster->join.n || is_peer_run)
         return !cluster->cluster || use_file (cluster->cluster);
     const char *key = cluster_key (cluster->key, NULL, cluster->join.items);

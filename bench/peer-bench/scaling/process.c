@@ -87,7 +87,7 @@ static void tell_failure (const process *of, const char *what, const char *where
     pxi_slice errors = pxi_slice_map (of->errors);
     const size_t size = pxi_min (errors.size, ERRORS_SHOWN_MAX);
     progress (false, "%s", "");
-    output_tell_lines ("peer-bench: %s %s%s%s\n%.*s", of->name, what, where,
+    output_tell_lines ("peer-bench: the command '%s' %s%s%s\n%.*s", of->name, what, where,
                        size ? "; its last messages were:" : "", (int)size,
                        size ? errors.at + errors.size - size : "");
     pxi_slice_unmap (&errors);
@@ -104,7 +104,7 @@ static bool run (launcher *of, const char *name, const pxi_child_plan *plan, boo
         of->timeout_s > 0 ? px_deadline_ns ((uint64_t)(of->timeout_s * PXI_SECOND)) : PX_FOREVER;
     const int error = start (of, &running, *plan, has_input);
     if (error) {
-        pxi_format (what, sizeof what, "cannot be started (%s)", strerror (error));
+        pxi_format (what, sizeof what, "could not be started (%s)", strerror (error));
     } else if (await (of, &running, deadline_ns)) {
         pxi_child_reap (&running.child, &death);
         pxi_child_close (&running.child);
@@ -140,12 +140,12 @@ bool launcher_run (launcher *of, const host_choice *hosts, measured_run *measure
     const pxi_child_plan shell = {
         .program = "/bin/sh", .arguments = (const char *const[]){"sh", "-c", of->prepare, NULL}};
     *measured = (measured_run){.s = 0};
-    if (of->prepare && !run (of, "--prepare", &shell, false, ""))
+    if (of->prepare && !run (of, of->prepare, &shell, false, " during --prepare"))
         return false;
     const int channel = pxi_descriptor_memory ("samples");
     if (channel < 0 || dprintf (channel, "limit %d %s\n", hosts && !hosts->n_members,
                                 hosts ? hosts->need : "") < 0) {
-        output_complain ("the file for samples", strerror (errno));
+        output_complain ("cannot create the temporary file for measurements", strerror (errno));
         pxi_descriptor_close (channel);
         return false;
     }

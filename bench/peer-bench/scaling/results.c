@@ -23,10 +23,10 @@ static const struct {
     const char *key, *column, *name;
 } limits[LIMITS] = {
     [LIMIT_SERIAL] = {"serial", "SERIAL", "the serial part"},
-    [LIMIT_TRANSFERS] = {"transfers", "TRANSFERS", "transfers"},
-    [LIMIT_FEW_TASKS] = {"too_few_tasks", "FEW TASKS", "too few tasks"},
-    [LIMIT_LAST_TASK] = {"last_task", "LAST TASK", "the last task"},
-    [LIMIT_SLOWER_TASKS] = {"slower_tasks", "SLOWER", "slower tasks"},
+    [LIMIT_TRANSFERS] = {"transfers", "TRANSFERS", "data transfer"},
+    [LIMIT_FEW_TASKS] = {"too_few_tasks", "FEW TASKS", "a shortage of tasks"},
+    [LIMIT_LAST_TASK] = {"last_task", "LAST TASK", "waiting for the last task"},
+    [LIMIT_SLOWER_TASKS] = {"slower_tasks", "SLOWER", "a slowdown of its tasks"},
 };
 
 #define EACH_STEP(at, of) for (const step *at = (of)->steps; at < (of)->steps + (of)->n_steps; at++)
@@ -68,15 +68,18 @@ const char *results_explain (const member *unable)
     case PX_BYSTANDER_BUSY:
         return "it was busy or paused";
     case PX_BYSTANDER_UNFIT: /* the library also gives this cause to hosts that it has not asked */
-        return *unable->unused.why
-                   ? "it does not match the program's constraints"
-                   : "the program did not use it in two runs, and it gave no reason";
+        return *unable->unused.why ? "it does not meet the program's requirements for hosts"
+                                   : "the program did not use it in two warm-up runs, for an "
+                                     "unknown reason; see the log of its peerd";
     case PX_BYSTANDER_OLDER:
-        return "its release is too old for the program";
+        return "its peerd is too old for the program; upgrade it";
     case PX_BYSTANDER_UNABLE:
-        return *unable->unused.why ? unable->unused.why : "it cannot run the program";
+        return *unable->unused.why ? unable->unused.why
+                                   : "it cannot run the program; see the log of its peerd";
     default:
-        return causes_explain (&unable->unused) ? causes_explain (&unable->unused) : "it refused";
+        return causes_explain (&unable->unused)
+                   ? causes_explain (&unable->unused)
+                   : "it refused the program's tasks; see the log of its peerd";
     }
 }
 
@@ -139,7 +142,8 @@ static void print_advice (const results *of, limit largest)
     const double serial_s = at->losses.serial_s;
     switch (largest) {
     case LIMIT_SERIAL:
-        printf ("No subtask exists for %s of %s, so the speed-up cannot exceed %.1f.\n",
+        printf ("The program has no subtasks to run during %s of its %s run time, so the speed-up "
+                "cannot exceed %.1f.\n",
                 amount_of_time (serial_s).text, amount_of_time (at->median_s).text,
                 of->steps[0].median_s / serial_s);
         if (2 * at->losses.outer_s > serial_s)
@@ -150,15 +154,15 @@ static void print_advice (const results *of, limit largest)
             printf ("Move more of the work into tasks, or measure a larger input.\n");
         break;
     case LIMIT_TRANSFERS:
-        printf ("Slots wait for tasks and their data (%s in all), or the tasks are not worth "
-                "sending. Make "
-                "them\nlonger or their data smaller. 'peer-bench cluster' shows how long a task "
-                "should be.\n",
-                amount_of_bytes ((double)at->bytes, "").text);
+        printf (
+            "Slots wait for tasks and their data (%s in all), or the tasks are too short to send.\n"
+            "Make the tasks longer or their data smaller. 'peer-bench cluster' shows how long\n"
+            "a task should be.\n",
+            amount_of_bytes ((double)at->bytes, "").text);
         break;
     case LIMIT_FEW_TASKS:
-        printf ("Fewer tasks exist at once than the %u slots. Split the work into more tasks, or "
-                "submit more of\nthem at once (make -j).\n",
+        printf ("There are too few tasks at a time to fill the %u slots. Split the work into\n"
+                "more tasks, or submit more of them at once (make -j).\n",
                 at->hosts.slots);
         break;
     case LIMIT_LAST_TASK:
@@ -168,8 +172,8 @@ static void print_advice (const results *of, limit largest)
         break;
     default:
         printf (
-            "The same tasks take longer than in the first row: the added slots are slower or "
-            "share CPUs, or\nworkers take long to start. 'peer-bench cluster' shows slow hosts.\n");
+            "The same tasks take longer than in the table's first row: the added slots are slower "
+            "or share\nCPUs, or workers start slowly. 'peer-bench cluster' shows slow hosts.\n");
     }
 }
 
@@ -185,19 +189,19 @@ static void print_diagnosis (const results *of)
     }
     const member *silent = find_excuse (of, at);
     if (silent) {
-        printf ("No diagnosis: the largest loss is start-up and exit, where the program may have "
-                "waited "
-                "for\n%s, which does not respond. Restart or stop that peer, and measure again.\n",
+        printf ("The bottleneck is unclear: the largest loss is start-up and exit, where the\n"
+                "program may have waited for host '%s', which does not respond.\n"
+                "Restart or stop its peerd, and measure again.\n",
                 silent->unused.peer_name);
         return;
     }
     if (largest == LIMIT_NONE) {
-        printf ("On %u host%s, no limit stands out: the measured losses are less than 10 %% of the "
-                "slot time.\n",
+        printf ("On %u host%s, there is no clear bottleneck: less than 10 %% of the slot time\n"
+                "(slots x run time) is lost.\n",
                 at->hosts.n_hosts, plural);
         return;
     }
-    printf ("On %u host%s, the program is limited by %s: %.0f %% of the slot time.\n",
+    printf ("On %u host%s, the program is limited by %s, which wastes %.0f %% of the slot time.\n",
             at->hosts.n_hosts, plural, limits[largest].name, 100 * at->losses.shares[largest]);
     print_advice (of, largest);
 }
@@ -214,19 +218,19 @@ static void print_notes (const results *of)
     const step *last = last_step (of);
     if (limits_hide_transfers (of->warm_up_bytes, of->order.n_usable, last->bytes,
                                last->hosts.n_members))
-        printf ("Note: the warm-up run moved %s in %s, and a measured run only %s. Hosts keep "
-                "programs\nand input files, so a first run is slower than the table shows. To "
-                "measure it, change the input\nfiles with --prepare.\n",
-                amount_of_bytes ((double)of->warm_up_bytes, "").text,
-                amount_of_time (of->warm_up_s).text,
-                amount_of_bytes ((double)last->bytes, "").text);
+        printf (
+            "Note: the warm-up run transferred %s in %s, but a measured run only %s.\n"
+            "Hosts cache programs and input files, so a first run is slower than the table shows.\n"
+            "To measure a first run, change the input files with --prepare.\n",
+            amount_of_bytes ((double)of->warm_up_bytes, "").text,
+            amount_of_time (of->warm_up_s).text, amount_of_bytes ((double)last->bytes, "").text);
     if (of->n_steps == 1 && last->hosts.n_members)
-        printf ("Note: without a second row, slower tasks and their waiting for files cannot be "
-                "measured.\n");
+        printf ("Note: the table has only one row, so it cannot show whether tasks slow down or\n"
+                "wait for files when hosts are added.\n");
     if (is_noisy)
         printf ("Note: the times vary widely. Use idle hosts, or more --repeats.\n");
     if (of->order.has_stand_ins)
-        printf ("Note: all peers are on this host, and each counts as a host.\n");
+        printf ("Note: all peers run on this host, so the column HOSTS counts peers.\n");
 }
 
 void results_print (const results *of)
@@ -296,7 +300,7 @@ bool results_plot (const results *of, const char *directory)
     if (mkdir (directory, 0777) < 0 && errno != EEXIST)
         return output_complain (directory, strerror (errno));
     if (pxi_format (path, sizeof path, "%s/speedup.svg", directory) >= PATH_MAX)
-        return output_complain ("--plot", "the name is too long");
+        return output_complain ("--plot", "the directory name is too long");
     const chart_t chart = {.title = "speed-up",
                            .x = "hosts",
                            .y = "speed-up",

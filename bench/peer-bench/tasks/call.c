@@ -44,7 +44,9 @@ static px_err call_once (px_task *task, const void *input, size_t size, uint64_t
     PX_TRY (await (task, branch, 0, 0, &outcome));
     *duration_ns = px_now_ns () - begin_ns;
     if (outcome.code != PX_OK || outcome.bytes_size != size)
-        return px_task_fail (task, "%zu bytes came back of %zu", outcome.bytes_size, size);
+        return px_task_fail (task,
+                             "the reply has %zu bytes instead of %zu; please report this as a bug",
+                             outcome.bytes_size, size);
     return px_branch_close (branch);
 }
 

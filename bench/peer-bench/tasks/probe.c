@@ -51,7 +51,9 @@ static px_err probe (px_task *task, const void *input, size_t input_size)
     probe_reply reply = {0};
     void *result;
     if (input_size < sizeof order)
-        return px_task_fail (task, "expected a probe_order");
+        return px_task_fail (
+            task,
+            "the measurement request is too short; use the same peerexec version on all hosts");
     memcpy (&order, input, sizeof order);
     if (order.compute_ns) {
         /* The first third lets the clock rate rise, and uses up what a CPU quota has saved. */
@@ -83,7 +85,8 @@ static px_err call (px_task *task, const void *input, size_t size, probe_reply *
     const uint64_t elapsed_ns = px_now_ns () - began_ns;
     PX_TRY (outcome.code);
     if (outcome.bytes_size < sizeof *reply)
-        return px_task_fail (task, "expected a probe_reply");
+        return px_task_fail (
+            task, "the measurement reply is too short; use the same peerexec version on all hosts");
     memcpy (reply, outcome.bytes, sizeof *reply);
     reply->elapsed_ns = elapsed_ns - (reply->elapsed_ns < elapsed_ns ? reply->elapsed_ns : 0);
     return px_branch_close (one);

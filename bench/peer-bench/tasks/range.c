@@ -89,7 +89,10 @@ static px_err range (px_task *task, const void *input, size_t input_size)
 {
     const range_input *what = input;
     if (input_size != sizeof *what)
-        return px_task_fail (task, "%zu bytes are no range", input_size);
+        return px_task_fail (task,
+                             "malformed input (%zu bytes): expected a range; this task is meant to "
+                             "be run by peer-bench",
+                             input_size);
     uint64_t n = what->n;
     float *x = calloc (n, 3 * sizeof *x);
     if (!x)

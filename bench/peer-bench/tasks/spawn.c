@@ -33,7 +33,10 @@ static px_err by_branch (px_task *task, const void *input, size_t input_size)
 {
     uint64_t result;
     if (input_size != sizeof result)
-        return px_task_fail (task, "%zu bytes are no number", input_size);
+        return px_task_fail (task,
+                             "malformed input (%zu bytes): expected a binary number; this task is "
+                             "meant to be run by peer-bench",
+                             input_size);
     PX_TRY (branch_fib (task, *(const uint64_t *)input, &result));
     return px_task_return (task, &result, sizeof result);
 }

@@ -19,7 +19,10 @@ static px_err wave_task (px_task *task, const void *input, size_t input_size)
     const wave_part *part = input;
     void *edges = NULL;
     if (input_size < sizeof *part || input_size != sizeof *part + edges_size (part))
-        return px_task_fail (task, "%zu bytes are no part of a wave", input_size);
+        return px_task_fail (task,
+                             "malformed input (%zu bytes): expected a tile of the stencil; this "
+                             "task is meant to be run by peer-bench",
+                             input_size);
     PX_TRY (px_task_result (task, edges_size (part), &edges));
     memcpy (edges, part + 1, edges_size (part));
     wave_step (part, edges, (uint64_t *)edges + part->width + 1);

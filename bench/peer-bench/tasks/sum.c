@@ -19,7 +19,10 @@ static px_err twice (px_task *task, const void *input, size_t input_size, long r
 {
     contest_answer answer;
     if (input_size != sizeof (uint64_t))
-        return px_task_fail (task, "%zu bytes are no number", input_size);
+        return px_task_fail (task,
+                             "malformed input (%zu bytes): expected a binary number; this task is "
+                             "meant to be run by peer-bench",
+                             input_size);
     for (int i = 0; i < 2; i++) {
         if (i && rest_ns)
             nanosleep (&(struct timespec){.tv_nsec = rest_ns}, NULL);
