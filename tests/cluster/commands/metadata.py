@@ -136,13 +136,15 @@ def cached_attributes(site):
 
 # ---- groups and ACLs ------------------------------------------------------------------------------------
 
-TREE = f'''mkdir team closed foreign; chown {USER}:{USER} . closed
+# A copy is matched with its original by the mtime, so only `twin` may share one, however fast this script runs.
+TREE = f'''mkdir team closed foreign twin; chown {USER}:{USER} . closed twin
 chgrp {TEAM} team; chmod 2775 team; chgrp {FOREIGN} foreign; chmod 2777 foreign
 echo 1 > team/early; setfacl -d -m g:{TEAM}:rwx,o::- team; setfacl -d -m g::-,o::- closed
 mkdir team/d; ln -s a team/d/link
 for f in own shared listed team/a team/b team/mate team/d/a foreign/a; do echo 1 > $f; touch -d @1$((n+=1)).5 $f; done
 chown -hR {USER} shared team/*; chown {USER}:{USER} own listed; chown {MATE} team/mate
-chgrp {TEAM} shared; chmod 640 shared; setfacl -m u:{MATE}:r listed'''
+chgrp {TEAM} shared; chmod 640 shared; setfacl -m u:{MATE}:r listed
+for f in . closed foreign team team/d team/early; do touch -d @1$((n+=1)).5 $f; done; touch -r team/d twin'''
 SHOW = 'find . -printf "%p %M %U %G\\n" | sort; find . ! -type l | sort | xargs getfacl -n'
 ORDINARY = 'echo > team/new; mkdir team/n team/n/m closed/n; echo > team/n/f; echo > closed/f; sed -i s/1/2/ team/a; ' \
     'cp -p team/a team/c; gzip team/b; mv team/c team/d; cp own team; ln -s a team/l; chmod o+r team/d'
@@ -156,6 +158,7 @@ CASES = (
     ('cp $(command -v sed) .; ./sed -i s/1/2/ team/a', (), True),
     ('gzip -k shared; echo > team/new', ('--return', '*.gz', '--return', 'team/new'), True),
     ('echo > x; mv x team/new', ('--return', 'team/new'), False),
+    ('test -d twin; cp -a team/d team/e', (), False),
     ('cp -p shared c', (), False), ('cp -p own team', (), False), ('sed -i s/1/2/ listed', (), False),
     (f'echo > team/x; chgrp {USER} team/x', (), False), ('echo > x; chgrp --reference shared x', (), False),
     ('perl -i -pe s/1/2/ shared', (), False), ('cp --preserve=ownership shared c', (), False),
