@@ -64,9 +64,10 @@ static void note (pxi_job *job, const pxi_peer *peer, uint32_t cause)
         return;
     uint32_t before = at < job->bystanders->n ? job->bystanders->of[at].cause : 0;
     bool is_busy = cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE;
-    bool was_unable =
-        cause == PX_BYSTANDER_UNABLE || (before && job->bystanders->of[at].was_unable);
-    job->bystanders->of[at].was_unable = was_unable && cause != HELPED && before != HELPED;
+    if (!before || cause == HELPED)
+        job->bystanders->of[at].obstacle = 0;
+    if (before != HELPED && cause < OFFERED && !is_busy)
+        job->bystanders->of[at].obstacle = (uint8_t)cause;
     job->bystanders->n += at == job->bystanders->n;
     job->bystanders->of[at].peer = peer->record.id;
     job->bystanders->of[at].refuses = cause < OFFERED && !is_busy && cause != PX_BYSTANDER_UNFIT;
@@ -262,8 +263,8 @@ uint32_t pxi_core_bystanders (const pxi_core *core, uint64_t now_ns, pxi_job_id 
         uint32_t cause = cause_of (core, job, peer);
         uint32_t at = entry_of (job, peer->record.id);
         if ((!cause || cause == PX_BYSTANDER_BUSY) && at < job->bystanders->n &&
-            job->bystanders->of[at].was_unable)
-            cause = PX_BYSTANDER_UNABLE;
+            job->bystanders->of[at].obstacle)
+            cause = job->bystanders->of[at].obstacle;
         bool is_full = cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE;
         if (is_full && pxi_pick_is_neighbour (core, peer) &&
             (!job->unfit_here || job->away.work_ns))

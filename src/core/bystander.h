@@ -13,8 +13,9 @@ typedef struct pxi_job_bystanders {
     struct {
         uint64_t peer;
         uint32_t cause;
-        bool refuses;    /* by its latest answer, although it may have helped before */
-        bool was_unable; /* it has said so, and has not helped: a later offer proves nothing */
+        bool refuses; /* by its latest answer, although it may have helped before */
+        /* The last cause other than load, until the peer has helped: a later offer of slots does not refute it. */
+        uint8_t obstacle;
     } of[PXI_BYSTANDERS_MAX];
 } pxi_job_bystanders;
 

@@ -1,4 +1,6 @@
 /* Subtasks with resources: neighbours, late masters, and sizes that fit no host. tests/sim/resources.c has the rest. */
+#include <peerexec/job.h>
+
 #include "core/admission/admission.h"
 #include "core/state.h"
 #include "core_rig.h"
@@ -316,5 +318,29 @@ Test (core_resources, features_survive_a_record_that_a_released_peer_relays)
     records[1].incarnation++;
     hear (&rig, gossip);
     cr_assert_not (pxi_core_has_feature (rig.core, 3, PXI_FEATURE_RESOURCES));
+    rig_free (&rig);
+}
+
+Test (core_resources, a_released_peer_stays_too_old_although_it_offers_slots_later)
+{
+    struct rig rig = rig_waiting ();
+    pxi_bystander_look look = {0};
+    uint32_t n_there;
+    active (&rig, ME, 1, 1, 0, 1);
+    meet_at (&rig, 2, PXI_LEVEL);
+    hand (&rig, (pxi_resources){.cpus = 1, .memory_mib = 10});
+    cr_assert_not_null (sent (&rig, PXI_PROBE));
+    pxi_message offer = from (2, PXI_OFFER);
+    offer.job = (pxi_job_id){ME, 1};
+    offer.n_slots = 1;
+    offer.probe = sent (&rig, PXI_PROBE)->probe;
+    for (offer.lease = 1; offer.lease <= 2; offer.lease++, offer.probe = 0) {
+        hear (&rig, offer);
+        cr_assert_null (sent (&rig, PXI_DISPATCH));
+        cr_assert_eq (
+            pxi_core_bystanders (rig.core, rig.now_ns + PXI_SECOND, offer.job, &look, 1, &n_there),
+            1, "after offer %d", (int)offer.lease);
+        cr_assert_eq (look.cause, PX_BYSTANDER_OLDER);
+    }
     rig_free (&rig);
 }
