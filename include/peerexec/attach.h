@@ -48,7 +48,8 @@ PX_API px_err px_job_id (px_job *job, char id[PX_JOB_ID_SIZE]);
  *  PX_ELOST if the outcome has expired or was evicted, and the failure's message then says so.
  *
  *  The id of a periodic job selects its running or next occurrence. Cancelling that occurrence ends the whole series.
- *  To find the occurrence, the call asks all peers, which takes up to 3 seconds.
+ *  To find the occurrence, the call asks all peers, which takes up to 3 seconds. If this peer knows that the series was
+ *  cancelled, the outcome is PX_ECANCELLED at once.
  *  Ownership: The caller must free *job with px_job_free ().
  *  Errors:    PX_EINVAL if `id` is not a valid id. PX_ESTATE if the peer is closing. Also PX_EFULL and PX_ENOMEM.
  *  Threads:   Call it from any thread.

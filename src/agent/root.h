@@ -65,12 +65,12 @@ typedef struct pxi_root {
     bool is_periodic;  /* then start_ns is a whole second */
     /* for which it does not begin here, as another peer is to go on with it; 0 = it begins */
     uint64_t leave_ns;
-    uint64_t secret;  /* for who may cancel it from elsewhere; 0 = nobody */
-    bool is_attached; /* the job was submitted by another application */
+    uint64_t secret;   /* for who may cancel it from elsewhere; 0 = nobody */
+    bool is_attached;  /* the job was submitted by another application */
+    bool names_series; /* it was attached by the id of its series */
     /* Only the loop uses these. */
     pxi_fallback fallback;
     uint64_t inherited_ns; /* time of its first heir; 0 = none yet */
-    bool names_series;     /* it was attached by the id of its series */
     bool is_cancelled;     /* elsewhere, as far as this peer could */
     /* the peer that runs it, and when that was heard last; 0 = not known */
     uint64_t runner, runner_ns;

@@ -14,7 +14,7 @@ uint64_t pxi_core_series_root (const pxi_core *core, pxi_job_id series)
 {
     const pxi_kept_root *found =
         PXI_LIST_FIND (const pxi_kept_root, kept, in_core, &core->lasting->roots,
-                       kept->has_root &&pxi_job_precedes (series, kept->job));
+                       pxi_job_precedes (series, kept->job) && kept->has_root);
     return found ? found->spec.blob : 0;
 }
 
