@@ -607,7 +607,7 @@ static bool wait_for_work (pxi_pool *pool, pxi_thread *thread)
         if (!pool->closing && can_execute (pool, thread))
             break; /* as after most wake-ups: the barrier interrupts the threads that run tasks */
         set_wakeable (pool);
-        if (n_deques (pool))
+        if (n_deques (pool) && !pool->closing)
             pxi_barrier_heavy (); /* every later push sees the alert */
         if (pool->closing && thread->owes)
             help_unlocked (pool, thread);
@@ -682,7 +682,7 @@ static void work (pxi_thread *thread)
             lingered = true;
             continue;
         }
-        if (lingered || !n_deques (pool))
+        if (lingered || !n_deques (pool) || pool->closing)
             break;
         spins++;
         sched_yield ();

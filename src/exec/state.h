@@ -445,7 +445,8 @@ struct pxi_pool {
     uint32_t told_active, told_wanted;
     uint64_t told_started;
     uint32_t wanted;
-    bool close_asked, closing, closed_told;
+    bool close_asked, closed_told;
+    atomic_bool closing;  /* no run is left; searching threads read it without the lock */
     bool threads_refused; /* the system has refused a thread: slots without one take nothing */
     pxi_fiber *ready_first, *ready_last, *fibers;
     uint32_t n_fibers;
