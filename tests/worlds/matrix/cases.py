@@ -34,6 +34,7 @@ PINNED = [
     'commands+ssh+killed+not-here',  # remote peers must exit with their sessions
     '21655+python+killed+ssh+shared-home+team+not-here',  # calls outlived their program, and SIGPIPE left a marker
     '28990+make+partition+shared-home+0.2.0',  # peer-cc did not name a host that was silent
+    '17986404944+c+partition+delays+memory+not-here+0.4.0',  # an offer of slots erased the reason for an unused host
     'commands+dotfiles+caches+not-here',  # settings and ~/.cache kept all tasks local
     'python+dotfiles+caches+outside+not-here',
     'detached+dotfiles+caches',
