@@ -104,8 +104,8 @@ static const char *explain (const pxi_host *host, bool has_file, bool has_load)
     static const char *const owners[] = {
         [PXI_OWNER_ACTIVE] = "logind reports an active session on its desktop",
         [PXI_OWNER_TYPES] = "somebody is using the keyboard or the mouse",
-        [PXI_OWNER_UNKNOWN] = "the desktop may be in use: it has never set logind's IdleHint, "
-                              "/dev/input is not readable, and the screen is not off"};
+        [PXI_OWNER_UNKNOWN] = "its screen is on, and peerd cannot tell whether somebody uses it "
+                              "(logind has no idle state, and /dev/input is not readable)"};
     return has_file                                ? "its --busy-file exists"
            : host->desktop.owner != PXI_OWNER_AWAY ? owners[host->desktop.owner]
            : has_load                              ? "other programs keep the load above --load-max"

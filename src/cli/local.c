@@ -53,7 +53,7 @@ static bool spawn (struct local_cluster *cluster, const struct local_plan *plan,
     struct arguments arguments = {0};
     char program[PATH_MAX], results_mib[24];
     if (!sibling_find ("peerd", program)) {
-        output_tell ("%s: not found: is the installation complete?\n", program);
+        output_tell ("%s: this part of peerexec is missing: install peerexec again\n", program);
         return false;
     }
     snprintf (peer->name, sizeof peer->name, "w%u", at + 1);

@@ -196,7 +196,7 @@ static px_err set_key (profile_reader *reader, const char *name, const char *val
     while (at < N_KEYS && (KEYS[at].section != reader->section || strcmp (KEYS[at].name, name)))
         at++;
     if (at == N_KEYS)
-        return fail_here (reader, name, "no such key in this section");
+        return fail_here (reader, name, "no such key in this section: correct or remove the line");
     if (reader->seen & 1u << at)
         return fail_here (reader, name, "given twice");
     reader->seen |= 1u << at;
@@ -269,7 +269,10 @@ static px_err begin_section (profile_reader *reader, const char *name)
     reader->section_line = reader->line;
     reader->seen = 0;
     reader->base = room_for (reader, reader->section);
-    return reader->base ? PX_OK : fail_here (reader, name, "too many sections of this kind");
+    return reader->base
+               ? PX_OK
+               : fail_here (reader, name,
+                            "the profile has too many sections with this name: remove some");
 }
 
 static px_err take_line (profile_reader *reader, char *line)

@@ -59,7 +59,7 @@ _Noreturn void serve (const serve_plan *plan)
     if (!library_load (&library))
         fail (dlerror ());
     if (!crash_catch (&library, plan->page) || !signals_leave_to_peer ())
-        fail ("cannot install its signal handlers");
+        fail ("the process that runs tasks cannot install its signal handlers");
     if (plan->marks)
         print_marks (library.printing);
     const px_executor_host host = {.size = sizeof host,

@@ -569,7 +569,7 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
     px_peer_options options = PX_PEER_OPTIONS_INIT;
     px_peer *peer = NULL;
     if (!executor_find (executor))
-        return complain (executor, "not found: is the installation complete?");
+        return complain (executor, "this part of peerexec is missing: install peerexec again");
     options.name = settings->name;
     options.key = settings->each.key;
     options.transport = settings->each.transport;

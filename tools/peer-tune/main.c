@@ -204,7 +204,7 @@ static int open_peer (const settings_t *settings, const struct local_cluster *lo
     const char *local_join[] = {local->peers[0].address, NULL};
     px_peer_options options = PX_PEER_OPTIONS_INIT;
     if (!executor_find (executor))
-        return complain (executor, "not found: is the installation complete?");
+        return complain (executor, "this part of peerexec is missing: install peerexec again");
     options.name = settings->name;
     options.transport = settings->transport;
     options.key = cluster_key (settings->key, settings->cluster, settings->join.items);

@@ -312,7 +312,8 @@ int main (int argc, char **argv)
     if (settings.add_key || settings.drop_old_keys)
         return change_keys (&settings);
     if (!executor_find (executor)) {
-        output_tell ("peerd: %s: not found: is the installation complete?\n", executor);
+        output_tell ("peerd: %s: this part of peerexec is missing: install peerexec again\n",
+                     executor);
         return EXIT_RUN;
     }
     device_helper_find (device_helper); /* where it is not: the peer says so, and goes on without */

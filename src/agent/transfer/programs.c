@@ -362,8 +362,8 @@ static void complete (pxi_agent *agent, pxi_coming **place, const pxi_action *ac
     px_err err = pxi_coming_end (place, &digest, path, why);
     if (err == PX_EMALFORMED) {
         pxi_log (&agent->log, PX_LOG_WARNING, "program",
-                 "%s. If this repeats, check the program's file on peer %s, which sent the end of "
-                 "the file",
+                 "%s. If this repeats, check the program's file on peer %s, which sent its last "
+                 "part",
                  why, pxi_mail_name (agent, action->peer));
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_PROGRAM_BAD, .module = action->module});
     } else if (err != PX_OK) {

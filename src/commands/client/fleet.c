@@ -293,7 +293,8 @@ static bool open_peers (fleet *of, const fleet_plan *plan)
 {
     char executor[PATH_MAX], module[PATH_MAX];
     if (!executor_find (executor) || !module_find (COMMAND_MODULE, module))
-        return output_complain (COMMAND_MODULE, "not found: is the installation complete?");
+        return output_complain (COMMAND_MODULE,
+                                "this part of peerexec is missing: install peerexec again");
     bool has_slots = !plan->not_here && !plan->head.is_detached;
     const char *modules[] = {module, NULL};
     const struct local_plan local = {.n = (uint32_t)plan->n_local,

@@ -115,7 +115,7 @@ static char innermost (const shell_state *state)
 static void enter (shell_state *state, char what)
 {
     if (state->n_open == SHELL_DEPTH_MAX)
-        state->broken = "the command is nested too deeply";
+        state->broken = "its quotes and parentheses are nested too deeply; move it to a script";
     else
         state->open[state->n_open++] = what;
 }
@@ -183,15 +183,17 @@ static const char *refusal (const shell_state *state)
     if (state->broken)
         return state->broken;
     if (state->escaped)
-        return "the replacement string follows a backslash";
+        return "the replacement string follows a backslash; remove that backslash";
     if (innermost (state) != '\'' && (state->last & 0xff) == '$')
-        return "the replacement string follows a $";
+        return "the replacement string follows a $; for a literal dollar sign, write \\$";
     if (memchr (state->open, '`', state->n_open))
         return "the replacement string is inside `...`; write $(...) instead";
     if (memchr (state->open, '{', state->n_open))
         return "the replacement string is inside ${...}; assign it to a variable first, as in "
                "'x={}; ...'";
-    return innermost (state) == '#' ? "the replacement string is inside a comment" : NULL;
+    return innermost (state) == '#'
+               ? "the replacement string is inside a comment; remove the comment"
+               : NULL;
 }
 
 shell_place shell_put (shell_state *state, const char **why)

@@ -499,12 +499,15 @@ static void give_up (exchange *of, end_kind how, command_result *result)
     if (result->signal)
         result->exit_code = 0;
     else if (how == END_SILENT && !death.code)
-        say (in, "%s: exited without an answer\n", name);
+        say (in, "%s: exited without an answer; a persistent worker must print one for each task\n",
+             name);
     else if (how == END_MORE)
         say_printed (in, name, "printed more than one answer to a task", answer_size (of));
     else if (how == END_EARLY)
         say_printed (in, name,
-                     "printed output before it read its task, so the output is not an answer", 0);
+                     "printed output before it had read its task; print everything except answers "
+                     "to standard error",
+                     0);
 }
 
 /* Return how the exchange has ended. A program may end after any answer, so a message that it has not read is the next

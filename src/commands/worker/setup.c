@@ -24,7 +24,7 @@
 
 #pragma weak px_task_ask /* releases up to 0.3.0 lack it, and cannot claim a command */
 
-#define NO_ANSWER "its requests to peer-run were not answered"
+#define NO_ANSWER "peer-run did not answer that host's requests; check the network between them"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows, and all setups */
 static setup *first;
@@ -349,7 +349,7 @@ static bool choose_mode (work *of, char why[PX_WHY_SIZE])
     }
     if (of->plan->must_share) {
         mode = setup_shares (of) ? FILE_MODE_SHARED : FILE_MODE_NONE;
-        strcpy (why, mode ? "" : "it does not share your directory");
+        strcpy (why, mode ? "" : "it does not mount your directory from a shared file system");
     } else if (!of->plan->must_copy) {
         vroot_support support = attempt_probe_root (of->plan, &of->place, why);
         if (support == VROOT_UNKNOWN)
