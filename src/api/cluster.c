@@ -219,13 +219,17 @@ void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log)
     if (membership->hidden[0])
         pxi_log (log, PX_LOG_WARNING, "cluster", "%s, so this peer has not joined a cluster",
                  membership->hidden);
-    if (membership->taken_port)
-        pxi_log (log, membership->is_second ? PX_LOG_INFO : PX_LOG_WARNING, "cluster",
-                 "port %u, which %s lists for this host, is %s. This peer listens on a random port "
+    if (membership->taken_port && membership->is_second)
+        pxi_log (log, PX_LOG_NOTICE, "cluster",
+                 "another peer of the cluster already runs on this host, on port %u. This peer "
+                 "listens on a random port; stop it if you do not want two peers on this host",
+                 membership->taken_port);
+    else if (membership->taken_port)
+        pxi_log (log, PX_LOG_WARNING, "cluster",
+                 "port %u, which %s lists for this host, is in use by another process, or needs "
+                 "privileges. This peer listens on a random port "
                  "instead, so other peers can find it only after it has contacted one of them",
-                 membership->taken_port, membership->file.path,
-                 membership->is_second ? "used by another peer of the cluster"
-                                       : "in use by another process, or needs privileges");
+                 membership->taken_port, membership->file.path);
 }
 
 /* ---- making one ------------------------------------------------------------------------------- */

@@ -126,6 +126,7 @@ def restarts(site):
         with site.peerd('second', 0, *cluster) as second:
             yield second.address != own and site.names(*cluster) == ['old', 'second'] and not warnings(second), \
                 'a second peer of the host takes another port', second.log.read_text()
+            yield second.says(f'already runs on this host, on port {PORT}'), 'and logs that there is a first one'
         with start(BUILD / 'tools/peer-run', *cluster, '--slots', 1, '--want', 1, work, 'lingers', '4 60000',
                    host=site.hosts[1], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as job:
             wait_for(lambda: any(peer['name'] == 'old' and peer['runs']
