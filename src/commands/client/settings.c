@@ -366,6 +366,11 @@ static bool read_reserved (struct settings *settings)
         return true;
     if (!units_read_size (settings->reserved, &plan->head.memory) || !plan->head.memory)
         return output_complain ("--memory", UNITS_SIZE_WANTED);
+    if (plan->head.memory < PX_MIB &&
+        !settings->reserved[strspn (settings->reserved, "0123456789.")])
+        output_tell ("peer-run: warning: --memory %s has no unit, so it means bytes; for more, "
+                     "write %sM or %sG\n",
+                     settings->reserved, settings->reserved, settings->reserved);
     /* A size in a constraint has at most six digits. */
     const unsigned long long mib = ((plan->head.memory - 1) >> 20) + 1, most = 999999;
     if (mib >> 10 > most)

@@ -26,6 +26,7 @@ MISTAKES = [
     ('peer-run -- echo {} a b', 0, 'standard input is /dev/null; list the inputs after :::'),
     ('peer-run -- echo {} :: a b', 0, "'::' is taken as part of the command"),
     ('peer-run -- echo {}::: a b', 0, 'write ::: as a separate word'),
+    ('peer-run --memory 2 -- echo ::: a', 0, 'it means bytes; for more, write 2M or 2G'),
     ('peer-run -- script.sh ::: a', 1, 'needs ./ in front'),
     ('peer-run -- ./script.sh ::: a', 1, 'chmod +x'),
     ('peer-run ./script.sh', 2, 'expected -- and a command'),
