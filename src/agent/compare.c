@@ -194,7 +194,8 @@ static void print_counts (pxi_printer *to, const pxi_compared *compared)
                 "not compared: no second peer that may run them has the same CPU features and C "
                 "library as the first");
     print_part (to, of->late + (n_chosen > ended ? n_chosen - ended : 0),
-                "not compared: no slot was idle in time, or the results did not fit in memory");
+                "not compared: no worker was free for their second run, or their results did not "
+                "fit in memory");
 }
 
 /* ---- what the core has told ------------------------------------------------------------------ */

@@ -204,7 +204,8 @@ static void check_globals (const px_peer *peer, check_fn *check, bool has_peers)
     const char *obstacle = pxi_globals_obstacle (peer->globals);
     if (obstacle)
         pxi_log (log, PX_LOG_WARNING, "unchecked",
-                 "cannot check whether tasks read global variables that need PX_GLOBAL (): %s",
+                 "cannot check whether tasks read global variables that the program has changed "
+                 "(other hosts see such changes only with PX_GLOBAL ()): %s",
                  obstacle);
 }
 

@@ -33,7 +33,8 @@ bool pxi_range_def_is_valid (const px_range_def *def, char *why)
         bool is_named = def->source && *def->source && def->kernel && *def->kernel;
         if (!is_named)
             pxi_fail (PX_EINVAL, why,
-                      "the kernel '%s' needs OpenCL source code and the name of its function",
+                      "the declaration of kernel '%s' lacks the OpenCL source code, or the name of "
+                      "the __kernel function in that code",
                       def->name);
         return is_named;
     }

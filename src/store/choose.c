@@ -222,6 +222,8 @@ static bool is_near (const pxi_fingerprint *a, const pxi_fingerprint *b)
 
 /* ---- fitting ---------------------------------------------------------------------------------- */
 
+#define STILL_USED "; the profile is still used, but consider tuning again"
+
 pxi_profile_fit pxi_profile_fits (const pxi_profile *profile, const pxi_profile_wanted *wanted,
                                   char *why)
 {
@@ -242,16 +244,20 @@ pxi_profile_fit pxi_profile_fits (const pxi_profile *profile, const pxi_profile_
     }
     bool same_code = !strcmp (profile->digest, wanted->digest);
     bool same_cluster = pxi_fingerprint_same (&profile->cluster, &wanted->cluster);
+    const char *also = same_code ? "" : ", and so has the program";
     if (!same_cluster && !strcmp (then, now))
-        pxi_fail (PX_OK, why,
-                  "the cluster has changed since the profile was tuned%s (the hosts are different)",
-                  same_code ? "" : ", as has the program");
+        pxi_fail (
+            PX_OK, why,
+            "the cluster has changed since the profile was tuned (it has other hosts)%s" STILL_USED,
+            also);
     else if (!same_cluster)
-        pxi_fail (PX_OK, why,
-                  "the cluster has changed since the profile was tuned%s (then: %s; now: %s)",
-                  same_code ? "" : ", as has the program", then, now);
+        pxi_fail (
+            PX_OK, why,
+            "the cluster has changed since the profile was tuned (then: %s; now: %s)%s" STILL_USED,
+            then, now, also);
     else if (!same_code)
-        pxi_fail (PX_OK, why, "the code of module %s has changed since the profile was tuned",
+        pxi_fail (PX_OK, why,
+                  "the code of module %s has changed since the profile was tuned" STILL_USED,
                   profile->module);
     return same_code && same_cluster ? PXI_PROFILE_FITS : PXI_PROFILE_CHANGED;
 }

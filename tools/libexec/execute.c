@@ -127,7 +127,7 @@ _Noreturn void execute (const char *path, const char *inside, const beginning *p
     lead_outputs (program);
     int result = try_to_execute (path);
     if (result == ENOENT)
-        give_up (program, "needs a C library (dynamic loader) that this host lacks");
+        give_up (program, "needs a C library (dynamic loader) that the host lacks");
     snprintf (why, sizeof why, "cannot be started: %s", strerror (result));
     give_up (program, why);
 }

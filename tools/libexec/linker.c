@@ -46,14 +46,14 @@ bool linker_explain (const char *words, char *text, size_t size)
             snprintf (text, size, "cannot load %s%s", name, fault);
     } else if (find_version (words, name)) {
         if (strncmp (name, "GLIBC_", 6) == 0)
-            snprintf (text, size, "needs %s, but this host has glibc %s", name,
+            snprintf (text, size, "needs %s, but the host has glibc %s", name,
                       gnu_get_libc_version ());
         else
-            snprintf (text, size, "needs %s, which the libraries of this host lack", name);
+            snprintf (text, size, "needs %s, which the host's libraries lack", name);
     } else if (cut (words, ": undefined symbol: ", ",\n", name)) {
-        snprintf (text, size, "needs the function %s, which the libraries of this host lack", name);
+        snprintf (text, size, "needs the function %s, which the host's libraries lack", name);
     } else if (strstr (words, "CPU ISA level is lower than required")) {
-        snprintf (text, size, "is built for a newer CPU than this host's");
+        snprintf (text, size, "is built for a newer CPU than the host's");
     } else {
         return false;
     }

@@ -106,7 +106,8 @@ int main (int argc, char **argv)
         return 2;
     }
     if (!give_up_rights (&settings))
-        return refuse (&settings, "cannot switch to the user that runs tasks");
+        return refuse (&settings, "the OpenCL helper process cannot switch to the account that "
+                                  "runs tasks: check peerd's --task-user or --task-group");
     /* The peer ends its helpers; should it be killed, they go with it. */
     prctl (PR_SET_PDEATHSIG, SIGKILL);
     struct rlimit no_core = {0, 0};

@@ -307,7 +307,7 @@ static _Noreturn void restart (int argc, char **argv, scratch *folder)
         words[argc + 1] = folder->path;
         execv ("/proc/self/exe", words);
     }
-    fail ("cannot restart itself to load the job's shared libraries");
+    fail ("cannot load the job's shared libraries, because executing /proc/self/exe has failed");
 }
 
 static _Noreturn void serve_module (const settings *from, px_executor_page *page, size_t page_size,

@@ -147,9 +147,9 @@ static void print_verdict (const story_t *story, const pxi_tune_result *result)
         print_gain (&result->check);
     } else {
         fprintf (stderr,
-                 " looks best, but was not compared with the default often enough: a confirmation "
-                 "needs %d pairs of runs after the search.\n",
-                 PXI_CONFIRM_PAIRS_MIN);
+                 " looks best. Confirming it takes %d runs with that setting and %d with the "
+                 "default, but tuning stopped earlier.\n",
+                 PXI_CONFIRM_PAIRS_MIN, PXI_CONFIRM_PAIRS_MIN);
     }
     if (result->check.verdict == PXI_CONFIRM_UNDECIDED ||
         (result->check.verdict == PXI_CONFIRM_OPEN && !story->settings->budget &&

@@ -62,8 +62,8 @@ static bool cancel_here (pxi_agent *agent, pxi_job_id id, uint64_t secret, bool 
     if (secret ? !pxi_spec_opens (job->spec, secret) : !is_near) {
         pxi_log (&agent->log, PX_LOG_WARNING, "job",
                  "refused a request from another peer to cancel a job, because %s",
-                 secret ? "the secret part of the job id is wrong"
-                        : "the job id was given without its secret part");
+                 secret ? "the last 13 digits of the job id, which authorise cancelling, are wrong"
+                        : "the job id lacks its last 13 digits, which authorise cancelling");
         return false;
     }
     return stop (agent, id, "cancelled on request, by someone who has the job's id");

@@ -128,7 +128,8 @@ void pxi_self_begin (pxi_tuning *tuning, const pxi_profile_file *chosen)
     }
     if (!chosen && tuning->profiles.is_file) {
         LOG (PX_LOG_WARNING,
-             "cannot tune: the profile %s does not match this run, and will not be overwritten: "
+             "cannot tune: the profile %s is for another program or cluster, and will not be "
+             "overwritten: "
              "delete it, or give another path",
              tuning->path);
         return;

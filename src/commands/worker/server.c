@@ -505,8 +505,8 @@ static void give_up (exchange *of, end_kind how, command_result *result)
         say_printed (in, name, "printed more than one answer to a task", answer_size (of));
     else if (how == END_EARLY)
         say_printed (in, name,
-                     "printed output before it had read its task; print everything except answers "
-                     "to standard error",
+                     "must print only answers to standard output, but printed this before it had "
+                     "read its task",
                      0);
 }
 

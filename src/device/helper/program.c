@@ -162,9 +162,9 @@ static void choose_local_size (pxi_helper_program *program, const char *name)
     if (required[0] <= largest && required[1] <= 1 && required[2] <= 1)
         return;
     snprintf (why, sizeof why,
-              "it has reqd_work_group_size (%zu, %zu, %zu), but a range task can use at most "
-              "(%zu, 1, 1) on this device: reduce that size, or use PX_KERNEL () for 2 or 3 "
-              "dimensions",
+              "it has reqd_work_group_size (%zu, %zu, %zu), but PX_RANGE_TASK () launches it in "
+              "one dimension: change that size to (N, 1, 1) with N at most %zu, or use PX_KERNEL "
+              "() for 2 or 3 dimensions",
               required[0], required[1], required[2], largest);
     reject (program, name, why);
 }
