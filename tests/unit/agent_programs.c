@@ -197,7 +197,7 @@ Test (programs, lack_what_the_dynamic_linker_names)
         {"./a: /lib/libc.so.6: version `GLIBC_2.9' not found (required by ./a)\n"
          "./a: /lib/libc.so.6: version `GLIBC_2.99' not found (required by ./a)\n"
          "./a: /lib/libstdc++.so.6: version `GLIBCXX_3.4.99' not found (required by ./a)\n",
-         "needs GLIBC_2.99, but this host has "},
+         "needs GLIBC_2.99, but the host has "},
         {"./a: /lib/libstdc++.so.6: version `GLIBCXX_3.4.99' not found (required by ./a)\n",
          "needs GLIBCXX_3.4.99, which the host's libraries lack"},
         {"./a: symbol lookup error: ./a: undefined symbol: px_new, version PX_2\n",
