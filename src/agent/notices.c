@@ -620,11 +620,12 @@ static void on_device_wrong (pxi_agent *agent, const pxi_agent_executor *executo
                        .task = wrong->task,
                        .peer = wrong->who.peer,
                        .device = wrong->who.device};
-    pxi_log (&agent->log, PX_LOG_WARNING, "device",
-             "%s.%s: on device %u of peer %s, the kernel's results differ from "
-             "those of the task's C function; correct the kernel, or declare a larger tolerance",
-             executor->module->name, executor->module->task_names[wrong->task], wrong->who.device,
-             wrong->who.peer == agent->id ? agent->name : pxi_mail_name (agent, wrong->who.peer));
+    pxi_log (
+        &agent->log, PX_LOG_WARNING, "device",
+        "%s.%s: device %u of peer %s computed what C does not: the kernel's results differ from "
+        "those of the task's C function; correct the kernel, or declare a larger tolerance",
+        executor->module->name, executor->module->task_names[wrong->task], wrong->who.device,
+        wrong->who.peer == agent->id ? agent->name : pxi_mail_name (agent, wrong->who.peer));
     pxi_agent_step (agent, &event);
 }
 

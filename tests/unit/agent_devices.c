@@ -534,7 +534,7 @@ Test (devices, bar_only_the_kernel_that_computes_what_is_wrong)
     cr_assert_eq (rig_wait (rig_run (&chunk))->result, PXI_RESULT_OK);
     pxi_agent_call (rig.agent, ban_endless, NULL);
     expect_failure (rig_wait (rig_run (&chunk)), true, PX_EFAILED,
-                    "peer rig has found that the kernel's results differ");
+                    "computed what C does not, as peer rig");
     expect_blend (rig_wait (run_blend (0, 9, 1)), 0, 9, 1);
     cr_assert_eq (rig.n_looks, 1, "the device has stayed usable");
     rig_close ();

@@ -210,8 +210,8 @@ void pxi_device_runs_ban (pxi_agent *agent, const pxi_action *action)
         return;
     task->n_failures++;
     snprintf (task->why, sizeof task->why,
-              "peer %s has found that the kernel's results differ from those of the task's C "
-              "function; correct the kernel, or declare a larger tolerance",
+              "the kernel computed what C does not, as peer %s has found: its results differ from "
+              "those of the task's C function; correct the kernel, or declare a larger tolerance",
               pxi_mail_name (agent, action->peer));
     pxi_log (&agent->log, PX_LOG_WARNING, "device", "%s no longer runs on %s: %s", task->name,
              device->info.name, task->why);

@@ -184,7 +184,7 @@ def bad_kernels(host):
         the_device(peer)
         for task, words in (('broken', ['undeclared', 'tests/cluster/broken.cl:', '[tests/cluster/broken.cl:10']),
                             ('outside', ['OpenCL helper process died of']),
-                            ('liar', ["the kernel's results differ"])):
+                            ('liar', ['computed what C does not'])):
             good, detail, _ = until(lambda _, task=task: is_barred(peer, task), host, task, LARGE, LARGE,
                                     '--join', peer.address)
             yield good, f'{task}: as in C, until the kernel is barred', detail

@@ -145,7 +145,7 @@ def test_a_device_that_differs_from_c_is_banned(pocl):
         def is_found():
             done = pocl.run('--px-not-here', 'run', 'wrong-c', peers=[peer])
             assert done.stdout == right, done.stderr
-            return 'C implementation disagree' in done.stderr or "the kernel's results differ" in done.stderr
+            return 'C implementation disagree' in done.stderr or 'computed what C does not' in done.stderr
         harness.wait_for(is_found, LIMIT_S)  # slots do not wait for the compiler
 
 
