@@ -92,7 +92,7 @@ def unasked():
             ('before a long task', f'echo ready; exec {sys.executable} -c \'{python}\'', (long,), 'ready'),
             ('without reading', 'echo ready', ('a', 'b'), 'ready')):
         done = run('-k', '--', script, ':::', *tasks)
-        yield (not done.stdout and done.returncode == len(tasks) and f'not an answer: "{shown}' in done.stderr, done), \
+        yield (not done.stdout and done.returncode == len(tasks) and f'read its task: "{shown}' in done.stderr, done), \
             f'no answer: {what}'
     script = 'while read line; do echo "$line"; sleep 0.01; echo "late $line"; done'
     done = run('-j', '1', '-k', '--tag', '--', script, ':::', *NUMBERS[:6])
