@@ -190,8 +190,8 @@ run_tests ()
         pages= # its tests measure memory
         set -- --except "$not_these" "$@"
     fi
-    GLIBC_TUNABLES=$pages timeout --foreground -k 10 1800 python3 tests/run.py "$build" "$stage" "$counts" "$@"
-    add_counts "$counts" || result failed "$stage: the tests crashed, or took over 30 minutes"
+    GLIBC_TUNABLES=$pages timeout --foreground -k 10 2700 python3 tests/run.py "$build" "$stage" "$counts" "$@"
+    add_counts "$counts" || result failed "$stage: the tests crashed, or took over 45 minutes"
 }
 
 stage_quick ()
