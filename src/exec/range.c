@@ -22,6 +22,7 @@
 #include <peerexec/peer.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "base/prng.h"
 #include "base/sized.h"
@@ -38,7 +39,8 @@ enum {
     LINE = 64,         /* chunks share none, where the range is long enough */
     GRANULES_MIN = 64, /* for that, and to be cut */
 };
-#define SAMPLE_NS UINT64_C (1000000) /* of computing in C, about */
+#define SAMPLE_NS UINT64_C (1000000)   /* of computing in C, about */
+#define EXPENSIVE_NS (200 * SAMPLE_NS) /* for one work group: longer than a preemption */
 
 typedef struct range_run {
     pxi_range range; /* first: what chunks.c has of it */
@@ -334,15 +336,20 @@ static uint64_t sample_items (const range_run *run)
     return run->group_items == 1 && may_pool ? PXI_GROUP_DEFAULT : run->group_items;
 }
 
-/* Compare one work group, and then as many more as there is time for. */
+/* Compare single work groups to learn their cost, and then as many more as there is time for. The first may have been
+ * preempted or have met cold pages, so a second one is timed, too, unless groups are plainly expensive. */
 static bool is_sample_right (range_run *run, const range_result *result, char why[PX_WHY_SIZE])
 {
     uint64_t each = sample_items (run);
     uint64_t n_groups = (pxi_range_items (run->def, result->end - result->begin) + each - 1) / each;
-    uint64_t began_ns = pxi_clock_ns (), chance = pxi_mix64 (result->begin);
-    if (!are_same (run, result, chance % n_groups * each, each, why))
-        return false;
-    uint64_t took_ns = pxi_clock_ns () - began_ns;
+    uint64_t chance = result->begin, took_ns = UINT64_MAX;
+    for (int i = 0; i < 2 && (!i || took_ns < EXPENSIVE_NS); i++) {
+        const uint64_t began_ns = pxi_clock_ns ();
+        chance = pxi_mix64 (chance);
+        if (!are_same (run, result, chance % n_groups * each, each, why))
+            return false;
+        took_ns = pxi_min (took_ns, pxi_clock_ns () - began_ns);
+    }
     uint64_t more = took_ns < SAMPLE_NS ? SAMPLE_NS / (took_ns + 1) : 0;
     more = more < n_groups ? more : n_groups;
     return !more || are_same (run, result, pxi_mix64 (chance) % (n_groups - more + 1) * each,
