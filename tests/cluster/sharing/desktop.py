@@ -139,10 +139,10 @@ def without_hint(at):
     def why(part):
         return observe(lambda now: part in now, lambda: at.status(desktop.peer)['why'])
 
-    yield 'paused: the desktop may be in use: it has never set' in (seen := why('paused')), \
+    yield 'paused: its screen is on, and peerd cannot tell whether' in (seen := why('paused')), \
         'without any sign, the host says why', seen
     shown = at.call(run, ALICE, 'peer-top', '--once').stdout
-    yield 'paused: the desktop' in shown, 'peer-top shows it', shown
+    yield 'paused: its screen is on' in shown, 'peer-top shows it', shown
     lab, gate = at.peer('lab'), at.close_gate()
     job = at.start(ALICE, *REMOTE, '--', 'sh', '-c', HELD, ':::', 'a', 'b')
     wait_for(lambda: any('paused' in one.get('bystanders', '')
@@ -150,7 +150,7 @@ def without_hint(at):
                          for one in peer['jobs']))
     gate.close()
     seen = job.communicate(timeout=harness.TIMEOUT_S)[1]
-    yield 'office was not used: paused: the desktop' in seen, 'and so does a run', seen
+    yield 'office was not used: paused: its screen is on' in seen, 'and so does a run', seen
     (desktop.screen / 'dpms').write_text('Off\n')
     yield (seen := why('nothing waits')) == 'nothing waits', 'it works while the screen is off', seen
     (desktop.screen / 'dpms').write_text('On\n')
