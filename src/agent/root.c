@@ -367,15 +367,23 @@ static int most_work_first (const void *a, const void *b)
     return left->peer_id < right->peer_id ? -1 : left->peer_id > right->peer_id;
 }
 
-/* Sort a part of the account of a job that has ended, copy up to n_max of its n items, and return n. */
+/* Copy the first n_max, in sorted order, of the n items of a finished job's account, and return n. The items are not
+ * sorted in place, because the event loop still reads them. */
 static size_t copy_sorted (pxi_root *root, void *to, size_t n_max, void *from, size_t n,
                            size_t size, int (*compare) (const void *, const void *))
 {
     pthread_mutex_lock (&root->lock);
-    if (n > 1)
-        qsort (from, n, size, compare);
-    if (n && n_max)
-        memcpy (to, from, (n < n_max ? n : n_max) * size);
+    for (size_t i = 0; i < n && n_max; i++) {
+        const char *item = (const char *)from + i * size;
+        char *sorted = to;
+        size_t at = i < n_max ? i : n_max;
+        for (; at && compare (item, sorted + (at - 1) * size) < 0; at--) {
+            if (at < n_max)
+                memcpy (sorted + at * size, sorted + (at - 1) * size, size);
+        }
+        if (at < n_max)
+            memcpy (sorted + at * size, item, size);
+    }
     pthread_mutex_unlock (&root->lock);
     return n;
 }
