@@ -36,3 +36,4 @@ build 0.1.0 d2300d7fbc45f94329b86233e531598a0cbc3eab
 build 0.2.0 e616c4c64ddd1235c7d695f8cd1455bda9bfc1a5
 build 0.3.0 72aac0ea9a44465a48478b96cc1bce6c46831663 tools/peer-cc tools/px_dispatch
 build 0.4.0 024304c866ee6387a626c35b8222266050dc7d2a tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs
+build 0.5.0 ad474e847e8624d13bcf144db6d4335e108ea7ab tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs tools/peer-sh tools/peer-cache
