@@ -6,12 +6,15 @@ import re
 import signal
 import subprocess
 import tempfile
+import time
 
 import pytest
 
 import harness
 
 PACKAGES = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
+PYTHON = '/usr/bin/python3'
+HEARTBEAT_S = 1  # QUESTION_ALIVE_NS
 SECONDS = r'discarded \d+\.\d+ s of work'
 PRELUDE = '''import dataclasses, functools, os, pathlib, sys, time
 from peerexecutor import PeerExecutor
@@ -70,7 +73,16 @@ class Site:
 
     def script(self, text):
         (self.work / 'main.py').write_text(PRELUDE + text)
-        return '/usr/bin/python3', 'main.py', *self.options
+        return PYTHON, 'main.py', *self.options
+
+
+def need_modules(run, *names):
+    """Skip the test unless PYTHON, started by `run`, finds these modules. pytest may use another interpreter."""
+    for name in names:
+        done = run(PYTHON, '-c', f'import importlib.util; print(bool(importlib.util.find_spec("{name}")))')
+        assert done.returncode == 0, done.stderr
+        if done.stdout == 'False\n':
+            pytest.skip(f'not installed: {name}')
 
 
 @pytest.fixture
@@ -130,6 +142,7 @@ if __name__ == '__main__':
 
 def test_an_abort_names_the_function_behind_the_wrapper_of_a_library(site):
     """The name is part of a call's kind."""
+    need_modules(site.run, 'dask', 'joblib')
     site.add_worker('far', 1)
     done = site.run(*site.script('''import dask, joblib
 from joblib.parallel import BatchedCalls, SequentialBackend
@@ -183,28 +196,46 @@ def test_a_conflict_is_reported_with_its_duration(site):
     assert re.search(rf'{SECONDS} .* it uses \S*n, which changed', said())
 
 
-def test_an_attempt_that_is_lost_with_its_host_is_reported(site):
-    """A worker sends a heartbeat that is due before it passes on output."""
+def lose_host(site, number, retry_s):
+    """Send a signal to the worker "one" once peer-run has received a heartbeat of its attempt, and return what the run
+    has printed on standard error. The retry of that attempt takes at least `retry_s`.
+
+    Each worker is busy with one command, so no speculative attempt can start. A command prints a line before each of
+    three gates. The first line proves that the worker's heartbeat timer runs. A worker that looks for output sends a
+    heartbeat that is due, and waits for the reply, before it passes on the output. The look that finds the third line
+    begins after the second line was passed on, and so after the heartbeat became due."""
+    def wait_for_line():
+        assert 'one\n' in run.stdout, said()
+
     site.add_worker('one', 1)
     site.add_worker('two', 1)
+    gates = [site.own(harness.start('sleep', 600)) for _ in range(2)]
     run, said = site.start('peer-run', *site.options, '--not-here', '--line-buffer', '--',
-                           'sleep {}; if [ -e /proc/$GATE ]; then echo $SLURM_HOST; sleep 600; fi', ':::', 2)
-    host = run.stdout.readline().strip()
+                           '[ -e /proc/$GATE ] || exec sleep {}; '
+                           f'for gate in {gates[0].pid} {gates[1].pid} $GATE; do '
+                           'echo $SLURM_HOST; while [ -e /proc/$gate ]; do sleep 0.05; done; done',
+                           ':::', retry_s, retry_s)
+    wait_for_line()
+    time.sleep(HEARTBEAT_S)  # a lower bound, which no delay can violate
+    for gate in gates:
+        gate.kill()
+        gate.wait()
+        wait_for_line()
+    site.peers['one'].signal(number)
     site.open_gate()
-    site.peers[host].process.kill()
-    assert run.wait() == 0 and re.search(rf'{SECONDS} .*: the host was lost', said())
+    assert run.wait() == 0, said()
+    return said()
+
+
+def test_an_attempt_that_is_lost_with_its_host_is_reported(site):
+    """An attempt counts as lost, rather than as overtaken by its retry, after two heartbeats are missing."""
+    assert re.search(rf'{SECONDS} .*: the host was lost', lose_host(site, signal.SIGKILL, retry_s=2 * HEARTBEAT_S))
 
 
 def test_a_host_that_freezes_during_an_attempt_is_not_called_unused(site):
     """Only a run of at least five seconds names silent hosts, and only those that are unresponsive at its end."""
-    site.add_worker('one', 1)
-    site.add_worker('two', 1)
-    run, said = site.start('peer-run', *site.options, '--not-here', '--line-buffer', '--',
-                           'sleep {}; if [ -e /proc/$GATE ]; then echo $SLURM_HOST; sleep 600; fi', ':::', 3)
-    host = run.stdout.readline().strip()
-    site.open_gate()
-    site.peers[host].process.send_signal(signal.SIGSTOP)
-    assert run.wait() == 0 and f'{host} was not used' not in said()
+    said = lose_host(site, signal.SIGSTOP, retry_s=5 - HEARTBEAT_S)
+    assert 'one was lost' in said and 'one was not used' not in said
 
 
 def test_paths_among_arguments_are_exported_to_their_call_only(site):
@@ -365,8 +396,7 @@ def test_an_isolated_command_never_runs_in_place(site):
     assert done.returncode == 255 and 'cannot be combined with --shared' in done.stderr
 
 
-def test_the_search_for_paths_is_bounded_and_survives_odd_arguments(scratch):
-    (scratch / 'main.py').write_text('''import importlib.util, os, pathlib
+FIND_PATHS = '''import importlib.util, os, pathlib
 from peerexecutor.paths import PATHS_MAX, PathFinder
 from peerexecutor.pickles import dumps
 class Broken:
@@ -382,6 +412,21 @@ def find(*args, cwd='/project', **kwargs):
     pickled = dumps((args, kwargs))
     searching = True
     return PathFinder(cwd, '/project').find(pickled, len, args, kwargs).split(b'\\0')[:-1]
+'''
+
+
+def check_path_finder(scratch, assertions, modules=()):
+    def run(*words):
+        return harness.run(*words, cwd=scratch, env={'PYTHONPATH': PACKAGES, 'HOME': '/me'})
+
+    need_modules(run, *modules)
+    (scratch / 'main.py').write_text(FIND_PATHS + assertions)
+    done = run(PYTHON, '-B', 'main.py')
+    assert done.returncode == 0, done.stderr
+
+
+def test_the_search_for_paths_is_bounded_and_survives_odd_arguments(scratch):
+    check_path_finder(scratch, '''
 cycle = ['/a']
 cycle += [cycle] * 3
 assert set(find(cycle)) == {b'/a'}
@@ -390,7 +435,11 @@ assert find(Broken(), Proxy(), '/\\0', '/\\ud800', '/' * 5000, 'name', b'/\\xff'
 assert find('name', pathlib.Path('a/b'), cwd='/other') == [b'/other/name', b'/other/a/b']
 assert len(find([f'/{i}' for i in range(100_000)])) == PATHS_MAX
 assert find(list(range(100_000)), [{'key': '/last'}]) == [b'/last']
-import numpy
+''')
+
+
+def test_the_search_for_paths_looks_into_arrays(scratch):
+    check_path_finder(scratch, '''import numpy
 for dtype in str, bytes, object:
     assert find(numpy.array([['/a'], ['/b']], dtype), numpy.zeros(100)) == [b'/a', b'/b']
 assert len(find(numpy.array([f'/{i}' for i in range(100_000)]))) == PATHS_MAX
@@ -398,6 +447,4 @@ if importlib.util.find_spec('pandas'):
     import pandas
     for dtype in object, 'string', 'category':
         assert find(pandas.Series(['/a', None, '/b'], dtype=dtype), pandas.Series([1])) == [b'/a', b'/b']
-''')
-    done = harness.run('/usr/bin/python3', '-B', 'main.py', cwd=scratch, env={'PYTHONPATH': PACKAGES, 'HOME': '/me'})
-    assert done.returncode == 0, done.stderr
+''', modules=['numpy'])
