@@ -1,4 +1,4 @@
-"""tidy.py finds planted bugs in new files, and leaves old files alone."""
+"""tidy.py finds planted bugs in new code, and leaves old code alone."""
 
 import json
 import os
@@ -63,6 +63,23 @@ def test_an_old_file_is_checked_only_if_it_is_named(repository):
     done = tidy(repository, '--since', 'HEAD')
     assert (done.returncode, done.stdout) == (0, '0 findings in 1 files\n')
     assert 'null pointer' in tidy(repository, 'renamed.c').stdout
+
+
+def test_only_the_changed_lines_of_an_old_file_are_checked(repository):
+    with (repository / 'old.c').open('a') as file:
+        file.write(BUGS['leak.c'][0] + '\n')
+    done = tidy(repository, '--since', 'HEAD')
+    assert done.returncode == 1 and re.search(r'old.c:3:\d+: error: .*leak of memory', done.stdout), done.stdout
+    assert '1 findings in 1 files' in done.stdout
+
+
+def test_a_deleted_line_can_cause_a_finding(repository):
+    lines = ['int f (void)', '{', 'char *p = malloc (9);', 'free (p);', 'return 0;', '}']
+    write(repository / 'old.c', '\n'.join(lines))
+    git(repository, 'commit', '-am', 'good')
+    lines.remove('free (p);')
+    write(repository / 'old.c', '\n'.join(lines))
+    assert 'leak of memory' in tidy(repository, '--since', 'HEAD').stdout
 
 
 def test_without_the_history_the_check_is_skipped(repository):
