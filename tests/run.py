@@ -1,7 +1,6 @@
 """Build and run a selection of meson's tests for tools/check.sh, showing progress, and count the results.
 
-    run.py BUILD NAME COUNTS [--suite S]... [--no-suite S]... [--only LIST | --except LIST] [--jobs N]
-           [--wrapper PROGRAM]
+    run.py BUILD NAME COUNTS [--suite S]... [--no-suite S]... [--only LIST] [--jobs N] [--wrapper PROGRAM]
 
 NAME labels the progress lines and meson's log. LIST is a file with one test name or pattern on each line. COUNTS
 receives six numbers: written tests that passed, failed and were skipped, seeds that passed and failed, and expected
@@ -54,11 +53,10 @@ def listed(path, tests):
 
 def select(tests, options):
     only = listed(options.only, tests) if options.only else None
-    left_out = listed(options.without, tests) if options.without else set()
     return [test for test in tests
             if (not options.suite or suites_of(test) & set(options.suite)) and
             not suites_of(test) & set(options.no_suite) and
-            (only is None or test['name'] in only) and test['name'] not in left_out]
+            (only is None or test['name'] in only)]
 
 
 def build(directory, name, files):
@@ -206,7 +204,6 @@ def main():
     parser.add_argument('--suite', action='append', default=[])
     parser.add_argument('--no-suite', action='append', default=[])
     parser.add_argument('--only', type=pathlib.Path)
-    parser.add_argument('--except', type=pathlib.Path, dest='without')
     parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)))
     parser.add_argument('--wrapper')
     options = parser.parse_args()

@@ -1,12 +1,15 @@
 # shellcheck shell=sh
-# Sourced by quickstart.sh, manual.sh and check.sh: installs the Debian packages that are missing, and only those.
+# Sourced by the scripts that build and test: installs the Debian packages that are missing, and only those.
 # Sets no options, and defines the lists and this function:
 #
 #     install_missing build             what is needed to build and run
 #     install_missing build package     and to make Debian packages
 #     install_missing build test        and to run the quick check
+#     install_missing build test gate   and to run the stage gate
+#     install_missing build test lint   and to run the linters
 #     install_missing build test check  and to run every stage
 #     install_missing manual            what is needed to build the manual as HTML
+#     install_missing system            what is needed to install a minimal Debian in a directory
 #
 # packages_installed is then the list of packages that were missing.
 #
@@ -20,6 +23,8 @@ packages_build="gcc libc6-dev meson ninja-build pkg-config python3 binutils dpkg
 
 packages_package="build-essential debhelper"
 
+packages_system="mmdebstrap debian-archive-keyring git"
+
 packages_manual="mkdocs mkdocs-material"
 
 # The compiler cache, the test framework, network namespaces, plots, and what users call peerexec from: C++, make,
@@ -27,24 +32,27 @@ packages_manual="mkdocs mkdocs-material"
 packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make python3-cloudpickle python3-venv strace
     python3-pytest libeigen3-dev"
 
-# clang with its sanitizers and fuzzer; linters; checks of man pages, completion and the binary interface; two
-# OpenCL implementations and their loader; a rival for peer-bench; a browser for the dashboard; a fresh Debian for the
-# packages; other linkers, and an editor of ELF files; programs that run in a virtual root; libraries that use the
-# Python executor; GNU parallel, rsync, curl and jq, for the examples of the manual; ACLs, and a file system that caches
-# attributes; a compiler for the Fortran module.
-packages_check="clang libclang-rt-dev llvm clang-format cppcheck shellcheck flake8 mypy mandoc groff-base zsh
-    abigail-tools pocl-opencl-icd oclgrind ocl-icd-libopencl1 libtbb-dev chromium $packages_package lintian
-    mmdebstrap openssh-client nftables lld patchelf cmake git sqlite3 samtools python3-joblib python3-dask
-    python3-numpy parallel rsync curl jq acl bindfs clang-tidy binutils-gold gfortran"
+# The history and the linker for the releases; the check of the binary interface; an OpenCL implementation and its
+# loader; ssh; ACLs, and a file system that caches attributes; a compiler for the Fortran module; a firewall.
+packages_gate="git binutils-gold abigail-tools pocl-opencl-icd ocl-icd-libopencl1 openssh-client openssh-server acl
+    bindfs gfortran nftables"
 
-# These packages start services, so only CI installs them. Without them, the tests of ssh and Slurm are skipped.
-packages_servers="openssh-server slurmctld slurmd slurm-client munge"
+packages_lint="git clang-format clang-tidy shellcheck flake8 mypy"
 
-# These packages serve one test each, so only CI installs them: CPython's tests of its executors, libraries that use the
-# Python executor, programs that run as commands, and a locale with a decimal comma.
-# python3-full depends on CPython's tests, whose own package has the version in its name.
-packages_extra="python3-full python3-sklearn python3-pandas ffmpeg texlive-latex-base default-jdk-headless
-    r-base-core locales python3-ipykernel python3-jupyter-client python3-tqdm"
+# clang with its sanitizers and fuzzer; checks of man pages and completion; a second OpenCL implementation; a rival for
+# peer-bench; a browser for the dashboard; checks of the packages; another linker, and an editor of ELF files; Slurm;
+# programs that run as commands; libraries that use the Python executor; GNU parallel, rsync, curl and jq, for the
+# examples of the manual; a locale with a decimal comma.
+# python3-full depends on CPython's tests of its executors, whose own package has the version in its name.
+packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system clang libclang-rt-dev
+    llvm mandoc groff-base zsh oclgrind libtbb-dev chromium lintian lld patchelf slurmctld slurmd slurm-client munge
+    cmake sqlite3 samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full python3-joblib
+    python3-dask python3-numpy python3-sklearn python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm
+    parallel rsync curl jq locales"
+
+# These packages of the lists above start services. They are left out unless the system forbids that, as containers and
+# the systems of minimal-debian.sh do. Without them, the tests of ssh and Slurm are skipped.
+servers="openssh-server slurmctld slurmd slurm-client munge"
 
 # These packages of the lists above are left out where apt does not offer them. Debian 13 has no Oclgrind.
 packages_optional="oclgrind"
@@ -73,6 +81,19 @@ without_unavailable ()
     done | xargs
 }
 
+# Print the packages once each, without those that would start a service here.
+without_servers ()
+{
+    left_out=$servers
+    /usr/sbin/policy-rc.d ssh start >/dev/null 2>&1 || [ $? != 101 ] || left_out=
+    for package in $1; do
+        case " $left_out " in
+        *" $package "*) ;;
+        *) echo "$package" ;;
+        esac
+    done | sort -u
+}
+
 install_missing ()
 {
     packages='' packages_installed=''
@@ -82,16 +103,17 @@ install_missing ()
         package) packages="$packages $packages_package" ;;
         test) packages="$packages $packages_test" ;;
         manual) packages="$packages $packages_manual" ;;
-        check) packages="$packages $packages_check $packages_manual" ;;
-        extra) packages="$packages $packages_extra" ;;
-        servers) packages="$packages $packages_servers" ;;
+        gate) packages="$packages $packages_gate" ;;
+        lint) packages="$packages $packages_lint" ;;
+        check) packages="$packages $packages_check" ;;
+        system) packages="$packages $packages_system" ;;
         esac
     done
     if ! command -v dpkg-query >/dev/null 2>&1; then
         echo "this system is not Debian: install the equivalents of these packages yourself:$packages" >&2
         return 0
     fi
-    packages=$(not_installed "$packages")
+    packages=$(not_installed "$(without_servers "$packages")")
     missing=$(without_unavailable "$packages")
     [ -n "$missing" ] || return 0
     as_root=

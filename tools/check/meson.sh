@@ -1,0 +1,150 @@
+# shellcheck shell=sh disable=SC2154 # tools/check.sh sets the variables
+# The builds of tools/check.sh, and the stages that run meson's tests.
+
+# configure STAGE COMPILER OPTION...
+configure ()
+{
+    stage=$1 compiler=$2
+    shift 2
+    if [ -f "$out/$stage/build.ninja" ]; then
+        ninja -C "$out/$stage" build.ninja || return
+        grep -q 'POINTS 1' "$out/$stage/src/base/delay_config.h" ||
+            meson setup --reconfigure "$out/$stage" -Ddelay_points=true
+        return
+    fi
+    linker=gold # the quicker one; the stage gcc has the one of users
+    [ "$stage" != gcc ] || linker=bfd
+    CC_LD=$linker CXX_LD=$linker CC=$compiler CXX=$(echo "$compiler" | sed 's/gcc/g++/; s/clang/clang++/') \
+        meson setup "$out/$stage" -Dwerror=true -Ddelay_points=true "$@" || {
+        rm -rf "${out:?}/$stage"
+        return 1
+    }
+}
+
+# All stages with gcc share one build. No test asks where a variable is at each instruction.
+configure_gcc ()
+{
+    (
+        flock 9
+        configure gcc gcc -Dprefix="$out/installed" -Dc_args='-fno-var-tracking -fno-var-tracking-assignments'
+    ) 9>"$out/gcc.lock"
+}
+
+build_gcc ()
+{
+    configure_gcc && flock "$out/gcc.lock" ninja -C "$out/gcc"
+}
+
+# run_tests STAGE BUILD OPTION...: build and run tests of a build directory.
+run_tests ()
+{
+    stage=$1 build=$out/$2 counts=$results/$1.counts
+    shift 2
+    : >"$counts"
+    pages=$GLIBC_TUNABLES
+    [ "$build" != "$out/gcc" ] || pages= # its tests measure memory
+    GLIBC_TUNABLES=$pages timeout --foreground -k 10 2700 python3 tests/run.py "$build" "$stage" "$counts" "$@"
+    add_counts "$counts" || result failed "$stage: the tests crashed, or took over 45 minutes"
+}
+
+stage_quick ()
+{
+    try "quick: configure" "$out/quick.log" configure_gcc &&
+        run_tests quick gcc --only tests/quick.txt --jobs $(($(nproc) * 2))
+}
+
+stage_gcc ()
+{
+    try "gcc: configure" "$out/gcc.log" configure_gcc &&
+        run_tests gcc gcc --no-suite cluster --no-suite compat --no-suite packages --no-suite worlds \
+            --no-suite matrix &&
+        try "gcc: everything else builds" "$out/gcc.log" build_gcc &&
+        try "gcc: pages of options" "$out/gcc.log" python3 packaging/reference/options.py "$out/gcc" --check
+}
+
+stage_cluster ()
+{
+    try "cluster: build" "$out/cluster.log" build_gcc &&
+        run_tests cluster gcc --suite cluster --suite worlds --jobs $(($(nproc) * 2))
+}
+
+# The stages asan and fuzz share a build. Without optimisation the compiler takes a third of the time, and sanitizers
+# see more. Of debug information, only names of functions and lines are needed.
+configure_asan ()
+{
+    configure asan clang -Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Doptimization=0 -Dc_args=-g1 \
+        -Dcpp_args=-g1
+}
+
+# run_processes asan|tsan: tests with real processes, which fail if any process has a sanitizer's report.
+run_processes ()
+{
+    run_tests "$1-processes" "$1" --only "tests/sanitizers/$1.txt" --wrapper "$root/tests/sanitizers/watch.py"
+}
+
+stage_asan ()
+{
+    try "asan: configure" "$out/asan.log" configure_asan && {
+        run_tests asan asan --suite unit --suite trace --suite sim --suite tune --suite conform --suite alloc
+        run_processes asan
+        try "asan: warnings elsewhere" "$out/asan.log" python3 tests/clang_warnings.py "$out/asan"
+    }
+}
+
+stage_tsan ()
+{
+    try "tsan: configure" "$out/tsan.log" configure tsan clang -Db_sanitize=thread -Db_lundef=false \
+        -Doptimization=0 -Dc_args=-g1 -Dcpp_args=-g1 &&
+        run_tests tsan tsan --suite stress && run_processes tsan
+}
+
+stage_packages ()
+{
+    try "packages: build" "$out/packages.log" build_gcc && run_tests packages gcc --suite packages
+}
+
+# build_releases STAGE [latest]: the releases are built once, from the history, and kept. Without a history their peers
+# are skipped.
+build_releases ()
+{
+    sh tests/compat/released.sh "$out/released" ${2:+"$2"} >>"$out/$1.log" 2>&1
+    case $? in
+    0) result passed "$1: build of releases" ;;
+    77) result skipped "$1: build of releases" "needs the git history" ;;
+    *) result failed "$1: build of releases" "$out/$1.log" ;;
+    esac
+}
+
+build_with_releases ()
+{
+    try "$1: build" "$out/$1.log" build_gcc || return
+    build_releases "$1"
+}
+
+stage_gate ()
+{
+    try "gate: configure" "$out/gate.log" configure_gcc || return
+    build_releases gate latest
+    run_tests gate gcc --only tests/gate.txt --jobs $(($(nproc) * 2))
+}
+
+stage_compat ()
+{
+    build_with_releases compat && run_tests compat gcc --suite compat --jobs $(($(nproc) * 2))
+}
+
+stage_matrix ()
+{
+    build_with_releases matrix && run_tests matrix gcc --suite matrix --jobs $(($(nproc) * 2))
+}
+
+stage_soak ()
+{
+    build_with_releases soak || return
+    if GLIBC_TUNABLES='' pytest-3 --build="$out/gcc" tests/worlds -v -rfEs -o console_output_style=classic \
+        --soak="${soak_minutes-30}"; then
+        result passed soak
+    else
+        result failed soak
+    fi
+}

@@ -1,0 +1,53 @@
+# shellcheck shell=sh disable=SC2154 # tools/check.sh sets the variables
+# Runs the stages of tools/check.sh, and keeps a record of each one in $records, from which a check can be resumed.
+# A record is the directory $records/STAGE, with the stage's failures and skipped tests. Its file "ended" is written
+# last, and has the six counts of add_counts (), the elapsed seconds, the CPU seconds and the digest of the sources.
+
+# Print a short digest of the sources. The quick check has no git.
+digest_sources ()
+{
+    find . '(' -path './build*' -o -name .git -o -name __pycache__ -o -name '.*_cache' ')' -prune -o -type f -print0 |
+        sort -z | xargs -0 cksum | cksum | cut -d ' ' -f 1
+}
+
+# Run one stage, in a shell of its own, so that its counts and its CPU time start at zero.
+run_stage ()
+(
+    running=$1 results=$records/$1 last=$records/$1/last.log began=$(date +%s)
+    rm -rf "$results" && mkdir -p "$results" && : >"$out/$running.log" || exit
+    say "$running: started"
+    "stage_$running"
+    check_skips
+    times >"$last" # in a command substitution, it would report the children of that subshell
+    used_s=$(sed -n '2s/[ms]/ /gp' "$last" | awk '{ printf "%.0f", ($1 + $3) * 60 + $2 + $4 }')
+    elapsed_s=$(($(date +%s) - began))
+    say "$running: $n_passed passed, $((n_failed + n_seeds_failed)) failed, $n_skipped skipped ($elapsed_s s)"
+    say "$n_passed $n_failed $n_skipped $n_seeds_passed $n_seeds_failed $n_xfailed $elapsed_s $used_s $sources" \
+        >"$results/ended"
+)
+
+# has_passed STAGE: whether the record shows that the stage ended without a failure.
+has_passed ()
+{
+    [ -s "$records/$1/ended" ] && awk '{ exit $2 + $5 != 0 }' "$records/$1/ended"
+}
+
+# report_stages STAGES DUE: add up the records of STAGES, and print their times. Only the stages DUE ran in this call.
+report_stages ()
+{
+    printf '%-9s %8s %8s %8s %8s %8s\n' stage passed failed skipped seconds 'CPU s'
+    for reported in $1; do
+        if ! add_counts "$records/$reported/ended" 2>/dev/null; then
+            result failed "$reported: the stage did not end"
+            continue
+        fi
+        read -r passed failed skipped _ seeds_failed _ elapsed_s used_s checked <"$records/$reported/ended"
+        case "$2 " in
+        *" $reported "*) note= ;;
+        *) note='  from an earlier call' ;;
+        esac
+        [ "$checked" = "$sources" ] || note="$note, with other sources"
+        printf '%-9s %8s %8s %8s %8s %8s%s\n' "$reported" "$passed" $((failed + seeds_failed)) "$skipped" \
+            "$elapsed_s" "$used_s" "$note"
+    done
+}
