@@ -2,17 +2,21 @@
 
     pytest-3 [--build=DIRECTORY] [PATH...] [-k NAME] [--collect-only]"""
 
+import contextlib
 import os
 import pathlib
 import signal
 import sys
+import tempfile
 
 import pytest
 
 TESTS = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(TESTS / 'lib'))
+import cluster_fixture  # noqa: E402
 import failures  # noqa: E402
 import harness  # noqa: E402
+import namespaces  # noqa: E402
 import pytest_scripts  # noqa: E402
 import pytest_tap  # noqa: E402
 
@@ -105,6 +109,28 @@ def lan():
         pytest.skip(obstacle)
     with harness.own_network(), harness.Lan() as network:
         yield network
+
+
+@pytest.fixture(scope='session')
+def cluster_prefix(build):
+    """The installation that the hosts of `cluster` have in /usr/local."""
+    if obstacle := namespaces.obstacle():
+        pytest.skip(obstacle)
+    if not (build / 'tests/attend').exists():
+        pytest.fail(f'the programs of the fixture are missing: run "ninja -C {build}"', pytrace=False)
+    with tempfile.TemporaryDirectory() as directory:
+        namespaces.install(build, path := pathlib.Path(directory, 'prefix'))
+        yield path
+
+
+@pytest.fixture
+def cluster(cluster_prefix, lan, scratch):
+    """A cluster_fixture.Cluster without workers. Some older test files define their own fixture of this name."""
+    with contextlib.ExitStack() as stack:
+        stack.callback(os.umask, os.umask(0o022))
+        yield (made := cluster_fixture.Cluster(cluster_prefix, lan, scratch, stack))
+        if str(scratch) in failures.Directory.retained:
+            made.save_project()
 
 
 @pytest.fixture(scope='module', autouse=True)

@@ -12,6 +12,12 @@ criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['
 # A file of pytest tests is registered like this:
 #     test('cluster-x', pytest, args: files('test_x.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd])
 pytest = find_program('lib/pytest.sh')
+# The dependencies of a test with the fixture `cluster`.
+attend = executable('attend', 'lib/attend.c')
+cluster_fixture_needs = [attend, peerexec_shared, peerd, peer_cc, peer_jobs, peer_run, peer_sh, peer_top, px_command, px_device,
+  px_exec, px_program]
+test('cluster-fixture', pytest, args: files('lib/test_cluster_fixture.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+  depends: cluster_fixture_needs)
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
 test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: 'unit', timeout: 300)
 test('fingerprints', pytest, args: files('unit/test_fingerprints.py'), protocol: 'tap', suite: 'unit', timeout: 120)

@@ -37,7 +37,7 @@ if not has_cpp
 endif
 installed = {'dependencies': peerexec_dep, 'pie': true, 'build_rpath': '/usr/local/src'} # on the matrix's hosts
 matrix_needs = [peerd, peer_cc, peer_run, peer_sh, peer_top, peer_up, px_command, px_device, px_exec, px_program,
-  executable('attend', 'matrix/programs/attend.c'), executable('branch', 'matrix/programs/branch.c', kwargs: installed),
+  attend, executable('branch', 'matrix/programs/branch.c', kwargs: installed),
   executable('map', 'matrix/programs/map.cpp', kwargs: installed, cpp_args: '-g0', override_options: 'optimization=0')]
 matrix = {'protocol': 'tap', 'suite': 'matrix', 'timeout': 400, 'depends': matrix_needs}
 foreach name : ['commands', 'python', 'c', 'cpp', 'make', 'detached']

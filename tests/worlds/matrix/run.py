@@ -8,11 +8,12 @@ import time
 
 import pytest
 
+from witness import Witness
+
 from . import checks
 from .hosts import Site
 from .interfaces import JOBLOG, WORDS, logins
 from .user import Project
-from .witness import Witness
 
 N_SECOND = 6  # tasks of the second user
 # Idle time after which a host counts as unused. A paused host is tried again after 16 s at most.

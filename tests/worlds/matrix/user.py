@@ -8,12 +8,12 @@ import stat
 import struct
 import zlib
 
+from namespaces import HOME, TEAM, USERS
+
 from .cases import N_TASKS
-from .hosts import PROGRAMS, TEAM, USERS
+from .hosts import PROGRAMS
 
 TABLE = '/srv/tables/table.h'
-HOME = {'.gitconfig': '[user]\n', '.bashrc': 'umask 022\n', '.netrc': 'machine example.org password secret\n',
-        '.cache/tool/index': 'cached\n', '.config/tool/settings': '3\n', 'Documents/my notes.txt': 'notes\n'}
 ACLS = 'system.posix_acl_access', 'system.posix_acl_default'
 # As after setfacl -d -m u::rwx,u:bob:rwx,g::rwx,m::rwx,o::---
 TEAM_ACL = struct.pack('<I' + 5 * 'HHi', 2, 1, 7, -1, 2, 7, USERS['bob'], 4, 7, -1, 16, 7, -1, 32, 0, -1)

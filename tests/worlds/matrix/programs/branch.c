@@ -1,7 +1,7 @@
 /* The matrix's C program: branch serial|parallel|once COUNT CPUS MIB [TABLE]
  *
  * It prints a line "NUMBER ANSWER" for each task that succeeds. Tasks add the size of the file TABLE, if it exists. */
-#include "attend.h"
+#include "../../../lib/attend.h"
 #include <peerexec/peerexec.h>
 #include <string.h>
 #include <sys/stat.h>

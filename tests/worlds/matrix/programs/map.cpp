@@ -1,7 +1,7 @@
 /* The matrix's C++ program: map serial|parallel COUNT CPUS MIB [TABLE]
  *
  * Like branch.c, with px::map (), containers and results of up to 200 kB. */
-#include "attend.h"
+#include "../../../lib/attend.h"
 #include <numeric>
 #include <peerexec/peerexec.hpp>
 #include <sys/stat.h>

@@ -18,7 +18,7 @@ TICK_S = 0.05
 @dataclasses.dataclass(eq=False)
 class Attempt:
     host: str
-    number: int  # negative for the second user's tasks
+    number: int  # the argument of attend (); the matrix makes it negative for the second user's tasks
     connection: socket.socket
     began_s: float
     beside: list  # the attempts that were waiting on the host when this one began
@@ -41,9 +41,13 @@ class Witness:
         self.holds = lambda attempt: False
         self.selector = selectors.DefaultSelector()
         site.stack.callback(self.close)
+        for host in site.hosts:
+            self.watch(host)
+
+    def watch(self, host):
         with concurrent.futures.ThreadPoolExecutor(1) as thread:
-            for host, listener in zip(site.hosts, thread.map(listen_on, site.hosts)):
-                self.selector.register(listener, selectors.EVENT_READ, (self.accept, host.name))
+            listener = thread.submit(listen_on, host).result()
+        self.selector.register(listener, selectors.EVENT_READ, (self.accept, host.name))
 
     def close(self):
         for key in self.selector.get_map().values():
