@@ -11,6 +11,7 @@ import markdown_examples
 import namespaces
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
+FUSE_TYPE = '65735546'  # its name differs between versions of stat
 WHERE = 'attend {} && hostname'
 PYTHON = '''import os, socket, subprocess
 from peerexecutor import PeerExecutor
@@ -106,8 +107,9 @@ def test_ordinary_users_run_commands_in_a_virtual_root(cluster):
     worker = cluster.add_worker()
     assert output(cluster.run('sh', '-c', 'id -un; grep CapEff /proc/self/status; echo $WORD', WORD='set')).split() == \
         ['alice', 'CapEff:', 16 * '0', 'set']
-    script = 'hostname; stat -f -c %T .; cat {} ~/.gitconfig >"the result"'
-    assert output(cluster.run('peer-run', '--not-here', '--', script, ':::', 'read me.txt')) == 'far1\nfuseblk\n'
+    script = 'hostname; stat -f -c %t .; cat {} ~/.gitconfig >"the result"'
+    job = cluster.run('peer-run', '--not-here', '--', script, ':::', 'read me.txt')
+    assert output(job).split() == ['far1', FUSE_TYPE]
     assert (cluster.project / 'the result').read_text() == 'a study\n[user]\n'
     assert (cluster.project / 'the result').stat().st_uid == namespaces.USERS['alice']
     assert not (worker.root / 'home/alice/my study').exists()
@@ -229,3 +231,15 @@ def test_a_failure_shows_logs_and_leaves_nothing_running(build, scratch):
 def test_without_root_a_test_is_skipped(build, scratch):
     done = run_pytest(build, scratch, FAILING, 'unshare', '--map-user=1000', '--map-group=1000')
     assert ' 1 skipped in ' in done.stdout and 'need root' in done.stdout, done.stdout
+
+
+def test_users_can_run_a_build_that_was_made_with_a_strict_umask(build, scratch, monkeypatch):
+    def install(_, __, prefix):
+        (prefix / 'bin').mkdir(0o700, parents=True)
+        os.link(scratch / 'tool', prefix / 'bin/tool')
+
+    (scratch / 'tool').touch(0o700)
+    monkeypatch.setattr(namespaces.workstations, 'install', install)
+    namespaces.install(build, scratch / 'prefix')
+    assert [(scratch / name).stat().st_mode & 0o777 for name in ('prefix/bin', 'prefix/bin/tool', 'tool')] == \
+        [0o755, 0o755, 0o700]
