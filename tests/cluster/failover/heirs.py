@@ -3,6 +3,7 @@
     heirs.py BUILD_DIRECTORY      writes TAP"""
 
 import contextlib
+import os
 import pathlib
 import signal
 import subprocess
@@ -13,8 +14,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 from harness import TIMEOUT_S, Peerd, Tap, run, start, wait_for  # noqa: E402
 
 N_TASKS, TASK_MS = 24, 250
-LONG_TASKS = 20  # twice as long each: for a job that lasts while peers are lost one after the other
-DETECT_MS = 1000
+DETECT_MS = 2500  # the default; with much less, a peer that pauses for a second would be declared dead
+SUBMITTER = 'submitter'
 IN_FLIGHT = N_TASKS // 2  # subtasks that may run again, on a busy host
 
 
@@ -38,8 +39,9 @@ class Cluster(contextlib.ExitStack):
         """A process with a job, and the job's id. Its heirs have the job already."""
         said = self.directory / 'said'
         with said.open('w') as output:
-            job = start(self.build / 'tests/cluster/job', '--copies', copies, 1, self.peers[0].address, len(self.peers),
-                        self.build / 'tests/cluster/work.so', task, text, stdout=output)
+            job = start(self.build / 'tests/cluster/job', '--name', SUBMITTER, '--copies', copies, 1,
+                        self.peers[0].address, len(self.peers), self.build / 'tests/cluster/work.so', task, text,
+                        stdout=output)
         wait_for(lambda: 'started' in said.read_text() or job.poll() is not None)
         wait_for(lambda: sum('-> heir' in peer.log.read_text() for peer in self.peers) == copies)
         return job, said.read_text().split()[1]
@@ -51,35 +53,57 @@ class Cluster(contextlib.ExitStack):
         return self.run(peer, '--attach', job_id)
 
 
-def submitter_killed(build):
-    with Cluster(build, 2) as cluster:
-        job, job_id = cluster.submit('work.lingers', f'{N_TASKS} {TASK_MS}')
-        job.send_signal(signal.SIGKILL)
-        job.wait()
-        for peer in cluster.peers:
-            heard = cluster.attach(peer, job_id)
-            yield heard.stdout == f'lingered {N_TASKS}', f'a job whose submitter was killed ends: {peer.name} tells', \
-                f'{heard}\n{"".join(p.log.read_text() for p in cluster.peers)}'
-
-
 def runs(folder):
     """How many subtasks have ended, each time that one has run."""
-    return sum(len(file.read_text()) for file in folder.iterdir())
+    return sum(len(file.read_text()) for file in folder.iterdir() if not file.is_fifo())
+
+
+class HeldJob:
+    """A job of work.marks that cannot end before release (): on every peer, the mark of one subtask is a FIFO."""
+
+    def __init__(self, cluster, n_tasks=N_TASKS, copies=1):
+        self.cluster, self.marks, self.fifo = cluster, cluster.directory / 'marks', cluster.directory / 'gate'
+        self.marks.mkdir()
+        os.mkfifo(self.fifo)
+        for name in SUBMITTER, *(peer.name for peer in cluster.peers):
+            os.link(self.fifo, self.marks / f'{n_tasks // 2}.{name}')
+        self.submitter, self.id = cluster.submit('work.marks', f'{n_tasks} {TASK_MS} {self.marks}', copies)
+        cluster.callback(self.kill_submitter)
+
+    def kill_submitter(self):
+        self.submitter.kill()
+        self.submitter.wait()
+
+    def release(self):
+        self.reader = self.cluster.enter_context(open(os.open(self.fifo, os.O_RDONLY | os.O_NONBLOCK), 'rb', 0))
+
+    def count_runs(self):
+        """Return how often subtasks have ended. Call it once, after release ()."""
+        return runs(self.marks) + len(self.reader.read() or b'')
+
+
+def submitter_killed(build):
+    with Cluster(build, 2) as cluster:
+        job = HeldJob(cluster)
+        job.kill_submitter()
+        job.release()
+        for peer in cluster.peers:
+            heard = cluster.attach(peer, job.id)
+            yield heard.stdout == f'marked {N_TASKS}', f'a job whose submitter was killed ends: {peer.name} tells', \
+                f'{heard}\n{"".join(p.log.read_text() for p in cluster.peers)}'
 
 
 def results_kept(build):
     with Cluster(build, 2) as cluster:
-        folder = cluster.directory / 'marks'
-        folder.mkdir()
-        job, job_id = cluster.submit('work.marks', f'{N_TASKS} {TASK_MS} {folder}')
-        wait_for(lambda: runs(folder) >= N_TASKS // 2)
-        job.send_signal(signal.SIGKILL)
-        job.wait()
-        before = runs(folder)
-        heard = cluster.attach(cluster.peers[1], job_id)
+        job = HeldJob(cluster)
+        wait_for(lambda: runs(job.marks) >= N_TASKS // 2)
+        job.kill_submitter()
+        before = runs(job.marks)
+        job.release()
+        heard = cluster.attach(cluster.peers[1], job.id)
         log = ''.join(peer.log.read_text() for peer in cluster.peers)
         yield heard.stdout == f'marked {N_TASKS}', 'a repeated root has the right result', f'{heard}\n{log}'
-        known, repeated = log.count('-> 1 are known'), runs(folder) - N_TASKS
+        known, repeated = log.count('-> 1 are known'), job.count_runs() - N_TASKS
         yield known > 0 and repeated <= IN_FLIGHT, \
             f'and finds results of its finished subtasks ({known} known, {repeated} ran again)', \
             f'{before} had ended\n{log}'
@@ -87,11 +111,11 @@ def results_kept(build):
 
 def program_brought(build):
     with Cluster(build, 1, modules=()) as cluster:
-        job, job_id = cluster.submit('work.lingers', f'2 {4 * TASK_MS}')
-        job.send_signal(signal.SIGKILL)
-        job.wait()
-        heard = cluster.attach(cluster.peers[0], job_id)
-        yield heard.stdout == 'lingered 2', 'a peer without the program gets it, to be an heir', \
+        job = HeldJob(cluster, n_tasks=2)
+        job.kill_submitter()
+        job.release()
+        heard = cluster.attach(cluster.peers[0], job.id)
+        yield heard.stdout == 'marked 2', 'a peer without the program gets it, to be an heir', \
             f'{heard}\n{cluster.peers[0].log.read_text()}'
 
 
@@ -123,7 +147,7 @@ def detached(build):
 def left_alone(build):
     """Jobs that take no time: they would end, or begin twice, before their submitter has left."""
     n_jobs = 8
-    with Cluster(build, 2, detect_ms=None) as cluster:  # a peer that is taken for dead would cause a second run
+    with Cluster(build, 2) as cluster:
         folder = cluster.directory / 'marks'
         folder.mkdir()
         work = cluster.build / 'tests/cluster/work.so'
@@ -196,29 +220,30 @@ def printed(build):
 def last_one_left(build):
     """Each peer that runs the root is killed, until there is only one."""
     with Cluster(build, 4) as cluster:
-        job, job_id = cluster.submit('work.lingers', f'{LONG_TASKS} {2 * TASK_MS}', copies=4)
+        job = HeldJob(cluster, copies=4)
         left = list(cluster.peers)
-        job.send_signal(signal.SIGKILL)
-        job.wait()
+        job.kill_submitter()
         while len(left) > 1:
             runner = wait_for(lambda: next((p for p in left if 'runs here, with' in p.log.read_text()), None))
             runner.kill()
             left.remove(runner)
-        heard = cluster.attach(left[0], job_id)
-        yield heard.stdout == f'lingered {LONG_TASKS}', 'a job ends although all peers but one were killed', \
+        job.release()
+        heard = cluster.attach(left[0], job.id)
+        yield heard.stdout == f'marked {N_TASKS}', 'a job ends although all peers but one were killed', \
             f'{heard}\n{left[0].log.read_text()}'
 
 
 def frozen(build):
     with Cluster(build, 2) as cluster:
-        job, job_id = cluster.submit('work.lingers', f'{N_TASKS} {TASK_MS}')
-        job.send_signal(signal.SIGSTOP)
-        heard = cluster.attach(cluster.peers[0], job_id)
-        yield heard.stdout == f'lingered {N_TASKS}', 'a job whose submitter is frozen ends', heard
-        job.send_signal(signal.SIGCONT)
-        code = job.wait(timeout=TIMEOUT_S)
+        job = HeldJob(cluster)
+        job.submitter.send_signal(signal.SIGSTOP)
+        job.release()
+        heard = cluster.attach(cluster.peers[0], job.id)
+        yield heard.stdout == f'marked {N_TASKS}', 'a job whose submitter is frozen ends', heard
+        job.submitter.send_signal(signal.SIGCONT)
+        code = job.submitter.wait(timeout=TIMEOUT_S)
         said = (cluster.directory / 'said').read_text()
-        yield code == 0 and f'lingered {N_TASKS}' in said, 'and the submitter hears the outcome when it is back', said
+        yield code == 0 and f'marked {N_TASKS}' in said, 'and the submitter hears the outcome when it is back', said
 
 
 def main():

@@ -19,7 +19,6 @@ from heirs import runs  # noqa: E402
 
 N_TASKS, TASK_MS = 40, 250
 SPARE = 12  # further runs after a restart: some entries of a journal are no results, and stragglers get copies
-DETECT_MS = 1000
 START_S = 8  # from the submission of a job to its start time
 
 
@@ -50,7 +49,7 @@ class Cluster(contextlib.ExitStack):
         environment = dict(ENVIRONMENT, XDG_CACHE_HOME=str(cache))
         environment.pop('CACHE_DIRECTORY', None)
         return self.enter_context(Peerd(
-            self.build, self.directory, name, '--log-level', 'debug', '--detect-ms', DETECT_MS,
+            self.build, self.directory, name, '--log-level', 'debug',
             '--journal', journal or self.directory / f'{name}-journal', *(['--join', join.address] if join else []),
             *self.key, *listen, *arguments, modules=(), env=environment, host=host))
 

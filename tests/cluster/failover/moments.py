@@ -25,8 +25,8 @@ from gate import Gate  # noqa: E402
 from harness import Lan, Peerd, Tap, holds, look, marked, start, wait_for  # noqa: E402
 from relay import PORT, Relay  # noqa: E402
 
-DETECT_MS, NAP_MS = 1000, 300
-PATIENT_MS = 6000  # the detection time where nobody is killed, so that a pause is not taken for a death
+DETECT_MS, NAP_MS = 2500, 300
+PATIENT_MS = 6000  # the detection time where nobody is killed, so that even a long pause is not taken for a death
 SAID_S = 20  # a line may be written so long after its event, on a host that is very busy
 TRIES, BEFORE_S = 5, 3
 STAGES = 4

@@ -61,7 +61,7 @@ def name_that_is_known_later(scratch):
     with Peerd(BUILD, scratch, 'seed', *at('127.0.0.2')), Peerd(BUILD, scratch, 'other') as other, \
             Peerd(BUILD, scratch, 'early', '--join', f'seed-host:{PORT}', '--join', other.address,
                   host=names) as early:
-        yield knows(early, 'other'), 'a name that is not known: other addresses are joined meanwhile'
+        yield comes_to_know(early, 'other', 'a name that is not known: other addresses are joined meanwhile')
         wait_for(lambda: 'retrying until the name can be resolved' in early.log.read_text())
         names.lead('seed-host', '127.0.0.2')
         yield comes_to_know(early, 'seed', 'it is joined when it is known')
@@ -74,7 +74,7 @@ def name_that_moves(scratch):
     names.lead('seed-host', '127.0.0.3')
     hosts.write_text(f'seed-host:{PORT}  # ours\n')
     with Peerd(BUILD, scratch, 'first', *at('127.0.0.4')) as first, \
-            Peerd(BUILD, scratch, 'follower', '--hosts', hosts, '--detect-ms', 500, host=names) as follower:
+            Peerd(BUILD, scratch, 'follower', '--hosts', hosts, host=names) as follower:
         wait_for(lambda: 'continues alone' in follower.log.read_text())
         yield True, 'nobody answers at the address of a name: it goes on'
         names.lead('seed-host', '127.0.0.4')
@@ -87,8 +87,8 @@ def name_that_moves(scratch):
 
 def address_that_comes_back(scratch):
     with Peerd(BUILD, scratch, 'seed1', *at('127.0.0.6')) as seed, \
-            Peerd(BUILD, scratch, 'faithful', '--join', seed.address, '--detect-ms', 500) as faithful:
-        yield knows(faithful, 'seed1'), 'an address is joined'
+            Peerd(BUILD, scratch, 'faithful', '--join', seed.address) as faithful:
+        yield comes_to_know(faithful, 'seed1', 'an address is joined')
         seed.kill()
         with Peerd(BUILD, scratch, 'seed2', *at('127.0.0.6')):
             yield comes_to_know(faithful, 'seed2', 'and again, when another peer is there')
@@ -103,7 +103,7 @@ def silent_name_service(scratch):
                    host=names) as patient:
             server.settimeout(harness.TIMEOUT_S)
             yield b'seed' in server.recv(512), 'a name service that never answers is asked'
-            yield knows(patient, 'other2'), 'other addresses are joined meanwhile'
+            yield comes_to_know(patient, 'other2', 'other addresses are joined meanwhile')
             began = time.monotonic()
             patient.signal(signal.SIGTERM)
             code, took_s = patient.process.wait(timeout=harness.TIMEOUT_S), time.monotonic() - began

@@ -13,17 +13,20 @@ from harness import Tap, run  # noqa: E402
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 SPLIT = 'split:work=1800ms,leaf=10ms,parts=2'
-FLAT = 'flat:n=120,leaf=10ms,law=uniform'
-EARLY = ['--at-ms', 50, '--detect-ms', 300]
+# A job must not end before its fault, even if the process that causes the fault pauses for a second. Leaves sleep, so
+# these trees take three peers more than two seconds on any machine.
+LONG_SPLIT = 'split:work=7200ms,leaf=40ms,parts=2'
+LONG_FLAT = 'flat:n=120,leaf=60ms,law=uniform'
+EARLY = ['--at-ms', 200]
 
 # peers, slots, tree, fault
 RUNS = [
     (4, 1, SPLIT, 'none'),
     (3, 2, 'random:depth=3,fan=3,leaf=5ms,inner=2ms,law=exponential', 'none'),
-    (3, 1, SPLIT, 'killed'),
-    (3, 1, FLAT, 'killed'),
-    (3, 1, SPLIT, 'frozen'),
-    (3, 1, FLAT, 'frozen'),
+    (3, 1, LONG_SPLIT, 'killed'),
+    (3, 1, LONG_FLAT, 'killed'),
+    (3, 1, LONG_SPLIT, 'frozen'),
+    (3, 1, LONG_FLAT, 'frozen'),
 ]
 
 # arguments, words of stderr
