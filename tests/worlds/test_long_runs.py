@@ -8,6 +8,7 @@ import re
 
 import pytest
 
+import harness
 from matrix import checks
 from matrix.cases import INTERFACES, N_TASKS, Case
 from matrix.hosts import listing, read
@@ -18,6 +19,9 @@ N_HALF, N_JOBS = 50 * N_TASKS, 25
 MARGINS = {'descriptors': 3, 'mounts': 3, 'threads': 3, 'files': 3, 'disk_kib': 32, 'memory_kib': 700}
 # These grow by design, up to limits that other tests cover: inputs that were read, and records of detached jobs.
 STORES = re.compile('/peerexec/(blocks|attached)/')
+# While a detached job runs, the root's daemon and its standby keep each task's result in memory. Afterwards they keep
+# the job's result on disk, within a quota of 1 MiB, which the results of N_FILLING jobs exceed.
+RESULT_KIB, N_FILLING = 2, 15
 
 
 def usage(run, host):
@@ -65,6 +69,8 @@ def one_job(run):
         witness.holds = lambda attempt: 100 * len(witness.attempts) >= percent * run.n_tasks
         witness.wait(lambda: witness.holds(None) or run.main.has_ended())
         samples.append(sample(run))
+        for host in run.site.workers if run.case.has('detached') else ():
+            samples[-1][host.name]['memory_kib'] -= RESULT_KIB * len({attempt.number for attempt in witness.attempts})
     run.finish(run.main)
     yield from growth('one long job', samples)
     yield from checks.of_job(run)
@@ -72,8 +78,8 @@ def one_job(run):
 
 def many_jobs(run):
     run.run_serially(N_HALF // N_JOBS)
-    samples = []
-    for job in range(1, N_JOBS + 1):
+    samples, n_unsampled = [], N_FILLING if run.case.has('detached') else 0
+    for job in range(1 - n_unsampled, N_JOBS + 1):
         run.witness.holds = lambda attempt: True
         run.submit()
         run.gather()
@@ -81,9 +87,23 @@ def many_jobs(run):
         if violations := list(checks.of_job(run)):
             yield from violations
             return
-        if job % 5 == 0:
+        if job > 0 and job % 5 == 0:
             samples.append(sample(run))
     yield from growth('many jobs', samples)
+
+
+def kept_buffers(run):
+    """Once the inputs of detached jobs have expired, a daemon keeps only the results that fit its quota."""
+    def count():
+        statuses = run.site.statuses()
+        return {host.name: statuses[host.name]['sizes']['blobs'] if host.name in statuses else None
+                for host in run.site.workers}
+
+    def are_few(counts):
+        return all(n is not None and n < N_FILLING for n in counts.values())
+
+    if run.case.has('detached') and not are_few(counts := harness.observe(are_few, count)):
+        yield f'growth: buffers that idle daemons keep: {counts}'
 
 
 @pytest.mark.parametrize('interface', INTERFACES)
@@ -91,5 +111,9 @@ def test_usage_stays_flat(start, interface):
     # Daemons store the results of detached jobs. Small results and a quota that is soon reached leave leaks visible.
     words = ['small-quota'] if interface == 'detached' else ['settings', 'team']
     with start(Case((interface, *words, *INTERFACES[interface] & {'not-here'}))) as run:
-        for part in one_job, many_jobs, checks.leftovers:
+        if interface == 'detached':
+            # Its tasks do not read this large file, but each job would include a copy, which a daemon caches for ten
+            # seconds. The samples would then depend on how many jobs the machine runs in that time.
+            run.project.put('reference', b'')
+        for part in one_job, many_jobs, kept_buffers, checks.leftovers:
             run.fail_on(run.collect(part))
