@@ -24,7 +24,11 @@
 #define DEFAULT_MIN (UINT64_C (16) << 20)
 #define LIMIT_MIN 0x1p20
 #define LIMIT_MAX 0x1p60
-enum { FREED_PART = 8, ADDED_PART = 16, RECOUNT_S = 86400, TEXT_SIZE = 64 };
+/* The version of the file `limit` follows the size, because release 0.5.0 reads only the first line. That release
+ * writes no version, which also means 1. */
+#define FORMAT_KEY "\nformat "
+#define FORMAT_VERSION 1
+enum { FREED_PART = 8, ADDED_PART = 16, RECOUNT_S = 86400, TEXT_SIZE = 256 };
 
 /* ---- the limit -------------------------------------------------------------------------------- */
 
@@ -59,6 +63,16 @@ static bool read_limit_file (const char *root, uint64_t *bytes, char *why)
         return false;
     const bool is_read = read (fd, text, sizeof text - 1) > 0;
     close (fd);
+    const char *format = strstr (text, FORMAT_KEY);
+    const unsigned long version =
+        format ? strtoul (format + strlen (FORMAT_KEY), NULL, 10) : FORMAT_VERSION;
+    if (version > FORMAT_VERSION) {
+        pxi_fail (PX_ECONFIG, why,
+                  "%s: a later release wrote this file in format %lu; upgrade peerexec, or replace "
+                  "the file with peer-cache --set-limit",
+                  path, version);
+        return false;
+    }
     text[strcspn (text, "\r\n")] = '\0';
     if (is_read && pxi_cache_limit_read (text, bytes))
         return true;
@@ -101,7 +115,8 @@ bool pxi_cache_limit_set (const char *root, uint64_t bytes)
         return false;
     if (!bytes)
         return unlink (path) == 0 || errno == ENOENT;
-    const int size = pxi_format (text, sizeof text, "%" PRIu64 "K\n", bytes >> 10);
+    const int size = pxi_format (text, sizeof text, "%" PRIu64 "K" FORMAT_KEY "%d\n", bytes >> 10,
+                                 FORMAT_VERSION);
     return pxi_folder_make (root, 0755, 0755) &&
            pxi_file_put (path, text, (size_t)size, PXI_FILE_ANEW);
 }

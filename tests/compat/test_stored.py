@@ -1,0 +1,126 @@
+"""Files that release 0.5.0 has written still work. The samples are in stored/, so these tests need no build of it."""
+
+import json
+import pathlib
+import shutil
+import time
+
+import pytest
+
+import harness
+
+STORED = pathlib.Path(__file__).resolve().parent / 'stored'
+SAMPLE_JOB = 'c51b23765e4ecdb6'
+
+
+def limit_of(build, directory):
+    done = harness.run(build / 'tools/peer-cache', '--directory', directory, '--json', check=True)
+    shown, = json.loads(done.stdout)['directories']
+    return shown['limit_bytes'], shown['limit_source'], done.stderr
+
+
+def test_a_cache_limit_without_a_version_applies(build, scratch):
+    shutil.copy(STORED / 'cache-limit-1', scratch / 'limit')
+    assert limit_of(build, scratch) == (20 << 30, '--set-limit', '')
+
+
+def test_the_version_of_a_cache_limit_follows_the_line_that_0_5_0_reads(build, scratch):
+    harness.run(build / 'tools/peer-cache', '--directory', scratch, '--set-limit', '20G', check=True)
+    assert (scratch / 'limit').read_text() == (STORED / 'cache-limit-1').read_text() + 'format 1\n'
+    assert limit_of(build, scratch) == (20 << 30, '--set-limit', '')
+
+
+@pytest.mark.parametrize('text', ['20971520K\nformat 2\n', 'half of the disk\r\nformat 2\r\nmore\r\n'])
+def test_a_later_cache_limit_is_ignored_with_advice(build, scratch, text):
+    (scratch / 'limit').write_text(text)
+    warning = f'{scratch}/limit: a later release wrote this file in format 2; upgrade peerexec'
+    _, source, errors = limit_of(build, scratch)
+    assert source == 'default' and warning in errors
+    with harness.Peerd(build, scratch, 'worker', '--cluster', 'none', modules=(),
+                       env=dict(harness.ENVIRONMENT, CACHE_DIRECTORY=str(scratch))) as peer:
+        assert peer.says(warning)
+
+
+def test_local_slots_of_a_cluster_file_apply(build, scratch):
+    conf = pathlib.Path(shutil.copy(STORED / 'cluster-local-slots-1.conf', scratch))
+    conf.chmod(0o600)
+    with harness.Peerd(build, scratch, 'worker', '--cluster', conf, '--listen', 'tcp://127.0.0.1:*',
+                       modules=()) as peer:
+        done = harness.run(build / 'tools/peer-run', '--cluster', conf, '--join', peer.address, '--json',
+                           scratch / 'summary', build / 'examples/bogosity.so', 'tree', '--width 1 --depth 1')
+    assert done.returncode == 0, done.stderr
+    assert json.loads((scratch / 'summary').read_text())['stats']['slots'] == 7
+
+
+@pytest.mark.parametrize('hosts, is_same', [('ad242c3a20160bca', True), ('0123456789abcdef', False)])
+def test_a_profile_identifies_its_hosts(build, scratch, hosts, is_same):
+    """The sample was tuned with two other peers on the local host, which have the same hash on every machine."""
+    profile = scratch / 'tuned.profile'
+    profile.write_text((STORED / 'profile-hosts-1').read_text().replace('ad242c3a20160bca', hosts))
+    done = harness.run(build / 'tools/peer-run', '--local', 2, '--want', 2, '--slots', 1, '--profile', profile,
+                       build / 'examples/bogosity.so', 'tree', '--width 1 --depth 1')
+    assert done.returncode == 0 and 'ignored' not in done.stderr, done.stderr
+    assert ('the cluster has changed' in done.stderr) == ('it has other hosts' in done.stderr) == (not is_same)
+
+
+class Attachment:
+    """A detached job like that of the sample, which overwrites `report` and appends to `list`.
+
+    The sample has the records of a complete --attach, and the backup that a killed one has left."""
+
+    def __init__(self, build, scratch, peer):
+        self.project, self.sample, home = scratch / 'project', scratch / 'sample', scratch / 'home'
+        self.project.mkdir()
+        self.sample.mkdir()
+        harness.run('tar', '-xzf', STORED / 'attach-1.tar.gz', '--no-same-owner', '-C', self.sample, check=True)
+        self.command = build / 'tools/peer-run', '--cluster', 'none', '--join', peer.address
+        self.where = dict(harness.user_at(None, home), cwd=self.project, check=True)
+        self.id = harness.run(*self.command, *harness.remote_options(), '--detach', '--',
+                              'echo {} >report; echo {} >>list', ':::', 'new', **self.where).stdout.strip()
+        self.detached_ns = time.time_ns()
+        self.records, = (home / '.cache/peerexec/attached').iterdir()
+        self.backups = home / '.local/state/peerexec-attach-1' / self.records.name
+
+    def change_report(self):
+        """Write the file until its ctime, which comes from a coarse clock, is after the submission."""
+        report = self.project / 'report'
+        harness.wait_for(lambda: report.write_text('old\n') and report.stat().st_ctime_ns > self.detached_ns)
+        return report.stat()
+
+    def attach(self):
+        """Return the files of the project afterwards."""
+        harness.run(*self.command, '--attach', self.id, **self.where)
+        return {path.name: path.read_text() for path in self.project.iterdir()}
+
+
+@pytest.fixture
+def job(build, scratch):
+    with harness.workers(build, scratch, [None]) as (peer,):
+        yield Attachment(build, scratch, peer)
+
+
+def test_attach_does_not_apply_recorded_commands_again(job):
+    shutil.copy(job.sample / 'cache/attached' / SAMPLE_JOB, job.records)
+    assert job.attach() == {}
+
+
+def test_attach_puts_the_backup_of_a_killed_attach_in_place(job):
+    shutil.copytree(job.sample / 'state/peerexec-attach-1' / SAMPLE_JOB, job.backups, symlinks=True)
+    link = job.backups / '0.path'
+    original = job.project / link.readlink().name
+    link.unlink()
+    link.symlink_to(original)
+    assert job.attach() == {'report': 'new\n', 'list': 'new\n', 'report.before-attach': 'mine\n'}
+    assert not job.backups.exists()
+
+
+@pytest.mark.parametrize('is_recorded', [True, False])
+def test_attach_backs_up_no_version_that_it_has_recorded(job, is_recorded):
+    """An inode number and a ctime cannot be restored, so the sample gets those of a new file of the same size."""
+    status = job.change_report()
+    text = (job.sample / f'cache/attached/{SAMPLE_JOB}.written-1').read_text()
+    if is_recorded:
+        text = text.replace('a72b24'.zfill(16), f'{status.st_ino:016x}')
+        text = text.replace('18f62ece14449816', f'{status.st_ctime_ns:016x}')
+    job.records.with_suffix('.written-1').write_text(text)
+    assert job.attach().get('report.before-attach') == (None if is_recorded else 'old\n')
