@@ -97,6 +97,22 @@ static const released releases[] = {
     {"peer-bench slots", " each tasks task-ms hosts "},
     {"peer-bench rivals", " rival "},
     {0},
+    /* 0.5.0 */
+    {"peerd", " idle-file transport "},
+    {"peer-run", " transport job-name "},
+    {"peer-run", /* -- COMMAND */
+     " driver no-shared isolate read save-export list-exports live "},
+    {"peer-cc", " transport "},
+    {"peer-sh", " join key cluster transport need jobs shell exec with env help version "},
+    {"peer-cache", " clear kind set-limit directory json help version "},
+    {"peer-jobs", " transport show "},
+    {"peer-top", " transport nagios errors "},
+    {"peer-tune", " transport "},
+    {"peer-up", " transport backlog "},
+    {"peer-bench", " transport "},
+    {"peer-bench cluster", " sshlogin sshloginfile launcher time-limit "},
+    {"peer-bench program", " sshlogin sshloginfile launcher hosts prepare show-output "},
+    {0},
 };
 
 /* Return the number of the release in which an option came, from 0. Options of no release have the highest one. */

@@ -16,15 +16,16 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import harness  # noqa: E402
+import releases  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
 TODAY, RELEASED = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve()
-LINES = {'0.3.0': 'command_lines.txt', '0.4.0': 'command_lines-0.4.0.txt'}
+LINES = {'0.3.0': 'command_lines.txt', '0.4.0': 'command_lines-0.4.0.txt', '0.5.0': 'command_lines-0.5.0.txt'}
 
 
-def sessions(releases):
+def sessions(versions):
     """Yield lists of [command, output]."""
-    for block in '\n'.join((HERE / 'released' / LINES[name]).read_text() for name in releases).split('\n\n'):
+    for block in '\n'.join((HERE / 'released' / LINES[name]).read_text() for name in versions).split('\n\n'):
         steps = []
         for line in block.splitlines():
             if line.startswith('$ '):
@@ -39,7 +40,7 @@ def executor_of(source):
     return next(path for name in ('tools', 'examples') for path in (source / name / 'python').glob('peerexecutor*'))
 
 
-def replay(what, build, executor, releases=LINES, in_cluster=False, only=''):
+def replay(what, build, executor, versions=LINES, in_cluster=False, only=''):
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
         home = pathlib.Path(directory)
         environment = harness.user_at(None, home)['env']
@@ -47,7 +48,7 @@ def replay(what, build, executor, releases=LINES, in_cluster=False, only=''):
         if in_cluster:
             stack.enter_context(harness.Peerd(build, home, 'worker', '--new-cluster', '--listen', 'tcp://127.0.0.1:*',
                                               modules=(), slots=2, env=environment))
-        for number, steps in enumerate(sessions(releases)):
+        for number, steps in enumerate(sessions(versions)):
             folder = shutil.copytree(HERE / 'released/user', home / str(number))
             (shutil.copytree if executor.is_dir() else shutil.copy)(executor, folder / executor.name)
             for command, wanted in (step for step in steps if step[0].startswith(only)):
@@ -60,10 +61,11 @@ def main():
     tap, executor = harness.Tap(), executor_of(HERE.parents[1])
     tap.run(replay('alone', TODAY, executor), replay('in a cluster', TODAY, executor, in_cluster=True))
     for count, name in enumerate(LINES, 1):
-        if (RELEASED / name / 'built').exists():
+        if releases.built(RELEASED, [name]):
             executor = executor_of(RELEASED / name / 'source')
             tap.run(replay(f'release {name}', RELEASED / name / 'build', executor, [name]),
                     replay(f'executor of {name}', TODAY, executor, [*LINES][:count], in_cluster=True, only='python3'))
+    tap.run(releases.skips(RELEASED, LINES))
     return tap.end()
 
 

@@ -12,6 +12,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
+import releases  # noqa: E402
 from grown.grow import GROWING  # noqa: E402
 from harness import Tap, installed, run  # noqa: E402
 
@@ -20,6 +21,7 @@ HERE = ROOT / 'tests/compat/released'
 TODAY = ROOT / 'include'
 RELEASES = sorted(HERE.glob('[0-9]*'))  # each with its headers
 INCLUDES = '#include <peerexec/peerexec.h>\n#include <peerexec/executor.h>\n'
+CPP17 = 'mergesort', 'wordcount', 'loops-0.5.0'
 
 # A struct's initialiser, by the type's name or a name of its own.
 INITIALISERS = {'PX_BEGIN': 'px_arg', 'PX_COUNT': 'px_arg', 'PX_BIND_NONE': 'px_bind'}
@@ -168,7 +170,7 @@ def compile_sources():
             yield done.returncode == 0, f'{len(sources)} released sources compile with {compiler}', done.stderr
     done = run('g++', '-std=c++11', *flags, '-x', 'c++', HERE / 'examples/app.c', HERE / 'examples/collatz.cpp')
     yield done.returncode == 0, 'and two as C++', done.stderr
-    done = run('g++', '-std=c++17', *flags, HERE / 'examples/mergesort.cpp', HERE / 'examples/wordcount.cpp')
+    done = run('g++', '-std=c++17', *flags, *(HERE / f'examples/{name}.cpp' for name in CPP17))
     yield done.returncode == 0, 'and those for the C++17 headers', done.stderr
 
 
@@ -194,12 +196,12 @@ def functions(today, builds, scratch):
     """Exit codes of abidiff: 4 = a change, 8 = that breaks programs, 1 and 2 = it could not look."""
     suppressions = scratch / 'abidiff.ini'
     suppressions.write_text(SUPPRESSED)
-    for release in RELEASES:
-        library = builds / release.name / 'build/src/libpeerexec.so'
-        if library.exists():
-            done = run('abidiff', '--no-added-syms', '--suppressions', suppressions, '--headers-dir1', release,
-                       '--headers-dir2', TODAY, library, today, timeout_s=300)
-            yield done.returncode == 0, f'abidiff finds every function of {release.name}', done.stdout + done.stderr
+    yield from releases.skips(builds)
+    for build in releases.built(builds) if installed('abidiff') else ():
+        version = build.parent.name
+        done = run('abidiff', '--no-added-syms', '--suppressions', suppressions, '--headers-dir1', HERE / version,
+                   '--headers-dir2', TODAY, build / 'src/libpeerexec.so', today, timeout_s=300)
+        yield done.returncode == 0, f'abidiff finds every function of {version}', done.stdout + done.stderr
 
 
 def main():

@@ -21,7 +21,8 @@ endif
 options_shim = shared_module('options_shim', 'options_shim.c', name_prefix: '')
 test('compat-options', python, protocol: 'tap', suite: 'compat', timeout: 60,
   args: [files('options.py'), meson.project_build_root(), options_shim],
-  depends: [peerd, peer_run, peer_cc, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench, peer_up])
+  depends: [peerd, peer_run, peer_cc, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench, peer_up,
+            peer_sh, peer_cache])
 
 # ---- the library as it will be when public structs have more fields ----
 grown_headers = []
@@ -42,7 +43,7 @@ test('compat-program-newer', newer_program, protocol: 'tap', suite: 'compat', ti
 # ---- programs and modules that were compiled with the headers of a release ----
 released_mains = [] # those of px_main ()
 foreach release, mains : {'0.1.0': ['readme_self'], '0.2.0': ['recurrence'], '0.3.0': ['pictures', 'squares'],
-                          '0.4.0': ['kmeans', 'words-0.4.0']}
+                          '0.4.0': ['kmeans', 'words-0.4.0'], '0.5.0': []}
   released = {'include_directories': include_directories('released' / release, 'released/examples'),
     'link_with': peerexec_shared, 'c_args': ['-w'], 'build_by_default': false}
   foreach main : mains
@@ -57,6 +58,13 @@ foreach main : has_cpp ? ['mergesort', 'wordcount'] : []
   released_mains += executable(main, 'released/examples' / main + '.cpp', include_directories: 'released/0.4.0',
     link_with: peerexec_shared, cpp_args: ['-w', '-g0'], override_options: ['optimization=0'], build_by_default: false)
 endforeach
+released_0_5_0 = {'include_directories': include_directories('released/0.5.0'), 'link_with': peerexec_shared,
+  'c_args': ['-w'], 'build_by_default': false}
+released_loops = [executable('loops-c', 'released/examples/loops-0.5.0.c', kwargs: released_0_5_0)]
+if has_cpp
+  released_loops += executable('loops-cpp', 'released/examples/loops-0.5.0.cpp', kwargs: released_0_5_0,
+    cpp_args: ['-w', '-g0'], override_options: ['optimization=0'])
+endif
 
 # ---- headers, outputs, and builds of the releases (without them much is skipped) ----
 test('compat-headers', python, protocol: 'tap', suite: 'compat', timeout: 900, depends: peerexec_shared,
@@ -68,17 +76,25 @@ endforeach
 test('compat-outputs', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('outputs.py'), meson.project_build_root()],
   depends: [peerd, peer_run, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench, bench_module,
-            px_command, px_device, px_exec, px_program, outputs_of])
+            px_command, px_device, px_exec, px_program, peer_cache, peer_sh, outputs_of])
 test('compat-command-lines', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('command_lines.py'), meson.project_build_root(), released_builds],
-  depends: [peerd, peer_cc, peer_run, peer_top, peer_up, px_command, px_exec])
+  depends: [peerd, peer_cache, peer_cc, peer_run, peer_sh, peer_top, peer_up, px_command, px_exec])
 test('compat-remote', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('remote.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_jobs, peer_run, px_command, px_exec])
 if cl_headers
   test('compat-kernels', pytest, args: files('test_kernels.py'), env: {'PX_RELEASED': released_builds}, protocol: 'tap',
-    suite: 'compat', timeout: 600, depends: [example_programs['heat'], peerd, peer_top, px_device, px_exec, px_program])
+    suite: 'compat', timeout: 600,
+    depends: [example_programs['heat'], executable('heat', 'released/examples/heat.c', kwargs: released_0_5_0), peerd,
+              peer_top, px_device, px_exec, px_program])
 endif
+test('compat-loops', pytest, args: files('test_released_loops.py'), env: {'PX_RELEASED': released_builds},
+  protocol: 'tap', suite: 'compat', timeout: 600, depends: [released_loops, peerd, peer_top, px_exec, px_program])
+test('compat-tools', pytest, args: files('test_released_tools.py'), env: {'PX_RELEASED': released_builds},
+  protocol: 'tap', suite: 'compat', timeout: 600, depends: [peerd, peer_cache, peer_run, peer_sh, px_command, px_exec])
+test('compat-stored', pytest, args: files('test_stored.py'), protocol: 'tap', suite: 'compat', timeout: 300,
+  depends: [peerd, peer_cache, peer_run, px_command, px_exec, example_modules['bogosity']])
 test('compat-together', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('together.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_run, peer_top, px_command, px_exec, px_program, released_mains, example_modules['queens'],

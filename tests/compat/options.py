@@ -17,7 +17,7 @@ from harness import ENVIRONMENT, Tap, run  # noqa: E402
 BUILD, SHIM = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve()
 LINE = re.compile(r'(?P<tool>[^:]+): --(?P<short>[^[ ]+)(\[(?P<rest>[^]]+)\])?(?P<value> VALUE)?(?P<letters>( -\w)*)')
 TOOLS = ['peerd', 'peer-run', 'peer-run -- true', 'peer-cc', 'peer-jobs', 'peer-top', 'peer-tune', 'peer-sim',
-         'peer-figures', 'peer-up']
+         'peer-figures', 'peer-up', 'peer-sh', 'peer-cache']
 
 
 def released():

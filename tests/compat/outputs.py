@@ -25,11 +25,15 @@ TYPES = {str: 'text', int: 'number', float: 'number', bool: 'truth', type(None):
 SLEEPS = (EXAMPLES / 'bogosity.so', 'tree', '--width 12 --depth 2 --sleep 10')
 COMMANDS = 'echo {}; sleep 0.2; test {} != b', ':::', *'abc'
 WAIT_S = 60
+JOB_ID = re.compile(r'[0-9a-z]{26}')  # as the name of a key, it is printed as JOB
+# Keys that a test sees only by chance: those of a slow host, and of a job in the moment after its end.
+BY_CHANCE = re.compile(r'\bslow\b|(jobs\[\]\.description|descriptions\.JOB)\.(code|ended) ')
 
 
 def keys_of(value, path=''):
     if isinstance(value, dict):
         for name, inner in value.items():
+            name = 'JOB' if JOB_ID.fullmatch(name) else name
             yield from keys_of(inner, f'{path}.{name}' if path else name)
     elif isinstance(value, list):
         for inner in value:
@@ -63,6 +67,9 @@ def of_files(scratch):
         run(TOOLS / command[0], *command[1:])
         yield tool, set(keys_of(json.loads(path.read_text())))
     yield 'peer-sim', set(keys_of(json.loads(run(TOOLS / 'peer-sim', '--json').stdout)))
+    (scratch / 'cache').mkdir(0o700)
+    shown = run(TOOLS / 'peer-cache', '--directory', scratch / 'cache', '--json')
+    yield 'peer-cache', set(keys_of(json.loads(shown.stdout)))
     with Peerd(BUILD, scratch, 'refuses', '--commands', 'no', modules=()) as peer:
         keys = set()
         for where in '-j1', '--not-here':  # only the second run has to wait for the refusal
@@ -162,6 +169,9 @@ def exit_codes(scratch):
             (1, 'peer-sim', '--wrong', 'result'),
             (0, 'peer-bench', '--modules'), (2, 'peer-bench', 'nonsense'), (2, 'peer-bench', 'call', '--nonsense'),
             (5, 'peer-bench', 'uts', '--join', '127.0.0.1:1'),
+            (7, 'peer-sh', '--cluster', 'none', '-c', 'exit 7'), (2, 'peer-sh', '--jobs', 0, '-c', 'true'),
+            (0, 'peer-cache', '--directory', scratch), (1, 'peer-cache', '--directory', '/dev/null'),
+            (2, 'peer-cache', '--set-limit', 'much'),
             (0, 'peer-figures', '--help'), (2, 'peer-figures', 'nonsense')):
         done = run(TOOLS / tool, *arguments)
         what = ' '.join([tool, *map(str, arguments)]).replace(str(scratch), 'DIR').replace(str(EXAMPLES), '')
@@ -193,7 +203,8 @@ def main():
         scratch = pathlib.Path(directory)
         if '--print' in sys.argv:
             keys = [f'{tool}: {key}' for tool, seen in of_files(scratch) for key in sorted(seen)]
-            print(*keys, *sorted(of_busy_peers(scratch, {'nothing that there is'})[1]), sep='\n')
+            keys += sorted(of_busy_peers(scratch, {'nothing that there is'})[1])
+            print(*(key for key in keys if not BY_CHANCE.search(key)), sep='\n')
             return 0
         tap = Tap()
         tap.run(compare(scratch), of_commands(scratch), exit_codes(scratch))

@@ -689,6 +689,75 @@ static void look_at_0_4_0 (px_peer *peer)
 }
 #endif
 
+/* ---- what release 0.5.0 added ----------------------------------------------------------------- */
+
+#ifdef PX_REPORT_INIT
+PX_TYPED_TASK (granted_mib, uint64_t, uint64_t)
+
+static px_err granted_mib (px_task *task, const uint64_t *more, uint64_t *result)
+{
+    px_report report = PX_REPORT_INIT;
+    PX_TRY (px_task_report (task, &report));
+    px_task_wake (task);
+    PX_TRY (px_task_park (task, PX_FOREVER));
+    px_task_wake (task);
+    PX_TRY (px_task_poll (task, NULL, 0, PX_FOREVER));
+    *result = px_granted ().memory / PX_MIB + *more;
+    return PX_OK;
+}
+
+static int fill_squares (void *context, int64_t begin, int64_t end, void *total)
+{
+    (void)total;
+    for (int64_t i = begin; i < end; i++)
+        ((int64_t *)context)[i] = i * i;
+    return 0;
+}
+
+static void look_at_reports (px_peer *peer)
+{
+    px_job_options options = PX_JOB_OPTIONS_INIT;
+    px_report report = PX_REPORT_INIT;
+    px_job *job = NULL;
+    uint64_t n_queued;
+    options.name = "reported";
+    options.total = report.known = 2;
+    report.number = report.done = report.failed = 1;
+    report.error = "exit code 3";
+    check (px_job_submit (peer, "program.endless", NULL, 0, &options, &job) == PX_OK &&
+               px_job_report (job, &report) == PX_OK,
+           "a named job with reports");
+    px_job_free (&job);
+    check (px_peer_backlog (peer, px_deadline_ns (60 * SECOND), &n_queued) == PX_OK,
+           "px_peer_backlog ()");
+}
+
+static void look_at_0_5_0 (px_peer *peer)
+{
+    const px_resources each = {.cpus = 1, .memory = 2 * PX_MIB};
+    uint64_t more[] = {10, 20}, granted[2] = {0};
+    int64_t squares[8] = {0};
+    const px_memory outputs[] = {PX_WRITES (squares), px_memory_of (PX_MEMORY_END, NULL, 0)};
+    const px_loop loop = {.size = sizeof loop,
+                          .name = "squares",
+                          .code = (void (*) (void))fill_squares,
+                          .end = 8,
+                          .memory = outputs,
+                          .context = squares,
+                          .run = fill_squares};
+    check (PX_MAP_REQUIRING (peer, &each, granted_mib, more, 2, granted) == PX_OK &&
+               granted[0] == 12 && granted[1] == 22,
+           "resources, and waits that are woken");
+    check (px_loop_run (&loop, NULL) == PX_OK && squares[7] == 49, "a low-level loop");
+    look_at_reports (peer);
+}
+#else
+static void look_at_0_5_0 (px_peer *peer)
+{
+    (void)peer;
+}
+#endif
+
 int main (void)
 {
     static const char *const names[OTHERS + 1] = {"other0", "other1", "other2", "other3"};
@@ -708,6 +777,7 @@ int main (void)
     look_at_0_2_0 (peer);
     look_at_0_3_0 (peer);
     look_at_0_4_0 (peer);
+    look_at_0_5_0 (peer);
     for (int i = 0; i <= OTHERS; i++)
         px_peer_close (&others[i], 0);
     px_peer_close (&peer, 0);

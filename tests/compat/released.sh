@@ -1,11 +1,22 @@
 #!/bin/sh
 # Build the releases from the history, for the tests beside them:
 #
-#     sh tests/compat/released.sh DIRECTORY
+#     sh tests/compat/released.sh DIRECTORY [latest]
 #
 # DIRECTORY/VERSION/build then has the library, the tools and the modules that they need. It is kept: a second call does
-# nothing. Exit status: 77 without the history (a shallow clone, a tarball).
+# nothing. With "latest", only the last release of the list below is built. releases.py reads that list, too.
+# Exit status: 77 without the history (a shallow clone, a tarball).
 set -eu
+
+only=
+case $#:${2-} in
+1:) ;;
+2:latest) only=$(sed -n 's/^build \([0-9][^ ]*\) .*/\1/p' "$0" | tail -n 1) ;;
+*)
+    echo "usage: sh $0 DIRECTORY [latest]" >&2
+    exit 2
+    ;;
+esac
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
@@ -14,6 +25,9 @@ directory=$(cd "$1" && pwd)
 # build VERSION COMMIT [TARGET...]
 build ()
 {
+    if [ -n "$only" ] && [ "$1" != "$only" ]; then
+        return
+    fi
     to=$directory/$1 commit=$2
     shift 2
     if [ -e "$to/built" ] && [ "$(cat "$to/built")" = "$commit" ]; then
@@ -36,4 +50,5 @@ build 0.1.0 d2300d7fbc45f94329b86233e531598a0cbc3eab
 build 0.2.0 e616c4c64ddd1235c7d695f8cd1455bda9bfc1a5
 build 0.3.0 72aac0ea9a44465a48478b96cc1bce6c46831663 tools/peer-cc tools/px_dispatch
 build 0.4.0 024304c866ee6387a626c35b8222266050dc7d2a tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs
-build 0.5.0 ad474e847e8624d13bcf144db6d4335e108ea7ab tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs tools/peer-sh tools/peer-cache
+build 0.5.0 ad474e847e8624d13bcf144db6d4335e108ea7ab tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs \
+    tools/peer-sh tools/peer-cache

@@ -13,11 +13,13 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import harness  # noqa: E402
+import releases  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
-TODAY, RELEASE = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve() / '0.4.0/build'
-NAMES = {TODAY: 'today', RELEASE: '0.4.0'}
-SOURCES = {TODAY: HERE.parents[1], RELEASE: RELEASE.parent / 'source'}
+VERSIONS = releases.since('0.4.0')
+TODAY, RELEASES = pathlib.Path(sys.argv[1]).resolve(), releases.built(sys.argv[2], VERSIONS)
+NAMES = {TODAY: 'today', **{release: release.parent.name for release in RELEASES}}
+SOURCES = {TODAY: HERE.parents[1], **{release: release.parent / 'source' for release in RELEASES}}
 # Every kind of change in a write log. The first line of output identifies the host.
 SCRIPT = '''set -e
 readlink /proc/self/ns/net
@@ -103,12 +105,12 @@ def resources(site, submitter, worker):
         yield done.returncode == 255 and 'GPU' in done.stderr, f'a missing GPU ends the run, {between}', done
 
 
-def neighbours(site):
+def neighbours(site, release):
     environment = dict(site.environment, CUDA_VISIBLE_DEVICES='5', LOCK=f'{site.home}/lock')
     runs = [harness.start(build / 'tools/peer-run', '--cluster', 'none', '--gpu', '--', f'{ALONE} >/dev/null', ':::',
-                          *range(10), env=environment) for build in (TODAY, RELEASE)]
+                          *range(10), env=environment) for build in (TODAY, release)]
     codes = [run.wait(harness.TIMEOUT_S) for run in runs]
-    yield codes == [0, 0], 'two versions on one host take turns at its GPU', codes
+    yield codes == [0, 0], f'today and {NAMES[release]} on one host take turns at its GPU', codes
 
 
 def calls(site, package, submitter, worker):
@@ -137,7 +139,7 @@ def periodic(site, submitter, worker):
         done = site.run(submitter, '--every', 1, '--', 'true', ':::', 1)
         last = harness.wait_for(lambda: max((one['last'] for one in site.series()), default=0))
         yield not done.returncode, f'a worker of {NAMES[worker]} repeats a job of {NAMES[submitter]}', done
-        if worker == RELEASE:  # which loses the series if it is killed between two occurrences
+        if NAMES[worker] == '0.4.0':  # which loses the series if it is killed between two occurrences
             peer.end()
     with site.worker(TODAY):
         later = harness.wait_for(lambda: [one for one in site.series() if one['last'] > last + 1])
@@ -145,18 +147,18 @@ def periodic(site, submitter, worker):
 
 
 def main():
-    if not (RELEASE.parent / 'built').exists():
-        harness.skip('no builds of the releases: tests/compat/released.sh makes them, from the history')
     harness.enter_own_network()
     harness.need_virtual_root()
     tap = harness.Tap()
     with tempfile.TemporaryDirectory() as scratch, harness.Lan() as lan:
         where = scratch, lan.host(), lan.host()
-        for pair in (RELEASE, TODAY), (TODAY, RELEASE):
-            tap.run(*(part(Site(*where), *pair) for part in (commands, resources, detached, periodic)))
-            tap.run(calls(Site(*where), pair[0], *pair))
-        tap.run(calls(Site(*where), RELEASE, TODAY, TODAY), neighbours(Site(*where)),
-                *(part(Site(*where), RELEASE, RELEASE) for part in (detached, periodic)))
+        for release in RELEASES:
+            for pair in (release, TODAY), (TODAY, release):
+                tap.run(*(part(Site(*where), *pair) for part in (commands, resources, detached, periodic)))
+                tap.run(calls(Site(*where), pair[0], *pair))
+            tap.run(calls(Site(*where), release, TODAY, TODAY), neighbours(Site(*where), release),
+                    *(part(Site(*where), release, release) for part in (detached, periodic)))
+    tap.run(releases.skips(sys.argv[2], VERSIONS))
     return tap.end()
 
 

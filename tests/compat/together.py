@@ -3,8 +3,9 @@
     together.py BUILD_DIRECTORY RELEASED      writes TAP; released.sh makes the builds in RELEASED
 
 Each version works for jobs of the others: loops, trees, and commands with files. Programs and executors of the
-releases run with today's library. What they have stored opens."""
+releases run with today's library. What they have stored opens. A release that is not built is reported as a skip."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -15,13 +16,16 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import harness  # noqa: E402
+import releases  # noqa: E402
 from harness import ENVIRONMENT, Peerd, Tap, run, top, wait_for  # noqa: E402
 
 TODAY = pathlib.Path(sys.argv[1]).resolve()
-RELEASES = [pathlib.Path(sys.argv[2]).resolve() / name / 'build' for name in ('0.1.0', '0.2.0', '0.3.0', '0.4.0')]
-FIRST, SECOND, THIRD, FOURTH = RELEASES
+RELEASED = pathlib.Path(sys.argv[2]).resolve()
+RELEASES = releases.built(RELEASED)
+FIRST, SECOND, THIRD, FOURTH = (RELEASED / version / 'build' for version in releases.VERSIONS[:4])
+OLDEST = [*RELEASES, TODAY][0]
 FILES = pathlib.Path(__file__).parent / 'released/files'
-MODULE = FIRST / 'examples/bogosity.so'  # one file for all: peers exchange tasks of the same one only
+MODULE = OLDEST / 'examples/bogosity.so'  # one file for all: peers exchange tasks of the same one only
 LOOP = 33, '--width 32 --depth 1 --sleep 20'
 TREE = 40, '--width 3 --depth 3 --sleep 10'
 DOUBLES = 'import sys\nfor line in sys.stdin: print(2 * int(line), flush=True)'
@@ -39,6 +43,10 @@ if __name__ == '__main__':
 
 def named(build):
     return 'today' if build == TODAY else build.parent.name
+
+
+def since(version):
+    return releases.built(RELEASED, releases.since(version))
 
 
 def with_library(build):
@@ -83,25 +91,32 @@ def run_commands(build, scratch, *options):
             all((folder / f'{name}.out').read_text() == f'{name}\nprices\n' for name in inputs)
         peers = json.loads((folder / 'summary').read_text())['peers'] if good else []
         return good, {peer['peer'] for peer in peers}, done
-    good, workers, done = harness.until_placed(attempt, lambda found: found[0], lambda found: len(found[1]) > 3)
+    wanted = {*map(named, since('0.2.0')), 'today'}
+    good, workers, done = harness.until_placed(attempt, lambda found: found[0], lambda found: found[1] >= wanted)
     yield good, f'commands of {named(build)} have their files', done
-    yield workers == {'0.2.0', '0.3.0', '0.4.0', 'today'}, 'at peers of all versions that run commands', workers
+    yield workers == wanted, 'at peers of all versions that run commands', workers
     done = run(build / 'tools/peer-run', *options, '--not-here', '-k', '--server', '--', sys.executable, '-c', DOUBLES,
                ':::', *range(20))
     yield done.stdout.split() == [str(2 * n) for n in range(20)], 'and programs that stay', done
 
 
 def cluster(scratch):
-    """A cluster that is closed by its file. The peer of today hears of 0.2.0 from 0.1.0, and the reverse."""
-    builds = [*RELEASES, TODAY]
+    """A cluster that is closed by its file, which 0.1.0 cannot create. The peer of today hears of 0.2.0 from 0.1.0, and
+    the reverse."""
+    builds, with_commands = [*RELEASES, TODAY], [*since('0.2.0'), TODAY]
     key, here = scratch / 'cluster.conf', {'modules': (MODULE,), 'env': harness.without_programs(scratch)}
-    address = harness.free_address()
-    with Peerd(SECOND, scratch, '0.2.0', '--new-cluster', '--cluster', key, '--listen', address, **here) as second, \
-            Peerd(FIRST, scratch, '0.1.0', '--key', key, '--join', second.address, **here) as first, \
-            Peerd(THIRD, scratch, '0.3.0', '--key', key, '--join', first.address, **here) as third, \
-            Peerd(FOURTH, scratch, '0.4.0', '--key', key, '--join', first.address, **here) as fourth, \
-            Peerd(TODAY, scratch, 'today', '--key', key, '--join', first.address, **here) as today:
-        wait_for(lambda: [peer['stats']['peers_known'] for peer in top(TODAY, first.address, '--key', key)] == [4] * 5)
+    with contextlib.ExitStack() as stack:
+        def begin(build, *options):
+            peers[build] = stack.enter_context(Peerd(build, scratch, named(build), *options, **here))
+
+        peers, founder = {}, with_commands[0]
+        begin(founder, '--new-cluster', '--cluster', key, '--listen', harness.free_address())
+        for build in builds:
+            if build != founder:
+                begin(build, '--key', key, '--join', peers.get(OLDEST, peers[founder]).address)
+        first = peers[OLDEST]
+        wait_for(lambda: [peer['stats']['peers_known'] for peer in top(TODAY, first.address, '--key', key)] ==
+                 [len(RELEASES)] * len(builds))
         for build in builds:
             for what, loop in (('a loop', LOOP), ('a tree', TREE)):
                 good, why = submit_shared(build, scratch, '--key', key, '--join', first.address, loop=loop,
@@ -110,9 +125,9 @@ def cluster(scratch):
             told = harness.observe(lambda names: names >= set(map(named, builds)),
                                    lambda: {found['name'] for found in top(build, first.address, '--key', key)})
             yield told == set(map(named, builds)), f'all answer peer-top of {named(build)}', told
-        for build in builds[1:]:
+        for build in with_commands:
             yield from run_commands(build, scratch, '--key', key, '--join', first.address)
-        told = refusals(first, second, third, fourth, today)
+        told = refusals(*peers.values())
         yield not told, 'there was no message that anybody refused', told
 
 
@@ -143,6 +158,9 @@ def modules(scratch):
                                             ('uts', 'tree', '-t 1 -a 3 -d 5 -b 4 -r 19', 'nodes 3987')):
             done = run(build / 'tools/peer-run', '--slots', 1, TODAY / f'examples/{module}.so', task, words)
             yield answer in done.stdout, f'the library of {named(build)} runs a module of today: {module}', f'{done}'
+
+
+def searches(scratch):
     trip = TODAY / 'examples/trip.so'
     with Peerd(FIRST, scratch, 'old', modules=(trip,)) as old, \
             Peerd(TODAY, scratch, 'new', '--join', old.address, modules=(trip,)):
@@ -155,7 +173,7 @@ def modules(scratch):
         done, n_run = harness.until_placed(attempt, lambda found: 'length 45230' in found[0].stdout,
                                            lambda found: found[1])
         good = 'length 45230' in done.stdout and n_run > 0
-        yield good, 'and helps with a search whose best value it does not know', (n_run, done)
+        yield good, 'a peer of 0.1.0 helps with a search whose best value it does not know', (n_run, done)
         yield 'message refused' not in old.log.read_text(), 'nor refuses a message with it', old.log.read_text()
 
 
@@ -230,7 +248,7 @@ def px_start(scratch):
 
 
 def snapshot_loops(scratch):
-    for release in RELEASES if os.uname().machine == 'x86_64' else ():
+    for release in releases.built(RELEASED, releases.VERSIONS[:4]) if os.uname().machine == 'x86_64' else ():
         alone = () if release == FIRST else ('--cluster', 'none')
         with Peerd(release, scratch, 'host', *alone, modules=(), env=harness.without_programs(scratch)) as old:
             done = run(TODAY / 'tests/compat/iterates', 'loop', '--px-join', old.address, '--px-not-here')
@@ -325,25 +343,26 @@ def files(scratch):
     yield peer.poll() is None, 'a configuration of peerd with every key', told
     if peer.poll() is None:
         address = (scratch / 'sample.ready').read_text().strip()
-        good, why = submit_shared(FIRST, scratch, '--key', key, '--join', address)
+        good, why = submit_shared(OLDEST, scratch, '--key', key, '--join', address)
         yield good, 'a key admits to the peers that have it', why
         peer.terminate()
     yield peer.wait(timeout=harness.TIMEOUT_S) == 0, 'the peer leaves well', (scratch / 'sample.log').read_text()
 
 
 def main():
-    if not all(build.exists() for build in RELEASES):
-        harness.skip('no builds of the releases: tests/compat/released.sh makes them, from the history')
     tap = Tap()
+    # Each part with the release that it needs, if it needs one.
+    parts = {cluster: None, needs: FIRST, programs: None, modules: None, searches: FIRST, px_main: None,
+             px_main_of_0_2_0: SECOND, px_main_of_0_3_0: THIRD, px_main_of_0_4_0: FOURTH, px_start: FOURTH,
+             snapshot_loops: None, scripts: SECOND}
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
-        parts = cluster, needs, programs, modules, px_main, px_main_of_0_2_0, px_main_of_0_3_0, px_main_of_0_4_0, \
-            px_start, snapshot_loops, scripts, files
-        tap.run(*(part(scratch) for part in parts))
+        tap.run(*(part(scratch) for part, needed in parts.items() if needed in (None, *RELEASES)), files(scratch))
         tap.run(*(part(release, pathlib.Path(tempfile.mkdtemp(dir=scratch)))
-                  for release in RELEASES[1:] for part in (journals, logs)))
+                  for release in since('0.2.0') for part in (journals, logs)))
         tap.run(*(part(release, pathlib.Path(tempfile.mkdtemp(dir=scratch)))
-                  for release in RELEASES[2:] for part in (service_files, attached)))
+                  for release in since('0.3.0') for part in (service_files, attached)))
+    tap.run(releases.skips(RELEASED))
     return tap.end()
 
 

@@ -21,7 +21,9 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'compat'))
 import harness  # noqa: E402
+import releases  # noqa: E402
 from harness import Lan, Peerd, run, wait_for  # noqa: E402
 from months_flat import Monitor, fitted  # noqa: E402
 from months_load import HTTP_PORT, KINDS, Tally, User, long, looks, released, watches  # noqa: E402
@@ -259,11 +261,11 @@ def checks(site):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument('build', type=lambda path: pathlib.Path(path).resolve())
-    parser.add_argument('releases', nargs='?', default=[],
-                        type=lambda path: sorted(pathlib.Path(path).resolve().glob('*/build')))
+    parser.add_argument('released', nargs='?')
     parser.add_argument('--seconds', type=float, default=100)
     parser.add_argument('--seed', type=int, default=int.from_bytes(os.urandom(4), 'big'))
     options = parser.parse_args()
+    options.releases = releases.built(options.released) if options.released else []
     harness.enter_own_network(f'--seed={options.seed}')
     print('# releases:', *(build.parent.name for build in options.releases))
     print(f'# --seconds {options.seconds:g} --seed {options.seed}', flush=True)
@@ -275,6 +277,7 @@ def main():
             tap.run(checks(site))
         finally:
             site.kill()
+    tap.run(releases.skips(options.released) if options.released else ())
     code = tap.end()
     if code == 0:
         shutil.rmtree(scratch)

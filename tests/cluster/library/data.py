@@ -14,7 +14,9 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'compat'))
 import harness  # noqa: E402
+import releases  # noqa: E402
 from harness import Lan, Peerd, Tap, run, start, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -222,32 +224,41 @@ def iteration(hosts):
                 yield 0 < max(held) <= 4 * round_size, 'and all hosts together hold at most four rounds', held
 
 
-def released(hosts, builds):
+def released_without_data(hosts, builds):
     """The first two releases lack the calls to load the module by themselves. 0.2.0 fetches it, and 0.1.0 does not."""
-    with Cluster(hosts, builds=[BUILD, *builds[:2]]) as cluster:
+    with Cluster(hosts, builds=[BUILD, *builds]) as cluster:
         said = cluster.end(cluster.made('plain', by=['w0', 'w2']))
         yield is_right(said), 'a peer of 0.2.0 makes data, which travels to its owner', cluster.detail(said)
         yield 'runs a release that is too old to accept programs' in said, 'one of 0.1.0 is named as no help', said
         yield {*sum(cluster.marks('use').values(), [])} <= {'here', 'w0'}, 'neither gets a subtask with data', \
             cluster.detail(said)
-    with Cluster(hosts, builds=[BUILD, *builds[2:4]]) as cluster:
+
+
+def released_with_data(hosts, release):
+    with Cluster(hosts, builds=[BUILD, release, BUILD]) as cluster:
         job = cluster.made('plain', by=['w1', 'w2'])
         held = {peer.name: cluster.status(peer)['stats']['data_bytes'] for peer in cluster.peers}
         said = cluster.end(job)
         yield is_right(said) and held['w1'] > 0 and held['w2'] > 0, \
-            'peers of 0.3.0 and 0.4.0 hold resident results that others read', (held, cluster.detail(said))
+            f'peers of {release.parent.name} and of today hold resident results that others read', \
+            (held, cluster.detail(said))
+
+
+def released(hosts, directory):
+    if len(oldest := releases.built(directory, releases.VERSIONS[:2])) == 2:
+        yield from released_without_data(hosts, oldest)
+    for release in releases.built(directory, releases.since('0.3.0')):
+        yield from released_with_data(hosts, release)
+    yield from releases.skips(directory)
 
 
 def main():
-    builds = sorted(path.parent / 'build' for path in pathlib.Path(sys.argv[2]).glob('*/built')) if sys.argv[2:] else []
-    if sys.argv[2:] and not builds:
-        harness.skip('the releases are not built')
     harness.enter_own_network()
     tap = Tap()
     with Lan() as lan:
         hosts = [lan.host() for _ in range(3)]
         parts = calm, room, losses, heirs, examples, iteration
-        tap.run(*[released(hosts, builds)] if builds else [part(hosts) for part in parts])
+        tap.run(*[released(hosts, sys.argv[2])] if sys.argv[2:] else [part(hosts) for part in parts])
     return tap.end()
 
 

@@ -19,10 +19,12 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'compat'))
 import harness  # noqa: E402
+import releases  # noqa: E402
 from harness import Lan, Peerd, Tap, run, top, wait_for  # noqa: E402
 
-N_HOSTS = 4  # more than the releases after 0.1.0, so that one host runs today's build
+N_HOSTS = len(releases.VERSIONS)  # more than the releases after 0.1.0, so that one host runs today's build
 PORT = 7000
 SHORT = 17, '--width 16 --depth 1 --sleep 20'
 LONG = 4801, '--width 4800 --depth 1 --sleep 20'  # it also sees old connections end
@@ -70,8 +72,9 @@ class Host:
 class Site:
     def __init__(self, options, lan, scratch):
         self.lan, self.scratch, self.today = lan, scratch, options.build
-        first, *later = options.releases or [None]
-        self.module = (first or self.today) / 'examples/bogosity.so'
+        first = next((build for build in options.releases if build.parent.name == '0.1.0'), None)
+        later = [build for build in options.releases if build != first]
+        self.module = [*options.releases, self.today][0] / 'examples/bogosity.so'
         self.key = scratch / 'admin.key'  # the administrator's copy
         run(self.today / 'tools/peerd', '--new-key', self.key)
         self.hosts = []
@@ -180,10 +183,10 @@ def costs(site, n_rounds):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument('build', type=lambda path: pathlib.Path(path).resolve())
-    parser.add_argument('releases', nargs='?', default=[],
-                        type=lambda path: sorted(pathlib.Path(path).resolve().glob('*/build')))
+    parser.add_argument('released', nargs='?')
     parser.add_argument('--rounds', type=int, default=1)
     options = parser.parse_args()
+    options.releases = releases.built(options.released) if options.released else []
     harness.enter_own_network()
     tap = Tap()
     with tempfile.TemporaryDirectory() as scratch, Lan() as lan:
@@ -194,6 +197,7 @@ def main():
             for host in site.hosts:
                 if host.peer:
                     host.peer.kill()
+    tap.run(releases.skips(options.released) if options.released else ())
     return tap.end()
 
 

@@ -12,7 +12,7 @@ import sys
 GROWING = {'px_branch_options', 'px_cost_def', 'px_executor_host', 'px_global_def', 'px_job_info', 'px_job_options',
            'px_job_progress', 'px_job_verified', 'px_module_def', 'px_output', 'px_peer_options', 'px_peer_other',
            'px_range_def', 'px_range_options', 'px_reuse_def', 'px_stats', 'px_call_def', 'px_usage', 'px_report',
-           'px_ndrange'}
+           'px_ndrange', 'px_loop', 'px_call_loop', 'px_async_options'}
 STRUCT = re.compile(r'(struct (px_\w+) \{\n.*?)(^\})', re.M | re.S)
 
 

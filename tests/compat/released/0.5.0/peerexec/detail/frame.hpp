@@ -1,0 +1,285 @@
+#ifndef PEEREXEC_FRAME_HPP
+#define PEEREXEC_FRAME_HPP
+#include <algorithm>
+#include <cctype>
+#include <cstdio>
+#include <exception>
+#include <peerexec/detail/tables.hpp>
+namespace px
+{
+struct cost {
+    double work = 0;
+    double result_bytes = 0;
+    double limit_s = 0;
+};
+}
+namespace px::detail
+{
+inline px_task *current_task ()
+{
+    const px_call_stack *const stack = px_call_stack_now ();
+    return stack ? stack->task : nullptr;
+}
+template <class Result> px_err set_result (px_task *task, const Result &value)
+{
+    writer to;
+    void *room;
+    detail::save_whole<Result> (to, value);
+    to.room = std::exchange (to.size, 0);
+    if (const px_err err = px_task_result (task, to.room, &room); err != PX_OK)
+        return err;
+    to.to = static_cast<char *> (room);
+    to (value);
+    return PX_OK;
+}
+inline px_err code_of_current (std::exception_ptr &thrown) noexcept
+{
+    try {
+        throw;
+    } catch (const error &failed) {
+        if (failed.in_chain () && failed.code () != PX_OK)
+            return failed.code ();
+    } catch (...) {
+    }
+    thrown = std::current_exception ();
+    return PX_OK;
+}
+struct call {
+    px_subtask subtask = {nullptr};
+    px_task *task;
+    px_err code = PX_OK;
+    std::exception_ptr thrown;
+};
+template <class T> using proxy = typename T::px_shipped;
+template <class T, class = void> struct shipped_as {
+    using type = T;
+};
+template <class T> struct shipped_as<T, std::void_t<proxy<T>>> {
+    using type = proxy<T>;
+};
+template <class T> decltype (auto) pass (T &argument)
+{
+    if constexpr (has<proxy, T>)
+        return argument.local ();
+    else
+        return std::move (argument);
+}
+template <class F, class... Args> auto invoke_value (F &&function, Args &&...arguments)
+{
+    if constexpr (std::is_void_v<std::invoke_result_t<F, Args...>>)
+        return std::forward<F> (function) (std::forward<Args> (arguments)...), none ();
+    else
+        return std::forward<F> (function) (std::forward<Args> (arguments)...);
+}
+inline void name_task (char (&name)[PX_NAME_SIZE_MAX + 1], std::string_view type, const char *verb)
+{
+    size_t end = type.find (")::<lambda");
+    for (int depth = end == type.npos ? 0 : 1; depth && end;
+         depth += (type[end] == ')') - (type[end] == '('))
+        end--;
+    size_t begin = end == type.npos ? end = 0 : end;
+    while (begin &&
+           (type[begin - 1] == '_' || (type[begin - 1] > 0 && std::isalnum (type[begin - 1]))))
+        begin--;
+    const int size = static_cast<int> (std::min<size_t> (end - begin, 16));
+    for (unsigned short number = 1, is_taken = 1; is_taken; number++) {
+        std::snprintf (name, sizeof name, "%.*s%s%.6s-%hu", size, type.data () + begin,
+                       size ? "-" : "", verb, number);
+        is_taken = 0;
+        for (const px_call_def *other = px_linked_calls; other; other = other->next)
+            is_taken |= std::strcmp (other->typed->name, name) == 0;
+    }
+}
+template <class F> using verb_of = decltype (F::px_verb);
+template <class F> using version_of = decltype (F::px_version);
+template <class Result> struct frame_of : call {
+    std::optional<Result> result;
+};
+template <class F, class... Args>
+using result_of =
+    decltype (detail::invoke_value (std::declval<F> (), detail::pass (std::declval<Args &> ())...));
+template <size_t index, class T> struct part {
+    T value;
+};
+template <class Indices, class... T> struct parts_at;
+template <size_t... index, class... T>
+struct parts_at<std::index_sequence<index...>, T...> : part<index, T>... {
+    template <class Use> decltype (auto) use (Use &&with)
+    {
+        return with (part<index, T>::value...);
+    }
+};
+template <class... T> using parts_of = parts_at<std::index_sequence_for<T...>, T...>;
+template <class F, class... Args>
+using cost_of =
+    decltype (std::declval<const F &> ().px_cost (detail::pass (std::declval<Args &> ())...));
+struct no_cost {
+};
+template <class F, class... Args>
+struct frame : frame_of<result_of<F, Args...>>,
+               std::conditional_t<has<cost_of, F, Args...>, cost, no_cost> {
+    using Result = result_of<F, Args...>;
+    static constexpr bool is_costed = has<cost_of, F, Args...>;
+    parts_of<F, Args...> parts;
+    template <class Function, class... Given>
+    frame (std::in_place_t, Function &&function, Given &&...given)
+        : parts{{static_cast<F> (std::forward<Function> (function))},
+                {static_cast<Args> (std::forward<Given> (given))}...}
+    {
+        if constexpr (is_costed)
+            static_cast<cost &> (*this) = parts.use ([] (const F &own, Args &...arguments) {
+                return own.px_cost (detail::pass (arguments)...);
+            });
+    }
+    template <class Parts> static Result apply (Parts &all)
+    {
+        return all.use ([] (F &function, auto &...arguments) {
+            return detail::invoke_value (std::move (function), detail::pass (arguments)...);
+        });
+    }
+    static frame &of (const void *input)
+    {
+        return static_cast<frame &> (**static_cast<call *const *> (input));
+    }
+    static px_err run_here (px_task *, const void *input, void *) noexcept
+    {
+        frame &self = of (input);
+        try {
+            self.result.emplace (apply (self.parts));
+            return PX_OK;
+        } catch (...) {
+            return code_of_current (self.thrown);
+        }
+    }
+    static const char *pack (const void *input, px_packing *packing) noexcept
+    try {
+        std::vector<table_ref> tables;
+        writer parts, inlined, broadcast;
+        parts.tables = &tables;
+        of (input).parts.use ([&] (const F &function, const Args &...arguments) {
+            detail::save_whole<F> (parts, function);
+            (detail::save_whole<typename shipped_as<Args>::type> (parts, arguments), ...);
+        });
+        if constexpr (is_costed)
+            parts (static_cast<cost &> (of (input)));
+        const uint64_t key = key_of (tables);
+        if (key && key != packing->broadcast_key)
+            write_tables (packing->broadcast_key ? inlined : broadcast, tables);
+        if (broadcast.size) {
+            broadcast.room = std::exchange (broadcast.size, 0);
+            if (!(broadcast.to =
+                      static_cast<char *> (packing->reserve (packing, 1, broadcast.room))))
+                return "its broadcast data is too large";
+            write_tables (broadcast, tables);
+            packing->broadcast_key = key;
+        }
+        parts.room = 2 * sizeof (uint64_t) + inlined.size + std::exchange (parts.size, 0);
+        if (!(parts.to = static_cast<char *> (packing->reserve (packing, 0, parts.room))))
+            return "its arguments are too large";
+        parts (image_size (), static_cast<uint64_t> (inlined.size));
+        if (inlined.size)
+            write_tables (parts, tables);
+        of (input).parts.use (parts);
+        if constexpr (is_costed)
+            parts (static_cast<cost &> (of (input)));
+        return parts.size == parts.room
+                   ? nullptr
+                   : "data changed while peerexec was serializing it for another host: do not "
+                     "modify arguments or results of a call from another thread";
+    } catch (const sliced &) {
+        return "an object of a derived class would be sliced to its base class: pass it as the "
+               "derived class, and give that class its own serialize ()";
+    } catch (const std::invalid_argument &) {
+        return "its function or arguments seem to contain a pointer: capture or pass values";
+    } catch (...) {
+        return "its arguments cannot be serialized";
+    }
+    static px_err run_shipped (px_task *task, reader &from)
+    {
+        size_t size;
+        const char *broadcast = static_cast<const char *> (px_task_shared (task, &size));
+        const std::string_view inlined = from.take (load<uint64_t> (from));
+        std::vector<std::shared_ptr<const void>> tables;
+        from.find_table = [&] (const table_type *type, size_t index) {
+            tables.push_back (read_table (
+                inlined.empty () ? std::string_view (broadcast, size) : inlined, type, index));
+            return tables.back ().get ();
+        };
+        parts_of<F, typename shipped_as<Args>::type...> all{
+            {load<F> (from)}, {load<typename shipped_as<Args>::type> (from)}...};
+        try {
+            detail::set_result<Result> (task, apply (all));
+            return PX_OK;
+        } catch (...) {
+            std::exception_ptr thrown;
+            const px_err code = code_of_current (thrown);
+            if (code == PX_OK)
+                px_task_fail_caught (task);
+            return code != PX_OK ? code : px_task_return (task, nullptr, 0);
+        }
+    }
+    static px_err run (px_task *task, const void *input, size_t input_size) noexcept
+    try {
+        px_err code;
+        if (px_call_is_root (task, input, input_size, &code))
+            return code;
+        reader from (input, input_size);
+        if (load<uint64_t> (from) != image_size ())
+            return px_task_cannot (task, "calls of px::spawn () and px::map () need the same build "
+                                         "of the program on all hosts");
+        return run_shipped (task, from);
+    } catch (...) {
+        return px_task_fail_caught (task);
+    }
+    static void unpack (const void *input, const void *bytes, size_t size) noexcept
+    try {
+        reader from (bytes, size);
+        of (input).result.emplace (load<Result> (from));
+    } catch (...) {
+    }
+    template <double cost::*field> static double declared (const void *input, size_t size)
+    {
+        cost all;
+        if (size == PX_CALL_UNPACKED)
+            all = of (input);
+        else if (size > sizeof all)
+            std::memcpy (static_cast<void *> (&all),
+                         static_cast<const char *> (input) + size - sizeof all, sizeof all);
+        return all.*field;
+    }
+    static void *exceptions ()
+    {
+        return abi::__cxa_get_globals ();
+    }
+    static bool link ()
+    {
+        static px_call_def def = {sizeof def, &typed,  pack,    unpack,
+                                  exceptions, nullptr, nullptr, nullptr};
+        if constexpr (is_costed) {
+            static const px_cost_def costs = {sizeof costs,
+                                              name,
+                                              run,
+                                              declared<&cost::work>,
+                                              declared<&cost::result_bytes>,
+                                              declared<&cost::limit_s>};
+            def.cost = &costs;
+        }
+        if constexpr (has<version_of, F>) {
+            static const px_reuse_def reuse = {sizeof reuse, *F::px_version ? "px::memoized" : name,
+                                               run, F::px_version};
+            def.reuse = &reuse;
+        }
+        if constexpr (has<verb_of, F>)
+            name_task (name, __PRETTY_FUNCTION__, F::px_verb);
+        else
+            name_task (name, __PRETTY_FUNCTION__, "spawn");
+        px_call_link (&def);
+        return true;
+    }
+    [[gnu::visibility ("hidden")]] static inline char name[PX_NAME_SIZE_MAX + 1];
+    [[gnu::visibility ("hidden")]] static constexpr px_typed_task typed = {run_here, run, name,
+                                                                           sizeof (call *), 0};
+    [[gnu::visibility ("hidden")]] static inline const bool is_linked = link ();
+};
+}
+#endif

@@ -1,0 +1,213 @@
+#ifndef PEEREXEC_LOOPING_HPP
+#define PEEREXEC_LOOPING_HPP
+#include <algorithm>
+#include <exception>
+#include <forward_list>
+#include <mutex>
+#include <optional>
+#include <peerexec/detail/archive.hpp>
+#include <peerexec/loop.h>
+#include <tuple>
+namespace px::detail
+{
+struct located {
+    template <class Index, class = std::enable_if_t<std::is_integral_v<Index>>>
+    located (Index first, const char *in_file = __builtin_FILE(), int in_line = __builtin_LINE())
+        : index (int64_t (first)), file (in_file), line (in_line)
+    {
+    }
+    int64_t index;
+    const char *file;
+    int line;
+};
+template <class T> using contiguous = decltype (std::data (std::declval<T &> ()));
+template <class T> struct declared {
+    px_memory memory;
+    declared from (int64_t first) const
+    {
+        if (first >= 0 || memory.last != INT64_MAX || memory.kind == PX_MEMORY_SCRATCH)
+            return *this;
+        const size_t step = memory.kind == PX_MEMORY_INDIRECT ? sizeof (void *) : memory.size;
+        return {{memory.kind, static_cast<char *> (memory.address) + first * int64_t (step),
+                 memory.size, first, memory.last}};
+    }
+    template <class F> void for_each (int64_t begin, int64_t end, F function) const
+    {
+        if constexpr (!std::is_void_v<T>) {
+            const int64_t length = int64_t (memory.size / sizeof (T));
+            for (int64_t i = (std::max (begin, memory.first) - memory.first) * length;
+                 i < (std::min (end, memory.last) - memory.first) * length; i++)
+                function (static_cast<T *> (memory.address)[i]);
+        }
+    }
+};
+template <class T> constexpr bool is_serialized ()
+{
+    if constexpr (std::is_trivially_destructible_v<T> || !std::is_copy_constructible_v<T> ||
+                  !std::is_copy_assignable_v<T>)
+        return false;
+    else
+        return kind_of<T> () < kind::pointer;
+}
+template <class T> auto rows (T *first, size_t length, size_t n_rows)
+{
+    static_assert (!std::is_const_v<T>, "px::writes () needs an output that is not const");
+    constexpr bool are_objects = is_serialized<T> ();
+    return declared<std::conditional_t<are_objects, T, void>>{
+        {are_objects ? PX_MEMORY_OBJECTS : PX_MEMORY_ROWS, first, length * sizeof (T), 0,
+         int64_t (n_rows)}};
+}
+template <class... T>
+constexpr size_t n_declared = (size_t (is_a<std::decay_t<T>, declared>) + ... + 0);
+template <class F, class All, size_t... output, size_t... function>
+void split_tuple (const F &call, const All &all, std::index_sequence<output...>,
+                  std::index_sequence<function...>)
+{
+    call (std::make_tuple (std::get<output> (all)...),
+          std::get<sizeof...(output) + function> (all)...);
+}
+template <size_t n_functions, class F, class... Rest>
+void split_arguments (const F &call, Rest &&...rest)
+{
+    constexpr bool is_right = n_declared<Rest...> + n_functions == sizeof...(Rest);
+    static_assert (is_right, "pass the arguments of a loop in this order: the range, any "
+                             "px::writes () and px::scratch (), then the body");
+    if constexpr (is_right)
+        split_tuple (call, std::tie (rest...), std::make_index_sequence<n_declared<Rest...>> (),
+                     std::make_index_sequence<n_functions> ());
+}
+template <class Total, class Outputs, class Run, class Combine> struct looping {
+    static constexpr bool reduces = !std::is_null_pointer_v<Combine>;
+    static constexpr bool is_raw = std::is_trivially_destructible_v<Total>;
+    using Part = std::conditional_t<reduces, std::optional<Total>, none>;
+    const Outputs &outputs;
+    const Run &items;
+    Combine combination;
+    std::mutex lock = {};
+    std::forward_list<std::pair<int64_t, std::exception_ptr>> thrown = {};
+    template <class F> static int guard (void *context, int64_t begin, F function)
+    {
+        looping &self = *static_cast<looping *> (context);
+        try {
+            function (self);
+            return 0;
+        } catch (...) {
+            const std::lock_guard<std::mutex> locked (self.lock);
+            self.thrown.emplace_front (begin, std::current_exception ());
+            return 1;
+        }
+    }
+    template <class F> void for_objects (int64_t begin, int64_t end, F function) const
+    {
+        std::apply ([&] (const auto &...all) { (all.for_each (begin, end, function), ...); },
+                    outputs);
+    }
+    static int run (void *context, int64_t begin, int64_t end, void *part)
+    {
+        return guard (context, begin,
+                      [=] (looping &self) { self.items (begin, end, static_cast<Part *> (part)); });
+    }
+    static void *make_total (void *)
+    {
+        return new (std::nothrow) Part ();
+    }
+    static void free_total (void *, void *part)
+    {
+        delete static_cast<Part *> (part);
+    }
+    static int combine ([[maybe_unused]] void *context, void *total, void *part)
+    {
+        [[maybe_unused]] Part &left = *static_cast<Part *> (total),
+                              &right = *static_cast<Part *> (part);
+        if constexpr (reduces)
+            return guard (context, INT64_MAX, [&] (looping &self) {
+                left.emplace (Total ((*self.combination) (std::move (*left), std::move (*right))));
+            });
+        else
+            return 0;
+    }
+    static int isolate (void *context, int64_t begin, int64_t end)
+    {
+        return guard (context, begin, [=] (looping &self) {
+            self.for_objects (begin, end, [] (auto &object) {
+                using T = std::remove_reference_t<decltype (object)>;
+                T copy (object);
+                new (std::addressof (object)) T (std::move (copy));
+            });
+        });
+    }
+    void write (writer &to, int64_t begin, int64_t end, [[maybe_unused]] const Part *part) const
+    {
+        if constexpr (reduces && is_raw)
+            to.raw (reinterpret_cast<const char *> (std::addressof (**part)), sizeof (Total));
+        else if constexpr (reduces)
+            save_whole<Total> (to, **part);
+        for_objects (begin, end, [&] (auto &object) {
+            save_whole<std::remove_reference_t<decltype (object)>> (to, object);
+        });
+    }
+    static int pack (void *context, int64_t begin, int64_t end, void *part, px_packing *packing)
+    {
+        return guard (context, begin, [=] (looping &self) {
+            writer counter, to;
+            self.write (counter, begin, end, static_cast<Part *> (part));
+            to.room = counter.size;
+            to.to = static_cast<char *> (packing->reserve (packing, 0, counter.size));
+            self.write (to, begin, end, static_cast<Part *> (part));
+            self.for_objects (begin, end,
+                              [] (auto &object) { std::destroy_at (std::addressof (object)); });
+        });
+    }
+    static int unpack (void *context, int64_t begin, int64_t end, [[maybe_unused]] void *part,
+                       const void *bytes, size_t size)
+    {
+        return guard (context, begin, [&] (looping &self) {
+            reader from (bytes, size);
+            if constexpr (reduces && is_raw) {
+                alignas (Total) char raw[sizeof (Total)];
+                from.raw (raw, sizeof raw);
+                static_cast<Part *> (part)->emplace (
+                    *std::launder (reinterpret_cast<Total *> (raw)));
+            } else if constexpr (reduces) {
+                static_cast<Part *> (part)->emplace (load<Total> (from));
+            }
+            self.for_objects (begin, end, [&] (auto &object) {
+                const auto received = load<std::remove_reference_t<decltype (object)>> (from);
+                object = received;
+            });
+        });
+    }
+};
+template <class Total, class Outputs, class Run, class Combine>
+void run_loop (const located &first, int64_t last, Outputs outputs, const Run &run, Combine combine,
+               std::optional<Total> *result)
+{
+    using Loop = looping<Total, Outputs, Run, Combine>;
+    std::apply ([&] (auto &...all) { ((all = all.from (first.index)), ...); }, outputs);
+    Loop self = {outputs, run, combine};
+    px_memory memory[std::tuple_size_v<Outputs> + 1] = {}, *next = memory;
+    std::apply ([&] (const auto &...all) { ((*next++ = all.memory), ...); }, outputs);
+    const px_loop loop = {sizeof loop,   first.file,
+                          first.line,    reinterpret_cast<void (*) ()> (Loop::run),
+                          first.index,   last,
+                          memory,        &self,
+                          Loop::run,     Loop::reduces ? Loop::make_total : nullptr,
+                          Loop::combine, Loop::free_total,
+                          Loop::isolate, Loop::pack,
+                          Loop::unpack};
+    void *total = nullptr;
+    const px_err code = px_loop_run (&loop, &total);
+    const std::unique_ptr<typename Loop::Part> owned (static_cast<typename Loop::Part *> (total));
+    const auto lowest = std::min_element (self.thrown.begin (), self.thrown.end (),
+                                          [] (auto &a, auto &b) { return a.first < b.first; });
+    if (lowest != self.thrown.end ())
+        std::rethrow_exception (lowest->second);
+    if (code != PX_OK)
+        throw error (code, px_err_text (code));
+    if constexpr (Loop::reduces) {
+        if (owned)
+            result->emplace (std::move (**owned));
+    }
+}
+}
+#endif

@@ -1,0 +1,157 @@
+#ifndef PEEREXEC_MEMO_HPP
+#define PEEREXEC_MEMO_HPP
+#include <peerexec/detail/parts.hpp>
+namespace px::detail
+{
+template <class F, bool = std::is_pointer_v<F>> class portable
+{
+  public:
+    explicit portable (const F &function) : function_ (function)
+    {
+    }
+    const F &get () const
+    {
+        return function_;
+    }
+  private:
+    F function_;
+};
+template <class F> class portable<F, true>
+{
+  public:
+    explicit portable (F function) : offset_ (offset_of (reinterpret_cast<uintptr_t> (function)))
+    {
+    }
+    F get () const
+    {
+        return reinterpret_cast<F> (address_of (offset_));
+    }
+  private:
+    uint64_t offset_;
+};
+template <class... T> const char *signature ()
+{
+    return __PRETTY_FUNCTION__;
+}
+template <bool has_version> struct memo_step {
+    static constexpr const char *px_verb = "memo";
+    static constexpr const char *px_version = has_version ? "1" : "";
+    template <class F, class... Args>
+    auto operator() (const F &function, const Args &...arguments) const
+    {
+        return function (arguments...);
+    }
+    template <class F, class... Args>
+    auto px_cost (const F &function, const Args &...arguments) const
+        -> decltype (function.px_cost (arguments...))
+    {
+        return function.px_cost (arguments...);
+    }
+};
+template <class F> void write_identity (writer &to, const F &function)
+{
+    if constexpr (has<wrapper, F>)
+        detail::write_identity (to, function.px_wrapped ());
+    else if (!std::is_pointer_v<F> || !to.is_for_all_builds)
+        detail::save_whole<F> (to, function);
+}
+template <bool has_version, class F, class... Args> struct memo {
+    using Frame = frame<memo_step<has_version>, borrowed<F>, borrowed<Args>...>;
+    using Result = typename Frame::Result;
+    static std::string key (const uint64_t (&version)[2], const F &function,
+                            const Args &...arguments)
+    try {
+        std::string bytes;
+        writer to;
+        to.is_for_all_builds = has_version;
+        for (const bool counts : {true, false}) {
+            std::vector<table_ref> tables;
+            to.tables = &tables;
+            to (version);
+            detail::write_identity (to, function);
+            (detail::save_whole<Args> (to, arguments), ...);
+            write_tables (to, tables);
+            if (counts) {
+                bytes.resize (to.room = std::exchange (to.size, 0));
+                to.to = bytes.data ();
+            }
+        }
+        return has_version ? std::move (bytes) + signature<Result, Args...> () : std::move (bytes);
+    } catch (const sliced &) {
+        return {};
+    }
+    static px_err run_here (px_task *task, const void *input, void *) noexcept
+    try {
+        const px_err code = Frame::run_here (task, input, nullptr);
+        if (Frame::of (input).thrown)
+            std::rethrow_exception (Frame::of (input).thrown);
+        return code != PX_OK ? code : set_result (task, *Frame::of (input).result);
+    } catch (...) {
+        return px_task_fail_caught (task);
+    }
+    static px_err receive (void *input, uint64_t, const px_outcome *outcome) noexcept
+    {
+        if (outcome->code == PX_OK && !Frame::of (input).result)
+            Frame::unpack (input, outcome->bytes, outcome->bytes_size);
+        return PX_OK;
+    }
+    static Result get (const uint64_t (&version)[2], const F &function, const Args &...arguments)
+    {
+        static constexpr px_typed_task typed = {run_here, Frame::run, Frame::name, sizeof (call *),
+                                                0};
+        (void)Frame::is_linked;
+        Frame own (std::in_place, memo_step<has_version> (), borrowed<F>{&function},
+                   borrowed<Args>{&arguments}...);
+        call *input = &own;
+        const std::string bytes =
+            px_call_memoize ? key (version, function, arguments...) : std::string ();
+        const auto ask = [&] (px_task *task) {
+            const px_err err = !px_call_memoize
+                                   ? PX_ENOTASK
+                                   : px_call_memoize (task, &typed, &input, bytes.data (),
+                                                      bytes.size (), receive, &input);
+            if (!own.result && !own.thrown && err != PX_ENOTASK)
+                check (err);
+        };
+        if (px_task *const task = current_task (); task && !bytes.empty ()) {
+            ask (task);
+        } else if (!bytes.empty ()) {
+            admit (nullptr, function);
+            run_as_root (typed, [&ask, required = required_outside ()] (px_task *root) {
+                check (required.apply (root));
+                ask (root);
+            });
+        }
+        if (own.thrown)
+            std::rethrow_exception (own.thrown);
+        return own.result ? std::move (*own.result) : Frame::apply (own.parts);
+    }
+};
+template <class Call> auto call_limited (double limit_s, const Call &call)
+{
+    struct limited {
+        const Call &call;
+        std::optional<decltype (call ())> result;
+        std::exception_ptr thrown;
+    } own = {call, {}, {}};
+    px_task *const task = current_task ();
+    if (!task || !px_call_limited || !(limit_s > 0))
+        return call ();
+    check (px_call_limited (
+        task, limit_s,
+        [] (px_task *, void *context) {
+            limited &self = *static_cast<limited *> (context);
+            try {
+                self.result.emplace (self.call ());
+            } catch (...) {
+                self.thrown = std::current_exception ();
+            }
+            return PX_OK;
+        },
+        &own));
+    if (own.thrown)
+        std::rethrow_exception (own.thrown);
+    return std::move (*own.result);
+}
+}
+#endif

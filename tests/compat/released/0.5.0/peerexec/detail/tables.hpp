@@ -1,0 +1,81 @@
+#ifndef PEEREXEC_TABLES_HPP
+#define PEEREXEC_TABLES_HPP
+#include <atomic>
+#include <mutex>
+#include <peerexec/detail/archive.hpp>
+namespace px::detail
+{
+struct received_table {
+    uint64_t sums[2];
+    const table_type *type;
+    std::shared_ptr<const void> value;
+};
+struct module_state {
+    std::atomic<px_peer *> peer{nullptr};
+    std::mutex lock;
+    std::vector<received_table> tables;
+};
+[[gnu::visibility ("hidden")]] inline module_state &module ()
+{
+    static module_state *const state = new module_state;
+    return *state;
+}
+template <class>
+[[gnu::visibility ("hidden")]] inline const bool is_module_made = (module (), true);
+inline void checksum (std::string_view bytes, uint64_t sums[2])
+{
+    sums[0] = sums[1] = bytes.size ();
+    for (size_t at = 0; at < bytes.size (); at += sizeof (uint64_t)) {
+        uint64_t word = 0;
+        std::memcpy (&word, bytes.data () + at, std::min (sizeof word, bytes.size () - at));
+        sums[0] = (sums[0] ^ sums[0] >> 29 ^ word) * 0x9e3779b97f4a7c15;
+        sums[1] = ((sums[1] << 23 | sums[1] >> 41) + word) * 0xc2b2ae3d27d4eb4f;
+    }
+}
+inline uint64_t key_of (const std::vector<table_ref> &tables)
+{
+    uint64_t key = 0;
+    for (const table_ref &one : tables)
+        key = (key * 0x9e3779b97f4a7c15 + one.value) * 31 + one.type;
+    return key;
+}
+inline void write_tables (writer &to, const std::vector<table_ref> &tables)
+{
+    for (const table_ref &one : tables) {
+        uint64_t head[3] = {};
+        const size_t begin = to.size + sizeof head;
+        to (head);
+        one.get_type ()->write (to, one.get_value ());
+        if (!to.to)
+            continue;
+        head[0] = to.size - begin;
+        checksum ({to.to + begin, head[0]}, head + 1);
+        std::memcpy (to.to + begin - sizeof head, head, sizeof head);
+    }
+}
+inline std::shared_ptr<const void> read_table (std::string_view all, const table_type *type,
+                                               size_t index)
+{
+    constexpr size_t cached_max = 8;
+    reader from (all.data (), all.size ());
+    uint64_t head[3] = {};
+    for (size_t i = 0; i <= index; i++) {
+        from.take (head[0]);
+        from (head);
+    }
+    from.rest = from.take (head[0]);
+    const std::lock_guard<std::mutex> locked (module ().lock);
+    std::vector<received_table> &cache = module ().tables;
+    const auto found = std::find_if (cache.begin (), cache.end (), [&] (const received_table &one) {
+        return one.type == type && one.sums[0] == head[1] && one.sums[1] == head[2];
+    });
+    if (found != cache.end ())
+        std::rotate (found, found + 1, cache.end ());
+    else
+        cache.push_back ({{head[1], head[2]}, type, type->read (from)});
+    if (cache.size () > cached_max)
+        cache.erase (cache.begin ());
+    return cache.back ().value;
+}
+}
+#endif

@@ -1,0 +1,422 @@
+module peerexec
+    use, intrinsic :: iso_c_binding
+    use, intrinsic :: iso_fortran_env, only: error_unit, int32, int64, real32, real64
+    implicit none
+    private
+    public :: px_start, px_memory, px_writes, px_scratch, px_snapshot_exclude
+    public :: px_parallel_for, px_parallel_sum, px_parallel_min, px_parallel_max, px_parallel_reduce
+    integer, parameter :: memory_end = 0, memory_rows = 1, memory_scratch = 4
+    integer, parameter :: by_sum = 1, by_min = 2, by_max = 3
+    integer, parameter :: of_int32 = 1, of_int64 = 2, of_real32 = 3, of_real64 = 4
+    type, bind(c) :: c_memory
+        integer(c_int64_t) :: kind = memory_end
+        type(c_ptr) :: address = c_null_ptr
+        integer(c_size_t) :: size = 0
+        integer(c_int64_t) :: first = 0, last = 0
+    end type
+    type, bind(c) :: c_loop
+        integer(c_size_t) :: size = 0
+        type(c_ptr) :: name = c_null_ptr
+        integer(c_int64_t) :: line = 0
+        type(c_funptr) :: code = c_null_funptr
+        integer(c_int64_t) :: begin = 0, end = 0
+        type(c_ptr) :: memory = c_null_ptr, context = c_null_ptr
+        type(c_funptr) :: run = c_null_funptr, make_total = c_null_funptr, combine = c_null_funptr, &
+                          free_total = c_null_funptr, isolate = c_null_funptr, pack = c_null_funptr, &
+                          unpack = c_null_funptr
+    end type
+    type, bind(c) :: c_packing
+        integer(c_int64_t) :: broadcast_key
+        type(c_funptr) :: reserve
+    end type
+    type :: px_memory
+        private
+        type(c_memory) :: memory
+        logical :: has_lower = .false.
+    end type
+    type :: items
+        type(c_funptr) :: body = c_null_funptr
+        logical :: is_int32 = .false.
+        type(c_ptr) :: identity = c_null_ptr
+        integer(c_size_t) :: total_size = 0
+        type(c_funptr) :: combine = c_null_funptr
+        integer :: operation = 0, numbers = 0
+    end type
+    abstract interface
+        subroutine item_int32 (i)
+            import
+            integer(int32), intent(in) :: i
+        end subroutine
+        subroutine item_int64 (i)
+            import
+            integer(int64), intent(in) :: i
+        end subroutine
+        subroutine accumulator (i, total)
+            import
+            integer(int64), intent(in) :: i
+            type(c_ptr), value :: total
+        end subroutine
+        subroutine combiner (total, part)
+            import
+            type(c_ptr), value :: total, part
+        end subroutine
+        type(c_ptr) function reserver (packing, is_broadcast, size) bind(c)
+            import
+            type(c_ptr), value :: packing
+            integer(c_int), value :: is_broadcast
+            integer(c_size_t), value :: size
+        end function
+    end interface
+    interface
+        subroutine c_start (argc, argv) bind(c, name='px_start')
+            import
+            type(c_ptr), value :: argc, argv
+        end subroutine
+        integer(c_int) function c_loop_run (loop, total) bind(c, name='px_loop_run')
+            import
+            type(c_loop) :: loop
+            type(c_ptr) :: total
+        end function
+        integer(c_int) function c_exclude (address, size) bind(c, name='px_snapshot_exclude')
+            import
+            type(c_ptr), value :: address
+            integer(c_size_t), value :: size
+        end function
+        type(c_ptr) function c_calloc (n, size) bind(c, name='calloc')
+            import
+            integer(c_size_t), value :: n, size
+        end function
+        subroutine c_free (block) bind(c, name='free')
+            import
+            type(c_ptr), value :: block
+        end subroutine
+    end interface
+    interface px_parallel_for
+        module procedure for_int32, for_int64
+    end interface
+contains
+    subroutine px_start ()
+        call c_start (c_null_ptr, c_null_ptr)
+    end subroutine
+    recursive subroutine fail (message)
+        character(*), intent(in) :: message
+        write (error_unit, '(2a)') 'peerexec: ', message
+        flush (error_unit)
+        error stop 1
+    end subroutine
+    recursive integer(int64) function index_of (i)
+        class(*), intent(in) :: i
+        index_of = 0
+        select type (i)
+        type is (integer(int32))
+            index_of = i
+        type is (integer(int64))
+            index_of = i
+        class default
+            call fail ('a bound is not an integer of 4 or 8 bytes')
+        end select
+    end function
+    recursive type(c_memory) function memory_of (variable, caller) result (memory)
+        type(*), target :: variable(..)
+        character(*), intent(in) :: caller
+        if (any (shape (variable, int64) < 0)) &
+            call fail (caller // ' cannot know the size of an assumed-size array: pass a section, as in a(:, 1:n)')
+        if (size (variable, kind=int64) == 0) return
+        if (.not. is_contiguous (variable)) &
+            call fail (caller // ' needs a contiguous array: pass the whole array, or a range of its last index')
+        memory%address = c_loc (variable)
+        memory%size = sizeof (variable)
+    end function
+    recursive type(px_memory) function px_writes (array, lower) result (output)
+        class(*), target :: array(..)
+        class(*), intent(in), optional :: lower
+        integer(int64) :: n_slices
+        if (rank (array) == 0) call fail ('px_writes () needs an array: use a reduction to compute a scalar')
+        output%memory = memory_of (array, 'px_writes ()')
+        output%has_lower = present (lower)
+        n_slices = size (array, rank (array), int64)
+        output%memory%kind = memory_rows
+        output%memory%size = output%memory%size / max (n_slices, 1_int64)
+        output%memory%first = 1
+        if (present (lower)) output%memory%first = index_of (lower)
+        output%memory%last = output%memory%first + n_slices
+    end function
+    recursive type(px_memory) function px_scratch (variable) result (output)
+        class(*), target :: variable(..)
+        output%memory = memory_of (variable, 'px_scratch ()')
+        output%memory%kind = memory_scratch
+    end function
+    recursive subroutine px_snapshot_exclude (variable)
+        class(*), target :: variable(..)
+        type(c_memory) :: memory
+        memory = memory_of (variable, 'px_snapshot_exclude ()')
+        if (c_exclude (memory%address, memory%size) /= 0) call fail ('px_snapshot_exclude (): out of memory')
+    end subroutine
+    recursive integer(c_int) function run_items (of, begin, end, total) bind(c, name='')
+        type(c_ptr), value :: of, total
+        integer(c_int64_t), value :: begin, end
+        type(items), pointer :: loop
+        procedure(item_int32), pointer :: body_int32
+        procedure(item_int64), pointer :: body_int64
+        procedure(accumulator), pointer :: accumulate
+        integer(int64) :: i
+        call c_f_pointer (of, loop)
+        if (c_associated (total)) then
+            call c_f_procpointer (loop%body, accumulate)
+            do i = begin, end - 1
+                call accumulate (i, total)
+            end do
+        else if (loop%is_int32) then
+            call c_f_procpointer (loop%body, body_int32)
+            do i = begin, end - 1
+                call body_int32 (int (i, int32))
+            end do
+        else
+            call c_f_procpointer (loop%body, body_int64)
+            do i = begin, end - 1
+                call body_int64 (i)
+            end do
+        end if
+        run_items = 0
+    end function
+    recursive subroutine copy (to, from, size)
+        type(c_ptr), value :: to, from
+        integer(c_size_t), value :: size
+        integer(c_int8_t), pointer, contiguous :: new(:), old(:)
+        integer(c_size_t) :: i
+        call c_f_pointer (to, new, [size])
+        call c_f_pointer (from, old, [size])
+        do i = 1, size
+            new(i) = old(i)
+        end do
+    end subroutine
+    recursive type(c_ptr) function make_total (of) result (total) bind(c, name='')
+        type(c_ptr), value :: of
+        type(items), pointer :: loop
+        call c_f_pointer (of, loop)
+        total = c_calloc (1_c_size_t, loop%total_size)
+        if (c_associated (total) .and. c_associated (loop%identity)) call copy (total, loop%identity, loop%total_size)
+    end function
+    recursive subroutine combine_numbers (loop, total, part)
+        type(items), intent(in) :: loop
+        type(c_ptr), value :: total, part
+        integer(int32), pointer :: i4(:), j4(:)
+        integer(int64), pointer :: i8(:), j8(:)
+        real(real32), pointer :: x4(:), y4(:)
+        real(real64), pointer :: x8(:), y8(:)
+        select case (loop%numbers)
+        case (of_int32)
+            call c_f_pointer (total, i4, [loop%total_size / 4])
+            call c_f_pointer (part, j4, [loop%total_size / 4])
+            if (loop%operation == by_sum) i4 = i4 + j4
+            if (loop%operation == by_min) i4 = min (i4, j4)
+            if (loop%operation == by_max) i4 = max (i4, j4)
+        case (of_int64)
+            call c_f_pointer (total, i8, [loop%total_size / 8])
+            call c_f_pointer (part, j8, [loop%total_size / 8])
+            if (loop%operation == by_sum) i8 = i8 + j8
+            if (loop%operation == by_min) i8 = min (i8, j8)
+            if (loop%operation == by_max) i8 = max (i8, j8)
+        case (of_real32)
+            call c_f_pointer (total, x4, [loop%total_size / 4])
+            call c_f_pointer (part, y4, [loop%total_size / 4])
+            if (loop%operation == by_sum) x4 = x4 + y4
+            if (loop%operation == by_min) x4 = min (x4, y4)
+            if (loop%operation == by_max) x4 = max (x4, y4)
+        case (of_real64)
+            call c_f_pointer (total, x8, [loop%total_size / 8])
+            call c_f_pointer (part, y8, [loop%total_size / 8])
+            if (loop%operation == by_sum) x8 = x8 + y8
+            if (loop%operation == by_min) x8 = min (x8, y8)
+            if (loop%operation == by_max) x8 = max (x8, y8)
+        end select
+    end subroutine
+    recursive integer(c_int) function combine_totals (of, total, part) bind(c, name='')
+        type(c_ptr), value :: of, total, part
+        type(items), pointer :: loop
+        procedure(combiner), pointer :: combine
+        call c_f_pointer (of, loop)
+        if (c_associated (loop%combine)) then
+            call c_f_procpointer (loop%combine, combine)
+            call combine (total, part)
+        else
+            call combine_numbers (loop, total, part)
+        end if
+        combine_totals = 0
+    end function
+    recursive subroutine free_total (of, total) bind(c, name='')
+        type(c_ptr), value :: of, total
+        associate (unused => of); end associate
+        call c_free (total)
+    end subroutine
+    recursive integer(c_int) function pack_total (of, begin, end, total, packing) bind(c, name='')
+        type(c_ptr), value :: of, total, packing
+        integer(c_int64_t), value :: begin, end
+        type(items), pointer :: loop
+        type(c_packing), pointer :: to
+        procedure(reserver), pointer :: reserve
+        associate (unused => end - begin); end associate
+        call c_f_pointer (of, loop)
+        call c_f_pointer (packing, to)
+        call c_f_procpointer (to%reserve, reserve)
+        call copy (reserve (packing, 0_c_int, loop%total_size), total, loop%total_size)
+        pack_total = 0
+    end function
+    recursive integer(c_int) function unpack_total (of, begin, end, total, bytes, size) bind(c, name='')
+        type(c_ptr), value :: of, total, bytes
+        integer(c_int64_t), value :: begin, end
+        integer(c_size_t), value :: size
+        type(items), pointer :: loop
+        associate (unused => end - begin); end associate
+        call c_f_pointer (of, loop)
+        unpack_total = merge (0, 1, size == loop%total_size)
+        if (unpack_total == 0) call copy (total, bytes, size)
+    end function
+    recursive subroutine list_memory (loop, outputs, list)
+        type(c_loop), intent(in) :: loop
+        type(px_memory), intent(in), optional, target :: outputs(..)
+        type(c_memory), allocatable, intent(out) :: list(:)
+        type(c_memory) :: given
+        type(px_memory), pointer :: each(:)
+        integer :: i, n
+        n = 0
+        if (present (outputs)) n = size (outputs)
+        allocate (list(n + 1))
+        if (n == 0) return
+        given = memory_of (outputs, 'a list of outputs')
+        call c_f_pointer (given%address, each, [n])
+        do i = 1, n
+            list(i) = each(i)%memory
+            if (each(i)%has_lower .or. list(i)%last - list(i)%first /= loop%end - loop%begin) cycle
+            list(i)%first = loop%begin
+            list(i)%last = loop%end
+        end do
+    end subroutine
+    recursive subroutine run_loop (first, last, of, total, outputs, name)
+        class(*), intent(in) :: first, last
+        type(items), intent(in), target :: of
+        type(c_ptr), value :: total
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        type(c_memory), allocatable, target :: list(:)
+        character(128, c_char), target :: point
+        type(c_loop) :: loop
+        type(c_ptr) :: result
+        point = 'parallel_do' // c_null_char
+        if (present (name)) then
+            if (name /= '') point = name(:min (len_trim (name), len (point) - 1)) // c_null_char
+        end if
+        loop%size = c_sizeof (loop)
+        loop%name = c_loc (point)
+        loop%code = of%body
+        loop%begin = index_of (first)
+        loop%end = index_of (last) + 1
+        call list_memory (loop, outputs, list)
+        loop%memory = c_loc (list)
+        loop%context = c_loc (of)
+        loop%run = c_funloc (run_items)
+        if (of%total_size > 0) then
+            loop%make_total = c_funloc (make_total)
+            loop%combine = c_funloc (combine_totals)
+            loop%free_total = c_funloc (free_total)
+            loop%pack = c_funloc (pack_total)
+            loop%unpack = c_funloc (unpack_total)
+        end if
+        if (c_loop_run (loop, result) /= 0) call fail ('a parallel loop ran out of memory')
+        if (.not. c_associated (result)) return
+        if (c_associated (of%identity)) then
+            call copy (total, result, of%total_size)
+        else
+            call combine_numbers (of, total, result)
+        end if
+        call c_free (result)
+    end subroutine
+    recursive subroutine for_int32 (first, last, body, outputs, name)
+        class(*), intent(in) :: first
+        integer(int32), intent(in) :: last
+        procedure(item_int32) :: body
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        call run_loop (first, last, items (c_funloc (body), is_int32=.true.), c_null_ptr, outputs, name)
+    end subroutine
+    recursive subroutine for_int64 (first, last, body, outputs, name)
+        class(*), intent(in) :: first
+        integer(int64), intent(in) :: last
+        procedure(item_int64) :: body
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        call run_loop (first, last, items (c_funloc (body)), c_null_ptr, outputs, name)
+    end subroutine
+    recursive type(items) function reduction_of (body, total) result (of)
+        type(c_funptr), value :: body
+        type(*), target :: total(..)
+        type(c_memory) :: memory
+        memory = memory_of (total, 'a reduction')
+        if (memory%size == 0) call fail ('the total of a reduction is an empty array')
+        of = items (body, identity=memory%address, total_size=memory%size)
+    end function
+    recursive logical function has_type (total, example)
+        class(*), intent(in) :: total(..), example
+        has_type = same_type_as (total, example)
+    end function
+    recursive subroutine reduce_numbers (first, last, body, operation, total, outputs, name)
+        class(*), intent(in) :: first, last
+        type(c_funptr), value :: body
+        integer, value :: operation
+        class(*), target :: total(..)
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        type(items) :: of
+        type(c_ptr) :: address
+        of = reduction_of (body, total)
+        address = of%identity
+        of%operation = operation
+        if (has_type (total, 0_int32)) of%numbers = of_int32
+        if (has_type (total, 0_int64)) of%numbers = of_int64
+        if (has_type (total, 0.0_real32)) of%numbers = of_real32
+        if (has_type (total, 0.0_real64)) of%numbers = of_real64
+        if (operation == by_sum) then
+            if (has_type (total, (0.0_real32, 0.0_real32))) of%numbers = of_real32
+            if (has_type (total, (0.0_real64, 0.0_real64))) of%numbers = of_real64
+            of%identity = c_null_ptr
+        end if
+        if (of%numbers == 0) &
+            call fail ('a sum, minimum or maximum needs numbers of 4 or 8 bytes: use px_parallel_reduce ()')
+        call run_loop (first, last, of, address, outputs, name)
+    end subroutine
+    recursive subroutine px_parallel_sum (first, last, body, total, outputs, name)
+        class(*), intent(in) :: first, last
+        external :: body
+        class(*), intent(inout), target :: total(..)
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        call reduce_numbers (first, last, c_funloc (body), by_sum, total, outputs, name)
+    end subroutine
+    recursive subroutine px_parallel_min (first, last, body, total, outputs, name)
+        class(*), intent(in) :: first, last
+        external :: body
+        class(*), intent(inout), target :: total(..)
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        call reduce_numbers (first, last, c_funloc (body), by_min, total, outputs, name)
+    end subroutine
+    recursive subroutine px_parallel_max (first, last, body, total, outputs, name)
+        class(*), intent(in) :: first, last
+        external :: body
+        class(*), intent(inout), target :: total(..)
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        call reduce_numbers (first, last, c_funloc (body), by_max, total, outputs, name)
+    end subroutine
+    recursive subroutine px_parallel_reduce (first, last, body, combine, total, outputs, name)
+        class(*), intent(in) :: first, last
+        external :: body, combine
+        class(*), intent(inout), target :: total(..)
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        type(items) :: of
+        of = reduction_of (c_funloc (body), total)
+        of%combine = c_funloc (combine)
+        call run_loop (first, last, of, of%identity, outputs, name)
+    end subroutine
+end module
