@@ -490,6 +490,24 @@ test('compat-samples', python, protocol: 'tap', suite: 'compat', timeout: 120,
   args: [files('../compat/samples.py'), meson.project_build_root()],
   depends: [cluster_work, peerd, peer_run, peer_top, px_command, px_exec])
 
+# The other stored samples are opened by the tests of their features. This test runs only those parts of them.
+sample_parts = []
+foreach part : ['commands/elsewhere.py::cluster-commands-elsewhere::stored_results',
+                'commands/python_trees.py::cluster-commands-python-trees::memoized',
+                'commands/test_exports.py::test_the_list_of_format_1_applies',
+                'failover/retention.py::cluster-retention::stored',
+                'failover/test_descriptions.py::test_stored_descriptions_and_tombstones_are_read',
+                'library/kept.py::cluster-kept::released',
+                'network/members.py::cluster-members::stored',
+                'tools/tune_programs.py::cluster-tune-programs::released_files',
+                '../unit/test_fingerprints.py::test_a_result_under_a_released_key_is_found']
+  sample_parts += meson.current_source_dir() + '/' + part
+endforeach
+test('compat-sample-parts', pytest, args: sample_parts, protocol: 'tap', suite: 'compat', timeout: 300,
+  depends: [cluster_dice, cluster_work, example_apps['queens'], example_modules['uts'], example_programs['fold'],
+            example_programs['recurrence'], example_programs['scan'], peerd, peer_jobs, peer_run, peer_top, px_command,
+            px_exec, px_program])
+
 # ---- delay points ----
 if get_option('delay_points')
   test('cluster-delays', pytest, args: files('daemon/test_delays.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
