@@ -59,4 +59,7 @@ PINNED = {
         worker('use(0,"list.sorted",O_RDWR);count(H[0])', 'read(keep("list.sorted",O_RDONLY),9,0)')),
     'a directory loses its search permission after names in it were used': world(
         serial('echo x > d/x; cat d/x d/x; chmod 0 d; cat d/x'), uid=1000),
+    'a lookup in a directory that another command has made unsearchable is a conflict': world(
+        {'order': 'transactions', 'options': ['--not-here'], 'fault': None, 'has_ledger': True, 'form': 'file',
+         'scripts': ['sleep 0.5; chmod 666 d', 'ls -d d; sleep 1; rm -f d/x']}, uid=1000),
 }

@@ -70,6 +70,8 @@ static bool learn (vroot *in, const record *told)
         refresh_learn_change (in, known, told);
     if (told->kind == RECORD_FILE && (told->flags & known->flags & FILE_IS_RESERVED))
         known->view.is_outdated = false; /* it is missing on the disk, but still reserved */
+    if (told->kind == RECORD_FILE && S_ISDIR (told->state.mode))
+        known->is_unsearchable = known->is_used && (known->flags & ~told->flags & FILE_MAY_EXECUTE);
     if (told->kind == RECORD_FILE && !known->is_used) {
         bool is_same = known->is_known && file_state_holds (&known->state, &told->state);
         if (!is_same || known->view.is_outdated) {
@@ -168,6 +170,36 @@ static bool is_unlisted (fact *directory, const char *leaf)
     return all->bytes && !table_find (&directory->listed, leaf);
 }
 
+/* Shorten a path to the next directory above it that the command has used, and return its fact. NULL: there is none. */
+static const fact *next_above (vroot *in, char *path)
+{
+    for (char *slash; (slash = strrchr (path, '/')) && slash != path;) {
+        *slash = '\0';
+        const fact *above = table_find (&in->facts, path);
+        if (above && above->is_used)
+            return above;
+    }
+    return NULL;
+}
+
+/* The submitter also hides the names in a directory that has lost its search permission since the command used it. That
+ * is a conflict: a retry sees the new mode, and gets the error that a local command would get. */
+void catalog_abort_hidden (vroot *in, const char *path)
+{
+    char directory[PATH_MAX];
+    text requests = {0};
+    pxi_format (directory, sizeof directory, "%s", path);
+    while (in->plan.ask && !in->is_aborted && next_above (in, directory))
+        record_add (&requests, &(record){.kind = RECORD_WANT_FILE, .path = directory});
+    if (requests.bytes)
+        refresh_ask (in, &requests);
+    pxi_format (directory, sizeof directory, "%s", path);
+    const fact *above = next_above (in, directory);
+    while (above && !above->is_unsearchable)
+        above = next_above (in, directory);
+    vroot_abort (in, above ? ABORT_CHANGED : ABORT_NOT_EXPORTED, above ? directory : path);
+}
+
 /* Without a submitter to ask, a name is taken for missing. The validation shows whether it was. */
 fact *catalog_find (vroot *in, const char *directory, const char *leaf, const node *assumed)
 {
@@ -202,7 +234,7 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
     } else if (!found->is_known) {
         fetch_name (in, above, path);
         if (!found->is_known)
-            vroot_abort (in, ABORT_NOT_EXPORTED, path);
+            catalog_abort_hidden (in, path);
     }
     found->is_known = found->is_used = true;
     return in->is_aborted ? NULL : found;

@@ -106,6 +106,7 @@ typedef struct fact {
     bool is_listed;
     bool is_live, has_live_names; /* it, or a name in it, was published, and is not validated */
     bool is_promised;             /* a directory that may be missing until a commit creates it */
+    bool is_unsearchable;         /* a directory that has lost that permission since its use */
     node *file;                   /* that was made from it; NULL = none */
     fact_view view;
 } fact;
@@ -335,6 +336,8 @@ void catalog_learn (vroot *in, record_reader facts);
 /* Return the fact of a name in a directory of the submitter. Unless it is known, it has the state and flags of
  * `assumed`, or is fetched if that is NULL. NULL: the command was aborted. */
 fact *catalog_find (vroot *in, const char *directory, const char *leaf, const node *assumed);
+/* Abort the command because the submitter does not show the state of a path. */
+void catalog_abort_hidden (vroot *in, const char *path);
 /* Return the fact of a directory with its listing, which joins the read set. NULL: the command was aborted. */
 fact *catalog_list (vroot *in, const node *directory);
 enum { AHEAD_FILES_MAX = 15 };

@@ -209,7 +209,7 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
         entry->node = host_node (in, path, part == HOST_ABOVE);
     } else if (known && (known->flags & FILE_IS_HIDDEN)) {
         in->was_overwriting |= !in->is_aborted && scratch_is_truncating (in);
-        vroot_abort (in, ABORT_NOT_EXPORTED, path);
+        catalog_abort_hidden (in, path);
     } else if (mode && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode)) {
         vroot_abort (in, ABORT_SPECIAL, path);
     } else if (known) {
