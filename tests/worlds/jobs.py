@@ -19,6 +19,7 @@ import harness
 from harness import ENVIRONMENT, Lan, Peerd, run, start, wait_for
 from relay import PORT, Relay
 
+SEEDS = range(1, 33)  # about 45 s on two cores
 WAYS = 'SPAWN TYPED SUM MAP REDUCE REDUCE_ANY FOR FOR_REDUCE JOIN NEXT REACT SHARED VERSION ONCE SEARCH SAY'.split()
 MIB = 1 << 20
 WORK_US, BYTES_MAX, MORE_BYTES_MAX = 200_000, 12 * MIB, 3 * MIB  # of a step; the last one: of all but the first
@@ -84,7 +85,7 @@ def draw_limits(rng):
 def draw_peer(rng):
     flags = [flag for flag in ('in-process', 'no-speculation', 'tcp-only', 'confine') if rng.random() < 0.2]
     return {'limits': draw_limits(rng), 'flags': flags, 'has_program': rng.random() < 0.5,
-            'detect-ms': rng.choice([1000, 2500, 2501, 4000]),
+            'detect-ms': rng.choice([2000, 2500, 2501, 4000]),  # a pause of a second is no death
             'disk_kib': rng.choice([4, 100, 3000, 9000]) if rng.random() < 0.1 else 0}
 
 
@@ -395,4 +396,4 @@ def play(world, scratch):
 
 if __name__ == '__main__':
     harness.enter_own_network()
-    sys.exit(worlds.main(draw, play))
+    sys.exit(worlds.main(draw, play, SEEDS))

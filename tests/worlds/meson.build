@@ -1,5 +1,5 @@
-# Worlds that seeds draw, on real processes: `meson test -C build --suite worlds` plays the first ones, for 90 s of each
-# kind, and `ninja -C build worlds` goes on with others for an hour.
+# Worlds that seeds draw, on real processes: `meson test -C build --suite worlds` plays the SEEDS of each
+# generator, and `ninja -C build worlds` plays new seeds for an hour.
 # generator: what is built for it
 worlds = {
   'commands': [peerd, peer_run, px_command, px_exec],
@@ -9,14 +9,12 @@ worlds = {
     px_exec, px_program],
 }
 worlds_needs = []
-generators = []
 foreach name, depends : worlds
   test('worlds-' + name, python, protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600, priority: 1, depends: depends,
     args: [files(name + '.py'), meson.project_build_root()])
   worlds_needs += depends
-  generators += files(name + '.py')
 endforeach
-run_target('worlds', depends: worlds_needs, command: [python, files('worlds.py'), meson.project_build_root(), generators])
+run_target('worlds', depends: worlds_needs, command: [python, files('worlds.py'), meson.project_build_root(), '60'])
 
 # ---- snapshot loops; the test compiles its program in several ways ----
 if host_machine.cpu_family() == 'x86_64'

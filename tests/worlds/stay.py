@@ -19,6 +19,7 @@ import worlds
 import harness
 from harness import Peerd, run, start, wait_for
 
+SEEDS = range(1, 16)  # about 45 s on two cores
 PORT, SHORT, LONG = 7000, (3, 10), (20, 60)  # steps of a world
 ENDED_S, IDLE_S = 40, 60        # until a job has ended, and until its results are verified and nothing is left
 OFFERS_S = 0.4                  # until a file has come that several people offer
@@ -652,4 +653,4 @@ if __name__ == '__main__':
         os.environ['PX_TEST_DISKS'] = '1'
         os.execvp('unshare', ['unshare', '-m', sys.executable, *sys.argv])
     harness.ip('link set lo up')
-    sys.exit(worlds.main(draw, play))
+    sys.exit(worlds.main(draw, play, SEEDS))

@@ -2,18 +2,19 @@
 
     draw(rng)              the world, as JSON has it: a dictionary whose list 'steps' can be shortened
     play(world, scratch)   play it with files in this new folder, and return what was wrong, or nothing
-    pinned                 optional: worlds by their names, which are played before seed 1
+    seeds                  the seeds that the tests play, which are the same on every machine
+    pinned                 optional: worlds by their names, which are played before those seeds
     sum_up()               optional: yield checks about all worlds together
 
 main() of a generator takes:
 
     BUILD                  the build directory
-    --seconds N            how long worlds of further seeds begin (90)
-    --seed N               the first seed (1)
+    --seeds FIRST[-LAST]   play only these seeds
+    --soak MINUTES         play new seeds for this long
     --world FILE           play the world of this file, and no other
     --brief                neither repeat nor shorten a world that was wrong
 
-    worlds.py BUILD GENERATOR...   these generators, with new seeds, for an hour in all
+    worlds.py BUILD MINUTES   play new seeds of all generators, for this long in all
 
 A seed draws the world, not the threads. A world that was wrong has failed, even if it never is again, and its files
 and logs are kept. It is then played REPEATS times, and is shortened if it is wrong in WRONG_MIN of them or more. Both
@@ -21,9 +22,11 @@ take EXPLAIN_S at most. The last line is the command that plays what is left."""
 
 import argparse
 import contextlib
+import itertools
 import json
 import pathlib
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -35,6 +38,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 from harness import Tap, left_behind, signal_all  # noqa: E402
 
 REPEATS, WRONG_MIN, EXPLAIN_S = 20, 3, 300
+GENERATORS = 'commands.py', 'jobs.py', 'stay.py'
 
 
 def keep_files(scratch, kept):
@@ -101,12 +105,37 @@ def explain(play, world, build, wrong, kept):
            f'{sys.executable} {sys.argv[0]} {build} --world {path}'
 
 
-def main(draw, play, pinned=None, sum_up=tuple):
+def seed_range(text):
+    if not re.fullmatch(r'\d+(-\d+)?', text):
+        raise argparse.ArgumentTypeError(f'"{text}" is neither a number nor a range such as 100-120')
+    first, _, last = text.partition('-')
+    if not (seeds := range(int(first), int(last or first) + 1)):
+        raise argparse.ArgumentTypeError(f'{text} is empty: the first seed must not exceed the last')
+    return seeds
+
+
+def minutes(text):
+    if not float(text) > 0:
+        raise ValueError
+    return float(text)
+
+
+def new_seeds(n_minutes):
+    """Yield at least one seed, and more until the time is over."""
+    until = time.monotonic() + 60 * n_minutes
+    for seed in itertools.count(int(time.time()) * 100):  # so the next soak begins after the last seed of this one
+        yield seed
+        if time.monotonic() > until:
+            return
+
+
+def main(draw, play, seeds, pinned=None, sum_up=tuple):
     parser = argparse.ArgumentParser()
     parser.add_argument('build', type=pathlib.Path)
-    parser.add_argument('--seconds', type=float, default=90)
-    parser.add_argument('--seed', type=int, default=1)
-    parser.add_argument('--world', type=pathlib.Path)
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument('--seeds', type=seed_range)
+    choice.add_argument('--soak', type=minutes)
+    choice.add_argument('--world', type=pathlib.Path)
     parser.add_argument('--brief', action='store_true')
     options = parser.parse_args()
     tap = Tap()
@@ -114,26 +143,33 @@ def main(draw, play, pinned=None, sum_up=tuple):
         wrong = play_once(play, json.loads(options.world.read_text(encoding='utf-8')))
         tap.check(not wrong, f'{options.world}', wrong)
         return tap.end()
-    until, seed = time.monotonic() + options.seconds, options.seed
-    for name, world in pinned.items() if pinned and seed == 1 else ():
+    chosen = new_seeds(options.soak) if options.soak else options.seeds
+    for name, world in pinned.items() if pinned and not chosen else ():
         wrong = play_once(play, world)
         tap.check(not wrong, name, wrong)
-    while time.monotonic() < until:
+    for seed in chosen or seeds:
         world = draw(random.Random(seed))
         kept = options.build / 'meson-logs' / f'world-{pathlib.Path(sys.argv[0]).stem}-{seed}'
         wrong = play_once(play, world, kept)
         tap.check(not wrong, f'seed {seed}',
                   explain(play, world, options.build, wrong, kept) if wrong and not options.brief else wrong)
-        seed += 1
     tap.run(sum_up())
     return tap.end()
 
 
-def play_new_ones(build, *kinds):
-    codes = [subprocess.run([sys.executable, path, build, '--seed', str(int(time.time())),
-                             '--seconds', str(3600 // len(kinds))], check=False).returncode for path in kinds]
-    return max(codes)
+def soak():
+    parser = argparse.ArgumentParser(description='Play new seeds of all generators.')
+    parser.add_argument('build')
+    parser.add_argument('minutes', type=minutes)
+    options = parser.parse_args()
+    has_failed = False
+    for name in GENERATORS:
+        print(f'# {name}', flush=True)
+        command = [sys.executable, pathlib.Path(__file__).with_name(name), options.build,
+                   '--soak', str(options.minutes / len(GENERATORS))]
+        has_failed |= subprocess.run(command, check=False).returncode != 0
+    return int(has_failed)
 
 
 if __name__ == '__main__':
-    sys.exit(play_new_ones(*sys.argv[1:]))
+    sys.exit(soak())
