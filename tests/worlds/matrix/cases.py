@@ -12,7 +12,7 @@ INTERFACES = {
     'make': {'memory', 'peer-sh'},  # the latter in place of peer-cc
     'detached': {'cpus', 'memory', 'priority'},
 }
-RELEASES = '0.1.0', '0.2.0', '0.3.0', '0.4.0'
+RELEASES = '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0'
 ACCIDENTS = 'calm', 'full-submitter', 'full-worker', 'ctrl-c', 'killed', 'partition'
 # Features that are drawn independently of each other, with their probabilities.
 HOSTS = {'ssh': 0.25, 'no-fuse': 0.3, 'shared-home': 0.25, 'delays': 0.4}
@@ -43,6 +43,10 @@ PINNED = [
     'python+no-fuse+not-here+settings',
     'python+no-fuse+not-here+outside',
     'python+0.3.0+not-here+settings',
+    'commands+0.5.0+not-here+settings',
+    'python+0.5.0+not-here+priority',
+    'c+0.5.0+cpus',
+    'detached+0.5.0',
     'make+peer-sh+partition+team+rerun',
     'make+peer-sh+ctrl-c+settings+outside',
     'make+peer-sh+full-submitter+second-user',
@@ -111,7 +115,8 @@ def draw(seed):
     options = INTERFACES[interface]
     if 'ssh' not in words:  # a cluster of logins has one user, and runs that user's release
         options = options | {'second-user'}
-        words += [rng.choice(RELEASES)] * (rng.random() < 0.5)
+        # The fixed seeds keep the cases that they had with four releases. PINNED has cases with the later ones.
+        words += [rng.choice(RELEASES[:4] if seed in SEEDS else RELEASES)] * (rng.random() < 0.5)
     words += [word for word, probability in TRANSPORTS.items() if rng.random() < probability]
     words += ['peer-sh'] * (interface == 'make' and seed not in SEEDS and rng.random() < 0.5)
     if seed // (len(INTERFACES) * len(ACCIDENTS)) % 2 == 0:

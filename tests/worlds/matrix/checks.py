@@ -96,7 +96,7 @@ def excuses(case, host):
         found.append('far1.*(virtual root|/dev/fuse)')
     if host == 'far1' and case.has(*RELEASES[:3]) and uses_files:
         found.append('far1.*(release|older|upgrade|version)')
-    if host == 'far1' and case.has(*RELEASES) and not uses_files:
+    if host == 'far1' and case.has(*RELEASES[:4]) and not uses_files:
         found.append('was not used: .*(needs the function|release|older|version)')
     if found and case.has('partition'):  # the run reports the last reason
         found.append('did not respond')
@@ -128,8 +128,8 @@ def slots(run):
     most = collections.Counter()
     for attempt in run.witness.attempts:
         limit = run.case.slots.get(attempt.host, 0)
-        # A released daemon gives a detached root a slot of its own, in which the job then runs a command.
-        limit += bool(attempt.host == 'far1' and run.case.has('detached') and run.case.has(*RELEASES))
+        # A daemon up to 0.4.0 gives a detached root a slot of its own, in which the job then runs a command.
+        limit += bool(attempt.host == 'far1' and run.case.has('detached') and run.case.has(*RELEASES[:4]))
         together = [each for each in (attempt, *attempt.beside) if each.is_released]
         if run.second and attempt.began_s > run.second_began_s + PREEMPT_AFTER_S:  # the other user's may be suspended
             together = [each for each in together if (each.number > 0) == (attempt.number > 0)]
