@@ -91,7 +91,6 @@ static uint32_t samples_of (const pxi_job *job, uint32_t task, uint64_t sorted[S
         if (job->straggler->samples[i].task == task || task == ANY_TASK)
             sorted[n++] = job->straggler->samples[i].run_ns;
     }
-    /* cppcheck-suppress uninitvar ; the first n are set */
     qsort (sorted, n, sizeof *sorted, by_size);
     return n;
 }

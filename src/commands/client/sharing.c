@@ -27,10 +27,8 @@ static template **read_options (const char *const *given, const char *const *mor
                                                    : last,
                                     n_inputs, why)))
         n++;
-    if (all && n == n_wanted) {
-        /* cppcheck-suppress CastIntegerToAddressAtReturn ; it takes `template` for the C++ keyword */
+    if (all && n == n_wanted)
         return all;
-    }
     output_complain ("files", why);
     while (n)
         template_free (&all[--n]);

@@ -64,7 +64,6 @@ static void free_worker (void *state)
 static px_err await_update (worker *self, px_task *task)
 {
     waiter own = {self->waiters, task}, **at = &self->waiters;
-    /* cppcheck-suppress autoVariables ; it is removed below */
     self->waiters = &own;
     pthread_mutex_unlock (&self->lock);
     const px_err err = px_task_poll (task, NULL, 0, PX_FOREVER);
