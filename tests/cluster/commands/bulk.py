@@ -130,6 +130,8 @@ def main():
         for name in 'home', 'tmp', 'cache':
             (scratch / name).mkdir()
         os.chdir(scratch / 'home')
+        # A worker keeps no blocks in a home that it shares with the submitter, and the real one may contain `scratch`.
+        os.environ['HOME'] = harness.ENVIRONMENT['HOME'] = str(scratch / 'home')
         harness.ip('addr add 10.9.0.40/24 dev lan')
         harness.run(build / 'tools/peerd', '--new-key', scratch / 'key')
         variables = {**harness.without_programs(scratch), 'TMPDIR': str(scratch / 'tmp'),

@@ -22,6 +22,7 @@ CLOSED = 'mkdir("d");close(open("d/f", O_CREAT));access("d/f", 0);access("d/none
 @pytest.fixture
 def run(build, scratch, lan):
     """A function that makes calls in a new directory, on the local or on a remote host."""
+    build = harness.public_build(build)
     if not harness.has_virtual_root() or harness.run(*USER, 'test', '-x', build / 'tools/peer-run').returncode:
         pytest.skip('needs FUSE, root, and a build that other users can reach')
     there, key, user = lan.host(), scratch / 'key', harness.user_at(lan.host(), scratch / 'home')

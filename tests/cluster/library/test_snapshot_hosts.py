@@ -251,6 +251,7 @@ def test_nothing_remains_after_the_program(cluster, ending):
 @pytest.mark.parametrize('options', [(), ('--confine',), ('--confine', '--task-user', 'daemon')], ids=' '.join)
 def test_a_peerd_without_root_runs_loops(cluster, options):
     prefix = *AS_NOBODY, *(MAY_CHANGE_USERS if '--task-user' in options else ())
+    cluster.build = harness.public_build(cluster.build)
     if run(*prefix, 'cat', cluster.build / 'tools/peerd', text=False).returncode:
         pytest.skip('needs root, and a build directory that others can read')
     cluster.add('open', *options, prefix=prefix)
