@@ -50,7 +50,7 @@ run_tests ()
 stage_quick ()
 {
     try "quick: configure" "$out/quick.log" configure_gcc &&
-        run_tests quick gcc --only tests/quick.txt --jobs $(($(nproc) * 2))
+        run_tests quick gcc --only tests/quick.txt --jobs $(($(nproc) * 3))
 }
 
 stage_gcc ()
@@ -125,7 +125,7 @@ stage_gate ()
 {
     try "gate: configure" "$out/gate.log" configure_gcc || return
     build_releases gate latest
-    run_tests gate gcc --only tests/gate.txt --jobs $(($(nproc) * 2))
+    run_tests gate gcc --only tests/gate.txt --jobs $(($(nproc) * 3))
 }
 
 stage_compat ()
@@ -138,13 +138,18 @@ stage_matrix ()
     build_with_releases matrix && run_tests matrix gcc --suite matrix --jobs $(($(nproc) * 2))
 }
 
+# soak NAME COMMAND...: like try (), but show the output as it appears.
+soak ()
+{
+    name="soak: $1"
+    shift
+    if GLIBC_TUNABLES='' "$@"; then result passed "$name"; else result failed "$name"; fi
+}
+
 stage_soak ()
 {
     build_with_releases soak || return
-    if GLIBC_TUNABLES='' pytest-3 --build="$out/gcc" tests/worlds -v -rfEs -o console_output_style=classic \
-        --soak="${soak_minutes-30}"; then
-        result passed soak
-    else
-        result failed soak
-    fi
+    half=$(awk -v minutes="${soak_minutes-30}" 'BEGIN { print minutes / 2 }')
+    soak matrix pytest-3 --build="$out/gcc" tests/worlds -v -rfEs -o console_output_style=classic --soak="$half"
+    soak scenarios sh tests/lib/isolated.sh python3 tests/worlds/worlds.py "$out/gcc" "$half"
 }
