@@ -27,28 +27,28 @@ packages_system="mmdebstrap debian-archive-keyring git"
 
 packages_manual="mkdocs mkdocs-material"
 
-# The compiler cache, the test framework, network namespaces, plots, and what users call peerexec from: C++, make,
-# Python; a library whose types need a free serialize ().
-packages_test="ccache libcriterion-dev iproute2 tzdata gnuplot-nox g++ make python3-cloudpickle python3-venv strace
-    python3-pytest libeigen3-dev"
+# The compiler cache, the test frameworks, network namespaces, and what users call peerexec from: C++, make, Python; a
+# program that runs as a command.
+packages_test="ccache libcriterion-dev python3-pytest iproute2 tzdata strace g++ make python3-cloudpickle python3-venv
+    sqlite3"
 
 # The history and the linker for the releases; the check of the binary interface; an OpenCL implementation and its
-# loader; ssh; ACLs, and a file system that caches attributes; a compiler for the Fortran module; a firewall.
+# loader; ssh; ACLs, and a file system that caches attributes; a compiler for the Fortran module; a firewall; plots;
+# libraries that use the Python executor; a library whose types need a free serialize ().
 packages_gate="git binutils-gold abigail-tools pocl-opencl-icd ocl-icd-libopencl1 openssh-client openssh-server acl
-    bindfs gfortran nftables"
+    bindfs gfortran nftables gnuplot-nox python3-dask python3-joblib python3-numpy libeigen3-dev"
 
 packages_lint="git clang-format clang-tidy shellcheck flake8 mypy"
 
 # clang with its sanitizers and fuzzer; checks of man pages and completion; a second OpenCL implementation; a rival for
-# peer-bench; a browser for the dashboard; checks of the packages; another linker, and an editor of ELF files; Slurm;
-# programs that run as commands; libraries that use the Python executor; GNU parallel, rsync, curl and jq, for the
-# examples of the manual; a locale with a decimal comma.
+# peer-bench; a browser for the dashboard; checks of the packages; another linker, and an editor of ELF files;
+# Slurm; programs that run as commands; libraries that use the Python executor; GNU parallel, rsync, curl and jq, for
+# the examples of the manual; a locale with a decimal comma.
 # python3-full depends on CPython's tests of its executors, whose own package has the version in its name.
 packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system clang libclang-rt-dev
     llvm mandoc groff-base zsh oclgrind libtbb-dev chromium lintian lld patchelf slurmctld slurmd slurm-client munge
-    cmake sqlite3 samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full python3-joblib
-    python3-dask python3-numpy python3-sklearn python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm
-    parallel rsync curl jq locales"
+    cmake samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full python3-sklearn python3-pandas
+    python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales"
 
 # These packages of the lists above start services. They are left out unless the system forbids that, as containers and
 # the systems of minimal-debian.sh do. Without them, the tests of ssh and Slurm are skipped.

@@ -87,7 +87,7 @@ endforeach
 test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeout: 120, depends: manual_needs,
   args: [files('tools/manual_mistakes.py'), meson.project_build_root()])
 test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), protocol: 'tap', suite: 'cluster',
-  timeout: 300, depends: [peerd, peer_run, px_command, px_exec])
+  timeout: 300, priority: 1, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-process-pool', pytest, args: files('commands/test_process_pool.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
@@ -257,7 +257,7 @@ cluster_talks = shared_library('talks', 'programs/talks.c', name_prefix: '', dep
 cluster_full_disk = shared_module('full_disk', 'programs/full_disk.c', name_prefix: '', dependencies: dl_dep)
 
 # ---- a fault at each system call on the user's files ----
-test('cluster-faults', pytest, args: files('tools/test_faults.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+test('cluster-faults', pytest, args: files('tools/test_faults.py'), protocol: 'tap', suite: 'cluster', timeout: 400, priority: 1,
   depends: [peerd, peer_run, px_command, px_device, px_exec,
     executable('faulty', 'programs/faulty.c', include_directories: layer_inc, dependencies: base_dep)])
 

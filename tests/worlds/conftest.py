@@ -51,6 +51,13 @@ def pytest_addoption(parser):
     group.addoption('--loop-program', metavar='FILE', help='a build of loops.c to use for all of them')
 
 
+def fixed_cases():
+    """Return the pinned cases and those of the fixed seeds. The mark "gate" selects the ones that CI plays."""
+    pinned = [(case, case.has(cases.RELEASES[-1])) for case in map(cases.Case.parse, cases.PINNED)]
+    drawn = [(cases.draw(seed), seed in cases.GATE_SEEDS) for seed in cases.SEEDS]
+    return [pytest.param(case, marks=[pytest.mark.gate] if is_in_gate else []) for case, is_in_gate in pinned + drawn]
+
+
 def pytest_generate_tests(metafunc):
     if 'loop_seed' in metafunc.fixturenames:
         metafunc.parametrize('loop_seed', metafunc.config.option.loop_seeds)
@@ -59,8 +66,7 @@ def pytest_generate_tests(metafunc):
         first = int(time.time()) * 10  # four seeds for each second are more than a soak can play
         seeds = range(first, first + int(option.soak * 240) + 1) if option.soak else option.seeds
         chosen = [*(option.case or ()), *map(cases.draw, seeds or ())]
-        metafunc.parametrize('case', chosen or [*map(cases.Case.parse, cases.PINNED), *map(cases.draw, cases.SEEDS)],
-                             ids=str)
+        metafunc.parametrize('case', chosen or fixed_cases(), ids=str)
 
 
 def pytest_collection_modifyitems(config, items):
@@ -112,7 +118,7 @@ def start(build, prefix, lan, scratch):
         if case.has('ssh') and not os.path.exists(workstations.SSHD):
             pytest.skip('not installed: openssh-server')
         if (release := case.has(*cases.RELEASES)) and not (hosts.RELEASED / release / 'built').exists():
-            pytest.skip('no builds of the releases: run "sh tests/compat/released.sh build-check/released"')
+            pytest.skip(f'release {release} is not built: run "sh tests/compat/released.sh build-check/released"')
         with contextlib.ExitStack() as stack:
             yield Run(case, build, prefix, lan, scratch / str(case.seed), stack)
     return started

@@ -39,7 +39,9 @@ matrix_needs = [peerd, peer_cc, peer_run, peer_sh, peer_top, peer_up, px_command
   executable('map', 'matrix/programs/map.cpp', kwargs: installed, cpp_args: '-g0', override_options: 'optimization=0')]
 matrix = {'protocol': 'tap', 'suite': 'matrix', 'timeout': 400, 'depends': matrix_needs}
 foreach name : ['commands', 'python', 'c', 'cpp', 'make', 'detached']
-  test('matrix-' + name, pytest, args: [files('test_matrix.py'), '-k', '+@0@+ or [@0@+'.format(name)], kwargs: matrix)
+  cases = [files('test_matrix.py'), '-k', '+@0@+ or [@0@+'.format(name)]
+  test('matrix-gate-' + name, pytest, args: [cases, '-m', 'gate'], kwargs: matrix)
+  test('matrix-' + name, pytest, args: [cases, '-m', 'not gate'], kwargs: matrix)
   test('long-' + name, pytest, args: [files('test_long_runs.py'), '-k', '[@0@]'.format(name)], kwargs: matrix)
 endforeach
 alias_target('matrix', matrix_needs)

@@ -112,7 +112,7 @@ def test_usage_stays_flat(start, interface):
     words = ['small-quota'] if interface == 'detached' else ['settings', 'team']
     with start(Case((interface, *words, *INTERFACES[interface] & {'not-here'}))) as run:
         if interface == 'detached':
-            # Its tasks do not read this large file, but each job would include a copy, which a daemon caches for ten
+            # The tasks do not read this large file, but each job would include a copy, which a daemon caches for ten
             # seconds. The samples would then depend on how many jobs the machine runs in that time.
             run.project.put('reference', b'')
         for part in one_job, many_jobs, kept_buffers, checks.leftovers:

@@ -23,8 +23,10 @@ TRANSPORTS = {'zeromq': 0.2, 'zeromq-worker': 0.2}
 # These can keep tasks from remote hosts, and would then hide all other faults. So half of the seeds have none of them.
 OBSTACLES = {'no-fuse', 'dotfiles', 'caches', 'outside', *RELEASES}
 N_TASKS = 20
-# CI plays these seeds, and cases that the seeds miss.
+# The whole check plays these seeds, and cases that the seeds miss.
 SEEDS = range(60)
+# The gate plays these of them, which have each interface and each accident twice, and the latest release's cases.
+GATE_SEEDS = 7, 11, 15, 22, 23, 30, 32, 34, 50, 54, 55, 57
 PINNED = [
     '24+commands+killed+shared-home+settings+second-user',  # only a run that made a mark removed old ones
     '17986265124+commands+killed+no-fuse+shared-home+team',  # the same for a mark outside the home directory
