@@ -19,6 +19,7 @@ cluster_fixture_needs = [attend, peerexec_shared, peerd, peer_cc, peer_jobs, pee
 test('cluster-fixture', pytest, args: files('lib/test_cluster_fixture.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: cluster_fixture_needs)
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
+test('check-script', pytest, args: files('lib/test_check.py'), protocol: 'tap', suite: 'unit', timeout: 120)
 test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: 'unit', timeout: 300)
 test('fingerprints', pytest, args: files('unit/test_fingerprints.py'), protocol: 'tap', suite: 'unit', timeout: 120)
 test('benchmark-page', pytest, args: files('unit/test_benchmark_page.py'), protocol: 'tap', suite: 'unit', timeout: 120)

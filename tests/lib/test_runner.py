@@ -162,6 +162,6 @@ def test_a_skip_must_be_listed_with_a_reason(run, scratch, listed, complaint):
 
 
 def test_meson_knows_every_file_of_pytest_tests():
-    """CI would leave out any other file without a word."""
+    """The check would leave out any other file without a word."""
     known = ''.join(path.read_text(encoding='utf-8') for path in TESTS.rglob('meson.build'))
     assert [path for path in TESTS.rglob('test_*.py') if path.name not in known] == []

@@ -1,0 +1,100 @@
+"""tools/check.sh records, resumes and reports its stages. The stages here only note that they ran."""
+
+import pathlib
+import re
+import shutil
+
+import pytest
+
+import harness
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+STAGES = re.search("all_stages='(.*)'", (ROOT / 'tools/check.sh').read_text())[1].split()
+# A stage sources the file build-acts/STAGE if there is one, and otherwise passes.
+STAGE = '''stage_{0} ()
+{{
+    echo {0} >>build-ran
+    if [ -e build-acts/{0} ]; then . build-acts/{0}; else result passed {0}; fi
+}}
+'''
+
+
+class Checkout:
+    def __init__(self, path):
+        self.path = path
+        for name in 'tools/check', 'tests', 'build-acts':
+            (path / name).mkdir(parents=True)
+        for script in (ROOT / 'tools/check').iterdir():
+            (path / 'tools/check' / script.name).touch()
+        for name in 'tools/check.sh', 'tools/check/results.sh', 'tools/check/stages.sh', 'tests/skips.py':
+            shutil.copy(ROOT / name, path / name)
+        (path / 'tools/check/meson.sh').write_text(''.join(map(STAGE.format, ['quick', 'gate', *STAGES])))
+        (path / 'tools/install-deps.sh').write_text('install_missing () { packages_installed=; echo "lists: $*"; }\n')
+        (path / 'tests/skips.txt').write_text('# It is day.\n* # no moon\n')
+
+    def act(self, stage, script):
+        (self.path / 'build-acts' / stage).write_text(script)
+
+    def check(self, *words):
+        """Return the exit status, the stages that ran, and the output."""
+        (ran := self.path / 'build-ran').write_text('')
+        done = harness.run('sh', self.path / 'tools/check.sh', *words)
+        return done.returncode, sorted(ran.read_text().split()), done.stdout + done.stderr
+
+
+@pytest.fixture
+def checkout(scratch):
+    return Checkout(scratch)
+
+
+def row(output, stage):
+    """Return the counts of a stage in the final table, and the note after its two times."""
+    return re.search(rf'(?m)^{stage} +(\d+) +(\d+) +(\d+) +\d+ +\d+ *(.*)$', output).groups()
+
+
+def test_the_whole_check_runs_every_stage_each_time(checkout):
+    for _ in range(2):
+        status, ran, output = checkout.check('all')
+        assert (status, ran) == (0, sorted(STAGES)), output
+        assert {row(output, stage) for stage in STAGES} == {('1', '0', '0', '')}
+        assert output.endswith(f'\n{len(STAGES)} passed, 0 failed, 0 skipped\n')
+
+
+@pytest.mark.parametrize('stage', ['cluster', 'asan'], ids=['waiting', 'computing'])
+@pytest.mark.parametrize('act', ['result failed planted', 'n_seeds_failed=1', 'exit 0'])
+def test_only_a_stage_that_has_not_passed_is_resumed(checkout, stage, act):
+    checkout.act(stage, act)
+    status, ran, output = checkout.check('all')
+    assert (status, ran) == (1, sorted(STAGES)) and output.endswith(' 1 failed, 0 skipped\n'), output
+    assert checkout.check('resume')[:2] == (1, [stage])
+
+    checkout.act(stage, 'result passed repaired')
+    status, ran, output = checkout.check('resume')
+    assert (status, ran) == (0, [stage]) and output.endswith(f'\n{len(STAGES)} passed, 0 failed, 0 skipped\n'), output
+    assert (row(output, stage)[3], row(output, 'gcc')[3]) == ('', 'from an earlier call')
+
+
+def test_a_result_of_other_sources_is_marked(checkout):
+    checkout.check('all')
+    (checkout.path / 'new.c').write_text('int i;\n')
+    status, ran, output = checkout.check('resume')
+    assert (status, ran, row(output, 'gcc')[3]) == (0, [], 'from an earlier call, with other sources'), output
+
+
+@pytest.mark.parametrize('stage', ['gate', 'lint'], ids=['waiting', 'computing'])
+def test_only_a_strict_check_fails_on_an_unlisted_skip(checkout, stage):
+    checkout.act(stage, 'result skipped tides "no moon"')
+    assert checkout.check('--strict', 'gate', 'lint')[0] == 0
+    checkout.act(stage, 'result skipped tides "no sun"')
+    assert [checkout.check(*options, 'gate', 'lint')[0] for options in ([], ['--strict'])] == [0, 1]
+
+
+@pytest.mark.parametrize('words, lists', [('', 'build test'), ('gate lint', 'build test gate lint'),
+                                          ('asan', 'build test check')])
+def test_a_stage_installs_only_its_packages(checkout, words, lists):
+    assert f'lists: {lists}\n' in checkout.check(*words.split())[2]
+
+
+def test_an_unknown_stage_is_refused(checkout):
+    status, ran, output = checkout.check('gcc', 'wibble')
+    assert (status, ran) == (2, []) and "there is no stage 'wibble'" in output
