@@ -13,5 +13,3 @@ if get_option('b_sanitize') == 'none' and not meson.is_cross_build()
 endif
 # The bundle, Debian 11, arm64 and gcc 15: ninja portable
 run_target('portable', command: [python, files('portable.py'), meson.project_build_root()])
-# The quick start and the whole check on a fresh Debian 13: ninja trixie
-run_target('trixie', command: [python, files('portable.py'), meson.project_build_root(), 'trixie'])

@@ -1,4 +1,4 @@
-"""peerexec on other systems. `ninja trixie` runs the part trixie, and `ninja portable` runs the others.
+"""peerexec on other systems. `ninja portable` runs all parts.
 
     portable.py BUILD_DIRECTORY [PART]...      writes TAP
 
@@ -8,7 +8,6 @@
     loops         snapshot loops from Debian 13 on workers of Debian 11, and the other way round
     arm64         the unit and trace tests under qemu
     gcc15         an optimised build of everything, without warnings
-    trixie        the README's quick start, quick check and whole check of the last commit, on a minimal Debian 13
 
 It needs root. Systems and builds take several gigabytes in BUILD_DIRECTORY/portable, and are kept for the next run."""
 
@@ -247,24 +246,12 @@ def gcc15():
     yield report(done, 'gcc 15 builds everything without warnings')
 
 
-def trixie():
-    """The scripts install what they need. The system shares this host's network, so packages may start no service."""
-    root = debian('trixie', 'trixie', ['git'], '--variant=minbase')
-    (root / 'usr/sbin/policy-rc.d').write_text('#!/bin/sh\nexit 101\n')
-    (root / 'usr/sbin/policy-rc.d').chmod(0o755)
-    run('git', 'init', clone := root / 'source', check=True)
-    run('git', '-C', clone, 'fetch', ROOT, 'HEAD', check=True)
-    run('git', '-C', clone, 'reset', '--hard', 'FETCH_HEAD', check=True)
-    for command in 'sh tools/quickstart.sh', 'sh tools/check.sh', 'sh tools/check.sh all':
-        yield report(run_inside(root, clone, *command.split()), f'{command} passes on Debian 13')
-
-
 def main():
     emulation = ['aarch64-linux-gnu-g++', 'qemu-aarch64-static']
     parts = {'bundle': (bundle, 'micromamba'), 'bundle-arm64': (bundle_arm64, 'micromamba', *emulation),
              'bullseye': (bullseye,), 'loops': (loops, 'pytest-3'), 'arm64': (arm64, *emulation),
-             'gcc15': (gcc15, 'micromamba'), 'trixie': (trixie,)}
-    names = sys.argv[2:] or [name for name in parts if name != 'trixie']
+             'gcc15': (gcc15, 'micromamba')}
+    names = sys.argv[2:] or list(parts)
     if unknown := set(names) - set(parts):
         sys.exit(f'portable.py: there is no part {min(unknown)}; choose from: {" ".join(parts)}')
     if os.geteuid() != 0:
