@@ -64,13 +64,13 @@ static bool read_limit_file (const char *root, uint64_t *bytes, char *why)
     const bool is_read = read (fd, text, sizeof text - 1) > 0;
     close (fd);
     const char *format = strstr (text, FORMAT_KEY);
-    const unsigned long version =
-        format ? strtoul (format + strlen (FORMAT_KEY), NULL, 10) : FORMAT_VERSION;
-    if (version > FORMAT_VERSION) {
-        pxi_fail (PX_ECONFIG, why,
-                  "%s: a later release wrote this file in format %lu; upgrade peerexec, or replace "
-                  "the file with peer-cache --set-limit",
-                  path, version);
+    const long version = format ? strtol (format + strlen (FORMAT_KEY), NULL, 10) : FORMAT_VERSION;
+    if (version != FORMAT_VERSION) {
+        pxi_fail (
+            PX_ECONFIG, why,
+            "%s: this release reads only format %d of this file; upgrade peerexec, or replace "
+            "the file with peer-cache --set-limit",
+            path, FORMAT_VERSION);
         return false;
     }
     text[strcspn (text, "\r\n")] = '\0';

@@ -30,10 +30,11 @@ def test_the_version_of_a_cache_limit_follows_the_line_that_0_5_0_reads(build, s
     assert limit_of(build, scratch) == (20 << 30, '--set-limit', '')
 
 
-@pytest.mark.parametrize('text', ['20971520K\nformat 2\n', 'half of the disk\r\nformat 2\r\nmore\r\n'])
-def test_a_later_cache_limit_is_ignored_with_advice(build, scratch, text):
+@pytest.mark.parametrize('text', ['20971520K\nformat 2\n', 'half of the disk\r\nformat 2\r\nmore\r\n',
+                                  '1G\nformat x\n'])
+def test_a_cache_limit_of_another_format_is_ignored_with_advice(build, scratch, text):
     (scratch / 'limit').write_text(text)
-    warning = f'{scratch}/limit: a later release wrote this file in format 2; upgrade peerexec'
+    warning = f'{scratch}/limit: this release reads only format 1 of this file; upgrade peerexec'
     _, source, errors = limit_of(build, scratch)
     assert source == 'default' and warning in errors
     with harness.Peerd(build, scratch, 'worker', '--cluster', 'none', modules=(),
