@@ -65,7 +65,7 @@ def test_an_old_file_is_checked_only_if_it_is_named(repository):
     assert 'null pointer' in tidy(repository, 'renamed.c').stdout
 
 
-def test_only_the_changed_lines_of_an_old_file_are_checked(repository):
+def test_only_the_changed_functions_of_an_old_file_are_checked(repository):
     with (repository / 'old.c').open('a') as file:
         file.write(BUGS['leak.c'][0] + '\n')
     done = tidy(repository, '--since', 'HEAD')
@@ -74,10 +74,10 @@ def test_only_the_changed_lines_of_an_old_file_are_checked(repository):
 
 
 def test_a_deleted_line_can_cause_a_finding(repository):
-    lines = ['int f (void)', '{', 'char *p = malloc (9);', 'free (p);', 'return 0;', '}']
+    lines = ['int f (void)', '{', ' char *p = malloc (9);', ' free (p);', *[' rand ();'] * 5, ' return p == 0;', '}']
     write(repository / 'old.c', '\n'.join(lines))
     git(repository, 'commit', '-am', 'good')
-    lines.remove('free (p);')
+    lines.remove(' free (p);')
     write(repository / 'old.c', '\n'.join(lines))
     assert 'leak of memory' in tidy(repository, '--since', 'HEAD').stdout
 

@@ -1,5 +1,5 @@
 """Run clang-tidy, with its static analyzer, on new C and C++ code: the files that were added after release 0.4.0, and
-the lines of older files that changed after release 0.5.0.
+the functions of older files that changed after release 0.5.0.
 
     tidy.py BUILD [--since COMMIT] [FILE...]
 
@@ -40,9 +40,10 @@ def new_files(commit):
 
 
 def changed_lines(commit):
-    """Return the ranges of lines that changed since a commit, by file. A deletion counts for the lines around it."""
+    """Return the lines of the functions that changed since a commit, by file. A finding is often reported some lines
+    after the change that caused it."""
     patch = git('-c', 'core.quotePath=false', 'diff', '--no-color', '--no-ext-diff', '--no-prefix', '--relative',
-                '--find-renames', '--diff-filter=MR', '--unified=0', commit, '--', *SOURCES)
+                '--find-renames', '--diff-filter=MR', '--unified=0', '--function-context', commit, '--', *SOURCES)
     found = {}
     for part in re.split(r'(?m)^diff --git ', patch):
         for first, count in re.findall(r'(?m)^@@ \S+ \+(\d+)(?:,(\d+))? @@', part):
