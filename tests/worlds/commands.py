@@ -28,7 +28,7 @@ from parts.pinned import PINNED
 
 BUILD = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else '.').resolve()
 PYTHON = '/usr/bin/python3' if os.path.exists('/usr/bin/python3') else sys.executable
-SEEDS = range(1, 11)  # about 45 s on two cores
+SEEDS = range(1, 21)
 PLACES = '{}', '{#}', '{.}', '{/}', '{-1}'
 OLD_NS, CHOSEN_MAX_NS = 10**18 + 7, 11 * 10**17  # later times are those of the clock
 REMOTE_SHARE_MIN = 0.25  # about 0.7 is usual; it depends on the load

@@ -19,7 +19,7 @@ import harness
 from harness import ENVIRONMENT, Lan, Peerd, run, start, wait_for
 from relay import PORT, Relay
 
-SEEDS = range(1, 33)  # about 45 s on two cores
+SEEDS = range(1, 65)
 WAYS = 'SPAWN TYPED SUM MAP REDUCE REDUCE_ANY FOR FOR_REDUCE JOIN NEXT REACT SHARED VERSION ONCE SEARCH SAY'.split()
 MIB = 1 << 20
 WORK_US, BYTES_MAX, MORE_BYTES_MAX = 200_000, 12 * MIB, 3 * MIB  # of a step; the last one: of all but the first

@@ -19,7 +19,7 @@ import worlds
 import harness
 from harness import Peerd, run, start, wait_for
 
-SEEDS = range(1, 16)  # about 45 s on two cores
+SEEDS = range(1, 31)
 PORT, SHORT, LONG = 7000, (3, 10), (20, 60)  # steps of a world
 ENDED_S, IDLE_S = 40, 60        # until a job has ended, and until its results are verified and nothing is left
 OFFERS_S = 0.4                  # until a file has come that several people offer
