@@ -58,9 +58,11 @@ def test_peer_sh_uses_a_worker(remotely, scratch, lan):
     """The first command keeps the only local slot until the FIFO is closed."""
     os.mkfifo(fifo := scratch / 'fifo')
     with concurrent.futures.ThreadPoolExecutor() as threads:
-        threads.submit(remotely, ['peer-sh'], '-j', 1, '-c', f'cat {fifo}')
-        with fifo.open('w'):
+        with fifo.open('r+b', buffering=0):  # unlike 'w', this mode does not wait for a reader
+            first = threads.submit(remotely, ['peer-sh'], '-j', 1, '-c', f'{{ touch {fifo}.open; cat; }} <{fifo}')
+            harness.wait_for(lambda: first.done() or (scratch / 'fifo.open').exists())
             done = remotely(['peer-sh'], '-j', 1, '-c', 'cat b.log >copy; readlink /proc/self/ns/net')
+    assert first.result().returncode == 0, first.result().stderr
     assert done.stdout == harness.run('readlink', '/proc/self/ns/net', host=lan.hosts[1]).stdout, done.stderr
     assert (scratch / 'project/copy').read_text() == 'ok\n'
 

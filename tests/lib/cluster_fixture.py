@@ -131,9 +131,9 @@ class Cluster(namespaces.Site):
         worker.start_peerd(options, user)
         return worker
 
-    def put(self, name, text, mode=0o644):
-        """Write a file of alice into her project."""
-        self.near.put(USER, f'{PROJECT[1:]}/{name}', text, mode)
+    def put(self, name, text):
+        """Write a file of alice into her project. A script is made executable."""
+        self.near.put(USER, f'{PROJECT[1:]}/{name}', text, 0o755 if text.startswith('#!') else 0o644)
 
     def start(self, *words, on=None, user=USER, **environment):
         """Start a program, and return its Process. Outside alice's account on `near`, it starts in the user's home."""
