@@ -40,19 +40,19 @@ def suites_of(test):
 
 
 def listed(path, tests):
-    """Return the names that a list matches. A line without a match is an error, unless it ends with a question mark."""
-    names = set()
+    """Return the names that a list matches, and the lines that match none. These must end with a question mark."""
+    names, absent = set(), []
     for line in path.read_text(encoding='utf-8').splitlines():
         if pattern := line.partition('#')[0].strip():
             found = fnmatch.filter([test['name'] for test in tests], pattern.removesuffix('?'))
             if not found and not pattern.endswith('?'):
                 sys.exit(f'{path}: no test matches "{pattern}"')
             names.update(found)
-    return names
+            absent += [] if found else [pattern.removesuffix('?')]
+    return names, absent
 
 
-def select(tests, options):
-    only = listed(options.only, tests) if options.only else None
+def select(tests, options, only):
     return [test for test in tests
             if (not options.suite or suites_of(test) & set(options.suite)) and
             not suites_of(test) & set(options.no_suite) and
@@ -159,7 +159,11 @@ def check(options):
         return json.loads((options.build / f'meson-info/intro-{what}.json').read_text(encoding='utf-8'))
 
     totals = collections.Counter()
-    tests = select(introspect('tests'), options)
+    only, absent = listed(options.only, introspect('tests')) if options.only else (None, [])
+    for name in absent:
+        totals['skipped'] += 1
+        append(options, 'skipped', f'{options.name}: {name}: all tests # this build lacks a library or a compiler')
+    tests = select(introspect('tests'), options, only)
     if len({test['name'] for test in tests}) < len(tests):
         sys.exit('two tests have the same name')
     outputs = {target['id']: target['filename'] for target in introspect('targets')}

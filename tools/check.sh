@@ -60,6 +60,10 @@ if [ "${1-}" = --beside ]; then # called by itself, in the environment below
 fi
 if [ "${1-}" = soak ]; then
     soak_minutes=${2-30}
+    if [ $# -gt 2 ] || ! say "$soak_minutes" | grep -Eqx '[0-9]*\.?[0-9]*[1-9][0-9]*(\.[0-9]+)?'; then
+        echo "check.sh: soak takes one positive number of minutes, as in 'soak 30'" >&2
+        exit 2
+    fi
     set -- soak
 fi
 case $* in
@@ -73,9 +77,13 @@ for stage in $stages; do
     case $stage in
     quick | gate | soak | cluster | install | compat | matrix | manual | tsan) waiting="$waiting $stage" ;;
     gcc | packages | parent | lint | asan | fuzz) computing="$computing $stage" ;;
+    all | resume)
+        echo "check.sh: '$stage' chooses the stages itself, and takes no other argument" >&2
+        exit 2
+        ;;
+    -h | --help) exec sed -n '2,/^set/s/^# \{0,1\}//p' tools/check.sh ;;
     *)
-        echo "check.sh: there is no stage '$stage'; give 'all' or 'resume' alone, or choose from:" \
-            "quick gate soak $all_stages" >&2
+        echo "check.sh: there is no stage '$stage'; choose from: all resume quick gate soak $all_stages" >&2
         exit 2
         ;;
     esac
@@ -85,9 +93,7 @@ for stage in $stages; do
     *) lists="$lists check" ;;
     esac
 done
-for stage in $waiting $computing; do
-    rm -rf "${records:?}/$stage"
-done
+forget_stages "$waiting $computing"
 
 # ---- the environment of the stages -------------------------------------------------------------
 
@@ -158,7 +164,9 @@ if [ -s "$results/failures" ]; then
     say "Summary of failures (complete in $results/failures):"
     awk 'NR <= 250 || (/^FAILED/ && ++n <= 40)' "$results/failures"
 fi
+n_left_over=$n_failed
 report_stages "$stages" "$waiting $computing"
+[ $n_left_over = 0 ] || forget_stages "$waiting $computing" # any of them may be the cause
 n_failed=$((n_failed + n_seeds_failed))
 if [ $n_failed = 0 ]; then rm -rf "$out/tmp"; else touch "$out/tmp/retained"; fi
 [ $n_xfailed = 0 ] || say "Expected failures, counted apart: $n_xfailed"

@@ -57,7 +57,8 @@ copy_repository ()
         tar -c --null --ignore-failed-read --warning=no-failed-read --files-from=- | tar -x --no-same-owner -C "$copy"
 }
 
-# A process in a plain chroot cannot create user namespaces. The PID namespace ends whatever a command leaves running.
+# A process in a plain chroot cannot create user namespaces. The PID namespace ends whatever a command leaves running,
+# also if this script is killed.
 # shellcheck disable=SC2016 # the inner shell expands it
 enter='set -e
 mount --bind "$1" "$1" && cd "$1"
@@ -70,18 +71,17 @@ run_inside ()
 {
     env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root ${TERM:+"TERM=$TERM"} \
         ${http_proxy:+"http_proxy=$http_proxy"} \
-        unshare --mount --pid --kill-child sh -c "$enter" sh "$system" "$1"
+        setpriv --pdeathsig KILL unshare --mount --pid --kill-child sh -c "$enter" sh "$system" "$1"
 }
 
 umask 022
-mkdir -p "$top/build-check"
-exec 9>"$top/build-check/$suite.lock"
+exec 9>"$system.lock"
 flock -n 9 || fail "another call is using $system; wait until it has ended"
 if [ -n "$is_reused" ]; then
     [ -d "$copy" ] || fail "$system contains no system yet; leave out --reuse"
 else
     install_missing system
-    git rev-parse --verify --quiet HEAD >/dev/null || fail "$top is not a git repository; run this script in a clone"
+    git rev-parse --verify HEAD >/dev/null || fail "git cannot read $top (see above); the script needs a clone"
     echo "Installing a minimal $name in $system"
     make_system
     copy_repository

@@ -1,5 +1,6 @@
 """tools/check.sh records, resumes and reports its stages. The stages here only note that they ran."""
 
+import os
 import pathlib
 import re
 import shutil
@@ -79,6 +80,31 @@ def test_a_result_of_other_sources_is_marked(checkout):
     (checkout.path / 'new.c').write_text('int i;\n')
     status, ran, output = checkout.check('resume')
     assert (status, ran, row(output, 'gcc')[3]) == (0, [], 'from an earlier call, with other sources'), output
+    assert 'The sources have changed since these stages ran' in output
+
+
+def test_a_strict_check_resumes_a_stage_with_an_unlisted_skip(checkout):
+    checkout.act('asan', 'result skipped tides "no sun"')
+    checkout.act('gcc', 'result skipped tides "no moon"')
+    assert checkout.check('all')[0] == 0
+    assert checkout.check('--strict', 'resume')[:2] == (1, ['asan'])
+
+
+def test_a_process_that_is_left_over_fails_until_its_stage_is_repaired(checkout):
+    checkout.act('gcc', '''cp "$(command -v sleep)" "$out"; "$out/sleep" 600 >/dev/null 2>&1 &
+        until [ "$(readlink /proc/$!/exe)" = "$out/sleep" ]; do :; done''')
+    for word in 'all', 'resume':
+        status, ran, output = checkout.check(word)
+        assert status == 1 and 'gcc' in ran and 'FAILED left over' in output, output
+
+
+def test_the_record_of_another_user_is_not_taken_for_a_result(checkout):
+    checkout.check()
+    (record := checkout.path / 'build-check/stages/quick').chmod(0o555)
+    no_root = ['setpriv', '--bounding-set=-dac_override'] if os.geteuid() == 0 else []
+    done = harness.run(*no_root, 'sh', checkout.path / 'tools/check.sh')
+    record.chmod(0o755)
+    assert done.returncode == 2 and 'cannot write to' in done.stderr, done.stdout
 
 
 @pytest.mark.parametrize('stage', ['gate', 'lint'], ids=['waiting', 'computing'])
@@ -95,6 +121,9 @@ def test_a_stage_installs_only_its_packages(checkout, words, lists):
     assert f'lists: {lists}\n' in checkout.check(*words.split())[2]
 
 
-def test_an_unknown_stage_is_refused(checkout):
-    status, ran, output = checkout.check('gcc', 'wibble')
-    assert (status, ran) == (2, []) and "there is no stage 'wibble'" in output
+@pytest.mark.parametrize('words, error', [('gcc wibble', "there is no stage 'wibble'"), ('soak abc', 'of minutes'),
+                                          ('soak 0', 'of minutes'), ('soak 5 gcc', 'of minutes'),
+                                          ('all gcc', 'no other argument')])
+def test_a_wrong_argument_is_refused(checkout, words, error):
+    status, ran, output = checkout.check(*words.split())
+    assert (status, ran) == (2, []) and error in output

@@ -116,6 +116,15 @@ def test_each_test_has_its_own_ports(run, scratch):
     assert (scratch / 'counts').read_text() == '1 0 0 0 0 0\n', done.stdout
 
 
+def test_a_listed_test_that_the_build_lacks_is_a_skip(run, scratch):
+    (scratch / 'meson.build').write_text("project('sample')\ntest('sun', find_program('true'))\n")
+    (scratch / 'list').write_text('sun?\nmoon?\n')
+    run('meson', 'setup', 'build').check_returncode()
+    done = run(sys.executable, TESTS / 'run.py', 'build', 'stage', 'counts', '--only', 'list')
+    assert (scratch / 'counts').read_text() == '1 0 1 0 0 0\n', done.stdout
+    assert (scratch / 'skipped').read_text().startswith('stage: moon: ')
+
+
 def test_a_script_at_its_time_limit_says_where_it_was(run):
     done = run(sys.executable, 'sample.py', 'terminated')
     assert done.returncode == 1 and harness.TERMINATED in done.stdout and 'line 16, in terminated' in done.stdout

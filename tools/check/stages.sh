@@ -10,11 +10,21 @@ digest_sources ()
         sort -z | xargs -0 cksum | cksum | cut -d ' ' -f 1
 }
 
+# forget_stages STAGES: remove their records. One that stayed would be taken for the result of this call.
+forget_stages ()
+{
+    for forgotten in $1; do
+        rm -rf "${records:?}/$forgotten" && mkdir -p "$records/$forgotten" && continue
+        echo "check.sh: cannot write to $records; give $out to this user, or remove it" >&2
+        exit 2
+    done
+}
+
 # Run one stage, in a shell of its own, so that its counts and its CPU time start at zero.
 run_stage ()
 (
     running=$1 results=$records/$1 last=$records/$1/last.log began=$(date +%s)
-    rm -rf "$results" && mkdir -p "$results" && : >"$out/$running.log" || exit
+    : >"$out/$running.log"
     say "$running: started"
     "stage_$running"
     check_skips
@@ -26,15 +36,19 @@ run_stage ()
         >"$results/ended"
 )
 
-# has_passed STAGE: whether the record shows that the stage ended without a failure.
+# has_passed STAGE: whether the record shows that the stage ended without a failure, and with --strict also without
+# an unlisted skip.
 has_passed ()
 {
-    [ -s "$records/$1/ended" ] && awk '{ exit $2 + $5 != 0 }' "$records/$1/ended"
+    [ -s "$records/$1/ended" ] && awk '{ exit $2 + $5 != 0 }' "$records/$1/ended" || return
+    [ -z "$is_strict" ] || [ ! -s "$records/$1/skipped" ] ||
+        python3 tests/skips.py tests/skips.txt "$records/$1/skipped" >/dev/null 2>&1
 }
 
 # report_stages STAGES DUE: add up the records of STAGES, and print their times. Only the stages DUE ran in this call.
 report_stages ()
 {
+    outdated=
     printf '%-9s %8s %8s %8s %8s %8s\n' stage passed failed skipped seconds 'CPU s'
     for reported in $1; do
         if ! add_counts "$records/$reported/ended" 2>/dev/null; then
@@ -46,8 +60,9 @@ report_stages ()
         *" $reported "*) note= ;;
         *) note='  from an earlier call' ;;
         esac
-        [ "$checked" = "$sources" ] || note="$note, with other sources"
+        [ "$checked" = "$sources" ] || note="$note, with other sources" outdated="$outdated $reported"
         printf '%-9s %8s %8s %8s %8s %8s%s\n' "$reported" "$passed" $((failed + seeds_failed)) "$skipped" \
             "$elapsed_s" "$used_s" "$note"
     done
+    [ -z "$outdated" ] || say "The sources have changed since these stages ran, and 'all' runs them again:$outdated"
 }
