@@ -65,6 +65,11 @@ def test_conflicting_commands_run_again(submit, work):
     assert sorted(map(int, (work / 'list').read_text().split())) == list(NUMBERS[:6])
 
 
+def test_an_unused_virtual_root_expires_during_a_command(submit):
+    """The root of the first command is destroyed after a second, and its thread ends before the executor."""
+    assert submit('-k', '--', 'sleep {}; echo {}', ':::', 0, 3) == lines([0, 3])
+
+
 def test_large_outputs_arrive_in_chunks(submit, work):
     submit('--', 'yes {} | head -c 17000000 >{}.out', ':::', 1, 2)
     assert all((work / f'{n}.out').read_text() == f'{n}\n' * 8_500_000 for n in (1, 2))
