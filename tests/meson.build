@@ -4,9 +4,12 @@ git2 = shared_library('git2', 'git2.c', soversion: '1.5')
 # With CC_LD set, meson's probe of the option succeeds even if gold is not installed.
 use_gold = find_program('ld.gold', required: false).found() ? cc.get_supported_link_arguments('-fuse-ld=gold') : []
 
+has_fork_locks = get_option('b_sanitize').contains('address') and cc.get_id() == 'clang' and cc.version().version_compare('<18')
+
 # Test programs are compiled without optimisation: for most of them, optimising takes longer than running. The libraries
 # that they test are optimised. Gold links them in a third of the time. UBSan is for the code under test.
 criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['-O0', '-fno-sanitize=undefined'], link_with: git2,
+  sources: has_fork_locks ? files('sanitizers/fork_locks.c') : [],
   link_args: ['-Wl,--no-as-needed,@0@,--as-needed'.format(git2.full_path()), use_gold])
 
 # A file of pytest tests is registered like this:
@@ -19,7 +22,7 @@ cluster_fixture_needs = [attend, peerexec_shared, peerd, peer_cc, peer_jobs, pee
 test('cluster-fixture', pytest, args: files('lib/test_cluster_fixture.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: cluster_fixture_needs)
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
-test('check-script', pytest, args: files('lib/test_check.py'), protocol: 'tap', suite: 'unit', timeout: 120)
+test('check-script', pytest, args: files('lib/test_check.py'), protocol: 'tap', suite: 'lint', timeout: 120)
 test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: 'unit', timeout: 300)
 test('fingerprints', pytest, args: files('unit/test_fingerprints.py'), protocol: 'tap', suite: 'unit', timeout: 120)
 test('benchmark-page', pytest, args: files('unit/test_benchmark_page.py'), protocol: 'tap', suite: 'unit', timeout: 120)
