@@ -91,7 +91,10 @@ void driver_complete (struct run *in, const struct command *of, const fleet_end 
     if (result->err == PX_OK && result->error_size)
         channel_put (to, DRIVER_ERRORS, of->item.number, ended->errors, result->error_size, NULL,
                      0);
-    size_t size = head.status == DRIVER_UNCOMMITTED ? 0 : result->output_size;
+    /* After a commit that stopped halfway, the answer shows which calls of a batch have not run. */
+    const bool needs_answer = head.has_effects && in->settings.fleet.head.is_driven &&
+                              !result->exit_code && !result->signal;
+    size_t size = head.status == DRIVER_UNCOMMITTED && !needs_answer ? 0 : result->output_size;
     size_t skipped = in->settings.from.packets ? pxi_min (size, COMMAND_PACKET_HEAD) : 0;
     channel_complete (to, of->item.number, head, why, NULL, size - skipped);
     drain (in, ended->output + skipped, size - skipped);

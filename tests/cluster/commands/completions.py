@@ -17,7 +17,7 @@ from harness import Lan, Masked, Peerd, Tap  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PACKAGES = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
-PRELUDE = '''import concurrent.futures, errno, os, pathlib, shutil, subprocess, sys
+PRELUDE = '''import concurrent.futures, errno, os, pathlib, shutil, subprocess, sys, time
 from peerexecutor import PeerExecutor, Pool, current_executor
 OPTIONS, LARGE = sys.argv[1:], 100_000
 def check(name, found, wanted):
@@ -41,6 +41,7 @@ def note_and_overwrite(number):
         print(number, file=notes)
     if number == 200:
         save(5, 'running')
+        time.sleep(0.03)  # the worker then leaves the rest of its batch for later
 def parent(own, childs):
     save(own)
     return [attempt(current_executor().submit(save, childs, 'small/child').result)]
@@ -58,7 +59,7 @@ if __name__ == '__main__':
         check('and each other one is committed once', sorted(map(int, open('notes'))), [*range(200), *range(201, 300)])
         with subprocess.Popen([shutil.copy('/bin/cat', './running')], stdin=subprocess.PIPE):
             found = [attempt(call.result) for call in [executor.submit(note_and_overwrite, i) for i in range(300)]]
-        check('a batch whose commit stops halfway does not run again',
+        check('a batch whose commit stops halfway runs each call once',
               (found[200], sorted(map(int, open('more-notes'))), os.path.getsize('running.peerexec-new')),
               ('ETXTBSY', [*range(300)], 5))
         os.symlink('small', 'place')

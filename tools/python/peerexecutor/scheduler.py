@@ -309,17 +309,25 @@ class Scheduler:
             self.values.keep(call.value, call, lane.runner, answer)
             self.close(call)
 
-    def failed(self, batch: list[Call], error: BaseException, is_late: bool, has_effects: bool = False) -> None:
-        """Any call of a batch may have ended its worker or failed the commit, so each is sent again by itself.
-        That would repeat the changes of a commit which stopped halfway."""
+    def failed(self, batch: list[Call], error: BaseException, is_late: bool) -> None:
+        """Any call of a batch may have ended its worker or failed the commit, so each is sent again by itself."""
         self.count_out(batch)
         self.hosts.has_timed_out |= is_late
         for call in reversed(batch):
-            if len(batch) > 1 and isinstance(error, OSError) and not has_effects:
+            if len(batch) > 1 and isinstance(error, OSError):
                 call.is_alone = True
                 self.defer(call)
             else:
                 self.fail(call, error, is_late)
+
+    def half_committed(self, batch: list[Call], error: BaseException, answers: list[Answer]) -> None:
+        """The calls that have run fail, because a retry would repeat their changes. Without answers, all may have."""
+        self.count_out(batch)
+        for index, call in reversed([*enumerate(batch)]):
+            if answers and (index >= len(answers) or answers[index].status in (Status.DEFERRED, Status.MISSING)):
+                self.defer(call)
+            else:
+                self.fail(call, error, False)
 
     def unplaced(self, batch: list[Call], why: str) -> None:
         """No host fits. That takes a second to find out, so it also counts for queued calls that need as much.

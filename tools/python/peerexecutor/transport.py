@@ -48,7 +48,8 @@ class Client(Protocol):
 
     def answered(self, calls: list[Any], answers: list[Answer]) -> None: ...
     def unplaced(self, calls: list[Any], why: str) -> None: ...
-    def failed(self, calls: list[Any], error: BaseException, is_late: bool, has_effects: bool = False) -> None: ...
+    def failed(self, calls: list[Any], error: BaseException, is_late: bool) -> None: ...
+    def half_committed(self, calls: list[Any], error: BaseException, answers: list[Answer]) -> None: ...
 
 
 runners: 'weakref.WeakSet[Runner]' = weakref.WeakSet()
@@ -242,7 +243,10 @@ class Runner:
         elif calls:
             error = concurrent.futures.BrokenExecutor(why) if status == protocol.REFUSED else \
                 OSError(errno, why) if errno else ChildProcessError(why)
-            self.client.failed(calls, error, status == protocol.TIMED_OUT, bool(has_effects))
+            if has_effects:
+                self.client.half_committed(calls, error, read_answers(view, at + size, end) if at + size < end else [])
+            else:
+                self.client.failed(calls, error, status == protocol.TIMED_OUT)
         elif then := self.fetches.pop(number, None):
             then(status, why)
 
