@@ -220,13 +220,14 @@ def test_the_copy_has_no_key_and_no_excluded_data(cluster):
 
 
 def test_a_later_loop_sends_only_changed_pages(cluster):
-    worker, sizes = cluster.add(), []
-    program = cluster.start('large', 'loop', 'wait_for_line', 'touch', 'loop', 'wait_for_line', 'loop', 'wait_for_line')
-    for _ in range(3):
+    """Serving the first loop changes the program's own heap, by more on a busy host. The second loop sends that."""
+    worker, sizes, loop = cluster.add(), [], ('loop', 'wait_for_line')
+    program = cluster.start('large', *loop, *loop, 'touch', *loop, *loop)
+    for _ in range(4):
         assert output_until_it_waits(program) == ALL_REMOTE
         sizes.append(worker.received_bytes() - sum(sizes))
         resume(program)
-    assert sizes[0] > 64 * MIB and MIB < sizes[1] < 3 * MIB and sizes[2] < 2 * MIB
+    assert sizes[0] > 64 * MIB and sizes[1] < 32 * MIB and MIB < sizes[2] < 3 * MIB and sizes[3] < 2 * MIB, sizes
 
 
 @pytest.mark.parametrize('ending', ['returns', 'killed between loops', 'killed in a loop'])
