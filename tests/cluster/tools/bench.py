@@ -59,7 +59,7 @@ COMMANDS = [
     ('slots', '--local 2 --each 2,32 --tasks 5', {'slots': {'ideal': {2, 32}, 'peerexec': {2, 32}}}),
     ('rate', '--calls 200 --workers 1,2 --no-key', RATE),
     ('rate', '--calls 200 --workers 1,2 --curve', RATE),
-    ('spawn', '--fib 12 --slots 2', {
+    ('spawn', '--fib 24 --slots 2', {
         'spawn': SPAWN, 'spawn-cpu': SPAWN,
         'spawn-growth': {line: {10, 1000, 100000}
                          for line in ('subtasks in one branch', 'branches open, one subtask each')}}),
