@@ -1,4 +1,5 @@
 /* Validation: the files that a command read must be as it saw them. */
+#include "base/disk.h"
 #include "commands/files/changes.h"
 #include "commands/files/commit/state.h"
 
@@ -15,8 +16,11 @@ static commit_answer take_locks (transaction *in, const record *saw)
         return transaction_refuse (in, is_file ? ABORT_NOT_EXPORTED : ABORT_CHANGED, saw->path);
     if (plan->holds_locks && plan->holds_locks (plan->context, &now.state))
         return COMMIT_DONE;
-    int fd = cursor_open (&in->facts.at, saw->path,
-                          is_exclusive && (saw->flags & SAW_LOCKED) ? O_RDWR : O_RDONLY, 0);
+    /* NFS turns flock () on a regular file into a lock of fcntl (). */
+    const bool is_ranged = (saw->flags & SAW_LOCKED) ||
+                           (S_ISREG (now.state.mode) && pxi_disk_is_networked (saw->path));
+    int fd = is_exclusive && is_ranged ? cursor_open (&in->facts.at, saw->path, O_RDWR, 0) : -1;
+    fd = fd < 0 ? cursor_open (&in->facts.at, saw->path, O_RDONLY, 0) : fd;
     if (!descriptors_add (&in->locks, fd))
         return transaction_refuse (in, ABORT_LOCK, saw->path);
     if (((saw->flags & SAW_LOCKED) &&

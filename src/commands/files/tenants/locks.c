@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/descriptor.h"
+#include "base/disk.h"
 #include "base/file.h"
 #include "commands/files/tenants/state.h"
 #include "commands/protocol/locks.h"
@@ -35,10 +36,8 @@ static bool is_same_file (const file_state *one, const file_state *other)
 /* A child process that is just being forked has the descriptor, too, so closing it is not enough. */
 static void remove_holder (tenants *all, tenant *of, lock_holder *removed)
 {
-    if (files_of (of)[removed->file].is_whole)
-        pxi_file_lock (removed->fd, LOCK_UN);
-    else
-        fcntl (removed->fd, F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK});
+    pxi_file_lock (removed->fd, LOCK_UN);
+    fcntl (removed->fd, F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK});
     pxi_descriptor_close (removed->fd);
     all->n_fds--;
     of->holders.size -= sizeof *removed;
@@ -53,14 +52,19 @@ const char *locks_drop (tenants *all, tenant *of)
     return path;
 }
 
-/* Open a file for locking. NULL with ENOENT: it is missing, and with ESTALE: another file has its name. */
+/* Open a file for locking. NULL with ENOENT: it is missing, and with ESTALE: another file has its name.
+ *
+ * A program cannot be started while it is open for writing, so a local flock () gets a read-only descriptor. NFS turns
+ * flock () into a lock of fcntl (), whose exclusive form needs a writable one. */
 static lock_holder *add_holder (tenants *all, tenant *of, cursor *at, size_t index, uint64_t owner)
 {
     locked_file *file = &files_of (of)[index];
     struct stat status;
     if (!tenants_have_room (all))
         return errno = EMFILE, NULL;
-    int fd = file->is_whole ? -1 : cursor_open (at, file->path, O_RDWR, 0);
+    int fd = file->is_whole && !pxi_disk_is_networked (file->path)
+                 ? -1
+                 : cursor_open (at, file->path, O_RDWR, 0);
     fd = fd < 0 ? cursor_open (at, file->path, O_RDONLY, 0) : fd;
     if (fd < 0)
         return NULL;
@@ -198,6 +202,21 @@ void locks_serve (tenants *all, tenant *of, const tenant_visit *by, facts *with,
 
 /* ---- commits ---------------------------------------------------------------------------------- */
 
+/* NFS has only one kind of lock. If the command has used both on a file, two descriptors would block each other for
+ * ever, so one takes both. Return that of the other kind, or -1. */
+static int share_with_twin (const tenant *of, const locked_file *file, lock_request *whole)
+{
+    for (size_t i = 0; i < n_holders_of (of); i++) {
+        const locked_file *twin = &files_of (of)[holders_of (of)[i].file];
+        if (twin->is_whole != file->is_whole && is_same_file (&twin->state, &file->state) &&
+            pxi_disk_is_networked (file->path)) {
+            whole->type = twin->is_exclusive ? F_WRLCK : whole->type;
+            return holders_of (of)[i].fd;
+        }
+    }
+    return -1;
+}
+
 /* A descriptor that still has a lock is reused, so that no other process gets in between. A file that cannot be opened
  * is left to the commit. */
 static bool retake (tenants *all, tenant *of, cursor *at, size_t index)
@@ -211,10 +230,11 @@ static bool retake (tenants *all, tenant *of, cursor *at, size_t index)
         else if (one->file == index)
             fd = one->fd;
     }
-    const lock_holder *made =
-        fd < 0 && file->was_granted ? add_holder (all, of, at, index, 0) : NULL;
     lock_request whole = {.type = file->is_exclusive ? F_WRLCK : F_RDLCK,
                           .is_whole = file->is_whole};
+    fd = fd < 0 && file->was_granted ? share_with_twin (of, file, &whole) : fd;
+    const lock_holder *made =
+        fd < 0 && file->was_granted ? add_holder (all, of, at, index, 0) : NULL;
     return (fd < 0 && !made) || apply (made ? made->fd : fd, &whole) == LOCK_IS_GRANTED;
 }
 
