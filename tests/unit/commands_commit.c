@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "commands/files/attributes.h"
 #include "commands_tree.h"
 
 static text changes;
@@ -127,6 +128,50 @@ TreeTest (commands_commit, times_of_writes_move_to_the_commit)
     cr_expect (latest >= before && latest <= (int64_t)pxi_clock_unix_ns ());
     cr_expect_eq (latest - tree_state ("a").mtime_ns, 2000000000);
     cr_expect_eq (tree_state ("sub").mtime_ns, -1500000000);
+}
+
+/* As `cat sub/b >a`, staged ahead. Then `script` runs, and then the commit. */
+static commit_answer run_staged_early (const char *script)
+{
+    cr_assert (tree_shell ("echo old >a; echo new >sub/b"));
+    saw ("sub/b", SAW_CONTENT | SAW_IS_SETTLED);
+    record_add (&changes, &(record){RECORD_WRITE,
+                                    WRITE_TRUNCATES | WRITE_REWRITES,
+                                    0,
+                                    {.size = 4},
+                                    .path = tree_path ("a")});
+    data (0, "new\n");
+    set_time ("a", SET_WRITTEN, 1);
+    tree_begin_command ((exports_names){0});
+    commit_early *early = commit_stage_early (tree_command, changes.bytes, changes.size);
+    cr_assert (early && tree_shell ("grep -qx old a") && tree_shell (script));
+    const commit_answer answer = commit_run (
+        &(commit_plan){tree_command, changes.bytes, changes.size, .early = &early}, &fault);
+    cr_assert_null (early);
+    changes.size = 0;
+    return answer;
+}
+
+TreeTest (commands_commit, what_is_staged_early_is_used_only_while_it_holds)
+{
+    cr_expect_eq (run_staged_early ("true"), COMMIT_DONE);
+    HOLDS ("grep -qx new a");
+    cr_expect_eq (run_staged_early ("cp sub/b sub/c; mv sub/c sub/b"), COMMIT_DONE);
+    cr_expect_eq (tree_state ("sub/b").mtime_ns - tree_state ("a").mtime_ns, 1000000);
+    cr_expect_eq (run_staged_early ("chmod 640 a; ln a twin"), COMMIT_DONE);
+    HOLDS ("grep -qx new twin && [ $(stat -c %a a) = 640 ] && [ -z \"$(ls -A $T/state/*)\" ]");
+}
+
+Test (commands_commit, an_nfs4_acl_is_plain_only_without_named_users_and_inheritance)
+{
+    char value[] = "\0\0\0\1\0\0\0\0\0\0\0\x40\0\x12\0\x81\0\0\0\6GROUP@\0";
+    for (size_t size = 0; size <= sizeof value; size++)
+        cr_expect_eq (attributes_is_plain_nfs4 (value, size), size == sizeof value, "%zu", size);
+    value[11] = 1;
+    cr_expect_not (attributes_is_plain_nfs4 (value, sizeof value));
+    value[11] = 0;
+    value[25] = 's';
+    cr_expect_not (attributes_is_plain_nfs4 (value, sizeof value));
 }
 
 TreeTest (commands_commit, a_changed_read_set_is_a_conflict)

@@ -39,7 +39,7 @@ typedef struct fault_plan {
 static text changes;
 static fault_plan fault;
 static int fault_at, n_calls;
-static bool is_like_nfs;
+static bool is_like_nfs, is_staged_early;
 static void (*observe) (const intercepted *call); /* NULL = nothing */
 
 /* ---- running ---------------------------------------------------------------------------------- */
@@ -65,8 +65,11 @@ static int decide (const intercepted *call)
 static int commit (void)
 {
     commit_fault why;
-    commit_answer answer =
-        commit_run (&(commit_plan){tree_command, .log = changes.bytes, .size = changes.size}, &why);
+    commit_early *early =
+        is_staged_early ? commit_stage_early (tree_command, changes.bytes, changes.size) : NULL;
+    commit_answer answer = commit_run (
+        &(commit_plan){tree_command, .log = changes.bytes, .size = changes.size, .early = &early},
+        &why);
     return (int)answer + EXTENT * (int)why.extent;
 }
 
@@ -101,7 +104,7 @@ static void begin (void)
     changes.size = 0;
     fault = (fault_plan){0};
     observe = NULL;
-    is_like_nfs = false;
+    is_like_nfs = is_staged_early = false;
 }
 
 static char stored[4096]; /* the sample of a redo record */
@@ -154,6 +157,7 @@ static void generate (uint64_t seed)
     logs_generate (seed, &changes);
     new_tree = logs_describe (".");
     is_like_nfs = seed % 3 == 2;
+    is_staged_early = seed % 2;
     logs_reset ();
 }
 
@@ -363,7 +367,7 @@ static void count_syncs (const intercepted *call)
         n_syncs[(size_of ("out") > 0) + (size_of ("in") != 5)]++;
 }
 
-TreeTest (commands_crash, it_syncs_if_the_command_did_or_if_it_overwrites_in_place)
+TreeTest (commands_crash, it_syncs_content_before_it_destroys_any_and_all_if_the_command_did)
 {
     begin ();
     observe = count_syncs;
@@ -377,9 +381,40 @@ TreeTest (commands_crash, it_syncs_if_the_command_did_or_if_it_overwrites_in_pla
         memset (n_syncs, 0, sizeof n_syncs);
         cr_assert_eq (run (commit, NEVER), COMMIT_DONE);
         for (int k = 0; k < 3; k++)
-            cr_assert_eq (n_syncs[k] > 0, i % 2, "case %d, phase %d", i, k);
+            cr_assert_eq (n_syncs[k] > 0, i % 2 || !k, "case %d, phase %d", i, k);
         cr_assert (reader < 0 || (tree_state ("work/in").inode == inode && close (reader) == 0));
     }
+}
+
+TreeTest (commands_crash, a_commit_that_only_adds_does_not_sync)
+{
+    begin ();
+    append ("in", "input");
+    append ("list", "old\n");
+    add (RECORD_WRITE, "out", WRITE_CREATES | WRITE_TRUNCATES, "x");
+    add (RECORD_WRITE, "list", WRITE_APPENDS, "new\n");
+    memset (n_syncs, 0, sizeof n_syncs);
+    observe = count_syncs;
+    cr_assert_eq (run (commit, NEVER), COMMIT_DONE);
+    cr_assert_eq (n_syncs[0] + n_syncs[1] + n_syncs[2], 0);
+}
+
+static void create_output (const intercepted *call)
+{
+    count_syncs (call);
+    if (call->number == SYS_linkat && size_of ("out") < 0)
+        append ("out", "local");
+}
+
+TreeTest (commands_crash, it_syncs_before_it_replaces_a_file_that_has_just_appeared)
+{
+    begin ();
+    append ("in", "input");
+    add (RECORD_WRITE, "out", WRITE_CREATES | WRITE_TRUNCATES, "x");
+    memset (n_syncs, 0, sizeof n_syncs);
+    observe = create_output;
+    cr_assert_eq (run (commit, NEVER), COMMIT_DONE);
+    cr_assert (size_of ("out") == 1 && n_syncs[1] == 1);
 }
 
 static void kill_after_first (const intercepted *call)

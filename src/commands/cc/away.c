@@ -184,6 +184,15 @@ void away_discard (dispatcher *by, client *call, waste_cause cause, const char *
                                              .run_ns = px_now_ns () - call->started_ns});
 }
 
+void away_stage (dispatcher *by, const client *call, const px_outcome *outcome)
+{
+    command_result head;
+    const char *at = outcome->bytes;
+    if (call->away_ns && outcome->code == PX_OK && at &&
+        outputs_next (at, at + outcome->bytes_size, &head))
+        desk_stage (by->maker.desk, call->sent.serial, &head, at + sizeof head);
+}
+
 void away_take_job (dispatcher *by, client *call, const px_outcome *outcome)
 {
     command_result *result = call->away_ns ? result_of (by, call->job, outcome) : NULL;

@@ -281,9 +281,15 @@ static void wait_for_news (dispatcher *by, int listener)
     pxi_poll_until (events, n, by->wake_ns);
     if (events[1].revents && eventfd_read (by->hosts->bell, &(eventfd_t){0}) == 0)
         by->look_ns = 0;
+    px_outcome outcome;
     n = 2;
     EACH_CLIENT (at, by) {
-        px_outcome outcome;
+        if (events[n + 1].revents && px_job_wait (at->job, 0, &outcome) == PX_OK)
+            away_stage (by, at, &outcome);
+        n += 2;
+    }
+    n = 2;
+    EACH_CLIENT (at, by) {
         if (events[n].revents)
             hear (by, at);
         if (at->job && px_job_wait (at->job, 0, &outcome) == PX_OK)

@@ -88,6 +88,8 @@ void away_cancel (dispatcher *by, client *call);
 void away_send (dispatcher *by, client *call);
 /* Report that the work of the call's present host, if it has one, is thrown away. */
 void away_discard (dispatcher *by, client *call, waste_cause cause, const char *why);
+/* Prepare the commit of a finished job. Doing so for all before the first commit lets them share their syncs. */
+void away_stage (dispatcher *by, const client *call, const px_outcome *outcome);
 void away_take_job (dispatcher *by, client *call, const px_outcome *outcome);
 /* Note which host runs the call. */
 void away_watch (dispatcher *by, client *call);

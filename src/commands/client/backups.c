@@ -11,6 +11,7 @@
 #include "base/print.h"
 #include "cli/output.h"
 #include "cli/scratch.h"
+#include "commands/files/clocks.h"
 #include "commands/protocol/table.h"
 
 #define SUFFIX ".before-attach"
@@ -143,7 +144,8 @@ static bool save (backups *to, const char *path)
 static void note_if_replaced (backups *in, const record *saw)
 {
     const file_state now = state_at (saw->path);
-    if (S_ISDIR (now.mode) && now.inode != saw->state.inode && now.ctime_ns >= in->submitted_ns)
+    if (S_ISDIR (now.mode) && now.inode != saw->state.inode &&
+        clocks_may_have_changed (saw->path, &now, in->submitted_ns))
         table_get (&in->replaced, saw->path, 0);
 }
 
@@ -161,9 +163,10 @@ static bool watch (backups *in, const char *path, const file_state *now)
 {
     if (table_find (&in->paths, path))
         return false;
-    bool is_users = S_ISREG (now->mode) &&
-                    (now->ctime_ns >= in->submitted_ns || is_below_replaced (in, path)) &&
-                    !has_stamp (in, now);
+    bool is_users =
+        S_ISREG (now->mode) &&
+        (clocks_may_have_changed (path, now, in->submitted_ns) || is_below_replaced (in, path)) &&
+        !has_stamp (in, now);
     watched *added = table_get (&in->paths, path, sizeof *added);
     if (added)
         *added = (watched){now->ctime_ns, is_users};
@@ -342,7 +345,7 @@ static void note_written (backups *in, const char *path, const file_state *now)
 {
     const watched *before = table_find (&in->paths, path);
     if (before ? !before->is_users && now->ctime_ns != before->ctime_ns
-               : now->ctime_ns >= in->opened_ns)
+               : clocks_may_have_changed (path, now, in->opened_ns))
         add_stamp (in, now);
 }
 

@@ -672,6 +672,7 @@ static desk_verdict commit_piece (fleet *by, px_job *job, uint64_t serial, const
 {
     desk_verdict found = {.answer = COMMIT_DONE};
     for (command_result told; outputs_next (at, end, &told); at += command_result_size (&told)) {
+        desk_stage (by->desk, serial, &told, at + sizeof told);
         if (told.files_size)
             desk_commit (by->desk, serial, at + sizeof told + told.output_size + told.error_size,
                          told.files_size, told.flags & RESULT_LARGE_FILES, job, &found);
@@ -692,6 +693,8 @@ static void add_results (const lane *from, const char *at, const char *end,
         told.serial |= (uint64_t)(from - to->lanes) << COMMAND_LANE_SHIFT;
         if (to->desk && to->plan.head.server)
             desk_remove (to->desk, told.serial);
+        else
+            desk_stage (to->desk, told.serial, &told, at + sizeof told);
         for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
             command_result *result = desk_receive (to->desk, from->job, &told, at + sizeof told);
             if (!result)

@@ -40,6 +40,7 @@ void transaction_free (transaction *in)
     table_clear (&in->slots);
     table_clear (&in->seen);
     table_clear (&in->modified);
+    table_clear (&in->times.clocks);
     descriptors_close (&in->locks);
     /* NFS keeps a hidden name for a removed file as long as it is open, as for a lock. */
     if (in->has_leftovers && area_remove_all (in) && *in->redo.path)
@@ -84,7 +85,20 @@ static bool add_receipt (transaction *in, const commit_receipt *receipt)
     return transaction_add (in, &(step){append, .path = receipt->path, .bytes = receipt->bytes});
 }
 
-static commit_answer stage (transaction *in)
+commit_answer transaction_begin (transaction *made, const commit_plan *plan, commit_fault *fault)
+{
+    *made = (transaction){fault,
+                          {.command = plan->command},
+                          .directory = exports_directory (plan->command),
+                          .plan = plan};
+    transaction_refuse (made, ABORT_CHANGED, "");
+    fault->extent = COMMIT_UNCHANGED;
+    commit_answer answer = model_check_form (made);
+    made->is_refused = answer != COMMIT_DONE;
+    return answer ? answer : model_build (made);
+}
+
+commit_answer transaction_stage (transaction *in)
 {
     order_steps (in);
     if (in->plan->receipt.path && n_steps_of (in) && !add_receipt (in, &in->plan->receipt))
@@ -105,41 +119,47 @@ static void add_written (const commit_plan *plan)
     facts_close (&of);
 }
 
-/* A conflict takes precedence over other faults, since it may be their cause. */
-static commit_answer commit (const commit_plan *plan, commit_fault *fault, bool publishes)
+/* End a transaction that has got `answer` so far. A conflict takes precedence over other faults, since it may be their
+ * cause. */
+static commit_answer conclude (transaction *in, commit_answer answer, bool publishes)
 {
-    transaction in = {fault,
-                      {.command = plan->command},
-                      .directory = exports_directory (plan->command),
-                      .plan = plan};
-    transaction_refuse (&in, ABORT_CHANGED, "");
-    fault->extent = COMMIT_UNCHANGED;
-    commit_answer answer = model_check_form (&in);
-    if (answer)
-        return answer;
-    answer = model_build (&in);
     if (!answer && publishes)
-        answer = stage (&in);
-    if (!answer && publishes && n_steps_of (&in)) {
-        answer = publish_all (&in);
-    } else {
-        publish_end (&in, true);
-        commit_answer stale = reads_validate (&in, RECORD_SAW_LISTING);
-        stale = stale ? stale : reads_validate (&in, RECORD_SAW);
+        answer = sync_all (in);
+    if (!answer && publishes && n_steps_of (in)) {
+        answer = publish_all (in);
+    } else if (!in->is_refused) {
+        publish_end (in, true);
+        commit_answer stale = reads_validate (in, RECORD_SAW_LISTING);
+        stale = stale ? stale : reads_validate (in, RECORD_SAW);
         answer = stale ? stale : answer;
     }
-    if (!answer && plan->written)
-        add_written (plan);
-    transaction_free (&in);
+    if (!answer && in->plan->written)
+        add_written (in->plan);
     return answer;
 }
 
 commit_answer commit_validate (const commit_plan *plan, commit_fault *fault)
 {
-    return commit (plan, fault, false);
+    transaction in;
+    commit_answer answer = conclude (&in, transaction_begin (&in, plan, fault), false);
+    transaction_free (&in);
+    return answer;
 }
 
 commit_answer commit_run (const commit_plan *plan, commit_fault *fault)
 {
-    return commit (plan, fault, true);
+    commit_early **early = plan->early;
+    transaction in, *staged = early && *early ? early_resume (*early, plan, fault) : NULL;
+    commit_answer answer;
+    if (staged) {
+        answer = conclude (staged, COMMIT_DONE, true);
+        early_free (early);
+        return answer;
+    }
+    if (early)
+        commit_drop_early (early);
+    answer = transaction_begin (&in, plan, fault);
+    answer = conclude (&in, answer ? answer : transaction_stage (&in), true);
+    transaction_free (&in);
+    return answer;
 }

@@ -38,6 +38,8 @@ typedef struct commit_receipt {
     size_t size;
 } commit_receipt;
 
+typedef struct commit_early commit_early;
+
 typedef struct commit_plan {
     const exports *command;
     const void *log;
@@ -51,6 +53,7 @@ typedef struct commit_plan {
     /* Return true if the caller holds the command's locks on a file. NULL = it holds none. */
     bool (*holds_locks) (const void *context, const file_state *file);
     const void *context;
+    commit_early **early; /* which commit_run () uses up; NULL or a pointer to NULL = none */
 } commit_plan;
 
 /* Create the directory of redo records. Call this before a command can see any file: if the first commit created
@@ -60,6 +63,10 @@ void commit_prepare (void);
 commit_answer commit_validate (const commit_plan *plan, commit_fault *fault);
 /* The same, and make its changes. One thread at a time. */
 commit_answer commit_run (const commit_plan *plan, commit_fault *fault);
+/* Stage a log that waits for its commit, if that saves time. The policy must outlive the result, which may be NULL. Any
+ * thread. */
+commit_early *commit_stage_early (const exports *command, const void *log, size_t size);
+void commit_drop_early (commit_early **of);
 /* Wait until no commit is publishing, and make later ones fail. A signal handler may call this before the process
  * ends. */
 void commit_stop (void);

@@ -60,6 +60,7 @@ void ticket_release (desk *in, ticket *of)
     if (!is_last)
         return;
     tenants_evict (in->tenants, of->told.serial);
+    commit_drop_early (&of->early);
     for (int i = 0; i < MOUNT_PLACES; i++)
         free (of->widened[i]);
     exports_free (&of->policy);

@@ -98,6 +98,9 @@ command_result *desk_receive (desk *by, px_job *job, const command_result *told,
 /* Take the large log whose px_file is at `files`. NULL: `found` says why. */
 upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *job,
                        desk_verdict *found);
+/* Prepare the commit of a result that has just arrived, so that queued commits share their syncs. `more` is as for
+ * desk_receive (). `by` may be NULL. */
+void desk_stage (desk *by, uint64_t serial, const command_result *told, const char *more);
 /* Commit the log in the files of a result of `job`: its bytes, or with `is_large` a px_file. */
 void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                   px_job *job, desk_verdict *found);

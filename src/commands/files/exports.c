@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "commands/files/clocks.h"
 #include "commands/files/rules.h"
 
 enum { LINKS_MAX = 40 /* as in Linux */ };
@@ -62,7 +63,7 @@ static bool follow_link (way *on, const exports *of)
     ssize_t size = readlink (on->path, target, sizeof target);
     if (size <= 0 || (size_t)size + strlen (on->rest) >= sizeof on->rest ||
         on->n_links++ == LINKS_MAX ||
-        (on->state.ctime_ns > of->job->start_ns && !on->follows_new_links))
+        (!on->follows_new_links && rules_is_new (of, on->path, &on->state)))
         return false;
     memmove (on->rest + size, on->rest, strlen (on->rest) + 1);
     memcpy (on->rest, target, (size_t)size);
@@ -206,6 +207,11 @@ static void apply (standing *to, const char *name, bool is_directory, uint32_t a
     }
     to->is_in_git |= *name == '.' && !strcasecmp (name, ".git");
     to->is_cache |= (own & RULE_CACHE) || !strcmp (name, "__pycache__");
+}
+
+bool rules_is_new (const exports *of, const char *path, const file_state *state)
+{
+    return of->job->start_ns != INT64_MAX && clocks_has_changed (path, state, of->job->start_ns);
 }
 
 bool rules_is_redo (const char *name)
@@ -491,8 +497,14 @@ exports *exports_new (const exports_plan *plan)
         mentions_add_words (job, plan->words);
         listed_add_all (job, plan->reads);
     }
+    job->device = job->failed ? 0 : file_state_at (job->directory).device;
     job->start_ns = (int64_t)pxi_clock_unix_ns ();
     return finish (job);
+}
+
+int64_t exports_now_ns (const exports *of)
+{
+    return clocks_now_ns (of->job->directory, of->job->device);
 }
 
 exports *exports_new_for_compiler (const exports_plan *plan)

@@ -48,6 +48,8 @@ void exports_free (exports **of);
 /* Return false if the user's saved list has changed since the policy of a job was made. */
 bool exports_are_current (const exports *job);
 
+/* Return the present time of the file system on which commands start. */
+int64_t exports_now_ns (const exports *of);
 /* Return true if a canonical path lies in /tmp or the like, but not in a home directory there. `of` may be NULL. */
 bool exports_is_temporary (const exports *of, const char *path);
 

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
-#include <sys/xattr.h>
 
-#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "commands/files/attributes.h"
+#include "commands/files/clocks.h"
 #include "commands/files/rules.h"
 #include "commands/protocol/permissions.h"
 
@@ -91,21 +91,6 @@ static uint64_t owner_of (uid_t user, const struct stat *status)
            (user && !group_member (status->st_gid) ? OWNER_NOT_MEMBER : 0);
 }
 
-/* Return FILE_HAS_XATTRS and FILE_HAS_ACL. */
-static uint32_t xattrs_of (const char *path)
-{
-    char names[1024];
-    uint32_t flags = 0;
-    ssize_t size = llistxattr (path, names, sizeof names);
-    for (ssize_t at = 0; at < size; at += (ssize_t)strlen (names + at) + 1) {
-        if (!strcmp (names + at, ACL_ACCESS) || !strcmp (names + at, ACL_DEFAULT))
-            flags |= FILE_HAS_ACL;
-        else if (strncmp (names + at, "security.", strlen ("security.")))
-            flags |= FILE_HAS_XATTRS;
-    }
-    return size < 0 && errno == ERANGE ? FILE_HAS_XATTRS | FILE_HAS_ACL : flags;
-}
-
 /* Root keeps the setuid bit of a file that it writes, so such a file is not writable. */
 static uint32_t changes_of (facts *of, const char *path, uint32_t verdict, const fact *found)
 {
@@ -120,8 +105,8 @@ static uint32_t changes_of (facts *of, const char *path, uint32_t verdict, const
         flags |= FILE_TAKES_NEW;
     /* Read-only files are spared this system call. Any directory may get a file that the command names. */
     if ((verdict & ALLOWS_WRITE) && !S_ISLNK (mode))
-        return flags | xattrs_of (path);
-    return flags | (S_ISDIR (mode) ? xattrs_of (path) & FILE_HAS_ACL : 0);
+        return flags | attributes_of (path);
+    return flags | (S_ISDIR (mode) ? attributes_of (path) & FILE_HAS_ACL : 0);
 }
 
 static fact look (facts *of, const char *path, bool with_rights)
@@ -218,11 +203,12 @@ static bool is_exported (facts *of, const char *path, const fact *now)
 int facts_open (facts *of, const char *path, const file_state *then, uint32_t *why)
 {
     const fact now = facts_look (of, path);
-    *why = !(now.flags & FILE_READS)                                           ? BLOCK_REFUSED
-           : !file_state_holds (then, &now.state)                              ? BLOCK_CHANGED
-           : !S_ISREG (now.state.mode) || !is_exported (of, path, &now)        ? BLOCK_REFUSED
-           : file_state_is_too_new (&now.state, (int64_t)pxi_clock_unix_ns ()) ? BLOCK_TOO_NEW
-                                                                               : 0;
+    *why = !(now.flags & FILE_READS)                                    ? BLOCK_REFUSED
+           : !file_state_holds (then, &now.state)                       ? BLOCK_CHANGED
+           : !S_ISREG (now.state.mode) || !is_exported (of, path, &now) ? BLOCK_REFUSED
+           : file_state_is_too_new (&now.state, clocks_now_ns (path, now.state.device))
+               ? BLOCK_TOO_NEW
+               : 0;
     int fd = *why ? -1 : cursor_open (&of->at, path, O_RDONLY, 0);
     if (!*why && fd < 0)
         *why = errno == ENOENT ? BLOCK_CHANGED : BLOCK_REFUSED;
@@ -307,7 +293,7 @@ fact *facts_add_entry (facts *of, const char *path, uint32_t hot)
     /* Such a host reads the file without facts_open (). */
     if (of->command->narrow && S_ISREG (item->state.mode) &&
         (item->flags & (FILE_WRITES | FILE_IS_RACY | FILE_IS_CACHE)) == FILE_WRITES &&
-        stamps_may_be_dirty (&item->state)) {
+        stamps_may_be_dirty (path, &item->state)) {
         int fd = cursor_open (&of->at, path, O_RDONLY, 0);
         if (fd >= 0)
             stamps_protect (&of->disk, fd, path, &item->state);

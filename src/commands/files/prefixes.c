@@ -26,9 +26,10 @@ static char *read_file (const exports *by, const char *path, size_t *size)
     struct stat status;
     char *bytes = NULL;
     int fd = open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    if (fd >= 0 && fstat (fd, &status) == 0 && S_ISREG (status.st_mode) &&
-        file_state_of (&status).ctime_ns <= by->job->start_ns) {
-        *size = (uint64_t)status.st_size < *size ? (size_t)status.st_size : *size;
+    const file_state state =
+        fd >= 0 && fstat (fd, &status) == 0 ? file_state_of (&status) : (file_state){0};
+    if (S_ISREG (state.mode) && !rules_is_new (by, path, &state)) {
+        *size = state.size < *size ? (size_t)state.size : *size;
         if ((bytes = calloc (1, *size + 1)))
             pxi_file_read (fd, bytes, *size);
     }
@@ -108,8 +109,10 @@ static void add_prefix (exports *to, const char *spelled, int depth)
     rules_add (to, end.path, RULE_EXAMINED);
     char *settings = read_file (to, join (end.path, "pyvenv.cfg", path), &(size_t){SETTINGS_MAX});
     struct stat status;
-    bool is_conda = lstat (join (end.path, "conda-meta", path), &status) == 0 &&
-                    (to == to->job || file_state_of (&status).ctime_ns <= to->job->start_ns);
+    const file_state meta = lstat (join (end.path, "conda-meta", path), &status) == 0
+                                ? file_state_of (&status)
+                                : (file_state){0};
+    bool is_conda = meta.mode && (to == to->job || !rules_is_new (to, path, &meta));
     /* ~/.local/share holds the data of applications, with their passwords. */
     size_t n_parts = sizeof parts / sizeof *parts - (fnmatch ("*/.local", spelled, 0) == 0 ||
                                                      fnmatch ("*/.local", end.path, 0) == 0);

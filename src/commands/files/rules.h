@@ -75,6 +75,7 @@ struct exports {
     bool is_compiler, has_options;
     /* A worker may have planted the links and files that are newer, so those never widen the policy. */
     int64_t start_ns;
+    uint64_t device; /* of the directory */
 };
 
 enum {
@@ -102,6 +103,8 @@ enum {
 
 /* Return true for such a name. It is neither exported nor listed. */
 bool rules_is_redo (const char *name);
+/* Return true if a file has changed since the job's start. */
+bool rules_is_new (const exports *of, const char *path, const file_state *state);
 /* Return the ALLOWS_ and IS_ flags of a canonical path, whose file has `mode`. */
 uint32_t rules_judge (const exports *of, const char *path, mode_t mode);
 /* Return the RULE_ flags of exactly this path. */

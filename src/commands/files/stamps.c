@@ -13,11 +13,11 @@
 #include <linux/fs.h>
 #include <linux/magic.h>
 
-#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/file.h"
 #include "base/number.h"
+#include "commands/files/clocks.h"
 
 /* By default, Linux has written a dirty page back after this time. Only the speed depends on that. */
 #define DIRTY_NS INT64_C (35000000000)
@@ -55,9 +55,9 @@ bool stamps_revalidate (stamps *with, cursor *at, const char *path, struct stat 
     return is_there;
 }
 
-bool stamps_may_be_dirty (const file_state *state)
+bool stamps_may_be_dirty (const char *path, const file_state *state)
 {
-    return state->ctime_ns > (int64_t)pxi_clock_unix_ns () - DIRTY_NS;
+    return state->ctime_ns > clocks_now_ns (path, state->device) - DIRTY_NS;
 }
 
 /* overlayfs passes this call to the file that has the pages, unlike sync_file_range () and leases. It fails if that
@@ -74,7 +74,7 @@ bool stamps_are_racy (stamps *with, cursor *at, const char *path, const file_sta
     uint32_t type = type_of (with, path, state->device);
     bool is_overlay = type == OVERLAYFS_SUPER_MAGIC;
     if (type == TMPFS_MAGIC || type == RAMFS_MAGIC || type == HUGETLBFS_MAGIC ||
-        ((is_overlay || !is_owned) && stamps_may_be_dirty (state)))
+        ((is_overlay || !is_owned) && stamps_may_be_dirty (path, state)))
         return true;
     int fd = is_overlay ? cursor_open (at, path, O_RDONLY, 0) : -1;
     bool is_racy = fd >= 0 && !map_extents (fd, 0);
@@ -94,7 +94,7 @@ bool stamps_protect (stamps *with, int fd, const char *path, const file_state *s
     enum { ALL = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER };
     bool is_done = type_of (with, path, state->device) == OVERLAYFS_SUPER_MAGIC
                        ? map_extents (fd, FIEMAP_FLAG_SYNC)
-                       : (stamps_may_be_dirty (state) && stamps_can_lease (fd, F_RDLCK)) ||
+                       : (stamps_may_be_dirty (path, state) && stamps_can_lease (fd, F_RDLCK)) ||
                              sync_file_range (fd, 0, 0, ALL) == 0;
     return is_done || errno != EIO;
 }

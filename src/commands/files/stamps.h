@@ -19,7 +19,7 @@ typedef struct stamps {
  * Return false if the file turns out to be gone. */
 bool stamps_revalidate (stamps *with, cursor *at, const char *path, struct stat *status);
 /* Return true if a file has changed so recently that it may have dirty pages. */
-bool stamps_may_be_dirty (const file_state *state);
+bool stamps_may_be_dirty (const char *path, const file_state *state);
 /* Return true if the file is racy. A file that is not stays so until its state changes. */
 bool stamps_are_racy (stamps *with, cursor *at, const char *path, const file_state *state,
                       bool is_owned);

@@ -97,7 +97,7 @@ typedef enum reply_kind {
 /* Records follow. */
 typedef struct reply_head {
     uint64_t kind;
-    int64_t now_ns; /* Unix time of the submitter */
+    int64_t now_ns; /* for QUESTION_BEGIN: the time of the start directory's file system; else 0 */
 } reply_head;
 
 #define QUESTION_ALIVE_NS UINT64_C (1000000000) /* between two heartbeats */

@@ -157,10 +157,17 @@ bool file_state_holds (const file_state *then, const file_state *now)
 }
 
 /* A file system stamps changes within a tick alike. Some keep no fractions of seconds. */
+int64_t file_tick_ns (int64_t stamp_ns)
+{
+    return stamp_ns % 1000000000 ? 20000000 : 2000000000;
+}
+
+/* The estimate of a server's time lags behind it. A time that is further ahead stems from a clock that was set back. */
 bool file_state_is_too_new (const file_state *state, int64_t now_ns)
 {
-    const int64_t tick_ns = state->ctime_ns % 1000000000 ? 20000000 : 2000000000;
-    return state->ctime_ns >= now_ns - tick_ns && state->ctime_ns <= now_ns + tick_ns;
+    const int64_t lag_ns = 2000000000;
+    return state->ctime_ns >= now_ns - file_tick_ns (state->ctime_ns) &&
+           state->ctime_ns <= now_ns + lag_ns;
 }
 
 uint64_t listing_sum (const char *listing, size_t size)

@@ -142,6 +142,7 @@ enum {
      * checksum of its target. */
     SAW_IS_SUMMED = 1 << 12,
     SAW_IS_STAMPED = 1 << 13,   /* the checksums need no comparison while the ctime is the same */
+    SAW_IS_REREAD = 1 << 14,    /* the command has also read an earlier version */
     SAW_IS_PUBLISHED = 1 << 20, /* a live file, as the command has left it */
 };
 
@@ -188,8 +189,13 @@ enum {
 };
 
 enum {
-    CHANGE_IS_SYNCED = 1 << 30 /* a flag of any change: the command called fsync () or the like */
+    /* A flag of any change: it would be on the disk after a local run. The command has called fsync () or the like, or
+     * it began to write more than WRITEBACK_NS before its end. */
+    CHANGE_IS_SYNCED = 1 << 30
 };
+
+#define WRITEBACK_NS                                                                               \
+    UINT64_C (30000000000) /* the age at which Linux writes dirty data to the disk */
 
 enum {
     WRITE_CREATES = 1,   /* the file is created if it is missing */
@@ -198,6 +204,9 @@ enum {
     WRITE_TRUNCATES = 8, /* it is first cut to `offset` bytes, and in the end has state.size */
     WRITE_IS_BLIND =
         16, /* it is not in the read set. If it exists, it must have state.mode and state.n_links */
+    /* The content takes the place of other content, which may be the command's own. A local file system would start
+     * its writeback. */
+    WRITE_REWRITES = 32,
 };
 
 /* The record has no bytes. It stands for the state.size bytes of the stream state.inode (QUESTION_STREAM). */
@@ -280,7 +289,9 @@ enum { FILE_KEY_SIZE = 40 };
 const char *file_state_key (const file_state *state, char key[FILE_KEY_SIZE]);
 /* Return true if a name is as it was. A directory only has to be a directory with the same mode. */
 bool file_state_holds (const file_state *then, const file_state *now);
-/* Return true if a further change of a file might not show in its ctime yet. `now_ns` is the submitter's Unix time. */
+/* Return the granularity of the file system that has made a time stamp, or more. */
+int64_t file_tick_ns (int64_t stamp_ns);
+/* Return true if a further change of a file might not show in its ctime yet. `now_ns` is the time of its file system. */
 bool file_state_is_too_new (const file_state *state, int64_t now_ns);
 /* Return a checksum of the names in a listing that does not depend on their order. */
 uint64_t listing_sum (const char *listing, size_t size);

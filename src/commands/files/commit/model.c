@@ -5,7 +5,6 @@
  * has in the end, with its final content and attributes. So writing a temporary file and renaming it is a single
  * step. */
 #include <stdio.h>
-#include <time.h>
 
 #include "commands/files/commit/state.h"
 
@@ -295,6 +294,7 @@ static commit_answer play_write (transaction *in, const record *change, step *ma
     } else if (!old->is_new && !old->writes.size) {
         modify (in, made, STEP_PATCH);
     }
+    made->to->file->was_rewritten |= (change->flags & WRITE_REWRITES) != 0;
     text_add (&made->to->file->writes, (const char *)&at, sizeof at);
     in->steps.failed |= made->to->file->writes.failed;
     return COMMIT_DONE;
@@ -315,9 +315,12 @@ static commit_answer play_set (transaction *in, const record *change, step *made
         file->mode = (mode & S_IFMT) | (change->state.mode & 07777);
     if (sets & SET_GROUP)
         file->group = made->is.group = (uint32_t)change->offset;
-    if (sets & (SET_MTIME | SET_WRITTEN))
-        file->mtime_ns = made->is.mtime_ns =
-            (int64_t)((uint64_t)change->state.mtime_ns + (sets & SET_MTIME ? 0 : in->shift_ns));
+    if (sets & (SET_MTIME | SET_WRITTEN)) {
+        file->mtime_ns = made->is.mtime_ns = change->state.mtime_ns;
+        file->has_own_time = sets & SET_MTIME;
+    }
+    if ((sets & (SET_MTIME | SET_WRITTEN)) == SET_WRITTEN)
+        times_note (in, change->state.mtime_ns);
     if (sets && !is_staged (file))
         modify (in, made, STEP_SET);
     return COMMIT_DONE;
@@ -412,29 +415,16 @@ static void add_seen (transaction *in, const record *saw)
 
 /* ---- all -------------------------------------------------------------------------------------- */
 
-/* The coarse clock is the one that stamps files, so no later change looks older. */
-static uint64_t shift_from (int64_t latest_ns)
-{
-    struct timespec now;
-    clock_gettime (CLOCK_REALTIME_COARSE, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec - (uint64_t)latest_ns;
-}
-
 commit_answer model_build (transaction *in)
 {
     const record_reader log = records_of (in->plan->log, in->plan->size);
     record read;
-    int64_t latest_ns = INT64_MIN;
     commit_answer answer = COMMIT_DONE;
     in->removed = (node){.flags = FILE_WRITES, .is_new = true};
     for (record_reader from = log; record_next (&from, &read);) {
         if (read.kind == RECORD_SAW)
             add_seen (in, &read);
-        if (read.kind == RECORD_SET && (read.flags & (SET_WRITTEN | SET_MTIME)) == SET_WRITTEN &&
-            read.state.mtime_ns > latest_ns)
-            latest_ns = read.state.mtime_ns;
     }
-    in->shift_ns = shift_from (latest_ns);
     for (record_reader from = log, at = log; !answer && record_next (&from, &read); at = from) {
         if (read.kind >= RECORD_WRITE && read.kind != RECORD_DATA)
             answer = add_change (in, &read, at);

@@ -7,6 +7,7 @@
 
 #include "base/disk.h"
 #include "base/flush.h"
+#include "commands/files/attributes.h"
 #include "commands/files/commit/state.h"
 #include "commands/protocol/permissions.h"
 
@@ -97,8 +98,7 @@ static void release (transaction *in, const char *bytes, size_t size)
     in->resident = end;
 }
 
-/* Return true if `b` has the extended attributes of `a`, after it has got them if `copies` is set. Those of Lustre say
- * where a file is stored. */
+/* Return true if `b` has the extended attributes of `a`, after it has got them if `copies` is set. */
 static bool has_xattrs_of (int a, int b, bool copies)
 {
     char names[XATTRS_MAX], values[2][XATTRS_MAX];
@@ -106,7 +106,7 @@ static bool has_xattrs_of (int a, int b, bool copies)
     if (size < 0)
         return errno == EOPNOTSUPP;
     for (const char *name = names; name < names + size; name += strlen (name) + 1) {
-        if (!strncmp (name, "lustre.", strlen ("lustre.")))
+        if (attributes_is_layout (name))
             continue;
         ssize_t n = fgetxattr (a, name, values[0], XATTRS_MAX);
         if (n >= 0 && copies)
@@ -263,7 +263,7 @@ static bool finish (transaction *in, step *of, int fd, bool is_unnamed, bool is_
         is_written = (of->fd = area_reopen (fd, O_PATH)) >= 0;
         in->n_open += is_written;
     }
-    is_written = is_written && (!(in->redo.head.flags & REDO_IS_DURABLE) || fsync (fd) == 0);
+    is_written = is_written && sync_begin (in, of, fd);
     return pxi_file_close (fd, is_written) && (has_descriptors (in) || area_park (in, of));
 }
 
@@ -283,17 +283,16 @@ static bool is_set (int result)
 static bool stage_file (transaction *in, step *of, int fd, bool is_unnamed)
 {
     const node *file = of->file;
-    struct timespec times[2];
+    struct timespec chosen[2];
     struct stat status;
-    times_of (file->mtime_ns, times);
-    if (fd >= 0)
-        adopt_staged (in, of, fd, &is_unnamed);
-    bool is_written =
-        fd >= 0 && (of->is_adopted || write_all (in, of, fd)) &&
-        (!(file->sets & SET_GROUP) || fchown (fd, (uid_t)-1, file->group) == 0) &&
-        is_set (fchmod (fd, file->mode & 01777)) &&
-        (!(file->sets & (SET_MTIME | SET_WRITTEN)) || is_set (futimens (fd, times))) &&
-        fstat (fd, &status) == 0;
+    if (fd < 0 || fstat (fd, &status) != 0)
+        return finish (in, of, fd, is_unnamed, false);
+    const bool is_dated = times_of_staged (in, file, &status, chosen);
+    adopt_staged (in, of, fd, &is_unnamed);
+    bool is_written = (of->is_adopted || write_all (in, of, fd)) &&
+                      (!(file->sets & SET_GROUP) || fchown (fd, (uid_t)-1, file->group) == 0) &&
+                      is_set (fchmod (fd, file->mode & 01777)) &&
+                      (!is_dated || is_set (futimens (fd, chosen))) && fstat (fd, &status) == 0;
     if (is_written)
         set_stamp (of, &status);
     if (is_written && (of->is.flags & STEP_LOCKS) && has_descriptors (in))
@@ -306,15 +305,14 @@ static bool stage_symlink (transaction *in, step *of, int fd, bool is_unnamed)
 {
     const node *file = of->file;
     char path[PATH_MAX];
-    struct timespec times[2];
+    struct timespec chosen[2];
     struct stat status;
-    times_of (file->mtime_ns, times);
     if (!finish (in, of, fd, is_unnamed, fd >= 0) || !area_park (in, of) ||
         !area_find (in, of, path) || lstat (path, &status) != 0 || unlink (path) != 0 ||
         symlink (file->target, path) != 0 ||
         !is_set (lchown (path, (uid_t)-1, file->sets & SET_GROUP ? file->group : status.st_gid)) ||
-        ((file->sets & (SET_MTIME | SET_WRITTEN)) &&
-         !is_set (utimensat (AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW))) ||
+        (times_of_staged (in, file, &status, chosen) &&
+         !is_set (utimensat (AT_FDCWD, path, chosen, AT_SYMLINK_NOFOLLOW))) ||
         lstat (path, &status) != 0)
         return false;
     set_stamp (of, &status);
@@ -477,22 +475,6 @@ static bool stage_in_place (transaction *in, step *of, uint64_t kept)
                      : finish (in, of, fd, is_unnamed, is_written);
 }
 
-/* Make the commit durable, with the files that it has staged before `next`. */
-static bool make_durable (transaction *in, const step *next)
-{
-    if (in->redo.head.flags & REDO_IS_DURABLE)
-        return true;
-    in->redo.head.flags |= REDO_IS_DURABLE;
-    for (const step *at = steps_of (in); at < next; at++) {
-        if (!at->is.kind || !at->is.size || (at->is.flags & STEP_IS_INLINE) || at->file->target)
-            continue;
-        int fd = area_open (in, at);
-        if (!pxi_file_close (fd, fd >= 0 && fsync (fd) == 0) && errno != EACCES)
-            return false;
-    }
-    return true;
-}
-
 static bool stage_change (transaction *in, step *of)
 {
     bool is_unnamed = false;
@@ -504,15 +486,19 @@ static bool stage_change (transaction *in, step *of)
         of->is.kind = STEP_PLACE;
         of->is.before = stamp_of (&of->file->state);
         of->is.ctime_ns = of->file->state.ctime_ns;
+        sync_note (in, of);
         return of->file->is_rewritten = stage_file (in, of, fd, is_unnamed);
     }
-    bool overwrites = of->is.offset < of->file->state.size && !(of->is.flags & STEP_IS_OPTIONAL);
-    return (!overwrites || make_durable (in, of)) && stage_in_place (in, of, kept);
+    if (of->is.offset < of->file->state.size && !(of->is.flags & STEP_IS_OPTIONAL))
+        in->redo.head.flags |= REDO_IS_DURABLE;
+    return stage_in_place (in, of, kept);
 }
 
 commit_answer stage_all (transaction *in)
 {
     in->resident = (uintptr_t)in->plan->log;
+    EACH_STEP (at, in)
+        sync_note (in, at);
     EACH_STEP (at, in) {
         bool is_staged = at->is.kind == STEP_PLACE
                              ? stage_new (in, at)
@@ -524,6 +510,8 @@ commit_answer stage_all (transaction *in)
     EACH_STEP (at, in) {
         if (at->is.kind == STEP_SET && at->file->is_rewritten)
             at->is.kind = STEP_NONE;
+        if (at->is.kind == STEP_SET && (at->is.sets & (SET_MTIME | SET_WRITTEN)) == SET_WRITTEN)
+            at->is.mtime_ns = times_choose (in, at->file, NULL, at->is.mtime_ns);
     }
     return COMMIT_DONE;
 }

@@ -3,6 +3,9 @@
  *     model.c     checks the log against the policy, and reduces it to steps
  *     order.c     sorts the steps into phases
  *     stage.c     writes new content to the file system of its destination
+ *     times.c     chooses the times of written files
+ *     sync.c      gets staged content onto the disk before it replaces any
+ *     early.c     stages queued commits ahead, so that they share a sync
  *     area.c      creates staged files where no command sees them
  *     reads.c     validates the read set
  *     publish.c   runs the phases, and rolls back
@@ -46,15 +49,17 @@ typedef struct node {
     struct node *parent;        /* the directory of its first name */
     uint32_t n_names;           /* so far in the log */
     uint32_t sets, mode, group; /* SET_ flags, and the final values */
-    int64_t mtime_ns;
-    const char *target; /* of a new symbolic link */
-    text writes;        /* a record_reader at each of its RECORD_WRITE */
-    bool is_moved;      /* the log renames, links or removes it */
-    bool is_rewritten;  /* a new file takes its place, with all of its changes */
-    bool is_held;       /* a hold has this missing name */
-    bool is_late;       /* a directory that a late step has created, moved or changed */
-    size_t order;       /* of the step that creates a new directory */
-    struct step *first; /* the step that has staged it */
+    int64_t mtime_ns;           /* as in the log */
+    bool has_own_time;          /* the command has chosen that time */
+    bool was_rewritten;         /* it has a WRITE_REWRITES */
+    const char *target;         /* of a new symbolic link */
+    text writes;                /* a record_reader at each of its RECORD_WRITE */
+    bool is_moved;              /* the log renames, links or removes it */
+    bool is_rewritten;          /* a new file takes its place, with all of its changes */
+    bool is_held;               /* a hold has this missing name */
+    bool is_late;               /* a directory that a late step has created, moved or changed */
+    size_t order;               /* of the step that creates a new directory */
+    struct step *first;         /* the step that has staged it */
 } node;
 
 /* A name in a directory of the model. */
@@ -71,7 +76,7 @@ typedef struct step {
     const char *bytes; /* the old path of a link or rename, or the content of a STEP_IS_INLINE */
     char *owned;       /* `bytes`, if they are allocated */
     int fd;            /* of staged content without a name; -1 = none */
-    bool is_done;
+    bool is_done, is_synced;
 
     /* Not in recovery. */
     bool is_adopted; /* its staged file is the one that the worker has written */
@@ -79,6 +84,13 @@ typedef struct step {
     node *file, *replaced;
     slot *to, *from;
 } step;
+
+typedef struct output_times {
+    bool has_any;              /* the log has a SET_WRITTEN */
+    int64_t first_ns, last_ns; /* the range of those times */
+    table clocks;              /* of int64_t, by device: the time of the commit */
+    int64_t limit_ns;          /* the latest time that an output may get, once a clock is read */
+} output_times;
 
 typedef struct transaction {
     commit_fault *fault;
@@ -103,7 +115,9 @@ typedef struct transaction {
     table seen;     /* of uint32_t, by path: SAW_ flags */
     table modified; /* inodes whose size or time a step changes */
     node removed;
-    uint64_t shift_ns;  /* of the times of writes */
+    output_times times;
+    bool destroys;      /* a step replaces or removes a file that is no cache */
+    bool is_refused;    /* the log is malformed or aborted, so its read set is not validated */
     uintptr_t resident; /* where the bytes of the log begin that are staged but still in memory */
     size_t n_open, n_inline; /* descriptors of staged files; bytes of inline content */
 } transaction;
@@ -123,6 +137,9 @@ static inline size_t n_steps_of (const transaction *in)
 
 /* ---- ../commit.c ------------------------------------------------------------------------------ */
 
+/* Check a log, and reduce it to steps. transaction_free () follows in any case. */
+commit_answer transaction_begin (transaction *made, const commit_plan *plan, commit_fault *fault);
+commit_answer transaction_stage (transaction *in);
 /* Set the fault to a conflict or an abort, and return that answer. */
 commit_answer transaction_refuse (transaction *in, abort_cause cause, const char *path);
 /* Set the fault to errno, and return COMMIT_FAILED. */
@@ -163,6 +180,36 @@ int area_open (const transaction *in, const step *of);
 int area_reopen (int fd, int flags);
 bool area_sync_all (const transaction *in);
 bool area_remove_all (transaction *in);
+
+/* ---- times.c ---------------------------------------------------------------------------------- */
+
+/* Note the time of a SET_WRITTEN. */
+void times_note (transaction *in, int64_t written_ns);
+/* Examine the inputs, and return the latest time that an output may get. */
+int64_t times_find_limit (transaction *in);
+/* Return the time that a file gets for a SET_WRITTEN. `fresh` is the status of a file that was just created on its file
+ * system; NULL = there is none. */
+int64_t times_choose (transaction *in, const node *file, const struct stat *fresh,
+                      int64_t written_ns);
+/* Choose the times of a staged file. False: it keeps those that it gets by itself. */
+bool times_of_staged (transaction *in, const node *file, const struct stat *fresh,
+                      struct timespec chosen[2]);
+
+/* ---- sync.c ----------------------------------------------------------------------------------- */
+
+/* Note what a step does to the file that has its name. */
+void sync_note (transaction *in, const step *of);
+/* Start the writeback of a staged file that is complete, if it needs any. */
+bool sync_begin (const transaction *in, step *of, int fd);
+/* Sync the staged content of one step, or all that must be synced before the commit point. */
+bool sync_step (const transaction *in, step *of);
+commit_answer sync_all (transaction *in);
+
+/* ---- early.c ---------------------------------------------------------------------------------- */
+
+/* Return the staged transaction, ready to be published for this plan. NULL: it is out of date. */
+transaction *early_resume (commit_early *of, const commit_plan *plan, commit_fault *fault);
+void early_free (commit_early **of);
 
 /* ---- reads.c ---------------------------------------------------------------------------------- */
 

@@ -162,7 +162,7 @@ static bool place (transaction *in, step *of, int parent, const char *name)
         if ((of->is.flags & STEP_APPENDS) || ((of->is.flags & STEP_IS_TESTED) && !of->is.size))
             return patch_append (in, of);
     }
-    return area_park (in, of) && area_find (in, of, staged) &&
+    return sync_step (in, of) && area_park (in, of) && area_find (in, of, staged) &&
            renameat (AT_FDCWD, staged, parent, name) == 0;
 }
 

@@ -170,8 +170,7 @@ static void answer_heartbeats (desk *in, px_question *asked)
     uint64_t size;
     const char *at = (const char *)asked->bytes + sizeof head,
                *end = (const char *)asked->bytes + asked->size;
-    text_add (&reply, (const char *)&(reply_head){REPLY_GO, (int64_t)pxi_clock_unix_ns ()},
-              sizeof (reply_head));
+    text_add (&reply, (const char *)&(reply_head){REPLY_GO, 0}, sizeof (reply_head));
     for (const char *one; (one = block_next (&at, end, &size)) && size >= sizeof head;) {
         memcpy (&head, one, sizeof head);
         head.kind = QUESTION_ALIVE;
@@ -229,7 +228,8 @@ static void answer (desk *in, px_question *asked)
                                   asked->size - sizeof head, &bytes)
                  : kind == WAITS ? REPLY_BACK
                                  : (reply_kind)kind;
-    reply.now_ns = (int64_t)pxi_clock_unix_ns ();
+    reply.now_ns =
+        head.kind == QUESTION_BEGIN && of && of->told.job ? exports_now_ns (of->told.job) : 0;
     if (!bytes.failed)
         memcpy (bytes.bytes, &reply, sizeof reply);
     if (!waits)

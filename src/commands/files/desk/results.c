@@ -105,7 +105,8 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
                               .streams = &of->streamed,
                               .written = by->plan.is_persistent ? &of->written : NULL,
                               .holds_locks = tenants_hold,
-                              .context = settled};
+                              .context = settled,
+                              .early = &of->early};
     if (of->is_stale) {
         fault = (commit_fault){.cause = ABORT_CHANGED};
         strcpy (fault.path, exports_directory (policy));
@@ -149,6 +150,24 @@ static void take_log (desk *by, uint64_t serial, const void *files, size_t size,
         commit (by, of, files, size, replays, found);
     if (replays || found->answer != COMMIT_DONE)
         upload_free (&of->log);
+    ticket_release (by, of);
+}
+
+void desk_stage (desk *by, uint64_t serial, const command_result *told, const char *more)
+{
+    if (!by || by->plan.is_ordered || told->err || told->exit_code || told->signal ||
+        !told->files_size ||
+        (told->flags & (RESULT_HAD_ROOT | RESULT_LARGE_FILES)) != RESULT_HAD_ROOT)
+        return;
+    ticket *of = ticket_find (by, serial);
+    const exports *policy = of ? ticket_policy (by, of, of->proof) : NULL;
+    if (policy) {
+        pthread_mutex_lock (&of->receiving);
+        commit_drop_early (&of->early);
+        of->early = commit_stage_early (policy, more + told->output_size + told->error_size,
+                                        told->files_size);
+        pthread_mutex_unlock (&of->receiving);
+    }
     ticket_release (by, of);
 }
 

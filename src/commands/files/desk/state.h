@@ -33,7 +33,8 @@ typedef struct ticket {
     uint64_t proof;                 /* of the attempt that has finished */
     exports *policy;                /* made at its first use */
     exports *widened[MOUNT_PLACES]; /* the same, for each reach */
-    pthread_mutex_t receiving;      /* protects the inbox and the streams */
+    pthread_mutex_t receiving;      /* protects the inbox, the streams and `early` */
+    commit_early *early;
     inbox outputs;
     streams streamed;
     uint64_t published[2]; /* the attempt and the sequence number of the last publication, */

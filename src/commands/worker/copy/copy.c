@@ -55,6 +55,7 @@ copy_tree *copy_new (bool is_persistent)
     made->group = status.st_gid;
     made->is_persistent = is_persistent;
     made->start_ns = file_state_of (&status).ctime_ns;
+    made->collected_ns = pxi_clock_ns ();
     made->has_atime = statvfs (pattern, &disk) == 0 && !(disk.f_flag & ST_NOATIME);
     return made;
 }
@@ -696,7 +697,8 @@ static bool add_change (const copy_tree *in, const item *of, change how, int fd,
     if (how != REPLACED && of->put.mode && !(of->put.mode & 0200))
         record_add (to, &(record){RECORD_SET, SET_MODE, .path = made.path, .state = made.state});
     made.kind = RECORD_WRITE;
-    made.flags = WRITE_CREATES | (how == APPENDED ? WRITE_APPENDS : WRITE_TRUNCATES);
+    made.flags = WRITE_CREATES | (how == APPENDED ? WRITE_APPENDS : WRITE_TRUNCATES) |
+                 (in->is_long ? CHANGE_IS_SYNCED : 0);
     record_add (to, &made);
     record_add_head (to, &(record){RECORD_DATA, .path = "/", .size = of->now.size - known});
     return flush (to, log) && pxi_file_copy (fd, (off_t)known, (off_t)(of->now.size - known), log);
@@ -882,6 +884,9 @@ bool copy_collect (copy_tree *from, char *const *returns, int log)
 {
     static const part parts[] = {READS, REMOVALS, CHANGES, LINKS, SETTINGS};
     text records = {0};
+    const uint64_t now_ns = pxi_clock_ns ();
+    from->is_long = now_ns - from->collected_ns > WRITEBACK_NS;
+    from->collected_ns = now_ns;
     bool is_done = *from->aborted || examine (from, returns);
     if (from->error) {
         errno = from->error;

@@ -99,8 +99,10 @@ struct copy_tree {
     bool is_persistent;
     uid_t user; /* of new files */
     gid_t group;
-    int64_t start_ns; /* by the clock of the file system */
-    bool has_atime;   /* reading a file shows in its access time */
+    int64_t start_ns;      /* by the clock of the file system */
+    uint64_t collected_ns; /* when the last log was written, or else the start */
+    bool is_long;          /* the log that is being written covers more than WRITEBACK_NS */
+    bool has_atime;        /* reading a file shows in its access time */
 
     bool is_observed; /* the rest is only for such commands */
     copy_plan plan;

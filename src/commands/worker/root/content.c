@@ -361,6 +361,7 @@ int content_resize (vroot *in, node *file, uint64_t size)
     if (size < file->stream.end)
         streams_drop (in, file);
     file->only_appends = false;
+    file->was_rewritten |= !size;
     file->cut = pxi_min (file->cut, pxi_min (size, file->state.size));
     file->kept = pxi_min (file->kept, size);
     file->state.size = size;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/number.h"
@@ -56,6 +57,7 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
         record saw = refresh_describe (at);
         bool is_seen = at->n_lookups || (saw.flags & SAW_EMPTINESS);
         saw.flags |= !is_heartbeat && refresh_is_settled (of, at) ? SAW_IS_SETTLED : 0;
+        saw.flags |= !is_heartbeat && at->view.was_read ? SAW_IS_REREAD : 0;
         appends_describe (of, at, &saw);
         if (is_seen && !at->is_live && (is_heartbeat || !refresh_is_awaited (of, at, has_mutex)))
             record_add (to, &saw);
@@ -236,6 +238,7 @@ static void add_write (writer *by, const change *step)
     if (!file->is_new && !is_cut && file->dirty == NOWHERE && !is_blind (file))
         return;
     uint32_t flags = step->flags | (file->is_published ? WRITE_CREATES : 0) |
+                     (file->was_rewritten ? WRITE_REWRITES : 0) |
                      (is_cut               ? WRITE_TRUNCATES
                       : file->only_appends ? WRITE_APPENDS
                                            : 0);
@@ -498,6 +501,9 @@ bool vroot_write_log (vroot *of, char *const *returns, int fd)
     refresh_conclude (of);
     locks_conclude (of);
     reservations_conclude (of);
+    const uint64_t now_ns = pxi_clock_ns ();
+    EACH_CHANGE (at, of)
+        of->has_synced |= is_kept (at->node) && now_ns - at->made_ns > WRITEBACK_NS;
     if (!of->is_aborted && of->plan.is_persistent)
         copy_staged_back (of, false);
     if (!of->is_aborted)

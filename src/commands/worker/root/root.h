@@ -57,7 +57,8 @@ vroot *vroot_new (const vroot_plan *plan);
 void vroot_free (vroot **of);
 /* Give a persistent root the plan of its next transaction. */
 void vroot_continue (vroot *of, const vroot_plan *plan);
-/* Take the first facts, and fetch the hot files among them. `now_ns` is the submitter's Unix time; 0 = not known. */
+/* Take the first facts, and fetch the hot files among them. `now_ns` is the time that new files get on the submitter;
+ * 0 = not known. */
 void vroot_learn (vroot *of, record_reader facts, int64_t now_ns);
 
 /* Return true if a process would find nothing at an absolute path, and put that into the read set as its stat () would.

@@ -199,6 +199,7 @@ struct node {
     bool stays;             /* in the next transaction */
     bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */
     bool is_of_host, is_code;
+    bool was_rewritten;          /* see WRITE_REWRITES */
     bool is_locked;              /* the command has locked it */
     bool is_read;                /* it was opened for more than appending */
     bool is_input;               /* it was opened read-only before its first change */
@@ -236,6 +237,7 @@ typedef struct change {
     uint32_t flags, mode;
     node *node, *replaced, *parents[2];
     char *path, *old_path;
+    uint64_t made_ns;
 } change;
 
 /* A request of the kernel for a lock. */

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/print.h"
 #include "commands/worker/root/state.h"
 
@@ -314,6 +315,7 @@ int tree_list (vroot *in, node *directory, text *to)
 static int add_change (vroot *in, change *added, const char *path, const char *old_path)
 {
     in->live.has_changed = true;
+    added->made_ns = pxi_clock_ns ();
     added->path = strdup (path);
     added->old_path = old_path ? strdup (old_path) : NULL;
     if (added->path && !old_path == !added->old_path)
@@ -468,6 +470,7 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
     set_name (in, parent, entry, *made);
     (*made)->is_new = (*made)->has_change = true;
     (*made)->overwritten = missing;
+    (*made)->was_rewritten = missing && missing->state.mode;
     (*made)->is_read = (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);
     (*made)->only_appends = (flags & (O_APPEND | O_TRUNC | O_EXCL)) == O_APPEND;
     (*made)->cut = (*made)->only_appends ? NOWHERE : 0;
@@ -570,12 +573,13 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
     if (blind && !(replaced && replaced->has_change))
         blind->n_lookups = 0;
     moved->overwritten = blind;
+    moved->was_rewritten |= replaced || (to->fact && to->fact->state.mode);
     moved->state.ctime_ns = root_now_ns (in);
     set_name (in, parent, from, NULL);
     set_name (in, new_parent, to, moved);
     return add_change (
-        in, &(change){RECORD_RENAME, 0, 0, moved, replaced, {parent, new_parent}, NULL, NULL}, path,
-        old_path);
+        in, &(change){RECORD_RENAME, 0, 0, moved, replaced, {parent, new_parent}, .path = NULL},
+        path, old_path);
 }
 
 static int open_attributes (vroot *in, node *of, uint32_t rights)
@@ -716,7 +720,7 @@ static bool is_exact (const node *of)
 void tree_forget_changes (node *of)
 {
     of->is_new = of->is_needed = of->has_change = false;
-    of->is_untested = of->is_lock_file = false;
+    of->is_untested = of->is_lock_file = of->was_rewritten = false;
     of->only_appends = true;
     of->cut = of->dirty = NOWHERE;
     of->gap = of->extents.size = 0;

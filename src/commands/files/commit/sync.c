@@ -1,0 +1,86 @@
+/* Syncing staged content. A file system may write a rename to the disk long before the data of the renamed file, and a
+ * power failure then leaves an empty file in place of the old one. Any output of a command may hold the data of a file
+ * that it replaces or removes. So a commit that does either syncs all of its content first.
+ *
+ * Writeback starts as soon as a file is staged, and is awaited as late as possible. The first sync then commits the
+ * file system's journal for all files that are staged by then, also those of other commands, and the other syncs find
+ * little to do. */
+#include "base/flush.h"
+#include "commands/files/commit/state.h"
+
+static bool has_content (const step *of)
+{
+    return of->is.kind && of->is.size && !(of->is.flags & STEP_IS_INLINE) &&
+           (of->is.kind == STEP_PLACE ? S_ISREG (of->is.mode)
+                                      : of->is.kind == STEP_APPEND || of->is.kind == STEP_PATCH);
+}
+
+/* A damaged cache does no harm. */
+static bool must_sync (const transaction *in, const step *of)
+{
+    return (in->redo.head.flags & REDO_IS_DURABLE) ||
+           (in->destroys && !(of->is.flags & STEP_IS_OPTIONAL));
+}
+
+void sync_note (transaction *in, const step *of)
+{
+    const step_kind kind = of->is.kind;
+    in->destroys |= (kind == STEP_PLACE || kind == STEP_RENAME || kind == STEP_REMOVE) &&
+                    of->is.before.inode && of->is.before.inode != STAMP_ANY &&
+                    !(of->is.flags & STEP_IS_OPTIONAL);
+}
+
+/* Some file systems cannot sync. */
+static bool sync_descriptor (int fd)
+{
+    return fsync (fd) == 0 || errno == EINVAL;
+}
+
+bool sync_begin (const transaction *in, step *of, int fd)
+{
+    if (!has_content (of))
+        return true;
+    /* Such a file cannot be opened again. */
+    if (of->is.kind == STEP_PLACE && !(of->file->mode & S_IRUSR))
+        return of->is_synced = sync_descriptor (fd);
+    if (must_sync (in, of) || of->file->was_rewritten)
+        sync_file_range (fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    return true;
+}
+
+static bool sync_staged (const transaction *in, step *of, bool only_waits)
+{
+    enum {
+        AWAIT = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER
+    };
+    if (of->is_synced || !has_content (of))
+        return true;
+    int fd = area_open (in, of);
+    if (fd < 0)
+        return errno == EACCES;
+    /* An error is reported only once. */
+    bool is_done = only_waits ? sync_file_range (fd, 0, 0, AWAIT) == 0 ||
+                                    (errno != EIO && errno != ENOSPC && errno != EDQUOT)
+                              : sync_descriptor (fd);
+    of->is_synced = is_done && !only_waits;
+    return pxi_file_close (fd, is_done);
+}
+
+bool sync_step (const transaction *in, step *of)
+{
+    return (of->is.flags & STEP_IS_OPTIONAL) || sync_staged (in, of, false);
+}
+
+commit_answer sync_all (transaction *in)
+{
+    size_t n = 0;
+    EACH_STEP (at, in)
+        n += must_sync (in, at) && has_content (at);
+    for (int pass = n > 1 ? 0 : 1; pass < 2; pass++) {
+        EACH_STEP (at, in) {
+            if (must_sync (in, at) && !sync_staged (in, at, pass == 0))
+                return transaction_fail (in, at->path);
+        }
+    }
+    return COMMIT_DONE;
+}

@@ -1,0 +1,111 @@
+/* The times of written files. They keep their order, and the last one gets the time of the commit, by the clock of its
+ * own file system. But an output must not look newer than a change of an input that the command has missed, or make
+ * would keep it. All outputs are then stamped just before that change. */
+#include <inttypes.h>
+#include <sys/sysmacros.h>
+
+#include "commands/files/clocks.h"
+#include "commands/files/commit/state.h"
+
+#define SECOND_NS INT64_C (1000000000)
+#define MARGIN_NS                                                                                  \
+    INT64_C (1000000) /* before a change; programs compare times as floating-point numbers */
+
+void times_note (transaction *in, int64_t written_ns)
+{
+    output_times *all = &in->times;
+    all->first_ns = !all->has_any || written_ns < all->first_ns ? written_ns : all->first_ns;
+    all->last_ns = !all->has_any || written_ns > all->last_ns ? written_ns : all->last_ns;
+    all->has_any = true;
+}
+
+/* ---- inputs ----------------------------------------------------------------------------------- */
+
+/* Another client's edit shows only after a request to the server, which is too slow for the files of software. */
+static file_state read_input (transaction *in, const record *saw)
+{
+    const char *name;
+    struct stat status;
+    int parent = cursor_parent (&in->facts.at, saw->path, &name);
+    if (parent < 0 || fstatat (parent, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
+        return (file_state){0};
+    const bool is_edited = S_ISREG (status.st_mode) && !major (status.st_dev) &&
+                           (rules_judge (in->plan->command, saw->path, S_IFREG) & ALLOWS_WRITE);
+    return is_edited && !stamps_revalidate (&in->facts.disk, &in->facts.at, saw->path, &status)
+               ? (file_state){0}
+               : file_state_of (&status);
+}
+
+/* Return the time of a change that the outputs may lack; INT64_MAX = there is none. */
+static int64_t find_change (transaction *in, const record *saw)
+{
+    const file_state *then = &saw->state;
+    const bool was_missed =
+        (saw->flags & SAW_IS_REREAD) && in->times.has_any && then->mtime_ns > in->times.first_ns;
+    if (!was_missed && (!(saw->flags & SAW_IS_SETTLED) || in->plan->is_ordered))
+        return INT64_MAX; /* any change is a conflict */
+    const file_state now = read_input (in, saw);
+    const bool has_changed =
+        was_missed || !then->mode || now.inode != then->inode || now.mtime_ns != then->mtime_ns;
+    if (!now.mode || S_ISDIR (now.mode) || !has_changed ||
+        (facts_state (&in->facts, saw->path).flags & FILE_IS_HIDDEN))
+        return INT64_MAX;
+    /* An old file may have been moved into place, and a program may have set any time. */
+    const bool is_dated = then->mode && now.mtime_ns >= then->mtime_ns;
+    return is_dated && now.mtime_ns < now.ctime_ns ? now.mtime_ns : now.ctime_ns;
+}
+
+int64_t times_find_limit (transaction *in)
+{
+    int64_t first_ns = INT64_MAX;
+    record saw;
+    for (record_reader from = records_of (in->plan->log, in->plan->size);
+         record_next (&from, &saw);) {
+        const int64_t changed_ns = saw.kind == RECORD_SAW ? find_change (in, &saw) : INT64_MAX;
+        first_ns = changed_ns < first_ns ? changed_ns : first_ns;
+    }
+    return first_ns == INT64_MAX || first_ns < INT64_MIN + MARGIN_NS ? first_ns
+                                                                     : first_ns - MARGIN_NS;
+}
+
+/* ---- outputs ---------------------------------------------------------------------------------- */
+
+/* The inputs are examined after the clock is read, so a change that is not found has a later time. */
+static int64_t read_clock (transaction *in, const node *file, const struct stat *fresh)
+{
+    char key[FILE_KEY_SIZE];
+    const node *place = file->is_new ? file->disk : file;
+    const size_t n_before = in->times.clocks.n;
+    pxi_format (key, sizeof key, "%" PRIx64, place->state.device);
+    int64_t *known = table_get (&in->times.clocks, key, sizeof *known);
+    if (known && in->times.clocks.n == n_before)
+        return *known;
+    const int64_t now_ns = fresh ? file_state_of (fresh).ctime_ns
+                                 : clocks_stamp_ns (table_key (place), place->state.device);
+    in->times.limit_ns = times_find_limit (in);
+    if (known)
+        *known = now_ns;
+    return now_ns;
+}
+
+int64_t times_choose (transaction *in, const node *file, const struct stat *fresh,
+                      int64_t written_ns)
+{
+    const int64_t now_ns = read_clock (in, file, fresh);
+    uint64_t age_ns = (uint64_t)in->times.last_ns - (uint64_t)written_ns;
+    /* Where times are whole seconds, rounding down twice could make an output older than its input. */
+    age_ns -= now_ns % SECOND_NS ? 0 : age_ns % (uint64_t)SECOND_NS;
+    const int64_t chosen_ns = (int64_t)((uint64_t)now_ns - age_ns);
+    return chosen_ns < in->times.limit_ns ? chosen_ns : in->times.limit_ns;
+}
+
+bool times_of_staged (transaction *in, const node *file, const struct stat *fresh,
+                      struct timespec chosen[2])
+{
+    const bool is_set = file->sets & (SET_MTIME | SET_WRITTEN);
+    const int64_t mtime_ns = file->has_own_time ? file->mtime_ns
+                             : is_set           ? times_choose (in, file, fresh, file->mtime_ns)
+                                                : times_choose (in, file, fresh, in->times.last_ns);
+    times_of (mtime_ns, chosen);
+    return is_set || mtime_ns == in->times.limit_ns;
+}
