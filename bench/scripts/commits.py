@@ -27,6 +27,9 @@ WORKLOADS = {
     'sed': (300, 10_000, 'sed -i s/a/b/ {}'),
     'append': (300, 10, 'echo {} >> list'),
     'rewrite': (300, 10_000, 'seq 3000 > {}'),
+    'sort': (300, 10_000, 'sort -o {} {}'),
+    'rewrite-large': (50, 5_000_000, 'sed -i s/a/b/ {}'),
+    'new': (300, 10_000, 'cp {} {}.out'),
     'in-place': (300, 10_000, 'echo changed 1<> {}'),
     'filter': (50, 5_000_000, 'tr a b < {} > {}.out'),
     'split': (4, 1_000_000, 'split -a 3 -b 1000 {} {}.'),
@@ -71,7 +74,7 @@ def main() -> None:
                 times[i].append(measure(workload, launchers[i], user, scratch / 'home/work'))
             medians = [statistics.median(own) for own in times]
             cells = [f'{median:.2f} s ({min(own):.2f}-{max(own):.2f})' for median, own in zip(medians, times)]
-            print(f'{workload:9}', *cells, f'ratio {medians[0] / medians[1]:.2f}', sep='   ', flush=True)
+            print(f'{workload:13}', *cells, f'ratio {medians[0] / medians[1]:.2f}', sep='   ', flush=True)
 
 
 main()

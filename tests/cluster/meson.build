@@ -92,6 +92,12 @@ test('cluster-process-pool', pytest, args: files('commands/test_process_pool.py'
   timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, peer_top, px_command, px_exec])
+test('cluster-power-cuts', pytest, args: files('commands/test_power_cuts.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: cluster_fixture_needs)
+test('cluster-file-times', pytest, args: files('commands/test_file_times.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: cluster_fixture_needs)
+test('cluster-file-server', pytest, args: files('commands/test_file_server.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: cluster_fixture_needs)
 test('cluster-values', pytest, args: files('commands/test_values.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-notebooks', pytest, args: files('commands/test_notebooks.py'), protocol: 'tap', suite: 'cluster',

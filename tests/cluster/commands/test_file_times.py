@@ -1,0 +1,75 @@
+"""The outputs of a remote command look out of date to make if the command has missed an edit of its inputs."""
+
+import os
+
+import pytest
+
+
+def mtime_of(cluster, name):
+    return (cluster.project / name).stat().st_mtime_ns
+
+
+def run_with_edit(cluster, script, edit, *options):
+    """Run a script, and the edit while the script waits in `attend 1`."""
+    cluster.add_worker()
+    for name in 'source', 'header':
+        cluster.put(name, 'old\n')
+    job = cluster.start('peer-run', '--not-here', *options, '--', f': {{}}; {script}', ':::', 'x')
+    held = cluster.held()
+    assert cluster.run('sh', '-ec', edit).code == 0
+    cluster.put('during', '')
+    cluster.release(*held)
+    cluster.release_all()
+    assert cluster.finish(job).code == 0, job.errors
+
+
+READ = 'text=$(cat source header); '
+
+
+@pytest.mark.parametrize('edit', ['echo new >source', 'sed -i s/old/new/ source', 'touch source'])
+@pytest.mark.parametrize('write', ['echo "$text" >out; attend 1', 'attend 1; echo "$text" >out',
+                                   'echo "$text" >>out; attend 1', 'touch out; attend 1'])
+def test_an_output_is_older_than_an_edit_that_it_lacks(cluster, write, edit):
+    run_with_edit(cluster, READ + write, edit)
+
+    assert 'new' not in (cluster.project / 'out').read_text()
+    assert mtime_of(cluster, 'header') <= mtime_of(cluster, 'out') < mtime_of(cluster, 'source')
+
+
+@pytest.mark.parametrize('is_linked', [False, True])
+def test_so_is_a_rewritten_one(cluster, is_linked):
+    cluster.put('out', 'earlier\n')
+    if is_linked:
+        os.link(cluster.project / 'out', cluster.project / 'second name')
+
+    run_with_edit(cluster, READ + 'echo "$text" >out; attend 1', 'echo new >source')
+
+    assert (cluster.project / 'out').read_text() == 'old\nold\n'
+    assert mtime_of(cluster, 'header') <= mtime_of(cluster, 'out') < mtime_of(cluster, 'source')
+
+
+def test_the_first_of_several_edits_counts(cluster):
+    run_with_edit(cluster, READ + 'test -e settings; echo "$text" >out; attend 1',
+                  'echo new >settings; until [ source -nt settings ]; do echo new >source; done')
+
+    assert mtime_of(cluster, 'out') < mtime_of(cluster, 'settings')
+
+
+def test_a_later_look_at_the_new_version_does_not_hide_the_edit(cluster):
+    script = READ + 'echo "$text" >out; attend 1; sleep 0.2; cat source'
+    run_with_edit(cluster, script, 'echo new >source')
+
+    has_edit = 'new' in (cluster.project / 'out').read_text()  # if the second look was a conflict
+    assert has_edit or mtime_of(cluster, 'out') < mtime_of(cluster, 'source')
+
+
+def test_without_an_edit_an_output_has_the_time_of_the_commit(cluster):
+    run_with_edit(cluster, READ + 'echo "$text" >out; attend 1', 'echo new >unrelated; chmod 600 header')
+
+    assert mtime_of(cluster, 'out') >= mtime_of(cluster, 'during')
+
+
+def test_a_time_that_the_command_sets_stays(cluster):
+    run_with_edit(cluster, READ + 'echo "$text" >out; touch -d @4000000000 out; attend 1', 'echo new >source')
+
+    assert mtime_of(cluster, 'out') == 4_000_000_000 * 10**9
