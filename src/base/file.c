@@ -88,6 +88,15 @@ bool pxi_file_write_at (int fd, const void *bytes, size_t size, off_t at)
     return write_all (fd, bytes, size, at);
 }
 
+bool pxi_file_trim (int fd, size_t record_size)
+{
+    struct stat status;
+    if (fstat (fd, &status) != 0)
+        return false;
+    const off_t torn = status.st_size % (off_t)record_size;
+    return !torn || ftruncate (fd, status.st_size - torn) == 0;
+}
+
 /* Return as copy_file_range () does, for any two files. */
 static ssize_t copy_some (int from, off_t *at, int to, size_t size)
 {
@@ -143,6 +152,7 @@ static int open_beside (pxi_new_file *file)
         file->beside = NULL;
         return -1;
     }
+    /* NOLINTNEXTLINE(*.Malloc): asprintf () leaves file->path as it is */
     uid_t owner = is_there && old.st_uid != geteuid () ? old.st_uid : (uid_t)-1;
     int fd = open (file->beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, is_there ? 0600 : 0666);
     if (fd >= 0 && (!is_there ||
@@ -172,9 +182,17 @@ void pxi_file_forget (pxi_new_file *file)
     errno = error;
 }
 
+bool pxi_file_has_content (const char *path)
+{
+    struct stat status;
+    return stat (path, &status) == 0 && S_ISREG (status.st_mode) && status.st_size > 0;
+}
+
 bool pxi_file_begin (pxi_new_file *file, const char *path, pxi_file_rule rule)
 {
     char *target = realpath (path, NULL);
+    if (target && !(rule & PXI_FILE_UNSYNCED) && pxi_file_has_content (target))
+        rule |= PXI_FILE_SYNCED;
     *file = (pxi_new_file){.path = target ? target : strdup (path), .rule = rule};
     if (!file->path)
         return false;
@@ -243,6 +261,14 @@ bool pxi_folder_make (const char *path, mode_t mode, mode_t mode_of_parents)
             return false;
     }
     return make (part, mode);
+}
+
+bool pxi_directory_sync (const char *path)
+{
+    const int fd = open (path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool is_synced = fd >= 0 && fsync (fd) == 0;
+    pxi_descriptor_close (fd);
+    return is_synced;
 }
 
 struct dirent *pxi_folder_next (DIR **folder)

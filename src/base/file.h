@@ -1,7 +1,7 @@
 /* Files that are read, written, copied or replaced as a whole, and folders.
  *
  * Each call goes on after a signal and after a part of the bytes. If a call returns false, -1 or NULL, errno says why.
- * Only pxi_file_end () syncs a file, and only if it is asked to. */
+ * Only pxi_file_end () syncs a file, as its rule says. */
 #ifndef PXI_BASE_FILE_H
 #define PXI_BASE_FILE_H
 
@@ -30,6 +30,9 @@ pxi_bytes *pxi_file_bytes (int fd, size_t size, off_t at);
 bool pxi_file_write (int fd, const void *bytes, size_t size);
 bool pxi_file_write_at (int fd, const void *bytes, size_t size, off_t at);
 
+/* Cut a torn record from the end of a file of equally long records, so that appended ones are found. */
+bool pxi_file_trim (int fd, size_t record_size);
+
 #define PXI_FILE_REST INT64_MAX
 /* Copy `size` bytes from `at` on to the offset of another file. False with EIO: the file is shorter. PXI_FILE_REST
  * copies up to the end. A file that is copied whole shares its blocks with the copy if the file system can. */
@@ -47,11 +50,14 @@ pxi_lock_result pxi_file_lock (int fd, int how);
 /* ---- replacing -------------------------------------------------------------------------------- */
 
 typedef enum pxi_file_rule {
-    PXI_FILE_USUAL = 0,
+    PXI_FILE_USUAL =
+        0, /* synced only if it replaces content, which a power cut would otherwise lose */
     PXI_FILE_SYNCED = 1, /* after a loss of power, the old or the new file is there, whole */
     /* Have a new file in any case, with the owner of the old one. Without this rule, a device, a pipe, a file with
      * several names or of another user is written itself, as is a file in a folder that takes no new ones. */
     PXI_FILE_ANEW = 2,
+    PXI_FILE_UNSYNCED =
+        4, /* never synced, because readers recognise a damaged file and do without it */
 } pxi_file_rule;
 
 /* A file that takes the place of another one when it is complete, so that readers see one of the two. */
@@ -68,6 +74,8 @@ bool pxi_file_begin (pxi_new_file *file, const char *path, pxi_file_rule rule);
 bool pxi_file_end (pxi_new_file *file);
 /* Remove a file that was begun. errno stays. */
 void pxi_file_forget (pxi_new_file *file);
+/* Return whether a path leads to a regular file that is not empty. What replaces such a file is synced first. */
+bool pxi_file_has_content (const char *path);
 /* Replace a file by these bytes. */
 bool pxi_file_put (const char *path, const void *bytes, size_t size, pxi_file_rule rule);
 
@@ -75,6 +83,9 @@ bool pxi_file_put (const char *path, const void *bytes, size_t size, pxi_file_ru
 
 /* Make a folder and all that it lies in, where they are missing. False: errno says why. */
 bool pxi_folder_make (const char *path, mode_t mode, mode_t mode_of_parents);
+
+/* Sync the names in a directory. */
+bool pxi_directory_sync (const char *path);
 
 /* Return the next entry of a folder that opendir () has opened. NULL after the last one, which closes it, or if *folder
  * is NULL. */

@@ -133,16 +133,23 @@ static px_err check_text (const pxi_text *text, char *why)
     const char *zero = memchr (text->bytes, 0, text->size);
     if (!zero)
         return PX_OK;
+    const size_t at = (size_t)(zero - text->bytes), n_left = text->size - at;
+    if (n_left > 1 && memcmp (zero, zero + 1, n_left - 1) == 0)
+        return pxi_fail (PX_ECONFIG, why,
+                         "line %u: the rest of the file is NUL bytes, as after a power cut: "
+                         "restore it from a copy, or delete it and create it again",
+                         line_at (text->bytes, at));
     return pxi_fail (
         PX_ECONFIG, why,
         "line %u: contains a NUL byte, so the file is binary or not in UTF-8: save it as UTF-8",
-        line_at (text->bytes, (size_t)(zero - text->bytes)));
+        line_at (text->bytes, at));
 }
 
 static void unify_line_ends (pxi_text *text)
 {
     size_t size = 0;
     for (size_t i = 0; i < text->size; i++) {
+        /* NOLINTNEXTLINE(*.UndefinedBinaryOperatorResult): a text has `size` bytes */
         bool is_return = text->bytes[i] == '\r';
         if (is_return && i + 1 < text->size && text->bytes[i + 1] == '\n')
             continue;

@@ -22,14 +22,6 @@ static void path_of (const char *folder, pxi_job_id job, char path[PATH_SIZE])
               job.number);
 }
 
-static bool sync_folder (const char *folder)
-{
-    int fd = open (folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool is_synced = fd >= 0 && fsync (fd) == 0;
-    pxi_descriptor_close (fd);
-    return is_synced;
-}
-
 pxi_bytes *pxi_outcome_file_write (const char *folder, pxi_job_id job, const pxi_bytes *outcome)
 {
     char path[PATH_SIZE];
@@ -40,7 +32,7 @@ pxi_bytes *pxi_outcome_file_write (const char *folder, pxi_job_id job, const pxi
                  ? pxi_standard_avoid (open (path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600))
                  : -1;
     bool is_written = fd >= 0 && pxi_file_write (fd, pxi_bytes_data (outcome), size) &&
-                      fdatasync (fd) == 0 && sync_folder (folder);
+                      fdatasync (fd) == 0 && pxi_directory_sync (folder);
     pxi_bytes *mapped = is_written ? pxi_bytes_map (fd) : NULL;
     int error = errno;
     pxi_descriptor_close (fd);

@@ -202,3 +202,14 @@ Test (file, keeps_links_and_permissions)
     cr_expect (load (other) == 5 && load (path) == 6 && mode_of (path) == 0640);
     cr_expect_not (pxi_file_put ("/dev/null", "", 0, PXI_FILE_ANEW));
 }
+
+Test (file, loses_only_a_torn_record_when_it_is_trimmed)
+{
+    const int fd = open (path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    cr_assert (pxi_file_write (fd, bytes, 21));
+    for (int i = 0; i < 2; i++) {
+        cr_expect (pxi_file_trim (fd, 8));
+        cr_expect_eq (lseek (fd, 0, SEEK_END), 16);
+    }
+    close (fd);
+}

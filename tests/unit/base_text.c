@@ -95,6 +95,8 @@ Test (text, what_is_none_is_refused_with_line_and_cause)
         {BYTES ("\x7f"
                 "ELF\2\1\1\0"),
          "line 1: contains a NUL byte"},
+        {BYTES ("\0\0\0\0"), "line 1: the rest of the file is NUL bytes"},
+        {BYTES ("a\nb\0\0"), "line 2: the rest of the file is NUL bytes"},
         {BYTES ("a\0=\0"), "save it as UTF-8"}, /* UTF-16 without its mark */
         {BYTES ("\xff\xfe\0\0a\0\0\0"), "line 1: contains a NUL byte"}, /* UTF-32 */
         {BYTES ("\0\0\xfe\xff\0\0\0a"), "line 1: contains a NUL byte"},

@@ -97,7 +97,8 @@ static void save (const recall *of)
     }
     if (!all.failed && pxi_cache_main_root (root) &&
         pxi_cache_open_in (&cache, root, PXI_CACHE_RECALL, NULL) == PX_OK &&
-        pxi_file_put (of->file, all.bytes, all.size, PXI_FILE_ANEW) && all.size > of->file_bytes)
+        pxi_file_put (of->file, all.bytes, all.size, PXI_FILE_ANEW | PXI_FILE_UNSYNCED) &&
+        all.size > of->file_bytes)
         pxi_cache_add (&cache, all.size - of->file_bytes);
     free (all.bytes);
 }
