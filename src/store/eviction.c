@@ -52,7 +52,8 @@ static const struct rule {
     [PXI_CACHE_BLOCKS] = {64, {"#"}, {"#~*"}, .lock = NULL},
     [PXI_CACHE_OPENCL] = {64, {"#.*", "pocl"}, {NULL}, .locks_all = true},
     [PXI_CACHE_RECALL] = {2, {"#"}, {"#.*"}, .lock = NULL},
-    [PXI_CACHE_PACKED] = {32, {"#.tar.gz"}, {"new.*"}, .new_s = NEW_S, .expiry_s = 7 * DAY_S},
+    [PXI_CACHE_PACKED] =
+        {32, {"#.tar.gz", "#.tested"}, {"new.*"}, .new_s = NEW_S, .expiry_s = 7 * DAY_S},
     [PXI_CACHE_BUNDLES] =
         {32, {"#"}, {"new.*"}, .lock = "/bin/peer-up", .new_s = NEW_S, .expiry_s = 30 * DAY_S},
     [PXI_CACHE_SOFTWARE] = {32, {"#-*"}, {".begun-*"}, .lock = "", .expiry_s = 30 * DAY_S},

@@ -13,6 +13,7 @@ import tempfile
 import harness
 
 KINDS = 'ext4', 'xfs', 'btrfs'
+DAMAGES = 'empty', 'zeros', 'truncated'
 MKFS_OPTIONS = {'ext4': ('-b', 4096, '-E', 'lazy_itable_init=0,lazy_journal_init=0', '-J', 'size=16'),
                 'xfs': (), 'btrfs': ()}
 SIZE_BYTES = 320 << 20  # the smallest XFS
@@ -30,6 +31,20 @@ def obstacle(kind):
     if kind not in pathlib.Path('/proc/filesystems').read_text().split():
         return f'the kernel has not loaded the file system {kind}'
     return None if mkfs_of(kind) else f'not installed: mkfs.{kind}'
+
+
+def damage(paths, how):
+    """Do to the regular files among `paths` what a power cut can do, and keep their times. Return their number."""
+    files = [path for path in paths if path.is_file() and not path.is_symlink()]
+    for path in files:
+        before = path.stat()
+        path.chmod(0o600)
+        os.truncate(path, before.st_size // 2 if how == 'truncated' else 0)
+        if how == 'zeros':
+            os.truncate(path, before.st_size)
+        path.chmod(before.st_mode)
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+    return len(files)
 
 
 def call(*command):

@@ -11,14 +11,28 @@ machine=$1 name=peerexec-$2-$1.tar.gz program=$3 cache=$4
 libexec=$(dirname "$0") prefix=$(dirname "$(dirname "$3")")
 bundles=${XDG_DATA_HOME:-${HOME-}/.local/share}/peerexec/bundles
 
+digest_of ()
+{
+    sha256sum <"$1" | cut -c 1-32
+}
+
 found ()
 {
-    printf '%s %s\n' "$(sha256sum <"$1" | cut -c 1-32)" "$1"
+    printf '%s %s\n' "$digest" "$archive"
     exit
 }
 
+# Testing an archive takes longer than a login, so an empty file records the digest of one that has passed.
 for directory in "${PEEREXEC_BUNDLES:-$bundles}" "$prefix/share/peerexec/bundles"; do
-    [ ! -e "$directory/$name" ] || found "$directory/$name"
+    archive=$directory/$name
+    [ -e "$archive" ] || continue
+    digest=$(digest_of "$archive")
+    if [ ! -e "$cache/$digest.tested" ] && ! gzip -t <"$archive" 2>/dev/null; then
+        echo "$archive is damaged or unreadable: copy it there again, or remove it" >&2
+        exit 1
+    fi
+    [ -z "$cache" ] || touch "$cache/$digest.tested" 2>/dev/null || true
+    found
 done
 if [ "$machine" != "$(uname -m)" ]; then
     echo "its CPU needs another bundle: put $name into ${PEEREXEC_BUNDLES:-$bundles}" >&2
@@ -58,24 +72,37 @@ describe ()
 }
 
 files=$(list)
-key=$(describe '%n %s %y %z' | sha256sum | cut -c 1-32)
+key=$(describe '%n %s %y %z' | sha256sum | cut -c 1-16)
 if [ -z "$cache" ]; then
     echo "this host has no writable directory for the archive: set CACHE_DIRECTORY or TMPDIR" >&2
     exit 1
 fi
-touch -c "$cache/$key.tar.gz" 2>/dev/null || true # the time of its last use
-if [ ! -e "$cache/$key.tar.gz" ]; then
-    stage=$(mktemp -d "$cache/new.XXXXXX")
-    trap 'rm -rf "$stage"' EXIT
-    printf '%s\n' "$files" | while IFS= read -r file && read -r directory; do
-        mkdir -p "$stage/peerexec/$directory"
-        ln -sf "$file" "$stage/peerexec/$directory"
-    done
-    # The same files give the same digest, so hosts keep their copy when the archive is made again.
-    # tar also exits with 1 if a file has only got a new hard link, for example from a backup program.
-    before=$(describe '%i %s %y')
-    tar -C "$stage" -I 'gzip -1n' --sort=name --mtime=@1000000000 -chf "$stage/archive" peerexec ||
-        { [ $? = 1 ] && [ "$(describe '%i %s %y')" = "$before" ]; } || exit
-    mv "$stage/archive" "$cache/$key.tar.gz"
-fi
-found "$cache/$key.tar.gz"
+
+# The name of an archive is the key and the first half of its digest, so a damaged one does not match its name.
+name_archive ()
+{
+    printf '%s/%s%.16s.tar.gz' "$cache" "$key" "$digest"
+}
+
+for archive in "$cache/$key"*.tar.gz; do
+    touch -c "$archive" 2>/dev/null || true # the time of its last use
+    [ -e "$archive" ] || continue
+    digest=$(digest_of "$archive")
+    [ "$archive" != "$(name_archive)" ] || found
+done
+
+stage=$(mktemp -d "$cache/new.XXXXXX")
+trap 'rm -rf "$stage"' EXIT
+printf '%s\n' "$files" | while IFS= read -r file && read -r directory; do
+    mkdir -p "$stage/peerexec/$directory"
+    ln -sf "$file" "$stage/peerexec/$directory"
+done
+# The same files give the same digest, so hosts keep their copy when the archive is made again.
+# tar also exits with 1 if a file has only got a new hard link, for example from a backup program.
+before=$(describe '%i %s %y')
+tar -C "$stage" -I 'gzip -1n' --sort=name --mtime=@1000000000 -chf "$stage/archive" peerexec ||
+    { [ $? = 1 ] && [ "$(describe '%i %s %y')" = "$before" ]; } || exit
+digest=$(digest_of "$stage/archive")
+archive=$(name_archive)
+mv -f "$stage/archive" "$archive"
+found

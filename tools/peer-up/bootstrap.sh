@@ -22,11 +22,29 @@
         [ -O "$cache" ] && [ -O "$cache/bundles" ]
     }
 
+    # Print the checksums of the programs and libraries in the directory $1, with the first tool that the host has.
+    list_sums ()
+    (
+        cd "$1" || exit
+        LC_ALL=C
+        set --
+        for file in bin/peer-up libexec/*/* lib/* lib/*/* host-lib/*; do
+            [ ! -f "$file" ] || set -- "$@" "$file"
+        done
+        cksum "$@" || md5sum "$@" || wc -c "$@"
+    ) 2>/dev/null </dev/null
+
+    # An upload is verified at each login and never synced, because an old `sync` waits for all disks of the host.
+    is_whole ()
+    {
+        [ -x "$at/bin/peer-up" ] && [ -s "$at/sums" ] && [ "$(list_sums "$at")" = "$(cat "$at/sums")" ]
+    } 2>/dev/null
+
     # Become the peer if the directory contains the archive. library_forget () hides host-lib from tasks.
     run ()
     {
         at=$cache/bundles/$digest
-        is_own && [ -x "$at/bin/peer-up" ] || return
+        is_own && is_whole || return
         touch "$at" 2>/dev/null
         if [ -d "$at/host-lib" ]; then
             export PEEREXEC_HOST_LIB="$at/host-lib" LD_LIBRARY_PATH="$at/host-lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
@@ -54,8 +72,10 @@
         for library in "$new"/host-lib/*; do
             case $known in *"/${library##*/}"*) rm -f "$library" ;; esac
         done
-        # Another run that shares this directory may have been faster.
-        [ -x "$at/bin/peer-up" ] || { rm -rf "$at"; mv -T "$new" "$at" 2>/dev/null; }
+        list_sums "$new" >"$new/sums" || return
+        # Another run that shares this directory may have been faster, and an upload without sums may be in use.
+        is_whole || { cp "$new/sums" "$at/sums" 2>/dev/null && is_whole; } ||
+            { rm -rf "$at"; mv -T "$new" "$at" 2>/dev/null; }
         # Without this estimate, the peer measures the cache again, and evicts old entries.
         rm -f "$cache/.usage"
     }
@@ -69,7 +89,7 @@
         say lacks "$(readlink "$cache/bundles/id" || echo "${new##*.}")"
         read -r _ || exit
         make_new 2>/dev/null || return
-        [ -x "$at/bin/peer-up" ] || receive
+        is_whole || receive
         rm -rf "$new"
         run
     }

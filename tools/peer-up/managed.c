@@ -21,6 +21,19 @@ static bool is_managed (const char *path)
     return is_ours;
 }
 
+/* Return false with a message, for a file that is in the way of a new cluster. */
+static bool refuse_file (const char *path)
+{
+    pxi_cluster file;
+    const bool is_valid = pxi_cluster_read (path, &file, NULL) == PX_OK;
+    pxi_cluster_fini (&file);
+    return output_complain (
+        path, is_valid
+                  ? "this file belongs to another cluster: name the new one with --cluster NAME"
+                  : "this cluster file is damaged or unreadable: delete it, or name the new "
+                    "cluster with --cluster NAME");
+}
+
 static void remove_entries (const char *cluster)
 {
     char directory[PATH_MAX], **names = pxi_rendezvous_list (cluster, "");
@@ -78,9 +91,7 @@ bool managed_make (managed *made, const char *name, const logins *hosts)
         return false;
     if (access (made->path, F_OK) == 0) {
         if (!is_managed (made->path))
-            return output_complain (
-                made->path,
-                "this file belongs to another cluster: name the new one with --cluster NAME");
+            return refuse_file (made->path);
         if ((made->lock = take_lock (made->path, LOCK_NB)) < 0)
             return output_complain (made->path,
                                     "this cluster is already running: stop it with 'peer-up "

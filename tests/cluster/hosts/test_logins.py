@@ -2,6 +2,7 @@
 
 import contextlib
 import fcntl
+import gzip
 import os
 import pathlib
 import pty
@@ -16,6 +17,7 @@ import pytest
 
 import harness
 import meeting
+import power
 from meeting import Barrier, namespaces, programs, ran_on
 
 VIA = '--launcher', 'enter {}'
@@ -299,6 +301,62 @@ def test_hosts_that_share_a_home_get_one_upload(hosts, scratch):
     finally:
         harness.run('peer-up', '--stop')
     assert len((scratch / 'uploads').read_text()) == 2
+
+
+def start_far():
+    done = harness.run('peer-up', *VIA, '--ssh', 'far', '--', 'peer-top', '--once', '--expect', 1)
+    assert done.returncode == 0 and 'warning' not in done.stderr, done
+
+
+def test_a_damaged_upload_is_replaced(hosts, home):
+    hosts(far=':')
+    start_far()
+    upload, = (path.parents[1] for path in home.glob('.cache/peerexec/bundles/*/bin/peer-up'))
+    for how, pattern in zip(power.DAMAGES, ['bin/*', 'libexec/*/px_exec', 'host-lib/libpeerexec*']):
+        path, = upload.glob(pattern)
+        right = path.read_bytes()
+        power.damage([path], how)
+        start_far()
+        assert path.read_bytes() == right
+    os.link(upload / 'bin/peer-up', home / 'link')
+    (upload / 'sums').unlink()  # as release 0.5.0 leaves it
+    start_far()
+    assert (home / 'link').samefile(upload / 'bin/peer-up') and (upload / 'sums').exists()
+
+
+@pytest.mark.parametrize('kind', power.KINDS)
+def test_a_host_is_used_after_a_power_cut(hosts, scratch, kind):
+    if obstacle := power.obstacle(kind):
+        pytest.skip(obstacle)
+    with power.Disk(scratch, scratch / 'far', kind) as disk:
+        hosts(far=f'export HOME={disk.path}')
+        for _ in range(2):
+            start_far()
+            disk.cut()
+
+
+def pack(build, cache, **variables):
+    return harness.run('sh', build / 'tools/px_pack', os.uname().machine, '0', build / 'tools/peer-up', cache,
+                       env={**harness.ENVIRONMENT, **variables})
+
+
+@pytest.mark.parametrize('how', power.DAMAGES)
+def test_a_damaged_archive_is_packed_again(build, home, packed, how):
+    first = pack(build, packed).stdout
+    archive = pathlib.Path(first.split(maxsplit=1)[1].strip())
+    right = archive.read_bytes()
+    power.damage([archive], how)
+    assert pack(build, packed).stdout == first and archive.read_bytes() == right
+
+
+@pytest.mark.parametrize('how', power.DAMAGES)
+def test_a_damaged_archive_of_the_user_is_named(build, home, how):
+    archive = home / f'peerexec-0-{os.uname().machine}.tar.gz'
+    archive.write_bytes(gzip.compress(os.urandom(1000)))
+    assert pack(build, home, PEEREXEC_BUNDLES=str(home)).stdout.endswith(f' {archive}\n')
+    power.damage([archive], how)
+    done = pack(build, home, PEEREXEC_BUNDLES=str(home))
+    assert done.returncode == 1 and f'{archive} is damaged' in done.stderr, done
 
 
 @pytest.mark.parametrize('own', ['', '/opt/lib'])
