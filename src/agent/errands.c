@@ -28,7 +28,7 @@ static void errand_free (pxi_errand *errand)
         close (errand->fd);
     if (errand->source)
         close (errand->source);
-    if (errand->data)
+    if (errand->data && errand->drop)
         errand->drop (errand->data);
     free (errand);
 }

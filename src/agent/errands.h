@@ -28,7 +28,7 @@ struct pxi_errand {
     int64_t changed_ns; /* time of the last change that the file must have */
     bool alone;
     pxi_action action;
-    void *data; /* more of both, which `drop` frees; NULL = none */
+    void *data; /* more of both, which `drop` frees if it is set; NULL = none */
     void (*drop) (void *data);
     px_err err;
     char path[PATH_MAX], why[PX_WHY_SIZE];

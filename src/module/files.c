@@ -1,5 +1,5 @@
-/* A folder gets its name when it is complete. After a loss of power it may still lack something, so the sizes of its
- * files are compared with those in the bundle before it is used.
+/* A folder gets its name when it is complete. It is not synced, so its files are compared with those in the
+ * bundle before a process first uses it.
  *
  * Each process that uses a folder has a shared lock on it, which the executors inherit. Only who has the folder alone
  * removes it.
@@ -20,9 +20,10 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "module/bundle.h"
 
-enum { FOLDER_MODE = 0755, FILE_MODE = 0444, PROGRAM_MODE = 0555, TRIES = 5 };
+enum { FOLDER_MODE = 0755, FILE_MODE = 0444, PROGRAM_MODE = 0555, TRIES = 5, CHUNK_SIZE = 16384 };
 
 /* ---- an open folder --------------------------------------------------------------------------- */
 
@@ -194,6 +195,31 @@ static bool is_whole (const pxi_bundle *bundle, int folder)
     return is_there;
 }
 
+static bool has_bytes_of (const pxi_bundle *bundle, const pxi_bundled *file, int fd)
+{
+    char wanted[CHUNK_SIZE], found[CHUNK_SIZE];
+    for (uint64_t at = 0; at < file->size; at += CHUNK_SIZE) {
+        const size_t size = pxi_min (file->size - at, CHUNK_SIZE);
+        if (!pxi_elf_read (&bundle->bytes, file->offset + at, wanted, size) ||
+            pxi_file_read (fd, found, size) != (ssize_t)size || memcmp (wanted, found, size) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* Remove the files that differ from those in the bundle. XFS keeps the size of a file whose data is lost. */
+static void remove_damaged (const pxi_bundle *bundle, int directory)
+{
+    for (uint32_t i = 0; directory >= 0 && i < bundle->n; i++) {
+        const pxi_bundled *file = &bundle->files[i];
+        const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+        const int fd = is_unpacked (bundle, i) ? openat (directory, file->name, flags) : -1;
+        if (fd >= 0 && !has_bytes_of (bundle, file, fd))
+            unlinkat (directory, file->name, 0);
+        pxi_descriptor_close (fd);
+    }
+}
+
 static bool unpack_file (const pxi_bundle *bundle, uint32_t index, int folder)
 {
     const pxi_bundled *file = &bundle->files[index];
@@ -236,12 +262,14 @@ static bool unpack (const pxi_bundle *bundle, const char *path, const char *fold
 }
 
 /* Another process may remove a folder between two steps of ours. */
-static int open_unpacked (const pxi_bundle *bundle, const char *path)
+static int open_unpacked (const pxi_bundle *bundle, const char *path, bool verifies)
 {
     char folder[PATH_MAX];
     snprintf (folder, sizeof folder, "%.*s.files", PATH_MAX - 10, path);
     for (int i = 0; i < TRIES; i++) {
         int fd = open_folder (folder);
+        if (verifies && i == 0)
+            remove_damaged (bundle, fd);
         if (is_whole (bundle, fd))
             return fd;
         pxi_descriptor_close (fd);
@@ -253,7 +281,7 @@ static int open_unpacked (const pxi_bundle *bundle, const char *path)
     return -1;
 }
 
-px_err pxi_files_unpack (const char *path, pxi_files **files_p, char *why)
+static px_err open_bundle (const char *path, bool verifies, pxi_files **files_p, char *why)
 {
     pxi_bundle bundle;
     px_err err = pxi_bundle_open (path, &bundle);
@@ -263,7 +291,7 @@ px_err pxi_files_unpack (const char *path, pxi_files **files_p, char *why)
         return pxi_fail (err, why,
                          "the program and its files were damaged in transfer, or come from a newer "
                          "release of peerexec: try again, or upgrade this host");
-    pxi_files *files = files_new (open_unpacked (&bundle, path), bundle.files[0].name);
+    pxi_files *files = files_new (open_unpacked (&bundle, path, verifies), bundle.files[0].name);
     if (files && !(files->bundle = strdup (path)))
         pxi_files_free (&files);
     if (files)
@@ -274,6 +302,16 @@ px_err pxi_files_unpack (const char *path, pxi_files **files_p, char *why)
                         strerror (errno));
     pxi_bundle_close (&bundle);
     return err;
+}
+
+px_err pxi_files_unpack (const char *path, pxi_files **files_p, char *why)
+{
+    return open_bundle (path, true, files_p, why);
+}
+
+px_err pxi_files_reopen (const char *path, pxi_files **files_p, char *why)
+{
+    return open_bundle (path, false, files_p, why);
 }
 
 /* ---- removing --------------------------------------------------------------------------------- */

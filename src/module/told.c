@@ -222,7 +222,7 @@ static px_err copy (pxi_module *module, const char *table, size_t size, const ch
     if (!module->path || (size && !module->table))
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     /* an executor needs the files that came with a program to start it */
-    px_err err = pxi_is_bundle (path) ? pxi_files_unpack (path, &module->files, why) : PX_OK;
+    px_err err = pxi_is_bundle (path) ? pxi_files_reopen (path, &module->files, why) : PX_OK;
     if (err != PX_OK)
         return err;
     const char *slash = strrchr (program_of (module), '/');

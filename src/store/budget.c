@@ -76,7 +76,8 @@ static bool read_limit_file (const char *root, uint64_t *bytes, char *why)
     text[strcspn (text, "\r\n")] = '\0';
     if (is_read && pxi_cache_limit_read (text, bytes))
         return true;
-    pxi_fail (PX_ECONFIG, why, "%s: " PXI_CACHE_LIMIT_WANTED, path);
+    pxi_fail (PX_ECONFIG, why,
+              "%s: " PXI_CACHE_LIMIT_WANTED "; replace the file with peer-cache --set-limit", path);
     return false;
 }
 
@@ -118,7 +119,7 @@ bool pxi_cache_limit_set (const char *root, uint64_t bytes)
     const int size = pxi_format (text, sizeof text, "%" PRIu64 "K" FORMAT_KEY "%d\n", bytes >> 10,
                                  FORMAT_VERSION);
     return pxi_folder_make (root, 0755, 0755) &&
-           pxi_file_put (path, text, (size_t)size, PXI_FILE_ANEW);
+           pxi_file_put (path, text, (size_t)size, PXI_FILE_ANEW | PXI_FILE_SYNCED);
 }
 
 /* ---- the estimate ----------------------------------------------------------------------------- */

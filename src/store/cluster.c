@@ -243,7 +243,7 @@ px_err pxi_cluster_add (const pxi_cluster *cluster, char *why)
         fprintf (file, "    local-slots = %u\n", cluster->local_slots);
     for (uint32_t i = 0; i < cluster->n_addresses; i++)
         fprintf (file, "    address = \"%s\"\n", cluster->addresses[i]);
-    bool written = !ferror (file);
+    bool written = fflush (file) == 0 && !ferror (file) && fsync (fileno (file)) == 0;
     written = fclose (file) == 0 && written;
     return written ? PX_OK : cannot_write (cluster->path, why);
 }

@@ -25,7 +25,9 @@ px_err pxi_profile_read (const char *path, pxi_profile *profile, char why[PX_WHY
     pxi_text text;
     px_err err = pxi_text_read (path, PXI_PROFILE_SIZE_MAX, &text, reason);
     if (err == PX_OK && !text.size)
-        err = pxi_fail (PX_ECONFIG, reason, "is empty, so it is not a tuning profile");
+        err = pxi_fail (
+            PX_ECONFIG, reason,
+            "is empty, so it is not a tuning profile: delete it, and tune the program again");
     if (err == PX_OK)
         err = pxi_profile_parse (text.bytes, text.size, profile, reason);
     if (err != PX_OK)

@@ -225,10 +225,13 @@ static void open_file (pxi_shelf *shelf, uint64_t number)
     pxi_shelf_file *of = &shelf->files[file];
     path_of (shelf, number, path);
     *of = found;
-    if (pxi_records_open (path, KIND, PXI_RECORDS_READ, shelf->config->disk, &of->records, why) !=
-        PX_OK)
+    const px_err err =
+        pxi_records_open (path, KIND, PXI_RECORDS_READ, shelf->config->disk, &of->records, why);
+    if (err != PX_OK)
         pxi_log (shelf->config->log, PX_LOG_WARNING, "results",
                  "%s: the results that were cached in this file will be computed again", why);
+    if (err == PX_EMALFORMED) /* no record can be found without the header */
+        unlink (path);
 }
 
 static void close_file (pxi_shelf *shelf, int file)

@@ -1,7 +1,10 @@
 /* The lock (flock ()) says who uses a file, also across processes: each user has a shared one. A process that removes
  * or moves a file needs an exclusive one, and everybody else looks after locking whether the file is still there.
  *
- * All files have the same time of last change. So one that a task has written to is found out without reading it. */
+ * All files have the same time of last change. So one that a task has written to is found out without reading it.
+ *
+ * Files are not synced. Each peer that uses them has a shared lock on the directory, so a file is trusted only if some
+ * peer has been running ever since it was written. */
 #include "store/stock.h"
 
 #include <errno.h>
@@ -26,6 +29,17 @@ bool pxi_stock_is_there (const pxi_cache *programs)
     snprintf (path, sizeof path, "%.*s/%s", size, programs->folder,
               pxi_cache_name (PXI_CACHE_FILES));
     return slash && access (path, F_OK) == 0;
+}
+
+int pxi_stock_enter (const pxi_cache *stock)
+{
+    const int fd = pxi_standard_avoid (open (stock->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (fd < 0)
+        return -1;
+    if (pxi_file_lock (fd, LOCK_EX | LOCK_NB) != PXI_LOCK_BUSY)
+        pxi_cache_sweep (stock, PXI_EVICT_ALL);
+    pxi_file_lock (fd, LOCK_SH);
+    return fd;
 }
 
 /* ---- files of the stock ------------------------------------------------------------------------ */
@@ -70,9 +84,12 @@ px_err pxi_stock_keep (const pxi_cache *stock, pxi_coming **coming_p, const pxi_
     bool is_written = pxi_file_flush (begun.fd);
     int error = errno;
     note_use (begun.fd);
-    if (pxi_file_lock (begun.fd, LOCK_SH) != PXI_LOCK_DONE)
+    const bool has_locks = pxi_file_lock (begun.fd, LOCK_SH) == PXI_LOCK_DONE;
+    if (!has_locks)
         pxi_file_lock (begun.fd, LOCK_UN); /* pxi_cache_use () would wait for the exclusive lock */
     errno = error;
+    /* Without locks, pxi_stock_enter () cannot remove the file. */
+    is_written = is_written && (has_locks || fdatasync (begun.fd) == 0);
     if (!is_written || fchmod (begun.fd, MODE) != 0 || rename (begun.path, path) != 0) {
         err = pxi_cache_fail (stock, why);
         pxi_cache_forget (&begun);
@@ -121,11 +138,15 @@ px_err pxi_stock_take (int fd, const char *path, const char *to, char *why)
     char beside[PATH_MAX];
     struct stat status;
     int made = make_beside (to, beside);
-    bool is_ready = made >= 0 && fstat (made, &status) == 0 &&
-                    (move (fd, path, beside)
-                         ? chmod (beside, status.st_mode & ~(mode_t)S_IFMT) == 0 &&
-                               utimensat (AT_FDCWD, beside, NULL, 0) == 0
-                         : (pxi_file_copy (fd, 0, PXI_FILE_REST, made) && pxi_file_flush (made)));
+    bool is_ready = made >= 0 && fstat (made, &status) == 0;
+    const bool is_moved = is_ready && move (fd, path, beside);
+    if (is_moved)
+        is_ready = chmod (beside, status.st_mode & ~(mode_t)S_IFMT) == 0 &&
+                   utimensat (AT_FDCWD, beside, NULL, 0) == 0;
+    else if (is_ready)
+        is_ready = pxi_file_copy (fd, 0, PXI_FILE_REST, made) && pxi_file_flush (made);
+    if (is_ready && pxi_file_has_content (to))
+        is_ready = fsync (is_moved ? fd : made) == 0;
     px_err err = is_ready && rename (beside, to) == 0 ? PX_OK : PX_ESYSTEM;
     if (err != PX_OK)
         pxi_fail (err, why, "%s: %s", to, strerror (errno));

@@ -9,6 +9,10 @@
 /* Return whether a stock lies beside this cache of programs. */
 bool pxi_stock_is_there (const pxi_cache *programs);
 
+/* Call this before the first pxi_stock_find (), and keep the descriptor that it returns open until the last one. The
+ * only peer that has entered removes the unused files, which a power cut may have damaged. -1: errno says why. */
+int pxi_stock_enter (const pxi_cache *stock);
+
 /* Open a file for reading, and lock it. The lock ends when all copies of the descriptor are closed. -1 = the file is
  * not here, or somebody has written to it: then it is removed. */
 int pxi_stock_find (const pxi_cache *stock, const pxi_digest *digest, uint64_t size,

@@ -184,6 +184,10 @@ Test (bundle, is_unpacked_again_if_something_is_missing)
     files = unpack ();
     expect_text (data, "some data");
     pxi_files_free (&files);
+    cr_assert (chmod (data, 0600) == 0 && truncate (data, 0) == 0 && truncate (data, 9) == 0);
+    files = unpack ();
+    expect_text (data, "some data");
+    pxi_files_free (&files);
     cr_assert_eq (unlink (data), 0);
     files = unpack ();
     expect_text (data, "some data");

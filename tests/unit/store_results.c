@@ -278,9 +278,11 @@ Test (results, in_damaged_files_are_computed_again)
     close_it (&results);
     cr_expect_not_null (strstr (answers.line, "damaged, or not the expected kind of file"), "%s",
                         answers.line);
+    answers.line[0] = '\0';
     results = open_with (1 << 20, NULL);
     cr_expect_str_eq (find (results, 1), "one");
     close_it (&results);
+    cr_expect_null (strstr (answers.line, "damaged"), "the warning is not repeated");
 }
 
 /* Two results and a note, kept by the first version of the format. */

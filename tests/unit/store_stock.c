@@ -151,6 +151,22 @@ Test (stock, gives_no_file_that_somebody_has_written_to)
     close (fd);
 }
 
+Test (stock, keeps_unused_files_only_while_a_peer_is_running)
+{
+    int fd;
+    char path[PATH_MAX];
+    const int first = pxi_stock_enter (&stock);
+    const pxi_digest digest = put ("a large file", &fd, path);
+    close (fd);
+    const int second = pxi_stock_enter (&stock);
+    cr_expect_eq (access (path, F_OK), 0);
+    close (first);
+    close (second);
+    const int later = pxi_stock_enter (&stock);
+    cr_expect_eq (pxi_stock_find (&stock, &digest, 12, path), -1);
+    close (later);
+}
+
 Test (stock, moves_a_file_to_its_user_unless_others_use_it)
 {
     int fd;

@@ -117,6 +117,8 @@ static void keep_program (pxi_recorder *recorder, const errand *todo)
     } else if (err == PX_OK) {
         err = pxi_cache_end (&recorder->programs, &begun, &todo->digest, path, why);
     }
+    if (err == PX_OK && !pxi_directory_sync (recorder->programs.folder))
+        err = pxi_fail (PX_ESYSTEM, why, "%s", strerror (errno));
     recorder->lacks_program = err != PX_OK;
     if (err != PX_OK)
         pxi_log (

@@ -267,6 +267,9 @@ static void look (pxi_errand *errand)
     pxi_digest digest;
     pxi_fetch *fetch = errand->fetch;
     memcpy (digest.bytes, fetch->file.digest, sizeof digest.bytes);
+    int *entered = errand->data;
+    if (*entered <= 0)
+        *entered = pxi_stock_enter (errand->stock);
     int fd = pxi_stock_find (errand->stock, &digest, fetch->file.size, errand->path);
     if (fd >= 0) {
         errand->fd = fd;
@@ -331,8 +334,10 @@ static pxi_errand *errand_new (pxi_agent *agent, void (*work) (pxi_errand *),
                                void (*done) (pxi_agent *, pxi_errand *))
 {
     pxi_errand *errand = pxi_errand_new (work, done);
-    if (errand)
+    if (errand) {
         errand->stock = &agent->travel->files.stock;
+        errand->data = &agent->travel->files.entered;
+    }
     return errand;
 }
 
@@ -632,4 +637,6 @@ void pxi_files_fini (pxi_agent *agent)
     pxi_offers_fini (agent);
     if (agent->travel->files.sweep_ns) /* this peer has used the stock */
         pxi_cache_sweep (&agent->travel->files.stock, PXI_EVICT_ALL);
+    if (agent->travel->files.entered > 0)
+        close (agent->travel->files.entered);
 }

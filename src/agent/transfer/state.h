@@ -31,6 +31,7 @@ typedef struct pxi_programs {
 
 typedef struct pxi_agent_files {
     pxi_cache stock;  /* folder "" = not opened, or there is none */
+    int entered;      /* of pxi_stock_enter (), which the thread of errands calls; 0 = not yet */
     pxi_list fetches; /* pxi_fetch */
     pxi_list offers;  /* pxi_offer */
     uint64_t n_deliveries;
