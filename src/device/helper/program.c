@@ -55,6 +55,7 @@ static void name_of (const pxi_helper *helper, const char *options, const pxi_by
 static bool from_binary (pxi_helper *helper, pxi_helper_program *program, const char *options)
 {
     pxi_bytes *binary = pxi_cache_load (helper->config->cache, &program->digest);
+    pxi_pocl_remove_damaged (helper->config->cache, binary);
     if (!binary)
         return false;
     const unsigned char *data = pxi_bytes_data (binary);

@@ -129,6 +129,11 @@ int pxi_cache_lock (const char *directory, const pxi_digest *digest);
 bool pxi_cache_is_marked (const char *directory, const pxi_digest *digest, const char *what);
 void pxi_cache_mark (const char *directory, const pxi_digest *digest, const char *what);
 
+/* ---- pocl.c ---------------------------------------------------------------------------------- */
+
+/* Remove the damaged files that PoCL keeps for the program of this binary. NULL = those of all programs. */
+void pxi_pocl_remove_damaged (const char *cache, const pxi_bytes *binary);
+
 /* ---- answers ---------------------------------------------------------------------------------- */
 
 /* An answer's error and a sentence, which joins what the text has. */

@@ -1,0 +1,89 @@
+/* Removes damaged files from the cache of PoCL. That driver trusts each file that exists, and aborts in every run that
+ * needs an empty one. It compiles a missing file again.
+ *
+ * Its files have no checksums. But a power cut empties a file, fills it with zeros or cuts off its end, and the headers
+ * of both formats reveal that. */
+#include "device/helper/state.h"
+
+#include <endian.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <limits.h>
+#include <link.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/descriptor.h"
+#include "base/file.h"
+#include "base/number.h"
+#include "base/print.h"
+
+enum { HEAD_SIZE = 128, HASH_LENGTH = 40, OPEN_DIRECTORIES_MAX = 8 };
+#define HASH_DIGITS "ABCDEFGHIJKLMNOP"
+#define BITCODE_MAGIC "BC\xc0\xde"
+#define UNFINISHED "tempfile" /* begins the name of a file that the driver is still writing */
+
+static bool read_exactly (int fd, void *to, size_t size, off_t at)
+{
+    return pxi_file_read_at (fd, to, size, at) == (ssize_t)size;
+}
+
+/* The table of sections ends a shared library. */
+static bool is_whole_library (int fd)
+{
+    ElfW (Ehdr) header;
+    ElfW (Shdr) last;
+    return read_exactly (fd, &header, sizeof header, 0) &&
+           memcmp (header.e_ident, ELFMAG, SELFMAG) == 0 && header.e_shnum &&
+           read_exactly (fd, &last, sizeof last,
+                         (off_t)(header.e_shoff + (header.e_shnum - 1U) * sizeof last)) &&
+           last.sh_type != SHT_NULL;
+}
+
+/* LLVM bitcode is a series of blocks. Each begins with a word that is not 0, and with its length in words. */
+static bool is_whole_bitcode (int fd, off_t size)
+{
+    uint32_t words[2];
+    off_t at = sizeof *words;
+    if (!read_exactly (fd, words, sizeof words, 0) ||
+        memcmp (words, BITCODE_MAGIC, sizeof *words) != 0)
+        return false;
+    while (at < size && read_exactly (fd, words, sizeof words, at) && words[0])
+        at += (off_t)(sizeof words + le32toh (words[1]) * sizeof *words);
+    return at == size;
+}
+
+static int remove_if_damaged (const char *path, const struct stat *status, int type,
+                              struct FTW *place)
+{
+    const char *name = path + place->base, *suffix = strrchr (name, '.');
+    if (type != FTW_F || !suffix || strncmp (name, UNFINISHED, strlen (UNFINISHED)) == 0)
+        return 0;
+    const bool is_library = strcmp (suffix, ".so") == 0,
+               is_bitcode = strcmp (name, "program.bc") == 0;
+    const int fd = is_library || is_bitcode ? open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    if (fd >= 0 && !(is_library ? is_whole_library (fd) : is_whole_bitcode (fd, status->st_size)))
+        unlink (path);
+    pxi_descriptor_close (fd);
+    return 0;
+}
+
+/* Return the subdirectory of a program, which the head of its binary names as "AB/CDE..."; "" = it names none. */
+static const char *find_subdirectory (const pxi_bytes *binary, char head[HEAD_SIZE + 1])
+{
+    memcpy (head, pxi_bytes_data (binary), pxi_min (pxi_bytes_size (binary), HEAD_SIZE));
+    for (const char *at = head; at + HASH_LENGTH <= head + HEAD_SIZE; at++) {
+        if (strspn (at, HASH_DIGITS) == 2 && at[2] == '/' &&
+            strspn (at + 3, HASH_DIGITS) == HASH_LENGTH - 3)
+            return at;
+    }
+    return "";
+}
+
+void pxi_pocl_remove_damaged (const char *cache, const pxi_bytes *binary)
+{
+    char head[HEAD_SIZE + 1] = "", path[PATH_MAX];
+    if (pxi_format (path, sizeof path, "%s/pocl/%.*s", cache, HASH_LENGTH,
+                    binary ? find_subdirectory (binary, head) : "") < PATH_MAX)
+        nftw (path, remove_if_damaged, OPEN_DIRECTORIES_MAX, FTW_PHYS);
+}
