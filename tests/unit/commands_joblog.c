@@ -121,6 +121,27 @@ Test (commands_joblog, commands_are_found_however_they_were_logged)
     TEST_NO_LEAKS ();
 }
 
+Test (commands_joblog, zeros_at_the_end_are_lost_lines)
+{
+    static const char *const cases[][2] = {
+        {"Seq\tHo", HEADER},
+        {HEADER LINE ("1", "0", "0"), HEADER LINE ("1", "0", "0")},
+        {HEADER LINE ("1", "0", "0") "2\t:", HEADER LINE ("1", "0", "0")},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char path[PATH_SIZE], text[TEXT_MAX], why[PX_WHY_SIZE] = "";
+        int fd = make_file (cases[i][0], path);
+        cr_assert_eq (ftruncate (fd, 10000), 0);
+        joblog *log = joblog_open (path, JOBLOG_RESUME, why);
+        cr_assert_not_null (log, "%s", why);
+        joblog_close (&log);
+        read_file (fd, text);
+        cr_expect_str_eq (text, cases[i][1]);
+        cr_expect_eq (lseek (fd, 0, SEEK_END), (off_t)strlen (text));
+        close (fd);
+    }
+}
+
 Test (commands_joblog, other_files_are_left_alone)
 {
     static const char *const cases[][2] = {

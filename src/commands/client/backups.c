@@ -403,6 +403,7 @@ backups *backups_open (uint64_t job, int64_t submitted_ns, const char *cache)
     made->written_fd = *cache ? open (path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600) : -1;
     if (made->written_fd >= 0)
         pxi_file_lock (made->written_fd, LOCK_EX);
+    pxi_file_trim (made->written_fd, STAMP_SIZE);
     while (made->written_fd >= 0 &&
            pxi_file_read (made->written_fd, stamp, STAMP_SIZE) == STAMP_SIZE)
         table_get (&made->written, stamp, 1);

@@ -158,6 +158,7 @@ struct kept {
     int list; /* in the cache; -1 = there is none */
     char list_path[PATH_MAX];
     bool is_list_incomplete; /* writing it has failed */
+    bool has_new_entries;
     bool has_told;
     uint64_t submitted_ns; /* 0 = not known */
     backups *backups;
@@ -288,6 +289,7 @@ static void read_list (struct kept *of, const char *directory, uint64_t name)
     of->list = open_list (directory, name, of->n, of->list_path);
     if (of->list >= 0)
         pxi_file_lock (of->list, LOCK_EX); /* one --attach at a time */
+    pxi_file_trim (of->list, sizeof (uint64_t));
     for (uint64_t noted;
          of->list >= 0 && pxi_file_read (of->list, &noted, sizeof noted) == sizeof noted;) {
         kept_command *found = find (of, noted / 2);
@@ -339,6 +341,15 @@ struct kept *kept_open (const void *result, size_t size, uint32_t occurrence_s)
     return made;
 }
 
+/* The list says that files are in place, so a power cut must keep both or neither. One sync serves all commands. */
+static void sync_list (const struct kept *of)
+{
+    const int directory = open (".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory >= 0 && syncfs (directory) == 0)
+        fdatasync (of->list);
+    pxi_descriptor_close (directory);
+}
+
 bool kept_close (struct kept **of)
 {
     struct kept *closed = *of;
@@ -346,6 +357,8 @@ bool kept_close (struct kept **of)
     if (!closed)
         return true;
     bool is_done = backups_close (&closed->backups);
+    if (closed->has_new_entries)
+        sync_list (closed);
     for (size_t i = 0; i < closed->n; i++) {
         inputs_free (&closed->commands[i].item.inputs);
     }
@@ -480,6 +493,7 @@ void kept_settle (struct kept *of, const struct command *command, bool has_faile
     uint64_t noted = entry_of (of, command, has_failed);
     if (!noted)
         return;
+    of->has_new_entries = true;
     of->is_list_incomplete =
         !pxi_file_write (of->list, &noted, sizeof noted) || !pxi_file_flush (of->list);
     if (of->is_list_incomplete)

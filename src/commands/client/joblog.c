@@ -6,10 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "base/prng.h"
 #include "commands/protocol/shell.h"
 #include "wire/text.h"
@@ -122,6 +124,24 @@ static int compare (const void *a, const void *b)
     return left->line < right->line ? -1 : left->line > right->line;
 }
 
+/* Return the size of a file without the NUL bytes at its end, which a power cut leaves in place of the last lines. */
+static off_t size_without_zeros (int fd)
+{
+    char chunk[4096];
+    struct stat status;
+    if (fstat (fd, &status) != 0 || !S_ISREG (status.st_mode))
+        return PXI_FILE_REST;
+    off_t end = status.st_size;
+    for (size_t n = 0; end && !n;) {
+        n = pxi_min ((size_t)end, sizeof chunk);
+        if (pxi_file_read_at (fd, chunk, n, end - (off_t)n) != (ssize_t)n)
+            return PXI_FILE_REST;
+        for (; n && !chunk[n - 1]; n--)
+            end--;
+    }
+    return end;
+}
+
 /* Read a line with its LF, and stop at the limit: the file may be endless. False: the file has ended. */
 static bool read_line (FILE *from, text *line, size_t size_max)
 {
@@ -153,7 +173,11 @@ static bool read_lines (joblog *log, FILE *from, off_t *size, char *why)
     text line = {0};
     const char *cause = NULL;
     uint64_t n_lines = 0;
-    while (!cause && read_line (from, &line, n_lines ? LINE_SIZE_MAX : 2 * sizeof HEADER)) {
+    const off_t end = size_without_zeros (fileno (from));
+    for (off_t at = 0; !cause && at < end; at += (off_t)line.size) {
+        const size_t size_max = n_lines ? LINE_SIZE_MAX : 2 * sizeof HEADER;
+        if (!read_line (from, &line, pxi_min (size_max, (size_t)(end - at))))
+            break;
         n_lines++;
         if (line.failed) {
             cause = strerror (ENOMEM);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "base/file.h"
 #include "base/flush.h"
 #include "commands/protocol/shell.h"
@@ -366,7 +367,8 @@ static bool make_folder (const char *place)
 static bool write_one (const char *place, kind which, const char *bytes, size_t size)
 {
     char *path = path_of (place, which);
-    bool is_written = path && pxi_file_put (path, bytes, size, PXI_FILE_USUAL);
+    const pxi_file_rule rule = which == KIND_NUMBER ? PXI_FILE_UNSYNCED : PXI_FILE_USUAL;
+    bool is_written = path && pxi_file_put (path, bytes, size, rule);
     free (path);
     return is_written;
 }
@@ -391,10 +393,21 @@ bool results_add (const results *to, const template_values *of, const fleet_end 
     return is_written;
 }
 
+/* Return false if a file is missing, or if it is empty or begins with a NUL byte, as after a power cut. */
+static bool has_number (const char *path)
+{
+    char first = '\0';
+    const int fd = open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    const bool has_any = fd >= 0 ? pxi_file_read_at (fd, &first, 1, 0) == 1 && first
+                                 : errno == EACCES && access (path, F_OK) == 0;
+    pxi_descriptor_close (fd);
+    return has_any;
+}
+
 bool results_have (const results *all, const template_values *of)
 {
     char *place = place_of (all, of), *path = place ? path_of (place, KIND_NUMBER) : NULL;
-    bool is_there = path && access (path, F_OK) == 0;
+    bool is_there = path && has_number (path);
     free (path);
     free (place);
     return is_there;
