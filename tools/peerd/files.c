@@ -140,10 +140,10 @@ void explain_no_cluster (const struct settings *from)
     }
 }
 
-bool line_file_write (const char *path, const char *line)
+bool line_file_write (const char *path, const char *line, pxi_file_rule rule)
 {
     pxi_new_file file;
-    if (!pxi_file_begin (&file, path, PXI_FILE_USUAL))
+    if (!pxi_file_begin (&file, path, rule))
         return false;
     fprintf (file.file, "%s\n", line);
     return pxi_file_end (&file);
@@ -192,5 +192,5 @@ bool name_of_service (char name[PX_NAME_SIZE_MAX + 1], bool anew)
     if (!anew && read_name (path, host, name))
         return true;
     snprintf (name, PX_NAME_SIZE_MAX + 1, "%s-%08x", host, (unsigned)pxi_system_seed ());
-    return line_file_write (path, name);
+    return line_file_write (path, name, PXI_FILE_SYNCED);
 }

@@ -2,6 +2,7 @@
 #ifndef TOOLS_PEERD_FILES_H
 #define TOOLS_PEERD_FILES_H
 
+#include "base/file.h"
 #include "peerd/settings.h"
 
 /* Make a key file. Returns the exit code; standard error says what is wrong. */
@@ -17,7 +18,7 @@ void explain_no_cluster (const struct settings *from);
 bool make_cluster (const struct settings *from);
 
 /* Replace the file by one with this line. False: errno says why not. */
-bool line_file_write (const char *path, const char *line);
+bool line_file_write (const char *path, const char *line, pxi_file_rule rule);
 /* Remove it. A device or a pipe stays. */
 void line_file_remove (const char *path);
 

@@ -251,7 +251,7 @@ static int fail (const char *why)
 static int write_ready_file (const char *path, const px_peer *peer)
 {
     char why[PX_WHY_SIZE];
-    if (line_file_write (path, px_peer_address (peer)))
+    if (line_file_write (path, px_peer_address (peer), PXI_FILE_USUAL))
         return 0;
     const int error = errno;
     snprintf (why, sizeof why, "%s", strerror (error));

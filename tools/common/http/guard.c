@@ -119,7 +119,7 @@ static px_err find_place (char path[PATH_MAX], char *why)
         "there is no home directory for the token file: name a file with --http-token FILE");
 }
 
-/* Return the descriptor of the new file; -1: errno says why. */
+/* Open the file, and create it if it is missing. -1: errno says why. */
 static int create (const char *path)
 {
     char folder[PATH_MAX];
@@ -130,7 +130,25 @@ static int create (const char *path)
         if (!pxi_folder_make (folder, 0700, 0700))
             return -1;
     }
-    return open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return open (path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+}
+
+/* Return whether a regular file is empty or begins with a NUL byte, as after a power cut. */
+static bool is_blank (int fd)
+{
+    char first = '\0';
+    struct stat status;
+    return fstat (fd, &status) == 0 && S_ISREG (status.st_mode) && status.st_uid == geteuid () &&
+           pxi_file_read_at (fd, &first, 1, 0) >= 0 && !first;
+}
+
+/* A blank file in the default place is replaced. One that the user has named may be waiting for its content. */
+static bool is_missing (const char *path, bool is_named)
+{
+    const int fd = is_named ? -1 : open (path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const bool is_lost = fd >= 0 && is_blank (fd);
+    pxi_descriptor_close (fd);
+    return is_lost || access (path, F_OK) != 0;
 }
 
 /* Some containers refuse getrandom (). */
@@ -144,14 +162,18 @@ static bool draw (uint8_t random[RANDOM_BYTES])
 
 static px_err make (struct token *token, char *why)
 {
-    uint8_t random[RANDOM_BYTES];
+    uint8_t random[RANDOM_BYTES] = {0};
     int fd = create (token->path);
-    if (fd < 0 && errno == EEXIST) /* another peer of the user has just made it */
+    if (fd >= 0)
+        pxi_file_lock (fd, LOCK_EX);
+    if (fd >= 0 && !is_blank (fd)) {
+        close (fd); /* another peer of the user has just written it */
         return PX_OK;
-    bool written = fd >= 0 && draw (random);
+    }
+    bool written = fd >= 0 && fchmod (fd, 0600) == 0 && ftruncate (fd, 0) == 0 && draw (random);
     for (int i = 0; i < RANDOM_BYTES; i++)
         snprintf (token->text + 2 * i, 3, "%02x", random[i]);
-    written = written && dprintf (fd, "%s\n", token->text) > 0;
+    written = written && dprintf (fd, "%s\n", token->text) > 0 && fsync (fd) == 0;
     written = fd >= 0 && close (fd) == 0 && written;
     if (written)
         return PX_OK;
@@ -207,7 +229,7 @@ px_err token_read (struct token *token, const char *path, char *why)
         snprintf (token->path, sizeof token->path, "%s", path);
     else
         err = find_place (token->path, why);
-    if (err == PX_OK && access (token->path, F_OK) != 0)
+    if (err == PX_OK && is_missing (token->path, path != NULL))
         err = make (token, why);
     if (err != PX_OK || token->text[0])
         return err;
