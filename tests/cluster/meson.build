@@ -226,6 +226,8 @@ test('cluster-allocations', pytest, args: files('hosts/test_allocations.py'), pr
 
 # ---- large files ----
 cluster_courier = executable('courier', 'programs/courier.c', dependencies: peerexec_dep)
+test('cluster-damage', pytest, args: files('tools/test_damage.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
+  depends: [cluster_fixture_needs, cl_headers ? [cluster_launches] : [], peer_cache, peer_up])
 
 # ---- the page and metrics of peerd --http ----
 if microhttpd_dep.found()
