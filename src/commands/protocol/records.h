@@ -291,7 +291,7 @@ const char *file_state_key (const file_state *state, char key[FILE_KEY_SIZE]);
 bool file_state_holds (const file_state *then, const file_state *now);
 /* Return the granularity of the file system that has made a time stamp, or more. */
 int64_t file_tick_ns (int64_t stamp_ns);
-/* Return true if a further change of a file might not show in its ctime yet. `now_ns` is the time of its file system. */
+/* Return true if a further change of a file might not show in its ctime yet. `now_ns` is its file system's time. */
 bool file_state_is_too_new (const file_state *state, int64_t now_ns);
 /* Return a checksum of the names in a listing that does not depend on their order. */
 uint64_t listing_sum (const char *listing, size_t size);

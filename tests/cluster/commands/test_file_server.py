@@ -50,7 +50,8 @@ def server(library, cluster):
         pytest.skip('not installed: bindfs')
     cluster.add_worker('--slots', 2)
     enter = 'nsenter', '-t', cluster.near.init, '-m', '-p'
-    harness.run(*enter, 'bindfs', '-o', 'nonempty,use_ino', '--multithreaded', *[cluster_fixture.PROJECT] * 2, check=True)
+    harness.run(*enter, 'bindfs', '-o', 'nonempty,use_ino', '--multithreaded', *[cluster_fixture.PROJECT] * 2,
+                check=True)
     yield Server(cluster)
     harness.run(*enter, 'umount', '-nl', cluster_fixture.PROJECT)
 

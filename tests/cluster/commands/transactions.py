@@ -260,8 +260,9 @@ def precautions(site):
     for i, sync in enumerate(('true', 'sync out', 'sync', 'dd if=in of=out oflag=sync')):
         site.begin(f'sync-{i}', **{'in': 'data'})
         done, calls = traced(site, f'cp in out; {sync}; rm in', '-e', 'trace=fsync,unlinkat')
-        yield os.listdir(site.work) == ['out'] and ('fsync' in calls.partition('"in"')[0]) == bool(i), \
-            f'the commit syncs if the command did: {sync}', (done, calls)
+        before, _, after = calls.partition('"in"')
+        yield os.listdir(site.work) == ['out'] and 'fsync' in before and ('fsync' in after) == bool(i), \
+            f'the commit syncs the output first, and the removal if the command did: {sync}', (done, calls)
     site.begin('killed', a='1', b='1', list='old\n')
     killed, _ = traced(site, 'echo new >> list; rm a; sed -i s/1/2/ b', '-P', site.work,
                        '-e', 'inject=unlinkat:signal=KILL')
