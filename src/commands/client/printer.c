@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/descriptor.h"
@@ -364,11 +365,28 @@ static bool make_folder (const char *place)
     return is_made;
 }
 
+/* Return true if a file already has these bytes, and give it the current time. That saves the sync of a replacement. */
+static bool touch_if_equal (const char *path, const char *bytes, size_t size)
+{
+    struct stat status;
+    if (!size || stat (path, &status) != 0 || !S_ISREG (status.st_mode) ||
+        (size_t)status.st_size != size)
+        return false;
+    const int fd = open (path, O_RDONLY | O_CLOEXEC);
+    pxi_bytes *found = fd >= 0 ? pxi_file_bytes (fd, size, 0) : NULL;
+    const bool is_kept =
+        found && memcmp (pxi_bytes_data (found), bytes, size) == 0 && futimens (fd, NULL) == 0;
+    pxi_bytes_release (found);
+    pxi_descriptor_close (fd);
+    return is_kept;
+}
+
 static bool write_one (const char *place, kind which, const char *bytes, size_t size)
 {
     char *path = path_of (place, which);
     const pxi_file_rule rule = which == KIND_NUMBER ? PXI_FILE_UNSYNCED : PXI_FILE_USUAL;
-    bool is_written = path && pxi_file_put (path, bytes, size, rule);
+    bool is_written =
+        path && (touch_if_equal (path, bytes, size) || pxi_file_put (path, bytes, size, rule));
     free (path);
     return is_written;
 }

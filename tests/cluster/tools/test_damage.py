@@ -162,6 +162,16 @@ def test_resume_runs_the_commands_whose_records_are_lost(user, options, pattern,
     assert count_runs() == count_runs() == 2
 
 
+def test_an_equal_result_only_gets_a_new_time(user):
+    user.echo('--results', 'out/{}')
+    os.utime(path := user.home / 'out/a', (1, 1))
+    inode = path.stat().st_ino
+    user.echo('--results', 'out/{}')
+    assert path.stat().st_mtime > 1 and path.stat().st_ino == inode
+    user.echo('--results', 'out/{}', text='{} | tr a b')
+    assert path.read_text() == 'b\n'
+
+
 @each_damage
 def test_memoized_python_calls_heal(user, build, how):
     script = ('import os, peerexecutor\nwith peerexecutor.PeerExecutor() as pool: '
