@@ -282,17 +282,21 @@ static void wait_for_news (dispatcher *by, int listener)
     if (events[1].revents && eventfd_read (by->hosts->bell, &(eventfd_t){0}) == 0)
         by->look_ns = 0;
     px_outcome outcome;
+    size_t n_staged = 0, n_taken = 0; /* further results wait for the next batch */
     n = 2;
     EACH_CLIENT (at, by) {
-        if (events[n + 1].revents && px_job_wait (at->job, 0, &outcome) == PX_OK)
+        if (n_staged < DESK_BATCH_MAX && events[n + 1].revents &&
+            px_job_wait (at->job, 0, &outcome) == PX_OK) {
             away_stage (by, at, &outcome);
+            n_staged++;
+        }
         n += 2;
     }
     n = 2;
     EACH_CLIENT (at, by) {
         if (events[n].revents)
             hear (by, at);
-        if (at->job && px_job_wait (at->job, 0, &outcome) == PX_OK)
+        if (at->job && px_job_wait (at->job, 0, &outcome) == PX_OK && n_taken++ < DESK_BATCH_MAX)
             away_take_job (by, at, &outcome);
         if (at->channel.fd < 0 && !at->job)
             client_free (by, at);

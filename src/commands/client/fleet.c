@@ -51,6 +51,7 @@ enum {
 struct heard {
     fleet_end end;
     struct heard *next;
+    bool is_staged; /* desk_stage () has seen it */
 };
 
 /* A job, and the threads that hear its root. */
@@ -516,7 +517,7 @@ static void add_end (fleet *to, const fleet_end *added)
     if (!heard)
         fail ("output");
     PXI_DELAY ("fleet.result");
-    *heard = (struct heard){*added, NULL};
+    *heard = (struct heard){.end = *added};
     pthread_mutex_lock (&to->lock);
     if (to->last)
         to->last->next = heard;
@@ -693,8 +694,6 @@ static void add_results (const lane *from, const char *at, const char *end,
         told.serial |= (uint64_t)(from - to->lanes) << COMMAND_LANE_SHIFT;
         if (to->desk && to->plan.head.server)
             desk_remove (to->desk, told.serial);
-        else
-            desk_stage (to->desk, told.serial, &told, at + sizeof told);
         for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
             command_result *result = desk_receive (to->desk, from->job, &told, at + sizeof told);
             if (!result)
@@ -1068,8 +1067,25 @@ static void note_end (fleet *of, const fleet_end *end)
     }
 }
 
+/* Stage the next batch of queued ends, unless one is staged. Only this thread removes ends. */
+static void stage_batch (fleet *of)
+{
+    const fleet_end *batch[DESK_BATCH_MAX];
+    size_t n = 0;
+    pthread_mutex_lock (&of->lock);
+    for (struct heard *at = of->first; at && !at->is_staged && n < DESK_BATCH_MAX; at = at->next) {
+        at->is_staged = true;
+        batch[n] = &at->end;
+        n += at->end.result && !at->end.is_decided;
+    }
+    pthread_mutex_unlock (&of->lock);
+    for (size_t i = 0; n > 1 && i < n; i++)
+        desk_stage (of->desk, batch[i]->serial, batch[i]->result, batch[i]->output);
+}
+
 bool fleet_take (fleet *of, fleet_end *end)
 {
+    stage_batch (of);
     pthread_mutex_lock (&of->lock);
     struct heard *heard = of->first;
     bool is_over = !heard && of->lanes[0].is_over;

@@ -15,6 +15,8 @@
 
 #define DESK_TICK_NS UINT64_C (1000000000)
 
+enum { DESK_BATCH_MAX = 32 /* results that are staged at once; each needs descriptors */ };
+
 typedef struct desk desk;
 
 typedef struct desk_plan {
@@ -98,7 +100,7 @@ command_result *desk_receive (desk *by, px_job *job, const command_result *told,
 /* Take the large log whose px_file is at `files`. NULL: `found` says why. */
 upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *job,
                        desk_verdict *found);
-/* Prepare the commit of a result that has just arrived, so that queued commits share their syncs. `more` is as for
+/* Prepare the commit of a result that is about to be committed, so that a batch shares its syncs. `more` is as for
  * desk_receive (). `by` may be NULL. */
 void desk_stage (desk *by, uint64_t serial, const command_result *told, const char *more);
 /* Commit the log in the files of a result of `job`: its bytes, or with `is_large` a px_file. */

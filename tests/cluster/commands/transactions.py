@@ -259,9 +259,9 @@ def precautions(site):
             os.listdir(site.work) == ['count'], f'the commit holds the lock: {name}', done
     for i, sync in enumerate(('true', 'sync out', 'sync', 'dd if=in of=out oflag=sync')):
         site.begin(f'sync-{i}', **{'in': 'data'})
-        done, calls = traced(site, f'cp in out; {sync}; rm in', '-e', 'trace=fsync,unlinkat')
+        done, calls = traced(site, f'cp in out; {sync}; rm in', '-e', 'trace=fsync,fdatasync,unlinkat')
         before, _, after = calls.partition('"in"')
-        yield os.listdir(site.work) == ['out'] and 'fsync' in before and ('fsync' in after) == bool(i), \
+        yield os.listdir(site.work) == ['out'] and 'sync(' in before and ('sync(' in after) == bool(i), \
             f'the commit syncs the output first, and the removal if the command did: {sync}', (done, calls)
     site.begin('killed', a='1', b='1', list='old\n')
     killed, _ = traced(site, 'echo new >> list; rm a; sed -i s/1/2/ b', '-P', site.work,

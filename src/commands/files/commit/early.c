@@ -1,18 +1,16 @@
-/* Staging ahead of the commit. Commits run one at a time, so each one that syncs would wait for the disk alone. Staged
- * when their logs arrive, all that are queued share one wait (sync.c).
+/* Staging ahead of the commit. Commits run one at a time, so each one that syncs would wait for the disk alone. If the
+ * queued ones are all staged first, they share one wait (sync.c).
  *
  * The result is used only if staging again would give the same. */
-#include <stdatomic.h>
-
 #include "base/clock.h"
 #include "commands/files/commit/state.h"
 #include "core/limits.h"
 
-#define VALID_NS                                                                                   \
-    PXI_SECOND /* afterwards, a process may well have opened a file that is to be replaced */
+/* Later, the staged times would be too old, and a process may have opened a file that is to be replaced. */
+#define VALID_NS PXI_SECOND
 
 /* These bound the descriptors and the memory. A larger log is a batch by itself. */
-enum { EARLY_MAX = 32, FILES_MAX = 4, LOG_BYTES_MAX = 8 << 20 };
+enum { FILES_MAX = 4, LOG_BYTES_MAX = 1 << 20 };
 
 struct commit_early {
     transaction staged;
@@ -21,8 +19,6 @@ struct commit_early {
     uint64_t staged_ns;
     char log[];
 };
-
-static atomic_int n_early;
 
 static bool pays_off (const void *log, size_t size)
 {
@@ -35,8 +31,7 @@ static bool pays_off (const void *log, size_t size)
             read.kind == RECORD_REMOVE ||
             (read.kind == RECORD_WRITE && (read.flags & (WRITE_REWRITES | CHANGE_IS_SYNCED)));
     }
-    return may_sync && n_files && n_files <= FILES_MAX && size <= LOG_BYTES_MAX &&
-           n_early < EARLY_MAX;
+    return may_sync && n_files && n_files <= FILES_MAX && size <= LOG_BYTES_MAX;
 }
 
 commit_early *commit_stage_early (const exports *command, const void *log, size_t size)
@@ -44,7 +39,6 @@ commit_early *commit_stage_early (const exports *command, const void *log, size_
     commit_early *made = pays_off (log, size) ? malloc (sizeof *made + size) : NULL;
     if (!made)
         return NULL;
-    n_early++;
     made->plan =
         (commit_plan){.command = command, .log = memcpy (made->log, log, size), .size = size};
     made->staged_ns = pxi_clock_ns ();
@@ -69,7 +63,6 @@ void early_free (commit_early **of)
     transaction_free (&(*of)->staged);
     free (*of);
     *of = NULL;
-    n_early--;
 }
 
 static bool is_model_current (transaction *in)

@@ -30,10 +30,11 @@ void sync_note (transaction *in, const step *of)
                     !(of->is.flags & STEP_IS_OPTIONAL);
 }
 
-/* Some file systems cannot sync. */
-static bool sync_descriptor (int fd)
+/* Attributes reach the journal before the name does, so they need no wait. On ext4, each published file would cause
+ * one: it changes its neighbours in the list of unnamed files. Some file systems cannot sync. */
+static bool sync_descriptor (const transaction *in, int fd)
 {
-    return fsync (fd) == 0 || errno == EINVAL;
+    return (in->redo.head.flags & REDO_IS_DURABLE ? fsync : fdatasync) (fd) == 0 || errno == EINVAL;
 }
 
 bool sync_begin (const transaction *in, step *of, int fd)
@@ -42,7 +43,7 @@ bool sync_begin (const transaction *in, step *of, int fd)
         return true;
     /* Such a file cannot be opened again. */
     if (of->is.kind == STEP_PLACE && !(of->file->mode & S_IRUSR))
-        return of->is_synced = sync_descriptor (fd);
+        return of->is_synced = sync_descriptor (in, fd);
     if (must_sync (in, of) || of->file->was_rewritten)
         sync_file_range (fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     return true;
@@ -61,7 +62,7 @@ static bool sync_staged (const transaction *in, step *of, bool only_waits)
     /* An error is reported only once. */
     bool is_done = only_waits ? sync_file_range (fd, 0, 0, AWAIT) == 0 ||
                                     (errno != EIO && errno != ENOSPC && errno != EDQUOT)
-                              : sync_descriptor (fd);
+                              : sync_descriptor (in, fd);
     of->is_synced = is_done && !only_waits;
     return pxi_file_close (fd, is_done);
 }

@@ -333,7 +333,7 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
 /* Blocks of zeros are left alone, so the holes that `cp` punches into a sparse copy stay holes. */
 int content_zero (vroot *in, node *file, uint64_t offset, uint64_t end)
 {
-    char *bytes = malloc (BLOCK_BYTES);
+    char *bytes = calloc (1, BLOCK_BYTES);
     if (!bytes)
         return root_fail (in);
     int error = 0;
