@@ -30,6 +30,7 @@ test('blobs', pytest, args: files('unit/test_blobs.py'), protocol: 'tap', suite:
 test('python-reference', python, args: [files('../packaging/reference/docstrings.py'), '--check'], suite: 'unit')
 test('tidy', pytest, args: files('lint/test_tidy.py'), protocol: 'tap', suite: 'lint', timeout: 120)
 
-foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'sanitizers', 'tune']
+foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'sanitizers', 'tune',
+    'machines']
   subdir(kind)
 endforeach

@@ -3,10 +3,11 @@
 #
 #     sh tools/check.sh                  the quick check: the tests of tests/quick.txt, which cover every feature
 #     sh tools/check.sh gate lint        what CI adds to the quick check: the tests of tests/gate.txt, and the linters
-#     sh tools/check.sh all              every stage below, and so every test
+#     sh tools/check.sh all              every stage below, and so every test except those of "machines"
 #     sh tools/check.sh resume           the stages below that have not passed since the last "all" began
 #     sh tools/check.sh STAGE...
 #     sh tools/check.sh soak [MINUTES]   new seeds of the generated tests, for 30 minutes by default
+#     sh tools/check.sh machines         virtual machines with Debian's kernels: NFS, systemd, AppArmor, power cuts
 #     sh tools/check.sh --strict ...     as in CI: a skipped test that tests/skips.txt does not list is a failure
 #
 #     gcc      unit, trace, simulator, allocation, conformance and stress tests, built with gcc
@@ -75,7 +76,7 @@ for stage in $stages; do
     [ "$*" = resume ] && has_passed "$stage" && continue
     case "$waiting $computing " in *" $stage "*) continue ;; esac
     case $stage in
-    quick | gate | soak | cluster | install | compat | matrix | manual | tsan) waiting="$waiting $stage" ;;
+    quick | gate | soak | machines | cluster | install | compat | matrix | manual | tsan) waiting="$waiting $stage" ;;
     gcc | packages | parent | lint | asan | fuzz) computing="$computing $stage" ;;
     all | resume)
         echo "check.sh: '$stage' chooses the stages itself, and takes no other argument" >&2
@@ -83,13 +84,13 @@ for stage in $stages; do
         ;;
     -h | --help) exec sed -n '2,/^set/s/^# \{0,1\}//p' tools/check.sh ;;
     *)
-        echo "check.sh: there is no stage '$stage'; choose from: all resume quick gate soak $all_stages" >&2
+        echo "check.sh: there is no stage '$stage'; choose from: all resume quick gate soak machines $all_stages" >&2
         exit 2
         ;;
     esac
     case $stage in
     quick) ;;
-    gate | lint | manual) lists="$lists $stage" ;;
+    gate | lint | manual | machines) lists="$lists $stage" ;;
     *) lists="$lists check" ;;
     esac
 done

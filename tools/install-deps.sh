@@ -7,7 +7,8 @@
 #     install_missing build test        and to run the quick check
 #     install_missing build test gate   and to run the stage gate
 #     install_missing build test lint   and to run the linters
-#     install_missing build test check  and to run every stage
+#     install_missing build test check  and to run every stage of the whole check
+#     install_missing machines          what the stage machines needs besides the lists build and test
 #     install_missing manual            what is needed to build the manual as HTML
 #     install_missing system            what is needed to install a minimal Debian in a directory
 #
@@ -40,6 +41,12 @@ packages_gate="git binutils-gold abigail-tools pocl-opencl-icd ocl-icd-libopencl
 
 packages_lint="git clang-format clang-tidy shellcheck flake8 mypy"
 
+# The file systems that lose power in tests.
+packages_disks="e2fsprogs xfsprogs btrfs-progs"
+
+# The emulator, and the client with which tests log in to its guests. tests/machines/image.py has the guests' packages.
+packages_machines="$packages_package $packages_system $packages_disks qemu-system-x86 openssh-client"
+
 # clang with its sanitizers and fuzzer; checks of man pages and completion; a second OpenCL implementation; a rival for
 # peer-bench; a browser for the dashboard; checks of the packages; another linker, and an editor of ELF files;
 # Slurm; programs that run as commands; libraries that use the Python executor; GNU parallel, rsync, curl and jq, for
@@ -48,7 +55,7 @@ packages_lint="git clang-format clang-tidy shellcheck flake8 mypy"
 packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system clang libclang-rt-dev
     llvm mandoc groff-base zsh oclgrind libtbb-dev chromium lintian lld patchelf slurmctld slurmd slurm-client munge
     cmake samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full python3-sklearn
-    python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales"
+    python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales $packages_disks"
 
 # These packages of the lists above start services. They are left out unless the system forbids that, as containers and
 # the systems of minimal-debian.sh do. Without them, the tests of ssh and Slurm are skipped.
@@ -106,6 +113,7 @@ install_missing ()
         gate) packages="$packages $packages_gate" ;;
         lint) packages="$packages $packages_lint" ;;
         check) packages="$packages $packages_check" ;;
+        machines) packages="$packages $packages_machines" ;;
         system) packages="$packages $packages_system" ;;
         esac
     done

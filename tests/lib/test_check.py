@@ -29,7 +29,7 @@ class Checkout:
             (path / 'tools/check' / script.name).touch()
         for name in 'tools/check.sh', 'tools/check/results.sh', 'tools/check/stages.sh', 'tests/skips.py':
             shutil.copy(ROOT / name, path / name)
-        (path / 'tools/check/meson.sh').write_text(''.join(map(STAGE.format, ['quick', 'gate', *STAGES])))
+        (path / 'tools/check/meson.sh').write_text(''.join(map(STAGE.format, ['quick', 'gate', 'machines', *STAGES])))
         (path / 'tools/install-deps.sh').write_text('install_missing () { packages_installed=; echo "lists: $*"; }\n')
         (path / 'tests/skips.txt').write_text('# It is day.\n* # no moon\n')
 
@@ -116,7 +116,7 @@ def test_only_a_strict_check_fails_on_an_unlisted_skip(checkout, stage):
 
 
 @pytest.mark.parametrize('words, lists', [('', 'build test'), ('gate lint', 'build test gate lint'),
-                                          ('asan', 'build test check')])
+                                          ('asan', 'build test check'), ('machines', 'build test machines')])
 def test_a_stage_installs_only_its_packages(checkout, words, lists):
     assert f'lists: {lists}\n' in checkout.check(*words.split())[2]
 

@@ -57,7 +57,7 @@ stage_gcc ()
 {
     try "gcc: configure" "$out/gcc.log" configure_gcc &&
         run_tests gcc gcc --no-suite cluster --no-suite compat --no-suite packages --no-suite worlds \
-            --no-suite matrix &&
+            --no-suite matrix --no-suite machines &&
         try "gcc: everything else builds" "$out/gcc.log" build_gcc &&
         try "gcc: pages of options" "$out/gcc.log" python3 packaging/reference/options.py "$out/gcc" --check
 }
@@ -136,6 +136,20 @@ stage_compat ()
 stage_matrix ()
 {
     build_with_releases matrix && run_tests matrix gcc --suite matrix --jobs $(($(nproc) * 2))
+}
+
+# The system of the guests is made once, and kept. Each test program runs two or three guests, of which mostly one is
+# busy.
+stage_machines ()
+{
+    if [ "$(id -u)" != 0 ] || [ "$(uname -m)" != x86_64 ]; then
+        result skipped "machines: all tests" "needs root on x86-64"
+        return
+    fi
+    log=$out/machines.log
+    try "machines: system of the guests" "$log" timeout 1800 python3 tests/machines/image.py "$out/machines" &&
+        try "machines: build" "$log" build_gcc &&
+        run_tests machines gcc --suite machines
 }
 
 # soak NAME COMMAND...: like try (), but show the output as it appears.
