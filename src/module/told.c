@@ -215,41 +215,44 @@ static const char *program_of (const pxi_module *module)
     return module->files ? module->files->program : module->path;
 }
 
-static px_err copy (pxi_module *module, const char *table, size_t size, const char *path, char *why)
-{
-    module->path = strdup (path);
-    module->table = size ? malloc (size) : NULL;
-    if (!module->path || (size && !module->table))
-        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    /* an executor needs the files that came with a program to start it */
-    px_err err = pxi_is_bundle (path) ? pxi_files_reopen (path, &module->files, why) : PX_OK;
-    if (err != PX_OK)
-        return err;
-    const char *slash = strrchr (program_of (module), '/');
-    module->name = slash ? slash + 1 : module->path;
-    module->version = "";
-    if (size)
-        memcpy (module->table, table, size);
-    return PX_OK;
-}
-
-px_err pxi_module_told (const char *table, size_t size, const char *path, const pxi_digest *digest,
-                        pxi_module **module_p, char *why)
+/* Make a module that has its path and its tasks, but nothing from its file. On an error, *module_p may still be set. */
+static px_err make_with_table (const char *table, size_t size, const char *path,
+                               pxi_module **module_p, char *why)
 {
     if (size > PXI_TABLE_SIZE_MAX)
         return pxi_fail (PX_EINVAL, why,
                          "%s: its table of tasks has %zu bytes, but at most %d are allowed: split "
                          "it into several modules",
                          path, size, PXI_TABLE_SIZE_MAX);
-    pxi_module *module = pxi_module_new ();
-    if (!module)
+    pxi_module *module = *module_p = pxi_module_new ();
+    if (module) {
+        module->path = strdup (path);
+        module->table = size ? malloc (size) : NULL;
+    }
+    if (!module || !module->path || (size && !module->table))
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    px_err err = copy (module, table, size, path, why);
-    if (err == PX_OK && size)
-        err = take_table (module, size, why);
+    if (!size)
+        return PX_OK;
+    memcpy (module->table, table, size);
+    return take_table (module, size, why);
+}
+
+px_err pxi_module_told (const char *table, size_t size, const char *path, const pxi_digest *digest,
+                        pxi_module **module_p, char *why)
+{
+    pxi_module *module = NULL;
+    px_err err = make_with_table (table, size, path, &module, why);
+    /* an executor needs the files that came with a program to start it */
+    if (err == PX_OK && pxi_is_bundle (path))
+        err = pxi_files_reopen (path, &module->files, why);
     if (err != PX_OK) {
         pxi_module_free (&module);
         return err;
+    }
+    if (!size) {
+        const char *slash = strrchr (program_of (module), '/');
+        module->name = slash ? slash + 1 : module->path;
+        module->version = "";
     }
     module->digest = module->given = *digest;
     module->key = pxi_digest_key (digest);
@@ -262,4 +265,41 @@ px_err pxi_module_told (const char *table, size_t size, const char *path, const 
     module->file = pxi_kept_open (module->path);
     *module_p = module;
     return PX_OK;
+}
+
+/* Exchange all that take_table () fills in. */
+static void exchange_tasks (pxi_module *a, pxi_module *b)
+{
+    const pxi_module former = *a;
+#define EXCHANGE(field) (a->field = b->field, b->field = former.field)
+    EXCHANGE (name);
+    EXCHANGE (version);
+    EXCHANGE (table);
+    EXCHANGE (kernels);
+    EXCHANGE (n_tasks);
+    EXCHANGE (task_names);
+    EXCHANGE (task_functions);
+    EXCHANGE (task_calls);
+    EXCHANGE (range_of);
+    EXCHANGE (cost_of);
+    EXCHANGE (reuse_of);
+    EXCHANGE (call_of);
+#undef EXCHANGE
+}
+
+px_err pxi_module_learn (pxi_module *module, const pxi_bytes *table, const char *refused, char *why)
+{
+    pxi_module *told = NULL;
+    px_err err =
+        make_with_table (pxi_bytes_data (table), pxi_bytes_size (table), module->path, &told, why);
+    if (err == PX_OK && !told->n_tasks)
+        err = pxi_fail (PX_EINVAL, why, "%s: its table of tasks is empty: build it again",
+                        module->path);
+    if (err == PX_OK && refused && !strcmp (told->name, refused))
+        err = pxi_fail (PX_ENOMODULE, why, "the owner of this peer does not allow the module '%s'",
+                        refused);
+    if (err == PX_OK)
+        exchange_tasks (module, told);
+    pxi_module_free (&told);
+    return err;
 }

@@ -21,5 +21,9 @@ pxi_bytes *pxi_module_tell (const pxi_module *module);
  * PX_EINVAL the text is no table; PX_ENOMEM; of a bundle, errors as for pxi_files_unpack (). */
 px_err pxi_module_told (const char *table, size_t size, const char *path, const pxi_digest *digest,
                         pxi_module **module_p, char *why);
+/* Give a module without tasks its table. The module keeps its address, and its file is not opened again. On an error
+ * nothing has changed. PX_EINVAL, PX_ENOMEM; PX_ENOMODULE: its name is `refused`, which may be NULL. */
+px_err pxi_module_learn (pxi_module *module, const pxi_bytes *table, const char *refused,
+                         char *why);
 
 #endif

@@ -35,19 +35,12 @@ static void open_program (const pxi_program *executor, const char *path)
 static void take_table (void)
 {
     char why[PX_WHY_SIZE];
-    pxi_module *told = NULL;
     while (!rig.process->ready && !rig.process->refused[0])
         rig_step ();
     cr_assert (rig.process->ready, "%s", rig.process->refused);
-    const pxi_bytes *table = rig.process->table;
-    cr_assert_eq (pxi_module_told (pxi_bytes_data (table), pxi_bytes_size (table), module->path,
-                                   &module->digest, &told, why),
-                  PX_OK, "%s", why);
-    cr_assert_str_eq (told->name, "served");
-    cr_assert_eq (told->n_tasks, N_TASKS);
-    rig.process->module = told;
-    pxi_module_free (&module);
-    module = told;
+    cr_assert_eq (pxi_module_learn (module, rig.process->table, NULL, why), PX_OK, "%s", why);
+    cr_assert_str_eq (module->name, "served");
+    cr_assert_eq (module->n_tasks, N_TASKS);
 }
 
 static void expect_printed (int fd, const char *text, bool is_there)

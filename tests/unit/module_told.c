@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "leak.h"
 #include "module/elf_file.h"
@@ -203,4 +204,23 @@ Test (told, programs_are_known_from_modules)
     cr_assert (!pxi_is_executable (GOOD));
     cr_assert (!pxi_is_executable (TEST_SOURCE));
     cr_assert (!pxi_is_executable ("/nothing/here"));
+}
+
+/* The journal removes its copy of a program when the last job ends, even while an executor starts. */
+Test (told, a_module_learns_its_tasks_after_its_file_was_removed)
+{
+    static const char table[] = "late\0001\0task\0";
+    char path[] = "/tmp/told-XXXXXX", why[PX_WHY_SIZE] = "";
+    pxi_module *module = NULL;
+    pxi_bytes *bytes = pxi_bytes_copy (table, sizeof table);
+    close (mkstemp (path));
+    cr_assert_eq (pxi_module_told (NULL, 0, path, &digest, &module, why), PX_OK, "%s", why);
+    unlink (path);
+    cr_assert_eq (pxi_module_learn (module, bytes, "late", why), PX_ENOMODULE);
+    cr_assert_eq (module->n_tasks, 0);
+    cr_assert_eq (pxi_module_learn (module, bytes, NULL, why), PX_OK, "%s", why);
+    cr_assert_str_eq (module->task_names[0], "task");
+    cr_assert_geq (module->file.fd, 0);
+    pxi_bytes_release (bytes);
+    pxi_module_free (&module);
 }

@@ -36,6 +36,7 @@ typedef struct pxi_brought {
     pxi_list in_programs;
     pxi_module *module; /* has no tasks until an executor has told them */
     bool is_own;        /* in the configuration of this peer: is not forgotten for lack of room */
+    bool is_rejected;   /* its table was not taken: the next request for the program starts anew */
     int lock;           /* keeps its file from eviction; -1 = none */
 } pxi_brought;
 
@@ -87,7 +88,7 @@ void pxi_programs_open (pxi_agent *agent)
 static pxi_brought *find_brought (const pxi_programs *programs, uint64_t key)
 {
     return PXI_LIST_FIND (pxi_brought, brought, in_programs, &programs->brought,
-                          brought->module->key == key);
+                          brought->module->key == key && !brought->is_rejected);
 }
 
 const pxi_module *pxi_programs_find (const pxi_agent *agent, uint64_t key)
@@ -434,28 +435,6 @@ void pxi_programs_take (pxi_agent *agent, const pxi_action *action)
     pxi_bytes_release (blob.second);
 }
 
-/* Fill in the tasks without moving the module: the process and its executor know it by its address. */
-static px_err learn_tasks (pxi_module *module, const pxi_bytes *table, const char *refused,
-                           char *why)
-{
-    pxi_module *told = NULL;
-    px_err err = pxi_module_told (pxi_bytes_data (table), pxi_bytes_size (table), module->path,
-                                  &module->digest, &told, why);
-    if (err == PX_OK && refused && !strcmp (told->name, refused)) {
-        err = pxi_fail (PX_ENOMODULE, why, "the owner of this peer does not allow the module '%s'",
-                        refused);
-        pxi_module_free (&told);
-    }
-    if (err != PX_OK)
-        return err;
-    pxi_module untold = *module;
-    *module = *told;
-    *told = untold;
-    pxi_module_free (&told);
-    hide_path (module);
-    return PX_OK;
-}
-
 void pxi_programs_ready (pxi_agent *agent, const pxi_agent_process *process)
 {
     char why[PX_WHY_SIZE];
@@ -463,8 +442,9 @@ void pxi_programs_ready (pxi_agent *agent, const pxi_agent_process *process)
     pxi_brought *brought = find_brought (&agent->travel->programs, client->module->key);
     if (!brought || brought->module != client->module || brought->module->n_tasks)
         return;
-    px_err err = learn_tasks (brought->module, client->table, agent->config.refuse, why);
+    px_err err = pxi_module_learn (brought->module, client->table, agent->config.refuse, why);
     if (err != PX_OK) {
+        brought->is_rejected = true;
         pxi_log (&agent->log, PX_LOG_WARNING, "program", "%s", why);
         pxi_reasons_note (agent, agent->id, brought->module->key, why, strlen (why));
     }
