@@ -289,6 +289,13 @@ void pxi_neighbours_open (pxi_agent *agent)
     exchange (agent, NULL);
 }
 
+void pxi_neighbours_update_capacity (pxi_agent *agent)
+{
+    if (agent->neighbours && agent->neighbours->table)
+        pxi_reservations_set_capacity (agent->neighbours->table,
+                                       pxi_core_resources (agent->core).capacity);
+}
+
 void pxi_neighbours_close (pxi_agent *agent)
 {
     pxi_neighbours *all = agent->neighbours;

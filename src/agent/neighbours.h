@@ -13,5 +13,7 @@ void pxi_neighbours_read (pxi_agent *agent);
 void pxi_neighbours_send (pxi_agent *agent);
 /* Publish this peer's reservations if they have changed. Call this after each step of the core. */
 void pxi_neighbours_publish (pxi_agent *agent);
+/* Call this when the capacity of the core has grown. */
+void pxi_neighbours_update_capacity (pxi_agent *agent);
 
 #endif

@@ -316,6 +316,7 @@ static px_err set_up (pxi_agent *agent, const pxi_address *toward, uint32_t n_to
     pxi_mail_rest (agent, NULL);
     pxi_host_begin (agent);
     pxi_neighbours_open (agent);
+    pxi_retries_schedule (agent);
     pxi_files_begin (agent);
     tell_further_modules (agent);
     err = pxi_recorder_restore (agent, why);

@@ -237,16 +237,29 @@ void pxi_recall_outdate (pxi_agent *agent, const pxi_request_note *replaced)
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
-void pxi_recall_open (pxi_agent *agent)
+static px_err open_results (pxi_agent *agent, char *why)
 {
-    char why[PX_WHY_SIZE];
     const pxi_results_config config = {.folder = agent->config.keep_results,
                                        .size_max = agent->config.keep_results_size,
                                        .log = &agent->log,
                                        .found = found,
                                        .context = agent};
-    if (config.folder && pxi_results_open (&config, &agent->results, why) != PX_OK)
+    return pxi_results_open (&config, &agent->results, why);
+}
+
+void pxi_recall_open (pxi_agent *agent)
+{
+    char why[PX_WHY_SIZE];
+    if (agent->config.keep_results && open_results (agent, why) != PX_OK)
         pxi_log (&agent->log, PX_LOG_WARNING, "results", "%s", why);
+}
+
+void pxi_recall_reopen (pxi_agent *agent)
+{
+    char why[PX_WHY_SIZE];
+    if (agent->config.keep_results && !agent->results && open_results (agent, why) == PX_OK)
+        pxi_log (&agent->log, PX_LOG_NOTICE, "results",
+                 "%s has become usable, and stores memoized results", agent->config.keep_results);
 }
 
 static void free_all (pxi_list *recalls)

@@ -21,6 +21,8 @@ typedef struct pxi_recalls {
 /* If no results can be kept, the log says why. */
 void pxi_recall_open (pxi_agent *agent);
 /* Write what waits for it. */
+/* Try again, without a warning, if the directory could not be opened. */
+void pxi_recall_reopen (pxi_agent *agent);
 void pxi_recall_close (pxi_agent *agent);
 /* Look on the disk for a result that is not in memory. False: there is none. True: pxi_requests_recalled () follows. */
 bool pxi_recall_begin (pxi_agent *agent, const pxi_request_name *name, uint64_t subtask);

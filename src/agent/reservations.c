@@ -44,6 +44,7 @@ enum { GPU_HELD, GPU_BUSY, GPU_AWAITED, N_GPU_BYTES };
 
 struct pxi_reservations {
     int fd;
+    uint64_t host; /* names the locks of this host */
     pxi_resources capacity;
     int64_t begin, row, memory, gpus[PXI_GPUS_MAX]; /* offsets */
     uint32_t own[N_COLUMNS];                        /* as published */
@@ -237,25 +238,31 @@ static uint64_t mix_affinity (uint64_t key)
     return key;
 }
 
+void pxi_reservations_set_capacity (pxi_reservations *table, pxi_resources capacity)
+{
+    pxi_gpus gpus;
+    gpus.n = 0;
+    if (capacity.gpus)
+        pxi_capacity_gpus (&gpus);
+    table->capacity = capacity;
+    for (uint32_t i = 0; i < gpus.n; i++)
+        table->gpus[i] = pxi_capacity_region (table->host, PXI_LOCK_GPU, gpus.names[i]);
+}
+
 pxi_reservations *pxi_reservations_new (uint32_t seat, uint64_t allocation, pxi_resources capacity)
 {
     struct stat network;
-    pxi_gpus gpus;
     pxi_reservations *table = calloc (1, sizeof *table);
     if (!table)
         return NULL;
     const uint64_t host =
         (stat ("/proc/self/ns/net", &network) == 0 ? network.st_ino : 0) ^ allocation << 32;
     const int64_t first = INT64_C (1) << 62, n_tables = first / TABLE_SIZE - 1;
-    gpus.n = 0;
-    if (capacity.gpus)
-        pxi_capacity_gpus (&gpus);
-    table->capacity = capacity;
+    table->host = host;
+    pxi_reservations_set_capacity (table, capacity);
     table->begin = first + (int64_t)(mix_affinity (host) % (uint64_t)n_tables) * TABLE_SIZE;
     table->row = table->begin + CELL_SIZE * N_COLUMNS * seat;
     table->memory = pxi_capacity_region (host, PXI_LOCK_MEMORY, "");
-    for (uint32_t i = 0; i < gpus.n; i++)
-        table->gpus[i] = pxi_capacity_region (host, PXI_LOCK_GPU, gpus.names[i]);
     table->fd = pxi_standard_avoid (open ("/dev/null", O_RDONLY | O_CLOEXEC));
     if (table->fd < 0)
         pxi_reservations_free (&table);

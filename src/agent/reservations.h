@@ -17,5 +17,7 @@ void pxi_reservations_free (pxi_reservations **table_p);
  * other. CPUs and the drain count until `until_ns`, so a stopped peer keeps only its memory and GPUs. */
 pxi_host_use pxi_reservations_exchange (pxi_reservations *table, const pxi_host_use *own,
                                         uint64_t now_ns, uint64_t until_ns);
+/* Change the capacity. It may only gain GPUs. */
+void pxi_reservations_set_capacity (pxi_reservations *table, pxi_resources capacity);
 
 #endif

@@ -6,6 +6,7 @@
 #include "agent/alarm.h"
 #include "agent/blob.h"
 #include "agent/config.h"
+#include "agent/retries.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -37,6 +38,7 @@ struct pxi_agent {
     pxi_heap alarms;
     uint64_t alarm_sequence;
     pxi_agent_alarm progress, printing, suspension;
+    pxi_retries retries;
 
     struct pxi_look *look;       /* agent/monitor: what people see */
     struct pxi_lasting *lasting; /* agent/failover: jobs that outlive their peer */

@@ -380,6 +380,11 @@ void pxi_core_use_facts (pxi_core *core, const char *facts)
     core->config.facts = facts;
 }
 
+void pxi_core_set_gpus (pxi_core *core, uint32_t n_gpus)
+{
+    core->config.n_gpus = pxi_min (n_gpus, PXI_GPUS_MAX);
+}
+
 void pxi_core_trace (pxi_core *core, pxi_trace_sink *sink, void *context)
 {
     core->trace = sink;

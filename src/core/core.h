@@ -317,6 +317,8 @@ void pxi_core_screen_peers (pxi_core *core);
 void pxi_core_set_patience (pxi_core *core, uint64_t patience_ns);
 /* Return whether the peer is silent, and this one waits for the network to return. */
 bool pxi_core_waits_for_peer (const pxi_core *core, uint64_t id);
+/* Raise pxi_core_config.n_gpus. */
+void pxi_core_set_gpus (pxi_core *core, uint32_t n_gpus);
 /* Replace pxi_core_config.job_memory_mib. */
 void pxi_core_limit_jobs (pxi_core *core, uint32_t memory_mib);
 void pxi_core_trace (pxi_core *core, pxi_trace_sink *sink, void *context);

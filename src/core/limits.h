@@ -118,6 +118,16 @@ static_assert (PXI_DATA_MAX == 262144, "as PXI_DATA_FULL_TEXT says");
 static_assert (PXI_RECORDS_MAX <= PXI_VIEW_MAX, "a sample fits the view");
 static_assert (PXI_CARRIED_MAX <= PXI_KEYS_MAX, "a full probe is cancelled by one message");
 
+/* A kernel that has failed on a device is tried again after this time. One with wrong results is not. */
+#define PXI_DEVICE_BAN_NS (600 * PXI_SECOND)
+
+/* Detection time: the default, and the range that users can set. */
+#define PXI_DETECT_NS (2500 * PXI_MS)
+#define PXI_DETECT_MIN_NS (60 * PXI_MS)
+#define PXI_DETECT_MAX_NS (600 * PXI_SECOND)
+/* Wait for the first answer of a peer that accepts connections, unless the detection time is longer. */
+#define PXI_SLOW_ANSWER_NS (30 * PXI_SECOND)
+
 /* Longest wait for a silent peer whose work no other peer can take. peer-up closes a silent session after this time. */
 #define PXI_PATIENCE_NS (120 * PXI_SECOND)
 

@@ -1,4 +1,4 @@
-/* OFF -> STARTING -> READY -> (ENDING) -> OFF again, or QUARANTINED, or ABSENT. A helper is killed in two
+/* OFF -> STARTING -> READY -> (ENDING) -> OFF again, or first QUARANTINED or ABSENT. A helper is killed in two
  * cases: what it has is over its time limit, or what it says is nonsense; either way its death comes
  * through its pidfd, and all that was in it is settled there and only there. */
 #include "device/client.h"
@@ -9,11 +9,14 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "base/backoff.h"
 #include "base/assert.h"
 #include "base/descriptor.h"
 #include "device/state.h"
 
 #define SECOND UINT64_C (1000000000)
+
+enum { QUARANTINE_GROWTH = 16 }; /* times its first length */
 
 pxi_device_client_config pxi_device_client_config_default (void)
 {
@@ -168,6 +171,7 @@ uint64_t pxi_device_wake_ns (const pxi_device_client *client)
     case PXI_DEVICE_READY:
         return oldest_until_ns (client);
     case PXI_DEVICE_QUARANTINED:
+    case PXI_DEVICE_ABSENT:
         return client->quarantined_until_ns;
     default:
         return UINT64_MAX;
@@ -193,9 +197,13 @@ bool pxi_device_request (pxi_device_client *client, const pxi_device_message *me
 static bool send_program (pxi_device_client *client, pxi_device_code *code, uint64_t now_ns)
 {
     code->used = ++client->uses;
-    if (code->helper == client->helper)
+    if (code->helper == client->helper &&
+        !(code->failed && now_ns - code->built_ns >= PXI_BACKOFF_MAX_NS))
         return true;
     pxi_device_message message;
+    pxi_device_message_init (&message, PXI_DEVICE_MSG_FORGET, code->id);
+    if (code->helper == client->helper && !pxi_device_request (client, &message, -1))
+        return false;
     pxi_device_message_init (&message, PXI_DEVICE_MSG_BUILD, code->id);
     message.size = code->source_size;
     message.line = code->line;
@@ -204,6 +212,7 @@ static bool send_program (pxi_device_client *client, pxi_device_code *code, uint
     if (!pxi_device_request (client, &message, code->source.fd))
         return false;
     code->helper = client->helper;
+    code->built_ns = now_ns;
     code->failed = false;
     expect (client, PXI_DEVICE_MSG_BUILD, code->id, client->config.build_ns, now_ns);
     return true;
@@ -335,6 +344,15 @@ px_err pxi_device_run (pxi_device_client *client, uint32_t slot, const pxi_devic
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
+/* Leave the device alone for a time that doubles. */
+static void suspend (pxi_device_client *client, pxi_device_state state, uint64_t now_ns)
+{
+    client->state = state;
+    client->quarantined_until_ns = later (now_ns, client->quarantine_ns);
+    if (client->quarantine_ns / QUARANTINE_GROWTH < client->config.quarantine_ns)
+        client->quarantine_ns = later (client->quarantine_ns, client->quarantine_ns);
+}
+
 static bool on_ready (pxi_device_client *client, pxi_device_message *message, uint64_t now_ns)
 {
     if (client->state != PXI_DEVICE_STARTING)
@@ -352,7 +370,7 @@ static bool on_refused (pxi_device_client *client, pxi_device_message *message, 
     if (client->state != PXI_DEVICE_STARTING)
         return false;
     snprintf (client->reason, sizeof client->reason, "%.*s", PX_WHY_SIZE - 1, message->text);
-    client->state = PXI_DEVICE_ABSENT;
+    suspend (client, PXI_DEVICE_ABSENT, now_ns);
     end_waiting (client, PX_ENOMODULE);
     return true;
 }
@@ -478,7 +496,7 @@ static void start (pxi_device_client *client, uint64_t now_ns)
     program.file = &client->file;
     if (pxi_device_process_start (&client->process, &program, (int32_t)client->config.device,
                                   client->reason) != PX_OK) {
-        client->state = PXI_DEVICE_ABSENT;
+        suspend (client, PXI_DEVICE_ABSENT, now_ns);
         end_waiting (client, PX_ENOMODULE);
         return;
     }
@@ -530,9 +548,7 @@ static void quarantine (pxi_device_client *client, uint64_t now_ns)
               "the device is quarantined (not used) for %llu s after %u failures in a row, most "
               "recently: %.400s",
               (unsigned long long)(client->quarantine_ns / SECOND), client->failures, why);
-    client->state = PXI_DEVICE_QUARANTINED;
-    client->quarantined_until_ns = later (now_ns, client->quarantine_ns);
-    client->quarantine_ns = later (client->quarantine_ns, client->quarantine_ns);
+    suspend (client, PXI_DEVICE_QUARANTINED, now_ns);
     end_waiting (client, PX_ESTATE);
 }
 
@@ -584,8 +600,11 @@ void pxi_device_step (pxi_device_client *client, uint64_t now_ns)
         if (died && pxi_device_process_reap (&client->process, &death))
             on_death (client, death.text, death.code, now_ns);
     }
-    if (client->state == PXI_DEVICE_QUARANTINED && now_ns >= client->quarantined_until_ns)
+    if ((client->state == PXI_DEVICE_QUARANTINED || client->state == PXI_DEVICE_ABSENT) &&
+        now_ns >= client->quarantined_until_ns) {
+        pxi_device_process_end (&client->process); /* a helper that has refused, and not exited */
         client->state = PXI_DEVICE_OFF;
+    }
     if (client->state == PXI_DEVICE_OFF)
         start (client, now_ns);
     send_waiting (client, now_ns);

@@ -30,8 +30,9 @@ typedef struct pxi_device_client_config {
     pxi_device_program_config program; /* strings are copied */
     uint32_t device;                   /* index, as found */
     uint64_t start_ns;                 /* to open a device: drivers of GPUs take seconds */
-    uint64_t build_ns;      /* to compile a kernel, or wait while another peer of this host does */
-    uint64_t quarantine_ns; /* the first time; twice as long after each further one */
+    uint64_t build_ns; /* to compile a kernel, or wait while another peer of this host does */
+    uint64_t
+        quarantine_ns; /* the first time; twice as long after each further one, up to 16 times */
 } pxi_device_client_config;
 
 pxi_device_client_config pxi_device_client_config_default (void);
@@ -42,7 +43,7 @@ typedef enum pxi_device_state {
     PXI_DEVICE_READY,       /* it takes chunks */
     PXI_DEVICE_ENDING,      /* killed: its death is awaited */
     PXI_DEVICE_QUARANTINED, /* for a while no helper: see reason */
-    PXI_DEVICE_ABSENT,      /* for good: no such device, or no helper program; see reason */
+    PXI_DEVICE_ABSENT, /* no such device, or the helper cannot start; see reason. Tried again as after quarantine */
 } pxi_device_state;
 
 /* Copied, also what it points to. */

@@ -30,6 +30,8 @@ typedef struct pxi_device_code {
     pxi_device_memory source;
     uint64_t helper;     /* which of them has it; 0 = none */
     bool failed, cached; /* its build */
+    uint64_t
+        built_ns; /* when that began. A failed build is repeated, since a full disk may be its cause */
     bool
         is_suspect; /* a helper died with this and another program: it no longer runs beside others */
     uint64_t used; /* by the count of uses: the least is forgotten first */

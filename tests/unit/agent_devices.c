@@ -620,3 +620,29 @@ Test (devices, there_are_none_for_a_reason)
         rig_close ();
     }
 }
+
+static void copy_why (pxi_agent *agent, void *argument)
+{
+    memcpy (argument, agent->devices->why, PX_WHY_SIZE);
+}
+
+static void end_backoff (pxi_agent *agent, void *unused)
+{
+    agent->devices->backoff.until_ns = 0;
+}
+
+Test (devices, are_looked_for_again_if_none_was_found)
+{
+    skip_if_emulated ();
+    char helper[64], why[PX_WHY_SIZE] = "";
+    snprintf (helper, sizeof helper, "/tmp/px_device-%d", (int)getpid ());
+    rig_open ("all", helper);
+    while (!strstr (why, "cannot start"))
+        pxi_agent_call (rig.agent, copy_why, why);
+    cr_assert_eq (symlink ("/bin/true", helper), 0);
+    pxi_agent_call (rig.agent, end_backoff, NULL);
+    while (!strstr (why, "died while it looked"))
+        pxi_agent_call (rig.agent, copy_why, why);
+    unlink (helper);
+    rig_close ();
+}

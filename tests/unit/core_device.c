@@ -365,7 +365,7 @@ Test (device, what_fails_on_it_goes_back_with_the_reason_and_it_is_not_tried_at_
     rig_free (&rig);
 }
 
-Test (device, what_it_will_never_do_is_not_tried_there_again)
+Test (device, a_banned_task_is_not_tried_there_until_the_ban_ends)
 {
     struct rig rig = rig_new (1);
     tell_devices (&rig, &gpu, 1);
@@ -377,6 +377,9 @@ Test (device, what_it_will_never_do_is_not_tried_there_again)
         tell_range (&rig, 100000);
     }
     cr_assert_eq (rig.token, before);
+    advance (&rig, PXI_DEVICE_BAN_NS);
+    tell_range (&rig, 100000);
+    cr_assert_neq (rig.token, before);
     rig_free (&rig);
 }
 

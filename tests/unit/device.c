@@ -401,6 +401,10 @@ Test (device, what_waits_hears_why_there_is_no_device)
     rig = device_rig_new ("/nonexistent/px_device", NULL, 0);
     cr_assert_eq (pxi_device_client_state (rig.client), PXI_DEVICE_ABSENT);
     cr_assert_not_null (strstr (pxi_device_reason (rig.client), "/nonexistent/px_device"));
+    const uint64_t again_ns = pxi_device_wake_ns (rig.client);
+    cr_assert_lt (again_ns, UINT64_MAX, "the cause may pass");
+    pxi_device_step (rig.client, again_ns);
+    cr_assert_gt (pxi_device_wake_ns (rig.client), again_ns, "it was tried again");
     finish (&rig);
 }
 

@@ -27,6 +27,7 @@ typedef struct ban {
     uint32_t task, device; /* device 0 = one of another peer */
     uint64_t peer;         /* that the reason was last sent to */
     uint64_t at_ns;        /* time when the reason was last sent or received */
+    uint64_t until_ns;     /* end of a ban on a device of this peer */
 } ban;
 
 /* If the table is full, the oldest entry is replaced. */
@@ -64,15 +65,19 @@ static void keep (pxi_agent *agent, const ban *added)
 }
 
 void pxi_bans_add (pxi_agent *agent, uint64_t module, uint32_t task, uint32_t device,
-                   pxi_bytes *reason)
+                   pxi_bytes *reason, uint64_t until_ns)
 {
-    keep (agent, &(ban){.reason = reason, .module = module, .task = task, .device = device});
+    keep (agent, &(ban){.reason = reason,
+                        .until_ns = until_ns,
+                        .module = module,
+                        .task = task,
+                        .device = device});
 }
 
 pxi_bytes *pxi_bans_find (const pxi_agent *agent, uint64_t module, uint32_t task, uint32_t device)
 {
     const ban *found = agent->bans ? find (&agent->bans->own, module, task, device) : NULL;
-    return found ? found->reason : NULL;
+    return found && pxi_clock_ns () < found->until_ns ? found->reason : NULL;
 }
 
 /* ---- between peers --------------------------------------------------------------------------- */
@@ -95,7 +100,7 @@ void pxi_bans_send (pxi_agent *agent, uint64_t peer, uint64_t module, uint32_t t
         return;
     uint64_t now_ns = pxi_clock_ns ();
     for (ban *at = agent->bans->own.all; at < agent->bans->own.all + BANS_MAX && at->reason; at++) {
-        if (at->module != module || at->task != task)
+        if (at->module != module || at->task != task || now_ns >= at->until_ns)
             continue;
         if (at->peer != peer || now_ns - at->at_ns >= RESEND_NS) {
             send_reason (agent, seen->link, at);

@@ -9,7 +9,7 @@
 
 /* Keep why a task is barred from a device of this peer. `reason` is a chain of one failure, and stays the caller's. */
 void pxi_bans_add (pxi_agent *agent, uint64_t module, uint32_t task, uint32_t device,
-                   pxi_bytes *reason);
+                   pxi_bytes *reason, uint64_t until_ns);
 /* Return why a task is barred from a device of this peer; NULL = it is not. */
 pxi_bytes *pxi_bans_find (const pxi_agent *agent, uint64_t module, uint32_t task, uint32_t device);
 /* If the task is barred from a device of this peer, send the reason to a peer that has chunks of the task. */

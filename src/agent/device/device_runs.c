@@ -183,7 +183,8 @@ static void give_up (pxi_agent *agent, pxi_agent_run *run, px_err code, bool ban
     pxi_log (&agent->log, run->device_failed ? PX_LOG_WARNING : PX_LOG_DEBUG, "device",
              "%s on %s: %.*s", task, device->info.name, length_of (text), text);
     if (banned) {
-        pxi_bans_add (agent, run->module->key, run->attempt.task, device->number, outcome.chain);
+        pxi_bans_add (agent, run->module->key, run->attempt.task, device->number, outcome.chain,
+                      px_deadline_ns (PXI_DEVICE_BAN_NS));
         pxi_bans_send (agent, run->master, run->module->key, run->attempt.task);
     }
     finish (agent, run, PXI_RESULT_LOST, 0, &outcome);
@@ -216,7 +217,7 @@ void pxi_device_runs_ban (pxi_agent *agent, const pxi_action *action)
     pxi_log (&agent->log, PX_LOG_WARNING, "device", "%s no longer runs on %s: %s", task->name,
              device->info.name, task->why);
     pxi_bytes *reason = chain_of (agent, device, task->name, 1, PX_EFAILED, task->why);
-    pxi_bans_add (agent, action->module, action->task, action->device, reason);
+    pxi_bans_add (agent, action->module, action->task, action->device, reason, PX_FOREVER);
     pxi_bytes_release (reason);
 }
 

@@ -1,6 +1,6 @@
 /* The devices of this peer. A process looks for them, since drivers crash while they look. The peer goes on
  * meanwhile if it wants all devices. If it wants particular ones, opening waits for the answer, as a wrong name is
- * an error.
+ * an error. A search for all devices that finds none is repeated, since a driver may be loaded later.
  *
  * The core hears of a device at once. Its helper starts with the first chunk: most peers never get one, and an open
  * device takes memory, and seconds of some drivers. */
@@ -141,11 +141,19 @@ static px_err add_all (pxi_agent *agent, const char *list, char *why)
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
-static void say_none (pxi_agent *agent, const char *reason)
+static bool has_found_none (const pxi_agent_devices *devices)
 {
-    snprintf (agent->devices->why, sizeof agent->devices->why, "%s", reason);
-    pxi_log (&agent->log, PX_LOG_NOTICE, "device",
-             "no OpenCL devices are usable, so all tasks run on the CPU: %s", reason);
+    return devices->backoff.pause_ns && !devices->n;
+}
+
+static void note_none (pxi_agent *agent, const char *reason)
+{
+    pxi_agent_devices *devices = agent->devices;
+    if (!has_found_none (devices))
+        pxi_log (&agent->log, PX_LOG_NOTICE, "device",
+                 "no OpenCL devices are usable, so all tasks run on the CPU: %s", reason);
+    snprintf (devices->why, sizeof devices->why, "%s", reason);
+    pxi_backoff_fail (&devices->backoff, pxi_clock_ns ());
 }
 
 /* Report that the host has further devices, which cannot be used. */
@@ -199,7 +207,7 @@ px_err pxi_devices_open (pxi_agent *agent, char *why)
         return err == PX_OK ? find_listed (agent, why) : pxi_fail (err, why, "devices: %s", reason);
     devices->search = err == PX_OK ? PXI_SEARCH_WANTED : PXI_SEARCH_DONE;
     if (err != PX_OK)
-        say_none (agent, reason);
+        note_none (agent, reason);
     return PX_OK;
 }
 
@@ -218,7 +226,7 @@ static bool tell_core (pxi_agent *agent)
 {
     pxi_agent_devices *devices = agent->devices;
     pxi_device_look looks[PXI_HOST_DEVICES_MAX];
-    bool searches = devices->search != PXI_SEARCH_DONE;
+    bool searches = devices->search != PXI_SEARCH_DONE && !has_found_none (devices);
     bool changed = searches != devices->reported_search;
     devices->reported_search = searches;
     uint32_t n_usable = 0;
@@ -272,6 +280,7 @@ uint64_t pxi_devices_wake_ns (const pxi_agent *agent)
         return UINT64_MAX;
     uint64_t first_ns = devices->search == PXI_SEARCH_WANTED      ? 0
                         : devices->search == PXI_SEARCH_UNDER_WAY ? devices->finder.deadline_ns
+                        : has_found_none (devices)                ? devices->backoff.until_ns
                                                                   : UINT64_MAX;
     for (uint32_t i = 0; i < devices->n; i++) {
         uint64_t wake_ns = wake_of (devices->all[i]);
@@ -316,10 +325,20 @@ static void search (pxi_agent *agent, uint64_t now_ns)
     char why[PX_WHY_SIZE] = "";
     devices->search = PXI_SEARCH_DONE;
     add_all (agent, "all", why);
+    devices->why[0] = '\0';
     if (!devices->n)
-        say_none (agent, why[0] ? why : finder->reason);
+        note_none (agent, why[0] ? why : finder->reason);
     else if (finder->reason[0])
         say_missing (agent, finder->reason);
+}
+
+static void search_again (pxi_agent *agent)
+{
+    char reason[PX_WHY_SIZE];
+    if (try_memory (reason) == PX_OK)
+        agent->devices->search = PXI_SEARCH_WANTED;
+    else
+        note_none (agent, reason);
 }
 
 void pxi_devices_pass (pxi_agent *agent)
@@ -328,6 +347,9 @@ void pxi_devices_pass (pxi_agent *agent)
     if (!devices || agent->ending)
         return; /* what a device still has is nobody's */
     uint64_t now_ns = pxi_clock_ns ();
+    if (devices->search == PXI_SEARCH_DONE && has_found_none (devices) &&
+        pxi_backoff_is_over (&devices->backoff, now_ns))
+        search_again (agent);
     if (devices->search != PXI_SEARCH_DONE)
         search (agent, now_ns);
     for (uint32_t i = 0; i < devices->n; i++)

@@ -3,6 +3,7 @@
 #ifndef PXI_AGENT_DEVICES_H
 #define PXI_AGENT_DEVICES_H
 
+#include "base/backoff.h"
 #include "agent/jobs.h"
 #include "agent/watch.h"
 #include "device/client.h"
@@ -64,6 +65,7 @@ typedef enum pxi_devices_search {
 typedef struct pxi_agent_devices {
     pxi_devices_search search;
     bool reported_search; /* the core knows that a search is under way */
+    pxi_backoff backoff;  /* of the next search, after one that has found no device */
     pxi_device_finder finder;
     pxi_watch finder_watch;
     uint32_t n;

@@ -64,14 +64,20 @@ static void assign (const pxi_accounts *accounts, pxi_unix_account *account, con
         return; /* after a restart, the user gets a new home */
 }
 
-static void open_homes (pxi_accounts *accounts)
+void pxi_accounts_open_homes (pxi_agent *agent)
 {
     char path[PATH_MAX];
-    if (pxi_cache_open (&accounts->cache, PXI_CACHE_ACCOUNTS, NULL) != PX_OK)
+    pxi_accounts *accounts = agent->accounts;
+    if (!accounts || accounts->cache.folder[0] ||
+        pxi_cache_open (&accounts->cache, PXI_CACHE_ACCOUNTS, NULL) != PX_OK)
         return;
     pxi_cache_path (&accounts->cache, ".homes", path);
     mkdir (path, 0);
     chmod (path, S_ISVTX | 0733); /* accounts create their own, and cannot list the others */
+    for (uint32_t i = FIRST_FOR_USERS; i < accounts->n; i++) {
+        if (accounts->all[i].user[0])
+            return; /* the saved assignments would contradict those made meanwhile */
+    }
     for (uint32_t i = FIRST_FOR_USERS; i < accounts->n; i++)
         restore (accounts, &accounts->all[i]);
 }
@@ -101,7 +107,7 @@ px_err pxi_accounts_open (pxi_agent *agent, char *why)
                          "the group '%.64s' has too few members (%u): it needs one account for "
                          "each user who may run tasks at the same time, plus two more",
                          name, accounts->n);
-    open_homes (accounts);
+    pxi_accounts_open_homes (agent);
     return PX_OK;
 }
 

@@ -20,6 +20,8 @@ typedef struct pxi_unix_account {
 
 /* Read the members of the group, if one is set. PX_EINVAL, PX_ENOMEM, with `why`. */
 px_err pxi_accounts_open (pxi_agent *agent, char *why);
+/* Open the directory with the homes of the accounts, unless it is open. Without it, tasks have no home. */
+void pxi_accounts_open_homes (pxi_agent *agent);
 /* Return the login for code that belongs to no job; NULL = that of the peer. */
 const char *pxi_accounts_for_programs (const pxi_agent *agent);
 const char *pxi_accounts_for_devices (const pxi_agent *agent);

@@ -77,6 +77,24 @@ static bool read_said (toolchain *to)
     return to->programs[1] && !to->folders.failed;
 }
 
+/* The compiler may fail to answer because the host is overloaded, or out of processes. */
+static void learn (toolchain *to, const program_search *in, const char *path, const char *compiler,
+                   const compilation *of)
+{
+    free (to->said.bytes);
+    free (to->folders.bytes);
+    *to = (toolchain){.programs = {to->key.bytes},
+                      .earlier = to->earlier,
+                      .key = to->key,
+                      .backoff = to->backoff,
+                      .next = to->next};
+    ask (in, path, compiler, of, &to->said);
+    if (read_said (to))
+        return;
+    to->programs[0] = NULL;
+    pxi_backoff_fail (&to->backoff, pxi_clock_ns ());
+}
+
 const toolchain *toolchain_find (toolchain **known, const program_search *in, const char *compiler,
                                  const compilation *of)
 {
@@ -102,15 +120,14 @@ const toolchain *toolchain_find (toolchain **known, const program_search *in, co
     while (found && (found->key.size != key.size || memcmp (found->key.bytes, key.bytes, key.size)))
         found = found->next;
     if (!found && !key.failed && (found = calloc (1, sizeof *found))) {
-        *found = (toolchain){.programs = {key.bytes}, .key = key, .next = *known};
+        *found = (toolchain){.key = key, .next = *known};
         *known = found;
-        ask (in, path, compiler, of, &found->said);
-        if (!read_said (found))
-            found->programs[0] = NULL;
         found->earlier = recall_open (in->folder, (const char *[]){compiler, of->language, NULL});
     } else {
         free (key.bytes);
     }
+    if (found && !found->programs[0] && pxi_backoff_is_over (&found->backoff, pxi_clock_ns ()))
+        learn (found, in, path, compiler, of);
     return found && found->programs[0] ? found : NULL;
 }
 

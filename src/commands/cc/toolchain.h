@@ -3,6 +3,7 @@
 #ifndef PXI_COMMANDS_CC_TOOLCHAIN_H
 #define PXI_COMMANDS_CC_TOOLCHAIN_H
 
+#include "base/backoff.h"
 #include "commands/cc/compiler.h"
 #include "commands/files/recall.h"
 #include "commands/protocol/programs.h"
@@ -16,6 +17,7 @@ typedef struct toolchain {
     recall *earlier;    /* the files that it has read on other hosts; NULL = unknown */
     /* toolchain.c's own: */
     text key, said;
+    pxi_backoff backoff; /* of the next question, if the compiler has not answered */
     struct toolchain *next;
 } toolchain;
 

@@ -137,13 +137,14 @@ static bool is_banned (const pxi_core *core, uint64_t key, uint32_t device)
     const pxi_devices *devices = core->devices;
     uint32_t n_max = sizeof devices->bans / sizeof *devices->bans;
     for (uint32_t i = 0; i < devices->n_bans && i < n_max; i++) {
-        if (devices->bans[i].key == key && devices->bans[i].device == device)
+        if (devices->bans[i].key == key && devices->bans[i].device == device &&
+            core->now_ns < devices->bans[i].until_ns)
             return true;
     }
     return false;
 }
 
-static void ban (pxi_core *core, uint64_t key, uint32_t device)
+static void ban (pxi_core *core, uint64_t key, uint32_t device, uint64_t until_ns)
 {
     pxi_devices *devices = core->devices;
     if (is_banned (core, key, device))
@@ -152,6 +153,7 @@ static void ban (pxi_core *core, uint64_t key, uint32_t device)
     uint32_t at = devices->n_bans++ % n_max;
     devices->bans[at].key = key;
     devices->bans[at].device = device;
+    devices->bans[at].until_ns = until_ns;
 }
 
 /* Return whether the task may run on the device, now or after a pause. `job` is NULL for another master. */
@@ -533,7 +535,7 @@ static void failed (pxi_core *core, const pxi_run *run, const pxi_event *event)
     uint64_t pause_ns = event->device_refused ? REFUSED_NS : FAILED_NS << device->n_failed;
     device->n_failed += !event->device_refused && device->n_failed < FAILED_DOUBLINGS;
     if (event->device_banned) {
-        ban (core, run_key (run), run->spec.device);
+        ban (core, run_key (run), run->spec.device, core->now_ns + PXI_DEVICE_BAN_NS);
         device->n_failed = 0;
     } else {
         uint64_t until_ns = core->now_ns + pause_ns;
@@ -541,7 +543,7 @@ static void failed (pxi_core *core, const pxi_run *run, const pxi_event *event)
         pxi_device_wake_at (core, until_ns);
     }
     SAY (core, "s%llu.%u failed on device %u -> %s", SAY_KEY (run->spec.key), run->spec.device,
-         event->device_banned ? "never again for this task" : "not tried for a while");
+         event->device_banned ? "banned for this task" : "not tried for a while");
 }
 
 /* Learn from a chunk that has ended on a device. The caller decides where the chunk goes. */
@@ -578,7 +580,7 @@ static void ban_wrong (pxi_core *core, uint32_t index, uint64_t module, uint32_t
     uint64_t key = pxi_device_key (module, task);
     if (!find (core, index) || is_banned (core, key, index))
         return;
-    ban (core, key, index);
+    ban (core, key, index, UINT64_MAX);
     ACT (core, PXI_DO_BAN, .device = index, .module = module, .task = task, .peer = found_by);
     SAY (core, "t%u on device %u here computes what C does not -> barred", task, index);
     choose_all (core);

@@ -38,7 +38,7 @@ typedef struct pxi_devices {
     uint32_t n, n_bans;
     pxi_device all[PXI_DEVICES_MAX];
     struct {
-        uint64_t key;
+        uint64_t key, until_ns;
         uint32_t device;
     } bans[64]; /* tasks that a device cannot run; if the table is full, the oldest entry goes */
     pxi_rank rank;

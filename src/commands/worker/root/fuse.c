@@ -16,6 +16,7 @@
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/delay.h"
 #include "base/descriptor.h"
@@ -65,7 +66,7 @@ static bool is_shortage (const char *error)
                      strstr (error, "failed to map") || strstr (error, "out of memory"));
 }
 
-/* Return false if a later attempt may succeed where this one has failed. */
+/* Return false if a shortage has kept the library from loading. */
 static bool load (void)
 {
     static const char *const names[] = {"libpx-fuse3.so" /* of the bundle */, "libfuse3.so.3",
@@ -88,9 +89,12 @@ static bool load (void)
 bool vroot_is_installed (char why[PX_WHY_SIZE])
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    static bool is_known;
+    static pxi_backoff missing; /* libfuse3 may be installed or mounted later */
     pthread_mutex_lock (&lock);
-    is_known = is_known || load ();
+    const bool is_due = !fuse.is_loaded && pxi_backoff_is_over (&missing, pxi_clock_ns ());
+    const bool is_known = !is_due || load ();
+    if (is_due && is_known)
+        pxi_backoff_fail (&missing, pxi_clock_ns ());
     bool is_loaded = fuse.is_loaded;
     if (!is_loaded)
         strcpy (why, is_known ? COMMAND_LACKS_ROOT "install libfuse3"
