@@ -174,7 +174,7 @@ static bool is_open (const pxi_core *core, const pxi_job *job, const pxi_peer *p
     if (cause == PX_BYSTANDER_SILENT)
         return (job->need && fit == PXI_FITS) ||
                ((fit == PXI_FITS || fit == PXI_FIT_OPEN) &&
-                pxi_silent_ns (core, peer->heard_ns) < 2 * core->config.detect_ns);
+                pxi_silent_ns (core, peer->heard_ns) < 2 * pxi_detection_ns (core, peer));
     if (!cause && (peer->record.flags & PXI_PEER_GUEST) && cause_by_need (core, job, peer))
         return false; /* nobody misses the help of a guest, but one that does not fit is none */
     return cause ? cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE ||

@@ -56,7 +56,7 @@ const char *pxi_message_name (pxi_message_kind kind)
 pxi_core_config pxi_core_config_default (void)
 {
     return (pxi_core_config){
-        .detect_ns = 2500 * PXI_MS,
+        .detect_ns = PXI_DETECT_NS,
         .gossip_ns = PXI_SECOND,
         .introduce_ns = 20 * PXI_MS,
         .quantum_ns = 50 * PXI_MS,
@@ -129,8 +129,11 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     if (core->self.features && config->has_journal)
         core->self.features |= PXI_FEATURE_JOURNAL;
     core->now_ns = core->started_ns = core->resumed_ns = config->now_ns;
-    /* Six beats to the limit: five may be lost, and the verdict still comes within detect_ns. */
-    core->handshake_ns = config->detect_ns / 6;
+    if (core->self.level > PXI_LEVEL_0_1_0)
+        core->self.detect_ms = (uint32_t)((config->detect_ns + PXI_MS - 1) / PXI_MS);
+    core->longest_detect_ns = config->detect_ns;
+    /* Never slower than by default: a released peer judges this one by its own detection time. */
+    core->handshake_ns = pxi_min (config->detect_ns, PXI_DETECT_NS) / PXI_HANDSHAKES;
     core->next_id = 1;
     core->memory_bytes = sizeof *whole;
     pxi_prng_init (&core->prng, config->seed);
@@ -334,6 +337,7 @@ pxi_message *pxi_core_send (pxi_core *core, const pxi_peer *to, const pxi_messag
     message->to = to->record.id;
     message->to_incarnation = to->record.incarnation;
     message->level = core->self.level;
+    message->detect_ms = core->self.detect_ms;
     core->stats.messages_sent++;
     core->stats.messages_work += what->kind > PXI_REFUSED;
     return message;
@@ -427,6 +431,7 @@ static void dispatch_message (pxi_core *core, const pxi_message *message)
     }
     from->pins++;
     pxi_view_heard (core, from);
+    pxi_detection_learn (core, from, message->detect_ms);
     const uint32_t level = pxi_message_level (message->kind);
     if (!pxi_view_understands (from, level))
         from->record.level = level; /* it has just shown that */

@@ -28,7 +28,7 @@ typedef struct pxi_core_config {
     pxi_peer_record self; /* slots, modules, name, address; flags 0 */
     uint64_t seed;
     uint64_t now_ns;
-    uint64_t detect_ns; /* silence after which a relation ends; default 2.5 s */
+    uint64_t detect_ns; /* silence that ends a relation, unless the other peer states more */
     /* the same, if no other peer could run the attempts; 0 = detect_ns, at most PXI_PATIENCE_NS */
     uint64_t patience_ns;
     uint64_t gossip_ns; /* mean interval of view exchange; default 1 s */
@@ -313,6 +313,11 @@ void pxi_core_expect_hosts (pxi_core *core, bool are_starting);
 /* From now on, do not ask a peer whose name shows that it does not fit a job (pxi_need_excludes ()). This saves a probe
  * of every peer for each job, but the peer's own explanation is then missing. */
 void pxi_core_screen_peers (pxi_core *core);
+/* Return the longest detection time of this peer and the peers that it knows. */
+uint64_t pxi_core_longest_detection_ns (const pxi_core *core);
+/* Return by how much the detection time of this peer and another one exceeds the default. Add this to a time-out that
+ * gives up on that peer. */
+uint64_t pxi_core_detection_excess_ns (const pxi_core *core, uint64_t peer);
 /* Change config.patience_ns. */
 void pxi_core_set_patience (pxi_core *core, uint64_t patience_ns);
 /* Return whether the peer is silent, and this one waits for the network to return. */

@@ -116,6 +116,7 @@ typedef struct pxi_peer_record {
     uint32_t
         beat; /* rises within an incarnation if the peer is alive after all, or its record changes */
     uint32_t features;
+    uint32_t detect_ms; /* its detection time; 0 = not said, as by releases up to 0.5.0 */
     uint32_t n_modules;
     uint64_t modules[PXI_PEER_MODULES_MAX]; /* first 8 bytes of each digest, big endian */
     char name[PXI_NAME_SIZE];
@@ -523,8 +524,9 @@ typedef struct pxi_message {
     uint64_t duration_ns;
     uint64_t sequence;
     uint32_t n_slots;
-    uint32_t level; /* that the sender understands: its record may not have come yet */
-    uint32_t err;   /* px_err */
+    uint32_t level;     /* that the sender understands: its record may not have come yet */
+    uint32_t detect_ms; /* as in the sender's record; in messages of all kinds */
+    uint32_t err;       /* px_err */
     bool reserve, quiet, early, has_inline, accepted, for_device, needs_device;
     bool linked, wants_view;
     uint32_t telling; /* pxi_telling */

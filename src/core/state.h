@@ -371,8 +371,9 @@ enum { PXI_RATIO_ONE = 1024 }; /* 100 %, of all ratios below */
 /* Fields that nearly every step reads come first. */
 struct pxi_core {
     uint64_t now_ns, started_ns, resumed_ns;
-    uint64_t handshake_ns; /* interval between handshakes */
-    uint64_t sending_ns;   /* of the message in hand: see pxi_event */
+    uint64_t handshake_ns;      /* interval between handshakes */
+    uint64_t longest_detect_ns; /* of this peer and all that it knows */
+    uint64_t sending_ns;        /* of the message in hand: see pxi_event */
     pxi_heap timers;
     uint64_t timer_sequence, next_id, n_steps;
 

@@ -273,7 +273,7 @@ static void sent_renew (pxi_core *core, pxi_sent_result *sent)
     pxi_list_add_last (&core->sent, &sent->in_core);
 }
 
-/* A result outlasts a network pause by one more period, in which the master asks for it. */
+/* A result outlasts a pause of the network or of either peer by one more period, in which the master asks for it. */
 static void sent_lapse (pxi_core *core, void *owner)
 {
     for (pxi_sent_result *sent; (sent = PXI_LIST_FIRST (pxi_sent_result, in_core, &core->sent));) {
@@ -281,8 +281,11 @@ static void sent_lapse (pxi_core *core, void *owner)
             pxi_timer_set (core, &core->sent_timer, sent_lapse, core, sent->until_ns);
             return;
         }
-        const bool was_missed = sent->was_missed;
-        sent->was_missed = pxi_patience_misses (core, pxi_view_find (core, sent->peer));
+        const bool was_missed = sent->was_missed || sent->until_ns <= core->resumed_ns;
+        const pxi_peer *master = pxi_view_find (core, sent->peer);
+        /* A master that has spoken since, and has not asked, has the result. It is only idle. */
+        sent->was_missed = pxi_patience_misses (core, master) &&
+                           master->heard_ns < sent->sent_ns + SENT_FOR_NS (core);
         if (was_missed || sent->was_missed)
             sent_renew (core, sent);
         else

@@ -169,7 +169,8 @@ static bool is_stale (const pxi_sim_peer *peer, const pxi_message *message)
  * one step more. */
 static uint64_t lasts_until_ns (const pxi_sim_peer *peer, const pxi_sim_lease *lease)
 {
-    uint64_t arrived_ns = 0, kept_ns = peer->world->config.core.detect_ns / 2;
+    const uint64_t own_ns = peer->config->detect_ns;
+    uint64_t arrived_ns = 0, kept_ns = (own_ns ? own_ns : peer->world->config.core.detect_ns) / 2;
     bool came = pxi_map_get (&peer->arrived, lease->master, &arrived_ns);
     return came ? pxi_max (arrived_ns + kept_ns, lease->until_ns) : lease->until_ns;
 }

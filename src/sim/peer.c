@@ -931,6 +931,8 @@ void pxi_sim_peer_start (pxi_sim_peer *peer)
     pxi_core_config config = world->config.core;
     config.self = record_of (peer);
     config.seed = pxi_prng_next (&peer->prng);
+    if (peer->config->detect_ns)
+        config.detect_ns = peer->config->detect_ns;
     config.inherits = true;
     config.has_journal = world->config.sync_ns != 0;
     config.now_ns = pxi_sim_peer_now_ns (peer);

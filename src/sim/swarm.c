@@ -977,6 +977,26 @@ static void draw_relay (pxi_swarm *swarm, uint64_t seed)
     }
 }
 
+/* A scenario of another kind in which some peers have a longer detection time, and pause for longer. */
+static void draw_slow (pxi_swarm *swarm, uint64_t seed)
+{
+    static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
+        draw_programs, draw_needs, draw_requests, draw_heirs, draw_once, draw_data, draw_relay};
+    pxi_prng prng = drawn_from (seed, UINT64_C (0x736c6f77));
+    pxi_world_config *config = &swarm->config;
+    kinds[pxi_prng_below (&prng, sizeof kinds / sizeof *kinds)](swarm, seed);
+    const uint64_t usual_ns = config->core.detect_ns, most = between (&prng, 2, 8);
+    config->core.detect_ns *= most;
+    for (uint32_t i = 0; i < config->n_peers; i++) {
+        swarm->peers[i].older = false; /* it would not state its time */
+        swarm->peers[i].detect_ns = usual_ns * (one_in (&prng, 2) ? 1 : between (&prng, 2, most));
+    }
+    for (pxi_fault *fault = swarm->faults; fault < swarm->faults + config->n_faults; fault++) {
+        if (fault->kind == PXI_FAULT_PAUSE)
+            fault->duration_ns *= swarm->peers[fault->peer].detect_ns / usual_ns;
+    }
+}
+
 void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
 {
     static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
@@ -985,7 +1005,7 @@ void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
         draw_verify,   draw_heirs,  draw_heirs_with_journals,
         draw_once,     draw_files,  draw_data,
         draw_users,    draw_shares, draw_sized,
-        draw_relay};
+        draw_relay,    draw_slow};
     enum { N_KINDS = sizeof kinds / sizeof *kinds };
     uint64_t kind = seed / PXI_SWARM_FROM (1); /* 0 = none of these */
     draw (swarm, seed);
@@ -1046,6 +1066,7 @@ static const struct part {
     {JOBS ("resources", tree.sized_ppm)},
     {WORLD ("relay", core.relays)},
     {PEERS ("wrong-holders", corrupts)},
+    {PEERS ("detection-times", detect_ns)},
 };
 enum { N_PARTS = sizeof parts / sizeof *parts };
 

@@ -26,6 +26,7 @@
 #define PXI_SWARM_SHARES_FROM PXI_SWARM_FROM (14)  /* fair shares, preemption and desktops */
 #define PXI_SWARM_SIZED_FROM PXI_SWARM_FROM (15)   /* subtasks with CPUs, memory and GPUs */
 #define PXI_SWARM_RELAY_FROM PXI_SWARM_FROM (16)   /* peers that fetch from each other */
+#define PXI_SWARM_SLOW_FROM PXI_SWARM_FROM (17)    /* peers with different detection times */
 
 enum { PXI_SWARM_PEERS_MAX = 12, PXI_SWARM_JOBS_MAX = 4, PXI_SWARM_FILES_MAX = 8 };
 

@@ -68,7 +68,8 @@ static bool is_gone (const pxi_sim_peer *peer, uint64_t incarnation)
 /* Nothing moves now: look again, unless that has lasted too long. */
 static void wait (pxi_world *world, pxi_parcel *parcel)
 {
-    if (world->time.now_ns - parcel->moved_ns >= STUCK_NS)
+    const uint64_t excess_ns = pxi_above (world->config.core.detect_ns, PXI_DETECT_NS);
+    if (world->time.now_ns - parcel->moved_ns >= STUCK_NS + excess_ns)
         lose (world, parcel, "stuck, given up");
     else
         pxi_alarm_set (&world->time, &parcel->alarm, part_sent, parcel,

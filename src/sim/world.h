@@ -65,9 +65,11 @@ typedef struct pxi_world_peer {
     int64_t wall_ahead_ns;
     uint32_t n_devices;
     pxi_world_device devices[PXI_WORLD_DEVICES_MAX];
-    const char *facts;           /* as in pxi_core_config */
-    uint32_t processor;          /* its kind, up to 31; others may give other results */
-    uint64_t disk_bytes;         /* for data that does not fit its memory */
+    const char *facts;   /* as in pxi_core_config */
+    uint32_t processor;  /* its kind, up to 31; others may give other results */
+    uint64_t disk_bytes; /* for data that does not fit its memory */
+    /* its detection time, at most that of the world, by which the checks go; 0 = the same */
+    uint64_t detect_ns;
     uint32_t memory_mib, n_gpus; /* that subtasks can reserve; fewer than 64 GPUs */
 } pxi_world_peer;
 

@@ -158,6 +158,7 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
 /* Fields of an envelope with the members of a message that they carry, each with the flag of the kinds that have it. */
 #define PLAIN_FIELDS(FIELD)                                                                        \
     FIELD (F_TO, from, from)                                                                       \
+    FIELD (F_TO, detect_ms, detect_ms)                                                             \
     FIELD (F_TO, from_incarnation, from_incarnation)                                               \
     FIELD (F_TO, to, to)                                                                           \
     FIELD (F_TO, to_incarnation, to_incarnation)                                                   \
@@ -235,6 +236,7 @@ static void set_plain (const pxi_message *message, uint32_t uses, envelope *out)
     FIELD (input_max)                                                                              \
     FIELD (result_max)                                                                             \
     FIELD (beat)                                                                                   \
+    FIELD (detect_ms)                                                                              \
     FIELD (features)                                                                               \
     FIELD (processor)
 

@@ -42,6 +42,7 @@ foreach kind, number : {
     'users': '13',   # guests, and peers of another user that refuse subtasks
     'shares': '14',  # users who preempt each other, and owners who suspend tasks
     'relay': '16',   # peers that fetch from each other
+    'slow': '17',    # peers with different detection times
   }
   first = number + '000000000'
   worlds += {kind: [first + '001..' + first + '500', first + '001..' + first + '020'],
@@ -63,7 +64,7 @@ shown = {
   'requests': ['requests.c', 120], 'verify': ['verify.c', 120], 'heirs': ['heirs.c', 120], 'outcomes': ['outcomes.c', 120],
   'timed': ['timed.c', 120], 'searches': ['search.c', 120], 'devices': ['devices.c', 120],
   'users': ['users.c', 30], 'pauses': ['pauses.c', 60], 'shares': ['shares.c', 480], 'resources': ['resources.c', 480],
-  'relay': ['relay.c', 480],
+  'relay': ['relay.c', 480], 'detection': ['detection.c', 60],
   'rivals': ['rivals.c', 120], # the schedulers that experts know, beside ours
   'adapt': ['adapt.c', 480], 'matrix': ['matrix.c', 240], 'members': ['members.c', 240], 'data': ['data.c', 120],
 }

@@ -22,9 +22,9 @@ ABOUT_THE_SOURCE = ('src/README.md', 'docs/design/*.md', 'docs/protocol.md')
 MS, SECOND, MIB, GIB, LIMITS = 10 ** 6, 10 ** 9, 1 << 20, 1 << 30, 'src/core/limits.h'
 # page, its words with a place for the number, file and name of the constant, unit
 CLAIMS = [
-    ('README.md', 'declared dead after {} seconds', 'src/core/core.c', '.detect_ns', SECOND),
+    ('README.md', 'declared dead after {} seconds', LIMITS, 'PXI_DETECT_NS', SECOND),
     ('README.md', 'at most {} MiB', LIMITS, 'PXI_SIZE_MAX_DEFAULT', MIB),
-    ('docs/concepts/fault-tolerance.md', 'after {} s at most', 'src/core/core.c', '.detect_ns', SECOND),
+    ('docs/concepts/fault-tolerance.md', 'after {} s at most', LIMITS, 'PXI_DETECT_NS', SECOND),
     ('docs/concepts/fault-tolerance.md', 'is tried {} times', LIMITS, 'PXI_CRASHES_MAX', 1),
     ('docs/concepts/fault-tolerance.md', 'killed after {} s', 'src/agent/jobs.c', 'STOP_NS', SECOND),
     ('docs/concepts/fault-tolerance.md', 'waiting work within {} s', 'src/sim/sweep.c', 'IDLE_NS', SECOND),
@@ -54,7 +54,7 @@ CLAIMS = [
     ('docs/reference/limits.md', 'replicas of a job | {} |', LIMITS, 'PXI_COPIES_MAX', 1),
     ('docs/reference/limits.md', 'for one job | {} results', LIMITS, 'PXI_FINISHED_MAX', 1),
     ('docs/reference/limits.md', 'of one peer own | {} |', LIMITS, 'PXI_DATA_MAX', 1),
-    ('docs/reference/limits.md', 'declared dead. | {} s', 'src/core/core.c', '.detect_ns', SECOND),
+    ('docs/reference/limits.md', 'declared dead. | {} s', LIMITS, 'PXI_DETECT_NS', SECOND),
     ('docs/reference/limits.md', 'results of detached commands | {} MiB', 'src/commands/protocol/detached.h',
      'DETACHED_SIZE_MAX', MIB),
 ]

@@ -109,7 +109,7 @@ static bool is_lost (const pxi_core *core, const pxi_owner *owner)
 {
     uint64_t since_ns = pxi_max (owner->answered_ns, owner->peer->arriving_ns);
     return (owner->incarnation != owner->peer->record.incarnation ||
-            pxi_silent_ns (core, since_ns) >= 2 * core->config.detect_ns) &&
+            pxi_silent_ns (core, since_ns) >= 2 * pxi_detection_ns (core, owner->peer)) &&
            !PXI_MUTANT (DATA_HELD_FOREVER);
 }
 

@@ -392,7 +392,8 @@ static bool is_awaited (pxi_core *core, const pxi_read *read)
     const pxi_peer *asked = pxi_view_find (core, read->asked);
     if (!asked || (read->state != READ_HOLDER && read->state != READ_MASTER))
         return false;
-    uint64_t patience_ns = pxi_max (core->config.detect_ns / 2, pxi_view_patience_ns (core, asked));
+    uint64_t patience_ns =
+        pxi_max (pxi_detection_ns (core, asked) / 2, pxi_view_patience_ns (core, asked));
     bool is_heard = asked->heard_ns > read->asked_ns;
     patience_ns <<= is_heard ? pxi_min (read->n_asked, DOUBLINGS) : 0;
     return pxi_view_arrives (core, asked) || pxi_relay_delays (core, asked) ||
@@ -404,7 +405,7 @@ static bool is_awaited (pxi_core *core, const pxi_read *read)
 static void tick (pxi_core *core, void *owner)
 {
     pxi_read *read = owner;
-    if (read->worker && pxi_silent_ns (core, read->wanted_ns) > 3 * core->config.detect_ns) {
+    if (read->worker && pxi_silent_ns (core, read->wanted_ns) > 3 * core->longest_detect_ns) {
         read_free (core, read);
         return;
     }

@@ -462,8 +462,7 @@ static bool is_lost (const pxi_core *core, const pxi_recipe *recipe)
         return !recipe->attempt;
     uint64_t since_ns = pxi_max (holder->holds_ns, holder->arriving_ns);
     return holder->record.incarnation != recipe->incarnation || holder->leaving ||
-           pxi_ended_seems (core, holder, since_ns) ||
-           pxi_silent_ns (core, since_ns) >= core->config.detect_ns - core->handshake_ns;
+           pxi_ended_seems (core, holder, since_ns) || pxi_is_overdue (core, holder, since_ns);
 }
 
 /* The subtask gets a branch of its own: those that wait for its result may be all that the branch number allows. */

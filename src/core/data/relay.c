@@ -412,8 +412,8 @@ static void judge_holder (pxi_core *core, piece *one)
     pxi_relay *relay = core->data->relay;
     const pxi_peer *holder = pxi_view_find (core, one->holder);
     const uint64_t id = one->holder, waited_ns = pxi_silent_ns (core, one->asked_ns);
-    const uint64_t least_ns =
-        pxi_max (2 * core->handshake_ns, holder ? 4 * pxi_view_patience_ns (core, holder) : 0);
+    const uint64_t least_ns = pxi_max (2 * pxi_detection_step_ns (core, holder),
+                                       holder ? 4 * pxi_view_patience_ns (core, holder) : 0);
     const uint64_t patience_ns = pxi_max (least_ns, SLOWER * relay->transfer_ns);
     if (holder && pxi_view_arrives (core, holder)) {
         if (waited_ns < patience_ns * pxi_relay_n_parts (core, one->size_bytes))
@@ -436,7 +436,7 @@ static bool is_over (pxi_core *core, const piece *one, const pxi_peer *source)
     if (!is_direct (one))
         return core->now_ns < core->data->relay->direct_until_ns;
     /* Nobody has repeated the request, and no reply is arriving. */
-    return !source || (pxi_silent_ns (core, one->asked_ns) > 2 * core->config.detect_ns &&
+    return !source || (pxi_silent_ns (core, one->asked_ns) > 2 * pxi_detection_ns (core, source) &&
                        !pxi_view_arrives (core, source));
 }
 
@@ -446,7 +446,7 @@ static void tick (pxi_core *core, void *unused)
     PXI_LIST_EACH_OF_SAFE (piece, one, in_relay, &relay->wanted) {
         const pxi_peer *source = pxi_view_find (core, one->source);
         const uint64_t heard_ns = pxi_max (one->wanted_ns, source ? source->heard_ns : 0);
-        if (!is_direct (one) && pxi_silent_ns (core, heard_ns) > core->config.detect_ns &&
+        if (!is_direct (one) && pxi_silent_ns (core, heard_ns) > pxi_detection_ns (core, source) &&
             core->now_ns >= relay->direct_until_ns)
             go_direct (core);
         if (is_over (core, one, source)) {

@@ -481,8 +481,10 @@ static void tick (pxi_core *core, void *unused)
 {
     pxi_tracker *tracker = tracker_of (core);
     PXI_LIST_EACH_OF_SAFE (claim, one, in_active, &tracker->active) {
-        if (pxi_silent_ns (core, one->reader->heard_ns) > LAPSE_BEATS * core->handshake_ns ||
-            pxi_silent_ns (core, one->heard_ns) > 2 * core->handshake_ns * PXI_RELAY_REPEAT_BEATS)
+        const uint64_t step_ns =
+            pxi_detection_step_ns (core, pxi_view_find (core, one->reader->id));
+        if (pxi_silent_ns (core, one->reader->heard_ns) > LAPSE_BEATS * step_ns ||
+            pxi_silent_ns (core, one->heard_ns) > 2 * step_ns * PXI_RELAY_REPEAT_BEATS)
             claim_free (core, one);
     }
     PXI_LIST_EACH_OF_SAFE (piece, of, in_awaited, &tracker->awaited)

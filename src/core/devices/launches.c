@@ -103,7 +103,8 @@ static bool is_candidate (const pxi_core *core, const pxi_job *job, const pxi_pe
         (peer->devices && pxi_refusals_hold (&peer->devices->cannot, key, core->now_ns)))
         return false;
     if (peer->unresponsive)
-        return has_devices && pxi_silent_ns (core, peer->heard_ns) < 2 * core->config.detect_ns;
+        return has_devices &&
+               pxi_silent_ns (core, peer->heard_ns) < 2 * pxi_detection_ns (core, peer);
     if (pxi_pick_is_able (core, peer, job))
         return has_devices || (peer->devices && peer->devices->is_willing);
     return has_devices && pxi_spread_may_get (core, job, peer) &&

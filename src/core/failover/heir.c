@@ -246,7 +246,7 @@ static bool is_lost (const pxi_core *core, const pxi_heir *heir, const pxi_peer 
            !pxi_view_understands (peer, PXI_LEVEL_RESULTS) ||
            peer->record.incarnation != heir->incarnation ||
            pxi_ended_seems (core, peer, heir->heard_ns) ||
-           (pxi_silent_ns (core, heir->heard_ns) > core->config.detect_ns &&
+           (pxi_silent_ns (core, heir->heard_ns) > pxi_detection_ns (core, peer) &&
             !pxi_view_arrives (core, peer));
 }
 

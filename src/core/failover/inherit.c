@@ -138,8 +138,8 @@ static uint64_t patience_ns (pxi_core *core, const pxi_kept_root *kept)
 {
     uint64_t silent_ns = pxi_silent_ns (core, kept->runner_ns);
     uint64_t times = 1 + kept->number / PATIENT_AFTER; /* a peer may state any number */
-    uint64_t detect_ns = core->config.detect_ns * (pxi_min (times, PATIENCE_MAX));
     const pxi_peer *runner = pxi_view_find (core, kept->runner);
+    uint64_t detect_ns = pxi_detection_ns (core, runner) * pxi_min (times, PATIENCE_MAX);
     /* else it finishes the root */
     bool has_left = runner && runner->leaving && kept->runner_ns <= runner->leaves_ns;
     bool is_lost = !kept->runner_ns || silent_ns >= detect_ns || has_left ||
@@ -150,11 +150,11 @@ static uint64_t patience_ns (pxi_core *core, const pxi_kept_root *kept)
 /* This peer only wants to hear the outcome. Neither the home nor random peers know who runs the root. Heirs may need
  * the detection time to take over. If twice that time is over, return true: the driver hears that the job is lost.
  *
- * If the home has a longer detection time than this peer, each of its answers takes longer than ours, and they take
- * about as long as each other. Any other long pause means that the root has run meanwhile. */
+ * A released home may have a longer detection time than any that is known. Then all of its answers are slow, and take
+ * about equally long. Any other long pause means that the root has run meanwhile. */
 static bool is_lost (pxi_core *core, pxi_kept_root *kept)
 {
-    uint64_t detect_ns = core->config.detect_ns, before_ns = kept->took_ns;
+    uint64_t detect_ns = core->longest_detect_ns, before_ns = kept->took_ns;
     uint64_t took_ns = kept->asked_ns ? core->now_ns - kept->asked_ns : 0;
     bool is_slow = took_ns > detect_ns;
     bool is_usual = is_slow == (before_ns > detect_ns) &&
@@ -424,7 +424,9 @@ static bool is_outrun (const pxi_core *core, const pxi_kept_root *kept, const px
                        uint64_t number)
 {
     uint64_t runner = kept->runs ? core->self.id : kept->runner;
-    bool lately = kept->runs || core->now_ns - kept->runner_ns < core->config.detect_ns;
+    bool lately =
+        kept->runs || core->now_ns - kept->runner_ns <
+                          pxi_detection_ns (core, pxi_map_pointer (&core->peers, kept->runner));
     return runner && runner != by->record.id && lately && !kept->over && !kept->yields &&
            (number < kept->number || (number == kept->number && runner < by->record.id));
 }

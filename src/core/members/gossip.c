@@ -4,7 +4,7 @@
  *
  * A peer that leaves two questions unanswered gets no new work from here. The suspicion stays quiet, because most such
  * peers have only paused. After five rounds it becomes news (core/members/news.c). A peer that hears nobody at all
- * accuses nobody.
+ * accuses nobody. Both steps come later if the pair has a longer detection time than the default.
  *
  * Peers that were given up are asked now and then: after a partition, one side has to ask first. */
 #include "core/members/gossip.h"
@@ -45,15 +45,16 @@ static bool is_guest (const pxi_peer_record *record)
     return record->flags & PXI_PEER_GUEST;
 }
 
-static uint64_t quiet_ns (const pxi_core *core)
+/* Return for how long a suspicion of the peer stays quiet; NULL = of any peer, at least. */
+static uint64_t quiet_ns (const pxi_core *core, const pxi_peer *peer)
 {
-    return pxi_max (QUIET_ROUNDS * core->config.gossip_ns, 2 * core->config.detect_ns);
+    return pxi_max (QUIET_ROUNDS * core->config.gossip_ns, 2 * pxi_detection_ns (core, peer));
 }
 
 bool pxi_gossip_is_cut_off (const pxi_core *core)
 {
     return core->now_ns - pxi_max (gossip_of (core)->heard_ns, core->started_ns) >
-           quiet_ns (core) / 2;
+           quiet_ns (core, NULL) / 2;
 }
 
 void pxi_gossip_init (pxi_core *core)
@@ -180,13 +181,16 @@ static void ask_again (pxi_core *core, pxi_peer *peer)
         peer->watch.doubted_ns = core->resumed_ns;
         peer->missed = 0;
     }
-    if (core->now_ns - peer->watch.doubted_ns >= quiet_ns (core)) {
+    if (core->now_ns - peer->watch.doubted_ns >= quiet_ns (core, peer)) {
         give_up (core, peer);
         return;
     }
     if (core->now_ns - peer->asked_ns < core->config.gossip_ns / 2)
         return;
-    if (!has_paused && ++peer->missed >= MISSED_UNRESPONSIVE)
+    /* A peer that leaves is not waited for. */
+    const bool may_pause = !peer->leaving && core->now_ns - peer->watch.doubted_ns <
+                                                 pxi_detection_excess_ns (core, peer);
+    if (!has_paused && !may_pause && ++peer->missed >= MISSED_UNRESPONSIVE)
         pxi_view_unresponsive (core, peer);
     send_question (core, peer);
 }
@@ -291,7 +295,8 @@ static void ask_lost (pxi_core *core)
         cut_off ? core->now_ns - pxi_max (gossip->heard_ns, core->resumed_ns) < HURRY_NS
                 : has_silent && pxi_view_is_small (core);
     const uint32_t turn = gossip->n_rounds % (hurries ? 2 : ASK_LOST_EVERY);
-    const bool has_woken = core->resumed_ns && core->now_ns - core->resumed_ns < quiet_ns (core);
+    const bool has_woken =
+        core->resumed_ns && core->now_ns - core->resumed_ns < quiet_ns (core, NULL);
     if (has_woken || (cut_off && gossip->heard_ns && (hurries || !turn)))
         ACT (core, PXI_DO_CUT_OFF);
     if (gossip->was_cut_off && !cut_off)
@@ -389,6 +394,8 @@ static void play_round (pxi_core *core, void *owner)
         return;
     }
     gossip->n_rounds++;
+    if (gossip->n_rounds % ASK_LOST_EVERY == 0)
+        pxi_detection_review (core);
     look_at_watched (core);
     ask_lost (core);
     if (core->draining || !draw_partners (core) || gossip->n_rounds % 2)

@@ -2,9 +2,9 @@
  *
  * The master lists what it believes the worker has, and the worker answers with what it has. So one exchange shows to
  * both sides that the other one lives, and which attempts the worker no longer has. Any other message counts as a sign
- * of life, too. Silence past detect_ns ends the relation on the side that hears nothing: the master repeats the
- * subtasks, the worker abandons its runs (docs/protocol.md, rule 4). detect_ns is six intervals, so five losses are
- * survived. If no other peer could take the work, both sides may wait longer (core/members/patience.c).
+ * of life, too. Silence past the pair's detection time (core/members/detection.h) ends the relation on the side that
+ * hears nothing: the master repeats the subtasks, the worker abandons its runs (docs/protocol.md, rule 4). If no other
+ * peer could take the work, both sides may wait longer (core/members/patience.c).
  *
  * A master that can only wait does not wait for the interval. It asks silent workers out of turn, and if one answers
  * none of several questions, its attempts are late (core/straggler.c), but the peer does not count as dead. A wrong
@@ -22,7 +22,7 @@
 #include "core/worker.h"
 
 enum {
-    /* handshakes in a row: twice the limit of silence, so that loss alone is none */
+    /* steps of the detection time without an answer: twice the limit of silence, so that loss alone is none */
     UNANSWERED_LOST = 12,
     MISSING_LOST = 2,   /* acks without an attempt that both orders of arrival can explain once */
     HURRIED_SILENT = 4, /* questions out of turn: the first is three pauses old then */
@@ -102,7 +102,12 @@ static void await (pxi_core *core, pxi_peer *peer)
     pxi_timer_set (core, &peer->timer, relation_tick, peer, core->now_ns + core->handshake_ns);
 }
 
-/* The verdict falls one interval early, so that silence is acted on within detect_ns. */
+static bool ignores_handshakes (const pxi_core *core, const pxi_peer *peer)
+{
+    return peer->n_unanswered * core->handshake_ns >=
+           UNANSWERED_LOST * pxi_detection_step_ns (core, peer);
+}
+
 static void relation_tick (pxi_core *core, void *owner)
 {
     pxi_peer *peer = owner;
@@ -113,8 +118,7 @@ static void relation_tick (pxi_core *core, void *owner)
     }
     uint64_t since_ns = pxi_max (peer->heard_ns, peer->relation_ns);
     const bool has_ended = pxi_ended_seems (core, peer, since_ns);
-    if (has_ended ||
-        pxi_silent_ns (core, since_ns) >= core->config.detect_ns - core->handshake_ns) {
+    if (has_ended || pxi_is_overdue (core, peer, since_ns)) {
         pxi_view_unresponsive (core, peer);
         peer->silent_ns = core->now_ns;
         if (!has_ended && pxi_patience_waits (core, peer, since_ns)) {
@@ -128,7 +132,7 @@ static void relation_tick (pxi_core *core, void *owner)
     pxi_patience_end (peer);
     const bool arrives = pxi_view_arrives (core, peer); /* then handshakes may wait behind that */
     if (peer->n_runs && !arrives && !pxi_patience_misses (core, peer) &&
-        pxi_silent_ns (core, peer->mastered_ns) >= core->config.detect_ns - core->handshake_ns) {
+        pxi_is_overdue (core, peer, peer->mastered_ns)) {
         /* Alive, but no longer our master: its CANCEL was lost, and it has nothing else here. */
         SAY (core, "no handshake from %s -> %u attempts abandoned", pxi_core_name (peer),
              peer->n_runs);
@@ -136,7 +140,7 @@ static void relation_tick (pxi_core *core, void *owner)
     }
     if (!peer->n_away)
         peer->n_unanswered = 0;
-    if (peer->n_unanswered >= UNANSWERED_LOST && !arrives && !pxi_patience_asks_on (core, peer)) {
+    if (ignores_handshakes (core, peer) && !arrives && !pxi_patience_asks_on (core, peer)) {
         /* The peer is heard, but does not hear us: perhaps subtasks never reached it. It abandons the others. */
         SAY (core, "%s answers no handshake -> %u attempts there lost", pxi_core_name (peer),
              peer->n_away);
@@ -207,7 +211,7 @@ static void abandon_unlisted (pxi_core *core, pxi_peer *master, const pxi_messag
     if (message->n_keys == PXI_KEYS_MAX)
         return;
     PXI_LIST_EACH_OF_SAFE (pxi_run, run, at_master, &master->runs) {
-        bool settled = core->now_ns - run->started_ns > core->handshake_ns;
+        bool settled = core->now_ns - run->started_ns > pxi_detection_step_ns (core, master);
         if (settled && !run->stopped && !listed (message, run->spec.key) &&
             !PXI_MUTANT (UNLISTED_RUNS_ON)) {
             SAY (core, "%s no longer wants s%llu.%u -> abandoned", pxi_core_name (master),
@@ -326,7 +330,7 @@ void pxi_handshake_answered (pxi_core *core, pxi_peer *worker, const pxi_message
         attempt->handshake = worker->sequence + 1;
         bool ends = attempt->subtask->spec.once; /* the subtask, so it is waited for longer */
         if (++attempt->missing < MISSING_LOST || PXI_MUTANT (MISSING_IGNORED) ||
-            (ends && core->now_ns - attempt->sent_ns < core->config.detect_ns))
+            (ends && core->now_ns - attempt->sent_ns < pxi_detection_ns (core, worker)))
             continue;
         SAY (core, "%s does not have s%llu.%u -> lost", pxi_core_name (worker),
              SAY_ID (attempt->subtask->id), attempt->number);
@@ -346,7 +350,7 @@ void pxi_ended_refused (pxi_core *core, pxi_peer *peer)
     SAY (core, "%s: its host refuses connections -> lost if it is not heard soon",
          pxi_core_name (peer));
     peer->refused_ns = core->now_ns;
-    pxi_home_doubt (core, peer->record.id, REFUSED_LOST * core->handshake_ns);
+    pxi_home_doubt (core, peer->record.id, REFUSED_LOST * pxi_detection_step_ns (core, peer));
 }
 
 bool pxi_ended_seems (const pxi_core *core, const pxi_peer *peer, uint64_t since_ns)
@@ -354,5 +358,5 @@ bool pxi_ended_seems (const pxi_core *core, const pxi_peer *peer, uint64_t since
     if (!peer || !peer->refused_ns)
         return false;
     since_ns = pxi_max (since_ns, peer->refused_ns);
-    return pxi_silent_ns (core, since_ns) >= REFUSED_LOST * core->handshake_ns;
+    return pxi_silent_ns (core, since_ns) >= REFUSED_LOST * pxi_detection_step_ns (core, peer);
 }

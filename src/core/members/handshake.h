@@ -2,6 +2,7 @@
 #ifndef PXI_CORE_MEMBERS_HANDSHAKE_H
 #define PXI_CORE_MEMBERS_HANDSHAKE_H
 
+#include "core/members/detection.h"
 #include "core/state.h"
 
 /* Return for how long a peer has been silent that was last heard, or asked, at since_ns. A pause of this peer does not
@@ -9,6 +10,13 @@
 static inline uint64_t pxi_silent_ns (const pxi_core *core, uint64_t since_ns)
 {
     return core->now_ns - pxi_max (since_ns, core->resumed_ns);
+}
+
+/* Return whether the peer has been silent for too long. This is true one interval early, so that a periodic check acts
+ * within the detection time. */
+static inline bool pxi_is_overdue (const pxi_core *core, const pxi_peer *peer, uint64_t since_ns)
+{
+    return pxi_silent_ns (core, since_ns) >= pxi_detection_ns (core, peer) - core->handshake_ns;
 }
 
 void pxi_handshake_begin (pxi_core *core, pxi_peer *peer); /* if not begun yet */

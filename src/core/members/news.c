@@ -187,6 +187,19 @@ static void end_grace (pxi_core *core, void *owner)
                        next_ns + core->config.gossip_ns / GATHER_PART);
 }
 
+/* The accuser may have a shorter detection time than this peer, or be a release that does not know the accused's. */
+static void doom (pxi_core *core, pxi_peer *peer)
+{
+    pxi_timer *grace = &news_of (core)->grace;
+    const uint64_t heard_ns = pxi_max (peer->heard_ns, core->resumed_ns);
+    peer->watch.doomed_ns =
+        pxi_max (core->now_ns, heard_ns + pxi_detection_excess_ns (core, peer)) +
+        core->config.gossip_ns;
+    pxi_gossip_watch (core, peer);
+    if (!pxi_timer_is_set (grace) || grace->node.deadline > peer->watch.doomed_ns)
+        pxi_timer_set (core, grace, end_grace, core, peer->watch.doomed_ns);
+}
+
 void pxi_news_death (pxi_core *core, pxi_peer *peer, const pxi_peer_record *record, uint64_t teller)
 {
     const bool leaves = record->flags & PXI_PEER_LEAVING;
@@ -207,10 +220,7 @@ void pxi_news_death (pxi_core *core, pxi_peer *peer, const pxi_peer_record *reco
         pxi_view_leaves (core, peer);
         return;
     }
-    peer->watch.doomed_ns = core->now_ns + core->config.gossip_ns;
-    pxi_gossip_watch (core, peer);
-    if (!pxi_timer_is_set (&news_of (core)->grace))
-        pxi_timer_set (core, &news_of (core)->grace, end_grace, core, peer->watch.doomed_ns);
+    doom (core, peer);
 }
 
 void pxi_news_of_self (pxi_core *core, const pxi_peer_record *record)

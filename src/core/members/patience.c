@@ -74,7 +74,8 @@ static bool master_waits (pxi_core *core, pxi_peer *worker, uint64_t since_ns)
         if (other != CHOICE_REMOTE)
             return other == CHOICE_NONE;
         worker->patience.limit_s =
-            (uint8_t)((silent_ns + pxi_above (silent_ns, core->config.detect_ns)) / PXI_SECOND);
+            (uint8_t)((silent_ns + pxi_above (silent_ns, pxi_detection_ns (core, worker))) /
+                      PXI_SECOND);
     }
     return silent_ns < worker->patience.limit_s * PXI_SECOND;
 }
@@ -108,7 +109,8 @@ bool pxi_patience_misses (const pxi_core *core, const pxi_peer *master)
         return false;
     const uint64_t silent_ns = pxi_silent_ns (core, master->heard_ns);
     return silent_ns > 2 * core->handshake_ns &&
-           silent_ns < master->patience.offered_s * PXI_SECOND;
+           silent_ns <
+               master->patience.offered_s * PXI_SECOND + pxi_detection_excess_ns (core, master);
 }
 
 void pxi_patience_end (pxi_peer *peer)

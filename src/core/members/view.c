@@ -303,7 +303,7 @@ static void peer_restarted (pxi_core *core, pxi_peer *peer, uint64_t incarnation
     if (!PXI_MUTANT (RESTART_IGNORED))
         pxi_handshake_lost (core, peer, "restarted");
     set_marks (core, peer, false, false);
-    peer->missed = peer->record.beat = peer->record.features = 0;
+    peer->missed = peer->record.beat = peer->record.features = peer->record.detect_ms = 0;
     peer->watch.is_dead = peer->watch.has_own_word = false;
     peer->watch.doubted_ns = peer->watch.doomed_ns = 0;
     pxi_gossip_unlink (core, peer);
@@ -401,11 +401,11 @@ void pxi_view_rtt (pxi_core *core, pxi_peer *peer, uint64_t sample_ns)
 uint64_t pxi_view_patience_ns (const pxi_core *core, const pxi_peer *peer)
 {
     uint64_t usual_ns = pxi_view_trip_ns (peer);
-    uint64_t floor_ns = core->config.detect_ns / 10;
+    uint64_t floor_ns = pxi_detection_ns (core, peer) / 10;
     uint64_t patience_ns = peer->rtt_ns ? 2 * usual_ns : floor_ns * 2;
     if (patience_ns < floor_ns)
         patience_ns = floor_ns;
-    return pxi_min (patience_ns, core->config.detect_ns);
+    return pxi_min (patience_ns, pxi_detection_ns (core, peer));
 }
 
 /* ---- records -------------------------------------------------------------------------------- */
@@ -507,8 +507,10 @@ static void record_update (pxi_peer *peer, const pxi_peer_record *record)
     const uint32_t beat = pxi_max (peer->record.beat, record->beat);
     /* Released peers pass records on without features. */
     const uint32_t features = peer->record.features | record->features;
+    const uint32_t detect_ms = peer->record.detect_ms;
     peer->record = *record;
     peer->record.features = features;
+    peer->record.detect_ms = detect_ms; /* see pxi_detection_learn () */
     peer->record.beat = beat;
     peer->record.name[PXI_NAME_SIZE - 1] = 0;
     peer->record.flags &= (uint16_t) ~(PXI_PEER_LEAVING | PXI_PEER_UNREACHED | PXI_PEER_DEAD);
@@ -742,6 +744,8 @@ static void merge_record (pxi_core *core, const pxi_peer_record *record, bool ow
     }
     const bool newer = peer && record->incarnation > peer->record.incarnation;
     const bool later = peer && !newer && record->beat > peer->record.beat;
+    if (peer && !newer)
+        pxi_detection_learn (core, peer, record->detect_ms);
     if (!own && ((peer && !newer && !later && is_known_better (core, peer, record, from)) ||
                  (record->flags & PXI_PEER_LEAVING)))
         return;
@@ -763,6 +767,7 @@ static void merge_record (pxi_core *core, const pxi_peer_record *record, bool ow
         record_update (peer, record);
     else if (later)
         record_raise (peer, record);
+    pxi_detection_learn (core, peer, record->detect_ms);
     peer->watch.has_own_word |= own;
     if (pxi_spread_takes (peer) && !took)
         pxi_spread_look_soon (core);
@@ -1016,7 +1021,8 @@ pxi_peer *pxi_view_sender (pxi_core *core, const pxi_message *message)
     if (!for_us (core, message))
         return NULL;
     if (message->kind == PXI_REFUSED) {
-        if (core->now_ns - core->started_ns > REFUSAL_COUNTS_NS)
+        const bool is_joining = core->members->n_joins && !core->members->welcomed;
+        if (core->now_ns - core->started_ns > (is_joining ? PXI_SLOW_ANSWER_NS : REFUSAL_COUNTS_NS))
             return NULL;
         SAY (core, "refused -> told to the user");
         ACT (core, PXI_DO_REFUSED, .err = message->err);

@@ -2,6 +2,7 @@
 #ifndef PXI_CORE_MEMBERS_VIEW_H
 #define PXI_CORE_MEMBERS_VIEW_H
 
+#include "core/members/detection.h"
 #include "core/members/gossip.h"
 #include "core/members/news.h"
 #include "core/state.h"

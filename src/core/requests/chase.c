@@ -204,8 +204,8 @@ static pxi_blocked *blocked_new (pxi_core *core, const pxi_request_name *name)
 /* Return whether the peer that waits should have repeated it by now, `times` as often. */
 static bool is_old (const pxi_core *core, const pxi_blocked *blocked, uint64_t times)
 {
-    uint64_t interval_ns =
-        2 * core->handshake_ns + pause_after (core, 2 * (blocked->reported_ns - blocked->since_ns));
+    uint64_t interval_ns = 2 * pxi_detection_step_ns (core, NULL) +
+                           pause_after (core, 2 * (blocked->reported_ns - blocked->since_ns));
     return core->now_ns - blocked->reported_ns > times * interval_ns;
 }
 

@@ -16,7 +16,7 @@
 #include "core/state.h"
 #include "core/verify.h"
 
-enum { SILENT = 3 }; /* intervals of handshakes */
+enum { SILENT = 3 }; /* steps of the detection time */
 
 static pxi_claim *find (const pxi_core *core, const pxi_request_name *name)
 {
@@ -65,7 +65,7 @@ static void lasts_for (pxi_core *core, pxi_claim *claim, uint64_t ns)
 
 static void renew (pxi_core *core, pxi_claim *claim)
 {
-    lasts_for (core, claim, core->config.detect_ns);
+    lasts_for (core, claim, pxi_detection_ns (core, pxi_view_find (core, claim->peer)));
 }
 
 /* ---- peers that wait ------------------------------------------------------------------------ */
@@ -135,7 +135,7 @@ static bool is_heard (pxi_core *core, uint64_t id)
     const pxi_peer *peer = pxi_view_find (core, id);
     return id == core->self.id ||
            (peer && !peer->refused_ns &&
-            pxi_silent_ns (core, peer->heard_ns) < SILENT * core->handshake_ns);
+            pxi_silent_ns (core, peer->heard_ns) < SILENT * pxi_detection_step_ns (core, peer));
 }
 
 /* Return the peer that has waited longest, of those that are still heard if there are any. */
@@ -205,7 +205,7 @@ static pxi_request_word wanted_first (pxi_core *core, uint64_t peer, const pxi_r
     pxi_claim *claim = claim_new (core, &said->name);
     if (claim && said->word != PXI_REQUEST_WANTED) {
         wait_for (core, claim, peer);
-        lasts_for (core, claim, 3 * core->handshake_ns);
+        lasts_for (core, claim, 3 * (core->longest_detect_ns / PXI_HANDSHAKES));
         return PXI_REQUEST_WAIT;
     }
     SAY (core, "%s wants request %04x, which nobody computes -> computes it", name_of (core, peer),

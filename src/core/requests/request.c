@@ -349,7 +349,7 @@ static uint64_t weight_of (const pxi_peer_record *peer, uint64_t key)
  * same request computed. */
 static bool is_there (const pxi_core *core, const pxi_peer *peer)
 {
-    bool lately = core->now_ns - peer->lost_ns < core->config.detect_ns;
+    bool lately = core->now_ns - peer->lost_ns < pxi_detection_ns (core, peer);
     return !peer->gone && !peer->leaving && !peer->silent_ns && (!peer->unresponsive || lately) &&
            pxi_view_understands (peer, PXI_LEVEL_RESULTS);
 }
@@ -367,7 +367,7 @@ static uint64_t home_of (const pxi_core *core, const pxi_request_name *name, uin
         uint64_t weight = peer->record.id == first ? 0 : weight_of (&peer->record, key);
         /* Others may still tell a peer that was lost lately what they compute. */
         bool lately =
-            peer->silent_ns && core->now_ns - peer->silent_ns < 2 * core->config.detect_ns;
+            peer->silent_ns && core->now_ns - peer->silent_ns < 2 * pxi_detection_ns (core, peer);
         if (weight > most && is_there (core, peer)) {
             most = weight;
             home = peer->record.id;
@@ -397,7 +397,7 @@ static bool is_silent (const pxi_core *core, const pxi_request *request, const p
     uint64_t since_ns = pxi_max (request->asked_ns, home->heard_ns);
     uint32_t n = request->lost_home ? UNANSWERED_NEXT : UNANSWERED;
     return request->asked_ns && !pxi_view_arrives (core, home) &&
-           (pxi_silent_ns (core, since_ns) >= n * core->handshake_ns ||
+           (pxi_silent_ns (core, since_ns) >= n * pxi_detection_step_ns (core, home) ||
             pxi_ended_seems (core, home, since_ns));
 }
 
