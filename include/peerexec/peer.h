@@ -148,6 +148,9 @@ typedef struct px_peer_other {
      * run times vary too much. */
     uint32_t speed_percent;
     int foreign_guest; /* 1 = the peer is a guest that runs no jobs of this peer. Since 0.4 */
+    /* Nanoseconds until the peer is declared dead if it stops responding: the longer one of its detection time and
+     * this peer's. Since 0.6 */
+    uint64_t detect_ns;
 } px_peer_other;
 
 /** List the known peers in structs of `other_size` bytes. Programs use px_peer_others (), which calls this function.

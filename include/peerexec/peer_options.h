@@ -56,8 +56,11 @@ typedef struct px_peer_options {
     px_log_fn *log; /* callback for log lines; NULL = no log */
     void *log_context;
     px_log_level log_level;
-    uint64_t detect_ns; /* nanoseconds until an unresponsive peer is declared dead; 0 = 2.5 s */
-    uint64_t join_timeout_ns; /* nanoseconds that px_peer_open () waits to join; 0 = 3 s */
+    /* Nanoseconds until an unresponsive peer is declared dead. Of two peers, the longer time counts. 0 = that of the
+     * cluster file, or 2.5 s. */
+    uint64_t detect_ns;
+    /* Nanoseconds that px_peer_open () waits to join. 0 = 3 s, or up to 30 s while an address accepts connections. */
+    uint64_t join_timeout_ns;
     /* Stack size of a task in bytes. Only the pages that a task touches use memory. 0 = 8 MiB, or less if a limit of
      * this process or its host requires it. */
     size_t stack_size;

@@ -54,9 +54,10 @@ void pxi_agent_join (pxi_agent *agent, const pxi_address *address);
  * address; PX_ENOMEM. */
 px_err pxi_agent_keep_joining (pxi_agent *agent, const char *text, char *why);
 /* Wait until a peer at one of `n` addresses has answered. PX_OK; PX_EDUPLICATE; PX_ESELF, PX_EVERSION: all were
- * refused; PX_ENOPEER. `why` speaks of `texts`. */
+ * refused; PX_ENOPEER. `why` speaks of `texts`. While an address accepts connections, the wait lasts for up to
+ * `slow_ns` instead of `timeout_ns`, and the log says so. */
 px_err pxi_agent_wait_joined (pxi_agent *agent, const char *const *texts, uint32_t n,
-                              uint64_t timeout_ns, char *why);
+                              uint64_t timeout_ns, uint64_t slow_ns, char *why);
 /* Wait until a peer has answered, or each address of a long list (agent/discovery.h) has been tried once. */
 void pxi_agent_wait_searched (pxi_agent *agent);
 /* Return whether one of the addresses to join has led to this peer itself. */

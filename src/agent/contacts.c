@@ -15,12 +15,12 @@
 #include "agent/discovery.h"
 #include "agent/joins.h"
 #include "agent/monitor/monitor.h"
-#include "agent/monitor/status.h"
 #include "agent/loop.h"
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "net/address.h"
+#include "net/diagnosis.h"
 #include "net/lookup.h"
 
 #define PAUSE_MIN_NS PXI_SECOND
@@ -176,9 +176,15 @@ static void doubt (pxi_contact *contact)
     if (!contact->asked || !contact->doubt_ns || pxi_clock_ns () < contact->doubt_ns)
         return;
     contact->doubt_ns = 0;
+    char cause[PX_WHY_SIZE];
+    pxi_diagnosis best = PXI_DIAGNOSIS_NONE;
+    for (uint32_t i = 0; i < contact->n; i++) {
+        const pxi_diagnosis found = pxi_diagnose (agent->transport, &contact->addresses[i]);
+        best = found > best ? found : best;
+    }
+    pxi_diagnosis_explain (best, agent->config.key, cause);
     pxi_log (&agent->log, PX_LOG_WARNING, "view",
-             "%s: still no answer to this peer's request to join: %s", contact->text,
-             pxi_status_advice (agent->config.key));
+             "%s: still no answer to this peer's request to join: %s", contact->text, cause);
 }
 
 void pxi_contacts_alarm (pxi_agent *agent, void *owner)

@@ -25,8 +25,8 @@ enum {
     BURST = 16,       /* joins of a longer list before the rate limit applies */
 };
 #define JOIN_EVERY_NS (250 * PXI_MS)
-#define JOIN_MIN_NS PXI_SECOND        /* after which a join makes room for another one */
-#define JOIN_MAX_NS (10 * PXI_SECOND) /* after which it is given up at the end of a pass */
+#define JOIN_MIN_NS PXI_SECOND         /* after which a join makes room for another one */
+#define JOIN_MAX_NS PXI_SLOW_ANSWER_NS /* after which it is given up at the end of a pass */
 #define SLOW_STEP_NS (50 * PXI_MS)
 #define PAUSE_MIN_NS (250 * PXI_MS) /* between two passes */
 #define PAUSE_MAX_NS (30 * PXI_SECOND)

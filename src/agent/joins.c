@@ -4,13 +4,17 @@
 #include "agent/agent.h"
 #include "agent/contacts.h"
 #include "agent/discovery.h"
-#include "agent/monitor/status.h"
 #include "agent/loop.h"
 #include "agent/state.h"
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/thread.h"
+#include "net/diagnosis.h"
 #include "net/search.h"
 #include "wire/codec.h"
+
+#define DIAGNOSE_NS (250 * PXI_MS) /* between two diagnoses of a slow peer */
+#define QUIET_NS (3 * PXI_SECOND)  /* until the log says that this peer waits */
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
@@ -94,6 +98,9 @@ void pxi_joins_met_self (pxi_agent *agent, const pxi_address *address)
     pxi_log (&agent->log, PX_LOG_INFO, "view", "%s: %s", text, px_err_text (PX_ESELF));
     pthread_mutex_lock (&agent->lock);
     agent->joins->n_self += n;
+    const uint32_t at = place_of (agent->joins, address);
+    if (at < agent->joins->n)
+        agent->joins->all[at].is_own = true;
     pthread_cond_broadcast (&agent->changed);
     pthread_mutex_unlock (&agent->lock);
 }
@@ -175,10 +182,40 @@ static px_err explain_version (const pxi_agent *agent, char *why)
                      address, agent->joins->all[at].version, PXI_WIRE_VERSION);
 }
 
-static px_err explain (const pxi_agent *agent, px_err err, const char *const *texts, uint32_t n,
-                       uint64_t timeout_ns, char *why)
+/* The most promising of the addresses that have not answered. */
+typedef struct prospect {
+    pxi_diagnosis diagnosis;
+    char address[64];
+} prospect;
+
+/* On the loop's thread, which is the only one that changes the addresses. */
+static void diagnose (pxi_agent *agent, void *argument)
 {
-    const char *others = n > 1 ? " (the other addresses do not answer either)" : "";
+    prospect *best = argument;
+    const pxi_joins *joins = agent->joins;
+    best->diagnosis = PXI_DIAGNOSIS_NONE;
+    for (uint32_t i = 0; i < joins->n; i++) {
+        const pxi_diagnosis found = pxi_diagnose (agent->transport, &joins->all[i].address);
+        if (found <= best->diagnosis || joins->all[i].is_own || joins->all[i].version)
+            continue;
+        best->diagnosis = found;
+        pxi_address_print (&joins->all[i].address, best->address);
+    }
+}
+
+static px_err explain_silence (const pxi_agent *agent, const char *const *texts, uint32_t n,
+                               const prospect *best, uint64_t waited_ns, char *why)
+{
+    char cause[PX_WHY_SIZE];
+    pxi_diagnosis_explain (best->diagnosis, agent->config.key, cause);
+    return pxi_fail (PX_ENOPEER, why, "%s: no answer in %.3g s%s: %s",
+                     n > 1 && best->diagnosis ? best->address : texts[0], (double)waited_ns / 1e9,
+                     n > 1 ? " (the other addresses do not answer either)" : "", cause);
+}
+
+/* PX_EAGAIN = no peer has answered or refused. */
+static px_err explain (const pxi_agent *agent, px_err err, const char *const *texts, char *why)
+{
     uint32_t at = 0;
     switch (err) {
     case PX_ESELF:
@@ -191,26 +228,43 @@ static px_err explain (const pxi_agent *agent, px_err err, const char *const *te
     case PX_EVERSION:
         return explain_version (agent, why);
     case PX_EAGAIN:
-        if (count_versions (agent, &at))
-            return explain_version (agent, why);
-        return pxi_fail (PX_ENOPEER, why, "%s: no answer in %.3g s%s: %s", texts[0],
-                         (double)timeout_ns / 1e9, others, pxi_status_advice (agent->config.key));
+        return count_versions (agent, &at) ? explain_version (agent, why) : err;
     default:
         return err;
     }
 }
 
-px_err pxi_agent_wait_joined (pxi_agent *agent, const char *const *texts, uint32_t n,
-                              uint64_t timeout_ns, char *why)
+static px_err wait_until (pxi_agent *agent, const char *const *texts, uint32_t n,
+                          uint64_t deadline_ns, char *why)
 {
-    uint64_t deadline_ns = px_deadline_ns (timeout_ns);
     bool in_time = true;
     px_err err;
     pthread_mutex_lock (&agent->lock);
     while ((err = joined (agent, n)) == PX_EAGAIN && in_time)
         in_time = pxi_wait (&agent->lock, &agent->changed, deadline_ns);
-    err = explain (agent, err, texts, n, timeout_ns, why);
+    err = explain (agent, err, texts, why);
     pthread_mutex_unlock (&agent->lock);
+    return err;
+}
+
+px_err pxi_agent_wait_joined (pxi_agent *agent, const char *const *texts, uint32_t n,
+                              uint64_t timeout_ns, uint64_t slow_ns, char *why)
+{
+    prospect best;
+    bool is_logged = false;
+    /* The time is counted in steps, so that a pause of this process does not use it up. */
+    uint64_t waited_ns = timeout_ns;
+    px_err err = wait_until (agent, texts, n, px_deadline_ns (timeout_ns), why);
+    for (; err == PX_EAGAIN; waited_ns += DIAGNOSE_NS) {
+        pxi_agent_call (agent, diagnose, &best);
+        if (best.diagnosis != PXI_DIAGNOSIS_ACCEPTED || waited_ns >= slow_ns)
+            return explain_silence (agent, texts, n, &best, waited_ns, why);
+        if (!is_logged && waited_ns >= QUIET_NS)
+            pxi_log (&agent->log, PX_LOG_WARNING, "cluster", PXI_DIAGNOSIS_WAITING, best.address,
+                     (double)slow_ns / 1e9);
+        is_logged = waited_ns >= QUIET_NS;
+        err = wait_until (agent, texts, n, px_deadline_ns (DIAGNOSE_NS), why);
+    }
     return err;
 }
 

@@ -16,6 +16,7 @@ typedef struct pxi_joins {
         pxi_address address;
         uint16_t
             version; /* of the protocol, which the peer there speaks instead of ours; 0 = not known */
+        bool is_own; /* the address leads to this peer itself */
     } all[PXI_JOINS_MAX];
     uint32_t n;
     uint32_t n_joined; /* answers of other peers */

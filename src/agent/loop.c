@@ -286,6 +286,16 @@ static bool expects_result (pxi_agent *agent)
     return agent->result_due_ns != 0;
 }
 
+static void follow_detection_time (pxi_agent *agent)
+{
+    const uint64_t excess_ns =
+        pxi_above (pxi_core_longest_detection_ns (agent->core), PXI_DETECT_NS);
+    if (excess_ns == agent->excess_ns)
+        return;
+    agent->excess_ns = excess_ns;
+    pxi_transport_set_excess (agent->transport, excess_ns);
+}
+
 static pxi_pass pass (void *context)
 {
     pxi_agent *agent = context;
@@ -305,6 +315,7 @@ static pxi_pass pass (void *context)
     more |= pxi_transport_step (agent->transport, MESSAGES_MAX);
     read_inbox (agent); /* the answers of pools to these messages */
     pxi_devices_pass (agent);
+    follow_detection_time (agent);
     tick_if_due (agent, agent->activity == before && !more);
     if (pxi_core_gathers (agent->core))
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_FLUSH});

@@ -109,6 +109,13 @@ void pxi_mail_fini (pxi_agent *agent)
     pxi_map_fini (&agent->mail->seen);
 }
 
+/* A probe without an answer makes a peer unresponsive long before a raised detection time is over. */
+static bool is_awaited (const pxi_agent *agent, const pxi_peer_look *look)
+{
+    return pxi_core_waits_for_peer (agent->core, look->record.id) ||
+           (look->worker && pxi_core_detection_excess_ns (agent->core, look->record.id));
+}
+
 /* Log which peers answer now, or have ceased to. */
 static void log_changes (pxi_agent *agent, const pxi_peer_look *looks, uint32_t n)
 {
@@ -129,7 +136,7 @@ static void log_changes (pxi_agent *agent, const pxi_peer_look *looks, uint32_t 
                  seen->is_missed ? "peer %s at %s is back"
                  : answers       ? "peer %s at %s has joined"
                  : looks[i].left ? "peer %s at %s has left"
-                 : pxi_core_waits_for_peer (agent->core, record->id)
+                 : is_awaited (agent, &looks[i])
                      ? "peer %s at %s is unresponsive: waiting for it to respond again before its "
                        "tasks are retried"
                      : "peer %s at %s is unresponsive: its tasks are retried on other peers",

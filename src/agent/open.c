@@ -178,6 +178,7 @@ static px_err open_transport (pxi_agent *agent, char *why)
         .tcp_only = config->tcp_only,
         .name = config->transport,
         .message_size_max = frame_max,
+        .excess_ns = pxi_above (config->detect_ns, PXI_DETECT_NS),
         .events = {.received = pxi_mail_received,
                    .unreachable = pxi_mail_unreachable,
                    .rekeyed = pxi_recorder_rekey,
@@ -605,6 +606,8 @@ static px_peer_other other_of (const pxi_agent *agent, const pxi_peer_look *look
                            .unresponsive = look->unresponsive || look->leaving,
                            .same_host = address->kind && pxi_near_is_this_host (address),
                            .rtt_ns = look->rtt_ns,
+                           .detect_ns =
+                               pxi_max (agent->config.detect_ns, look->record.detect_ms * PXI_MS),
                            .devices = (look->record.flags & PXI_PEER_DEVICES) != 0,
                            .foreign_guest = !pxi_peer_serves (&look->record, agent->id) ||
                                             pxi_sampler_excludes (agent, &look->record)};

@@ -77,6 +77,8 @@ struct pxi_agent {
     uint64_t activity; /* counts what came in: a pass without any may sleep */
     /* when to look again whether the program has closed its standard descriptors */
     uint64_t guard_ns;
+    _Atomic uint64_t
+        excess_ns; /* of the longest known detection time over the default; for any thread */
     bool draining, ending;
     uint64_t subtasks_run;
 

@@ -27,8 +27,6 @@
 /* below those that systems give to connections */
 enum { PORT_FIRST = 20000, PORTS = 12000, PORT_TRIALS = 64 };
 enum { OWN_MAX = 16 }; /* addresses of this host in a file that are written, or looked at */
-/* longer than a first answer takes; a program waits for it if all others are off */
-#define ANSWER_NS (1 * PXI_SECOND)
 
 #define OTHER_NAMES_NS (250 * PXI_MS) /* to resolve them, once one line of this host is known */
 #define ASK_NS (250 * PXI_MS)
@@ -178,8 +176,6 @@ static void fill_joins (pxi_membership *membership, px_peer_options *options)
 {
     membership->is_used = true;
     options->join = membership->file.addresses;
-    if (!options->join_timeout_ns)
-        options->join_timeout_ns = ANSWER_NS;
 }
 
 px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options, char *why)
@@ -204,6 +200,8 @@ px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options,
         return err;
     if (!options->key)
         options->key = membership->file.path;
+    if (!options->detect_ns)
+        options->detect_ns = membership->file.detect_ns;
     if (!options->join || !options->join[0])
         fill_joins (membership, options);
     return options->listen ? PX_OK : fill_listen (membership, options, why);

@@ -7,30 +7,39 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/print.h"
 #include "net/address.h"
+#include "net/diagnosis.h"
 #include "net/key.h"
 #include "net/search.h"
 #include "net/socket.h"
 #include "store/cluster.h"
 
 enum { WAIT_MS = 1000, MECHANISM_AT = 12 };
-typedef enum greeting { GREETING_NONE, GREETING_OPEN, GREETING_KEY } greeting;
+typedef enum greeting {
+    GREETING_NONE,
+    GREETING_LATE, /* the connection is open, and the greeting has not come in time */
+    GREETING_OPEN,
+    GREETING_KEY
+} greeting;
 
-static bool is_ready (int fd, short events)
+static bool is_ready (int fd, short events, int wait_ms)
 {
     struct pollfd polled = {.fd = fd, .events = events};
-    return poll (&polled, 1, WAIT_MS) == 1 && polled.revents & events;
+    return poll (&polled, 1, wait_ms) == 1 && polled.revents & events;
 }
 
-static greeting hear (int fd)
+static greeting hear (int fd, int wait_ms)
 {
     /* The second byte is padding. It tells the gate that no more will follow (net/gate.c). */
     static const unsigned char ours[] = {0xff, 1, 0, 0, 0, 0, 0, 0, 1, 0x7f, 3};
     char theirs[MECHANISM_AT + sizeof "CURVE"];
     size_t size = 0;
-    ssize_t n = is_ready (fd, POLLOUT) ? send (fd, ours, sizeof ours, MSG_NOSIGNAL) : 0;
+    ssize_t n = is_ready (fd, POLLOUT, WAIT_MS) ? send (fd, ours, sizeof ours, MSG_NOSIGNAL) : 0;
     while (n > 0 && size < sizeof theirs) {
-        n = is_ready (fd, POLLIN) ? recv (fd, theirs + size, sizeof theirs - size, 0) : 0;
+        if (!is_ready (fd, POLLIN, wait_ms))
+            return GREETING_LATE;
+        n = recv (fd, theirs + size, sizeof theirs - size, 0);
         if (n > 0)
             size += (size_t)n;
     }
@@ -39,29 +48,34 @@ static greeting hear (int fd)
     return memcmp (theirs + MECHANISM_AT, "CURVE", sizeof "CURVE") ? GREETING_OPEN : GREETING_KEY;
 }
 
-static greeting greet (pxi_address address)
+static greeting greet (pxi_address address, int wait_ms)
 {
     address.stream_port = address.port;
     const int fd = pxi_far_connect (&address);
-    const greeting heard = fd >= 0 ? hear (fd) : GREETING_NONE;
+    const greeting heard = fd >= 0 ? hear (fd, wait_ms) : GREETING_NONE;
     pxi_far_reset (fd);
     return heard;
 }
 
-/* Return the greeting of the first peer that is found. */
-static greeting greet_any (const char *const *join, uint32_t n)
+/* Return the greeting of the first peer that is found. With GREETING_LATE, `late` receives its address. */
+static greeting greet_any (const char *const *join, uint32_t n, pxi_address *late)
 {
     const uint64_t deadline_ns = pxi_clock_ns () + PXI_SEARCH_NS;
     pxi_search *search = pxi_search_new (join, n, NULL, NULL);
     greeting heard = GREETING_NONE;
-    while (search && heard == GREETING_NONE && !pxi_search_is_over (search) &&
+    while (search && heard <= GREETING_LATE && !pxi_search_is_over (search) &&
            pxi_clock_ns () < deadline_ns) {
         pxi_address found;
         pxi_search_step (search, true);
-        if (pxi_search_take (search, &found))
-            heard = greet (found);
-        else
+        if (!pxi_search_take (search, &found)) {
             poll (NULL, 0, 1);
+            continue;
+        }
+        const greeting next = greet (found, WAIT_MS);
+        if (next > heard) {
+            heard = next;
+            *late = found;
+        }
     }
     pxi_search_free (&search);
     return heard;
@@ -76,11 +90,21 @@ static uint32_t count (const char *const *join)
 }
 
 const char *pxi_joining_key (const char *key, const char *cluster, const char *const *join,
-                             char path[PATH_MAX])
+                             void (*note_slow) (const char *notice), char path[PATH_MAX])
 {
+    char address[64], notice[PX_WHY_SIZE];
+    pxi_address late;
     if (key || cluster || !count (join) || !pxi_cluster_find (NULL, path))
         return key;
-    return greet_any (join, count (join)) == GREETING_KEY ? path : NULL;
+    const greeting heard = greet_any (join, count (join), &late);
+    if (heard != GREETING_LATE || !note_slow)
+        return heard == GREETING_KEY ? path : NULL;
+    pxi_address_print (&late, address);
+    pxi_format (notice, sizeof notice, PXI_DIAGNOSIS_WAITING, address,
+                (double)PXI_SLOW_ANSWER_NS / 1e9);
+    note_slow (notice);
+    /* If the peer stays silent, the key is the better guess for a user who has a cluster file. */
+    return greet (late, PXI_SLOW_ANSWER_NS / PXI_MS) == GREETING_OPEN ? NULL : path;
 }
 
 const char *pxi_joining_local_key (const char *key, const char *transport, char path[PATH_MAX])

@@ -381,9 +381,15 @@ void pxi_main_settings_fini (main_settings *settings)
     free (settings->variable);
 }
 
+static void note_slow (const char *notice)
+{
+    fprintf (stderr, "%s: %s\n", program_invocation_short_name, notice);
+}
+
 void pxi_main_settings_find_key (main_settings *of)
 {
-    const char *key = pxi_joining_key (of->texts[KEY], of->texts[CLUSTER], of->join, of->key);
+    const char *key =
+        pxi_joining_key (of->texts[KEY], of->texts[CLUSTER], of->join, note_slow, of->key);
     if (of->numbers[LOCAL] && !of->n_joins && !of->texts[CLUSTER] && !of->texts[LISTEN])
         key = pxi_joining_local_key (key, of->texts[TRANSPORT], of->key);
     if (key == of->key)

@@ -28,6 +28,7 @@
 #include "base/descendants.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "base/sized.h"
 #include "base/tsan.h"
@@ -52,10 +53,11 @@ static_assert (PROCESSES_MAX < (int)PXI_DESCENDANTS_MAX, "one more is noticed");
 #define STACK_SIZE_MAX ((size_t)1 << 30)
 #define PAYLOAD_SIZE_MAX ((size_t)1 << 30) /* what one frame may hold, with room in 32 bits */
 #define KEEP_SIZE (UINT64_C (1) << 30)
-#define DETECT_NS (2500 * PXI_MS)
 #define DETECT_MIN_NS (30 * PXI_MS) /* six handshakes, of some ms each */
-#define DETECT_MAX_NS (600 * PXI_SECOND)
 #define JOIN_TIMEOUT_NS (3 * PXI_SECOND)
+/* With a cluster file, a program can go on alone, so it waits less: if all others are off, and if one is slow. */
+#define CLUSTER_TIMEOUT_NS PXI_SECOND
+#define CLUSTER_SLOW_NS (10 * PXI_SECOND)
 
 /* ---- checks ---------------------------------------------------------------------------------- */
 
@@ -79,7 +81,7 @@ static px_err check_numbers (const pxi_agent_config *config, char *why)
         uint64_t value, min, max;
     } numbers[] = {
         {"slots", config->slots, 1, PXI_SLOTS_MAX},
-        {"detect_ns", config->detect_ns, DETECT_MIN_NS, DETECT_MAX_NS},
+        {"detect_ns", config->detect_ns, DETECT_MIN_NS, PXI_DETECT_MAX_NS},
         {"stack_size", config->stack_size, config->stack_size ? STACK_SIZE_MIN : 0, STACK_SIZE_MAX},
         {"input_size_max", config->input_size_max, 1, PAYLOAD_SIZE_MAX},
         {"result_size_max", config->result_size_max, 1, PAYLOAD_SIZE_MAX},
@@ -224,7 +226,7 @@ px_err pxi_options_use (const px_peer_options *options, const char *name, pxi_ag
     uint32_t n_processors = pxi_processors ();
     if (!options->slots)
         config->slots = n_processors < PXI_SLOTS_MAX ? n_processors : PXI_SLOTS_MAX;
-    config->detect_ns = or_default (options->detect_ns, DETECT_NS);
+    config->detect_ns = or_default (options->detect_ns, PXI_DETECT_NS);
     config->stack_option = options->stack_option ? options->stack_option : "stack_size";
     config->input_size_max = or_default (options->input_size_max, SIZE_MAX_DEFAULT);
     config->result_size_max = or_default (options->result_size_max, SIZE_MAX_DEFAULT);
@@ -279,6 +281,7 @@ struct joins {
     pxi_address addresses[JOINS_MAX];
     uint32_t n, n_texts;
     bool is_searched;
+    bool is_from_file; /* they are those of a cluster file */
     bool may_be_first; /* if this peer is listed itself, it is no error that no other one answers */
 };
 
@@ -343,12 +346,18 @@ static px_err parse_membership (const px_peer_options *options, const pxi_member
                : pxi_fail (err, why, "%s", reason);
 }
 
-static px_err wait_joined (pxi_agent *agent, const px_peer_options *options, uint32_t n, char *why)
+/* A slow peer is not waited for beyond the caller's own limit, nor by a peer that keeps joining anyway. */
+static px_err wait_joined (pxi_agent *agent, const px_peer_options *options,
+                           const struct joins *joins, uint32_t n, char *why)
 {
+    const uint64_t usual_ns = joins->is_from_file ? CLUSTER_TIMEOUT_NS : JOIN_TIMEOUT_NS;
+    const uint64_t slow_ns =
+        pxi_max (options->detect_ns, joins->is_from_file ? CLUSTER_SLOW_NS : PXI_SLOW_ANSWER_NS);
     if (!n)
         return PX_OK;
-    return pxi_agent_wait_joined (agent, options->join, n,
-                                  or_default (options->join_timeout_ns, JOIN_TIMEOUT_NS), why);
+    return pxi_agent_wait_joined (
+        agent, options->join, n, or_default (options->join_timeout_ns, usual_ns),
+        options->join_timeout_ns || options->keep_joining ? 0 : slow_ns, why);
 }
 
 static px_err search (pxi_agent *agent, const char *const *texts, bool keeps, char *why)
@@ -363,13 +372,13 @@ static px_err join_all (pxi_agent *agent, const px_peer_options *options, const 
     if (!joins->is_searched) {
         for (uint32_t i = 0; i < joins->n; i++)
             pxi_agent_join (agent, &joins->addresses[i]);
-        return wait_joined (agent, options, joins->n, why);
+        return wait_joined (agent, options, joins, joins->n, why);
     }
     px_err err = search (agent, options->join, false, why);
     if (err != PX_OK)
         return err;
     pxi_agent_wait_searched (agent);
-    return wait_joined (agent, options, joins->n_texts, why);
+    return wait_joined (agent, options, joins, joins->n_texts, why);
 }
 
 /* Join the peers that a cluster file names. If none answers, this peer goes on alone. */
@@ -408,13 +417,15 @@ px_err pxi_keep_joining (pxi_agent *agent, const char *const *texts, char *why)
 /* The first peer of a cluster may start last, or be busy with many newcomers. So silence is no error, and says nothing
  * of keys. If it lasts, agent/contacts.c logs that. Neither is it an error that the only address is this peer's own:
  * all hosts may have the same configuration. */
-static px_err keep_joining (pxi_agent *agent, const px_peer_options *options, uint32_t n, char *why)
+static px_err keep_joining (pxi_agent *agent, const px_peer_options *options,
+                            const struct joins *joins, char *why)
 {
     char reason[PX_WHY_SIZE] = "";
+    const uint32_t n = joins->n_texts;
     px_err err = pxi_keep_joining (agent, options->join, why);
     if (err != PX_OK)
         return err;
-    err = wait_joined (agent, options, n, reason);
+    err = wait_joined (agent, options, joins, n, reason);
     if (err == PX_OK || err == PX_ESELF)
         return PX_OK;
     if (err != PX_ENOPEER)
@@ -431,7 +442,7 @@ static px_err join (pxi_agent *agent, const px_peer_options *options,
                     const pxi_membership *membership, const struct joins *joins, char *why)
 {
     if (options->keep_joining)
-        return keep_joining (agent, options, joins->n_texts, why);
+        return keep_joining (agent, options, joins, why);
     if (membership->is_used)
         return join_cluster (agent, options, joins, &membership->file, why);
     px_err err = join_all (agent, options, joins, why);
@@ -443,7 +454,8 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
                           unsigned flags, pxi_agent **agent, char *why)
 {
     char name[PX_NAME_SIZE_MAX + 1];
-    struct joins joins = {.may_be_first = flags & PXI_OPEN_MAY_BE_FIRST};
+    struct joins joins = {.is_from_file = membership->is_used,
+                          .may_be_first = flags & PXI_OPEN_MAY_BE_FIRST};
     pxi_registry *registry = NULL;
     make_name (name, sizeof name);
     pxi_agent_config config;
@@ -463,9 +475,6 @@ static px_err open_agent (const px_peer_options *options, const pxi_membership *
         return err;
     pxi_membership_warn (membership, pxi_agent_log (*agent));
     err = join (*agent, options, membership, &joins, why);
-    if (err == PX_ENOPEER && why && options->key)
-        pxi_format (why + strlen (why), PX_WHY_SIZE - strlen (why), " (local key file: %s)",
-                    options->key);
     if (err != PX_OK)
         pxi_agent_close (agent, 0);
     return err;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/cluster.h"
 #include "base/error.h"
 #include "cli/output.h"
 #include "wire/id.h"
@@ -71,9 +72,10 @@ static px_err hear_once (const struct attached *wanted, const char *id, px_peer 
     px_err err = px_job_attach (peer, id, job);
     if (err != PX_OK)
         return pxi_fail (err, why, "%.64s: %s", id, px_err_text (err));
-    uint64_t deadline_ns = wanted->result ? px_deadline_ns (RESULT_NS) : PX_FOREVER;
+    const uint64_t excess_ns = cluster_detection_excess_ns (peer);
+    uint64_t deadline_ns = wanted->result ? px_deadline_ns (RESULT_NS + excess_ns) : PX_FOREVER;
     err = wanted->cancel
-              ? cancel (*job, has_secret ? CANCEL_NS : NEAR_NS, outcome)
+              ? cancel (*job, (has_secret ? CANCEL_NS : NEAR_NS) + excess_ns, outcome)
               : progress_wait (*job, deadline_ns, wanted->progress && wanted->wait, outcome);
     return err == PX_OK ? err : pxi_fail (err, why, "%.64s: %s", id, explain (wanted, has_secret));
 }

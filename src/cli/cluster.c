@@ -1,11 +1,13 @@
 #include "cli/cluster.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/joining.h"
+#include "base/number.h"
 #include "cli/hints.h"
 #include "cli/output.h"
 #include "net/search.h"
@@ -39,10 +41,27 @@ bool cluster_expects_hosts (const char *given, bool is_told)
     return expects;
 }
 
+uint64_t cluster_detection_excess_ns (px_peer *peer)
+{
+    uint64_t longest_ns = 0;
+    const size_t n_max = px_peer_others (peer, NULL, 0);
+    px_peer_other *others = calloc (n_max + 1, sizeof *others);
+    const size_t n = others ? pxi_min (px_peer_others (peer, others, n_max), n_max) : 0;
+    for (size_t i = 0; i < n; i++)
+        longest_ns = pxi_max (longest_ns, others[i].detect_ns);
+    free (others);
+    return pxi_above (longest_ns, PXI_DETECT_NS);
+}
+
+void cluster_note_slow (const char *notice)
+{
+    output_tell ("%s: %s\n", program_invocation_short_name, notice);
+}
+
 const char *cluster_key (const char *key, const char *cluster, const char *const *join)
 {
     static char path[PATH_MAX];
-    return pxi_joining_key (key, cluster, join, path);
+    return pxi_joining_key (key, cluster, join, cluster_note_slow, path);
 }
 
 const char *cluster_local_key (const char *key, const char *transport, uint64_t n_local)

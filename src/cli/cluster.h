@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include <peerexec/peer.h>
+
 #include "cli/options.h"
 
 #define CLUSTER_ENTRY(at, without)                                                                 \
@@ -21,6 +23,11 @@ const char *cluster_choose (const char *given, bool is_told);
 bool cluster_is_none (const char *given, bool is_told);
 /* Return true if peer-up is still starting the hosts of the cluster, or gets them on demand. */
 bool cluster_expects_hosts (const char *given, bool is_told);
+/* Return by how much the longest detection time with any known peer exceeds the default. Add this to a time-out that
+ * gives up on other peers. */
+uint64_t cluster_detection_excess_ns (px_peer *peer);
+/* Print the notice that the tool waits for a slow peer. */
+void cluster_note_slow (const char *notice);
 /* Return the key for peers to join, as pxi_joining_key () does. The text lasts until the next call. */
 const char *cluster_key (const char *key, const char *cluster, const char *const *join);
 /* Return the key for `n_local` peers that the tool starts, as pxi_joining_local_key () does. Call it once. */

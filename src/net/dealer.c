@@ -1,4 +1,8 @@
-/* Links over ZeroMQ to peers that this one speaks to first: one DEALER each. */
+/* Links over ZeroMQ to peers that this one speaks to first: one DEALER each.
+ *
+ * libzmq neither connects again nor says that a connection has ended during its handshake. Only a monitor does, which
+ * costs two more sockets. So a link's first socket has none, and is given up after a second. Later ones have a monitor,
+ * and wait for a slow peer. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/number.h"
 #include "net/address.h"
 #include "net/state.h"
 
@@ -19,9 +24,12 @@ enum {
     UNANSWERED_MS = 10000,
     HANDSHAKE_IVL_MS = 3000, /* strangers who connect and say nothing are gone after this */
     DRAIN_MS = 200,          /* that closing waits for what was sent last */
+    PAUSE_DOUBLINGS = 2,     /* of the pause after a rejection */
 };
 #define PARKED_NS (1 * PXI_SECOND)   /* for a stream to be made */
-#define PATIENCE_NS (1 * PXI_SECOND) /* with a first connection; twice that with the next */
+#define PATIENCE_NS (1 * PXI_SECOND) /* with a first connection, and the pause after a rejection */
+/* A handshake that ends sooner was rejected. A later end may be the listener's time-out. */
+#define PROMPT_NS (2500 * PXI_MS)
 
 void pxi_dealer_report (pxi_transport *transport, const pxi_dealer *link)
 {
@@ -53,7 +61,8 @@ void pxi_source_prepare (const pxi_transport *transport, void *socket, int hwm)
     pxi_source_set (socket, ZMQ_TCP_KEEPALIVE_IDLE, KEEPALIVE_S);
     pxi_source_set (socket, ZMQ_TCP_KEEPALIVE_INTVL, KEEPALIVE_S);
     pxi_source_set (socket, ZMQ_TCP_MAXRT, UNANSWERED_MS);
-    pxi_source_set (socket, ZMQ_HANDSHAKE_IVL, HANDSHAKE_IVL_MS);
+    pxi_source_set (socket, ZMQ_HANDSHAKE_IVL,
+                    HANDSHAKE_IVL_MS + (int)(transport->excess_ns / PXI_MS));
     pxi_source_set (socket, ZMQ_RECONNECT_IVL, -1);
 }
 
@@ -116,15 +125,14 @@ static void set_key (const pxi_transport *transport, pxi_dealer *link, void *soc
     link->key = key->id;
 }
 
-/* libzmq closes the connection of a socket whose key is refused, and does not connect again: only a monitor says so. */
 static bool watch_refusal (pxi_transport *transport, pxi_dealer *link, void *socket)
 {
     char endpoint[64];
-    if (link->trial + 1 >= transport->keys.n)
+    if (!link->n_sockets && transport->keys.n <= 1)
         return true;
     snprintf (endpoint, sizeof endpoint, "inproc://dealer-%llu-%u",
-              (unsigned long long)link->source.id, link->trial);
-    if (zmq_socket_monitor (socket, endpoint, ZMQ_EVENT_DISCONNECTED) != 0)
+              (unsigned long long)link->source.id, link->n_sockets);
+    if (zmq_socket_monitor (socket, endpoint, ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CLOSED) != 0)
         return false;
     link->monitor = zmq_socket (transport->context, ZMQ_PAIR);
     return link->monitor && zmq_connect (link->monitor, endpoint) == 0 &&
@@ -144,6 +152,7 @@ static bool link_connect (pxi_transport *transport, pxi_dealer *link)
         return false;
     pxi_source_prepare (transport, socket, DEALER_HWM);
     pxi_source_set (socket, ZMQ_IMMEDIATE, 1); /* nothing is queued for a peer that is not there */
+    pxi_source_set (socket, ZMQ_HANDSHAKE_IVL, 0); /* see give_up_late () */
     pxi_source_set (socket, ZMQ_IPV6, link->address.kind == 6);
     set_key (transport, link, socket);
     pxi_address_print (&link->address, endpoint);
@@ -156,8 +165,9 @@ static bool link_connect (pxi_transport *transport, pxi_dealer *link)
     PXI_ASSERT (zmq_setsockopt (socket, ZMQ_AFFINITY, &no_thread, sizeof no_thread) == 0);
     link->source.socket = socket;
     link->was_reached = true;
-    link->due_ns = pxi_clock_ns () + link->patience_ns;
-    link->patience_ns *= link->trial ? 1 : 2;
+    link->n_sockets++;
+    link->began_ns = pxi_clock_ns ();
+    link->due_ns = link->began_ns + (link->monitor ? PXI_SLOW_ANSWER_NS : PATIENCE_NS);
     transport->stats.links++;
     return true;
 }
@@ -211,7 +221,7 @@ pxi_dealer *pxi_dealer_open (pxi_transport *transport, const pxi_address *addres
     link->source.id = transport->next_id++;
     link->address = *address;
     link->hash = key;
-    link->patience_ns = PATIENCE_NS;
+    link->diagnosis = PXI_DIAGNOSIS_NO_REPLY;
     link->is_parked = is_parked;
     link->due_ns = is_parked ? pxi_clock_ns () + PARKED_NS : 0;
     PXI_LISTS_INIT (&link->source.in_ready, &link->in_recent, &link->in_waiting, &link->in_untried);
@@ -313,10 +323,16 @@ static bool has_lost_connection (pxi_transport *transport, pxi_dealer *link)
     return zmq_connect (link->source.socket, endpoint) != 0 && zmq_errno () == EMTHREAD;
 }
 
-/* A forwarder takes connections before the peer behind it is there, and ends them: ZeroMQ does not say so, and does not
- * connect again. */
+static bool is_shaking_hands (const pxi_dealer *link)
+{
+    return link->monitor && !link->connected;
+}
+
+/* A forwarder takes connections before the peer behind it is there, and ends them. */
 static void give_up_late (pxi_transport *transport, pxi_dealer *link, uint64_t now_ns)
 {
+    if (is_shaking_hands (link) && now_ns >= link->began_ns + PROMPT_NS)
+        link->diagnosis = PXI_DIAGNOSIS_ACCEPTED;
     if (!link->source.socket || link->connected || now_ns < link->due_ns)
         return;
     pxi_list_remove (&link->source.in_ready);
@@ -325,7 +341,8 @@ static void give_up_late (pxi_transport *transport, pxi_dealer *link, uint64_t n
 }
 
 /* A link that never was connected is closed with its last message: a peer that is not there is not
- * called again and again. One that is connected and slow stays. Until then its address is tried at every tick. */
+ * called again and again. One that is connected or shaking hands stays. Until then its address is tried at every
+ * tick. */
 void pxi_dealer_expire (pxi_transport *transport, uint64_t now_ns)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_dealer, link, in_waiting, &transport->waiting) {
@@ -337,10 +354,9 @@ void pxi_dealer_expire (pxi_transport *transport, uint64_t now_ns)
         link->is_parked = link->is_parked && now_ns < link->due_ns;
         if (!link->source.socket && !link->is_parked)
             pxi_dealer_reach (transport, &link->address);
-        if (pxi_outbox_expire (&link->outbox, now_ns) == 0)
-            continue;
-        pxi_dealer_report (transport, link);
-        if (link->outbox.n_messages > 0)
+        if (pxi_outbox_expire (&link->outbox, pxi_above (now_ns, transport->excess_ns)) > 0)
+            pxi_dealer_report (transport, link);
+        if (link->outbox.n_messages > 0 || is_shaking_hands (link))
             continue;
         pxi_list_remove (&link->in_waiting);
         if (!link->connected) {
@@ -359,10 +375,23 @@ void pxi_dealer_rest (pxi_transport *transport)
     }
 }
 
-void pxi_dealer_reached (pxi_transport *transport, const pxi_address *address)
+static pxi_diagnosis diagnose_error (int error)
+{
+    if (error == ECONNREFUSED)
+        return PXI_DIAGNOSIS_REFUSED;
+    return error == ETIMEDOUT ? PXI_DIAGNOSIS_NO_REPLY : PXI_DIAGNOSIS_NO_ROUTE;
+}
+
+void pxi_dealer_reached (pxi_transport *transport, const pxi_address *address, int error)
 {
     pxi_dealer *link = pxi_dealer_find (transport, address);
-    if (!link || link->source.socket || link_connect (transport, link))
+    if (!link || link->source.socket)
+        return;
+    if (error)
+        link->diagnosis = diagnose_error (error);
+    else if (link->diagnosis != PXI_DIAGNOSIS_REJECTED)
+        link->diagnosis = PXI_DIAGNOSIS_ACCEPTED;
+    if (error || link_connect (transport, link))
         return;
     pxi_dealer_report (transport, link);
     pxi_dealer_close (transport, link);
@@ -378,8 +407,14 @@ bool pxi_dealer_was_refused (pxi_transport *transport, pxi_dealer *link)
     }
     if (!(pxi_wake_events (link->monitor) & ZMQ_POLLIN))
         return false;
-    link->trial++;
+    const uint64_t now_ns = pxi_clock_ns ();
     pxi_list_remove (&link->source.in_ready);
+    if (++link->trial >= transport->keys.n && now_ns < link->began_ns + PROMPT_NS) {
+        stop_monitor (transport, link, link->source.socket);
+        link->diagnosis = PXI_DIAGNOSIS_REJECTED;
+        link->due_ns = now_ns + (PATIENCE_NS << pxi_min (link->n_rejections++, PAUSE_DOUBLINGS));
+        return true;
+    }
     link_disconnect (transport, link);
     pxi_dealer_reach (transport, &link->address);
     return true;

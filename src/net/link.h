@@ -61,6 +61,7 @@ struct pxi_stream {
     pxi_list ready, dirty, waiting, opening, ending;
     uint64_t last_name; /* of a payload: drawn at first, then counted */
     uint64_t spared;
+    uint64_t excess_ns; /* see pxi_transport_set_excess () */
     pxi_kept kept;
     pxi_zstd zstd;
     uint32_t n_opened; /* links that this side has opened */

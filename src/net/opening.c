@@ -145,6 +145,8 @@ void pxi_opening_shake (pxi_stream *stream, pxi_stream_link *link)
 static void begin (pxi_stream *stream, pxi_stream_link *link)
 {
     pxi_far_prepare (link->channel.fd);
+    if (stream->excess_ns)
+        pxi_far_set_excess (link->channel.fd, stream->excess_ns);
     if (stream->tls) {
         /* there may be fewer than at the call */
         uint32_t key = link->trial < stream->n_keys ? link->trial : 0;

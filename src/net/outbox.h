@@ -11,7 +11,7 @@ enum {
     PXI_OUTBOX_MESSAGES_MAX = 256,   /* what one peer sends another within a round of handshakes */
     PXI_OUTBOX_BYTES_MAX = 16 << 20, /* a single larger message is taken when it is alone */
 };
-/* above the core's detection time: later, nobody wants the message */
+/* above the default detection time: later, nobody wants the message. See pxi_transport_set_excess () */
 #define PXI_OUTBOX_WAIT_NS (3 * PXI_SECOND)
 
 typedef struct pxi_held {

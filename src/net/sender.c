@@ -431,7 +431,7 @@ px_err pxi_sender_add (pxi_sender *sender, pxi_bytes **frames, uint32_t n_frames
 /* A large message may take its time while the peer takes some of it. */
 bool pxi_sender_is_stuck (const pxi_sender *sender, uint64_t now_ns)
 {
-    return sender->bulk.n_messages && now_ns - sender->moved_ns >= PXI_OUTBOX_WAIT_NS;
+    return sender->bulk.n_messages && now_ns >= sender->moved_ns + PXI_OUTBOX_WAIT_NS;
 }
 
 /* The last bytes of a large message are on their way until the far end's kernel has them. */

@@ -178,6 +178,15 @@ void pxi_far_prepare (int fd)
     setsockopt (fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unanswered, sizeof unanswered);
 }
 
+/* The kernel doubles its pauses between retransmissions. A connection must therefore fail well before the detection
+ * time is over, so that a new one can still reach the peer. */
+void pxi_far_set_excess (int fd, uint64_t excess_ns)
+{
+    const int limit_ms = (int)((PXI_DETECT_NS + excess_ns) / PXI_MS * 3 / 4);
+    const int unanswered = limit_ms > UNANSWERED_MS ? limit_ms : UNANSWERED_MS;
+    setsockopt (fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unanswered, sizeof unanswered);
+}
+
 void pxi_far_set_unsent (int fd, uint32_t size_bytes)
 {
     const int size = (int)size_bytes;

@@ -47,6 +47,8 @@ int pxi_far_listen (const pxi_address *address, uint16_t *port);
 int pxi_far_error (int fd);
 /* Options of a connection, on both sides. */
 void pxi_far_prepare (int fd);
+/* Keep the connection for longer while its bytes are not acknowledged: see pxi_transport_set_excess (). */
+void pxi_far_set_excess (int fd, uint64_t excess_ns);
 /* The kernel takes no more than these bytes before it has sent them: what is small waits behind them. */
 void pxi_far_set_unsent (int fd, uint32_t size_bytes);
 /* Polls readable only when so many bytes are there: they are known to come. */

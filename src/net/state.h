@@ -10,6 +10,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "net/diagnosis.h"
 #include "net/door.h"
 #include "net/gate.h"
 #include "net/outbox.h"
@@ -45,16 +46,19 @@ typedef struct pxi_dealer {
     uint64_t hash;    /* of the address in by_address */
     uint64_t key;     /* the id of the cluster's key that is tried, or has let it in; 0 = none */
     uint32_t trial;   /* its place among the keys */
-    void *monitor;    /* says that the peer refuses the key; NULL = there is no other to be tried */
+    void *monitor;    /* reports that the connection has ended during the handshake; NULL = none */
     uint64_t ends_ns; /* the key is accepted no longer; 0 = the link stays */
-    /* when a socket that is not connected yet is given up for a new one */
-    uint64_t due_ns, patience_ns;
-    uint32_t n_rests; /* calls of pxi_transport_rest () since it was used */
-    bool was_reached; /* somebody has taken a connection at its address */
-    bool is_parked;   /* its messages wait for a stream that is being made, until due_ns */
-    bool writable;    /* as seen last */
-    bool connected;   /* was writable once */
-    bool moved;       /* a message went or came since its socket woke us last */
+    /* when its socket was made, and when that is given up for a new one unless it is connected */
+    uint64_t began_ns, due_ns;
+    uint32_t n_sockets;      /* made so far */
+    uint32_t n_rejections;   /* rounds in which all keys were refused */
+    pxi_diagnosis diagnosis; /* until it is connected */
+    uint32_t n_rests;        /* calls of pxi_transport_rest () since it was used */
+    bool was_reached;        /* somebody has taken a connection at its address */
+    bool is_parked;          /* its messages wait for a stream that is being made, until due_ns */
+    bool writable;           /* as seen last */
+    bool connected;          /* was writable once */
+    bool moved;              /* a message went or came since its socket woke us last */
     pxi_outbox outbox;
 } pxi_dealer;
 
@@ -126,6 +130,7 @@ struct pxi_transport {
     pxi_moving moving[PXI_MOVING_MAX];
     uint32_t n_moving; /* counted on */
     uint64_t looked_ns;
+    uint64_t excess_ns; /* see pxi_transport_set_excess () */
     pxi_transport_stats stats;
     uint64_t counted_bytes; /* bytes_received at the last pxi_transport_count () */
 };
@@ -183,7 +188,7 @@ pxi_dealer *pxi_dealer_open (pxi_transport *transport, const pxi_address *addres
 void pxi_dealer_close (pxi_transport *transport, pxi_dealer *link);
 /* Another link may take its address. */
 void pxi_dealer_hide (pxi_transport *transport, const pxi_dealer *link);
-/* The peer may have another of this cluster's keys: if it has refused one, the next is tried. Return whether it has. */
+/* Return whether the connection has ended during the handshake. Then the next of this cluster's keys is tried. */
 bool pxi_dealer_was_refused (pxi_transport *transport, pxi_dealer *link);
 /* NULL = none. */
 pxi_dealer *pxi_dealer_find (const pxi_transport *transport, const pxi_address *address);
@@ -196,8 +201,8 @@ void pxi_dealer_report (pxi_transport *transport, const pxi_dealer *link);
 /* Try whether somebody takes connections there. The answer is for the next step, also where it is known at once.
  * False: no descriptor is left. */
 bool pxi_dealer_reach (pxi_transport *transport, const pxi_address *address);
-/* Somebody does: connect the link that waits for that. */
-void pxi_dealer_reached (pxi_transport *transport, const pxi_address *address);
+/* Take the result of that trial, 0 or an errno. If somebody does, connect the link that waits for that. */
+void pxi_dealer_reached (pxi_transport *transport, const pxi_address *address, int error);
 /* Start the trials of links that have waited for room. Call this whenever a trial has ended. */
 void pxi_dealer_reach_queued (pxi_transport *transport);
 /* The connection has gone: report the link and close it. */

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/number.h"
 #include "net/link.h"
 #include "net/socket.h"
 
@@ -144,7 +145,7 @@ static void expire_waiting (pxi_stream *stream, uint64_t now_ns)
 static void expire_opening (pxi_stream *stream, uint64_t now_ns)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_stream_link, link, in_opening, &stream->opening) {
-        if (now_ns - link->opened_ns < OPENING_NS)
+        if (now_ns < link->opened_ns + OPENING_NS)
             return;                      /* the others are younger */
         pxi_opening_fail (stream, link); /* it has begun as peers do, and may be a slow one */
     }
@@ -152,10 +153,20 @@ static void expire_opening (pxi_stream *stream, uint64_t now_ns)
 
 void pxi_stream_expire (pxi_stream *stream, uint64_t now_ns)
 {
-    expire_waiting (stream, now_ns);
-    expire_opening (stream, now_ns);
+    const uint64_t delayed_ns = pxi_above (now_ns, stream->excess_ns);
+    expire_waiting (stream, delayed_ns);
+    expire_opening (stream, delayed_ns);
     pxi_renew_expire (stream, now_ns);
     pxi_kept_expire (&stream->kept, now_ns);
+}
+
+void pxi_stream_set_excess (pxi_stream *stream, uint64_t excess_ns)
+{
+    stream->excess_ns = excess_ns;
+    PXI_LIST_EACH_OF (const pxi_stream_link, link, in_stream, &stream->links) {
+        if (!link->is_near)
+            pxi_far_set_excess (link->channel.fd, excess_ns);
+    }
 }
 
 /* Only the sending side ends: what the far end writes before it notices is still read. */

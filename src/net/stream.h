@@ -93,6 +93,8 @@ void pxi_stream_count (const pxi_stream *stream, pxi_transport_stats *stats);
 /* True: something has a deadline, messages or connections; pxi_stream_expire () now and then. */
 bool pxi_stream_waits (const pxi_stream *stream);
 void pxi_stream_expire (pxi_stream *stream, uint64_t now_ns);
+/* As pxi_transport_set_excess (). */
+void pxi_stream_set_excess (pxi_stream *stream, uint64_t excess_ns);
 /* End the links that this side has opened, and that have not been used for PXI_RESTS_MAX calls. */
 void pxi_stream_rest (pxi_stream *stream);
 /* End all links to other hosts, and forget which calls have failed. */

@@ -65,6 +65,7 @@ typedef struct pxi_transport_config {
     const char *key;
     uint32_t
         links_max; /* outgoing links kept; the longest unused is closed first. 0 = one for each peer of a view */
+    uint64_t excess_ns; /* the first value of pxi_transport_set_excess () */
     pxi_transport_events events;
     void *context;
 } pxi_transport_config;
@@ -140,6 +141,10 @@ int pxi_transport_fd (const pxi_transport *transport);
 /* Receive and flush: at most `budget` messages, so that the loop stays live. True = more is waiting:
  * call again before sleeping. */
 bool pxi_transport_step (pxi_transport *transport, uint32_t budget);
+
+/* Extend the time-outs of messages and connections, which suit the default detection time, for peers that may pause
+ * for so much longer. */
+void pxi_transport_set_excess (pxi_transport *transport, uint64_t excess_ns);
 
 /* Close links that this side has opened and nobody uses. Call it at regular times. The far end may need them if it
  * cannot connect to this one. */

@@ -206,9 +206,8 @@ static void take_trials (pxi_transport *transport, uint64_t now_ns)
             pxi_gone_forget (&transport->stated, &address);
         if (!error && !was_wanted && transport->config.events.reached)
             transport->config.events.reached (transport->config.context, &address);
-        if (!error)
-            pxi_dealer_reached (transport, &address);
-        else if (transport->config.events.unreached)
+        pxi_dealer_reached (transport, &address, error);
+        if (error && transport->config.events.unreached)
             transport->config.events.unreached (transport->config.context, &address,
                                                 error == ECONNREFUSED);
         pxi_dealer_reach_queued (transport);
@@ -404,6 +403,8 @@ static px_err open_stream (pxi_transport *transport, const char *name, char *why
                                       .dropped = pxi_wake_report,
                                       .context = transport};
     px_err err = pxi_stream_new (&config, &transport->stream);
+    if (err == PX_OK)
+        pxi_stream_set_excess (transport->stream, transport->excess_ns);
     if (err == PX_OK &&
         !pxi_wake_watch (transport, pxi_stream_fd (transport->stream), PXI_ID_STREAM))
         err = PX_ESYSTEM;
@@ -600,6 +601,7 @@ px_err pxi_transport_new (const pxi_transport_config *config, pxi_transport **tr
     transport->epoll = transport->kick = transport->timer = transport->reach.epoll =
         transport->gate.epoll = -1;
     transport->router.id = PXI_ID_ROUTER;
+    transport->excess_ns = config->excess_ns;
     transport->next_id = PXI_ID_FIRST_LINK;
     uint64_t seed = pxi_system_seed ();
     pxi_map_init (&transport->by_id, transport->config.links_max, seed);
@@ -657,6 +659,12 @@ const char *pxi_transport_endpoint (const pxi_transport *transport)
 bool pxi_transport_takes_streams (const pxi_transport *transport)
 {
     return transport->endpoint[0] && pxi_stream_reaches_far (transport->stream);
+}
+
+void pxi_transport_set_excess (pxi_transport *transport, uint64_t excess_ns)
+{
+    transport->excess_ns = excess_ns;
+    pxi_stream_set_excess (transport->stream, excess_ns);
 }
 
 void pxi_transport_rest (pxi_transport *transport)

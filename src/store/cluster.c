@@ -140,6 +140,22 @@ static bool expects_hosts (const pxi_cluster *cluster)
                                     PXI_RENDEZVOUS_FRESH_S);
 }
 
+static px_err parse_detection (const char *text, pxi_cluster *cluster, char *why)
+{
+    char value[PXI_CLUSTER_ADDRESS_SIZE], *end;
+    const unsigned long least_ms = PXI_DETECT_MIN_NS / PXI_MS, most_ms = PXI_DETECT_MAX_NS / PXI_MS;
+    if (!pxi_zpl_next (&(pxi_zpl){.at = text}, "cluster", "detect-ms", value, sizeof value))
+        return PX_OK;
+    const unsigned long detect_ms = strtoul (value, &end, 10);
+    if (*end || detect_ms < least_ms || detect_ms > most_ms)
+        return pxi_fail (PX_ECONFIG, why,
+                         "cluster file %s: the value of 'detect-ms' must be a number of "
+                         "milliseconds from %lu to %lu",
+                         cluster->path, least_ms, most_ms);
+    cluster->detect_ns = detect_ms * PXI_MS;
+    return PX_OK;
+}
+
 static px_err parse (const char *text, pxi_cluster *cluster, char *why)
 {
     char value[PXI_CLUSTER_ADDRESS_SIZE] = "";
@@ -177,6 +193,9 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
                           "the value of 'local-slots' must be a number from 1 to 1024", why);
         cluster->local_slots = (uint32_t)slots;
     }
+    const px_err err = parse_detection (text, cluster, why);
+    if (err != PX_OK)
+        return err;
     /* peer-up announces a host before it stops saying that hosts are starting, so this reads in the opposite order. */
     cluster->expects_hosts = cluster->is_managed && expects_hosts (cluster);
     return parse_addresses (text, cluster, why);
@@ -246,4 +265,13 @@ px_err pxi_cluster_add (const pxi_cluster *cluster, char *why)
     bool written = fflush (file) == 0 && !ferror (file) && fsync (fileno (file)) == 0;
     written = fclose (file) == 0 && written;
     return written ? PX_OK : cannot_write (cluster->path, why);
+}
+
+px_err pxi_cluster_add_detection (const char *path, uint64_t detect_ns, char *why)
+{
+    FILE *file = detect_ns ? fopen (path, "ae") : NULL;
+    if (!file)
+        return detect_ns ? cannot_write (path, why) : PX_OK;
+    const bool written = fprintf (file, "    detect-ms = %u\n", (unsigned)(detect_ns / PXI_MS)) > 0;
+    return fclose (file) == 0 && written ? PX_OK : cannot_write (path, why);
 }

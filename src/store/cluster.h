@@ -30,6 +30,7 @@ typedef struct pxi_cluster {
     bool not_here;   /* "not-here = yes": runs keep the submitting host free */
     uint32_t
         local_slots; /* "local-slots = N": slots of a run on the submitting host; 0 = not given */
+    uint64_t detect_ns; /* "detect-ms = N": detection time of its peers; 0 = not given */
     /* `addresses` may be incomplete: peer-up was starting hosts, or gets them on demand */
     bool expects_hosts;
 } pxi_cluster;
@@ -50,5 +51,7 @@ void pxi_cluster_fini (pxi_cluster *cluster);
 px_err pxi_cluster_make_folder (const char *path, char *why);
 /* Make a cluster file of the key file at cluster->path. PX_ESYSTEM with `why`. */
 px_err pxi_cluster_add (const pxi_cluster *cluster, char *why);
+/* Append a detection time, unless it is 0, to a cluster file that has just been made. PX_ESYSTEM with `why`. */
+px_err pxi_cluster_add_detection (const char *path, uint64_t detect_ns, char *why);
 
 #endif

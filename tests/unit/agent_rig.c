@@ -28,6 +28,7 @@
 
 #include <peerexec/device.h>
 #include "base/clock.h"
+#include "net/diagnosis.h"
 
 #include "leak.h"
 
@@ -75,6 +76,7 @@ int __wrap_pxi_pool_new (const pxi_executor_config *config, pxi_executor **execu
 void __wrap_pxi_transport_count (const pxi_transport *transport, pxi_transport_stats *stats);
 void __wrap_pxi_transport_hold (pxi_transport *transport, bool held);
 void __wrap_pxi_transport_flush (pxi_transport *transport);
+pxi_diagnosis __wrap_pxi_diagnose (const pxi_transport *transport, const pxi_address *address);
 uint64_t __wrap_pxi_clock_ns (void);
 uint64_t __wrap_px_deadline_ns (uint64_t duration_ns);
 int __wrap_pthread_cond_timedwait (pthread_cond_t *changed, pthread_mutex_t *lock,
@@ -232,6 +234,11 @@ uint32_t __wrap_pxi_transport_waiting (const pxi_transport *transport, pxi_link 
 void __wrap_pxi_transport_count (const pxi_transport *transport, pxi_transport_stats *stats)
 {
     *stats = (pxi_transport_stats){.links = 1};
+}
+
+pxi_diagnosis __wrap_pxi_diagnose (const pxi_transport *transport, const pxi_address *address)
+{
+    return PXI_DIAGNOSIS_REFUSED;
 }
 
 static bool is_held = true; /* as in a pass of the loop */

@@ -35,7 +35,7 @@ wrapped = {
 foreach name : ['core_step', 'core_away', 'core_awaits', 'core_awaits_part', 'core_understands', 'core_peers', 'core_root',
     'transport_send', 'transport_is_near', 'transport_large', 'transport_drop', 'transport_sending_since_ns', 'transport_arrival', 'transport_waiting',
     'pool_new', 'process_start', 'process_open', 'process_step', 'process_end', 'process_kill', 'process_reap', 'clock_ns', 'log',
-    'agent_alarm_set', 'transport_count', 'transport_hold', 'transport_flush']
+    'agent_alarm_set', 'transport_count', 'transport_hold', 'transport_flush', 'diagnose']
   wrapped += {'agent-port': wrapped['agent-port'] + ['pxi_' + name]}
 endforeach
 device_fake = executable('device-fake', 'device_fake.c', include_directories: test_inc, dependencies: device_dep)

@@ -54,7 +54,7 @@ Test (net_races, a_link_that_a_tick_has_given_up_does_not_stay_ready)
 
     /* The link waits for a connection that is overdue. It has no message that could expire. */
     pxi_dealer *link = pxi_dealer_open (transport, &address, false);
-    pxi_dealer_reached (transport, &address);
+    pxi_dealer_reached (transport, &address, 0);
     cr_assert_not_null (link->source.socket);
     pxi_list_add_last (&transport->waiting, &link->in_waiting);
     link->due_ns = 0;

@@ -523,8 +523,8 @@ Test (status, says_who_does_not_answer)
     char why[PX_WHY_SIZE], *json = NULL;
     cr_assert_eq (pxi_status_ask ("tcp://127.0.0.1:1", NULL, SECOND / 5, &json, why), PX_ENOPEER);
     cr_assert_str_eq (
-        why, "tcp://127.0.0.1:1: no answer in 0.2 s: check that a "
-             "peer runs at that address; if that peer has a key, give the same one with --key");
+        why, "tcp://127.0.0.1:1: no answer in 0.2 s: the connection is refused: check that a "
+             "peer runs at that address");
     cr_assert_eq (pxi_status_ask ("nonsense", NULL, SECOND / 5, &json, why), PX_EADDRESS);
     cr_assert_null (json);
     TEST_NO_LEAKS ();

@@ -276,6 +276,7 @@ int main (int argc, char **argv)
                                           .transport = settings.asked.transport,
                                           .about = PXI_STATUS_JOBS,
                                           .timeout_ns = ASK_NS,
+                                          .note_slow = cluster_note_slow,
                                           .answer = pxi_listing_take,
                                           .context = &listing};
     px_err err = pxi_status_collect (&question, NULL, NULL, why);

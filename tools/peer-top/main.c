@@ -93,6 +93,18 @@ static void take_activity (void *context, const char *address, const json_t *ans
         json_object_set (top->activity, text_of (answer, "id"), (json_t *)answer);
 }
 
+static void ignore_slow (const char *notice)
+{
+}
+
+/* A live screen shows a slow peer as silent instead of waiting for it, unless no other peer answers. */
+static pxi_status_note_fn *note_slow_of (const struct top *top)
+{
+    if (!top->is_live)
+        return cluster_note_slow;
+    return json_array_size (top->answers) > 1 ? NULL : ignore_slow;
+}
+
 /* Ask about everything, and then those that have answered about their activity or their errors. */
 static px_err ask (const struct settings *settings, struct top *top, char *why)
 {
@@ -111,6 +123,7 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
                                           .key = settings->asked.key,
                                           .transport = settings->asked.transport,
                                           .timeout_ns = ASK_NS,
+                                          .note_slow = note_slow_of (top),
                                           .answer = collect,
                                           .context = top->answers};
     top->has_key = question.key != NULL;

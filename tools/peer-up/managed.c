@@ -57,6 +57,17 @@ static int take_lock (const char *cluster, int how)
                : fd;
 }
 
+/* Return the detection time in the usual cluster file; 0 = none. It also holds for the hosts that peer-up starts. */
+static uint64_t usual_detect_ns (void)
+{
+    char path[PATH_MAX];
+    pxi_cluster usual = {0};
+    const bool is_read =
+        pxi_cluster_find (NULL, path) && pxi_cluster_read (path, &usual, NULL) == PX_OK;
+    pxi_cluster_fini (&usual);
+    return is_read ? usual.detect_ns : 0;
+}
+
 static bool write_file (managed *made, const logins *hosts)
 {
     char why[PX_WHY_SIZE];
@@ -64,10 +75,12 @@ static bool write_file (managed *made, const logins *hosts)
                         .is_managed = true,
                         .not_here = !hosts->has_local,
                         .local_slots = hosts->local_slots};
+    const uint64_t detect_ns = usual_detect_ns ();
     memcpy (file.path, made->path, sizeof file.path);
     if ((made->lock = take_lock (made->path, LOCK_NB)) < 0)
         return output_complain (made->path, strerror (errno));
     if (px_key_make (file.path, why) == PX_OK && pxi_cluster_add (&file, why) == PX_OK &&
+        pxi_cluster_add_detection (file.path, detect_ns, why) == PX_OK &&
         realpath (file.path, made->path))
         return true;
     managed_remove (made);

@@ -15,6 +15,9 @@
 #include "base/file.h"
 #include "commands/protocol/shell.h"
 #include "cli/cluster.h"
+#include "core/limits.h"
+#include "store/cluster.h"
+#include "api/joining.h"
 #include "cli/output.h"
 #include "cli/say.h"
 #include "net/search.h"
@@ -95,6 +98,8 @@ bool make_cluster (const struct settings *from)
     char why[PX_WHY_SIZE] = "", path[PX_PATH_SIZE];
     const char *name = cluster_choose (from->cluster, false);
     px_err err = name ? px_cluster_make (name, from->listen, path, why) : PX_EINVAL;
+    if (err == PX_OK)
+        err = pxi_cluster_add_detection (path, from->detect_ms * PXI_MS, why);
     if (err != PX_OK) {
         output_tell ("peerd: --new-cluster: %s\n",
                      name ? why : "cannot be combined with --cluster none");
@@ -111,7 +116,8 @@ void warn_of_key (const struct settings *from)
     const char *first[PXI_SHORT_LIST_MAX + 1] = {NULL};
     for (uint32_t i = 0; i < from->join.n && i < PXI_SHORT_LIST_MAX; i++)
         first[i] = from->join.items[i];
-    const char *path = from->key ? NULL : cluster_key (NULL, from->cluster, first);
+    char found[PATH_MAX];
+    const char *path = from->key ? NULL : pxi_joining_key (NULL, from->cluster, first, NULL, found);
     if (path)
         output_tell (
             "peerd: --join: the peer at this address requires a key: add --key %s, "

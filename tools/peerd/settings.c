@@ -8,10 +8,11 @@
 #include "base/error.h"
 #include "base/names.h"
 #include "cli/cluster.h"
+#include "core/limits.h"
 #include "cli/hints.h"
 #include "cli/say.h"
 
-enum { DETECT_MIN_MS = 60, DETECT_MAX_MS = 600000 };
+enum { DETECT_MIN_MS = PXI_DETECT_MIN_NS / PXI_MS, DETECT_MAX_MS = PXI_DETECT_MAX_NS / PXI_MS };
 
 #define MEMORY_MIN (32.0 * (1 << 20)) /* an executor without a task takes 10 MiB */
 #define MEMORY_MAX (1024.0 * (1 << 30))
@@ -83,7 +84,8 @@ static const option_entry ENTRIES[] = {
            "when a user has waited this long for a fair share of the slots, suspend another user's "
            "task to make room; default 5, 0 = never")},
     {NUMBER ("detect-ms", AT (detect_ms), "MS", DETECT_MIN_MS, DETECT_MAX_MS,
-             "declare an unresponsive peer dead after this time; default 2500")},
+             "declare an unresponsive peer dead after this time; of two peers, the longer time "
+             "counts; default: as in the cluster file, or 2500")},
     STACK_ENTRY (AT (stack_kib)),
     SIZE_ENTRIES (AT (input_mib), AT (result_mib)),
     RESULTS_ENTRIES (AT (results_mib), AT (keep_results), AT (keep_results_mib)),

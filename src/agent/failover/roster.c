@@ -485,11 +485,12 @@ px_err pxi_listing_ask (pxi_agent *agent, uint64_t deadline_ns, pxi_listing *lis
     json_t *own =
         bytes ? json_loadb (pxi_bytes_data (bytes), pxi_bytes_size (bytes), 0, NULL) : NULL;
     uint64_t now_ns = pxi_clock_ns (), left_ns = deadline_ns > now_ns ? deadline_ns - now_ns : 0;
+    const uint64_t patience_ns = PATIENCE_NS + agent->excess_ns;
     px_err err = own ? PX_OK : PX_ENOMEM;
     if (own)
         pxi_listing_take (listing, "", own);
     if (own && left_ns > CLOSING_NS)
-        err = ask_others (agent, own, left_ns < PATIENCE_NS ? left_ns - CLOSING_NS : PATIENCE_NS,
+        err = ask_others (agent, own, left_ns < patience_ns ? left_ns - CLOSING_NS : patience_ns,
                           listing);
     json_decref (own);
     pxi_bytes_release (bytes);

@@ -121,6 +121,7 @@ json_t *pxi_report_address (const pxi_peer_look *look)
         pxi_address_print (&look->record.address, address);
     return PXI_SET (json_object (), {"address", json_string (address)},
                     {"streams", takes_streams (look)},
+                    {"detect_ms", number (look->record.detect_ms)},
                     {"unresponsive", json_boolean (look->unresponsive)},
                     {"leaving", json_boolean (look->leaving)});
 }
@@ -140,7 +141,7 @@ json_t *pxi_report_peer (const pxi_peer_look *look)
         {"slowness_permille", number (look->slowness_permille)},
         {"heard_ms_ago", number (heard_ms)}, {"unresponsive", json_boolean (look->unresponsive)},
         {"leaving", json_boolean (look->leaving)}, {"master", json_boolean (look->master)},
-        {"worker", json_boolean (look->worker)});
+        {"worker", json_boolean (look->worker)}, {"detect_ms", number (look->record.detect_ms)});
 }
 
 static json_t *make_peers (pxi_agent *agent)

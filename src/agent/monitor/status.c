@@ -18,24 +18,28 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/print.h"
 #include "base/prng.h"
 #include "base/wait.h"
+#include "net/diagnosis.h"
 #include "net/search.h"
 #include "net/transport.h"
 #include "wire/codec.h"
 
 enum { REPEATS = 4, VIEWS_MAX = 16 /* peers that are asked for all that they know */ };
-enum { FILES_MIN = 16 };        /* for a transport that does not listen, and a few links */
-#define GRACE_NS (300 * PXI_MS) /* time to wait for peers that are probably gone */
+enum { FILES_MIN = 16 };          /* for a transport that does not listen, and a few links */
+#define GRACE_NS (300 * PXI_MS)   /* time to wait for peers that are probably gone */
+#define QUIET_NS (3 * PXI_SECOND) /* until the user hears that a slow peer is waited for */
 
 typedef struct status_target {
     pxi_address address;
     bool answered;
-    bool is_expected;  /* others say that the peer is there */
-    bool is_listed;    /* the caller has named the address, so the peer is asked for its view */
-    uint32_t group;    /* of alternatives, of which one has to answer; 0 = none */
-    uint64_t peer;     /* id in its last answer; 0 = none */
-    uint64_t clock_ms; /* in its last answer: the next one has what is newer; 0 = none yet */
+    bool is_expected;   /* others say that the peer is there */
+    bool is_listed;     /* the caller has named the address, so the peer is asked for its view */
+    uint32_t group;     /* of alternatives, of which one has to answer; 0 = none */
+    uint64_t peer;      /* id in its last answer; 0 = none */
+    uint64_t clock_ms;  /* in its last answer: the next one has what is newer; 0 = none yet */
+    uint64_t detect_ns; /* its detection time if others say that it is raised; else 0 */
 } status_target;
 
 struct pxi_status_watch {
@@ -44,7 +48,8 @@ struct pxi_status_watch {
     status_target *targets; /* PXI_STATUS_PEERS_MAX; the sequence of a question is first + index */
     uint32_t n_targets, n_answers;
     uint64_t from, first;
-    uint64_t heard_ns; /* when the last answer came */
+    uint64_t heard_ns;  /* when the last answer came */
+    uint64_t waited_ns; /* for the answers to the last question */
     pxi_status_question question;
     uint16_t version; /* protocol version of a peer that refused ours; 0 = no peer did */
 };
@@ -84,6 +89,7 @@ static void add_target (pxi_status_watch *watch, status_target target)
     status_target *known = find_target (watch, &target.address);
     if (known) {
         known->is_expected |= target.is_expected;
+        known->detect_ns = pxi_max (known->detect_ns, target.detect_ns);
     } else if (watch->n_targets < PXI_STATUS_PEERS_MAX) {
         watch->targets[watch->n_targets++] = target;
         ask (watch, watch->n_targets - 1);
@@ -121,7 +127,13 @@ static void add_named (pxi_status_watch *watch, const json_t *answer)
         if (!text || !text[0] || pxi_address_parse (text, &address, NULL) != PX_OK)
             continue;
         address.stream_port = json_is_true (json_object_get (peer, "streams")) ? address.port : 0;
-        add_target (watch, (status_target){.address = address, .is_expected = !is_gone});
+        const json_int_t detect_ms = json_integer_value (json_object_get (peer, "detect_ms"));
+        const uint64_t detect_ns =
+            pxi_min ((uint64_t)detect_ms, PXI_DETECT_MAX_NS / PXI_MS) * PXI_MS;
+        add_target (watch, (status_target){
+                               .address = address,
+                               .is_expected = !is_gone,
+                               .detect_ns = !is_gone && detect_ns > PXI_DETECT_NS ? detect_ns : 0});
     }
 }
 
@@ -219,8 +231,56 @@ bool pxi_status_watch_wait (pxi_status_watch *watch, uint64_t deadline_ns)
     }
 }
 
+static void ask_unanswered (pxi_status_watch *watch)
+{
+    for (uint32_t i = 0; i < watch->n_targets; i++) {
+        if (!watch->targets[i].answered)
+            ask (watch, i);
+    }
+}
+
+static uint64_t patience_ns (const pxi_status_watch *watch, const status_target *target)
+{
+    return pxi_max (target->detect_ns, watch->n_answers || watch->version ? 0 : PXI_SLOW_ANSWER_NS);
+}
+
+/* Return a target that is still worth waiting for; NULL = none. */
+static const status_target *find_slow (const pxi_status_watch *watch)
+{
+    for (const status_target *at = watch->targets; at < watch->targets + watch->n_targets; at++) {
+        if (!at->answered && watch->waited_ns < patience_ns (watch, at) &&
+            pxi_diagnose (watch->transport, &at->address) == PXI_DIAGNOSIS_ACCEPTED)
+            return at;
+    }
+    return NULL;
+}
+
+/* Return true if a slow peer has given the first answer, which may have named further peers. */
+static bool wait_for_slow (pxi_status_watch *watch, uint64_t turn_ns)
+{
+    const bool had_answers = watch->n_answers;
+    bool is_noted = false;
+    for (const status_target *slow; (slow = find_slow (watch)); watch->waited_ns += turn_ns) {
+        if (!is_noted && watch->waited_ns >= QUIET_NS) {
+            char address[64], notice[PX_WHY_SIZE];
+            pxi_address_print (&slow->address, address);
+            pxi_format (notice, sizeof notice, PXI_DIAGNOSIS_WAITING, address,
+                        (double)patience_ns (watch, slow) / 1e9);
+            watch->question.note_slow (notice);
+            is_noted = true;
+        }
+        if (watch->waited_ns % PXI_SECOND < turn_ns)
+            ask_unanswered (watch);
+        if (pxi_status_watch_wait (watch, pxi_clock_ns () + turn_ns))
+            return false;
+        if (watch->n_answers && !had_answers)
+            return true;
+    }
+    return false;
+}
+
 /* While answers keep coming, the others are probably waiting behind them. */
-static void collect (pxi_status_watch *watch, uint64_t timeout_ns)
+static void collect_prompt (pxi_status_watch *watch, uint64_t timeout_ns)
 {
     const uint64_t turn_ns = timeout_ns / REPEATS;
     const uint64_t searched_ns = pxi_clock_ns () + PXI_SEARCH_NS;
@@ -234,11 +294,16 @@ static void collect (pxi_status_watch *watch, uint64_t timeout_ns)
             continue;
         if (watch->search && !watch->n_answers && !is_searching (watch))
             pxi_search_again (watch->search);
-        for (uint32_t i = 0; i < watch->n_targets; i++) {
-            if (!watch->targets[i].answered)
-                ask (watch, i);
-        }
+        ask_unanswered (watch);
     }
+}
+
+static void collect (pxi_status_watch *watch, uint64_t timeout_ns)
+{
+    do {
+        collect_prompt (watch, timeout_ns);
+        watch->waited_ns = timeout_ns;
+    } while (watch->question.note_slow && wait_for_slow (watch, timeout_ns / REPEATS));
 }
 
 /* Ask those that have answered the next question, under other numbers: late answers to the first one do not count. */
@@ -248,8 +313,10 @@ static void collect_next (pxi_status_watch *watch, const pxi_status_question *ne
     for (uint32_t i = 0; i < watch->n_targets; i++) {
         const status_target was = watch->targets[i];
         if (was.answered)
-            watch->targets[n++] = (status_target){
-                .address = was.address, .answered = true, .is_listed = was.is_listed};
+            watch->targets[n++] = (status_target){.address = was.address,
+                                                  .answered = true,
+                                                  .is_listed = was.is_listed,
+                                                  .detect_ns = was.detect_ns};
     }
     pxi_search_free (&watch->search);
     watch->n_targets = n;
@@ -345,12 +412,22 @@ void pxi_status_watch_ask (pxi_status_watch *watch)
     }
 }
 
-const char *pxi_status_advice (const char *key)
+/* Name the most promising address. */
+static px_err explain_silence (const pxi_status_watch *watch, const char *first, char *why)
 {
-    return key ? "check that a peer runs at that address with the same key file; its log lists the "
-                 "connections that it refused"
-               : "check that a peer runs at that address; if that peer has a key, give the same "
-                 "one with --key";
+    char address[64], cause[PX_WHY_SIZE];
+    pxi_diagnosis best = PXI_DIAGNOSIS_NONE;
+    for (const status_target *at = watch->targets; at < watch->targets + watch->n_targets; at++) {
+        const pxi_diagnosis found = pxi_diagnose (watch->transport, &at->address);
+        if (found <= best)
+            continue;
+        best = found;
+        pxi_address_print (&at->address, address);
+    }
+    pxi_diagnosis_explain (best, watch->question.key, cause);
+    return pxi_fail (PX_ENOPEER, why, "%s: no answer in %.3g s: %s",
+                     best && watch->question.n_addresses > 1 ? address : first,
+                     (double)watch->waited_ns / 1e9, cause);
 }
 
 static px_err explain (const pxi_status_watch *watch, char *why)
@@ -364,10 +441,7 @@ static px_err explain (const pxi_status_watch *watch, char *why)
                          "%s: that peer uses protocol version %u, but this program uses version "
                          "%d: install the same release on both hosts",
                          first, watch->version, PXI_WIRE_VERSION);
-    return pxi_fail (PX_ENOPEER, why, "%s: no answer in %.3g s: %s%s%s%s", first,
-                     (double)question->timeout_ns / 1e9, pxi_status_advice (question->key),
-                     question->key ? " (local key file: " : "", question->key ? question->key : "",
-                     question->key ? ")" : "");
+    return explain_silence (watch, first, why);
 }
 
 px_err pxi_status_collect (const pxi_status_question *question, uint32_t *n_answers,

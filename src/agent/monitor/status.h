@@ -53,6 +53,7 @@ enum {
  *   peers      [{name, id, address, streams (it takes them at that port), slots, rtt_us,
  *                bytes_per_s, slowness_permille (run times there,
  *                of those here; 0 = not known), heard_ms_ago, unresponsive, leaving, master,
+ *                detect_ms (its detection time; 0 = not known),
  *                worker}]
  *   jobs       [{origin, number, module, task, name, mine, age_ms, slots, active, executor_pid (0 =
  *                in this process), runs, surplus, bystanders (of a job submitted there: which peers do not help)}]
@@ -102,6 +103,7 @@ enum {
  *   distribution_permille  share of the processor time of all slots that distribution has taken lately */
 struct json_t;
 typedef void pxi_status_fn (void *context, const char *address, const struct json_t *answer);
+typedef void pxi_status_note_fn (const char *notice);
 
 typedef struct pxi_status_question {
     const char *const *addresses; /* "tcp://127.0.0.1:5555" */
@@ -116,6 +118,9 @@ typedef struct pxi_status_question {
     /* of pxi_status_collect (): asked afterwards of those that have answered, for `about`, `answer` and `context` */
     const struct pxi_status_question *next;
     uint64_t timeout_ns;
+    /* If this is not NULL, pxi_status_collect () waits beyond timeout_ns for peers that accept connections: for the
+     * first answer, and for peers with a raised detection time. The function gets a notice for the user. */
+    pxi_status_note_fn *note_slow;
     pxi_status_fn *answer;
     void *context;
 } pxi_status_question;
@@ -144,8 +149,5 @@ void pxi_status_watch_free (pxi_status_watch **watch);
 /* One address, no reach: *json is the caller's to free (). Errors as above. */
 px_err pxi_status_ask (const char *address, const char *key, uint64_t timeout_ns, char **json,
                        char *why);
-
-/* Return what people can check when a peer does not answer; `key` as in the question. */
-const char *pxi_status_advice (const char *key);
 
 #endif

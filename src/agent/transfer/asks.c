@@ -15,7 +15,6 @@
 /* A larger question is not sent before the submitting peer has agreed to its size. */
 #define AT_ONCE_MAX (16 * PXI_PART_BYTES)
 /* Silence is counted in checks, so that a peer that was paused does not blame the other one. */
-enum { SILENT_MAX = PXI_DIALOG_LOST_NS / PXI_DIALOG_CHECK_NS };
 
 typedef struct pxi_ask {
     pxi_list in_asks;
@@ -163,7 +162,7 @@ static void check_all (pxi_agent *agent, void *unused)
             continue;
         if (ask->check_ns > now_ns)
             pxi_dialog_wake (agent, &asks->due, check_all, ask->check_ns);
-        else if (ask->n_silent < SILENT_MAX)
+        else if (ask->n_silent * PXI_DIALOG_CHECK_NS < pxi_dialog_lost_ns (agent, ask->job.origin))
             send_check (agent, ask);
         else if (!ask->is_understood && pxi_core_answers (agent->core, ask->job.origin))
             finish (agent, ask, PX_ESTATE, NULL);

@@ -142,3 +142,8 @@ bool pxi_dialog_receive (pxi_agent *agent, pxi_link link, uint64_t from, pxi_byt
     pxi_bytes_release (message.bytes);
     return true;
 }
+
+uint64_t pxi_dialog_lost_ns (const pxi_agent *agent, uint64_t peer)
+{
+    return PXI_DIALOG_LOST_NS + pxi_core_detection_excess_ns (agent->core, peer);
+}

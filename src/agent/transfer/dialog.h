@@ -108,5 +108,7 @@ void pxi_asks_fini (pxi_agent *agent);
 void pxi_questions_receive (pxi_agent *agent, const pxi_dialog_message *message);
 void pxi_questions_init (pxi_questions *questions);
 void pxi_questions_fini (pxi_agent *agent);
+/* Return the silence after which a question or a delivery gives up on the peer. */
+uint64_t pxi_dialog_lost_ns (const pxi_agent *agent, uint64_t peer);
 
 #endif

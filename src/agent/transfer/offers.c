@@ -20,6 +20,7 @@
 #include "agent/mail.h"
 #include "agent/process/executors.h"
 #include "agent/state.h"
+#include "agent/transfer/dialog.h"
 #include "agent/transfer/state.h"
 #include "agent/transfer/transfer.h"
 #include "base/clock.h"
@@ -30,7 +31,6 @@
 #include "wire/codec.h"
 
 #define AGAIN_NS (500 * PXI_MS)
-#define LOST_NS (15 * PXI_SECOND) /* time without an answer after which a peer is lost */
 enum { DIGEST_WORDS = 4 };
 /* A message that tells of a delivery, and the answer. */
 enum { ORIGIN, NUMBER, DELIVERY, SIZE, DIGEST, WORDS = DIGEST + DIGEST_WORDS };
@@ -265,7 +265,7 @@ void pxi_offers_alarm (pxi_agent *agent)
     PXI_LIST_EACH_OF_SAFE (pxi_offer, offer, in_files, &agent->travel->files.offers) {
         if (offer->n || offer->shared.size_bytes || offer->job.origin == agent->id)
             continue;
-        if (now_ns - offer->heard_ns > LOST_NS) {
+        if (now_ns - offer->heard_ns > pxi_dialog_lost_ns (agent, offer->job.origin)) {
             end_delivery (agent, offer, PX_ELOST);
             continue;
         }

@@ -126,8 +126,8 @@ static void sweep (pxi_agent *agent, void *unused)
     PXI_LIST_EACH_OF_SAFE (pxi_question, question, in_all, &questions->all) {
         if (pxi_core_waits_for_peer (agent->core, question->peer))
             question->heard_ns = now_ns;
-        bool is_silent =
-            question->peer != agent->id && now_ns - question->heard_ns > PXI_DIALOG_LOST_NS;
+        bool is_silent = question->peer != agent->id &&
+                         now_ns - question->heard_ns > pxi_dialog_lost_ns (agent, question->peer);
         bool is_over = question->state == SENT   ? !pxi_dialog_is_sending (agent, &question->sent)
                        : question->state == OPEN ? is_silent && withdraw (question)
                                                  : is_silent;

@@ -151,7 +151,7 @@ static px_peer *open_peer (px_peer_options *options, const fleet_plan *plan, con
     return peer;
 }
 
-/* Notice changes of the view, and say that nobody of the cluster file answers. */
+/* Notice changes of the view, and say that a peer is slow, or that nobody of the cluster file answers. */
 static void take_log (void *context, px_log_level level, const char *scope, const char *line)
 {
     fleet *of = context;
@@ -160,7 +160,8 @@ static void take_log (void *context, px_log_level level, const char *scope, cons
         of->has_changed = true;
         wakeup_ring (NULL);
     }
-    if (level == PX_LOG_WARNING && !strcmp (scope, "journal"))
+    if (level == PX_LOG_WARNING &&
+        (!strcmp (scope, "journal") || strstr (line, "has not answered yet")))
         output_tell ("peer-run: %s\n", line);
     if (level == PX_LOG_WARNING && !strcmp (scope, "cluster") && strstr (line, "is alone"))
         output_tell ("peer-run: %s%s\n",

@@ -11,6 +11,7 @@
 #include "cli/output.h"
 #include "commands/client/state.h"
 #include "commands/protocol/questions.h"
+#include "core/limits.h"
 
 #define SILENT_NS (2 * QUESTION_ALIVE_NS) /* after which an attempt may be lost */
 #define LOST "the host was lost, or stopped responding"
@@ -226,7 +227,9 @@ static bool is_gone (const struct run *in, struct command *command, const attemp
     bool is_given_up = !in->settings.fleet.is_managed;
     EACH_ATTEMPT (at, command)
         is_given_up |= at->first_ns > attempt->last.heard_ns;
-    return !known || (known->unresponsive && is_given_up);
+    const uint64_t silent_ns = px_now_ns () - attempt->last.heard_ns;
+    return !known || (known->unresponsive && is_given_up &&
+                      silent_ns >= pxi_above (known->detect_ns, PXI_DETECT_NS));
 }
 
 /* Silence alone means nothing here: the attempt may be sending its files. */

@@ -202,10 +202,10 @@ Test (peers, say_that_nobody_answers)
         if (listening)
             cr_assert_eq (listen (fd, 4), 0);
         snprintf (text, sizeof text, "tcp://127.0.0.1:%u", ntohs (address.sin_port));
-        snprintf (expected, sizeof expected,
-                  "%s: no answer in 0.3 s: check that a peer runs at "
-                  "that address; if that peer has a key, give the same one with --key",
-                  text);
+        snprintf (expected, sizeof expected, "%s: no answer in 0.3 s: %s", text,
+                  listening ? "the process there accepts connections, but stays silent: check "
+                              "whether it is stopped, or its host is overloaded"
+                            : "the connection is refused: check that a peer runs at that address");
         options.join = join;
         options.join_timeout_ns = MILLISECONDS (300);
         cr_assert_eq (px_peer_open (&options, &peer, why), PX_ENOPEER);

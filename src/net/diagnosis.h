@@ -1,0 +1,28 @@
+/* Why an address does not answer, as far as the connections to it show. */
+#ifndef PXI_NET_DIAGNOSIS_H
+#define PXI_NET_DIAGNOSIS_H
+
+#include <peerexec/peer.h>
+
+#include "net/transport.h"
+
+/* A higher value is more promising. */
+typedef enum pxi_diagnosis {
+    PXI_DIAGNOSIS_NONE,     /* no connection is being tried */
+    PXI_DIAGNOSIS_NO_REPLY, /* the host neither accepts nor refuses the connection */
+    PXI_DIAGNOSIS_NO_ROUTE,
+    PXI_DIAGNOSIS_REFUSED,  /* nothing listens at the port */
+    PXI_DIAGNOSIS_REJECTED, /* the listener ends the handshake: it has another key, or is no peer */
+    PXI_DIAGNOSIS_ACCEPTED, /* the handshake is under way, or the connection is open */
+} pxi_diagnosis;
+
+/* Return the state of the connection to an address to which messages were sent in the last seconds. */
+pxi_diagnosis pxi_diagnose (const pxi_transport *transport, const pxi_address *address);
+/* Write the cause and what to do about it. `key` is the path of this side's key file; NULL = none. */
+void pxi_diagnosis_explain (pxi_diagnosis diagnosis, const char *key, char text[PX_WHY_SIZE]);
+
+/* The notice for users who wait. Its arguments are the address and the limit in seconds, as a double. */
+#define PXI_DIAGNOSIS_WAITING                                                                      \
+    "%s accepts connections, but has not answered yet; waiting for up to %.0f s"
+
+#endif
