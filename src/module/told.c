@@ -215,21 +215,17 @@ static const char *program_of (const pxi_module *module)
     return module->files ? module->files->program : module->path;
 }
 
-/* Make a module that has its path and its tasks, but nothing from its file. On an error, *module_p may still be set. */
-static px_err make_with_table (const char *table, size_t size, const char *path,
-                               pxi_module **module_p, char *why)
+/* Give a new module its path and its tasks, but nothing from its file. */
+static px_err fill (pxi_module *module, const char *table, size_t size, const char *path, char *why)
 {
     if (size > PXI_TABLE_SIZE_MAX)
         return pxi_fail (PX_EINVAL, why,
                          "%s: its table of tasks has %zu bytes, but at most %d are allowed: split "
                          "it into several modules",
                          path, size, PXI_TABLE_SIZE_MAX);
-    pxi_module *module = *module_p = pxi_module_new ();
-    if (module) {
-        module->path = strdup (path);
-        module->table = size ? malloc (size) : NULL;
-    }
-    if (!module || !module->path || (size && !module->table))
+    module->path = strdup (path);
+    module->table = size ? malloc (size) : NULL;
+    if (!module->path || (size && !module->table))
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     if (!size)
         return PX_OK;
@@ -240,8 +236,10 @@ static px_err make_with_table (const char *table, size_t size, const char *path,
 px_err pxi_module_told (const char *table, size_t size, const char *path, const pxi_digest *digest,
                         pxi_module **module_p, char *why)
 {
-    pxi_module *module = NULL;
-    px_err err = make_with_table (table, size, path, &module, why);
+    pxi_module *module = pxi_module_new ();
+    if (!module)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    px_err err = fill (module, table, size, path, why);
     /* an executor needs the files that came with a program to start it */
     if (err == PX_OK && pxi_is_bundle (path))
         err = pxi_files_reopen (path, &module->files, why);
@@ -289,9 +287,10 @@ static void exchange_tasks (pxi_module *a, pxi_module *b)
 
 px_err pxi_module_learn (pxi_module *module, const pxi_bytes *table, const char *refused, char *why)
 {
-    pxi_module *told = NULL;
-    px_err err =
-        make_with_table (pxi_bytes_data (table), pxi_bytes_size (table), module->path, &told, why);
+    pxi_module *told = pxi_module_new ();
+    if (!told)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    px_err err = fill (told, pxi_bytes_data (table), pxi_bytes_size (table), module->path, why);
     if (err == PX_OK && !told->n_tasks)
         err = pxi_fail (PX_EINVAL, why, "%s: its table of tasks is empty: build it again",
                         module->path);

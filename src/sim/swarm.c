@@ -150,6 +150,7 @@ static void draw_jobs (pxi_swarm *swarm, pxi_prng *prng, pxi_prng *more, bool cr
         make_fit (&job->tree, &serial);
         if (!one_in (prng, 4))
             make_last (&job->tree, n_slots * PXI_MS * between (prng, 100, 3000), &serial);
+        /* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): a drawn scenario has peers */
         swarm->work_ns += serial.work_ns / n_slots;
         if (crashing) {
             job->crash_times = (uint32_t)between (prng, 1, 2);

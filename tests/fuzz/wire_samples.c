@@ -54,9 +54,9 @@ static void fill_records (void)
         *record = (pxi_peer_record){.id = i == 0 ? 11 : UINT64_MAX - i, .incarnation = 22};
         record->address.kind = (uint8_t[]){4, 6, 0}[i % 3];
         record->address.port = record->address.kind ? 65535 : 0;
-        for (uint8_t j = 0; j < (record->address.kind == 4   ? 4
-                                 : record->address.kind == 6 ? 16
-                                                             : 0);
+        for (int j = 0; j < (record->address.kind == 4   ? 4
+                             : record->address.kind == 6 ? 16
+                                                         : 0);
              j++)
             record->address.ip[j] = (uint8_t)(200 + j);
         record->slots = i % 2 ? PXI_SLOTS_MAX : 0;

@@ -450,7 +450,7 @@ px_err pxi_status_collect (const pxi_status_question *question, uint32_t *n_answ
     pxi_status_watch *watch = NULL;
     const bool is_short = pxi_descriptors_free (FILES_MIN) < FILES_MIN;
     px_err err = pxi_status_watch_new (question, &watch, why);
-    if (err == PX_OK) {
+    if (watch) {
         collect (watch, question->timeout_ns);
         err = explain (watch, why);
     }
@@ -460,7 +460,7 @@ px_err pxi_status_collect (const pxi_status_question *question, uint32_t *n_answ
         *n_answers = watch ? watch->n_answers : 0;
     if (n_asked)
         *n_asked = watch ? watch->n_targets : 0;
-    if (err == PX_OK && question->next)
+    if (watch && err == PX_OK && question->next)
         collect_next (watch, question->next);
     pxi_status_watch_free (&watch);
     return err;

@@ -262,6 +262,7 @@ void pxi_offers_alarm (pxi_agent *agent)
 {
     uint64_t now_ns = pxi_clock_ns ();
     withdraw_unused (agent);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed offer has left the list */
     PXI_LIST_EACH_OF_SAFE (pxi_offer, offer, in_files, &agent->travel->files.offers) {
         if (offer->n || offer->shared.size_bytes || offer->job.origin == agent->id)
             continue;
