@@ -427,10 +427,11 @@ static void advance (host *of)
     }
 }
 
-/* The login goes on after the warning. Waiting for the user or for another host does not count. */
+/* The login goes on after the warning. Waiting for the user, the packer or another host does not count. */
 static void check_patience (host *of)
 {
-    if (of->state == HOST_LACKS_BUNDLE || (of->state == HOST_LOGS_IN && prompts_are_open ()))
+    if (of->state == HOST_NEEDS_BUNDLE || of->state == HOST_LACKS_BUNDLE ||
+        (of->state == HOST_LOGS_IN && prompts_are_open ()))
         of->tunnel.heard_ns = pxi_clock_ns ();
     if (of->state >= HOST_IS_UP || of->is_overdue ||
         pxi_clock_ns () - of->tunnel.heard_ns < ANSWER_NS)

@@ -96,6 +96,15 @@ def test_packing_fails_only_if_a_file_is_modified(build, scratch, home, change, 
     assert done.returncode == code and len([*home.glob('*.tar.gz')]) == 1 - code, done
 
 
+def test_slow_packing_does_not_count_against_the_host(scratch, home, hosts):
+    """The mock of gzip takes longer than the 30 s after which a run gives up on a silent host."""
+    host, = hosts(a=':')
+    (home / '.cache/peerexec/packed').unlink()
+    meeting.script(scratch / 'bin/gzip', f'[ "$1" != -1n ] || sleep 32; exec {shutil.which("gzip")} "$@"')
+    done = harness.run('peer-run', *VIA, '-S', 'a', '--', 'readlink', ':::', '/proc/self/ns/net', timeout_s=120)
+    assert ran_on(done, 1, namespaces(host)) and 'has not answered' not in done.stderr, done
+
+
 # ---- host lists ----
 
 def read_list(scratch, *options):
