@@ -141,20 +141,21 @@ class Guest:
             with content.open('rb') as file:
                 self.run(script, user, stdin=file)
 
-    def start_peerd(self, user, port=7000, devices='none'):
+    def start_peerd(self, user, port=7000, devices='none', wrapper=''):
         """Start a daemon with two slots in a cluster of its own, and return the text of the cluster file."""
-        directory = f'/tmp/peerd-{port}'
+        directory = f'/tmp/peerd-{user}-{port}'
         key = self.run(f'''rm -rf {directory}; mkdir {directory}; peerd --new-key {directory}/key >&2
-            setsid peerd --name {self.name} --slots 2 --devices {devices} --detect-ms {DETECT_MS} \
+            setsid {wrapper} peerd --name {self.name} --slots 2 --devices {devices} --detect-ms {DETECT_MS} \
                 --key {directory}/key --listen tcp://{self.address}:{port} --ready-file {directory}/ready \
                 </dev/null >{directory}/log 2>&1 &
             until [ -e {directory}/ready ]; do kill -0 $! || ! cat {directory}/log >&2 || exit 1; sleep 0.2; done
             cat {directory}/key''', user)
-        return f'{key}cluster\n    format = 1\n    address = "tcp://{self.address}:{port}"\n'
+        return f'{key}cluster\n    format = 1\n    address = "tcp://{self.address}:{port}"\n' \
+            f'    detect-ms = {DETECT_MS}\n'
 
     def join(self, cluster, user='alice'):
         """Give a user the text of a cluster file. The user's subtasks and commands then run only remotely."""
-        self.put(CLUSTER_FILE, cluster + '    not-here = yes\n', user, 0o600)
+        self.put(CLUSTER_FILE, f'{cluster}    not-here = yes\n', user, 0o600)
 
     @contextlib.contextmanager
     def busy(self):

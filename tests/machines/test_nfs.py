@@ -131,9 +131,24 @@ def test_attributes_are_copied_as_by_a_local_command(desk, command):
     assert (first, second, remote) == ('desk', 'node', local)
 
 
-@pytest.mark.parametrize('hours', [-5, 5], ids=['server behind', 'server ahead'])
-def test_make_rebuilds_exactly_what_depends_on_an_edit(nfs, desk, hours):
-    """The clients' clocks are set, because NFS itself does not expect the server's to go back."""
+@pytest.fixture(params=[-5, 5], ids=['server behind', 'server ahead'])
+def wrong_clock(request, nfs):
+    """Put the server's clock five hours off. The clients' clocks move, because NFS needs the server's to be steady."""
+    for client in nfs.desk, nfs.node:
+        client.run(f'date -s @{int(nfs.server.run("date +%s", "root")) - request.param * 3600}', 'root')
+
+
+@pytest.mark.parametrize('options', ['', '--copy'], ids=['virtual root', 'copy mode'])
+def test_outputs_have_the_time_of_the_server(desk, wrong_clock, options):
+    """A worker that shares the home directory writes the large output itself."""
+    host, *times = desk.run(f'''cd work; echo 1 >rewritten; echo 1 >appended; touch before
+        peer-run {options} -- 'seq 3 >small; seq 50000 >large; seq 2 >{{1}}; seq 2 >>{{2}}; uname -n' \
+            ::: rewritten ::: appended
+        touch after; stat -c %.9Y before small large rewritten appended after''').split()
+    assert (host, min(times), max(times)) == ('node', times[0], times[-1]), times
+
+
+def test_make_rebuilds_exactly_what_depends_on_an_edit(desk, wrong_clock):
     def make():
         """Return the targets that were made before the program was linked, and the output of the program."""
         with desk.busy():
@@ -144,8 +159,6 @@ def test_make_rebuilds_exactly_what_depends_on_an_edit(nfs, desk, hours):
         assert desk.attempt('cd work; make -q').returncode == 0, desk.run('cd work; ls -l --full-time')
         return sorted(target for target, _ in remote), desk.run('work/app')
 
-    for client in desk, nfs.node:
-        client.run(f'date -s @{int(nfs.server.run("date +%s", "root")) - hours * 3600}', 'root')
     for name, text in PROJECT.items():
         desk.put(f'work/{name}', text)
 

@@ -1,7 +1,7 @@
 """The Debian packages on a machine that boots with systemd and AppArmor. alice submits from another machine.
 
-Only Ubuntu's kernels restrict user namespaces for programs without a profile. So the tests of AppArmor start peerd
-under a profile that has the same effect: it allows everything except user namespaces."""
+Only Ubuntu's kernels restrict user namespaces for programs without a profile. So the tests of AppArmor start bob's
+peerd under a profile that has the same effect: it allows everything except user namespaces."""
 
 import types
 
@@ -14,9 +14,11 @@ ROOT = guests.HERE.parents[1]
 CLUSTER_FILE, PROFILE = '/etc/peerexec/cluster.conf', '/etc/apparmor.d/peerexec'
 # As in docs/guides/service.md.
 MAKE_CLUSTER = f'''peerd --new-cluster --cluster {CLUSTER_FILE} --idle-exit 1
+echo '    detect-ms = {guests.DETECT_MS}' >>{CLUSTER_FILE}
 chgrp peerexec {CLUSTER_FILE}; chmod 640 {CLUSTER_FILE}; systemctl restart peerd'''
-DESCRIBE = "cd work; peer-run -- 'tac {} >output; cat output; uname -n; stat -f -c %T .' ::: input; cat output"
-DESCRIPTION = '2 1 node fuseblk 2 1'.split()
+DESCRIBE = "cd work; rm -f output; peer-run --not-here -- 'tac {} >output; uname -n; stat -f -c %T .' ::: input; " \
+    'cat output'
+DESCRIPTION = ['node', 'fuseblk', '2', '1']
 PARSER = '''#!/bin/sh
 exec /opt/apparmor-4/usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2 \\
     --library-path /opt/apparmor-4/usr/lib/x86_64-linux-gnu /opt/apparmor-4/usr/sbin/apparmor_parser "$@"
@@ -46,7 +48,7 @@ def machines(images, packages, site):
         node.put(package.name, package, 'root')
     node.run('systemctl is-system-running --wait || systemctl --failed >&2; dpkg -i *.deb', 'root')
     assert node.run('systemctl is-active peerd', 'root') == 'active\n'
-    node.run(f'echo "detect-ms = {guests.DETECT_MS}" >>/etc/peerexec/peerd.conf; {MAKE_CLUSTER}', 'root')
+    node.run(MAKE_CLUSTER, 'root')
     desk.join(node.run(f'cat {CLUSTER_FILE}', 'root'))
     desk.put('work/input', '1\n2\n')
     return types.SimpleNamespace(desk=desk, node=node)
@@ -64,7 +66,8 @@ def test_the_service_runs_a_shipped_program(machines, compiled):
 def test_apparmor_3_gets_no_profile(machines):
     if machines.node.attempt('test -e /etc/apparmor.d/abi/4.0').returncode == 0:
         pytest.skip('this release of Debian has AppArmor 4')
-    assert machines.node.run(f'test ! -L {PROFILE}; aa-enabled; systemctl is-active apparmor') == 'Yes\nactive\n'
+    output = machines.node.run(f'test ! -L {PROFILE}; aa-enabled; systemctl is-active apparmor', 'root')
+    assert output.split() == ['Yes', 'active']
 
 
 def test_the_service_and_its_detached_job_survive_a_reboot(machines):
@@ -83,26 +86,30 @@ def test_the_service_and_its_detached_job_survive_a_reboot(machines):
 
 
 @pytest.fixture
-def restricted(machines):
-    """The machines, once the service may create no user namespaces, and the package has found AppArmor 4."""
-    node = machines.node
-    node.put('/usr/local/sbin/apparmor_parser', PARSER, 'root', 0o755)
-    node.put('restricted', RESTRICTION, 'root')
-    node.put('/etc/systemd/system/peerd.service.d/restricted.conf', '[Service]\nAppArmorProfile=restricted\n', 'root')
-    node.run('''cp /opt/apparmor-4/etc/apparmor.d/abi/4.0 /etc/apparmor.d/abi
-        apparmor_parser --replace --skip-cache restricted
-        /var/lib/dpkg/info/peerexec.postinst triggered /etc/apparmor.d/abi/4.0
-        systemctl daemon-reload; systemctl restart peerd''', 'root')
+def apparmor_4(machines):
+    """The machines, once the package has seen AppArmor 4 arrive."""
+    machines.node.put('/usr/local/sbin/apparmor_parser', PARSER, 'root', 0o755)
+    machines.node.run('''cp /opt/apparmor-4/etc/apparmor.d/abi/4.0 /etc/apparmor.d/abi
+        /var/lib/dpkg/info/peerexec.postinst triggered /etc/apparmor.d/abi/4.0''', 'root')
     return machines
 
 
-def test_the_profile_grants_user_namespaces(restricted):
-    assert 'peerexec (unconfined)' in restricted.node.run('cat /sys/kernel/security/apparmor/profiles', 'root')
-    assert restricted.desk.run(DESCRIBE).split() == DESCRIPTION
+def test_commands_of_the_service_run_under_the_profile(apparmor_4):
+    apparmor_4.node.run('systemctl restart peerd', 'root')
+    assert apparmor_4.desk.run('cd work; peer-run -- cat ::: /proc/self/attr/current') == 'peerexec (unconfined)\n'
+    assert apparmor_4.desk.run(DESCRIBE).split() == DESCRIPTION
 
 
-def test_without_the_profile_commands_fall_back_to_copy_mode(restricted):
-    restricted.node.run(f'apparmor_parser --remove {PROFILE}; systemctl restart peerd', 'root')
-    done = restricted.desk.attempt(DESCRIBE)
-    assert done.stdout.split() == '2 1 node ext2/ext3 2 1'.split(), done
-    assert 'user namespace' in done.stderr
+@pytest.mark.parametrize('has_profile', [True, False], ids=['profile', 'no profile'])
+def test_a_restricted_host_has_a_virtual_root_only_with_the_profile(apparmor_4, has_profile):
+    desk, node = apparmor_4.desk, apparmor_4.node
+    node.put('restricted', RESTRICTION, 'root')
+    node.run('apparmor_parser --replace --skip-cache restricted', 'root')
+    if not has_profile:
+        node.run(f'apparmor_parser --remove {PROFILE}', 'root')
+    desk.put('restricted.conf', node.start_peerd('bob', 7001, wrapper='aa-exec -p restricted --'), mode=0o600)
+    done = desk.attempt('export PEEREXEC_CLUSTER=~/restricted.conf; ' + DESCRIBE)
+    node.kill_processes('bob')
+
+    assert done.stdout.split() == ['node', 'fuseblk' if has_profile else 'ext2/ext3', '2', '1'], done
+    assert has_profile or 'user namespace' in done.stderr

@@ -148,7 +148,7 @@ stage_machines ()
     fi
     log=$out/machines.log
     try "machines: system of the guests" "$log" timeout 1800 python3 tests/machines/image.py "$out/machines" &&
-        try "machines: build" "$log" build_gcc &&
+        try "machines: configure" "$log" configure_gcc &&
         run_tests machines gcc --suite machines
 }
 
