@@ -201,7 +201,7 @@ pxi_reservation pxi_lease_reservation (pxi_core *core, const pxi_peer *master,
     return (pxi_reservation){
         .peer = master->record.id,
         .probe = probe->probe,
-        .until_ns = PXI_MUTANT (RESERVATION_FOREVER) ? UINT64_MAX : core->now_ns + RESERVATION_NS,
+        .until_ns = PXI_MUTANT (RESERVATION_FOREVER) ? INT64_MAX : core->now_ns + RESERVATION_NS,
         .job = probe->job,
         .owner = probe->owner,
     };

@@ -20,8 +20,9 @@ typedef struct pxi_lease {
 
 /* A reservation that this peer keeps for a master. */
 typedef struct pxi_reservation {
-    uint64_t peer, probe, until_ns;
-    bool is_extended; /* until a task is preempted for it */
+    uint64_t peer, probe;
+    uint64_t until_ns : 63;
+    bool is_extended : 1; /* until a task is preempted for it */
     pxi_job_id job;
     union {
         pxi_job_owner owner;

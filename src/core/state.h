@@ -45,15 +45,14 @@ typedef struct pxi_peer {
     /* time when its host said that it is `unreached`, if the peer has not been heard since; 0 = it has */
     uint64_t refused_ns;
     pxi_address answered_at;     /* another address, at which it has answered us; kind 0 = none */
+    uint8_t n_returned;          /* pauses in a row that ended at `returned_until_ns` */
+    uint8_t n_lapsed;            /* leases that it let lapse, less those that it used since */
     uint64_t lost_ns;            /* time when it became unresponsive or gone */
     uint64_t rtt_ns, rtt_var_ns; /* round trip and its deviation (RFC 6298); 0 = not measured */
     uint64_t cannot_until_ns;    /* end of its last CANNOT, which was for cannot_module */
     uint64_t cannot_module;
-    /* End of the pause after it handed back a subtask that it had offered a slot for, and number of such pauses in a
-     * row. */
+    /* End of the pause after it handed back a subtask that it had offered a slot for. */
     uint64_t returned_until_ns;
-    uint32_t n_returned;
-    uint32_t n_lapsed;  /* leases that it let lapse, less those that it used since */
     uint64_t lapsed_ns; /* time when the last lapsed lease was given */
     /* The relations with this peer: attempts of ours there, runs here for it, questions to it, leases and reservations
      * for it. Any of them keeps it from being freed. */
