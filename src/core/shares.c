@@ -127,7 +127,7 @@ void pxi_shares_release (pxi_core *core, pxi_account *account)
         return;
     pxi_shares_charge (core);
     account->lag.drift = 0;
-    account->senior = 0;
+    account->senior = account->promised = 0;
     pxi_list_remove (&account->in_shares);
     pxi_list_add_last (&shares->idle, &account->in_shares);
     shares->n_accounts--;
@@ -461,11 +461,9 @@ bool pxi_shares_has_waited (const pxi_core *core, pxi_user *user)
     return core->config.preempt_ns && note_short (core, user) >= core->config.preempt_ns;
 }
 
-bool pxi_shares_gives_way (const pxi_core *core, const pxi_user *holder, const pxi_user *user,
-                           uint32_t cpus)
+bool pxi_shares_gives_way (const pxi_core *core, const pxi_user *holder, const pxi_user *user)
 {
-    return holder != user &&
-           (holder->standing.unused < 0 || user->standing.unused < (int64_t)(cpus - 1) * ONE + 1) &&
+    return (holder->standing.unused < 0 || user->standing.unused <= 0) &&
            user->lag.ns - holder->lag.ns >= (int64_t)(core->config.preempt_ns / 2);
 }
 

@@ -37,16 +37,18 @@ typedef struct pxi_account {
     int32_t priority;
     uint16_t n_references; /* the job, its reservations, and leases that came of these */
     uint16_t n_claims, n_leased;
-    bool nests; /* as pxi_job.nests, when the job was last here */
-    /* From here to `senior`: for core/admission/admit.c. */
-    bool has_candidate; /* a subtask with resources waits */
-    bool is_outranked;  /* ordinary subtasks of a higher priority wait */
-    bool is_at_limit;   /* of the memory of one job */
-    bool owes_slot;     /* to its own ordinary subtasks */
-    bool defers;        /* to a larger subtask of its user, and starts nothing */
+    bool nests : 1; /* as pxi_job.nests, when the job was last here */
+    /* From here to `promised`: for core/admission/admit.c. */
+    bool has_candidate : 1; /* a subtask with resources waits */
+    bool is_outranked : 1;  /* ordinary subtasks of a higher priority wait */
+    bool is_at_limit : 1;   /* of the memory of one job */
+    bool owes_slot : 1;     /* to its own ordinary subtasks */
+    bool defers : 1;        /* to a larger subtask of its user, and starts nothing */
+    bool has_stalled : 1;   /* CPUs were idle while its user's subtasks deferred to it */
     pxi_standing standing;
-    uint32_t n_unmet; /* slots that its ordinary subtasks lack */
-    uint32_t senior;  /* pxi_size_tag () of the size that CPUs are drained for; 0 = none */
+    uint32_t n_unmet;  /* slots that its ordinary subtasks lack */
+    uint32_t senior;   /* pxi_size_tag () of the size that CPUs are drained for; 0 = none */
+    uint32_t promised; /* the same for memory and GPUs */
     pxi_lag lag;
 } pxi_account;
 
@@ -88,9 +90,8 @@ void pxi_shares_weigh (pxi_core *core, pxi_claimant *all, uint32_t n);
 bool pxi_shares_is_due (const pxi_standing *standing, uint32_t share);
 /* Note that the user lacks CPUs now, and return whether it is time to preempt. */
 bool pxi_shares_has_waited (const pxi_core *core, pxi_user *user);
-/* Return whether tasks of `holder` may be suspended for one of `user` with so many CPUs. */
-bool pxi_shares_gives_way (const pxi_core *core, const pxi_user *holder, const pxi_user *user,
-                           uint32_t cpus);
+/* Return whether a task of `holder` may be suspended to free one CPU for `user`. */
+bool pxi_shares_gives_way (const pxi_core *core, const pxi_user *holder, const pxi_user *user);
 /* Return whether the job's user is about to get a slot by preemption, if it keeps waiting. */
 bool pxi_shares_will_preempt (const pxi_core *core, const pxi_account *account);
 /* Return whether a slot should wait for the job's next subtask, which is a round trip away. */

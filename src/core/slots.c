@@ -475,6 +475,21 @@ static void withdraw_grants (pxi_core *core)
     }
 }
 
+/* Resume suspended tasks of jobs that have unused grants. Such a task keeps its thread, so no other run of the job
+ * could start under the grant. */
+static void resume_granted (pxi_core *core)
+{
+    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+        const uint32_t n_granted = job->sized->n_granted;
+        if (!job->slots.suspended || n_granted <= job->slots.active ||
+            PXI_MUTANT (MIX_GRANT_UNUSED))
+            continue;
+        pxi_slots_suspend (core, job,
+                           pxi_above (job->slots.suspended, n_granted - job->slots.active));
+        pxi_ledger_grant (core, job, n_granted);
+    }
+}
+
 static void allow_all (pxi_core *core, const pxi_claimant *all, uint32_t n, uint32_t n_left)
 {
     /* A job whose share fell keeps its threads until their next task boundary: what it still holds cannot be given to
@@ -542,6 +557,7 @@ static void deal (pxi_core *core)
     count_suspended (core);
     if (pxi_admission_is_active (core)) {
         withdraw_grants (core);
+        resume_granted (core);
         pxi_admit (core, all);
     }
     core->slots_pending = false;

@@ -13,12 +13,23 @@
 
 #define PXI_REVOKE_NS PXI_MS /* for an executor to report a thread that has started */
 
+/* The one task of several CPUs that a peer makes room for. */
+typedef struct pxi_turn {
+    uint64_t since_ns; /* 0 = no task has the turn */
+    uint64_t key;      /* a hash of its job and size */
+    uint32_t user;
+    bool is_binding; /* CPUs have been idle for it, or it is time to preempt */
+    bool drains;     /* CPUs stay idle for it; otherwise it waits for preemption */
+} pxi_turn;
+
 typedef struct pxi_admission {
     pxi_list claims; /* the oldest first */
     uint32_t n_claims, n_runs, n_leases, n_queued;
     uint32_t n_extra;    /* CPUs of executing tasks beyond one for each thread */
     uint32_t n_withheld; /* CPUs that ordinary subtasks must leave for a drain */
     pxi_resources drain;
+    uint32_t n_revoked;  /* slots that a thread may have taken just before its job lost them, */
+    uint64_t revoked_ns; /* until this time */
     uint64_t drain_ticket;
     bool drains_wide; /* for a subtask of several CPUs, or against those of neighbours */
     bool has_neighbours, expects_hosts;
@@ -27,11 +38,13 @@ typedef struct pxi_admission {
     uint64_t run_ns; /* moving mean of the run times */
     uint64_t
         settles_ns; /* until then, the thread of a task that has ended may still count as busy */
-    uint32_t n_revoked;  /* slots that a thread may have taken just before its job lost them, */
-    uint64_t revoked_ns; /* until this time */
-    /* The cost of drains among equals: CPUs idle now, host time lost by the last drain, and when that was counted. */
-    uint32_t n_idle;
+    /* The cost of drains among equals: host time lost by the last drain, when that was counted, and CPUs idle now. */
     uint64_t lost_ns, counted_ns, drained_ns;
+    uint32_t n_idle;
+    uint32_t n_turn_idle;   /* CPUs that are idle for the turn now */
+    uint64_t repaid_ns;     /* end of the pause that the idle time of turns has caused */
+    uint64_t idle_since_ns; /* since when deferred subtasks leave CPUs idle; 0 = they do not */
+    pxi_turn turn;
     pxi_timer timer;
 } pxi_admission;
 
@@ -71,7 +84,7 @@ static inline bool pxi_admission_is_active (const pxi_core *core)
 {
     const pxi_admission *all = core->admission;
     return all->n_claims || all->n_runs || all->n_leases || all->n_queued || all->n_withheld ||
-           all->drain_ticket || all->beside.drain_ticket;
+           all->drain_ticket || all->beside.drain_ticket || all->turn.since_ns;
 }
 
 /* ---- queues.c ---- */

@@ -7,7 +7,13 @@
  *
  * *Equals* have the same user and priority. Among them the largest that fits goes first (best fit), until another has
  * fallen far behind or is overdue. CPUs are drained for one of them at a time, the *senior*, and after each such drain
- * comes a pause in proportion to the CPU time that it has cost. */
+ * comes a pause in proportion to the CPU time that it has cost.
+ *
+ * Shares change as tasks end or are suspended, so a decision that followed them could be reversed just before a task
+ * fits, again and again. They therefore decide only who gets the *turn*, which one task of several CPUs has at a time.
+ * After config.preempt_ns, that task suspends those of any other user. Until then, CPUs stay idle for it only if the
+ * idle time of earlier turns is repaid. Once CPUs have been idle or tasks suspended, the turn is binding: its task goes
+ * first until it starts. Memory and GPUs that are being drained stay *promised* in a similar way. */
 #include <stdlib.h>
 
 #include "core/admission/state.h"
@@ -18,7 +24,7 @@
 enum {
     PACKING_RUNS =
         32, /* run times of lag, for each slot of its size, by which a larger equal is preferred */
-    PAUSE_FACTOR = 32, /* so drains among equals cost about 3 % */
+    PAUSE_FACTOR = 32, /* so drains cost about 3 % */
     OVERDUE_PAUSE_FACTOR = 4,
     TICKET_BITS = 0xfff, /* of the peer's id, which break a tie between neighbours */
 };
@@ -26,6 +32,7 @@ enum {
 #define RETRY_NS (10 * PXI_MS)
 #define PAUSE_MAX_NS (600 * PXI_SECOND)
 #define CROWDED_NS (10 * PXI_SECOND) /* until a claim may share a CPU */
+#define STALLED_NS PXI_SECOND        /* for which deferred subtasks may leave CPUs idle */
 #define RUN_MAX_NS (3600 * PXI_SECOND)
 
 typedef struct candidate {
@@ -34,6 +41,8 @@ typedef struct candidate {
     pxi_demand demand; /* without CPUs: a run that is here already */
     uint32_t cpus, share, order;
     int64_t score;
+    bool has_turn, is_promised;
+    bool goes_first; /* its user has the turn */
 } candidate;
 
 /* One pass over the candidates. */
@@ -46,7 +55,9 @@ typedef struct pass {
     uint32_t shared_cpus;   /* n_shared (), less the drains */
     pxi_resources drain;
     const candidate *short_of_cpus; /* the first one that drains them */
+    const candidate *turn;          /* NULL = the turn ends */
     bool has_senior;
+    bool has_deferred; /* subtasks of a user who is over its share */
 } pass;
 
 /* ---- candidates ------------------------------------------------------------------------------ */
@@ -65,6 +76,18 @@ static bool is_senior (const candidate *one)
 {
     return !resumes (one) && one->demand.may_drain &&
            one->account->senior == pxi_size_tag (&one->demand.each);
+}
+
+static uint64_t turn_key (const candidate *one)
+{
+    const pxi_job_id job = one->account->id;
+    return pxi_mix64 (job.origin ^ pxi_mix64 (job.number)) ^ pxi_size_tag (&one->demand.each);
+}
+
+static bool has_turn (const pxi_core *core, const candidate *one)
+{
+    const pxi_turn *turn = &core->admission->turn;
+    return turn->is_binding && turn->key == turn_key (one) && !PXI_MUTANT (MIX_TURN_REVOKED);
 }
 
 static uint32_t n_offered (const pxi_core *core, const candidate *one)
@@ -120,17 +143,37 @@ static void list_candidates (pxi_core *core, pass *in)
     }
 }
 
+/* Find the candidates that the turn and the promises are for, and forget the other promises. */
+static void match_promises (const pxi_core *core, pass *in)
+{
+    const pxi_user *first = NULL;
+    for (candidate *one = in->all; one < in->all + in->n; one++) {
+        one->has_turn = has_turn (core, one);
+        one->is_promised = one->account->promised == pxi_size_tag (&one->demand.each);
+        first = one->has_turn ? one->account->user : first;
+    }
+    PXI_LIST_EACH_OF (pxi_account, account, in_shares, &core->shares->accounts)
+        account->promised = 0;
+    for (candidate *one = in->all; one < in->all + in->n; one++) {
+        if (one->is_promised)
+            one->account->promised = pxi_size_tag (&one->demand.each);
+        one->goes_first = one->account->user == first;
+    }
+}
+
 static int by_rank (const void *first, const void *second)
 {
     const candidate *a = first, *b = second;
 #define GREATER_FIRST(of_a, of_b)                                                                  \
     if ((of_a) != (of_b))                                                                          \
     return (of_a) > (of_b) ? -1 : 1
+    GREATER_FIRST (a->goes_first, b->goes_first);
     GREATER_FIRST (a->account->user->lag.ns, b->account->user->lag.ns);
     GREATER_FIRST (b->account->user->id, a->account->user->id);
     GREATER_FIRST (a->account->priority, b->account->priority);
     GREATER_FIRST (resumes (a), resumes (b));
     GREATER_FIRST (is_senior (a), is_senior (b));
+    GREATER_FIRST (a->is_promised, b->is_promised);
     GREATER_FIRST (a->demand.is_overdue, b->demand.is_overdue);
     GREATER_FIRST (is_nested (a), is_nested (b));
     GREATER_FIRST (a->score, b->score);
@@ -192,6 +235,10 @@ static void confirm (pxi_core *core, void *lease)
 static bool admit (pxi_core *core, const candidate *one, uint64_t gpus)
 {
     pxi_job *job = one->account->job;
+    if (one->account->user->id == core->admission->turn.user)
+        core->admission->turn = (pxi_turn){0};
+    if (one->is_promised)
+        one->account->promised = 0;
     if (resumes (one)) {
         const uint32_t n_granted = job->sized->n_granted + 1;
         pxi_slots_suspend (core, job, pxi_above (job->slots.suspended, 1));
@@ -262,10 +309,20 @@ static void drain_cpus (const pxi_core *core, pass *in, const candidate *one)
     in->short_of_cpus = in->short_of_cpus ? in->short_of_cpus : one;
 }
 
+/* Keep the candidate due until it starts, unless its job has tasks here. It may be waiting only for those tasks, and
+ * the job would then keep their resources for ever. */
+static void promise (const candidate *one)
+{
+    pxi_account *account = one->account;
+    const bool is_served = account->n_leased || (account->job && account->job->sized->n_runs);
+    if (!account->promised && (!is_served || one->demand.is_overdue))
+        account->promised = pxi_size_tag (&one->demand.each);
+}
+
 /* Return whether the candidate's memory and GPUs are free. If not, `drains` keeps them for it. A nested subtask passes
  * the drains while there is a lender, since they may be waiting for that lender. */
 static bool has_space (const pxi_core *core, pass *in, const candidate *one, bool drains,
-                       uint64_t *gpus)
+                       bool is_user_due, uint64_t *gpus)
 {
     pxi_resources size = one->demand.each;
     const pxi_space *space = is_nested (one) && in->has_lender ? &in->lent : &in->free;
@@ -282,6 +339,8 @@ static bool has_space (const pxi_core *core, pass *in, const candidate *one, boo
     size.memory_mib = has_gpus ? size.memory_mib : 0;
     if (drains)
         keep (core, in, &size);
+    if (drains && is_user_due)
+        promise (one);
     return false;
 }
 
@@ -291,8 +350,9 @@ static bool is_due (const pxi_core *core, const candidate *one)
     const pxi_account *account = one->account;
     if (resumes (one) && account->job->slots.suspended)
         return core->now_ns >= account->job->sized->preempted_ns + core->config.preempt_ns / 2;
-    return !account->is_outranked && !account->owes_slot &&
-           pxi_shares_is_due (&account->standing, one->share);
+    return !account->is_outranked &&
+           (one->has_turn || one->is_promised ||
+            (!account->owes_slot && pxi_shares_is_due (&account->standing, one->share)));
 }
 
 static bool may_become_senior (const pxi_core *core, const candidate *one)
@@ -302,44 +362,177 @@ static bool may_become_senior (const pxi_core *core, const candidate *one)
     return core->now_ns >= all->drained_ns + pxi_min (all->lost_ns * factor, PAUSE_MAX_NS);
 }
 
-/* The user is over its share with this candidate. Its other jobs wait, too, or they would keep it there. */
-static void defer_others (const pxi_core *core, const pxi_account *waiting)
+/* Let the user's other jobs wait for this one, or they would take its share and its CPUs. */
+static void defer_others (const pxi_core *core, const pxi_account *waiting, bool equals_too)
 {
     PXI_LIST_EACH_OF (pxi_account, account, in_shares, &core->shares->accounts)
-        account->defers |= account->user == waiting->user && account->priority <= waiting->priority;
+        account->defers |= account->user == waiting->user &&
+                           account->priority < (int64_t)waiting->priority + equals_too;
+}
+
+static bool may_preempt (const pxi_core *core)
+{
+    return core->config.preempt_ns && core->shares->has_rivals && !core->draining &&
+           !core->host_busy;
+}
+
+static uint32_t cpus_in_use (const pxi_job *job)
+{
+    return job->slots.active + job->sized->cpus - job->sized->n_granted;
+}
+
+/* Return whether the candidate would not fit even if the tasks of all other users were suspended. */
+static bool waits_for_own_user (const pxi_core *core, const candidate *one)
+{
+    uint32_t cpus = one->cpus;
+    PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
+        cpus += job->account->user == one->account->user ? cpus_in_use (job) : 0;
+    return cpus > core->self.slots;
+}
+
+static bool outranks_all (const pxi_core *core, const pxi_account *account)
+{
+    return !PXI_LIST_FIND (
+        const pxi_account, other, in_shares, &core->shares->accounts,
+        other != account && (other->user != account->user || other->priority >= account->priority));
+}
+
+/* Return false if the user has had too much slot time, even if the candidate is within the user's share. */
+static bool may_take_turn (const candidate *one)
+{
+    const pxi_user *user = one->account->user;
+    return one->goes_first || one->is_promised || user->standing.is_alone ||
+           user->standing.is_behind || user->lag.ns >= 0;
+}
+
+/* Give the turn to the candidate, or continue its turn. Return false if it has to wait for a later one. */
+static bool take_turn (pxi_core *core, const candidate *one, bool is_first_equal)
+{
+    pxi_turn *turn = &core->admission->turn;
+    const bool continues = turn->since_ns && turn->user == one->account->user->id;
+    const uint64_t since_ns = continues ? turn->since_ns : pxi_max (core->now_ns, 1);
+    const bool must_drain = may_preempt (core) ? core->now_ns >= since_ns + core->config.preempt_ns
+                                               : is_first_equal || one->is_promised ||
+                                                     outranks_all (core, one->account);
+    const bool drains = must_drain || one->goes_first || core->now_ns >= core->admission->repaid_ns;
+    if (!may_take_turn (one) || (!drains && !may_preempt (core)))
+        return false;
+    *turn = (pxi_turn){.since_ns = since_ns,
+                       .key = turn_key (one),
+                       .user = one->account->user->id,
+                       .drains = drains,
+                       .is_binding = one->goes_first || (must_drain && may_preempt (core)) ||
+                                     (drains && pxi_ledger_free_cpus (core))};
+    return true;
+}
+
+/* Work towards free CPUs for a due candidate. `is_first_equal`: its equals must not overtake it. */
+static void make_room (pxi_core *core, pass *in, const candidate *one, bool is_first_equal)
+{
+    if (one->cpus == 1) { /* it takes the first free CPU, so it needs no turn */
+        drain_cpus (core, in, one);
+        return;
+    }
+    if (may_preempt (core) && waits_for_own_user (core, one)) {
+        defer_others (core, one->account, is_first_equal);
+        return;
+    }
+    if (in->turn || !take_turn (core, one, is_first_equal))
+        return;
+    in->turn = one;
+    if (core->admission->turn.drains) {
+        drain_cpus (core, in, one);
+        return;
+    }
+    pxi_resources space = one->demand.each;
+    space.cpus = 0;
+    keep (core, in, &space);
+    defer_others (core, one->account, true);
+}
+
+/* Return whether the candidate's user has other subtasks that want to start. */
+static bool has_other_work (const pxi_core *core, const pass *in, const candidate *one)
+{
+    const pxi_user *user = one->account->user;
+    for (const candidate *other = in->all; other < in->all + in->n; other++) {
+        if (other != one && other->account->user == user)
+            return true;
+    }
+    return PXI_LIST_FIND (const pxi_account, account, in_shares, &core->shares->accounts,
+                          account->user == user && account->n_unmet);
+}
+
+static void make_senior (pxi_core *core, const candidate *one)
+{
+    if (resumes (one) || is_senior (one))
+        return;
+    one->account->senior = pxi_size_tag (&one->demand.each);
+    core->admission->lost_ns = 0;
+}
+
+/* Defer the other subtasks of a user who is over its share with this candidate, or they would keep it there. If no
+ * rival uses the CPUs that they leave, that could last arbitrarily long. The candidate then becomes due, and a pause
+ * follows in which nothing is deferred for it. */
+static void wait_for_share (pxi_core *core, pass *in, const candidate *one)
+{
+    const uint64_t idle_since_ns = core->admission->idle_since_ns;
+    pxi_account *account = one->account;
+    account->has_stalled &= !may_become_senior (core, one);
+    if (account->has_stalled)
+        return;
+    defer_others (core, account, true);
+    if (account->user->n_suspended || !has_other_work (core, in, one))
+        return;
+    in->has_deferred = true;
+    if (!idle_since_ns || core->now_ns < idle_since_ns + STALLED_NS)
+        return;
+    make_senior (core, one);
+    account->promised = pxi_size_tag (&one->demand.each);
+    account->has_stalled = true;
 }
 
 /* Return the one of these equals that starts now; NULL = none. */
 static const candidate *choose_equal (pxi_core *core, pass *in, const candidate *first,
                                       const candidate *end, bool is_user_due, uint64_t *gpus)
 {
-    const candidate *waiting = NULL;
-    bool has_drained = false;
+    const candidate *narrowest = NULL;
+    bool has_senior = false;
     for (const candidate *one = first; one < end; one++) {
-        const bool is_its_turn = is_due (core, one), drains = is_its_turn && one->demand.may_drain;
-        if (!has_space (core, in, one, drains, gpus))
+        const bool is_job_due = is_due (core, one), drains = is_job_due && one->demand.may_drain;
+        if (!has_space (core, in, one, drains, is_user_due, gpus))
             continue;
         const uint32_t cpus = in->shared_cpus && may_share (core, one) ? 1 : in->cpus;
-        if (one->cpus + (is_user_due && is_its_turn ? 0 : in->n_unmet) <= cpus &&
+        if (one->cpus + (is_user_due && is_job_due ? 0 : in->n_unmet) <= cpus &&
             (!one->account->defers || resumes (one)))
             return one;
-        if (!drains || waiting)
+        if (!drains)
             continue;
-        waiting = one;
-        if (!is_user_due) {
-            defer_others (core, one->account);
-        } else if (resumes (one) || is_senior (one) || may_become_senior (core, one)) {
-            if (!resumes (one) && !is_senior (one)) {
-                one->account->senior = pxi_size_tag (&one->demand.each);
-                core->admission->lost_ns = 0;
-            }
-            in->has_senior = has_drained = true;
-            drain_cpus (core, in, one);
+        const bool is_first = !narrowest;
+        if (is_first || one->has_turn || (one->cpus < narrowest->cpus && !narrowest->has_turn))
+            narrowest = one;
+        if (is_first && !is_user_due) {
+            wait_for_share (core, in, one);
+        } else if (is_first &&
+                   (resumes (one) || is_senior (one) || may_become_senior (core, one))) {
+            make_senior (core, one);
+            in->has_senior = has_senior = true;
+            make_room (core, in, one, true);
         }
     }
-    if (waiting && is_user_due && !has_drained)
-        drain_cpus (core, in, waiting);
+    if (narrowest && is_user_due && !has_senior)
+        make_room (core, in, narrowest, false);
     return NULL;
+}
+
+/* Return whether the user of these candidates, the first of which is its best, goes before rivals. */
+static bool is_due_user (const candidate *first, const candidate *end)
+{
+    const pxi_user *user = first->account->user;
+    for (const candidate *one = first; one < end && one->account->user == user; one++) {
+        if (one->has_turn || one->is_promised)
+            return true;
+    }
+    return pxi_shares_is_due (&user->standing, first->share);
 }
 
 /* Go through the users who are within their share, or through the others. */
@@ -350,7 +543,7 @@ static const candidate *choose (pxi_core *core, pass *in, bool of_due_users, uin
     for (const candidate *first = in->all, *next = first; first < end && !chosen; first = next) {
         const pxi_account *account = first->account;
         if (first == in->all || first[-1].account->user != account->user)
-            is_user_due = pxi_shares_is_due (&account->user->standing, first->share);
+            is_user_due = is_due_user (first, end);
         while (next < end && next->account->user == account->user &&
                next->account->priority == account->priority)
             next++;
@@ -362,22 +555,28 @@ static const candidate *choose (pxi_core *core, pass *in, bool of_due_users, uin
 
 /* ---- preemption ------------------------------------------------------------------------------ */
 
-/* Suspend whole tasks of other users until `cpus` are free, if that is possible. Return whether any was suspended. */
+static bool is_richer (const pxi_user *user, const pxi_user *other)
+{
+    return user->standing.unused != other->standing.unused
+               ? user->standing.unused < other->standing.unused
+               : user->lag.ns <= other->lag.ns;
+}
+
+/* Suspend whole tasks of other users until `cpus` are free, if that is possible. Several CPUs are for the task that has
+ * the turn, to which all users give way. Return whether any task was suspended. */
 static bool preempt_for (pxi_core *core, pxi_user *user, uint32_t cpus, bool only_sized)
 {
     bool has_suspended = false;
-    if (pxi_ledger_free_cpus (core) >= cpus || !pxi_shares_has_waited (core, user))
-        return false;
     for (uint32_t n_free; (n_free = pxi_ledger_free_cpus (core)) < cpus; has_suspended = true) {
         pxi_job *victim = NULL;
         PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
             const pxi_user *holder = job->account->user;
-            if (!job->slots.active || job->permit.is_held ||
+            if (!job->slots.active || job->permit.is_held || holder == user ||
                 (only_sized && !job->sized->n_granted) ||
-                !pxi_shares_gives_way (core, holder, user, cpus))
+                (cpus == 1 && !pxi_shares_gives_way (core, holder, user)))
                 continue;
-            n_free += job->slots.active + job->sized->cpus - job->sized->n_granted;
-            if (!victim || holder->standing.unused <= victim->account->user->standing.unused)
+            n_free += cpus_in_use (job);
+            if (!victim || is_richer (holder, victim->account->user))
                 victim = job;
         }
         if (!victim || n_free < cpus)
@@ -386,20 +585,30 @@ static bool preempt_for (pxi_core *core, pxi_user *user, uint32_t cpus, bool onl
         pxi_slots_suspend (core, victim, victim->slots.suspended + 1);
         victim->sized->preempted_ns = core->now_ns;
         victim->account->user->short_last_ns = 0;
+        victim->account->user->standing.unused += PXI_RATIO_ONE;
     }
     return has_suspended;
 }
 
+static bool preempt_one (pxi_core *core, pxi_user *user, bool only_sized)
+{
+    return !pxi_ledger_free_cpus (core) && pxi_shares_has_waited (core, user) &&
+           preempt_for (core, user, 1, only_sized);
+}
+
 static bool preempt (pxi_core *core, const pass *in)
 {
-    if (!core->shares->has_rivals || core->draining || core->host_busy)
+    if (!may_preempt (core))
         return false;
-    if (in->short_of_cpus &&
-        preempt_for (core, in->short_of_cpus->account->user, in->short_of_cpus->cpus, false))
+    if (in->turn && core->now_ns >= core->admission->turn.since_ns + core->config.preempt_ns &&
+        preempt_for (core, in->turn->account->user, in->turn->cpus, false))
+        return true;
+    if (in->short_of_cpus && in->short_of_cpus->cpus == 1 &&
+        preempt_one (core, in->short_of_cpus->account->user, false))
         return true;
     PXI_LIST_EACH_OF (const pxi_account, account, in_shares, &core->shares->accounts) {
         if (account->n_unmet && account->user->standing.unused > 0 &&
-            preempt_for (core, account->user, 1, true))
+            preempt_one (core, account->user, true))
             return true;
     }
     return false;
@@ -427,6 +636,7 @@ static void begin_pass (pxi_core *core, pass *in, pxi_claimant *claimants)
     in->drain = (pxi_resources){0};
     list_candidates (core, in);
     in->n_unmet = weigh (core, claimants);
+    match_promises (core, in);
     qsort (in->all, in->n, sizeof *in->all, by_rank);
 }
 
@@ -439,6 +649,13 @@ static void end_pass (pxi_core *core, const pass *in)
         in->short_of_cpus && (in->short_of_cpus->cpus > 1 || all->beside.cpus >= core->self.slots);
     all->n_withheld += in->drain.cpus;
     all->n_idle = in->has_senior ? pxi_ledger_free_cpus (core) : 0;
+    all->n_turn_idle = in->turn && all->turn.drains ? pxi_ledger_free_cpus (core) : 0;
+    if (!in->has_deferred || !in->cpus)
+        all->idle_since_ns = 0;
+    else if (!all->idle_since_ns)
+        all->idle_since_ns = core->now_ns;
+    if (!in->turn)
+        all->turn = (pxi_turn){0};
     if (!drains)
         all->drain_ticket = 0;
     else if (!all->drain_ticket)
@@ -461,7 +678,7 @@ static uint64_t admit_all (pxi_core *core, pxi_claimant *claimants)
     pass in = {.all = malloc (size)};
     bool is_fine = in.all != NULL;
     uint64_t next_ns = UINT64_MAX;
-    for (bool may_preempt = true; is_fine;) {
+    for (bool has_preempted = false; is_fine;) {
         uint64_t gpus = 0;
         begin_pass (core, &in, claimants);
         const candidate *chosen = choose (core, &in, true, &gpus);
@@ -474,8 +691,8 @@ static uint64_t admit_all (pxi_core *core, pxi_claimant *claimants)
             if (!in.drain.cpus && !in.drain.memory_mib && !in.drain.gpus)
                 all->drain_ticket = 0; /* it is a neighbour's turn now */
             is_fine = admit (core, chosen, gpus);
-        } else if (may_preempt && preempt (core, &in)) {
-            may_preempt = false;
+        } else if (!has_preempted && preempt (core, &in)) {
+            has_preempted = true;
         } else {
             end_pass (core, &in);
             break;
@@ -498,11 +715,20 @@ void pxi_admit (pxi_core *core, pxi_claimant *claimants)
         all->lost_ns += (core->now_ns - all->counted_ns) / core->self.slots * all->n_idle;
         all->drained_ns = core->now_ns;
     }
+    if (all->n_turn_idle) {
+        const uint64_t lost_ns =
+            (core->now_ns - all->counted_ns) / core->self.slots * all->n_turn_idle;
+        all->repaid_ns =
+            pxi_min (pxi_max (all->repaid_ns, all->counted_ns) + lost_ns * PAUSE_FACTOR,
+                     core->now_ns + PAUSE_MAX_NS);
+    }
     all->counted_ns = core->now_ns;
     if (core->now_ns < all->settles_ns) /* or the gap would be filled in two pieces */
         next_ns = hold_until (core, all->settles_ns);
     else
         next_ns = pxi_min (next_ns, admit_all (core, claimants));
+    if (all->turn.since_ns && all->turn.since_ns + core->config.preempt_ns > core->now_ns)
+        next_ns = pxi_min (next_ns, all->turn.since_ns + core->config.preempt_ns);
     if (next_ns == UINT64_MAX)
         pxi_timer_clear (core, &all->timer);
     else
