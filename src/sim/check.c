@@ -24,7 +24,7 @@
  *   bounded     timers and memory, programs on their way
  *   quiet       nothing is left when all is over
  *
- * and those of sim/custody, sim/data, sim/resources and sim/sweep. */
+ * and those of sim/custody, sim/data, sim/idle, sim/resources and sim/sweep. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -213,10 +213,12 @@ static void port_burst (void *context, pxi_burst *burst)
         length_ns = UINT64_MAX / 2;
     peer->world->longest_ns = pxi_max (peer->world->longest_ns, length_ns);
     burst->from_ns = pxi_sim_peer_own_ns (peer);
+    burst->began_ns = peer->world->time.now_ns;
     pxi_sim_peer_set_burst (peer, burst, peer->world->time.now_ns + (length_ns ? length_ns : 1));
     burst->left_ns = 0;
     executor->job->served |= pxi_workload_size_bit (burst->cpus);
     pxi_list_add_first (&executor->bursts, &burst->in_executor);
+    pxi_sim_idle_starts (peer, &(pxi_resources){.cpus = burst->cpus});
     pxi_sim_suspension_apply (executor);
 }
 

@@ -12,22 +12,14 @@
 enum { STARVED_RUNS = 64, STARVED_DETECTS = 4 };
 #define STARVED_NS (20 * PXI_SECOND)
 
-/* The resources of a run, until the core hears of its end. */
-typedef struct holding {
-    pxi_list in_peer;
-    uint64_t run, gpus;
-    uint32_t memory_mib;
-    bool may_lend, may_borrow;
-} holding;
-
 static void check_space (const pxi_sim_peer *peer, const pxi_action *run)
 {
     const pxi_resources *size = &run->attempt.resources;
     uint64_t memory_mib = size->memory_mib, gpus = 0;
     const bool has_borrower =
         (size->flags & PXI_RESOURCES_NESTED) ||
-        PXI_LIST_FIND (const holding, other, in_peer, &peer->holdings, other->may_borrow);
-    PXI_LIST_EACH_OF (const holding, other, in_peer, &peer->holdings) {
+        PXI_LIST_FIND (const pxi_sim_holding, other, in_peer, &peer->holdings, other->may_borrow);
+    PXI_LIST_EACH_OF (const pxi_sim_holding, other, in_peer, &peer->holdings) {
         if (other->may_lend && has_borrower)
             continue;
         memory_mib += other->memory_mib;
@@ -60,18 +52,22 @@ void pxi_sim_resources_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_acti
     check_space (peer, run);
     pxi_shape shape;
     pxi_workload_shape (&job->config->tree, &input->node, &shape);
-    holding *held = pxi_sim_zeroed (1, sizeof *held);
-    *held = (holding){.run = run->run,
-                      .gpus = run->gpus,
-                      .memory_mib = got->memory_mib,
-                      .may_borrow = got->flags & PXI_RESOURCES_NESTED,
-                      .may_lend = shape.n_rounds || input->node.n_named};
+    pxi_sim_holding *held = pxi_sim_zeroed (1, sizeof *held);
+    *held = (pxi_sim_holding){.job = job,
+                              .run = run->run,
+                              .since_ns = peer->world->time.now_ns,
+                              .cpus = got->cpus,
+                              .gpus = run->gpus,
+                              .memory_mib = got->memory_mib,
+                              .may_borrow = got->flags & PXI_RESOURCES_NESTED,
+                              .may_lend = shape.n_rounds || input->node.n_named};
     pxi_list_add_last (&peer->holdings, &held->in_peer);
+    pxi_sim_idle_starts (peer, got);
 }
 
 void pxi_sim_resources_release (pxi_sim_peer *peer, uint64_t run)
 {
-    PXI_LIST_EACH_OF_SAFE (holding, held, in_peer, &peer->holdings) {
+    PXI_LIST_EACH_OF_SAFE (pxi_sim_holding, held, in_peer, &peer->holdings) {
         if (run && held->run != run)
             continue;
         pxi_list_remove (&held->in_peer);

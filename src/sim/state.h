@@ -55,6 +55,22 @@ typedef struct pxi_sim_journal {
     pxi_list held; /* messages that wait for that */
 } pxi_sim_journal;
 
+/* The resources of a run, until the core hears of its end. */
+typedef struct pxi_sim_holding {
+    pxi_list in_peer;
+    const pxi_sim_job *job;
+    uint64_t run, gpus, since_ns;
+    uint32_t cpus, memory_mib;
+    bool may_lend, may_borrow;
+} pxi_sim_holding;
+
+/* A period in which a peer has had room for a waiting task at each sweep (sim/idle.c). */
+typedef struct pxi_sim_stall {
+    uint64_t since_ns;        /* 0 = there is none */
+    uint64_t drained_ns;      /* last time when a drain could explain it */
+    pxi_resources least_free; /* at any of these sweeps */
+} pxi_sim_stall;
+
 struct pxi_sim_peer {
     pxi_world *world;
     const pxi_world_peer *config;
@@ -95,6 +111,7 @@ struct pxi_sim_peer {
     uint64_t resumed_own_ns;         /* check: its own time when it last resumed */
     uint64_t paused_until_ns, frozen_ns; /* 0 = not paused; sum of all pauses */
     pxi_list holdings;                   /* check: resources of its runs */
+    pxi_sim_stall stall;                 /* check */
     pxi_list leases;                     /* check */
     /* check: leases that should have lapsed, less those that have */
     uint32_t n_leases_due;
@@ -190,6 +207,7 @@ struct pxi_world {
     uint64_t slowest_ns;      /* the longest way of a message so far */
     pxi_list transfers;       /* parcels that travel in parts, in the order in which they began */
     uint64_t calm_since_ns;
+    uint64_t faulty_until_ns; /* check: end of the last fault that has begun */
     uint64_t longest_ns,
         period_ns; /* check: the longest burst; start of the period of starvation */
     pxi_prng damage_prng;
@@ -361,6 +379,12 @@ void pxi_sim_resources_slots (pxi_sim_executor *executor, uint32_t allowed);
 void pxi_sim_resources_check (const pxi_sim_peer *peer, uint32_t n_roots);
 void pxi_sim_resources_sweep (pxi_world *world);
 
+/* ---- idle.c ----------------------------------------------------------------------------------- */
+
+/* A task of this size starts or resumes at the peer. */
+void pxi_sim_idle_starts (pxi_sim_peer *peer, const pxi_resources *size);
+void pxi_sim_idle_sweep (pxi_world *world);
+
 /* ---- best.c ----------------------------------------------------------------------------------- */
 
 void pxi_sim_best_tell (const pxi_sim_peer *from, pxi_parcel *parcel);
@@ -443,6 +467,9 @@ void pxi_check_forget (pxi_sim_peer *peer); /* its former self's state */
 /* ---- sweep.c ---------------------------------------------------------------------------------- */
 
 void pxi_sweep_all (pxi_world *world);
+/* Return whether masters must find each idle peer, and how long that may take. */
+bool pxi_sweep_must_find_idle (const pxi_world *world);
+uint64_t pxi_sweep_find_ns (const pxi_world *world);
 /* All has been calm for a while: whoever is up has found the others again. */
 void pxi_sweep_views (pxi_world *world);
 

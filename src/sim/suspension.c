@@ -17,6 +17,7 @@ void pxi_sim_suspension_apply (pxi_sim_executor *executor)
             burst->from_ns += pxi_sim_peer_own_ns (peer);
             pxi_sim_peer_set_burst (peer, burst, time->now_ns + burst->left_ns);
             burst->left_ns = 0;
+            pxi_sim_idle_starts (peer, &(pxi_resources){.cpus = burst->cpus});
         }
     }
 }

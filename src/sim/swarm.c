@@ -9,6 +9,7 @@
 #include "base/print.h"
 
 #define NODES_MAX 10000
+#define TREES_MAX 4 /* jobs of most worlds */
 #define MB UINT64_C (1000000)
 #define CLOCK_PPM_MAX 500
 #define WORK_MAX_NS (300 * PXI_SECOND) /* of one job: a larger tree is made smaller */
@@ -139,7 +140,7 @@ static void draw_jobs (pxi_swarm *swarm, pxi_prng *prng, pxi_prng *more, bool cr
     uint64_t n_slots = 0;
     for (uint32_t i = 0; i < config->n_peers; i++)
         n_slots += config->peers[i].slots;
-    config->n_jobs = (uint32_t)(one_in (prng, 2) ? 1 : between (prng, 1, PXI_SWARM_JOBS_MAX));
+    config->n_jobs = (uint32_t)(one_in (prng, 2) ? 1 : between (prng, 1, TREES_MAX));
     for (uint32_t i = 0; i < config->n_jobs; i++) {
         pxi_world_job *job = &swarm->jobs[i];
         pxi_serial serial;
@@ -998,6 +999,67 @@ static void draw_slow (pxi_swarm *swarm, uint64_t seed)
     }
 }
 
+/* A loop that would keep all workers busy for 20 seconds, or a single long task. Its size fits every worker. */
+static void draw_mixed_job (pxi_world_job *job, pxi_prng *prng, uint32_t n_slots,
+                            uint64_t common_ns)
+{
+    static const uint32_t memory_mib[] = {0, 0, 300, 450, 900};
+    const uint64_t run_ns =
+        common_ns ? common_ns : 250 * PXI_MS << between (prng, 0, one_in (prng, 4) ? 7 : 4);
+    const bool is_sized = !one_in (prng, 3);
+    const pxi_resources size = {
+        .cpus = (uint16_t)(one_in (prng, 2) ? 1 : between (prng, 2, 4)),
+        .memory_mib = memory_mib[pxi_prng_below (prng, sizeof memory_mib / sizeof *memory_mib)],
+        .gpus = (uint8_t)(one_in (prng, 4) ? between (prng, 1, 2) : 0)};
+    const uint64_t n = 20 * PXI_SECOND * n_slots / run_ns / (is_sized ? size.cpus : 1);
+    job->at_ns = PXI_MS * between (prng, 1000, 5000);
+    job->tree = one_in (prng, 5) ? pxi_workload_loop (1, 60 * PXI_SECOND)
+                                 : pxi_workload_loop ((uint32_t)n + 1, run_ns);
+    job->tree.seed = pxi_prng_next (prng);
+    job->tree.leaf.kind = common_ns ? PXI_LAW_CONSTANT : (pxi_law_kind)pxi_prng_below (prng, 3);
+    job->tree.sized_ppm = is_sized ? 1000000 : 0;
+    job->tree.least = job->tree.most = size;
+    if (one_in (prng, 6))
+        job->tree.least = (pxi_resources){.cpus = 1};
+}
+
+/* A few workers without faults, which several users keep busy with loops of different sizes, as peer-run does. */
+static void draw_mix (pxi_swarm *swarm, uint64_t seed)
+{
+    static const pxi_weight weights[] = {{1, 3 * PXI_WEIGHT_ONE}, {2, PXI_WEIGHT_ONE / 2}};
+    static const uint64_t preempt_ns[] = {0, PXI_SECOND, PXI_SECOND, 5 * PXI_SECOND};
+    pxi_prng prng = drawn_from (seed, UINT64_C (0x6d6978));
+    pxi_world_config *config = &swarm->config;
+    const uint32_t n_workers = (uint32_t)between (&prng, 1, 3);
+    const bool uneven = one_in (&prng, 3), has_ranks = one_in (&prng, 2);
+    /* Tasks of one length end together, which provokes races between the decisions that follow. */
+    const uint64_t common_ns = one_in (&prng, 2) ? PXI_SECOND * between (&prng, 1, 4) : 0;
+    uint32_t n_slots = 0;
+    *config = pxi_world_config_one_job (seed, swarm->peers, n_workers, swarm->jobs);
+    config->n_jobs = (uint32_t)between (&prng, 2, PXI_SWARM_JOBS_MAX);
+    config->notice_ns = one_in (&prng, 3) ? 1000 * magnitude (&prng, 3) : 0;
+    config->core.preempt_ns = preempt_ns[pxi_prng_below (&prng, 4)];
+    config->core.weights = weights;
+    config->core.n_weights = has_ranks ? 2 : 0;
+    for (uint32_t i = 0; i < n_workers; i++) {
+        swarm->peers[i] = (pxi_world_peer){.slots = uneven ? (uint32_t)between (&prng, 2, 8) : 4,
+                                           .speed_permille = 1000,
+                                           .facts = "worker=1\n",
+                                           .memory_mib = 1000,
+                                           .n_gpus = 2};
+        n_slots += swarm->peers[i].slots;
+    }
+    for (uint32_t i = 0; i < config->n_jobs; i++) {
+        const uint32_t user = one_in (&prng, 3) ? (uint32_t)between (&prng, 1, i + 1) : i + 1;
+        swarm->jobs[i] = (pxi_world_job){.peer = config->n_peers++,
+                                         .need = "worker=1",
+                                         .owner = {user, has_ranks && one_in (&prng, 2)}};
+        swarm->peers[swarm->jobs[i].peer] =
+            (pxi_world_peer){.slots = 1, .speed_permille = 1000, .guest = true};
+        draw_mixed_job (&swarm->jobs[i], &prng, n_slots, common_ns);
+    }
+}
+
 void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
 {
     static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
@@ -1006,7 +1068,7 @@ void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
         draw_verify,   draw_heirs,  draw_heirs_with_journals,
         draw_once,     draw_files,  draw_data,
         draw_users,    draw_shares, draw_sized,
-        draw_relay,    draw_slow};
+        draw_relay,    draw_slow,   draw_mix};
     enum { N_KINDS = sizeof kinds / sizeof *kinds };
     uint64_t kind = seed / PXI_SWARM_FROM (1); /* 0 = none of these */
     draw (swarm, seed);

@@ -27,8 +27,9 @@
 #define PXI_SWARM_SIZED_FROM PXI_SWARM_FROM (15)   /* subtasks with CPUs, memory and GPUs */
 #define PXI_SWARM_RELAY_FROM PXI_SWARM_FROM (16)   /* peers that fetch from each other */
 #define PXI_SWARM_SLOW_FROM PXI_SWARM_FROM (17)    /* peers with different detection times */
+#define PXI_SWARM_MIX_FROM PXI_SWARM_FROM (18)     /* users who need different resources */
 
-enum { PXI_SWARM_PEERS_MAX = 12, PXI_SWARM_JOBS_MAX = 4, PXI_SWARM_FILES_MAX = 8 };
+enum { PXI_SWARM_PEERS_MAX = 12, PXI_SWARM_JOBS_MAX = 6, PXI_SWARM_FILES_MAX = 8 };
 
 typedef struct pxi_swarm {
     pxi_world_config config; /* its arrays are the ones below */

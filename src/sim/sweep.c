@@ -169,11 +169,11 @@ static void check_idle (pxi_world *world, pxi_sim_peer *owner, uint64_t bound_ns
 
 /* Where views are small samples, who is in reach changes all the time; and without volunteers it is chance alone
  * that finds the last idle one. */
-static bool must_find_idle (const pxi_world *world)
+bool pxi_sweep_must_find_idle (const pxi_world *world)
 {
     const pxi_core_config *core = &world->config.core;
     bool pays = !world->config.network.parts; /* else its link may be slower than the work */
-    return world->calm && pays && core->volunteers && core->view_max + 1 >= world->config.n_peers;
+    return pays && core->volunteers && core->view_max + 1 >= world->config.n_peers;
 }
 
 /* Until a program is everywhere: files that come one after the other, and what was lost of them before. */
@@ -188,13 +188,18 @@ static uint64_t programs_ns (const pxi_world *world)
     return ns;
 }
 
+uint64_t pxi_sweep_find_ns (const pxi_world *world)
+{
+    return IDLE_NS + 4 * world->slowest_ns + 4 * world->config.notice_ns + programs_ns (world);
+}
+
 static void sweep_idle (pxi_world *world)
 {
-    uint64_t bound_ns =
-        IDLE_NS + 4 * world->slowest_ns + 4 * world->config.notice_ns + programs_ns (world);
+    const uint64_t bound_ns = pxi_sweep_find_ns (world);
+    const bool applies = world->calm && pxi_sweep_must_find_idle (world);
     for (uint32_t i = 0; i < world->config.n_peers; i++)
         see_work (&world->peers[i]);
-    for (uint32_t i = 0; i < world->config.n_peers && must_find_idle (world); i++) {
+    for (uint32_t i = 0; i < world->config.n_peers && applies; i++) {
         if (world->peers[i].up)
             check_idle (world, &world->peers[i], bound_ns);
     }
@@ -213,6 +218,7 @@ void pxi_sweep_all (pxi_world *world)
         }
     }
     sweep_idle (world);
+    pxi_sim_idle_sweep (world);
     pxi_sim_resources_sweep (world);
     pxi_sim_heir_sweep (world);
     pxi_map_fini (&world->wanted);

@@ -52,6 +52,7 @@ typedef struct vsubtask {
     bool computes; /* its request, so that the core is told its outcome */
     uint64_t answered_ns;
     uint64_t size_bit;             /* of a leaf with resources, once it was handed over */
+    pxi_resources stated;          /* once it was handed over */
     uint32_t first_named, n_named; /* as in pxi_node */
     pxi_list in_chunks;            /* of a range: in memory of its own */
 } vsubtask;
@@ -71,7 +72,7 @@ struct vbranch {
     vbranch *earlier; /* among the branches of its task that are open for their data */
     pxi_list waiting; /* oldest first */
     struct frame *owner;
-    uint64_t id;
+    uint64_t id, opened_ns;
     uint32_t number, n_subtasks, n_done, n_waiting;
     bool capped, handed_over, stays;
     vrange *range; /* NULL: its subtasks are these */
@@ -641,6 +642,7 @@ static vbranch *branch_new (pxi_virtual *executor, struct frame *frame, uint32_t
 {
     vbranch *branch = pxi_sim_zeroed (1, sizeof *branch + n_subtasks * sizeof branch->subtasks[0]);
     branch->id = (*executor->config.next_id)++;
+    branch->opened_ns = now_ns (executor);
     branch->owner = frame;
     branch->number = frame->shape.number;
     branch->n_subtasks = n_subtasks;
@@ -1333,6 +1335,7 @@ static void hand_over (pxi_virtual *executor, vsubtask *subtask, pxi_taken *take
     pxi_workload_request (executor->config.tree, &input.node, &taken->attempt.request);
     if (input.node.is_sized) {
         taken->attempt.resources = pxi_workload_resources (executor->config.tree, &input.node);
+        subtask->stated = taken->attempt.resources;
         subtask->size_bit =
             shape.n_rounds ? 0 : pxi_workload_size_bit (taken->attempt.resources.cpus);
     }
@@ -1690,6 +1693,25 @@ uint64_t pxi_virtual_waiting_sizes (const pxi_virtual *executor)
     PXI_LIST_EACH_OF (const vsubtask, subtask, in_away, &executor->all_away)
         sizes |= subtask->size_bit;
     return sizes;
+}
+
+void pxi_virtual_each_waiting (const pxi_virtual *executor, pxi_virtual_on_waiting *visit,
+                               void *context)
+{
+    const vbranch *takeable = PXI_LIST_FIRST (vbranch, in_takeable, &executor->takeable);
+    if (executor->n_new || !pxi_list_is_empty (&executor->ready) || find_open (executor, false))
+        visit (context, &(pxi_waiting){.may_stay = true});
+    if (takeable)
+        visit (context, &(pxi_waiting){.since_ns = takeable->opened_ns, .may_leave = true});
+    PXI_LIST_EACH_OF (const vsubtask, subtask, in_away, &executor->all_away) {
+        const vbranch *branch = subtask->branch;
+        if (subtask->stated.cpus && !subtask->n_named)
+            visit (context, &(pxi_waiting){.subtask = subtask->id,
+                                           .since_ns = branch->opened_ns,
+                                           .size = subtask->stated,
+                                           .may_stay = runs_here (executor, branch),
+                                           .may_leave = branch->number && !branch->capped});
+    }
 }
 
 bool pxi_virtual_runs (const pxi_virtual *executor, uint64_t id)

@@ -62,6 +62,7 @@ typedef struct pxi_burst {
     void *peer;         /* for the world, as the next two */
     uint64_t frozen_ns; /* how long its peer had stood still when it was last set */
     uint64_t from_ns;   /* its peer's own time when it began */
+    uint64_t began_ns;  /* the world's time when it began */
     uint64_t length_ns; /* of work, at speed 1 */
     uint64_t work;      /* which work of the job: the same one whenever it is done again */
     pxi_list in_executor;
@@ -159,6 +160,19 @@ typedef struct pxi_virtual_look {
 void pxi_virtual_read (const pxi_virtual *executor, pxi_virtual_look *look);
 /* Return the sizes of the leaves that the core has, and size 0 if ordinary subtasks could run here. */
 uint64_t pxi_virtual_waiting_sizes (const pxi_virtual *executor);
+
+/* A task that needs nothing but resources to start. */
+typedef struct pxi_waiting {
+    uint64_t subtask;   /* which the core has, and may have sent; 0 = the executor has the task */
+    uint64_t since_ns;  /* time when its branch was opened */
+    pxi_resources size; /* no CPUs: an ordinary one */
+    bool may_stay, may_leave;
+} pxi_waiting;
+
+typedef void pxi_virtual_on_waiting (void *context, const pxi_waiting *task);
+/* Visit the subtasks with resources that have no outcome, and one of each kind of the other tasks that wait. */
+void pxi_virtual_each_waiting (const pxi_virtual *executor, pxi_virtual_on_waiting *visit,
+                               void *context);
 /* False: no such run, or it was told to stop. */
 bool pxi_virtual_runs (const pxi_virtual *executor, uint64_t run);
 /* The most that the number may be of a branch of which something is away; false: no such branch. */

@@ -404,6 +404,8 @@ void pxi_world_fault (pxi_world *world, const pxi_fault *fault)
     pxi_world_say (world, "fault", "%s %s%u for %llu ms", pxi_fault_name (fault->kind),
                    of_job ? "j" : "w", fault->peer + 1,
                    (unsigned long long)(fault->duration_ns / PXI_MS));
+    world->faulty_until_ns =
+        pxi_max (world->faulty_until_ns, world->time.now_ns + fault->duration_ns);
     begin (world, peer, fault);
 }
 

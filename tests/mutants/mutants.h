@@ -8,8 +8,8 @@
 /*  NAME (DEVICE_...: of the worlds with devices; LARGE_...: of those with large payloads; BRING_...: of those with
     programs; NEED_...: of those with needs; REQUEST_...: of those with requests; PROCESSOR_...: of those that compare
     results; HEIR_...: of those with copies; ONCE_...: of those whose subtasks start at most once; FILE_...: of those
-    with large files; DATA_...: of those with results that stay; USERS_...: of those with several users), seed of a
-    world that is red without it, what is taken away */
+    with large files; DATA_...: of those with results that stay; USERS_...: of those with several users; MIX_...:
+    of those whose users need different resources), seed of a world that is red without it, what is taken away */
 #define PX_MUTANTS(X)                                                                              \
     X (FORMER_SENDER, 31, "messages of a former self are dropped")                                 \
     X (FORMER_RECEIVER, 20, "messages for a former self are dropped")                              \
@@ -77,6 +77,8 @@
     X (SIZED_NO_DRAIN, 13, "a host drains for a large task")                                       \
     X (SIZED_NEVER_RESUMED, 6, "a task that has waited gets its CPUs back")                        \
     X (SIZED_NOT_LENT, 4, "a task that waits for subtasks lends them its memory and GPUs")         \
+    X (MIX_TURN_REVOKED, 208, "a wide task keeps its turn until it starts")                        \
+    X (MIX_GRANT_UNUSED, 208, "a grant of a job with a suspended task resumes that task")          \
     X (DEVICE_LEASE_KEPT, 2, "a lease of a device ends with its slots")                            \
     X (DEVICE_OVERBOOKED, 2, "a device has no more chunks than slots")
 

@@ -23,6 +23,8 @@ worlds = {
   # subtasks with CPUs, memory and GPUs
   'sized': ['15000000000001..15000000000200', '15000000000001..15000000000010'],
   'sized wire': ['15000000000201..15000000000220', '15000000000201..15000000000205', '--wire'],
+  # several users whose long loops need different resources
+  'mix': ['18000000000001..18000000000200', '18000000000001..18000000000010'],
   # a peer that others cannot connect to
   'hidden': ['3000000000001..3000000000250', '3000000000001..3000000000010'],
 }

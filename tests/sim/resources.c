@@ -138,6 +138,60 @@ Test (resources, users_share_by_dominant_resource)
     expect_shares (&in, 20, (const double[]){0.25, 0.5});
 }
 
+/* Each user gets at least nine tenths of a third. Two tasks of the second user count as three slots. */
+Test (resources, users_with_plain_wide_and_large_tasks_use_90_percent_and_share_fairly)
+{
+    static scene in;
+    const pxi_resources sizes[] = {{.cpus = 4}, {.cpus = 1, .memory_mib = 450}, {.cpus = 0}};
+    const double least[] = {0.3, 0.2, 0.3};
+    for (uint32_t i = 0; i < 4; i++) {
+        double used[3] = {0};
+        uint64_t n = 0;
+        begin (&in, 4, 4);
+        in.config.core.preempt_ns = (i % 2 ? 5 : 1) * PXI_SECOND;
+        for (uint32_t k = 0; k < 3; k++)
+            add_sized (&in, (pxi_job_owner){.user = k + 1}, 2 + k, 800, 4 * PXI_SECOND, sizes[k])
+                ->tree.leaf.kind = i / 2 ? PXI_LAW_UNIFORM : PXI_LAW_CONSTANT;
+        for (; n * SAMPLE_NS < 3 * MINUTE_NS; n++) {
+            run_until (&in, 10 * PXI_SECOND + n * SAMPLE_NS);
+            for (uint32_t k = 0; k < 3; k++)
+                used[k] += (double)(pxi_world_n_running (in.world, k) * pxi_max (sizes[k].cpus, 1));
+        }
+        for (uint32_t k = 0; k < 3; k++) {
+            used[k] /= (double)n * in.n_slots;
+            cr_expect_geq (used[k], least[k], "case %u, user %u", i, k + 1);
+        }
+        printf ("# preempt after %u s, %s run times: %.3f + %.3f + %.3f of the CPUs\n",
+                i % 2 ? 5 : 1, i / 2 ? "uniform" : "constant", used[0], used[1], used[2]);
+        cr_expect_geq (used[0] + used[1] + used[2], 0.9, "case %u", i);
+        pxi_world_free (&in.world);
+    }
+}
+
+Test (resources, a_stream_of_wide_tasks_shares_a_host_with_another_job_of_its_user)
+{
+    static scene in;
+    begin (&in, 1, 4);
+    add_sized (&in, (pxi_job_owner){.user = ALICE}, 2, 200, PXI_SECOND,
+               (pxi_resources){.cpus = 4, .memory_mib = 600});
+    add (&in, (pxi_job_owner){.user = ALICE}, 3, 800, PXI_SECOND);
+    expect_shares (&in, 10, (const double[]){0.125, 0.5}); /* tasks are counted, not CPUs */
+}
+
+/* Alice's share is too small for her wide tasks, and Bob does not use his. The checker `stalled` is the test. */
+Test (resources, small_tasks_do_not_leave_a_host_idle_for_a_wide_one_of_their_user)
+{
+    static scene in;
+    begin (&in, 1, 4);
+    in.config.core.weights = &(const pxi_weight){BOB, 10 * PXI_WEIGHT_ONE};
+    in.config.core.n_weights = 1;
+    add (&in, (pxi_job_owner){.user = BOB}, 2, 1, HOUR_NS);
+    add_sized (&in, (pxi_job_owner){.user = ALICE}, 3, 5, 4 * PXI_SECOND,
+               (pxi_resources){.cpus = 4});
+    add (&in, (pxi_job_owner){.user = ALICE}, 4, 2000, PXI_SECOND);
+    expect_done_within (&in, 1, 600);
+}
+
 Test (resources, a_suspended_task_resumes_before_its_user_starts_another)
 {
     static scene in;
