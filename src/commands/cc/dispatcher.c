@@ -342,6 +342,7 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
             hosts_look (with);
             own.look_ns = px_deadline_ns (FRESH_NS);
         }
+        desk_set_excess (own.maker.desk, with->excess_ns);
         own.wake_ns = desk_tick (own.maker.desk, 0);
         if (own.n_clients)
             wake_at (&own, px_deadline_ns (DESK_TICK_NS));

@@ -4,8 +4,10 @@
 #include <sys/eventfd.h>
 
 #include "base/cgroup.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/protocol/causes.h"
+#include "core/limits.h"
 
 #define OUT_NS UINT64_C (60000000000)
 #define CONNECT_NS UINT64_C (1000000000) /* for the first answer of a host */
@@ -52,10 +54,12 @@ void hosts_look (hosts *of)
     uint32_t beside = 0;
     of->slots_away = 0;
     of->has_others = false;
+    of->excess_ns = 0;
     pxi_format (of->need, sizeof of->need, "name!=%s %s", px_peer_name (of->peer),
                 of->wanted ? of->wanted : "");
     for (const px_peer_other *peer = others; peer < others + n && peer < others + HOSTS_MAX;
          peer++) {
+        of->excess_ns = pxi_max (of->excess_ns, pxi_above (peer->detect_ns, PXI_DETECT_NS));
         if (peer->unresponsive || peer->foreign_guest)
             continue;
         const call_host *known = find (of, peer->name);

@@ -28,6 +28,7 @@ typedef struct hosts {
     /* As of the last hosts_look (). */
     uint32_t slots_here, slots_away;
     bool has_others;
+    uint64_t excess_ns;       /* of their longest detection time over the default */
     char need[PXI_NEED_SIZE]; /* of a job */
     call_host known[HOSTS_MAX];
     size_t n;

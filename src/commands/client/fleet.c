@@ -260,12 +260,15 @@ void fleet_look (fleet *of)
 {
     of->has_changed = false;
     size_t n = px_peer_others (of->submitter, of->others, OTHERS_MAX);
+    uint64_t detect_ns = 0;
     of->n_others = 0;
     for (size_t i = 0; i < n && i < OTHERS_MAX; i++) {
+        detect_ns = pxi_max (detect_ns, of->others[i].detect_ns);
         if (!*of->reserve || strcmp (of->others[i].name, of->reserve))
             of->others[of->n_others++] = of->others[i];
     }
     of->n_slots = fleet_slots (of, 1);
+    desk_set_excess (of->desk, pxi_above (detect_ns, PXI_DETECT_NS));
 }
 
 bool fleet_has_changed (const fleet *of)

@@ -22,6 +22,15 @@ void desk_lock_now (desk *of)
     of->ticked_ns = now_ns;
 }
 
+void desk_set_excess (desk *of, uint64_t excess_ns)
+{
+    if (!of)
+        return;
+    pthread_mutex_lock (&of->lock);
+    of->excess_ns = excess_ns;
+    pthread_mutex_unlock (&of->lock);
+}
+
 /* ---- tickets ---------------------------------------------------------------------------------- */
 
 bool desk_add (desk *to, const desk_ticket *added)

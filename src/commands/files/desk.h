@@ -92,6 +92,9 @@ void desk_remove (desk *from, uint64_t serial);
  * and every DESK_TICK_NS while there are tickets. `turn` is the number of the first command that is not committed;
  * 0 = none may start. */
 uint64_t desk_tick (desk *of, uint64_t turn);
+/* Let attempts keep their claims and locks for longer, as the detection time of some peer exceeds the default by so
+ * much. `of` may be NULL. */
+void desk_set_excess (desk *of, uint64_t excess_ns);
 /* `of` may be NULL. */
 desk_progress desk_progress_of (desk *of, uint64_t serial);
 /* Return a result in a block of its own, followed by both outputs, its files and its note, which are at `more`. A large

@@ -68,8 +68,9 @@ static tenant *admit (tenants *to, const tenant_visit *by)
     tenant *found = find (to, by);
     if (found || !(found = malloc (sizeof *found)))
         return found;
-    *found =
-        (tenant){.serial = by->serial, .attempt = by->attempt, .expires_ns = by->now_ns + LEASE_NS};
+    *found = (tenant){.serial = by->serial,
+                      .attempt = by->attempt,
+                      .expires_ns = by->now_ns + LEASE_NS + by->excess_ns};
     pxi_list_add_last (&to->all, &found->in_all);
     return found;
 }
@@ -81,7 +82,7 @@ void tenants_renew (tenants *of, const tenant_visit *by)
     pthread_mutex_lock (&of->lock);
     tenant *found = find (of, by);
     if (found)
-        found->expires_ns = by->now_ns + LEASE_NS;
+        found->expires_ns = by->now_ns + LEASE_NS + by->excess_ns;
     pthread_mutex_unlock (&of->lock);
 }
 

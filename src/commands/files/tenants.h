@@ -13,6 +13,7 @@ typedef struct tenant tenant;
 typedef struct tenant_visit {
     uint64_t serial, attempt;
     uint64_t now_ns, age_ns; /* by the desk's clock; the latter since its command was sent */
+    uint64_t excess_ns;      /* by which its lease is longer than usual */
     bool is_ordered;         /* -j 1 */
     bool is_ahead;           /* of a command that must commit first */
     bool has_claimant;       /* another attempt of its command runs in place */

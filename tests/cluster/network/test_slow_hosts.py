@@ -43,6 +43,19 @@ def test_the_detection_time_of_the_worker_counts(cluster, paused):
     assert (cluster.project / 'output').read_text() == 'hello\n'
 
 
+def test_a_paused_host_keeps_its_file_locks(cluster):
+    worker = cluster.add_worker(*SLOW)
+    cluster.put('lock', '')
+    job = cluster.start('peer-run', '--not-here', '--', 'flock {} attend 1', ':::', 'lock')
+    cluster.held(on=worker)
+    worker.freeze()
+    time.sleep(PAUSE_S)
+    assert cluster.run('flock', '--nonblock', 'lock', 'true').code == 1
+    worker.thaw()
+    cluster.release_all()
+    assert (cluster.finish(job).code, job.errors) == (0, '')
+
+
 def test_the_cluster_file_sets_the_detection_time(cluster):
     worker = cluster.add_worker()
     set_detection_time(cluster, 40000)

@@ -84,6 +84,7 @@ tenant_visit decide_visit (const desk *in, const ticket *of, const question_head
                           .attempt = head->attempt,
                           .now_ns = in->now_ns,
                           .age_ns = in->now_ns - of->added_ns,
+                          .excess_ns = in->excess_ns,
                           .is_ordered = in->plan.is_ordered,
                           .is_ahead = in->plan.is_ordered && of->told.number != in->turn,
                           .has_claimant = of->claimant != head->attempt && is_claimed (in, of)};
@@ -108,7 +109,7 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
         return is_oldest ? REPLY_GO : REPLY_BACK;
     if (is_oldest) {
         of->runner = head->attempt;
-        of->runner_lost_ns = in->now_ns + SILENT_NS;
+        of->runner_lost_ns = in->now_ns + SILENT_NS + in->excess_ns;
     }
     if (head->kind == QUESTION_CLAIM && of->claimant && of->claimant < head->attempt && is_own &&
         of->is_own && (uint32_t)of->pid == head->pid)
@@ -134,7 +135,7 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
         of->pid = (pid_t)(head->pid & INT32_MAX);
         of->is_own = is_own;
     }
-    of->lost_ns = in->now_ns + (is_own ? OWN_SILENT_NS : SILENT_NS);
+    of->lost_ns = in->now_ns + (is_own ? OWN_SILENT_NS : SILENT_NS + in->excess_ns);
     of->quiet_ns = in->now_ns + QUESTION_ALIVE_NS + TURN_NS;
     of->is_done = head->kind == QUESTION_FINISH;
     of->proof = head->proof;

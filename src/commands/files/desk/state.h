@@ -71,6 +71,7 @@ struct desk {
     table modes;      /* the file_mode of each host, as a byte */
     text waiting;     /* an array of questions */
     uint64_t now_ns, ticked_ns;
+    uint64_t excess_ns; /* see desk_set_excess () */
     uint64_t turn, turn_ns;
     uint64_t senders[SENDERS_MAX]; /* serial numbers plus 1 of the tickets that got a sender last */
     bool is_closing, has_claims;
