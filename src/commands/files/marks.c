@@ -110,8 +110,7 @@ static const mark *find_mark (marks *of, mount_place place, const char *director
 {
     char cache[PATH_MAX];
     mark *found = &of->all[place];
-    if (!found->is_tried) {
-        found->is_tried = true;
+    if (!*found->path) {
         found->lock = -1;
         pxi_format (cache, sizeof cache, "%s/.cache", directory);
         if (place == MOUNT_HOME)
@@ -164,9 +163,9 @@ const mark *marks_find (marks *of, uint64_t proof)
 void marks_remove (marks *of)
 {
     for (mark *at = of->all; at < of->all + MOUNT_PLACES; at++) {
-        if (*at->path)
+        if (*at->path) {
             unlink (at->path);
-        if (at->is_tried)
             pxi_descriptor_close (at->lock);
+        }
     }
 }

@@ -13,7 +13,6 @@
 #include "commands/protocol/questions.h"
 
 typedef struct mark {
-    bool is_tried;
     char path[PATH_MAX]; /* "" = none */
     int lock;
     uint64_t secret;

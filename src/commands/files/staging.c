@@ -14,7 +14,6 @@
 enum { SWEPT_SIZE_MAX = 256 << 10 }; /* some thousand entries */
 
 typedef struct area {
-    bool is_tried;
     scratch directory;
     int lock;
 } area;
@@ -27,10 +26,8 @@ static const area *find_in (staging *of, const char *directory, uint64_t device)
         status.st_dev != device || access (directory, W_OK) != 0)
         return NULL;
     area *found = table_get (&of->areas, directory, sizeof *found);
-    if (found && !found->is_tried) {
-        found->is_tried = true;
+    if (found && !*found->directory.path)
         found->lock = scratch_make_in (directory, STEM, &found->directory);
-    }
     return found && *found->directory.path ? found : NULL;
 }
 
