@@ -34,6 +34,8 @@ typedef struct backlog {
     pxi_waiting all[KINDS_MAX];
     uint32_t n;
     const pxi_map *sent; /* subtasks that have an attempt */
+    bool
+        may_crash; /* then a subtask that the core has may be waiting for another peer to retry it */
 } backlog;
 
 /* ---- what is free ----------------------------------------------------------------------------- */
@@ -134,6 +136,8 @@ static bool is_alike (const pxi_waiting *a, const pxi_waiting *b)
 static void add_waiting (void *context, const pxi_waiting *task)
 {
     backlog *tasks = context;
+    if (task->subtask && tasks->may_crash)
+        return;
     for (uint32_t i = 0; i < tasks->n; i++) {
         if (is_alike (&tasks->all[i], task))
             return;
@@ -196,7 +200,7 @@ static void try_executor (const pxi_sim_executor *executor, const pxi_map *sent,
     const pxi_sim_peer *master = executor->peer;
     const pxi_world *world = master->world;
     const pxi_sim_job *job = executor->job;
-    backlog tasks = {.sent = sent};
+    backlog tasks = {.sent = sent, .may_crash = job->config->crash_times > 0};
     bool may_leave = false;
     if (executor->n_suspended && found[master->index].room.cpus)
         try_task (master, job, (pxi_resources){0}, &found[master->index]);

@@ -13,7 +13,7 @@
  * fits, again and again. They therefore decide only who gets the *turn*, which one task of several CPUs has at a time.
  * After config.preempt_ns, that task suspends those of any other user. Until then, CPUs stay idle for it only if the
  * idle time of earlier turns is repaid. Once CPUs have been idle or tasks suspended, the turn is binding: its task goes
- * first until it starts. Memory and GPUs that are being drained stay *promised* in a similar way. */
+ * first until it starts. Memory and GPUs that are being drained are *promised* in a similar way. */
 #include <stdlib.h>
 
 #include "core/admission/state.h"
@@ -143,13 +143,23 @@ static void list_candidates (pxi_core *core, pass *in)
     }
 }
 
+static bool has_more_urgent (const pass *in, const pxi_account *account)
+{
+    for (const candidate *one = in->all; one < in->all + in->n; one++) {
+        if (one->account->user == account->user && one->account->priority > account->priority)
+            return true;
+    }
+    return false;
+}
+
 /* Find the candidates that the turn and the promises are for, and forget the other promises. */
 static void match_promises (const pxi_core *core, pass *in)
 {
     const pxi_user *first = NULL;
     for (candidate *one = in->all; one < in->all + in->n; one++) {
         one->has_turn = has_turn (core, one);
-        one->is_promised = one->account->promised == pxi_size_tag (&one->demand.each);
+        one->is_promised = one->account->promised == pxi_size_tag (&one->demand.each) &&
+                           !has_more_urgent (in, one->account);
         first = one->has_turn ? one->account->user : first;
     }
     PXI_LIST_EACH_OF (pxi_account, account, in_shares, &core->shares->accounts)
@@ -168,12 +178,12 @@ static int by_rank (const void *first, const void *second)
     if ((of_a) != (of_b))                                                                          \
     return (of_a) > (of_b) ? -1 : 1
     GREATER_FIRST (a->goes_first, b->goes_first);
+    GREATER_FIRST (a->is_promised, b->is_promised);
     GREATER_FIRST (a->account->user->lag.ns, b->account->user->lag.ns);
     GREATER_FIRST (b->account->user->id, a->account->user->id);
     GREATER_FIRST (a->account->priority, b->account->priority);
     GREATER_FIRST (resumes (a), resumes (b));
     GREATER_FIRST (is_senior (a), is_senior (b));
-    GREATER_FIRST (a->is_promised, b->is_promised);
     GREATER_FIRST (a->demand.is_overdue, b->demand.is_overdue);
     GREATER_FIRST (is_nested (a), is_nested (b));
     GREATER_FIRST (a->score, b->score);
@@ -309,14 +319,44 @@ static void drain_cpus (const pxi_core *core, pass *in, const candidate *one)
     in->short_of_cpus = in->short_of_cpus ? in->short_of_cpus : one;
 }
 
-/* Keep the candidate due until it starts, unless its job has tasks here. It may be waiting only for those tasks, and
- * the job would then keep their resources for ever. */
-static void promise (const candidate *one)
+/* Return false if the user has had too much slot time, even if the candidate is within the user's share. */
+static bool may_make_room (const candidate *one)
+{
+    const pxi_user *user = one->account->user;
+    return one->goes_first || one->is_promised || user->standing.is_alone ||
+           user->standing.is_behind || user->lag.ns >= 0;
+}
+
+static bool is_served (const pxi_account *account)
+{
+    return account->n_leased || (account->job && account->job->sized->n_runs);
+}
+
+/* Return whether a user who is further behind holds the candidate's kind of resource, and wants more of it. That user
+ * would overtake a drain. */
+static bool yields_space (const pass *in, const candidate *one)
+{
+    const pxi_resources *size = &one->demand.each;
+    for (const candidate *other = in->all; other < one && !one->is_promised; other++) {
+        const pxi_resources *wanted = &other->demand.each;
+        if (other->account->user->lag.ns > one->account->user->lag.ns &&
+            is_served (other->account) &&
+            ((size->memory_mib && wanted->memory_mib) || (size->gpus && wanted->gpus)))
+            return true;
+    }
+    return false;
+}
+
+/* Let the candidate go first until it starts, unless an earlier one drains the same resource. A job that has tasks here
+ * gets no promise either: it may be waiting only for those tasks, and would then keep their resources for ever. */
+static void promise (const pass *in, const candidate *one)
 {
     pxi_account *account = one->account;
-    const bool is_served = account->n_leased || (account->job && account->job->sized->n_runs);
-    if (!account->promised && (!is_served || one->demand.is_overdue))
-        account->promised = pxi_size_tag (&one->demand.each);
+    const pxi_resources *size = &one->demand.each;
+    const bool is_second =
+        (size->memory_mib && in->drain.memory_mib) || (size->gpus && in->drain.gpus);
+    if (!account->promised && !is_second && (!is_served (account) || one->demand.is_overdue))
+        account->promised = pxi_size_tag (size);
 }
 
 /* Return whether the candidate's memory and GPUs are free. If not, `drains` keeps them for it. A nested subtask passes
@@ -337,10 +377,11 @@ static bool has_space (const pxi_core *core, pass *in, const candidate *one, boo
         return true;
     size.cpus = 0;
     size.memory_mib = has_gpus ? size.memory_mib : 0;
-    if (drains)
-        keep (core, in, &size);
-    if (drains && is_user_due)
-        promise (one);
+    if (!drains || !may_make_room (one) || yields_space (in, one))
+        return false;
+    if (is_user_due)
+        promise (in, one);
+    keep (core, in, &size);
     return false;
 }
 
@@ -397,14 +438,6 @@ static bool outranks_all (const pxi_core *core, const pxi_account *account)
         other != account && (other->user != account->user || other->priority >= account->priority));
 }
 
-/* Return false if the user has had too much slot time, even if the candidate is within the user's share. */
-static bool may_take_turn (const candidate *one)
-{
-    const pxi_user *user = one->account->user;
-    return one->goes_first || one->is_promised || user->standing.is_alone ||
-           user->standing.is_behind || user->lag.ns >= 0;
-}
-
 /* Give the turn to the candidate, or continue its turn. Return false if it has to wait for a later one. */
 static bool take_turn (pxi_core *core, const candidate *one, bool is_first_equal)
 {
@@ -415,7 +448,7 @@ static bool take_turn (pxi_core *core, const candidate *one, bool is_first_equal
                                                : is_first_equal || one->is_promised ||
                                                      outranks_all (core, one->account);
     const bool drains = must_drain || one->goes_first || core->now_ns >= core->admission->repaid_ns;
-    if (!may_take_turn (one) || (!drains && !may_preempt (core)))
+    if (!may_make_room (one) || (!drains && !may_preempt (core)))
         return false;
     *turn = (pxi_turn){.since_ns = since_ns,
                        .key = turn_key (one),
@@ -433,21 +466,20 @@ static void make_room (pxi_core *core, pass *in, const candidate *one, bool is_f
         drain_cpus (core, in, one);
         return;
     }
-    if (may_preempt (core) && waits_for_own_user (core, one)) {
+    if (may_preempt (core) && waits_for_own_user (core, one))
         defer_others (core, one->account, is_first_equal);
-        return;
-    }
-    if (in->turn || !take_turn (core, one, is_first_equal))
-        return;
-    in->turn = one;
-    if (core->admission->turn.drains) {
+    else if (!in->turn && take_turn (core, one, is_first_equal))
+        in->turn = one;
+    if (in->turn == one && core->admission->turn.drains) {
         drain_cpus (core, in, one);
         return;
     }
     pxi_resources space = one->demand.each;
     space.cpus = 0;
-    keep (core, in, &space);
-    defer_others (core, one->account, true);
+    if (in->turn == one || one->is_promised)
+        keep (core, in, &space);
+    if (in->turn == one)
+        defer_others (core, one->account, true);
 }
 
 /* Return whether the candidate's user has other subtasks that want to start. */
@@ -524,27 +556,24 @@ static const candidate *choose_equal (pxi_core *core, pass *in, const candidate 
     return NULL;
 }
 
-/* Return whether the user of these candidates, the first of which is its best, goes before rivals. */
-static bool is_due_user (const candidate *first, const candidate *end)
+static bool are_of_one_user (const candidate *one, const candidate *other)
 {
-    const pxi_user *user = first->account->user;
-    for (const candidate *one = first; one < end && one->account->user == user; one++) {
-        if (one->has_turn || one->is_promised)
-            return true;
-    }
-    return pxi_shares_is_due (&user->standing, first->share);
+    return one->account->user == other->account->user && !one->is_promised && !other->is_promised;
 }
 
-/* Go through the users who are within their share, or through the others. */
+/* Go through the users who are within their share, or through the others. A promised candidate stands alone, so that
+ * the other subtasks of its user gain nothing from the promise. */
 static const candidate *choose (pxi_core *core, pass *in, bool of_due_users, uint64_t *gpus)
 {
     const candidate *chosen = NULL, *end = in->all + in->n;
     bool is_user_due = false;
-    for (const candidate *first = in->all, *next = first; first < end && !chosen; first = next) {
+    for (const candidate *first = in->all, *next; first < end && !chosen; first = next) {
         const pxi_account *account = first->account;
-        if (first == in->all || first[-1].account->user != account->user)
-            is_user_due = is_due_user (first, end);
-        while (next < end && next->account->user == account->user &&
+        if (first == in->all || !are_of_one_user (first - 1, first))
+            is_user_due = first->goes_first || first->is_promised ||
+                          pxi_shares_is_due (&account->user->standing, first->share);
+        next = first + 1;
+        while (next < end && are_of_one_user (first, next) &&
                next->account->priority == account->priority)
             next++;
         if (is_user_due == of_due_users)
