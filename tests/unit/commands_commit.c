@@ -143,7 +143,8 @@ static commit_answer run_staged_early (const char *script)
     data (0, "new\n");
     set_time ("a", SET_WRITTEN, 1);
     tree_begin_command ((exports_names){0});
-    commit_early *early = commit_stage_early (tree_command, changes.bytes, changes.size);
+    commit_early *early =
+        commit_stage_early (&(commit_plan){tree_command, changes.bytes, .size = changes.size});
     cr_assert (early && tree_shell ("grep -qx old a") && tree_shell (script));
     const commit_answer answer = commit_run (
         &(commit_plan){tree_command, changes.bytes, changes.size, .early = &early}, &fault);

@@ -66,7 +66,9 @@ static int commit (void)
 {
     commit_fault why;
     commit_early *early =
-        is_staged_early ? commit_stage_early (tree_command, changes.bytes, changes.size) : NULL;
+        is_staged_early ? commit_stage_early (&(commit_plan){tree_command, .log = changes.bytes,
+                                                             .size = changes.size})
+                        : NULL;
     commit_answer answer = commit_run (
         &(commit_plan){tree_command, .log = changes.bytes, .size = changes.size, .early = &early},
         &why);
@@ -363,7 +365,7 @@ static int n_syncs[3]; /* before the output appears, before the input changes, a
 
 static void count_syncs (const intercepted *call)
 {
-    if (call->number == SYS_fsync || call->number == SYS_fdatasync)
+    if (call->number == SYS_fsync || call->number == SYS_fdatasync || call->number == SYS_syncfs)
         n_syncs[(size_of ("out") > 0) + (size_of ("in") != 5)]++;
 }
 
@@ -415,6 +417,48 @@ TreeTest (commands_crash, it_syncs_before_it_replaces_a_file_that_has_just_appea
     observe = create_output;
     cr_assert_eq (run (commit, NEVER), COMMIT_DONE);
     cr_assert (size_of ("out") == 1 && n_syncs[1] == 1);
+}
+
+TreeTest (commands_crash, many_files_share_one_sync)
+{
+    char name[16];
+    begin ();
+    append ("in", "input");
+    for (int i = 0; i < 100; i++) {
+        pxi_format (name, sizeof name, "part%d", i);
+        add (RECORD_WRITE, name, WRITE_CREATES, "x");
+    }
+    add (RECORD_REMOVE, "in", 0, NULL);
+    memset (n_syncs, 0, sizeof n_syncs);
+    observe = count_syncs;
+    cr_assert_eq (run (commit, NEVER), COMMIT_DONE);
+    cr_assert (n_syncs[0] == 1 && !n_syncs[1] && !n_syncs[2], "%d", n_syncs[0]);
+}
+
+static int late_reader;
+
+static void open_during_sync (const intercepted *call)
+{
+    if (call->number == SYS_fdatasync && late_reader < 0)
+        late_reader = open ("log", O_RDONLY);
+}
+
+TreeTest (commands_crash, a_file_that_is_opened_during_the_sync_keeps_its_inode)
+{
+    static const char *const contents[] = {"new", "new and longer"};
+    begin ();
+    observe = open_during_sync;
+    for (size_t i = 0; i < sizeof contents / sizeof *contents; i++) {
+        char seen[32] = "";
+        start_over ();
+        late_reader = -1;
+        append ("log", "old text");
+        add (RECORD_WRITE, "log", WRITE_TRUNCATES, contents[i]);
+        cr_assert_eq (run (commit, NEVER), COMMIT_DONE);
+        cr_assert (pxi_file_read (late_reader, seen, sizeof seen - 1) > 0 &&
+                   close (late_reader) == 0);
+        cr_assert_str_eq (seen, contents[i]);
+    }
 }
 
 static void kill_after_first (const intercepted *call)

@@ -21,10 +21,15 @@
 
 enum { DEVICES_MAX = 32 /* further ones replace the oldest measurement */ };
 
-typedef struct device_clock {
-    uint64_t device, measured_ns;
+typedef struct skew {
     int64_t skew_ns, error_ns; /* the true skew is at most this much larger */
     bool is_networked;
+} skew;
+
+typedef struct device_clock {
+    uint64_t device, measured_ns;
+    skew found;
+    char writable[PATH_MAX]; /* where the last time stamp was made; "" = none is known */
 } device_clock;
 
 static device_clock known[DEVICES_MAX];
@@ -70,9 +75,9 @@ static bool next_directory (const char *path, uint64_t device, size_t *size,
     return false;
 }
 
-static bool read_server_clock (const char *path, uint64_t device, int64_t *stamp_ns)
+static bool read_server_clock (const char *path, uint64_t device, int64_t *stamp_ns,
+                               char directory[PATH_MAX])
 {
-    char directory[PATH_MAX];
     for (size_t size = 0; next_directory (path, device, &size, directory);) {
         if (stamp_file_in (directory, stamp_ns))
             return true;
@@ -85,25 +90,27 @@ static void measure (device_clock *of, const char *path)
 {
     char top[PATH_MAX];
     int64_t stamp_ns;
+    path = *of->writable && file_state_at (of->writable).device == of->device ? of->writable : path;
     if (!next_directory (path, of->device, &(size_t){0}, top))
         return;
     of->measured_ns = pxi_clock_ns ();
-    of->is_networked = pxi_disk_is_networked (top);
+    of->found.is_networked = pxi_disk_is_networked (top);
     const int64_t before_ns = (int64_t)pxi_clock_unix_ns ();
-    if (!of->is_networked) {
-        of->skew_ns = of->error_ns = 0;
-    } else if (read_server_clock (path, of->device, &stamp_ns)) {
+    if (!of->found.is_networked) {
+        of->found.skew_ns = of->found.error_ns = 0;
+    } else if (read_server_clock (path, of->device, &stamp_ns, top)) {
         const int64_t after_ns = (int64_t)pxi_clock_unix_ns ();
         const bool agrees = stamp_ns >= before_ns - file_tick_ns (stamp_ns) && stamp_ns <= after_ns;
-        of->skew_ns = agrees ? 0 : stamp_ns - after_ns;
-        of->error_ns = agrees ? 0 : after_ns - before_ns + file_tick_ns (stamp_ns);
+        strcpy (of->writable, top);
+        of->found.skew_ns = agrees ? 0 : stamp_ns - after_ns;
+        of->found.error_ns = agrees ? 0 : after_ns - before_ns + file_tick_ns (stamp_ns);
     }
 }
 
-static device_clock find_clock (const char *path, uint64_t device)
+static skew find_clock (const char *path, uint64_t device)
 {
     if (major (device) || !device) /* a local disk, or a missing file */
-        return (device_clock){0};
+        return (skew){0};
     pthread_mutex_lock (&known_lock);
     device_clock *at = known, *oldest = known;
     for (; at < known + DEVICES_MAX && at->device != device; at++)
@@ -114,7 +121,7 @@ static device_clock find_clock (const char *path, uint64_t device)
     }
     if (!at->measured_ns || pxi_clock_ns () - at->measured_ns > VALID_NS)
         measure (at, path);
-    const device_clock found = *at;
+    const skew found = at->found;
     pthread_mutex_unlock (&known_lock);
     return found;
 }
@@ -128,8 +135,9 @@ int64_t clocks_now_ns (const char *path, uint64_t device)
 int64_t clocks_stamp_ns (const char *path, uint64_t device)
 {
     int64_t stamp_ns;
-    const device_clock found = find_clock (path, device);
-    return found.is_networked && read_server_clock (path, device, &stamp_ns)
+    char directory[PATH_MAX];
+    const skew found = find_clock (path, device);
+    return found.is_networked && read_server_clock (path, device, &stamp_ns, directory)
                ? stamp_ns
                : read_coarse_clock () + found.skew_ns;
 }
@@ -141,6 +149,6 @@ bool clocks_may_have_changed (const char *path, const file_state *state, int64_t
 
 bool clocks_has_changed (const char *path, const file_state *state, int64_t since_ns)
 {
-    const device_clock found = find_clock (path, state->device);
+    const skew found = find_clock (path, state->device);
     return state->ctime_ns > since_ns + found.skew_ns + found.error_ns;
 }

@@ -125,6 +125,8 @@ static commit_answer conclude (transaction *in, commit_answer answer, bool publi
 {
     if (!answer && publishes)
         answer = sync_all (in);
+    if (!answer && publishes)
+        answer = stage_confirm (in);
     if (!answer && publishes && n_steps_of (in)) {
         answer = publish_all (in);
     } else if (!in->is_refused) {

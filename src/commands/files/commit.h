@@ -47,6 +47,8 @@ typedef struct commit_plan {
     bool is_ordered; /* listings are validated too */
     bool
         is_consumed; /* the log is a writable shared mapping, whose data is freed as it is staged */
+    int64_t
+        sent_ns; /* Unix time at which the command was sent to its host; 0 = it ran on a snapshot */
     commit_receipt receipt;
     text *written;    /* gets the facts of the changed files after a success; may be NULL */
     streams *streams; /* that the log may refer to, which the commit uses up; NULL = none */
@@ -63,9 +65,9 @@ void commit_prepare (void);
 commit_answer commit_validate (const commit_plan *plan, commit_fault *fault);
 /* The same, and make its changes. One thread at a time. */
 commit_answer commit_run (const commit_plan *plan, commit_fault *fault);
-/* Stage a log that waits for its commit, if that saves time. The policy must outlive the result, which may be NULL. Any
- * thread. */
-commit_early *commit_stage_early (const exports *command, const void *log, size_t size);
+/* Stage a log that waits for its commit, if that saves time. The plan's policy must outlive the result, which may be
+ * NULL. Any thread. */
+commit_early *commit_stage_early (const commit_plan *plan);
 void commit_drop_early (commit_early **of);
 /* Wait until no commit is publishing, and make later ones fail. A signal handler may call this before the process
  * ends. */

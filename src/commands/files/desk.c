@@ -43,6 +43,7 @@ bool desk_add (desk *to, const desk_ticket *added)
     if (!made)
         return false;
     *made = (ticket){.told = *added, .receiving = PTHREAD_MUTEX_INITIALIZER, .n_users = 1};
+    made->sent_ns = (int64_t)pxi_clock_unix_ns ();
     for (int i = 0; i < LISTS; i++) {
         while (lists[i] && lists[i][made->n_strings[i]])
             text_push (&made->strings, lists[i][made->n_strings[i]++]);

@@ -498,6 +498,8 @@ exports *exports_new (const exports_plan *plan)
         listed_add_all (job, plan->reads);
     }
     job->device = job->failed ? 0 : file_state_at (job->directory).device;
+    if (job->device) /* the user may be unable to measure its clock in other directories */
+        exports_now_ns (job);
     job->start_ns = (int64_t)pxi_clock_unix_ns ();
     return finish (job);
 }

@@ -21,12 +21,12 @@ class Server:
     def __init__(self, cluster):
         self.cluster, self.ahead_s = cluster, 0
 
-    def start(self, *words):
-        return self.cluster.start('env', 'LD_PRELOAD=/usr/local/lib/file_server.so', f'SERVER_AHEAD_S={self.ahead_s}',
-                                  *words)
+    def start(self, *words, directory='.'):
+        return self.cluster.start('env', '-C', directory, 'LD_PRELOAD=/usr/local/lib/file_server.so',
+                                  f'SERVER_AHEAD_S={self.ahead_s}', *words)
 
-    def run(self, *words):
-        job = self.cluster.finish(self.start(*words))
+    def run(self, *words, **more):
+        job = self.cluster.finish(self.start(*words, **more))
         assert job.code == 0, job.errors
         return job
 
@@ -88,6 +88,19 @@ def test_a_recent_link_is_followed_although_it_seems_to_come_from_the_future(ser
     (cluster.project / 'input').symlink_to('../data/table')
 
     assert server.run('peer-run', '--not-here', '--', 'cat', ':::', 'input').output == 'numbers\n'
+
+
+def test_the_clock_is_known_in_directories_that_the_user_cannot_write(server, cluster):
+    server.ahead_s = HOURS_S
+    cluster.put('mine/.keep', '')
+    cluster.put('data/table', 'numbers\n')
+    (cluster.project / 'data/latest').symlink_to('table')
+    for path in cluster.project / 'data', cluster.project:
+        path.chmod(0o555)
+
+    job = server.run('peer-run', '--not-here', '--', 'cat', ':::', '../data/latest', directory='mine')
+
+    assert job.output == 'numbers\n'
 
 
 @pytest.mark.parametrize('inputs', [(1,), (1, 2, 3, 4)])

@@ -63,6 +63,40 @@ def test_a_later_look_at_the_new_version_does_not_hide_the_edit(cluster):
     assert has_edit or mtime_of(cluster, 'out') < mtime_of(cluster, 'source')
 
 
+def test_neither_do_many_looks_at_the_old_version(cluster):
+    script = f'for i in 1 2 3; do {READ} sleep 0.6; done; echo "$text" >out; attend 1; sleep 0.2; cat source'
+    run_with_edit(cluster, script, 'echo new >source')
+
+    assert 'new' in (cluster.project / 'out').read_text() or mtime_of(cluster, 'out') < mtime_of(cluster, 'source')
+
+
+@pytest.mark.parametrize('make', ['mkdir site; echo "$text" >site/page',
+                                  'mkdir new; echo "$text" >new/page; mv new site'])
+def test_a_new_directory_is_an_output(cluster, make):
+    run_with_edit(cluster, f'{READ}{make}; attend 1', 'echo new >source')
+
+    assert mtime_of(cluster, 'header') <= mtime_of(cluster, 'site') < mtime_of(cluster, 'source')
+
+
+def test_an_output_is_older_than_a_file_that_its_wildcard_has_missed(cluster):
+    cluster.put('parts/a', 'a\n')
+
+    run_with_edit(cluster, 'cat parts/* >out; sleep 0.05; attend 1', 'echo b >parts/b')
+
+    assert (cluster.project / 'out').read_text() == 'a\n'
+    assert mtime_of(cluster, 'parts/a') <= mtime_of(cluster, 'out') < mtime_of(cluster, 'parts/b')
+
+
+def test_an_input_that_is_restored_with_an_old_time_does_not_date_the_output_back(cluster):
+    """make would then skip the targets that depend on the output."""
+    cluster.put('old', 'text\n')
+    os.utime(cluster.project / 'old', (1.5e9, 1.5e9))
+
+    run_with_edit(cluster, 'text=$(cat old); echo "$text" >out; attend 1', 'cp -p old new; mv new old')
+
+    assert mtime_of(cluster, 'out') >= mtime_of(cluster, 'header')
+
+
 def test_without_an_edit_an_output_has_the_time_of_the_commit(cluster):
     run_with_edit(cluster, READ + 'echo "$text" >out; attend 1', 'echo new >unrelated; chmod 600 header')
 

@@ -345,7 +345,7 @@ static bool unname (const transaction *in, const step *of, bool is_unnamed)
 /* Return a staged file that nothing but its inode number tells from the file that the command rewrote. -1: there is
  * none, so the inode must stay. A network file system cannot tell whether the file is open, and there a worker's staged
  * file is worth the risk. */
-static int create_substitute (transaction *in, const step *of, bool *is_unnamed)
+static int create_substitute (transaction *in, step *of, bool *is_unnamed)
 {
     const node *file = of->file;
     struct statx old;
@@ -356,7 +356,7 @@ static int create_substitute (transaction *in, const step *of, bool *is_unnamed)
     int original = cursor_open (&in->facts.at, table_key (file), O_RDONLY, 0), fd = -1;
     if (original >= 0 && statx (original, "", AT_EMPTY_PATH, STATX_BASIC_STATS, &old) == 0 &&
         old.stx_nlink == 1 && !(old.stx_attributes & (STATX_ATTR_MOUNT_ROOT | STATX_ATTR_NODUMP)) &&
-        (stamps_can_lease (original, F_WRLCK) ||
+        ((of->was_leased = stamps_can_lease (original, F_WRLCK)) ||
          (find_staged (of, &(record){0}) && pxi_disk_is_networked (table_key (file)))))
         fd = area_create (in, of, table_key (file->parent), is_unnamed);
     if (fd >= 0 && (fstat (fd, &staged) != 0 || staged.st_dev != file->state.device ||
@@ -481,12 +481,13 @@ static bool stage_change (transaction *in, step *of)
     uint64_t kept = measure (of);
     if (of->is.kind == STEP_NONE)
         return true;
+    of->file->is_appended = of->is.kind == STEP_APPEND && !of->file->sets && !of->file->is_moved;
     int fd = create_substitute (in, of, &is_unnamed);
     if (fd >= 0) {
         of->is.kind = STEP_PLACE;
         of->is.before = stamp_of (&of->file->state);
         of->is.ctime_ns = of->file->state.ctime_ns;
-        sync_note (in, of);
+        in->destroys |= !(of->is.flags & STEP_IS_OPTIONAL);
         return of->file->is_rewritten = stage_file (in, of, fd, is_unnamed);
     }
     if (of->is.offset < of->file->state.size && !(of->is.flags & STEP_IS_OPTIONAL))
@@ -508,10 +509,37 @@ commit_answer stage_all (transaction *in)
         at->is.kind = is_staged ? at->is.kind : STEP_NONE;
     }
     EACH_STEP (at, in) {
-        if (at->is.kind == STEP_SET && at->file->is_rewritten)
-            at->is.kind = STEP_NONE;
         if (at->is.kind == STEP_SET && (at->is.sets & (SET_MTIME | SET_WRITTEN)) == SET_WRITTEN)
             at->is.mtime_ns = times_choose (in, at->file, NULL, at->is.mtime_ns);
+    }
+    return times_limit_directories (in) ? COMMIT_DONE : transaction_fail (in, "/");
+}
+
+static bool is_still_unused (transaction *in, const step *of)
+{
+    int original = cursor_open (&in->facts.at, table_key (of->file), O_RDONLY, 0);
+    const bool is_unused = original < 0 || stamps_can_lease (original, F_WRLCK);
+    pxi_descriptor_close (original);
+    return is_unused;
+}
+
+/* The substitute has the whole new content, so it can serve as the patch. */
+commit_answer stage_confirm (transaction *in)
+{
+    EACH_STEP (at, in) {
+        if (at->is.kind != STEP_PLACE || !at->was_leased || !(at->file->mode & S_IRUSR) ||
+            is_still_unused (in, at))
+            continue;
+        at->is.kind = STEP_PATCH;
+        at->file->is_rewritten = false;
+        in->redo.head.flags |= REDO_IS_DURABLE;
+        const uint64_t growth = pxi_above (at->is.size, at->file->state.size);
+        if (growth && !reserve (in, at, growth))
+            return transaction_fail (in, at->path);
+    }
+    EACH_STEP (at, in) {
+        if (at->is.kind == STEP_SET && at->file->is_rewritten)
+            at->is.kind = STEP_NONE;
     }
     return COMMIT_DONE;
 }

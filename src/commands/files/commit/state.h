@@ -55,6 +55,7 @@ typedef struct node {
     const char *target;         /* of a new symbolic link */
     text writes;                /* a record_reader at each of its RECORD_WRITE */
     bool is_moved;              /* the log renames, links or removes it */
+    bool is_appended;           /* the log only appends to it */
     bool is_rewritten;          /* a new file takes its place, with all of its changes */
     bool is_held;               /* a hold has this missing name */
     bool is_late;               /* a directory that a late step has created, moved or changed */
@@ -80,6 +81,7 @@ typedef struct step {
 
     /* Not in recovery. */
     bool is_adopted; /* its staged file is the one that the worker has written */
+    bool was_leased; /* no process had its file open when it was staged */
     size_t order;
     node *file, *replaced;
     slot *to, *from;
@@ -116,6 +118,7 @@ typedef struct transaction {
     table modified; /* inodes whose size or time a step changes */
     node removed;
     output_times times;
+    size_t n_files;     /* whose content the log writes */
     bool destroys;      /* a step replaces or removes a file that is no cache */
     bool is_refused;    /* the log is malformed or aborted, so its read set is not validated */
     uintptr_t resident; /* where the bytes of the log begin that are staged but still in memory */
@@ -160,6 +163,9 @@ void order_steps (transaction *in);
 /* ---- stage.c, area.c -------------------------------------------------------------------------- */
 
 commit_answer stage_all (transaction *in);
+/* Check once more that no process has opened a file that is to be replaced, and else rewrite that file in place. This
+ * ends the staging. */
+commit_answer stage_confirm (transaction *in);
 
 /* Create the staged file of a step on the file system of `directory`, and return a descriptor for reading and writing.
  * The file inherits group and ACL from that directory. It has no name if `is_unnamed` is set on return. */
@@ -194,6 +200,9 @@ int64_t times_choose (transaction *in, const node *file, const struct stat *fres
 /* Choose the times of a staged file. False: it keeps those that it gets by itself. */
 bool times_of_staged (transaction *in, const node *file, const struct stat *fresh,
                       struct timespec chosen[2]);
+
+/* Add the steps that keep new directories below the limit. This moves the steps. */
+bool times_limit_directories (transaction *in);
 
 /* ---- sync.c ----------------------------------------------------------------------------------- */
 

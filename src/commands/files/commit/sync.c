@@ -5,8 +5,13 @@
  * Writeback starts as soon as a file is staged, and is awaited as late as possible. The first sync then commits the
  * file system's journal for all files that are staged by then, also those of other commands, and the other syncs find
  * little to do. */
+#include "base/disk.h"
 #include "base/flush.h"
 #include "commands/files/commit/state.h"
+
+enum {
+    FEW_FILES = 32 /* more are synced with their whole file system, which may hold much else */
+};
 
 static bool has_content (const step *of)
 {
@@ -25,6 +30,7 @@ static bool must_sync (const transaction *in, const step *of)
 void sync_note (transaction *in, const step *of)
 {
     const step_kind kind = of->is.kind;
+    in->n_files += kind == STEP_PLACE || kind == STEP_PATCH;
     in->destroys |= (kind == STEP_PLACE || kind == STEP_RENAME || kind == STEP_REMOVE) &&
                     of->is.before.inode && of->is.before.inode != STAMP_ANY &&
                     !(of->is.flags & STEP_IS_OPTIONAL);
@@ -44,7 +50,7 @@ bool sync_begin (const transaction *in, step *of, int fd)
     /* Such a file cannot be opened again. */
     if (of->is.kind == STEP_PLACE && !(of->file->mode & S_IRUSR))
         return of->is_synced = sync_descriptor (in, fd);
-    if (must_sync (in, of) || of->file->was_rewritten)
+    if (must_sync (in, of) ? in->n_files <= FEW_FILES : of->file->was_rewritten)
         sync_file_range (fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     return true;
 }
@@ -72,12 +78,34 @@ bool sync_step (const transaction *in, step *of)
     return (of->is.flags & STEP_IS_OPTIONAL) || sync_staged (in, of, false);
 }
 
+/* Sync the file system of each staged file, once for a run of files. Waiting for the file then reports its errors,
+ * which syncfs () does only since Linux 5.8. A network file system may not pass syncfs () on. */
+static commit_answer sync_file_systems (transaction *in)
+{
+    uint64_t device = 0;
+    bool is_synced = false;
+    EACH_STEP (at, in) {
+        if (!must_sync (in, at) || !has_content (at) || at->is_synced)
+            continue;
+        const node *directory = at->file->parent->disk;
+        if (directory->state.device != device) {
+            device = directory->state.device;
+            int fd = pxi_disk_is_networked (table_key (directory)) ? -1 : area_open (in, at);
+            is_synced = fd >= 0 && syncfs (fd) == 0;
+            pxi_descriptor_close (fd);
+        }
+        if (!sync_staged (in, at, true))
+            return transaction_fail (in, at->path);
+        at->is_synced = is_synced;
+    }
+    return COMMIT_DONE;
+}
+
 commit_answer sync_all (transaction *in)
 {
-    size_t n = 0;
-    EACH_STEP (at, in)
-        n += must_sync (in, at) && has_content (at);
-    for (int pass = n > 1 ? 0 : 1; pass < 2; pass++) {
+    if (in->n_files > FEW_FILES && sync_file_systems (in))
+        return COMMIT_FAILED;
+    for (int pass = in->n_files > 1 ? 0 : 1; pass < 2; pass++) {
         EACH_STEP (at, in) {
             if (must_sync (in, at) && !sync_staged (in, at, pass == 0))
                 return transaction_fail (in, at->path);

@@ -36,36 +36,59 @@ static file_state read_input (transaction *in, const record *saw)
                : file_state_of (&status);
 }
 
-/* Return the time of a change that the outputs may lack; INT64_MAX = there is none. */
-static int64_t find_change (transaction *in, const record *saw)
+/* An old file may have been moved into place, and a program may have set any time. */
+static int64_t time_of_change (const transaction *in, const char *path, const file_state *now)
+{
+    const file_state written = {.device = now->device, .ctime_ns = now->mtime_ns};
+    return now->mtime_ns < now->ctime_ns &&
+                   clocks_may_have_changed (path, &written, in->plan->sent_ns)
+               ? now->mtime_ns
+               : now->ctime_ns;
+}
+
+/* Return the latest time that an input allows the outputs; INT64_MAX = any. Where a change is a conflict, the commit
+ * fails anyway. */
+static int64_t limit_by_file (transaction *in, const record *saw)
 {
     const file_state *then = &saw->state;
-    const bool was_missed =
-        (saw->flags & SAW_IS_REREAD) && in->times.has_any && then->mtime_ns > in->times.first_ns;
+    const bool was_missed = (saw->flags & SAW_IS_REREAD) && !table_find (&in->nodes, saw->path);
     if (!was_missed && (!(saw->flags & SAW_IS_SETTLED) || in->plan->is_ordered))
-        return INT64_MAX; /* any change is a conflict */
+        return INT64_MAX;
     const file_state now = read_input (in, saw);
     const bool has_changed =
         was_missed || !then->mode || now.inode != then->inode || now.mtime_ns != then->mtime_ns;
     if (!now.mode || S_ISDIR (now.mode) || !has_changed ||
         (facts_state (&in->facts, saw->path).flags & FILE_IS_HIDDEN))
         return INT64_MAX;
-    /* An old file may have been moved into place, and a program may have set any time. */
-    const bool is_dated = then->mode && now.mtime_ns >= then->mtime_ns;
-    return is_dated && now.mtime_ns < now.ctime_ns ? now.mtime_ns : now.ctime_ns;
+    return time_of_change (in, saw->path, &now) - MARGIN_NS;
+}
+
+/* Finding the new names of a directory would take too long, since other commands add outputs to it all the time. So the
+ * outputs keep the times at which they were written, as in a local run. */
+static int64_t limit_by_listing (transaction *in, const record *saw)
+{
+    if (!in->plan->sent_ns || in->plan->is_ordered || !in->times.has_any ||
+        !(rules_judge (in->plan->command, saw->path, S_IFDIR) & ALLOWS_READ))
+        return INT64_MAX;
+    const file_state now = read_input (in, saw);
+    return S_ISDIR (now.mode) && now.device == in->plan->command->job->device &&
+                   now.mtime_ns + file_tick_ns (now.mtime_ns) >= in->times.first_ns
+               ? in->times.last_ns
+               : INT64_MAX;
 }
 
 int64_t times_find_limit (transaction *in)
 {
-    int64_t first_ns = INT64_MAX;
+    int64_t lowest_ns = INT64_MAX;
     record saw;
     for (record_reader from = records_of (in->plan->log, in->plan->size);
          record_next (&from, &saw);) {
-        const int64_t changed_ns = saw.kind == RECORD_SAW ? find_change (in, &saw) : INT64_MAX;
-        first_ns = changed_ns < first_ns ? changed_ns : first_ns;
+        const int64_t limit_ns = saw.kind == RECORD_SAW           ? limit_by_file (in, &saw)
+                                 : saw.kind == RECORD_SAW_LISTING ? limit_by_listing (in, &saw)
+                                                                  : INT64_MAX;
+        lowest_ns = limit_ns < lowest_ns ? limit_ns : lowest_ns;
     }
-    return first_ns == INT64_MAX || first_ns < INT64_MIN + MARGIN_NS ? first_ns
-                                                                     : first_ns - MARGIN_NS;
+    return lowest_ns;
 }
 
 /* ---- outputs ---------------------------------------------------------------------------------- */
@@ -108,4 +131,26 @@ bool times_of_staged (transaction *in, const node *file, const struct stat *fres
                                                 : times_choose (in, file, fresh, in->times.last_ns);
     times_of (mtime_ns, chosen);
     return is_set || mtime_ns == in->times.limit_ns;
+}
+
+/* A directory gets the time of the last step in it by itself, so further steps must follow all others. */
+bool times_limit_directories (transaction *in)
+{
+    for (size_t i = 0, n = n_steps_of (in); i < n; i++) {
+        const step made = steps_of (in)[i];
+        if ((made.is.kind != STEP_MKDIR && made.is.kind != STEP_RENAME) || !made.file->is_new ||
+            made.to->file != made.file || made.file->has_own_time)
+            continue;
+        read_clock (in, made.file, NULL);
+        const redo_step set = {STEP_SET,
+                               STEP_IS_OPTIONAL,
+                               SET_WRITTEN,
+                               made.is.mode,
+                               .mtime_ns = in->times.limit_ns,
+                               .before.inode = STAMP_ANY};
+        if (set.mtime_ns != INT64_MAX &&
+            !transaction_add (in, &(step){set, made.path, .file = made.file}))
+            return false;
+    }
+    return true;
 }

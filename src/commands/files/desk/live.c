@@ -50,6 +50,7 @@ static reply_kind commit_live (desk *in, ticket *of, const exports *policy, uint
         .size = large ? large->size : size,
         .is_ordered = in->plan.is_ordered,
         .is_consumed = large != NULL,
+        .sent_ns = of->sent_ns,
         .streams = &of->streamed,
         .written = &of->published_facts,
         .holds_locks = holds_locks,

@@ -102,6 +102,7 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
                               size,
                               .is_ordered = by->plan.is_ordered,
                               .is_consumed = of->log != NULL,
+                              .sent_ns = of->sent_ns,
                               .streams = &of->streamed,
                               .written = by->plan.is_persistent ? &of->written : NULL,
                               .holds_locks = tenants_hold,
@@ -135,6 +136,32 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     free (why.bytes);
 }
 
+/* Give back the disk space of the commits that are staged early. Return true if there were any. */
+static bool drop_batch (desk *by)
+{
+    bool has_any = false;
+    for (size_t i = 0; i < DESK_BATCH_MAX; i++) {
+        pthread_mutex_lock (&by->lock);
+        ticket *of = i < by->n_batched ? ticket_acquire (by, by->batch[i]) : NULL;
+        pthread_mutex_unlock (&by->lock);
+        if (!of)
+            continue;
+        pthread_mutex_lock (&of->receiving);
+        has_any |= of->early != NULL;
+        commit_drop_early (&of->early);
+        pthread_mutex_unlock (&of->receiving);
+        ticket_release (by, of);
+    }
+    return has_any;
+}
+
+static bool lacks_space (const desk_verdict *of)
+{
+    return of->answer == COMMIT_FAILED && of->extent == COMMIT_UNCHANGED &&
+           (of->error == ENOSPC || of->error == EDQUOT);
+}
+
+/* No commit may fail for the space that later ones hold. A large log is used up by its first attempt. */
 static void take_log (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                       px_job *job, bool replays, desk_verdict *found)
 {
@@ -142,11 +169,15 @@ static void take_log (desk *by, uint64_t serial, const void *files, size_t size,
     fail_receiving (found, "", ENOMEM);
     if (!of)
         return;
-    if (is_large)
+    if (is_large) {
+        drop_batch (by);
         of->log = desk_take_log (by, serial, files, job, found);
+    }
     if (of->log)
         commit (by, of, of->log->bytes, of->log->size, replays, found);
     else if (!is_large)
+        commit (by, of, files, size, replays, found);
+    if (!is_large && lacks_space (found) && drop_batch (by))
         commit (by, of, files, size, replays, found);
     if (replays || found->answer != COMMIT_DONE)
         upload_free (&of->log);
@@ -164,8 +195,13 @@ void desk_stage (desk *by, uint64_t serial, const command_result *told, const ch
     if (policy) {
         pthread_mutex_lock (&of->receiving);
         commit_drop_early (&of->early);
-        of->early = commit_stage_early (policy, more + told->output_size + told->error_size,
-                                        told->files_size);
+        of->early =
+            commit_stage_early (&(commit_plan){policy, more + told->output_size + told->error_size,
+                                               told->files_size, .sent_ns = of->sent_ns});
+        pthread_mutex_lock (&by->lock);
+        if (of->early)
+            by->batch[by->n_batched++ % DESK_BATCH_MAX] = serial;
+        pthread_mutex_unlock (&by->lock);
         pthread_mutex_unlock (&of->receiving);
     }
     ticket_release (by, of);

@@ -52,6 +52,7 @@ typedef struct ticket {
     uint64_t quiet_ns; /* when a heartbeat is overdue */
     uint64_t runner, runner_lost_ns; /* the oldest living attempt, and when it counts as lost */
     desk_progress progress;
+    int64_t sent_ns;                /* Unix time */
     uint64_t added_ns, expected_ns; /* the latter: when its outputs are overdue */
     uint64_t sender, sender_ns;     /* the attempt that may send chunks, and until when */
 } ticket;
@@ -74,6 +75,8 @@ struct desk {
     uint64_t excess_ns; /* see desk_set_excess () */
     uint64_t turn, turn_ns;
     uint64_t senders[SENDERS_MAX]; /* serial numbers plus 1 of the tickets that got a sender last */
+    uint64_t batch[DESK_BATCH_MAX]; /* serial numbers of the tickets that were staged last */
+    size_t n_batched;               /* so far */
     bool is_closing, has_claims;
 };
 

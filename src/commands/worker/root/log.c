@@ -59,7 +59,11 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
         saw.flags |= !is_heartbeat && refresh_is_settled (of, at) ? SAW_IS_SETTLED : 0;
         saw.flags |= !is_heartbeat && at->view.was_read ? SAW_IS_REREAD : 0;
         appends_describe (of, at, &saw);
-        if (is_seen && !at->is_live && (is_heartbeat || !refresh_is_awaited (of, at, has_mutex)))
+        /* An awaited file is not validated, but its change still limits the times of the outputs. */
+        const bool is_awaited = !is_heartbeat && refresh_is_awaited (of, at, has_mutex);
+        const bool is_dating = at->view.was_read && !(of->view.turn & TURN_IS_ORDERED);
+        saw.flags |= is_awaited ? SAW_IS_SETTLED : 0;
+        if (is_seen && !at->is_live && (!is_awaited || is_dating))
             record_add (to, &saw);
         if (at->is_listed && !at->has_live_names)
             record_add (to, &(record){RECORD_SAW_LISTING, at->saw & SAW_STRICT,
