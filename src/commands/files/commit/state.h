@@ -209,9 +209,9 @@ bool times_limit_directories (transaction *in);
 /* Note what a step does to the file that has its name. */
 void sync_note (transaction *in, const step *of);
 /* Start the writeback of a staged file that is complete, if it needs any. */
-bool sync_begin (const transaction *in, step *of, int fd);
+bool sync_begin (transaction *in, step *of, int fd);
 /* Sync the staged content of one step, or all that must be synced before the commit point. */
-bool sync_step (const transaction *in, step *of);
+bool sync_step (transaction *in, step *of);
 commit_answer sync_all (transaction *in);
 
 /* ---- early.c ---------------------------------------------------------------------------------- */

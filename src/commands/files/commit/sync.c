@@ -5,6 +5,10 @@
  * Writeback starts as soon as a file is staged, and is awaited as late as possible. The first sync then commits the
  * file system's journal for all files that are staged by then, also those of other commands, and the other syncs find
  * little to do. */
+#include <sys/vfs.h>
+
+#include <linux/magic.h>
+
 #include "base/disk.h"
 #include "base/flush.h"
 #include "commands/files/commit/state.h"
@@ -36,26 +40,36 @@ void sync_note (transaction *in, const step *of)
                     !(of->is.flags & STEP_IS_OPTIONAL);
 }
 
-/* Attributes reach the journal before the name does, so they need no wait. On ext4, each published file would cause
- * one: it changes its neighbours in the list of unnamed files. Some file systems cannot sync. */
-static bool sync_descriptor (const transaction *in, int fd)
+/* On the Btrfs of Linux 5.10, a power failure empties a file that was synced before it had a name. */
+static bool has_safe_name (transaction *in, step *of, int fd)
 {
-    return (in->redo.head.flags & REDO_IS_DURABLE ? fsync : fdatasync) (fd) == 0 || errno == EINVAL;
+    struct statfs disk;
+    return of->fd < 0 || (fstatfs (fd, &disk) == 0 && (uint32_t)disk.f_type != BTRFS_SUPER_MAGIC) ||
+           area_park (in, of);
 }
 
-bool sync_begin (const transaction *in, step *of, int fd)
+/* Attributes reach the journal before the name does, so they need no wait. On ext4, each published file would cause
+ * one: it changes its neighbours in the list of unnamed files. Some file systems cannot sync. */
+static bool sync_content (transaction *in, step *of, int fd)
+{
+    return has_safe_name (in, of, fd) &&
+           ((in->redo.head.flags & REDO_IS_DURABLE ? fsync : fdatasync) (fd) == 0 ||
+            errno == EINVAL);
+}
+
+bool sync_begin (transaction *in, step *of, int fd)
 {
     if (!has_content (of))
         return true;
     /* Such a file cannot be opened again. */
     if (of->is.kind == STEP_PLACE && !(of->file->mode & S_IRUSR))
-        return of->is_synced = sync_descriptor (in, fd);
+        return of->is_synced = sync_content (in, of, fd);
     if (must_sync (in, of) ? in->n_files <= FEW_FILES : of->file->was_rewritten)
         sync_file_range (fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     return true;
 }
 
-static bool sync_staged (const transaction *in, step *of, bool only_waits)
+static bool sync_staged (transaction *in, step *of, bool only_waits)
 {
     enum {
         AWAIT = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER
@@ -68,12 +82,12 @@ static bool sync_staged (const transaction *in, step *of, bool only_waits)
     /* An error is reported only once. */
     bool is_done = only_waits ? sync_file_range (fd, 0, 0, AWAIT) == 0 ||
                                     (errno != EIO && errno != ENOSPC && errno != EDQUOT)
-                              : sync_descriptor (in, fd);
+                              : sync_content (in, of, fd);
     of->is_synced = is_done && !only_waits;
     return pxi_file_close (fd, is_done);
 }
 
-bool sync_step (const transaction *in, step *of)
+bool sync_step (transaction *in, step *of)
 {
     return (of->is.flags & STEP_IS_OPTIONAL) || sync_staged (in, of, false);
 }
