@@ -124,6 +124,23 @@ Test (detection, a_standby_does_not_take_over_from_a_paused_slow_peer)
     }
 }
 
+/* Another job's questions to the paused peer go unanswered, so it is unresponsive for most of the pause. */
+Test (detection, an_unresponsive_peer_stays_a_member_for_its_detection_time)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        pxi_peer_look looks[WORKERS + 1];
+        prepare (0, seed)->at_ns = (PAUSE_AT_S + 1) * PXI_SECOND;
+        in.config.core.detect_ns = 2 * MINUTE_NS;
+        disturb (PXI_FAULT_PAUSE, 0, 100);
+        count_lines ("w1 silent too long");
+        run_until (&in, (PAUSE_AT_S + 55) * PXI_SECOND);
+        cr_expect_eq (pxi_core_peers (pxi_world_core (in.world, SUBMITTER), 0, looks, WORKERS + 1),
+                      WORKERS);
+        finish ();
+        cr_expect_eq (n_lines, 0);
+    }
+}
+
 /* Return after how many seconds the submitter gives up a worker that has crashed. */
 static uint64_t detect_crash_s (uint32_t slow, uint32_t crashed)
 {

@@ -200,7 +200,9 @@ static bool has_expired (pxi_core *core, pxi_peer *peer)
 {
     uint64_t round_ns = core->config.gossip_ns;
     if (peer->unresponsive)
-        return core->now_ns - peer->lost_ns > (peer->leaving ? 2 * round_ns : DEAD_AFTER_NS);
+        return core->now_ns - peer->lost_ns >
+               (peer->leaving ? 2 * round_ns
+                              : DEAD_AFTER_NS + pxi_detection_excess_ns (core, peer));
     uint64_t unheard_ns = core->now_ns - pxi_max (peer->heard_ns, peer->viewed_ns);
     if (peer->watch.doubted_ns || !(peer->leaving || is_guest (&peer->record)) ||
         unheard_ns < (peer->leaving ? round_ns : GUEST_NS))
