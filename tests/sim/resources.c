@@ -210,6 +210,19 @@ Test (resources, a_suspended_task_resumes_before_its_user_starts_another)
     }
 }
 
+/* Alice's small tasks could be waiting for a lock that her wide one holds, and would then never end. */
+Test (resources, slots_that_a_suspended_wide_task_leaves_are_not_volunteered_to_its_user)
+{
+    static scene in;
+    begin (&in, 1, 4);
+    add_sized (&in, (pxi_job_owner){.user = ALICE}, 2, 1, HOUR_NS, (pxi_resources){.cpus = 4});
+    add (&in, (pxi_job_owner){.user = BOB}, 10, 1, 20 * PXI_SECOND);
+    add (&in, (pxi_job_owner){.user = ALICE}, 12, 8, HOUR_NS);
+    cr_expect_eq (run_until (&in, 3 * MINUTE_NS).n_jobs_done, 1);
+    cr_expect_eq (pxi_world_n_running (in.world, 0), 1);
+    pxi_world_free (&in.world);
+}
+
 Test (resources, parents_that_fill_all_hosts_lend_to_their_children)
 {
     static scene in;
