@@ -272,6 +272,8 @@ px_err pxi_cluster_add_detection (const char *path, uint64_t detect_ns, char *wh
     FILE *file = detect_ns ? fopen (path, "ae") : NULL;
     if (!file)
         return detect_ns ? cannot_write (path, why) : PX_OK;
-    const bool written = fprintf (file, "    detect-ms = %u\n", (unsigned)(detect_ns / PXI_MS)) > 0;
+    const bool written =
+        fprintf (file, "    detect-ms = %u\n", (unsigned)(detect_ns / PXI_MS)) > 0 &&
+        fflush (file) == 0 && fsync (fileno (file)) == 0;
     return fclose (file) == 0 && written ? PX_OK : cannot_write (path, why);
 }
