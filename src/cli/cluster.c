@@ -61,7 +61,14 @@ void cluster_note_slow (const char *notice)
 const char *cluster_key (const char *key, const char *cluster, const char *const *join)
 {
     static char path[PATH_MAX];
-    return pxi_joining_key (key, cluster, join, cluster_note_slow, path);
+    static const char *const *asked;
+    static const char *found;
+    if (key || cluster)
+        return key;
+    if (join != asked)
+        found = pxi_joining_key (NULL, NULL, join, cluster_note_slow, path);
+    asked = join;
+    return found;
 }
 
 const char *cluster_local_key (const char *key, const char *transport, uint64_t n_local)

@@ -28,7 +28,8 @@ bool cluster_expects_hosts (const char *given, bool is_told);
 uint64_t cluster_detection_excess_ns (px_peer *peer);
 /* Print the notice that the tool waits for a slow peer. */
 void cluster_note_slow (const char *notice);
-/* Return the key for peers to join, as pxi_joining_key () does. The text lasts until the next call. */
+/* Return the key for peers to join, as pxi_joining_key () does. The text lasts until the next call. Further calls with
+ * the same list do not ask its peers again. */
 const char *cluster_key (const char *key, const char *cluster, const char *const *join);
 /* Return the key for `n_local` peers that the tool starts, as pxi_joining_local_key () does. Call it once. */
 const char *cluster_local_key (const char *key, const char *transport, uint64_t n_local);

@@ -22,7 +22,7 @@ pxi_diagnosis pxi_diagnose (const pxi_transport *transport, const pxi_address *a
 void pxi_diagnosis_explain (pxi_diagnosis diagnosis, const char *key, char text[PX_WHY_SIZE]);
 
 /* The notice for users who wait. Its arguments are the address and the limit in seconds, as a double. */
-#define PXI_DIAGNOSIS_WAITING                                                                      \
-    "%s accepts connections, but has not answered yet; waiting for up to %.0f s"
+#define PXI_DIAGNOSIS_WAITING "%s " PXI_DIAGNOSIS_LATE "; waiting for up to %.0f s"
+#define PXI_DIAGNOSIS_LATE "accepts connections, but has not answered yet"
 
 #endif

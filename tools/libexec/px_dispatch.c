@@ -20,8 +20,10 @@
 #include "cli/executor.h"
 #include "cli/local.h"
 #include "common/memory.h"
+#include "net/diagnosis.h"
 
-#define FIRST_NS UINT64_C (300000000) /* for another peer to be heard of */
+#define FIRST_NS UINT64_C (300000000)    /* for another peer to be heard of */
+#define CLUSTER_NS UINT64_C (1000000000) /* after which calls run locally until a peer answers */
 enum { OUTPUT_MAX = 1 << 30 };
 
 struct settings {
@@ -41,11 +43,25 @@ static const option_table TABLE = {
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES};
 
+/* This process has no standard error, so a client prints the notice. */
+static void note_slow (const char *notice)
+{
+    dispatcher_notify (PXI_CHILD_FD_FIRST, notice);
+}
+
+static void take_log (void *context, px_log_level level, const char *scope, const char *line)
+{
+    if (level == PX_LOG_WARNING && strstr (line, PXI_DIAGNOSIS_LATE))
+        note_slow (line);
+    hosts_take_log (context, level, scope, line);
+}
+
 /* The peer only submits. A call is never repeated for being slow: the dispatcher decides that.
  * `secrets` gets the files that hold the key. */
 static px_peer *open_peer (const struct settings *settings, hosts *all, const char *secrets[2],
                            char *why)
 {
+    static char key[PATH_MAX];
     char module[PATH_MAX], name[PX_NAME_SIZE_MAX + 1], fault[PX_WHY_SIZE];
     const char *modules[] = {module, NULL};
     px_peer *peer = NULL;
@@ -55,7 +71,8 @@ static px_peer *open_peer (const struct settings *settings, hosts *all, const ch
     options.name = name;
     options.transport = settings->transport;
     options.join = settings->join.n ? settings->join.items : NULL;
-    options.key = cluster_key (settings->key, settings->cluster, options.join);
+    options.key = pxi_joining_key (settings->key, settings->cluster, options.join, note_slow, key);
+    options.join_timeout_ns = options.join ? 0 : CLUSTER_NS;
     options.cluster = cluster_choose (settings->cluster, options.join || options.key);
     if (options.key)
         *secrets++ = options.key;
@@ -67,7 +84,7 @@ static px_peer *open_peer (const struct settings *settings, hosts *all, const ch
     options.speculation = 0;
     options.result_size_max = OUTPUT_MAX;
     options.busy_file = "/"; /* always there */
-    options.log = hosts_take_log;
+    options.log = take_log;
     options.log_context = all;
     options.log_level = PX_LOG_INFO;
     if (settings->need && !pxi_need_check (settings->need, fault))

@@ -363,6 +363,19 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
     free (own.lines.bytes);
 }
 
+void dispatcher_notify (int listener, const char *line)
+{
+    const bool has_client = poll (&(struct pollfd){.fd = listener, .events = POLLIN}, 1, 0) == 1;
+    const int fd = has_client ? accept4 (listener, NULL, NULL, SOCK_CLOEXEC) : -1;
+    if (fd < 0)
+        return;
+    channel with = channel_open (fd);
+    channel_put (&with, DRIVER_WARNING, 0, line, strlen (line), NULL, 0);
+    if (call_is_ours (fd))
+        channel_flush (&with);
+    channel_close (&with);
+}
+
 void dispatcher_refuse (int listener, const char *why)
 {
     enum { NEXT_MS = 100 };

@@ -12,6 +12,8 @@
 /* Serve the clients of a listening socket, until none has come for a while. The peer of the hosts is closed then.
  * `secrets` are as in exports_plan. `is_quiet`: do not warn if no other host is reachable. */
 void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_quiet);
+/* Give a line to the first client that waits there. It prints the line, and connects again. */
+void dispatcher_notify (int listener, const char *line);
 /* Tell all clients that wait there why nothing can run. */
 void dispatcher_refuse (int listener, const char *why);
 
