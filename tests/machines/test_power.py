@@ -24,6 +24,7 @@ NO_WRITEBACK = 'echo 0 >/proc/sys/vm/dirty_writeback_centisecs; echo 360000 >/pr
 def mount_homes(guest):
     guest.run(NO_WRITEBACK + ''.join(f'\nmount -t {user} /dev/vd{letter} /home/{user}; chown {user}: /home/{user}'
                                      for user, letter in zip(MKFS, 'cde')), 'root')
+    guest.run('mount -o remount,commit=300 /home/btrfs', 'root')  # its periodic commit would sync everything
 
 
 def join(desk, node, user):
