@@ -52,8 +52,10 @@ Test (net_races, a_link_that_a_tick_has_given_up_does_not_stay_ready)
     pxi_wake_tick (transport, true);
     cr_assert_eq (poll (&(struct pollfd){.fd = transport->timer, .events = POLLIN}, 1, -1), 1);
 
-    /* The link waits for a connection that is overdue. It has no message that could expire. */
+    /* The link waits for a connection that is overdue. Its message keeps it open, and cannot expire. */
     pxi_dealer *link = pxi_dealer_open (transport, &address, false);
+    pxi_bytes *frame = pxi_bytes_new (0);
+    cr_assert (pxi_outbox_add (&link->outbox, &frame, 1, INT64_MAX));
     pxi_dealer_reached (transport, &address, 0);
     cr_assert_not_null (link->source.socket);
     pxi_list_add_last (&transport->waiting, &link->in_waiting);
