@@ -993,7 +993,8 @@ static void draw_slow (pxi_swarm *swarm, uint64_t seed)
         swarm->peers[i].older = false; /* it would not state its time */
         swarm->peers[i].detect_ns = usual_ns * (one_in (&prng, 2) ? 1 : between (&prng, 2, most));
     }
-    for (pxi_fault *fault = swarm->faults; fault < swarm->faults + config->n_faults; fault++) {
+    for (uint32_t i = 0; i < config->n_faults; i++) {
+        pxi_fault *fault = &swarm->faults[i];
         if (fault->kind == PXI_FAULT_PAUSE)
             fault->duration_ns *= swarm->peers[fault->peer].detect_ns / usual_ns;
     }
