@@ -351,11 +351,12 @@ def pack(build, cache, **variables):
 
 @pytest.mark.parametrize('how', power.DAMAGES)
 def test_a_damaged_archive_is_packed_again(build, home, packed, how):
-    first = pack(build, packed).stdout
-    archive = pathlib.Path(first.split(maxsplit=1)[1].strip())
-    right = archive.read_bytes()
-    power.damage([archive], how)
-    assert pack(build, packed).stdout == first and archive.read_bytes() == right
+    """The archive's name changes if another test makes a hard link to one of its files."""
+    digest, archive = pack(build, packed).stdout.strip().split(maxsplit=1)
+    right = pathlib.Path(archive).read_bytes()
+    power.damage([pathlib.Path(archive)], how)
+    again, archive = pack(build, packed).stdout.strip().split(maxsplit=1)
+    assert again == digest and pathlib.Path(archive).read_bytes() == right
 
 
 @pytest.mark.parametrize('how', power.DAMAGES)
