@@ -1,6 +1,7 @@
 # Only "sh tools/check.sh machines" prepares the system of the guests. Without it, these tests are skipped.
-foreach name : ['interfaces', 'nfs', 'power', 'service']
-  test('machines-' + name, pytest, args: files('test_@0@.py'.format(name)), protocol: 'tap', suite: 'machines', timeout: 800,
+foreach name, file : {'interfaces': 'test_interfaces.py', 'nfs': 'test_nfs.py', 'power': 'test_power.py',
+    'service': 'test_service.py'}
+  test('machines-' + name, pytest, args: files(file), protocol: 'tap', suite: 'machines', timeout: 800,
     depends: [cluster_fixture_needs, peer_up])
 endforeach
 # This test needs no guest. The stage cluster runs it with a few cuts.
