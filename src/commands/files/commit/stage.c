@@ -285,9 +285,9 @@ static bool stage_file (transaction *in, step *of, int fd, bool is_unnamed)
     const node *file = of->file;
     struct timespec chosen[2];
     struct stat status;
-    if (fd < 0 || fstat (fd, &status) != 0)
-        return finish (in, of, fd, is_unnamed, false);
-    const bool is_dated = times_of_staged (in, file, &status, chosen);
+    if (fd < 0)
+        return false;
+    const bool is_dated = times_of_staged (in, file, fd, chosen);
     adopt_staged (in, of, fd, &is_unnamed);
     bool is_written = (of->is_adopted || write_all (in, of, fd)) &&
                       (!(file->sets & SET_GROUP) || fchown (fd, (uid_t)-1, file->group) == 0) &&
@@ -311,7 +311,7 @@ static bool stage_symlink (transaction *in, step *of, int fd, bool is_unnamed)
         !area_find (in, of, path) || lstat (path, &status) != 0 || unlink (path) != 0 ||
         symlink (file->target, path) != 0 ||
         !is_set (lchown (path, (uid_t)-1, file->sets & SET_GROUP ? file->group : status.st_gid)) ||
-        (times_of_staged (in, file, &status, chosen) &&
+        (times_of_staged (in, file, -1, chosen) &&
          !is_set (utimensat (AT_FDCWD, path, chosen, AT_SYMLINK_NOFOLLOW))) ||
         lstat (path, &status) != 0)
         return false;
@@ -510,7 +510,7 @@ commit_answer stage_all (transaction *in)
     }
     EACH_STEP (at, in) {
         if (at->is.kind == STEP_SET && (at->is.sets & (SET_MTIME | SET_WRITTEN)) == SET_WRITTEN)
-            at->is.mtime_ns = times_choose (in, at->file, NULL, at->is.mtime_ns);
+            at->is.mtime_ns = times_choose (in, at->file, -1, at->is.mtime_ns);
     }
     return times_limit_directories (in) ? COMMIT_DONE : transaction_fail (in, "/");
 }

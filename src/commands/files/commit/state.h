@@ -193,13 +193,11 @@ bool area_remove_all (transaction *in);
 void times_note (transaction *in, int64_t written_ns);
 /* Examine the inputs, and return the latest time that an output may get. */
 int64_t times_find_limit (transaction *in);
-/* Return the time that a file gets for a SET_WRITTEN. `fresh` is the status of a file that was just created on its file
- * system; NULL = there is none. */
-int64_t times_choose (transaction *in, const node *file, const struct stat *fresh,
-                      int64_t written_ns);
+/* Return the time that a file gets for a SET_WRITTEN. `fresh` is the descriptor of a file that was just created on its
+ * file system; -1 = there is none. */
+int64_t times_choose (transaction *in, const node *file, int fresh, int64_t written_ns);
 /* Choose the times of a staged file. False: it keeps those that it gets by itself. */
-bool times_of_staged (transaction *in, const node *file, const struct stat *fresh,
-                      struct timespec chosen[2]);
+bool times_of_staged (transaction *in, const node *file, int fresh, struct timespec chosen[2]);
 
 /* Add the steps that keep new directories below the limit. This moves the steps. */
 bool times_limit_directories (transaction *in);

@@ -94,7 +94,7 @@ int64_t times_find_limit (transaction *in)
 /* ---- outputs ---------------------------------------------------------------------------------- */
 
 /* The inputs are examined after the clock is read, so a change that is not found has a later time. */
-static int64_t read_clock (transaction *in, const node *file, const struct stat *fresh)
+static int64_t read_clock (transaction *in, const node *file, int fresh)
 {
     char key[FILE_KEY_SIZE];
     const node *place = file->is_new ? file->disk : file;
@@ -103,16 +103,17 @@ static int64_t read_clock (transaction *in, const node *file, const struct stat 
     int64_t *known = table_get (&in->times.clocks, key, sizeof *known);
     if (known && in->times.clocks.n == n_before)
         return *known;
-    const int64_t now_ns = fresh ? file_state_of (fresh).ctime_ns
-                                 : clocks_stamp_ns (table_key (place), place->state.device);
+    struct stat status;
+    const int64_t now_ns = fresh >= 0 && fstat (fresh, &status) == 0
+                               ? file_state_of (&status).ctime_ns
+                               : clocks_stamp_ns (table_key (place), place->state.device);
     in->times.limit_ns = times_find_limit (in);
     if (known)
         *known = now_ns;
     return now_ns;
 }
 
-int64_t times_choose (transaction *in, const node *file, const struct stat *fresh,
-                      int64_t written_ns)
+int64_t times_choose (transaction *in, const node *file, int fresh, int64_t written_ns)
 {
     const int64_t now_ns = read_clock (in, file, fresh);
     uint64_t age_ns = (uint64_t)in->times.last_ns - (uint64_t)written_ns;
@@ -122,8 +123,7 @@ int64_t times_choose (transaction *in, const node *file, const struct stat *fres
     return chosen_ns < in->times.limit_ns ? chosen_ns : in->times.limit_ns;
 }
 
-bool times_of_staged (transaction *in, const node *file, const struct stat *fresh,
-                      struct timespec chosen[2])
+bool times_of_staged (transaction *in, const node *file, int fresh, struct timespec chosen[2])
 {
     const bool is_set = file->sets & (SET_MTIME | SET_WRITTEN);
     const int64_t mtime_ns = file->has_own_time ? file->mtime_ns
@@ -141,7 +141,7 @@ bool times_limit_directories (transaction *in)
         if ((made.is.kind != STEP_MKDIR && made.is.kind != STEP_RENAME) || !made.file->is_new ||
             made.to->file != made.file || made.file->has_own_time)
             continue;
-        read_clock (in, made.file, NULL);
+        read_clock (in, made.file, -1);
         const redo_step set = {STEP_SET,
                                STEP_IS_OPTIONAL,
                                SET_WRITTEN,
