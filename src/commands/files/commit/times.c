@@ -8,8 +8,8 @@
 #include "commands/files/commit/state.h"
 
 #define SECOND_NS INT64_C (1000000000)
-#define MARGIN_NS                                                                                  \
-    INT64_C (1000000) /* before a change; programs compare times as floating-point numbers */
+/* The distance from a change. Some programs compare times as floating-point numbers. */
+#define MARGIN_NS INT64_C (1000000)
 
 void times_note (transaction *in, int64_t written_ns)
 {
@@ -29,9 +29,9 @@ static file_state read_input (transaction *in, const record *saw)
     int parent = cursor_parent (&in->facts.at, saw->path, &name);
     if (parent < 0 || fstatat (parent, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
         return (file_state){0};
-    const bool is_edited = S_ISREG (status.st_mode) && !major (status.st_dev) &&
-                           (rules_judge (in->plan->command, saw->path, S_IFREG) & ALLOWS_WRITE);
-    return is_edited && !stamps_revalidate (&in->facts.disk, &in->facts.at, saw->path, &status)
+    const bool may_be_cached = S_ISREG (status.st_mode) && !major (status.st_dev) &&
+                               (rules_judge (in->plan->command, saw->path, S_IFREG) & ALLOWS_WRITE);
+    return may_be_cached && !stamps_revalidate (&in->facts.disk, &in->facts.at, saw->path, &status)
                ? (file_state){0}
                : file_state_of (&status);
 }
