@@ -31,6 +31,7 @@
 #include "cli/output.h"
 #include "core/need.h"
 #include "store/cluster.h"
+#include "net/diagnosis.h"
 
 enum {
     EXIT_OTHER = 255,
@@ -161,7 +162,7 @@ static void take_log (void *context, px_log_level level, const char *scope, cons
         wakeup_ring (NULL);
     }
     if (level == PX_LOG_WARNING &&
-        (!strcmp (scope, "journal") || strstr (line, "has not answered yet")))
+        (!strcmp (scope, "journal") || strstr (line, PXI_DIAGNOSIS_LATE)))
         output_tell ("peer-run: %s\n", line);
     if (level == PX_LOG_WARNING && !strcmp (scope, "cluster") && strstr (line, "is alone"))
         output_tell ("peer-run: %s%s\n",
