@@ -1,4 +1,4 @@
-/* A folder gets its name when it is complete. It is not synced, so its files are compared with those in the
+/* A directory gets its name when it is complete. It is not synced, so its files are compared with those in the
  * bundle before a process first uses it.
  *
  * Each process that uses a folder has a shared lock on it, which the executors inherit. Only who has the folder alone

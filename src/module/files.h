@@ -24,7 +24,7 @@ typedef struct pxi_files {
     pxi_digest digest; /* of the other files */
 } pxi_files;
 
-/* Unpack the bundle at `path` unless its files are there and undamaged, and open the folder. `why` as for
+/* Unpack the bundle at `path` unless its files are there and undamaged, and open the directory. `why` as for
  * pxi_fail (). PX_EMALFORMED as for pxi_bundle_open (); PX_ESYSTEM, PX_ENOMEM. */
 px_err pxi_files_unpack (const char *path, pxi_files **files_p, char *why);
 /* The same for a bundle that this process has unpacked. Only sizes are compared, so an event loop may call it. */

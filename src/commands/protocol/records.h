@@ -218,10 +218,9 @@ enum { REMOVE_DIRECTORY = 1, REMOVE_IF_PRESENT = 2 };
 
 enum {
     SET_MODE = 1,
-    SET_MTIME = 2, /* the command chose this time */
-    SET_WRITTEN =
-        4, /* the time of its last write. All such times move so that the latest is the commit's */
-    SET_GROUP = 8, /* the group id is in `offset` */
+    SET_MTIME = 2,   /* the command chose this time */
+    SET_WRITTEN = 4, /* the time of its last write, which files/commit/times.c moves */
+    SET_GROUP = 8,   /* the group id is in `offset` */
 };
 
 typedef enum abort_cause {
