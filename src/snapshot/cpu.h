@@ -16,6 +16,21 @@ enum {
     PXI_CPU_EXTENDED_ECX
 };
 
+/* Remove the features whose registers the kernel has not enabled. */
+static inline void pxi_cpu_remove_disabled (uint32_t words[PXI_CPU_WORDS])
+{
+    enum { AVX_REGISTERS = 0x6, AVX512_REGISTERS = 0xe6 };
+    uint32_t enabled = 0;
+    if (words[PXI_CPU_1_ECX] & bit_OSXSAVE)
+        __asm__ volatile("xgetbv" : "=a"(enabled) : "c"(0) : "edx");
+    if ((enabled & AVX_REGISTERS) != AVX_REGISTERS) {
+        words[PXI_CPU_1_ECX] &= ~(uint32_t)(bit_AVX | bit_FMA);
+        words[PXI_CPU_7_EBX] &= ~(uint32_t)bit_AVX2;
+    }
+    if ((enabled & AVX512_REGISTERS) != AVX512_REGISTERS)
+        words[PXI_CPU_7_EBX] &= ~(bit_AVX512F | bit_AVX512DQ | bit_AVX512BW | bit_AVX512VL);
+}
+
 static inline void pxi_cpu_read (uint32_t words[PXI_CPU_WORDS])
 {
     unsigned unused;
@@ -26,6 +41,7 @@ static inline void pxi_cpu_read (uint32_t words[PXI_CPU_WORDS])
                        &words[PXI_CPU_7_EDX]);
     __get_cpuid_count (13, 1, &words[PXI_CPU_13_EAX], &unused, &unused, &unused);
     __get_cpuid (0x80000001, &unused, &unused, &words[PXI_CPU_EXTENDED_ECX], &unused);
+    pxi_cpu_remove_disabled (words);
 }
 
 #endif

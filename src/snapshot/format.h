@@ -71,8 +71,6 @@ typedef struct pxi_segment_pages {
 #define PXI_SANDBOX_END (PXI_SANDBOX_BEGIN + (UINT64_C (1) << 40))
 
 enum { PXI_SANDBOX_FD_SOCKET = 3, PXI_SANDBOX_FD_IMAGE = 4 };
-/* A sandbox exits with this code at an instruction that the CPU lacks. Other codes are values of errno. */
-enum { PXI_SANDBOX_EXIT_CPU = 200 };
 
 /* The second argument of pxi_layout.entry, after the plan. */
 typedef struct pxi_sandbox_start {
@@ -87,9 +85,20 @@ typedef struct pxi_sandbox_start {
 typedef struct pxi_chunk_result {
     uint64_t size; /* in bytes, with this struct */
     uint64_t run_ns;
-    enum { PXI_CHUNK_DONE, PXI_CHUNK_ENDS_LOOP, PXI_CHUNK_STOPPED } outcome;
+    enum {
+        PXI_CHUNK_DONE,
+        PXI_CHUNK_ENDS_LOOP,
+        PXI_CHUNK_STOPPED,
+        PXI_CHUNK_LACKS_INSTRUCTION
+    } outcome;
     char peer[PX_NAME_SIZE_MAX + 1 + 4];
 } pxi_chunk_result;
+
+/* The result with PXI_CHUNK_LACKS_INSTRUCTION, which the worker does not pass on. */
+typedef struct pxi_cpu_refusal {
+    pxi_chunk_result head;
+    char library[32]; /* that contains the instruction; "" = none does */
+} pxi_cpu_refusal;
 
 typedef enum pxi_chunk_note_kind {
     PXI_CHUNK_TEXT,   /* `where` is the stream */

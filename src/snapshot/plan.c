@@ -36,23 +36,10 @@ static void ignore (planning *to, uintptr_t begin, size_t size)
     plan->ignored[plan->n_ignored++] = (pxi_extent){begin, begin + size};
 }
 
-/* The resolver of lazy symbols saves the vector registers in an area whose size suits the submitter's CPU. It reserves
- * that area with "sub SIZE(%rip), %rsp" among its first instructions. Return the address of SIZE, or 0. */
-static uintptr_t find_save_area_size (const char *resolver)
-{
-    enum { PROLOGUE_SIZE = 32, INSTRUCTION_SIZE = 7 };
-    const char *found = memmem (resolver, PROLOGUE_SIZE, "\x48\x2b\x25", 3);
-    int32_t distance;
-    if (!found)
-        return 0;
-    memcpy (&distance, found + 3, sizeof distance);
-    return (uintptr_t)(found + INSTRUCTION_SIZE + distance);
-}
-
 /* Lazy binding writes to the table of an object's procedure links. */
 static void ignore_links (planning *to, const struct dl_phdr_info *object, const Elf64_Dyn *entry)
 {
-    enum { RESERVED_LINKS = 3, RESOLVER = 2 };
+    enum { RESERVED_LINKS = 3 };
     uintptr_t table = 0;
     size_t n = RESERVED_LINKS;
     for (; entry->d_tag != DT_NULL; entry++) {
@@ -64,10 +51,7 @@ static void ignore_links (planning *to, const struct dl_phdr_info *object, const
     }
     if (!table || n == RESERVED_LINKS)
         return;
-    const char *resolver = ((const char *const *)table)[RESOLVER];
     ignore (to, table, n * sizeof (void *));
-    if (resolver && !to->plan->save_area_size)
-        to->plan->save_area_size = find_save_area_size (resolver);
 }
 
 /* PX_SCRATCH () leaves a record among the initialized data. */
@@ -155,6 +139,7 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
         patch (plan, libc, at->name, at->function, 0);
     dlclose (libc);
     patch_vdso (plan);
+    pxi_dispatch_find (&plan->dispatch);
     backtrace (&frame, 1); /* loads the unwinder, which a sandbox could not do */
     /* From glibc 2.41 on, a thread's first call takes a state for the vDSO from a pool, which a sandbox must not do. */
     (void)!getrandom (&frame, 1, GRND_NONBLOCK);

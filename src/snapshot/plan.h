@@ -2,6 +2,7 @@
 #ifndef PXI_SNAPSHOT_PLAN_H
 #define PXI_SNAPSHOT_PLAN_H
 
+#include "snapshot/dispatch.h"
 #include "snapshot/loop.h"
 
 /* A function that a sandbox replaces. */
@@ -20,7 +21,7 @@ typedef struct pxi_snapshot_plan {
     pxi_extent own_stack; /* on which the snapshot is taken and scanned; no part of it */
     pxi_patch patches[PXI_PATCHES_MAX];
     size_t n_patches;
-    uintptr_t save_area_size; /* address of the dynamic linker's variable; 0 = it has none */
+    pxi_dispatch dispatch;
 } pxi_snapshot_plan;
 
 /* Fill the plan, in the thread whose thread-local storage the sandbox will use. Return NULL, or why this process

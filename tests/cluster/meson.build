@@ -172,6 +172,11 @@ endif
 if host_machine.cpu_family() == 'x86_64'
   test('cluster-snapshot-hosts', pytest, args: files('library/test_snapshot_hosts.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, executable('iterates', 'programs/iterates.c', dependencies: [peerexec_dep, thread_dep])])
+  if cc.has_header('sys/platform/x86.h')
+    test('cluster-snapshot-cpus', pytest, args: files('library/test_snapshot_cpus.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
+      depends: [peerd, px_exec, px_program, executable('newer_cpu', 'programs/newer_cpu.c', c_args: '-fno-builtin',
+        dependencies: [peerexec_dep, m_dep, cc.find_library('dl', required: false)])])
+  endif
 endif
 
 # ---- px_start () ----

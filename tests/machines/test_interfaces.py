@@ -3,7 +3,6 @@
 alice submits, and bob's peerd is the only worker. Each result names the host that computed it."""
 
 import functools
-import re
 import types
 
 import pytest
@@ -72,12 +71,9 @@ def test_a_loop_runs_in_a_snapshot_or_says_what_the_cpu_lacks(submitter, worker,
     submitter.put('work/loop', compiled('loop.c'), mode=0o755)
     done = submitter.attempt('cd work; ./loop')
     if submitter.cpu == 'max':
-        assert done.returncode != 0 and 'its CPU lacks' in done.stderr, done
-        if not (advice := re.search(r'GLIBC_TUNABLES=[-\w.=,:]*\w', done.stderr)):
-            assert 'BMI1 or LZCNT' in done.stderr
-            return
-        done = submitter.attempt(f'cd work; {advice[0]} ./loop')
-    assert done.stdout == f'64 {worker.name}\n', done
+        assert done.returncode != 0 and 'its CPU lacks the BMI1 or LZCNT' in done.stderr, done
+    else:
+        assert done.stdout == f'64 {worker.name}\n', done
 
 
 @pytest.mark.parametrize('options, file_system', [('', 'fuseblk'), ('--copy --with header', 'ext2/ext3')],

@@ -1,6 +1,6 @@
 /* The set-up of a sandbox, its loop over chunks, and its results.
  *
- * Until the first handlers are installed and the dynamic linker is patched, no function of another library may be
+ * Until the first handlers are installed and glibc is adapted to this CPU, no function of another library may be
  * called, since binding it writes to the snapshot. */
 #include "snapshot/sandbox/state.h"
 
@@ -15,8 +15,6 @@
 #include "base/number.h"
 
 enum { GROWTH = 1 << 20 };
-/* Bytes for the registers of any CPU, as far as the dynamic linker saves them. A multiple of 64. */
-enum { SAVE_AREA_SIZE = 16384 };
 
 static void map (uintptr_t address, size_t size)
 {
@@ -143,14 +141,16 @@ static void on_fault (int signal, siginfo_t *info, void *context)
     if (signal == SIGSEGV && (registers[REG_ERR] & IS_WRITE) && info->si_code == SEGV_ACCERR &&
         pxi_audit_fault ((uintptr_t)info->si_addr, context))
         return;
+    if (signal == SIGILL && pxi_cpu_emulate (&SANDBOX->plan->dispatch, context))
+        return;
     if (signal == SIGILL && !is_trap (info->si_addr))
-        CALL (SYS_exit_group, PXI_SANDBOX_EXIT_CPU);
+        pxi_cpu_refuse (&SANDBOX->plan->dispatch, (uintptr_t)info->si_addr);
     crash (signal, (uintptr_t)info->si_addr, context);
 }
 
 /* ---- set-up ----------------------------------------------------------------------------------- */
 
-static void overwrite (uintptr_t address, const uint8_t *bytes, size_t size)
+void pxi_sandbox_overwrite (uintptr_t address, const void *bytes, size_t size)
 {
     const pxi_region *region = pxi_audit_region (address);
     const uintptr_t page = address & -(uintptr_t)PXI_PAGE;
@@ -158,7 +158,7 @@ static void overwrite (uintptr_t address, const uint8_t *bytes, size_t size)
         return;
     NEED (SYS_mprotect, page, address + size - page, PROT_READ | PROT_WRITE);
     for (size_t i = 0; i < size; i++)
-        ((volatile uint8_t *)address)[i] = bytes[i];
+        ((volatile uint8_t *)address)[i] = ((const uint8_t *)bytes)[i];
     NEED (SYS_mprotect, page, address + size - page, region->flags & ~(uint64_t)PROT_WRITE);
 }
 
@@ -168,8 +168,8 @@ static void apply_patch (const pxi_patch *patch)
     uint8_t call[] = {0xb8, 0, 0, 0, 0, 0x0f, 0x05, 0xc3};             /* mov; syscall; ret */
     memcpy (jump + 2, &patch->replacement, sizeof patch->replacement);
     memcpy (call + 1, &patch->number, sizeof patch->number);
-    overwrite (patch->address, patch->replacement ? jump : call,
-               patch->replacement ? sizeof jump : sizeof call);
+    pxi_sandbox_overwrite (patch->address, patch->replacement ? jump : call,
+                           patch->replacement ? sizeof jump : sizeof call);
 }
 
 /* The submitter prints what the stream had buffered. */
@@ -182,7 +182,6 @@ static void unbuffer (FILE *stream)
 static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start)
 {
     static const int signals[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP};
-    static const uint64_t save_area_size = SAVE_AREA_SIZE;
     sandbox *self = SANDBOX;
     map (STATE_ADDRESS, sizeof *self);
     self->plan = plan;
@@ -194,7 +193,7 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     NEED (SYS_sigaltstack, &stack);
     for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
         pxi_sandbox_handle (signals[i], on_fault);
-    overwrite (plan->save_area_size, (const uint8_t *)&save_area_size, sizeof save_area_size);
+    pxi_cpu_adapt (&plan->dispatch);
     for (size_t i = 0; i < plan->n_patches; i++)
         apply_patch (&plan->patches[i]);
     pxi_audit_open_ignored ();

@@ -58,6 +58,8 @@ void pxi_sandbox_filter_calls (void);
 /* ---- main.c ---- */
 /* Extend an area by `size` bytes, and return their address. The sandbox exits if there is no memory. */
 void *pxi_sandbox_grow (area *of, uint64_t size);
+/* Change code or a constant of the snapshot. The audit does not see that. */
+void pxi_sandbox_overwrite (uintptr_t address, const void *bytes, size_t size);
 /* Add a note to the result, and return its bytes. */
 void *pxi_sandbox_note (pxi_chunk_note_kind kind, uint64_t where, uint64_t size);
 /* Record the running items and the frames of a signal, or without `context` those of the caller. */
@@ -66,6 +68,14 @@ void pxi_sandbox_trace (pxi_item_trace *trace, const ucontext_t *context);
 _Noreturn void pxi_sandbox_report (pxi_stop *stop);
 /* Do the same, after filling in the trace as above. */
 _Noreturn void pxi_sandbox_stop (pxi_stop *stop, const ucontext_t *context);
+
+/* ---- cpu.c ---- */
+/* Make libc's string functions and the dynamic linker work on this CPU. */
+void pxi_cpu_adapt (const pxi_dispatch *dispatch);
+/* After SIGILL, perform and skip an instruction of the dynamic linker. False: it is another instruction. */
+bool pxi_cpu_emulate (const pxi_dispatch *dispatch, ucontext_t *context);
+/* Tell the worker that this CPU lacks the instruction at an address, and exit. */
+_Noreturn void pxi_cpu_refuse (const pxi_dispatch *dispatch, uintptr_t address);
 
 /* ---- audit.c ---- */
 /* Return the region that contains an address; NULL = none does. */

@@ -39,9 +39,10 @@ pxi_sandbox *pxi_sandbox_launch (const pxi_copy *copy);
 int pxi_sandbox_end (pxi_sandbox *sandbox);
 
 /* ---- suitable.c ---- */
-/* Return whether this CPU lacks features of the submitter's, and write the reason. Before `has_faulted`, only features
- * count whose instructions an older CPU would silently take for others. */
-bool pxi_cpu_is_unsuitable (const pxi_layout *layout, bool has_faulted, char *why, size_t size);
+/* Write why this CPU cannot run the program, after a sandbox has met an unknown instruction in `library`, which may be
+ * "". `cpu` has the submitter's features. */
+void pxi_cpu_explain (const uint32_t cpu[PXI_CPU_WORDS], const char *library, char *why,
+                      size_t size);
 /* Return an error if this host cannot hold `size_bytes` more, or cannot map the layout. */
 px_err pxi_host_check (px_task *task, const pxi_layout *layout, uint64_t size_bytes);
 

@@ -1,7 +1,7 @@
 /* Whether a host can run a snapshot, and the reason if it cannot.
  *
- * CPUs need not have the same features, since a program uses few of them. One that it does use raises SIGILL. The
- * exceptions are TZCNT and LZCNT, which older CPUs execute as BSF and BSR. */
+ * CPUs need not have the same features, since a program uses few of them. One that it does use raises SIGILL, unless
+ * sandbox/cpu.c can replace it. The exceptions are TZCNT and LZCNT, which older CPUs execute as BSF and BSR. */
 #include "snapshot/worker/state.h"
 
 #include <fcntl.h>
@@ -12,45 +12,55 @@
 
 #include "snapshot/cpu.h"
 
-enum { SILENT_FEATURES = 2 };
-
-/* With the names of glibc's tunable. */
+/* Those by which glibc selects functions, with the names of its tunable. */
 static const struct {
     uint8_t word, bit;
     char name[10];
 } features[] = {
-    {PXI_CPU_7_EBX, 3, "BMI1"},      {PXI_CPU_EXTENDED_ECX, 5, "LZCNT"},
-    {PXI_CPU_7_EBX, 16, "AVX512F"},  {PXI_CPU_7_EBX, 31, "AVX512VL"},
-    {PXI_CPU_7_EBX, 30, "AVX512BW"}, {PXI_CPU_7_EBX, 5, "AVX2"},
-    {PXI_CPU_7_EBX, 8, "BMI2"},      {PXI_CPU_7_EBX, 11, "RTM"},
-    {PXI_CPU_1_ECX, 28, "AVX"},      {PXI_CPU_1_ECX, 12, "FMA"},
-    {PXI_CPU_1_ECX, 22, "MOVBE"},    {PXI_CPU_EXTENDED_ECX, 16, "FMA4"},
-    {PXI_CPU_13_EAX, 1, "XSAVEC"}, /* of lazy binding */
+    {PXI_CPU_7_EBX, 16, "AVX512F"},     {PXI_CPU_7_EBX, 31, "AVX512VL"},
+    {PXI_CPU_7_EBX, 30, "AVX512BW"},    {PXI_CPU_7_EBX, 17, "AVX512DQ"},
+    {PXI_CPU_7_EBX, 5, "AVX2"},         {PXI_CPU_7_EBX, 8, "BMI2"},
+    {PXI_CPU_7_EBX, 11, "RTM"},         {PXI_CPU_1_ECX, 28, "AVX"},
+    {PXI_CPU_1_ECX, 12, "FMA"},         {PXI_CPU_1_ECX, 22, "MOVBE"},
+    {PXI_CPU_EXTENDED_ECX, 16, "FMA4"},
 };
 
-bool pxi_cpu_is_unsuitable (const pxi_layout *layout, bool has_faulted, char *why, size_t size)
+void pxi_cpu_explain (const uint32_t cpu[PXI_CPU_WORDS], const char *library, char *why,
+                      size_t size)
 {
     uint32_t own[PXI_CPU_WORDS];
     char names[sizeof features], *end = names;
+    const bool is_glibc = !strcmp (library, "libc.so.6") || !strcmp (library, "libm.so.6") ||
+                          !strcmp (library, "libmvec.so.1");
     pxi_cpu_read (own);
-    for (size_t i = 0; i < (has_faulted ? sizeof features / sizeof *features : SILENT_FEATURES);
-         i++) {
+    for (size_t i = 0; i < sizeof features / sizeof *features; i++) {
         const unsigned word = features[i].word;
-        if ((layout->cpu[word] & ~own[word]) >> features[i].bit & 1)
+        if ((cpu[word] & ~own[word]) >> features[i].bit & 1)
             end += sprintf (end, ",-%s", features[i].name);
     }
-    if (end == names)
-        return false;
-    if (has_faulted)
+    if (is_glibc && end > names)
         snprintf (why, size,
-                  "its CPU lacks some features: build without -march=native, and submit with "
+                  "its CPU lacks an instruction that %s uses: start the program with "
                   "GLIBC_TUNABLES=glibc.cpu.hwcaps=%s",
-                  names + 1);
+                  library, names + 1);
     else
-        snprintf (why, size,
-                  "its CPU lacks the BMI1 or LZCNT instructions, which the submitting host has: to "
-                  "use both hosts, start the program on the one with the older CPU");
-    return true;
+        snprintf (
+            why, size,
+            "its CPU lacks an instruction that %s uses: build without -march=native, or start "
+            "the program on the host with the oldest CPU",
+            library[0] ? library : "the loop");
+}
+
+/* Virtual machines often hide these features, although their CPUs execute the instructions. */
+static bool miscounts_zeros (const uint32_t cpu[PXI_CPU_WORDS])
+{
+    uint32_t leading = 0, trailing = 0;
+    __asm__ volatile("lzcnt %2, %0; tzcnt %2, %1"
+                     : "+&r"(leading), "+&r"(trailing)
+                     : "r"(0)
+                     : "cc");
+    return ((cpu[PXI_CPU_EXTENDED_ECX] & bit_LZCNT) && leading != 32) ||
+           ((cpu[PXI_CPU_7_EBX] & bit_BMI) && trailing != 32);
 }
 
 /* Return UINT64_MAX if it is not known. */
@@ -72,11 +82,12 @@ static uint64_t available_bytes (void)
 
 px_err pxi_host_check (px_task *task, const pxi_layout *layout, uint64_t size_bytes)
 {
-    char why[PX_BYSTANDER_WHY_SIZE];
     struct rlimit limit;
     const pxi_region *regions = (const pxi_region *)(layout + 1);
-    if (pxi_cpu_is_unsuitable (layout, false, why, sizeof why))
-        return px_task_cannot (task, "%s", why);
+    if (miscounts_zeros (layout->cpu))
+        return px_task_cannot (
+            task, "its CPU lacks the BMI1 or LZCNT instructions, which the submitting host has: to "
+                  "use both hosts, start the program on the one with the older CPU");
     if (getrlimit (RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
         return px_task_cannot (
             task, "a snapshot of the program's memory cannot be stored while 'ulimit -f' limits "

@@ -30,6 +30,7 @@ typedef struct worker {
     pxi_copy copy;
     uint64_t newest; /* snapshot that any task has wanted */
     bool is_updating;
+    uint32_t cpu[PXI_CPU_WORDS]; /* the submitter's */
     waiter *waiters;
     pxi_sandbox *idle;
     char
@@ -82,6 +83,8 @@ static px_err update (worker *self, px_task *task, uint64_t snapshot)
     const px_err err = pxi_copy_update (&self->copy, task, snapshot);
     pthread_mutex_lock (&self->lock);
     self->is_updating = false;
+    if (err == PX_OK)
+        memcpy (self->cpu, self->copy.layout->cpu, sizeof self->cpu);
     for (const waiter *at = self->waiters; at; at = at->next)
         px_task_wake (at->task);
     return err;
@@ -127,13 +130,29 @@ static px_err receive (px_task *task, int socket, void *to, size_t size)
     return PX_OK;
 }
 
-static px_err exchange (px_task *task, int socket, const pxi_loop_chunk *chunk, bool *goes_on)
+static px_err refuse (worker *self, px_task *task, int socket)
+{
+    char library[sizeof (pxi_cpu_refusal){0}.library + 1] = "", why[sizeof self->unsuitable];
+    const px_err err = receive (task, socket, library, sizeof library - 1);
+    if (err != PX_OK)
+        return err;
+    pthread_mutex_lock (&self->lock);
+    pxi_cpu_explain (self->cpu, library, why, sizeof why);
+    memcpy (self->unsuitable, why, sizeof why);
+    pthread_mutex_unlock (&self->lock);
+    return px_task_cannot (task, "%s", why);
+}
+
+static px_err exchange (worker *self, px_task *task, int socket, const pxi_loop_chunk *chunk,
+                        bool *goes_on)
 {
     pxi_chunk_result head;
     void *result;
     if (send (socket, chunk, sizeof *chunk, MSG_NOSIGNAL) != sizeof *chunk)
         return PX_ELOST;
     px_err err = receive (task, socket, &head, sizeof head);
+    if (err == PX_OK && head.outcome == PXI_CHUNK_LACKS_INSTRUCTION)
+        return refuse (self, task, socket);
     if (err == PX_OK)
         err = head.size < sizeof head ? PX_ELOST : px_task_result (task, head.size, &result);
     if (err != PX_OK)
@@ -148,12 +167,6 @@ static px_err exchange (px_task *task, int socket, const pxi_loop_chunk *chunk, 
 static px_err explain_death (worker *self, px_task *task, int status)
 {
     const int code = WIFEXITED (status) ? WEXITSTATUS (status) : 0;
-    if (code == PXI_SANDBOX_EXIT_CPU && !self->is_updating &&
-        pxi_cpu_is_unsuitable (self->copy.layout, true, self->unsuitable, sizeof self->unsuitable))
-        return px_task_cannot (task, "%s", self->unsuitable);
-    if (code == PXI_SANDBOX_EXIT_CPU)
-        return px_task_cannot (task, "its CPU lacks an instruction that the loop uses: build the "
-                                     "program for older CPUs, for example without -march=native");
     if (code)
         return px_task_cannot (task,
                                "cannot run the loop in the snapshot of the program's memory: %s",
@@ -172,7 +185,7 @@ static px_err attempt_chunk (worker *self, px_task *task, const pxi_loop_chunk *
     pthread_mutex_unlock (&self->lock);
     if (!sandbox)
         return err;
-    err = exchange (task, sandbox->socket, chunk, &goes_on);
+    err = exchange (self, task, sandbox->socket, chunk, &goes_on);
     pthread_mutex_lock (&self->lock);
     if (goes_on && chunk->snapshot == self->newest) {
         sandbox->next = self->idle;

@@ -84,10 +84,11 @@ class Cluster(contextlib.ExitStack):
         self.workers.append(self.enter_context(Worker(self, f'w{len(self.workers)}', host_name, *options, **more)))
         return self.workers[-1]
 
-    def start(self, *steps, options=('--px-not-here',)):
+    def start(self, *steps, options=('--px-not-here',), program='iterates', **environment):
         process = self.enter_context(harness.start(
-            self.build / 'tests/cluster/iterates', *steps, '--px-key', self.key, *self.joining('--px-'), '--px-slots',
-            1, *options, host=self.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+            self.build / 'tests/cluster' / program, *steps, '--px-key', self.key, *self.joining('--px-'), '--px-slots',
+            1, *options, host=self.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+            env={**harness.ENVIRONMENT, **environment}))
         self.callback(process.kill)
         return process
 
@@ -177,18 +178,21 @@ def test_missing_hosts_end_the_program(cluster):
 
 # ---- what a worker receives -------------------------------------------------------------------------------
 
+def extents_of(file):
+    """Yield the beginning and the end of each part of a sparse file that is no hole."""
+    end = 0
+    while True:
+        try:
+            begin = file.seek(end, os.SEEK_DATA)
+        except OSError as error:
+            assert error.errno == errno.ENXIO
+            return
+        yield begin, (end := file.seek(begin, os.SEEK_HOLE))
+
+
 def data_of(path):
-    """Return a sparse file without its holes."""
-    pieces, end = [], 0
     with open(path, 'rb', buffering=0) as file:
-        while True:
-            try:
-                begin = file.seek(end, os.SEEK_DATA)
-            except OSError as error:
-                assert error.errno == errno.ENXIO
-                return b''.join(pieces)
-            end = file.seek(begin, os.SEEK_HOLE)
-            pieces.append(os.pread(file.fileno(), end - begin, begin))
+        return b''.join(os.pread(file.fileno(), end - begin, begin) for begin, end in extents_of(file))
 
 
 def heap_of(pid):
