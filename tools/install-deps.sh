@@ -35,9 +35,12 @@ packages_test="ccache libcriterion-dev python3-pytest iproute2 tzdata strace g++
 
 # The history and the linker for the releases; the check of the binary interface; an OpenCL implementation and its
 # loader; ssh; ACLs, and a file system that caches attributes; a compiler for the Fortran module; a firewall; plots;
-# libraries that use the Python executor; a library whose types need a free serialize ().
+# libraries that use the Python executor; a library whose types need a free serialize (); allocators and numerical
+# libraries that the items of loops call.
 packages_gate="git binutils-gold abigail-tools pocl-opencl-icd ocl-icd-libopencl1 openssh-client openssh-server acl
-    bindfs gfortran nftables gnuplot-nox python3-dask python3-joblib python3-numpy libeigen3-dev"
+    bindfs gfortran nftables gnuplot-nox python3-dask python3-joblib python3-numpy libeigen3-dev
+    libjemalloc-dev libgoogle-perftools-dev libmimalloc-dev libtbb-dev libopenblas0-serial libopenblas0-pthread
+    libopenblas0-openmp libfftw3-dev libgsl-dev"
 
 packages_lint="git clang-format clang-tidy shellcheck flake8 mypy"
 
@@ -53,7 +56,7 @@ packages_machines="$packages_package $packages_system $packages_disks qemu-syste
 # the examples of the manual; a locale with a decimal comma.
 # python3-full depends on CPython's tests of its executors, whose own package has the version in its name.
 packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system clang libclang-rt-dev
-    llvm mandoc groff-base zsh oclgrind libtbb-dev chromium lintian lld patchelf slurmctld slurmd slurm-client munge
+    llvm mandoc groff-base zsh oclgrind chromium lintian lld patchelf slurmctld slurmd slurm-client munge
     cmake samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full python3-sklearn
     python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales $packages_disks"
 

@@ -201,6 +201,9 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
         pxi_print (to, "returns a pointer to memory that it has allocated");
         return "Allocate the memory before the loop and declare it as an output, or make the C++ "
                "object that owns it serializable";
+    case PXI_STOP_ALLOCATION:
+        pxi_print (to, "requests memory with an invalid size or alignment");
+        return "Correct the arguments of that call";
     case PXI_STOP_EXCLUDED:
         if (stop->number == PXI_REGION_WITHHELD) {
             pxi_print (to, "reads the environment variable %.*s, which looks like a secret",

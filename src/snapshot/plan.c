@@ -14,7 +14,7 @@
 #include <sys/syscall.h>
 
 #include "module/reads.h"
-#include "snapshot/sandbox/sandbox.h"
+#include "snapshot/format.h"
 
 typedef struct planning {
     pxi_snapshot_plan *plan;
@@ -105,7 +105,7 @@ static void patch (pxi_snapshot_plan *plan, void *library, const char *name,
 {
     const uintptr_t address = library ? (uintptr_t)dlsym (library, name) : 0;
     if (address && plan->n_patches < PXI_PATCHES_MAX)
-        plan->patches[plan->n_patches++] = (pxi_patch){address, replacement, number};
+        plan->patches[plan->n_patches++] = (pxi_patch){address, replacement, .number = number};
 }
 
 /* The vDSO reads memory of the submitter's kernel, so its functions become system calls. */
@@ -126,7 +126,7 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
 {
     planning to = {.plan = plan};
     void *frame;
-    *plan = (pxi_snapshot_plan){.loop = loop};
+    *plan = (pxi_snapshot_plan){.loop = loop, .allocators = plan->allocators};
     if (dlsym (RTLD_DEFAULT, "__asan_init") || dlsym (RTLD_DEFAULT, "__tsan_init") ||
         dlsym (RTLD_DEFAULT, "__msan_init"))
         return "the memory of a program with a sanitizer cannot be sent to other hosts: build it "
@@ -135,9 +135,8 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
     if (!libc)
         return "the memory of a statically linked program cannot be sent to other hosts: link it "
                "with the shared C library";
-    for (const pxi_replacement *at = pxi_heap_replacements; at->name; at++)
-        patch (plan, libc, at->name, at->function, 0);
     dlclose (libc);
+    pxi_allocators_update (&plan->allocators);
     patch_vdso (plan);
     pxi_dispatch_find (&plan->dispatch);
     backtrace (&frame, 1); /* loads the unwinder, which a sandbox could not do */

@@ -2,15 +2,9 @@
 #ifndef PXI_SNAPSHOT_PLAN_H
 #define PXI_SNAPSHOT_PLAN_H
 
+#include "snapshot/allocators.h"
 #include "snapshot/dispatch.h"
 #include "snapshot/loop.h"
-
-/* A function that a sandbox replaces. */
-typedef struct pxi_patch {
-    uintptr_t address;
-    void (*replacement) (void); /* NULL = the system call `number` */
-    uint32_t number;
-} pxi_patch;
 
 enum { PXI_PATCHES_MAX = 20 };
 
@@ -22,10 +16,11 @@ typedef struct pxi_snapshot_plan {
     pxi_patch patches[PXI_PATCHES_MAX];
     size_t n_patches;
     pxi_dispatch dispatch;
+    pxi_allocators allocators; /* kept from one snapshot to the next */
 } pxi_snapshot_plan;
 
 /* Fill the plan, in the thread whose thread-local storage the sandbox will use. Return NULL, or why this process
- * cannot run in a sandbox. Call pxi_snapshot_plan_fini () in both cases. */
+ * cannot run in a sandbox. Call pxi_snapshot_plan_fini () in both cases. Before its first use, `plan` is zeros. */
 const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loop);
 void pxi_snapshot_plan_fini (pxi_snapshot_plan *plan);
 

@@ -168,6 +168,8 @@ if has_cpp and host_machine.cpu_family() == 'x86_64'
       override_options: 'optimization=1')])
   test('cluster-fortran', pytest, args: files('library/test_fortran.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, peerexec_shared])
+  test('cluster-loop-libraries', pytest, args: files('library/test_loop_libraries.py'), protocol: 'tap', suite: 'cluster',
+    timeout: 600, depends: [peerd, px_exec, peerexec_shared])
 endif
 if host_machine.cpu_family() == 'x86_64'
   test('cluster-snapshot-hosts', pytest, args: files('library/test_snapshot_hosts.py'), protocol: 'tap', suite: 'cluster', timeout: 600,

@@ -1,4 +1,4 @@
-/* malloc () for a sandbox. That of the C library would change its lists in the snapshot. Blocks have four sizes for
+/* The heap of a sandbox. The program's allocator would change its lists in the snapshot. Blocks have four sizes for
  * each power of two, and a free list for each size. If memory runs out, the sandbox exits, since an item must not see a
  * failure that it would not have seen locally. */
 #include "snapshot/sandbox/state.h"
@@ -11,12 +11,11 @@
 
 enum { ALIGNMENT = 16, SMALL_MAX = 128, RETURNED_MIN = 32 << 20 };
 
-/* As in a block that glibc has mapped by itself, so that malloc_usable_size () works. */
+/* It precedes the memory that an item gets. */
 typedef struct header {
-    size_t offset; /* from the beginning of the block */
-    size_t size;   /* from here to its end, plus IS_MAPPED */
+    size_t offset; /* of the header from the beginning of the block, for alignment */
+    size_t room;   /* bytes from the end of the header to the end of the block */
 } header;
-enum { IS_MAPPED = 2 };
 
 /* Round a size up to its class, and return the class's number. */
 static unsigned classify (size_t *size)
@@ -27,109 +26,90 @@ static unsigned classify (size_t *size)
     return 4 * (shift - 4) + (unsigned)steps;
 }
 
-static void *allocate_aligned (size_t alignment, size_t size)
+/* The header is not counted in a size class, so a block has the room that jemalloc's nallocx () predicts. */
+void *pxi_heap_allocate (size_t alignment, size_t size)
 {
-    if (size > PXI_SANDBOX_END - HEAP_ADDRESS || alignment > RETURNED_MIN)
+    if (size > POOL_ADDRESS - HEAP_ADDRESS || alignment > RETURNED_MIN)
         pxi_sandbox_need (-ENOMEM);
     alignment =
         alignment <= ALIGNMENT ? ALIGNMENT : (size_t)2 << (63 - __builtin_clzl (alignment - 1));
-    size += alignment;
-    void **list = &SANDBOX->free_blocks[classify (&size)];
-    char *block = *list ? *list : pxi_sandbox_grow (&SANDBOX->heap, size);
+    size_t room = pxi_max (size, 1);
+    classify (&room);
+    room += alignment - ALIGNMENT;
+    void **list = &SANDBOX->free_blocks[classify (&room)];
+    char *block = *list ? *list : pxi_sandbox_grow (&SANDBOX->heap, sizeof (header) + room);
     *list = *(void **)(void *)block;
     const size_t offset = -((uintptr_t)block + sizeof (header)) & (alignment - 1);
     header *head = (header *)(void *)(block + offset);
-    *head = (header){offset, size - offset + IS_MAPPED};
+    *head = (header){offset, room - offset};
     SANDBOX->n_blocks++;
+    if (SANDBOX->plan->allocators.after_allocation)
+        SANDBOX->plan->allocators.after_allocation (head + 1, size);
     return head + 1;
 }
 
-static void *allocate (size_t size)
-{
-    return allocate_aligned (ALIGNMENT, size);
-}
-
-/* Return the header of a block. During the set-up, memory of the snapshot has none; later it is a stop. */
-static const header *header_of (const void *memory)
+size_t pxi_heap_room (const void *memory)
 {
     const uintptr_t address = (uintptr_t)memory;
-    if (address > SANDBOX->heap.begin && address <= SANDBOX->heap.end)
-        return (const header *)memory - 1;
-    if (memory && SANDBOX->is_ready)
-        pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_FREE, .address = address}, NULL);
-    return NULL;
+    return address > SANDBOX->heap.begin && address < SANDBOX->heap.end
+               ? ((const header *)memory - 1)->room
+               : 0;
 }
 
-static void release (void *memory)
+void *pxi_heap_allocate_zeros (size_t alignment, size_t size)
 {
-    const header *head = header_of (memory);
-    if (!head)
+    const uintptr_t unused = SANDBOX->heap.end;
+    void *memory = pxi_heap_allocate (alignment, size);
+    return (uintptr_t)memory > unused ? memory : memset (memory, 0, pxi_heap_room (memory));
+}
+
+size_t pxi_heap_old_size (const void *memory)
+{
+    const uintptr_t measure = SANDBOX->called ? SANDBOX->called->measure : 0;
+    return measure ? ((size_t (*) (const void *))measure) (memory) : 0;
+}
+
+/* An item frees or resizes a block of the snapshot. Stop, or return the number of bytes that a resize must copy. The
+ * set-up frees the buffers of the standard streams. */
+static size_t give_up_old (const void *memory)
+{
+    if (SANDBOX->is_ready)
+        pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_FREE, .address = (uintptr_t)memory}, NULL);
+    return 0;
+}
+
+void pxi_heap_release (void *memory)
+{
+    size_t room = pxi_heap_room (memory);
+    if (memory && !room)
+        give_up_old (memory);
+    if (!room)
         return;
-    size_t size = head->size - IS_MAPPED + head->offset;
+    if (SANDBOX->plan->allocators.before_release)
+        SANDBOX->plan->allocators.before_release (memory);
+    const header *head = (const header *)memory - 1;
     void **block = (void **)((uintptr_t)head - head->offset);
-    void **list = &SANDBOX->free_blocks[classify (&size)];
-    if (size >= RETURNED_MIN)
+    room += head->offset;
+    void **list = &SANDBOX->free_blocks[classify (&room)];
+    if (room >= RETURNED_MIN)
         CALL (SYS_madvise, ((uintptr_t)block + PXI_PAGE) & -(uintptr_t)PXI_PAGE,
-              size - 2 * (size_t)PXI_PAGE, MADV_DONTNEED);
+              room - 2 * (size_t)PXI_PAGE, MADV_DONTNEED);
     *block = *list;
     *list = block;
     SANDBOX->n_blocks--;
 }
 
-static void *allocate_zeros (size_t n, size_t size)
+void *pxi_heap_resize (void *memory, size_t alignment, size_t size, bool adds_zeros)
 {
-    const uintptr_t unused = SANDBOX->heap.end;
-    size_t bytes;
-    if (__builtin_mul_overflow (n, size, &bytes))
-        bytes = SIZE_MAX;
-    void *memory = allocate (bytes);
-    return (uintptr_t)memory > unused ? memory : memset (memory, 0, bytes);
-}
-
-static void *reallocate (void *memory, size_t size)
-{
-    const header *head = header_of (memory);
-    if (!head)
-        return allocate (size);
-    const size_t room = head->size - IS_MAPPED - sizeof *head;
-    if (size && size <= room)
+    size_t room = pxi_heap_room (memory);
+    if (room && size <= room && (uintptr_t)memory % pxi_max (alignment, 1) == 0)
         return memory;
-    void *moved = size ? memcpy (allocate (size), memory, room) : NULL;
-    release (memory);
+    const size_t kept = memory && !room ? give_up_old (memory) : room;
+    void *moved = adds_zeros ? pxi_heap_allocate_zeros (alignment, size)
+                             : pxi_heap_allocate (alignment, size);
+    if (kept)
+        memcpy (moved, memory, pxi_min (kept, size));
+    if (room)
+        pxi_heap_release (memory);
     return moved;
 }
-
-static int allocate_posix (void **memory, size_t alignment, size_t size)
-{
-    if (alignment < sizeof (void *) || (alignment & (alignment - 1)))
-        return EINVAL;
-    *memory = allocate_aligned (alignment, size);
-    return 0;
-}
-
-static void *allocate_pages (size_t size)
-{
-    return allocate_aligned (PXI_PAGE, pxi_max (size, (size + PXI_PAGE - 1) & -(size_t)PXI_PAGE));
-}
-
-/* Registering the destructor of a thread_local variable counts in the dynamic linker. The thread never ends. */
-static int forget_destructor (void)
-{
-    return 0;
-}
-
-#define FUNCTION(name) ((void (*) (void))name)
-
-const pxi_replacement pxi_heap_replacements[] = {
-    {"malloc", FUNCTION (allocate)},
-    {"free", FUNCTION (release)},
-    {"calloc", FUNCTION (allocate_zeros)},
-    {"realloc", FUNCTION (reallocate)},
-    {"memalign", FUNCTION (allocate_aligned)},
-    {"aligned_alloc", FUNCTION (allocate_aligned)},
-    {"posix_memalign", FUNCTION (allocate_posix)},
-    {"valloc", FUNCTION (allocate_pages)},
-    {"pvalloc", FUNCTION (allocate_pages)},
-    {"__cxa_thread_atexit_impl", FUNCTION (forget_destructor)},
-    {NULL, NULL},
-};

@@ -143,34 +143,14 @@ static void on_fault (int signal, siginfo_t *info, void *context)
         return;
     if (signal == SIGILL && pxi_cpu_emulate (&SANDBOX->plan->dispatch, context))
         return;
+    if (signal == SIGTRAP && pxi_patch_breakpoint (context))
+        return;
     if (signal == SIGILL && !is_trap (info->si_addr))
         pxi_cpu_refuse (&SANDBOX->plan->dispatch, (uintptr_t)info->si_addr);
     crash (signal, (uintptr_t)info->si_addr, context);
 }
 
 /* ---- set-up ----------------------------------------------------------------------------------- */
-
-void pxi_sandbox_overwrite (uintptr_t address, const void *bytes, size_t size)
-{
-    const pxi_region *region = pxi_audit_region (address);
-    const uintptr_t page = address & -(uintptr_t)PXI_PAGE;
-    if (!region || region->flags >= PXI_REGION_EXCLUDED)
-        return;
-    NEED (SYS_mprotect, page, address + size - page, PROT_READ | PROT_WRITE);
-    for (size_t i = 0; i < size; i++)
-        ((volatile uint8_t *)address)[i] = ((const uint8_t *)bytes)[i];
-    NEED (SYS_mprotect, page, address + size - page, region->flags & ~(uint64_t)PROT_WRITE);
-}
-
-static void apply_patch (const pxi_patch *patch)
-{
-    uint8_t jump[] = {0x48, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xe0}; /* movabs; jmp *%rax */
-    uint8_t call[] = {0xb8, 0, 0, 0, 0, 0x0f, 0x05, 0xc3};             /* mov; syscall; ret */
-    memcpy (jump + 2, &patch->replacement, sizeof patch->replacement);
-    memcpy (call + 1, &patch->number, sizeof patch->number);
-    pxi_sandbox_overwrite (patch->address, patch->replacement ? jump : call,
-                           patch->replacement ? sizeof jump : sizeof call);
-}
 
 /* The submitter prints what the stream had buffered. */
 static void unbuffer (FILE *stream)
@@ -188,14 +168,13 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     self->start = start;
     self->dirty = (area){DIRTY_ADDRESS, DIRTY_ADDRESS, DIRTY_ADDRESS, RESULT_ADDRESS};
     self->result = (area){RESULT_ADDRESS, RESULT_ADDRESS, RESULT_ADDRESS, HEAP_ADDRESS};
-    self->heap = (area){HEAP_ADDRESS, HEAP_ADDRESS, HEAP_ADDRESS, PXI_SANDBOX_END};
+    self->heap = (area){HEAP_ADDRESS, HEAP_ADDRESS, HEAP_ADDRESS, POOL_ADDRESS};
     const stack_t stack = {.ss_sp = self->signal_stack, .ss_size = sizeof self->signal_stack};
     NEED (SYS_sigaltstack, &stack);
     for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
         pxi_sandbox_handle (signals[i], on_fault);
     pxi_cpu_adapt (&plan->dispatch);
-    for (size_t i = 0; i < plan->n_patches; i++)
-        apply_patch (&plan->patches[i]);
+    pxi_patch_all ();
     pxi_audit_open_ignored ();
     pxi_sandbox_filter_calls ();
     begin_result ();

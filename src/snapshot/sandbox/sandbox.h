@@ -14,7 +14,15 @@ typedef struct pxi_replacement {
     void (*function) (void);
 } pxi_replacement;
 
-/* The functions of the C library that heap.c replaces. A NULL name ends the list. */
-extern const pxi_replacement pxi_heap_replacements[];
+/* Functions that a sandbox replaces in every file that defines the function `marker`. */
+typedef struct pxi_known_allocator {
+    const char *marker, *prefix;         /* the latter precedes each name */
+    const pxi_replacement *replacements; /* a NULL name ends them */
+    const char *measure;                 /* the name of its malloc_usable_size () */
+    const char *file;                    /* a part of the file's path; NULL = any file */
+} pxi_known_allocator;
+
+/* A NULL marker ends the list. */
+extern const pxi_known_allocator pxi_known_allocators[];
 
 #endif

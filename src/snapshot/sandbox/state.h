@@ -9,10 +9,12 @@
 #include "snapshot/sandbox/sandbox.h"
 
 #define STATE_ADDRESS (PXI_SANDBOX_BEGIN + 0x30000000)
+#define THUNK_ADDRESS (PXI_SANDBOX_BEGIN + 0x3f000000)
 #define DIRTY_ADDRESS (PXI_SANDBOX_BEGIN + 0x40000000)
 #define RESULT_ADDRESS (PXI_SANDBOX_BEGIN + 0x60000000)
 /* As a number or a pair of numbers, an address of the heap is an unlikely result. */
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
+#define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
 
 enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
 
@@ -33,9 +35,12 @@ typedef struct sandbox {
     pxi_chunk_note *last_note;
     area dirty; /* addresses of the first write to each page in this chunk */
     pxi_item_trace writes[TRACED_WRITES]; /* the first of these writes */
+    const pxi_patch *called;              /* the allocator's function that was called last */
     area heap;
     void *free_blocks[SIZE_CLASSES];
     uint64_t n_blocks; /* in use */
+    uint32_t n_buffers,
+        used_buffers; /* of the pool: the number mapped, and a bit for each in use */
     char signal_stack[SIGNAL_STACK_SIZE];
 } sandbox;
 
@@ -58,8 +63,6 @@ void pxi_sandbox_filter_calls (void);
 /* ---- main.c ---- */
 /* Extend an area by `size` bytes, and return their address. The sandbox exits if there is no memory. */
 void *pxi_sandbox_grow (area *of, uint64_t size);
-/* Change code or a constant of the snapshot. The audit does not see that. */
-void pxi_sandbox_overwrite (uintptr_t address, const void *bytes, size_t size);
 /* Add a note to the result, and return its bytes. */
 void *pxi_sandbox_note (pxi_chunk_note_kind kind, uint64_t where, uint64_t size);
 /* Record the running items and the frames of a signal, or without `context` those of the caller. */
@@ -76,6 +79,28 @@ void pxi_cpu_adapt (const pxi_dispatch *dispatch);
 bool pxi_cpu_emulate (const pxi_dispatch *dispatch, ucontext_t *context);
 /* Tell the worker that this CPU lacks the instruction at an address, and exit. */
 _Noreturn void pxi_cpu_refuse (const pxi_dispatch *dispatch, uintptr_t address);
+
+/* ---- patch.c ---- */
+/* Change code or a constant of the snapshot. The audit does not see that. */
+void pxi_sandbox_overwrite (uintptr_t address, const void *bytes, size_t size);
+/* Replace all functions that the plan lists. */
+void pxi_patch_all (void);
+/* Make a SIGTRAP continue in the replacement of its function. False: no patch has raised the signal. */
+bool pxi_patch_breakpoint (ucontext_t *context);
+/* Call the original of the allocator's function that was called last. This costs five system calls. */
+size_t pxi_patch_call_original (const void *memory, uintptr_t second);
+
+/* ---- heap.c: an alignment is a power of two, or 0 for that of malloc () ---- */
+void *pxi_heap_allocate (size_t alignment, size_t size);
+void *pxi_heap_allocate_zeros (size_t alignment, size_t size);
+/* Return the usable size of a block; 0 = the block is not from this heap. */
+size_t pxi_heap_room (const void *memory);
+/* Return the usable size of a block of the snapshot that an item is freeing or resizing, according to the allocator
+ * whose function the item has called; 0 = unknown. */
+size_t pxi_heap_old_size (const void *memory);
+/* These two accept NULL, and stop at a block of the snapshot. */
+void pxi_heap_release (void *memory);
+void *pxi_heap_resize (void *memory, size_t alignment, size_t size, bool adds_zeros);
 
 /* ---- audit.c ---- */
 /* Return the region that contains an address; NULL = none does. */
