@@ -20,6 +20,7 @@
 #include "base/number.h"
 #include "base/secrets.h"
 #include "snapshot/cpu.h"
+#include "snapshot/probe.h"
 #include "snapshot/sandbox/sandbox.h"
 
 enum { FD_SOCKET, FD_VERSIONS, FD_FIRST_CLOSED };
@@ -45,7 +46,8 @@ typedef struct scanner {
     uint64_t sums[PXI_SEGMENT_PAGES]; /* of the segment that is being scanned */
     pxi_segment_pages answer;
     uint8_t pages[PXI_SEGMENT];
-    pxi_layout layout;
+    pxi_segment segments[LAYOUT_SIZE_MAX / sizeof (pxi_segment)];
+    pxi_layout layout; /* its answer is sent from here, with the segments after the regions */
     pxi_region regions[LAYOUT_SIZE_MAX / sizeof (pxi_region)];
 } scanner;
 
@@ -62,7 +64,8 @@ static bool is_within (uintptr_t address, pxi_extent extent)
 
 /* ---- mappings --------------------------------------------------------------------------------- */
 
-/* A line such as "7f01-7f02 rw-p 00000000 00:00 0  [heap]" begins a mapping, and a list of flags ends it. */
+/* A line such as "7f01-7f02 rw-p 00000000 00:00 0  [heap]" begins a mapping, and a list of flags ends it. Each thread
+ * has its own rights to memory with a protection key, and a sandbox could not enforce them. */
 static void read_line (scanner *self, char *line)
 {
     pxi_region *mapping = &self->mappings[self->n_mappings];
@@ -72,6 +75,9 @@ static void read_line (scanner *self, char *line)
                                                                               : PXI_REGION_EXCLUDED;
         self->n_mappings += mapping->flags && (int64_t)mapping->begin > 0;
         need (self->n_mappings < MAPPINGS_MAX);
+    } else if (!strncmp (line, "ProtectionKey:", strlen ("ProtectionKey:"))) {
+        if (strtoul (line + strlen ("ProtectionKey:"), NULL, 10))
+            mapping->flags = PXI_REGION_EXCLUDED;
     } else if (!(*line >= 'A' && *line <= 'Z')) {
         mapping->begin = strtoull (line, &line, 16);
         mapping->end = strtoull (line + 1, &line, 16);
@@ -104,17 +110,34 @@ static void read_mappings (scanner *self)
     close (fd);
 }
 
-static void list_regions (scanner *self)
+/* Regions are added in ascending order. */
+static void add_region (scanner *self, uint64_t begin, uint64_t end, uint64_t flags)
 {
-    pxi_region *next = self->regions;
-    for (const pxi_region *at = self->mappings; at < self->mappings + self->n_mappings; at++) {
-        const uint64_t flags = at->flags & ~(uint64_t)ANONYMOUS;
-        if (next > self->regions && next[-1].end == at->begin && next[-1].flags == flags)
-            next[-1].end = at->end;
-        else
-            *next++ = (pxi_region){at->begin, at->end, flags};
+    pxi_region *next = self->regions + self->layout.n_regions;
+    flags &= ~(uint64_t)ANONYMOUS;
+    if (next > self->regions && next[-1].end == begin && next[-1].flags == flags) {
+        next[-1].end = end;
+        return;
     }
-    self->layout.n_regions = (uint64_t)(next - self->regions);
+    need (++self->layout.n_regions <= sizeof self->regions / sizeof *next);
+    *next = (pxi_region){begin, end, flags};
+}
+
+static void on_fault (int signal, siginfo_t *info, void *context)
+{
+    need (pxi_probe_recover (signal, context));
+}
+
+/* Block all signals but those of pxi_probe_read (). */
+static void set_signals (void)
+{
+    const struct sigaction action = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO};
+    sigset_t blocked;
+    sigfillset (&blocked);
+    sigdelset (&blocked, SIGSEGV);
+    sigdelset (&blocked, SIGBUS);
+    need (sigaction (SIGSEGV, &action, NULL) == 0 && sigaction (SIGBUS, &action, NULL) == 0 &&
+          sigprocmask (SIG_SETMASK, &blocked, NULL) == 0);
 }
 
 /* ---- changes ---------------------------------------------------------------------------------- */
@@ -130,29 +153,32 @@ static void read_versions (uint64_t segment, versions *entry)
     need (pxi_file_read_at (FD_VERSIONS, entry, sizeof *entry, place_of (segment)) >= 0);
 }
 
-/* Sum the pages of a mapping within one segment. Reading an absent page would make the kernel map it. */
-static void sum_pages (scanner *self, uint64_t begin, uint64_t end, bool is_anonymous)
+/* Sum the pages of a mapping within one segment, and add those that can be read to the regions. An item that uses
+ * another one stops. Reading an absent page would make the kernel map it. False: the mapping's file has ended. */
+static bool sum_pages (scanner *self, uint64_t begin, uint64_t end, uint64_t flags)
 {
-    const uint64_t present_or_swapped = UINT64_C (3) << 62;
+    const uint64_t present_or_swapped = UINT64_C (3) << 62; /* a guard page counts as swapped */
     const size_t n = (end - begin) / PXI_PAGE;
-    const void *pages[PXI_SEGMENT_PAGES];
+    const void *pages[PXI_SEGMENT_PAGES] = {0};
     uint64_t states[PXI_SEGMENT_PAGES];
-    const bool has_states = is_anonymous && pread (self->page_map, states, n * sizeof *states,
-                                                   (off_t)(begin / PXI_PAGE * sizeof *states)) ==
-                                                (ssize_t)(n * sizeof *states);
-    for (size_t i = 0; i < n; i++) {
-        const uint8_t *page = (const uint8_t *)(begin + i * PXI_PAGE);
-        const bool is_zero = is_within ((uintptr_t)page, self->scan.plan->own_stack) ||
-                             (has_states && !(states[i] & present_or_swapped)) ||
-                             (!page[0] && !memcmp (page, page + 1, PXI_PAGE - 1));
-        pages[i] = is_zero ? NULL : page;
+    const bool has_states =
+        (flags & ANONYMOUS) &&
+        pread (self->page_map, states, n * sizeof *states,
+               (off_t)(begin / PXI_PAGE * sizeof *states)) == (ssize_t)(n * sizeof *states);
+    int fault = 0;
+    for (size_t i = 0; i < n && fault != SIGBUS; i++) {
+        const uintptr_t address = begin + i * PXI_PAGE;
+        const uint8_t *page = (const uint8_t *)address;
+        const bool is_skipped = is_within (address, self->scan.plan->own_stack) ||
+                                (has_states && !(states[i] & present_or_swapped));
+        fault = is_skipped ? 0 : pxi_probe_read (address);
+        if (!fault)
+            add_region (self, address, address + PXI_PAGE, flags);
+        if (!fault && !is_skipped && (page[0] || memcmp (page, page + 1, PXI_PAGE - 1) != 0))
+            pages[i] = page;
     }
     pxi_checksum_each (pages, n, PXI_PAGE, self->sums + begin % PXI_SEGMENT / PXI_PAGE);
-}
-
-static pxi_segment *segments_of (scanner *self)
-{
-    return (pxi_segment *)(void *)(self->regions + self->layout.n_regions);
+    return fault != SIGBUS;
 }
 
 /* The table records a hold before it records the page as searched. */
@@ -185,9 +211,8 @@ static void end_segment (scanner *self, uint64_t segment)
     if (n_changed)
         save_held (self);
     need (!n_changed || pxi_file_write_at (FD_VERSIONS, &entry, sizeof entry, place_of (segment)));
-    pxi_segment *next = segments_of (self) + layout->n_segments;
-    need ((char *)(next + 1) <= (char *)(self + 1));
-    *next = (pxi_segment){segment, version};
+    need (layout->n_segments < sizeof self->segments / sizeof *self->segments);
+    self->segments[layout->n_segments] = (pxi_segment){segment, version};
     layout->n_segments += n_filled > 0;
     layout->size_bytes += n_filled * PXI_PAGE;
 }
@@ -195,8 +220,10 @@ static void end_segment (scanner *self, uint64_t segment)
 /* All earlier segments have been searched. The main stack has to be searched before its pages are summed. */
 static void erase_variables (scanner *self, const pxi_region *stack)
 {
-    for (uintptr_t page = stack->begin; page < stack->end; page += PXI_PAGE)
-        pxi_withhold_search (&self->withheld, (const void *)page, &self->held);
+    for (uintptr_t page = stack->begin; page < stack->end; page += PXI_PAGE) {
+        if (!pxi_probe_read (page))
+            pxi_withhold_search (&self->withheld, (const void *)page, &self->held);
+    }
     save_held (self);
     pxi_withhold_erase (&self->withheld, &self->held);
 }
@@ -208,11 +235,12 @@ static void scan_all (scanner *self)
     need (pxi_withhold_redirect (&self->withheld) &&
           pxi_file_read_at (FD_VERSIONS, &self->held, sizeof self->held, HELD_PLACE) >= 0);
     read_mappings (self);
-    list_regions (self);
     self->page_map = open ("/proc/self/pagemap", O_RDONLY);
     for (const pxi_region *at = self->mappings; at < self->mappings + self->n_mappings; at++) {
-        for (uint64_t begin = at->begin, end; (at->flags & PROT_READ) && begin < at->end;
-             begin = end) {
+        bool goes_on = at->flags & PROT_READ;
+        if (!goes_on)
+            add_region (self, at->begin, at->end, at->flags);
+        for (uint64_t begin = at->begin, end; goes_on && begin < at->end; begin = end) {
             if (begin - segment >= PXI_SEGMENT)
                 end_segment (self, segment);
             if (begin == at->begin &&
@@ -220,7 +248,7 @@ static void scan_all (scanner *self)
                 erase_variables (self, at);
             segment = begin - begin % PXI_SEGMENT;
             end = pxi_min (segment + PXI_SEGMENT, at->end);
-            sum_pages (self, begin, end, at->flags & ANONYMOUS);
+            goes_on = sum_pages (self, begin, end, at->flags);
         }
     }
     end_segment (self, segment);
@@ -239,9 +267,17 @@ static void reply (const void *begin, const void *end)
           pxi_file_write (FD_SOCKET, begin, size));
 }
 
+static void send_layout (scanner *self)
+{
+    char *segments = (char *)(self->regions + self->layout.n_regions);
+    const size_t size = self->layout.n_segments * sizeof *self->segments;
+    need (size <= (size_t)((char *)(self + 1) - segments));
+    reply (&self->layout, mempcpy (segments, self->segments, size));
+}
+
 static bool is_listed (scanner *self, uint64_t address)
 {
-    const pxi_segment *first = segments_of (self), *end = first + self->layout.n_segments;
+    const pxi_segment *first = self->segments, *end = first + self->layout.n_segments;
     while (first < end) {
         const pxi_segment *middle = first + (end - first) / 2;
         if (middle->address == address)
@@ -283,9 +319,7 @@ static bool read_question (const scanner *self, pxi_snapshot_question *question)
 
 void pxi_scan_serve (const pxi_scan *scan)
 {
-    sigset_t all;
-    sigfillset (&all);
-    sigprocmask (SIG_SETMASK, &all, NULL);
+    set_signals ();
     setrlimit (RLIMIT_CORE, &(struct rlimit){0, 0});
     prctl (PR_SET_NAME, "px_snapshot");
     need (dup2 (scan->socket, FD_SOCKET) >= 0 && dup2 (scan->versions, FD_VERSIONS) >= 0);
@@ -299,7 +333,7 @@ void pxi_scan_serve (const pxi_scan *scan)
             scan_all (self);
         self->layout.clock_ns = pxi_clock_ns ();
         if (question.address == PXI_ASK_LAYOUT)
-            reply (&self->layout, segments_of (self) + self->layout.n_segments);
+            send_layout (self);
         else if (is_listed (self, question.address))
             send_pages (self, &question);
         else
