@@ -3,10 +3,11 @@
 #
 #     sh tools/minimal-debian.sh 12 'sh tools/quickstart.sh' 'sh tools/check.sh'
 #     sh tools/minimal-debian.sh --reuse 12 bash       enter the system of the last call again
+#     sh tools/minimal-debian.sh --update 12 bash      the same, with today's sources and the builds of the last call
 #
-# The system is Debian 12 or 13, with only the required packages and apt. It stays in build-debian-VERSION/ until the
-# next call. The commands run as root in /root/peerexec, a copy of this repository with its uncommitted changes. The
-# first command that fails ends the script with its exit status. The script needs root.
+# The system is Debian 12, 13 or testing, with only the required packages and apt. It stays in build-debian-VERSION/
+# until the next call. The commands run as root in /root/peerexec, a copy of this repository with its uncommitted
+# changes. The first command that fails ends the script with its exit status. The script needs root.
 set -eu
 
 top=$(cd "$(dirname "$0")/.." && pwd)
@@ -19,16 +20,19 @@ fail ()
     exit 2
 }
 
-is_reused=
-if [ "${1-}" = --reuse ]; then
-    is_reused=yes
+mode=new
+case ${1-} in
+--reuse | --update)
+    mode=${1#--}
     shift
-fi
-[ $# -ge 2 ] || fail "usage: sh tools/minimal-debian.sh [--reuse] 12|13 COMMAND..."
+    ;;
+esac
+[ $# -ge 2 ] || fail "usage: sh tools/minimal-debian.sh [--reuse|--update] 12|13|testing COMMAND..."
 case $1 in
 12) suite=bookworm ;;
 13) suite=trixie ;;
-*) fail "there is no system '$1'; choose 12 or 13" ;;
+testing) suite=testing ;;
+*) fail "there is no system '$1'; choose 12, 13 or testing" ;;
 esac
 name="Debian $1" system=$top/build-debian-$1
 copy=$system/root/peerexec
@@ -57,6 +61,16 @@ copy_repository ()
         tar -c --null --ignore-failed-read --warning=no-failed-read --files-from=- | tar -x --no-same-owner -C "$copy"
 }
 
+# Unchanged files keep their times, so that ninja rebuilds only what has changed.
+update_repository ()
+{
+    git -C "$copy" fetch --quiet "$top" HEAD
+    git -C "$copy" reset --quiet --hard FETCH_HEAD
+    git -C "$copy" clean --quiet --force -d
+    git diff-index --patch --binary HEAD | git -C "$copy" apply --allow-empty
+    git ls-files -z --others --exclude-standard | tar -c --null --files-from=- | tar -x --touch --no-same-owner -C "$copy"
+}
+
 # A process in a plain chroot cannot create user namespaces. The PID namespace ends whatever a command leaves running,
 # also if this script is killed.
 # shellcheck disable=SC2016 # the inner shell expands it
@@ -77,8 +91,9 @@ run_inside ()
 umask 022
 exec 9>"$system.lock"
 flock -n 9 || fail "another call is using $system; wait until it has ended"
-if [ -n "$is_reused" ]; then
-    [ -d "$copy" ] || fail "$system contains no system yet; leave out --reuse"
+if [ "$mode" != new ]; then
+    [ -d "$copy" ] || fail "$system contains no system yet; leave out --$mode"
+    [ "$mode" = reuse ] || update_repository
 else
     install_missing system
     git rev-parse --verify HEAD >/dev/null || fail "git cannot read $top (see above); the script needs a clone"
