@@ -150,6 +150,7 @@ bool pxi_capture_ask (px_question *question, bool *is_fetching)
 typedef struct cloning {
     pxi_capture *capture;
     const pxi_loop *loop;
+    pxi_origin origin;
     pxi_scan scan;
     const char *obstacle;
     int error;
@@ -163,6 +164,8 @@ static void *clone_process (void *argument)
     pxi_withhold_find (&withheld);
     of->scan.withheld = &withheld;
     of->obstacle = pxi_snapshot_plan_init (&of->capture->plan, of->loop);
+    of->origin.thread_id = syscall (SYS_gettid);
+    of->capture->plan.origin = of->origin;
     const long child = of->obstacle ? -1 : syscall (SYS_clone, 0L, NULL, NULL, NULL, 0L);
     if (child == 0)
         pxi_scan_serve (&of->scan);
@@ -189,6 +192,7 @@ static int start_child (cloning *of)
         return errno;
     of->scan = (pxi_scan){ends[1],   capture->versions, capture->number + 1,
                           getpid (), &capture->plan,    NULL};
+    pxi_origin_read (&of->origin);
     int error = pxi_background_start (&thread, clone_process, of);
     if (!error)
         pthread_join (thread, NULL);

@@ -5,6 +5,7 @@
 #include "snapshot/allocators.h"
 #include "snapshot/dispatch.h"
 #include "snapshot/loop.h"
+#include "snapshot/origin.h"
 
 enum { PXI_PATCHES_MAX = 20 };
 
@@ -17,6 +18,7 @@ typedef struct pxi_snapshot_plan {
     size_t n_patches;
     pxi_dispatch dispatch;
     pxi_allocators allocators; /* kept from one snapshot to the next */
+    pxi_origin origin;         /* set by capture.c */
 } pxi_snapshot_plan;
 
 /* Fill the plan, in the thread whose thread-local storage the sandbox will use. Return NULL, or why this process

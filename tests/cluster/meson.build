@@ -62,7 +62,7 @@ foreach directory, names : {
     'long-commands', 'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems'],
-  'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'options', 'python'],
+  'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'loop-items', 'options', 'python'],
   'coming-from': ['README', 'dask', 'gnu-parallel', 'multiprocessing', 'openmp', 'ray'],
 }
   foreach name : names
@@ -179,6 +179,8 @@ if host_machine.cpu_family() == 'x86_64'
       depends: [peerd, px_exec, px_program, executable('newer_cpu', 'programs/newer_cpu.c', c_args: '-fno-builtin',
         dependencies: [peerexec_dep, m_dep, cc.find_library('dl', required: false)])])
   endif
+  test('cluster-observations', pytest, args: files('library/test_observations.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
+    depends: [peerd, px_exec, px_program, executable('observes', 'programs/observes.c', dependencies: [peerexec_dep, thread_dep, m_dep])])
 endif
 
 # ---- px_start () ----

@@ -1,25 +1,15 @@
 /* System calls in a sandbox. A seccomp filter allows only those of pxi_sandbox_syscall (). All others raise SIGSYS,
- * whose handler emulates the few that have no effect beyond the item, and stops at the rest. The kernel cannot write to
- * the snapshot's read-only pages, so results are copied from the handler's stack. */
+ * whose handler lets emulate.c answer the few that have no effect beyond the item, and stops at the rest. */
 #include "snapshot/sandbox/state.h"
 
 #if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
 
-#include <errno.h>
 #include <linux/audit.h>
 #include <linux/filter.h>
-#include <linux/futex.h>
 #include <linux/seccomp.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
-#include <sys/times.h>
-#include <sys/uio.h>
-#include <sys/utsname.h>
-#include <time.h>
-
-#include "base/number.h"
 
 /* The unwinder recognises a signal frame by the exact instructions of its return, if no unwind table covers them. */
 __asm__(".pushsection .text\n"
@@ -38,7 +28,7 @@ __asm__(".pushsection .text\n"
 extern const char pxi_sandbox_syscall_end[] __attribute__ ((visibility ("hidden")));
 extern const char pxi_sandbox_return[] __attribute__ ((visibility ("hidden")));
 
-enum { ERRNO_MAX = 4095, SECOND = 1000000000 };
+enum { ERRNO_MAX = 4095 };
 
 long pxi_sandbox_need (long result)
 {
@@ -47,6 +37,7 @@ long pxi_sandbox_need (long result)
     return result;
 }
 
+/* The timer of watch.c interrupts no handler. */
 void pxi_sandbox_handle (int signal, void (*handler) (int, siginfo_t *, void *))
 {
     enum { HAS_RESTORER = 0x04000000 };
@@ -55,128 +46,9 @@ void pxi_sandbox_handle (int signal, void (*handler) (int, siginfo_t *, void *))
         unsigned long flags;
         const char *restorer;
         uint64_t mask;
-    } action = {handler, SA_SIGINFO | SA_ONSTACK | SA_NODEFER | HAS_RESTORER, pxi_sandbox_return,
-                0};
+    } action = {handler, SA_SIGINFO | SA_ONSTACK | SA_NODEFER | SA_RESTART | HAS_RESTORER,
+                pxi_sandbox_return, 1u << (SIGVTALRM - 1)};
     NEED (SYS_rt_sigaction, signal, &action, NULL, sizeof action.mask);
-}
-
-/* ---- emulation -------------------------------------------------------------------------------- */
-
-/* Items may compare the monotonic clock with a time that the program has taken before the loop. */
-static void shift (long clock, struct timespec *time, int64_t sign)
-{
-    if (clock != CLOCK_MONOTONIC && clock != CLOCK_MONOTONIC_COARSE)
-        return;
-    const int64_t ns =
-        time->tv_sec * SECOND + time->tv_nsec + sign * SANDBOX->start->clock_offset_ns;
-    *time = (struct timespec){ns > 0 ? ns / SECOND : 0, ns > 0 ? ns % SECOND : 0};
-}
-
-/* These clocks also count from the boot of the host, but their offsets are not known. */
-static bool is_unshifted (long clock)
-{
-    return clock == CLOCK_MONOTONIC_RAW || clock == CLOCK_BOOTTIME || clock == CLOCK_BOOTTIME_ALARM;
-}
-
-/* Make a call whose argument `index` points to `size` bytes of results, or is NULL. Later arguments are 0. */
-static long fetch (long number, const long *arguments, int index, size_t size)
-{
-    union {
-        struct utsname names;
-        struct rusage usage;
-        struct timespec time;
-    } buffer = {0};
-    const long result = index ? CALL (number, arguments[0], &buffer) : CALL (number, &buffer);
-    if (number == SYS_clock_gettime)
-        shift (arguments[0], &buffer.time, 1);
-    if (result >= 0 && arguments[index])
-        memcpy ((void *)arguments[index], &buffer, size);
-    return result;
-}
-
-static long sleep_on (long clock, long flags, const struct timespec *given)
-{
-    struct timespec time = *given;
-    if (flags & TIMER_ABSTIME)
-        shift (clock, &time, -1);
-    return CALL (SYS_clock_nanosleep, clock, flags, &time);
-}
-
-static long fill_randomly (char *to, size_t size, long flags)
-{
-    char buffer[256];
-    for (size_t at = 0; at < size;) {
-        const long n = CALL (SYS_getrandom, buffer, pxi_min (size - at, sizeof buffer), flags);
-        if (n < 0)
-            return at ? (long)at : n;
-        memcpy (to + at, buffer, (size_t)n);
-        at += (size_t)n;
-    }
-    return (long)size;
-}
-
-static long print (long stream, const struct iovec *pieces, long n)
-{
-    size_t size = 0;
-    for (const struct iovec *at = pieces; at < pieces + n; size += at++->iov_len)
-        memcpy (pxi_sandbox_note (PXI_CHUNK_TEXT, (uint64_t)stream, at->iov_len), at->iov_base,
-                at->iov_len);
-    return (long)size;
-}
-
-/* Return false if the call has an effect, or a result that depends on the host. */
-static bool emulate (long number, const long *a, long *result)
-{
-    const bool is_standard = (int)a[0] == 1 || (int)a[0] == 2;
-    if ((number == SYS_clock_gettime || number == SYS_clock_nanosleep) && is_unshifted (a[0]))
-        return false;
-    switch (number) {
-    case SYS_write:
-        *result =
-            is_standard ? print ((int)a[0], &(struct iovec){(void *)a[1], (size_t)a[2]}, 1) : 0;
-        return is_standard;
-    case SYS_writev:
-        *result = is_standard ? print ((int)a[0], (const struct iovec *)a[1], (int)a[2]) : 0;
-        return is_standard;
-    case SYS_futex: /* no other thread exists that could be woken, or could wake this one */
-        return (a[1] & FUTEX_CMD_MASK) == FUTEX_WAKE;
-    case SYS_rt_sigprocmask: /* no signal comes from outside */
-        if (a[2])
-            memset ((void *)a[2], 0, sizeof (uint64_t));
-        return true;
-    case SYS_getpid:
-    case SYS_gettid:
-        *result = CALL (number);
-        return true;
-    case SYS_nanosleep:
-        *result = sleep_on (CLOCK_MONOTONIC, 0, (const struct timespec *)a[0]);
-        return true;
-    case SYS_clock_nanosleep:
-        *result = sleep_on (a[0], a[1], (const struct timespec *)a[2]);
-        return true;
-    case SYS_getrandom:
-        *result = fill_randomly ((char *)a[0], (size_t)a[1], (int)a[2]);
-        return true;
-    }
-    static const struct {
-        long number;
-        int index;
-        size_t size;
-    } queries[] = {{SYS_clock_gettime, 1, sizeof (struct timespec)},
-                   {SYS_clock_getres, 1, sizeof (struct timespec)},
-                   {SYS_gettimeofday, 0, sizeof (struct timeval)},
-                   {SYS_time, 0, sizeof (time_t)},
-                   {SYS_times, 0, sizeof (struct tms)},
-                   {SYS_getrusage, 1, sizeof (struct rusage)},
-                   {SYS_getcpu, 0, sizeof (unsigned)},
-                   {SYS_uname, 0, sizeof (struct utsname)}};
-    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
-        if (queries[i].number == number) {
-            *result = fetch (number, a, queries[i].index, queries[i].size);
-            return true;
-        }
-    }
-    return false;
 }
 
 /* ---- stops ------------------------------------------------------------------------------------ */
@@ -204,9 +76,14 @@ static void on_call (int signal, siginfo_t *info, void *context)
 {
     greg_t *registers = ((ucontext_t *)context)->uc_mcontext.gregs;
     const long number = info->si_arch == AUDIT_ARCH_X86_64 ? info->si_syscall : -1;
-    const long arguments[] = {registers[REG_RDI], registers[REG_RSI], registers[REG_RDX]};
+    const long arguments[] = {registers[REG_RDI], registers[REG_RSI], registers[REG_RDX],
+                              registers[REG_R10]};
     long result = 0;
-    if (emulate (number, arguments, &result)) {
+    if (number == SYS_nanosleep || number == SYS_clock_nanosleep)
+        pxi_watch_sample (context);
+    else
+        pxi_watch_reset ();
+    if (pxi_sandbox_emulate (number, arguments, &result)) {
         registers[REG_RAX] = result;
         return;
     }

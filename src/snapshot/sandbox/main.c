@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "base/number.h"
+#include "snapshot/probe.h"
 
 enum { GROWTH = 1 << 20 };
 
@@ -138,6 +139,8 @@ static void on_fault (int signal, siginfo_t *info, void *context)
 {
     enum { IS_WRITE = 2 };
     const greg_t *registers = ((const ucontext_t *)context)->uc_mcontext.gregs;
+    if (pxi_probe_recover (signal, context))
+        return;
     if (signal == SIGSEGV && (registers[REG_ERR] & IS_WRITE) && info->si_code == SEGV_ACCERR &&
         pxi_audit_fault ((uintptr_t)info->si_addr, context))
         return;
@@ -177,6 +180,8 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     pxi_patch_all ();
     pxi_audit_open_ignored ();
     pxi_sandbox_filter_calls ();
+    pxi_sandbox_inherit ();
+    pxi_watch_start ();
     begin_result ();
     unbuffer (stdout);
     unbuffer (stderr);
@@ -232,17 +237,11 @@ static bool run_units (const pxi_loop *loop, uint64_t unit, uint64_t end_unit)
     return true;
 }
 
-static uint64_t now_ns (void)
-{
-    struct timespec now = {0};
-    CALL (SYS_clock_gettime, CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 static void run_chunk (const pxi_loop *loop, const pxi_loop_chunk *chunk)
 {
     const uint64_t step = loop->def.make_total ? 1 : chunk->end - chunk->begin;
-    const uint64_t began_ns = now_ns ();
+    const int64_t began_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC);
+    pxi_watch_reset ();
     begin_result ();
     pxi_audit_begin ();
     fesetenv (&loop->modes);
@@ -253,7 +252,7 @@ static void run_chunk (const pxi_loop *loop, const pxi_loop_chunk *chunk)
         }
     }
     pxi_audit_end ();
-    send_result (PXI_CHUNK_DONE, now_ns () - began_ns);
+    send_result (PXI_CHUNK_DONE, (uint64_t)(pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - began_ns));
 }
 
 void pxi_sandbox_main (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start)

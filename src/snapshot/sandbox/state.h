@@ -23,6 +23,20 @@ typedef struct area {
     uintptr_t begin, end, mapped_end, limit;
 } area;
 
+enum { WATCHED_STATES = 1024 };
+
+typedef struct watch {
+    uint64_t epoch; /* a part of each hash, so that states repeat only within one epoch */
+    int64_t item;   /* of the last sample */
+    int64_t
+        repeats_since_ns; /* time of the first repetition of registers in this epoch; 0 = none */
+    int64_t next_hash_ns;
+    uint32_t n_paused; /* samples of this epoch at the instruction PAUSE */
+    struct watched_state {
+        uint64_t registers, memory; /* hashes; no memory = the registers have not repeated */
+    } states[WATCHED_STATES];
+} watch;
+
 typedef struct sandbox {
     const pxi_snapshot_plan *plan;
     const pxi_sandbox_start *start;
@@ -40,7 +54,9 @@ typedef struct sandbox {
     void *free_blocks[SIZE_CLASSES];
     uint64_t n_blocks; /* in use */
     uint32_t n_buffers,
-        used_buffers; /* of the pool: the number mapped, and a bit for each in use */
+        used_buffers;     /* of the pool: the number mapped, and a bit for each in use */
+    uint64_t signal_mask; /* as items see it */
+    watch watch;
     char signal_stack[SIGNAL_STACK_SIZE];
 } sandbox;
 
@@ -59,6 +75,22 @@ long pxi_sandbox_need (long result);
 void pxi_sandbox_handle (int signal, void (*handler) (int, siginfo_t *, void *));
 /* Have all other system calls raise SIGSYS, and emulate or stop them. */
 void pxi_sandbox_filter_calls (void);
+
+/* ---- emulate.c ---- */
+/* Give the sandbox the signal mask and GS base of the loop's caller. */
+void pxi_sandbox_inherit (void);
+/* Answer an item's system call, which has four arguments. False: the item must stop. */
+bool pxi_sandbox_emulate (long number, const long *arguments, long *result);
+/* Return the time of one of the worker's clocks. */
+int64_t pxi_sandbox_clock_ns (clockid_t clock);
+
+/* ---- watch.c ---- */
+/* Call pxi_watch_sample () regularly from now on. */
+void pxi_watch_start (void);
+/* Stop if the item that a signal has interrupted waits for another thread. */
+void pxi_watch_sample (const ucontext_t *context);
+/* Forget the earlier samples, because the sandbox gets new input. */
+void pxi_watch_reset (void);
 
 /* ---- main.c ---- */
 /* Extend an area by `size` bytes, and return their address. The sandbox exits if there is no memory. */

@@ -167,8 +167,7 @@ def test_items_never_see_the_uptime_of_the_worker(cluster):
     if run(*prefix, 'true').returncode:
         pytest.skip('no time namespaces')
     cluster.add(prefix=prefix)
-    _, warnings, code = cluster.run('clocks')
-    assert re.fullmatch('clock 0\nclock 1\n.*makes a system call.*\nclock 2\n', warnings) and code == 0, warnings
+    assert cluster.run('clocks') == ('', 'clock 0\nclock 1\nclock 2\n', 0)
 
 
 def test_missing_hosts_end_the_program(cluster):

@@ -1,0 +1,105 @@
+"""Each row of docs/reference/loop-items.md is true, and the page lists all that the sandbox allows or replaces.
+
+A comment at the end of a row names its probes in observes.c, which runs once locally and once on a worker."""
+
+import collections
+import os
+import pathlib
+import re
+import types
+
+import pytest
+
+from harness import Peerd, run
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+PAGE = (ROOT / 'docs/reference/loop-items.md').read_text()
+ROWS = [line.strip('|').split(' | ') for line in PAGE.splitlines() if re.match(r'\| .* \| .* \| .* \|$', line)
+        and not line.startswith('| What')]
+RESULTS = {probe: result for _, result, notes in ROWS for probe in re.search('<!-- (.*) -->', notes)[1].split()}
+ITEMS = 4
+NEED_ANOTHER_CPU = {'instructions'}  # to show a difference
+REASONS = {probe: reason for reason, probes in {
+    'makes a system call': 'other_clock thread_clock cpu_sleep raises other_call call_of_32_bits other_descriptor maps',
+    'uses the file': 'reads_input terminal',
+    'frees ': 'frees_old',
+    'waits for another thread': 'futex_wait callers_mutex yields spins spins_on_flag backs_off counts_attempts polls',
+    'uses shared memory': 'shared shared_file',
+    'uses excluded memory': 'excluded wiped',
+    'crashes with SIGSEGV': 'unforked guard beyond_file inaccessible read_only',
+    'uses excluded memory|crashes with SIGSEGV': 'keyed'}.items() for probe in probes.split()}
+Observation = collections.namedtuple('Observation', 'values n_remote warnings')
+
+
+def observe(build, *options, prefix=()):
+    done = run(*prefix, build / 'tests/cluster/observes', '--px-slots', 1, *options, timeout_s=240)
+    assert done.returncode == 0, done.stderr
+    found, warnings = {}, []
+    for line in done.stderr.splitlines():
+        if probe := re.fullmatch(r'(\w+) = (.*), (\d+) remote', line):
+            found[probe[1]], warnings = Observation(probe[2], int(probe[3]), warnings), []
+        elif 'the loop' in line:
+            warnings.append(line)
+    return types.SimpleNamespace(probes=found, output=done.stdout)
+
+
+@pytest.fixture(scope='module')
+def local(build):
+    return observe(build, '--px-cluster', 'none')
+
+
+@pytest.fixture(scope='module')
+def remote(build, tmp_path_factory):
+    """The worker has another name and uptime, and uses another CPU."""
+    cpus = sorted(os.sched_getaffinity(0))
+    enter = ['unshare', '--map-root-user', '--uts', '--time', '--monotonic=999999', '--boottime=777777', '--kill-child',
+             'taskset', '-c', str(cpus[-1]), 'sh', '-c', 'hostname observed-worker && exec "$@"', 'sh']
+    if run(*enter, 'true').returncode:
+        pytest.skip('no time namespaces')
+    worker = Peerd(build, tmp_path_factory.mktemp('worker'), 'worker', '--cluster', 'none', modules=(),
+                   host=types.SimpleNamespace(enter=enter))
+    try:
+        return observe(build, '--px-join', worker.address, '--px-not-here', prefix=('taskset', '-c', cpus[0]))
+    finally:
+        worker.kill()
+
+
+@pytest.mark.parametrize('probe', RESULTS)
+def test_a_remote_item_observes_what_the_manual_says(local, remote, probe):
+    here, there = local.probes[probe], remote.probes[probe]
+    if RESULTS[probe] == 'stops':
+        assert there.values == here.values and there.n_remote == 0 and len(there.warnings) == 1, there
+        assert re.search(REASONS[probe], there.warnings[0]), there
+    else:
+        assert there.n_remote == ITEMS and not there.warnings, there
+        is_equal = {'same': True, 'undetected': probe in NEED_ANOTHER_CPU}[RESULTS[probe]]
+        assert (there.values == here.values) == is_equal, (here, there)
+
+
+def test_text_appears_once(local, remote):
+    assert remote.output == local.output == 'buffered\n' + 'printf\nwrite\nwritev\n' * ITEMS
+
+
+def test_each_probe_has_a_row(local):
+    assert set(local.probes) == set(RESULTS)
+
+
+@pytest.mark.parametrize('file, pattern', [('sandbox/emulate.c', r'\{SYS_(\w+),'), ('origin.c', r'\bCLOCK_\w+')])
+def test_all_that_the_sandbox_allows_has_a_row(file, pattern):
+    names = set(re.findall(pattern, (ROOT / 'src/snapshot' / file).read_text()))
+    listed = {name for what, result, _ in ROWS if result != 'stops' for name in re.findall(r'`(\w+)`', what)}
+    assert names and not names - listed
+
+
+def test_the_page_lists_the_replaced_functions_of_glibc_and_names_other_libraries():
+    source = (ROOT / 'src/snapshot/sandbox/replacements.c').read_text()
+    tables = dict(re.findall(r'pxi_replacement (\w+)\[\] = \{(.*?)\};', source, re.S))
+    functions = re.findall(r'"(\w+)"', tables.pop('standard') + tables.pop('glibc'))
+    section = re.search('## Replaced functions(.*?)\n## ', PAGE, re.S)[1]
+    assert functions and [name for name in functions if f'`{name}`' not in section] == []
+    assert tables and [name for name in tables if name not in section.lower()] == []
+
+
+def test_the_page_lists_the_patched_functions_of_the_vdso():
+    sources = ''.join(path.read_text() for path in (ROOT / 'src/snapshot').rglob('*.c'))
+    assert set(re.findall(r'"(__vdso_\w+)"', sources)) == set(re.findall(r'`(__vdso_\w+)`', PAGE))
