@@ -68,7 +68,8 @@ update_repository ()
     git -C "$copy" reset --quiet --hard FETCH_HEAD
     git -C "$copy" clean --quiet --force -d
     git diff-index --patch --binary HEAD | git -C "$copy" apply --allow-empty
-    git ls-files -z --others --exclude-standard | tar -c --null --files-from=- | tar -x --touch --no-same-owner -C "$copy"
+    git ls-files -z --others --exclude-standard | tar -c --null --files-from=- |
+        tar -x --touch --no-same-owner -C "$copy"
 }
 
 # A process in a plain chroot cannot create user namespaces. The PID namespace ends whatever a command leaves running,

@@ -1,4 +1,4 @@
-/* What the submitter's kernel says at the time of a snapshot. A sandbox answers the system calls of items from it. */
+/* Readings of the submitter's kernel at the time of a snapshot, from which a sandbox answers system calls. */
 #ifndef PXI_SNAPSHOT_ORIGIN_H
 #define PXI_SNAPSHOT_ORIGIN_H
 

@@ -179,7 +179,7 @@ if host_machine.cpu_family() == 'x86_64'
       depends: [peerd, px_exec, px_program, executable('newer_cpu', 'programs/newer_cpu.c', c_args: '-fno-builtin',
         dependencies: [peerexec_dep, m_dep, cc.find_library('dl', required: false)])])
   endif
-  test('cluster-observations', pytest, args: files('library/test_observations.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
+  test('cluster-snapshot-items', pytest, args: files('library/test_observations.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, executable('observes', 'programs/observes.c', dependencies: [peerexec_dep, thread_dep, m_dep])])
 endif
 

@@ -56,7 +56,7 @@ HOST_ALLOWED = {
     ('base', 'affinity.c.o'): {'getenv'},  # whether OpenMP pins threads
     ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
-    ('snapshot', 'scan.c.o'): {'_exit'},  # the child that holds a snapshot
+    ('snapshot', 'scan.c.o'): {'_exit', 'sigaction'},  # the child that holds a snapshot
     ('base', 'delay.c.o'): {'secure_getenv', 'nanosleep'},  # only in test builds
 }
 
@@ -394,6 +394,7 @@ WALL_CLOCK_ALLOWED = {'src/store/rendezvous.c',  # the age of files that other h
                       'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
                       'src/agent/description.c', 'src/wire/description.c',  # dates that monitors show
                       'src/api/tuning/self.c',  # the date of a profile
+                      'src/snapshot/origin.c', 'src/snapshot/sandbox/emulate.c',  # the date that items of loops read
                       'src/agent/failover/starts.c', 'src/agent/failover/periodic.c',
                       'src/api/job.c'}  # a start time that people have set
 
