@@ -105,6 +105,20 @@ PX_API px_err px_loop_reduce (const char *name, size_t begin, size_t end,
                               size_t total_size, const void *identity, void *context,
                               const px_memory *memory);
 
+/** Return the slot number of the calling item, from 0 up to, but not including, px_loop_slots (). Items that run at the
+ *  same time in one process have different numbers, so the number can select a temporary buffer. Declare such buffers
+ *  as scratch memory. Results must not depend on the number, and partial sums need px_parallel_reduce ().
+ *  The items of a nested loop have the number of the outer item. Outside items, the number is 0.
+ *  Threads:   Call it from any thread. It waits if loops in other threads or tasks are using all numbers.
+ *  Since:     0.6 */
+PX_API int px_loop_slot (void);
+
+/** Return how many slot numbers there are, which is one more than the local threads of a loop. The count never changes
+ *  after the first loop or the first call of this function, so call it after px_start ().
+ *  Threads:   Call it from any thread.
+ *  Since:     0.6 */
+PX_API int px_loop_slots (void);
+
 /** Keep memory out of all later snapshots, and out of core dumps. The call covers every page that the range touches,
  *  so give secrets pages of their own. An item that uses such a page runs locally.
  *  Errors:    PX_EINVAL if a part of the range is not mapped. PX_ENOMEM.

@@ -54,6 +54,19 @@ template <class T> detail::declared<void> scratch (T &variable)
         return scratch (std::addressof (variable), sizeof variable);
 }
 
+/** Return the slot number of the calling item, which is below px::loop_slots (). Items that run at the same time in one
+ *  process have different numbers, so the number can select a temporary buffer. See px_loop_slot (). */
+inline size_t loop_slot ()
+{
+    return size_t (px_loop_slot ());
+}
+
+/** Return how many slot numbers there are. The count never changes, so read it after px_start (). */
+inline size_t loop_slots ()
+{
+    return size_t (px_loop_slots ());
+}
+
 /** Call `body (i)` in parallel for each i from `first` up to, but not including, `last`:
  *  px::parallel_for (first, last, outputs..., body). The outputs are any number of px::writes () and px::scratch ().
  *  If items throw, the loop ends soon, and rethrows the exception of the lowest one. */

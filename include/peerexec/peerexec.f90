@@ -19,6 +19,7 @@ module peerexec
     implicit none
     private
     public :: px_start, px_memory, px_writes, px_scratch, px_snapshot_exclude
+    public :: px_loop_slot, px_loop_slots
     public :: px_parallel_for, px_parallel_sum, px_parallel_min, px_parallel_max, px_parallel_reduce
 
     integer, parameter :: memory_end = 0, memory_rows = 1, memory_scratch = 4 ! px_memory_kind
@@ -95,6 +96,15 @@ module peerexec
     end interface
 
     interface
+        !> Return the slot number of the calling item, from 0 to px_loop_slots () - 1. Items that run at the same time
+        !> in one process have different numbers, so the number can select a temporary buffer.
+        integer(c_int) function px_loop_slot () bind(c, name='px_loop_slot')
+            import
+        end function
+        !> Return how many slot numbers there are. The count never changes, so read it after px_start ().
+        integer(c_int) function px_loop_slots () bind(c, name='px_loop_slots')
+            import
+        end function
         subroutine c_start (argc, argv) bind(c, name='px_start')
             import
             type(c_ptr), value :: argc, argv

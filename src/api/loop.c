@@ -12,11 +12,15 @@
 
 #include "api/console.h"
 #include "api/keep.h"
+#include "api/loop_setup.h"
 #include "api/main.h"
 #include "api/peer.h"
+#include "base/affinity.h"
+#include "base/cgroup.h"
 #include "base/sized.h"
 #include "base/tsan.h"
 #include "snapshot/run.h"
+#include "snapshot/slot.h"
 
 static atomic_bool is_running;
 static pxi_loops *loops; /* belongs to the thread that has set is_running */
@@ -46,8 +50,10 @@ static px_err run_with_peer (const px_loop *loop, void **total)
     static bool handles_fork;
     if (!handles_fork && pthread_atfork (NULL, NULL, after_fork) != 0)
         return PX_ENOMEM;
-    handles_fork = true;
     px_peer *peer = px_default_peer ();
+    if (!handles_fork)
+        pxi_loop_setup_threads (peer, loop);
+    handles_fork = true;
     if (!loops && !(loops = pxi_loops_new ()))
         return PX_ENOMEM;
     const pxi_loop_hosts hosts = hosts_of (peer);
@@ -87,13 +93,39 @@ px_err px_loop_run (const px_loop *loop, void **total)
         *total = NULL;
     if (loop->begin >= loop->end)
         return PX_OK;
-    if (is_running || px_call_stack_now () || atomic_exchange (&is_running, true))
+    if (px_call_stack_inline () || pxi_slot_is_in_item ())
+        return pxi_loops_run_serially (loop, total);
+    pxi_loop_setup_process ();
+    if (is_running || atomic_exchange (&is_running, true))
         return pxi_loops_run_serially (loop, total);
     pxi_tsan_acquire (&is_running);
     const px_err err = run_with_peer (loop, total);
     pxi_tsan_release (&is_running);
     is_running = false;
     return err;
+}
+
+/* Return the number of threads that loops would get now. */
+static uint32_t count_threads (void)
+{
+    PXI_KEEP_ERRNO;
+    const px_peer *peer = px_default_peer ();
+    if (peer)
+        return pxi_agent_configuration (peer->agent)->slots;
+    const pxi_affinity before = pxi_affinity_widen ();
+    const uint32_t n = pxi_processors ();
+    pxi_affinity_restore (&before);
+    return n;
+}
+
+int px_loop_slots (void)
+{
+    return (int)pxi_slots_count (count_threads);
+}
+
+int px_loop_slot (void)
+{
+    return (int)pxi_slot_number (count_threads);
 }
 
 px_err px_snapshot_exclude (const void *address, size_t size)

@@ -128,7 +128,7 @@ static uint64_t left_to_fill (void)
  * promise more than it has (vm.overcommit_memory = 2). After mlockall (MCL_FUTURE), new memory is even filled at once.
  *
  * Stacks get half of what is left, and the rest of the process the other half. */
-static uint64_t left_untouched (void)
+uint64_t pxi_stacks_room (void)
 {
     uint64_t left = least (left_of (RLIMIT_AS, "VmSize:"), left_of (RLIMIT_DATA, "VmData:"));
     return least (left, least (left_to_promise (), left_to_fill ()));
@@ -136,7 +136,7 @@ static uint64_t left_untouched (void)
 
 size_t pxi_stacks_usual_size (void)
 {
-    uint64_t size = left_untouched () / 2 / N_WANTED;
+    uint64_t size = pxi_stacks_room () / 2 / N_WANTED;
     size = size > USUAL_LEAST ? size : USUAL_LEAST;
     return (size_t)least (size, USUAL_MOST) & ~(size_t)0xffff;
 }
@@ -147,7 +147,7 @@ static uint32_t room_for (size_t size)
     uint64_t available = read_bytes ("/proc/meminfo", "MemAvailable:");
     uint64_t memory =
         least (available ? available : NO_LIMIT, pxi_cgroup_memory_left (&pxi_cgroup_own));
-    uint64_t n = least (left_untouched () / 2 / size, memory / 2 / WAITING_BYTES);
+    uint64_t n = least (pxi_stacks_room () / 2 / size, memory / 2 / WAITING_BYTES);
     return (uint32_t)least (n, UINT32_MAX / 2);
 }
 

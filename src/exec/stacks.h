@@ -20,6 +20,8 @@ typedef struct pxi_stacks {
     _Atomic (void *) spare; /* mappings held back for the rest of the process; NULL = none */
 } pxi_stacks;
 
+/* Return how many bytes this process may still map without touching them; UINT64_MAX = there is no limit. */
+uint64_t pxi_stacks_room (void);
 /* Return how large a stack may be so that there is room for many under the limits of this process: at most 8 MiB. */
 size_t pxi_stacks_usual_size (void);
 /* `size` 0 = as large as the limits of this process allow, at most 8 MiB. */

@@ -331,6 +331,7 @@ struct pxi_fiber {
     uint32_t n_bound; /* calls of pxi_fiber_bind () */
     bool squeezed;    /* `low` is lower than usual, since no other stack can be had */
     pxi_own own;
+    uint32_t loop_slot; /* for snapshot/slot.c; 0 = no item of a parallel loop runs on this stack */
     /* For wait.c, under pool->lock. */
     struct pxi_waiter *waiter; /* NULL = its task does not block */
     uint64_t n_wakes_seen;     /* pool->n_wakes at the end of its last wait */

@@ -19,6 +19,7 @@
 #include "base/thread.h"
 #include "exec/state.h"
 #include "snapshot/capture.h"
+#include "snapshot/item_stack.h"
 #include "snapshot/round.h"
 #include "snapshot/worker/worker.h"
 
@@ -231,7 +232,9 @@ static pxi_round_end run_round (pxi_master *master, pxi_round *round)
 {
     pxi_branching branching;
     px_outcome outcome;
+    pxi_item_stacks_hide (true);
     const uint64_t snapshot = pxi_capture_take (master->capture, round->loop, round->why);
+    pxi_item_stacks_hide (false);
     if (!snapshot)
         return PXI_ROUND_FAILED;
     pxi_branching_init (&branching, round, snapshot);

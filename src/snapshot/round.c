@@ -14,6 +14,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "snapshot/explain.h"
+#include "snapshot/slot.h"
 
 enum { CHUNKS_MAX = 1 << 16 };
 #define STEP_NS 1000.0 /* least time of one call in a sandbox */
@@ -46,7 +47,7 @@ static void run_chunk (pxi_branching *of, chunk *taken)
         return;
     fegetenv (&before);
     fesetenv (&loop->modes);
-    pxi_loop_run (loop, taken->begin, taken->end);
+    pxi_slot_run_chunk (loop, taken->begin, taken->end);
     fesetenv (&before);
     count_time (of, taken, pxi_clock_ns () - began_ns);
 }

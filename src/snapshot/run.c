@@ -18,6 +18,7 @@
 #include "base/print.h"
 #include "core/limits.h"
 #include "snapshot/payoff.h"
+#include "snapshot/slot.h"
 #include "snapshot/team.h"
 
 enum { ROUNDS_STOPPED_MAX = 2, PAUSE_CALLS_MAX = 64, SITE_BUCKETS = 64 };
@@ -114,7 +115,8 @@ static bool should_leave (call *of)
         return false;
     if (!(of->unit_ns > 0))
         return pxi_payoff_is_few (n_left, cluster_slots (of));
-    const double bytes = (double)pxi_max (pxi_capacity_resident_bytes (0), 1);
+    const double bytes = (double)pxi_max (
+        pxi_above (pxi_capacity_resident_bytes (0), pxi_item_stacks_resident_bytes ()), 1);
     const bool pays = pxi_payoff_pays (&of->loops->payoff, left_ns, of->slots, bytes);
     of->declined_bytes = pays ? 0 : bytes;
     return pays;
@@ -137,11 +139,17 @@ static void check (call *of, uint64_t now_ns)
     of->is_paused = should_leave (of);
 }
 
+typedef struct part {
+    call *of;
+    uint32_t member;
+} part;
+
 /* Each member begins with a range of its own, so it touches the same data in every call, and then helps with the
  * others. Claims shrink towards the end of a range. */
-static void run_ranges (void *context, uint32_t member)
+static void run_ranges (void *context)
 {
-    call *of = context;
+    call *of = ((const part *)context)->of;
+    const uint32_t member = ((const part *)context)->member;
     pxi_loop *loop = &of->loop;
     const size_t first = member * loop->n_work / of->slots;
     uint64_t batch = of->first_batch, before_ns = pxi_clock_ns ();
@@ -165,6 +173,12 @@ static void run_ranges (void *context, uint32_t member)
     }
 }
 
+static void take_part (void *context, uint32_t member)
+{
+    pxi_slot_call (member ? PXI_STACK_SEPARATE : PXI_STACK_OF_CALLER, run_ranges,
+                   &(part){context, member});
+}
+
 /* Run units until none is left, or the rest should leave. */
 static void run_locally (call *of)
 {
@@ -175,9 +189,9 @@ static void run_locally (call *of)
     of->is_paused = false;
     pxi_sampler_note_loop (of->hosts->agent, of->slots);
     if (of->slots > 1 && of->n_before > 1)
-        pxi_team_run (of->loops->team, of->slots, run_ranges, of);
+        pxi_team_run (of->loops->team, of->slots, take_part, of);
     else
-        run_ranges (of, 0);
+        take_part (of, 0);
     pxi_sampler_note_loop (of->hosts->agent, 0);
     measure (of, pxi_clock_ns ());
 }
@@ -260,6 +274,7 @@ px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_lo
                .slots = hosts->slots ? hosts->slots : pxi_team_processors (loops->team)};
     if (!of.site)
         return PX_ENOMEM;
+    pxi_slots_fix (of.slots);
     if (!pxi_loop_begin (&of.loop, def, of.slots))
         return pxi_loop_end (&of.loop, total);
     const double unit_items = (double)of.loop.n_items / (double)of.loop.n_units;
@@ -276,10 +291,17 @@ px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_lo
     return pxi_loop_end (&of.loop, total);
 }
 
+static void run_all (void *context)
+{
+    pxi_loop *loop = context;
+    pxi_loop_run (loop, 0, loop->n_units);
+}
+
 px_err pxi_loops_run_serially (const px_loop *def, void **total)
 {
     pxi_loop loop;
     if (pxi_loop_begin (&loop, def, 1))
-        pxi_loop_run (&loop, 0, loop.n_units);
+        pxi_slot_call (px_call_stack_inline () ? PXI_STACK_OF_TASK : PXI_STACK_OF_CALLER, run_all,
+                       &loop);
     return pxi_loop_end (&loop, total);
 }

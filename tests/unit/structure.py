@@ -43,6 +43,7 @@ HOST_SYMBOLS = {'printf', 'vprintf', 'puts', 'putchar', 'perror', 'exit', '_exit
 HOST_ALLOWED = {
     # (layer, object): symbols
     ('api', 'fault.c.o'): {'sigaction'},
+    ('api', 'loop_setup.c.o'): {'sigaction', 'secure_getenv'},  # overflows of the stacks of loops, OMP_STACKSIZE
     ('api', 'main.c.o'): {'signal', 'exit', '_exit', 'printf', 'puts', 'fork'},
     ('api', 'main_settings.c.o'): {'printf', 'puts', 'secure_getenv'},  # --px-help, PX_OPTIONS
     ('api', 'start.c.o'): {'exit'},
@@ -62,6 +63,7 @@ HOST_ALLOWED = {
 
 GLOBALS_ALLOWED = {
     ('api', 'loop.c.o'),  # the threads of parallel loops
+    ('api', 'loop_setup.c.o'), ('snapshot', 'slot.c.o'), ('snapshot', 'item_stack.c.o'),  # their numbers and stacks
     ('base', 'secrets.c.o'),  # what no snapshot of the process may contain
     ('api', 'start.c.o'),  # the default peer
     ('base', 'affinity.c.o'),  # the CPUs at the start of the process

@@ -14,6 +14,7 @@
 
 #include "base/number.h"
 #include "snapshot/probe.h"
+#include "snapshot/slot.h"
 
 enum { GROWTH = 1 << 20 };
 
@@ -171,7 +172,7 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     self->start = start;
     self->dirty = (area){DIRTY_ADDRESS, DIRTY_ADDRESS, DIRTY_ADDRESS, RESULT_ADDRESS};
     self->result = (area){RESULT_ADDRESS, RESULT_ADDRESS, RESULT_ADDRESS, HEAP_ADDRESS};
-    self->heap = (area){HEAP_ADDRESS, HEAP_ADDRESS, HEAP_ADDRESS, POOL_ADDRESS};
+    self->heap = (area){HEAP_ADDRESS, HEAP_ADDRESS, HEAP_ADDRESS, HEAP_LIMIT};
     const stack_t stack = {.ss_sp = self->signal_stack, .ss_size = sizeof self->signal_stack};
     NEED (SYS_sigaltstack, &stack);
     for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
@@ -255,12 +256,33 @@ static void run_chunk (const pxi_loop *loop, const pxi_loop_chunk *chunk)
     send_result (PXI_CHUNK_DONE, (uint64_t)(pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - began_ns));
 }
 
+static void run_chunks (void *unused)
+{
+    pxi_loop_chunk *chunk = &SANDBOX->chunk;
+    pxi_slot_enter_sandbox ();
+    while (NEED (SYS_read, PXI_SANDBOX_FD_SOCKET, chunk, sizeof *chunk) == sizeof *chunk)
+        run_chunk (SANDBOX->plan->loop, chunk);
+}
+
+/* Return whether items get a stack like the submitter's, because the loader's is smaller or not executable. If there is
+ * no memory for it, an item that needs it crashes, and runs on the submitter. */
+static bool map_item_stack (void)
+{
+    const size_t usual = PXI_SANDBOX_STACK_END - PXI_SANDBOX_STACK;
+    const size_t size = pxi_max (pxi_item_stack_size (), usual);
+    const int protection = pxi_item_stack_protection ();
+    return (size > usual || (protection & PROT_EXEC)) &&
+           CALL (SYS_mmap, POOL_ADDRESS - size, size, protection,
+                 MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE, -1) > 0;
+}
+
 void pxi_sandbox_main (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start)
 {
     set_up (plan, start);
-    pxi_loop_chunk *chunk = &SANDBOX->chunk;
-    while (NEED (SYS_read, PXI_SANDBOX_FD_SOCKET, chunk, sizeof *chunk) == sizeof *chunk)
-        run_chunk (plan->loop, chunk);
+    if (map_item_stack ())
+        pxi_item_stack_switch (NULL, run_chunks, (void *)POOL_ADDRESS);
+    else
+        run_chunks (NULL);
     CALL (SYS_exit_group, 0);
     __builtin_unreachable ();
 }

@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 #include <ucontext.h>
 
+#include "snapshot/item_stack.h"
 #include "snapshot/sandbox/sandbox.h"
 
 #define STATE_ADDRESS (PXI_SANDBOX_BEGIN + 0x30000000)
@@ -15,6 +16,7 @@
 /* As a number or a pair of numbers, an address of the heap is an unlikely result. */
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
 #define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
+#define HEAP_LIMIT (POOL_ADDRESS - 2 * PXI_ITEM_STACK_MAX) /* a large stack may follow */
 
 enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
 

@@ -1,0 +1,13 @@
+/* The preparation of a process for its first parallel loop. It chooses the size of the items' stacks, prepares
+ * to report their overflow, and looks for OpenMP calls that a port has left behind. */
+#ifndef PXI_API_LOOP_SETUP_H
+#define PXI_API_LOOP_SETUP_H
+
+#include <peerexec/loop.h>
+
+/* Before any loop outside a task. Any thread. After the first call, this only reads. */
+void pxi_loop_setup_process (void);
+/* Before the first loop that gets the process's threads. `peer` may be NULL. */
+void pxi_loop_setup_threads (const px_peer *peer, const px_loop *loop);
+
+#endif
