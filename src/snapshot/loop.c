@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <wchar.h>
 
+#include "base/file.h"
 #include "base/number.h"
 #include "base/tsan.h"
 
@@ -74,10 +76,15 @@ static void fail (pxi_loop *loop, uint64_t unit, px_err err)
 
 /* ---- text ------------------------------------------------------------------------------------- */
 
-/* The flush keeps the order with local items that call write (). */
+/* The flush keeps the order with local items that call write (). The text was written to the descriptor, so it
+ * bypasses a stream that the program has replaced, or that takes only wide characters. */
 static void print (int stream, const void *text, size_t size)
 {
     FILE *file = stream == 2 ? stderr : stdout;
+    if (fileno (file) != stream || fwide (file, 0) > 0) {
+        pxi_file_write (stream, text, size);
+        return;
+    }
     fwrite (text, 1, size, file);
     fflush (file);
 }
