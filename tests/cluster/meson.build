@@ -182,8 +182,10 @@ if host_machine.cpu_family() == 'x86_64'
       depends: [peerd, px_exec, px_program, executable('newer_cpu', 'programs/newer_cpu.c', c_args: '-fno-builtin',
         dependencies: [peerexec_dep, m_dep, cc.find_library('dl', required: false)])])
   endif
-  test('cluster-snapshot-items', pytest, args: files('library/test_observations.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
-    depends: [peerd, px_exec, px_program, executable('observes', 'programs/observes.c', dependencies: [peerexec_dep, thread_dep, m_dep])])
+  cluster_observes = {'protocol': 'tap', 'suite': 'cluster', 'timeout': 600,
+    'depends': [peerd, px_exec, px_program, executable('observes', 'programs/observes.c', dependencies: [peerexec_dep, thread_dep, m_dep])]}
+  test('cluster-snapshot-items', pytest, args: [files('library/test_observations.py'), '-k', 'not slow'], kwargs: cluster_observes)
+  test('cluster-snapshot-waits', pytest, args: [files('library/test_observations.py'), '-k', 'slow'], kwargs: cluster_observes)
 endif
 
 # ---- px_start () ----

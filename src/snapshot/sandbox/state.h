@@ -25,7 +25,7 @@ typedef struct area {
     uintptr_t begin, end, mapped_end, limit;
 } area;
 
-enum { WATCHED_STATES = 1024 };
+enum { WATCHED_STATES = 1 << 14 }; /* a loop with a long back-off has many states */
 
 typedef struct watch {
     uint64_t epoch; /* a part of each hash, so that states repeat only within one epoch */

@@ -23,11 +23,15 @@ REASONS = {probe: reason for reason, probes in {
     'makes a system call': 'other_clock thread_clock cpu_sleep raises other_call call_of_32_bits other_descriptor maps',
     'uses the file': 'reads_input terminal',
     'frees ': 'frees_old',
+    'changes |makes a system call|uses the file': 'other_stream',
     'waits for another thread': 'futex_wait callers_mutex yields spins spins_on_flag backs_off counts_attempts polls',
     'uses shared memory': 'shared shared_file',
     'uses excluded memory': 'excluded wiped',
     'crashes with SIGSEGV': 'unforked guard beyond_file inaccessible read_only',
     'uses excluded memory|crashes with SIGSEGV': 'keyed'}.items() for probe in probes.split()}
+SLOW = ['spins_on_flag', 'backs_off', 'counts_attempts', 'polls', 'progresses_in_data', 'progresses_in_heap',
+        'progresses_in_stack', 'awaits_time']
+QUICK = [probe for probe in RESULTS if probe not in SLOW]
 Observation = collections.namedtuple('Observation', 'values n_remote warnings')
 
 
@@ -40,32 +44,28 @@ def observe(build, *options, prefix=()):
             found[probe[1]], warnings = Observation(probe[2], int(probe[3]), warnings), []
         elif 'the loop' in line:
             warnings.append(line)
-    return types.SimpleNamespace(probes=found, output=done.stdout)
+    return types.SimpleNamespace(probes=found, output=done.stdout, errors=done.stderr)
 
 
-@pytest.fixture(scope='module')
-def local(build):
-    return observe(build, '--px-cluster', 'none')
-
-
-@pytest.fixture(scope='module')
-def remote(build, tmp_path_factory):
-    """The worker has another name and uptime, and uses another CPU."""
+def observe_both(build, directory, *probes):
+    """Run probes locally, and on a worker that has another name and uptime, and uses another CPU."""
     cpus = sorted(os.sched_getaffinity(0))
     enter = ['unshare', '--map-root-user', '--uts', '--time', '--monotonic=999999', '--boottime=777777', '--kill-child',
              'taskset', '-c', str(cpus[-1]), 'sh', '-c', 'hostname observed-worker && exec "$@"', 'sh']
     if run(*enter, 'true').returncode:
         pytest.skip('no time namespaces')
-    worker = Peerd(build, tmp_path_factory.mktemp('worker'), 'worker', '--cluster', 'none', modules=(),
-                   host=types.SimpleNamespace(enter=enter))
-    try:
-        return observe(build, '--px-join', worker.address, '--px-not-here', prefix=('taskset', '-c', cpus[0]))
-    finally:
-        worker.kill()
+    with Peerd(build, directory, 'worker', '--cluster', 'none', modules=(),
+               host=types.SimpleNamespace(enter=enter)) as worker:
+        return [observe(build, *probes, *options, prefix=('taskset', '-c', cpus[0])) for options in (
+            ('--px-cluster', 'none'), ('--px-join', worker.address, '--px-not-here'))]
 
 
-@pytest.mark.parametrize('probe', RESULTS)
-def test_a_remote_item_observes_what_the_manual_says(local, remote, probe):
+@pytest.fixture(scope='module')
+def quick(build, tmp_path_factory):
+    return observe_both(build, tmp_path_factory.mktemp('worker'), *QUICK)
+
+
+def check(probe, local, remote):
     here, there = local.probes[probe], remote.probes[probe]
     if RESULTS[probe] == 'stops':
         assert there.values == here.values and there.n_remote == 0 and len(there.warnings) == 1, there
@@ -76,12 +76,25 @@ def test_a_remote_item_observes_what_the_manual_says(local, remote, probe):
         assert (there.values == here.values) == is_equal, (here, there)
 
 
-def test_text_appears_once(local, remote):
-    assert remote.output == local.output == 'buffered\n' + 'printf\nwrite\nwritev\n' * ITEMS
+@pytest.mark.parametrize('probe', QUICK)
+def test_a_remote_item_observes_what_the_manual_says(quick, probe):
+    if probe == 'unsupplied' and 'no userfaultfd' in quick[0].errors:
+        pytest.skip('no userfaultfd')
+    check(probe, *quick)
 
 
-def test_each_probe_has_a_row(local):
-    assert set(local.probes) == set(RESULTS)
+@pytest.mark.parametrize('probe', SLOW)
+def test_a_slow_item_stops_only_if_it_waits_for_another_thread(build, scratch, probe):
+    check(probe, *observe_both(build, scratch, probe))
+
+
+def test_text_appears_once(quick):
+    expected = 'buffered\n' + 'printf\nwrite\nwritev\n' * ITEMS + 'descriptor\n' * ITEMS
+    assert [done.output for done in quick] == [expected] * 2
+
+
+def test_each_probe_has_a_row(build):
+    assert set(run(build / 'tests/cluster/observes', '--px-cluster', 'none').stdout.split()) == set(RESULTS)
 
 
 @pytest.mark.parametrize('file, pattern', [('sandbox/emulate.c', r'\{SYS_(\w+),'), ('origin.c', r'\bCLOCK_\w+')])

@@ -1,12 +1,14 @@
-/* Runs one loop for each probe that its arguments name, or for all. A probe returns something that an item can observe.
- * After a loop, the program prints "NAME = VALUE, N remote" to standard error. docs/reference/loop-items.md says what
- * to expect of each probe. */
+/* Runs one loop for each probe that its arguments name. A probe returns something that an item can observe.
+ * After a loop, the program prints "NAME = VALUES, N remote" to standard error. docs/reference/loop-items.md says what
+ * to expect of each probe. Without arguments, the program lists its probes. */
 #include <asm/prctl.h>
 #include <cpuid.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <fenv.h>
 #include <limits.h>
 #include <linux/futex.h>
+#include <linux/userfaultfd.h>
 #include <locale.h>
 #include <malloc.h>
 #include <pthread.h>
@@ -19,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/resource.h>
@@ -293,6 +296,33 @@ static long prints (void)
     return n + writev (1, &(struct iovec){text, 7}, 1) + write (2, "", 0) + ferror (stdout);
 }
 
+static FILE *first_stdout;
+
+static void replace_stdout (void)
+{
+    first_stdout = stdout;
+    need (!fflush (stdout) && (stdout = tmpfile ()));
+}
+
+static long writes_past_stdout (void)
+{
+    return write (1, "descriptor\n", 11);
+}
+
+static long uses_other_stream (void)
+{
+    return fputs ("text", stdout) >= 0;
+}
+
+/* Return the bytes that the replacement has received. */
+static long restore_stdout (void)
+{
+    const long size = ftell (stdout);
+    fclose (stdout);
+    stdout = first_stdout;
+    return size;
+}
+
 static long other_descriptor (void)
 {
     return write (77, "", 0);
@@ -524,7 +554,7 @@ static long backs_off (void)
 {
     for (int delay = 1, is_waiting = is_remote ();
          is_waiting && (held_word || atomic_exchange (&held_word, 1));
-         delay += delay < 1024 ? delay : 0) {
+         delay += delay < 64 ? delay : 0) {
         for (volatile int i = 0; i < delay; i++)
             continue;
     }
@@ -536,7 +566,7 @@ static long counts_attempts (void)
     volatile long n = 0;
     for (const bool is_waiting = is_remote (); is_waiting && held_word; n++)
         _mm_pause ();
-    return 0;
+    return n;
 }
 
 static long polls (void)
@@ -731,6 +761,19 @@ static void map_keyed (void)
     need (!pkey_mprotect (mapping, PAGE, number < 0 ? PROT_NONE : PROT_READ, number));
 }
 
+/* Locally, a missing page raises SIGBUS. */
+static void map_unsupplied (void)
+{
+    enum { USER_MODE_ONLY = 1 };
+    map_private ();
+    struct uffdio_api api = {.api = UFFD_API, .features = UFFD_FEATURE_SIGBUS};
+    struct uffdio_register range = {.range = {(uintptr_t)mapping, 3 * PAGE},
+                                    .mode = UFFDIO_REGISTER_MODE_MISSING};
+    const int fd = (int)syscall (SYS_userfaultfd, O_CLOEXEC | USER_MODE_ONLY);
+    if (fd < 0 || ioctl (fd, UFFDIO_API, &api) != 0 || ioctl (fd, UFFDIO_REGISTER, &range) != 0)
+        fprintf (stderr, "no userfaultfd\n");
+}
+
 /* ---- the probes ------------------------------------------------------------------------------- */
 
 typedef struct probe {
@@ -765,6 +808,8 @@ static const probe probes[] = {
     {"raises", .observe = raises},
     {"process_data", .observe = process_data},
     {"prints", .observe = prints},
+    {"writes_past_stdout", .observe = writes_past_stdout, replace_stdout, restore_stdout},
+    {"other_stream", .observe = uses_other_stream, replace_stdout, restore_stdout},
     {"other_descriptor", .observe = other_descriptor},
     {"terminal", .observe = terminal},
     {"reads_input", .observe = reads_input},
@@ -815,6 +860,7 @@ static const probe probes[] = {
     {"wiped", .observe = first_page, map_wiped},
     {"unforked", .observe = first_page, map_unforked},
     {"keyed", .observe = first_page, map_keyed},
+    {"unsupplied", .observe = third_page, map_unsupplied},
     {"maps", .observe = maps},
 };
 
@@ -871,13 +917,15 @@ static void prepare_all (void)
 int main (int argc, char **argv)
 {
     px_start (&argc, &argv);
-    prepare_all ();
+    if (argc > 1)
+        prepare_all ();
     for (const probe *at = probes; at < probes + COUNT (probes); at++) {
-        bool is_wanted = argc == 1;
-        for (int i = 1; i < argc; i++)
-            is_wanted |= !strcmp (argv[i], at->name);
-        if (is_wanted)
-            run (at);
+        if (argc == 1)
+            puts (at->name);
+        for (int i = 1; i < argc; i++) {
+            if (!strcmp (argv[i], at->name))
+                run (at);
+        }
     }
     return 0;
 }
