@@ -65,6 +65,15 @@ bool pxi_agent_has_met_self (pxi_agent *agent);
 /* Wait until n_peers are known and answer. PX_ETIMEOUT. */
 px_err pxi_agent_wait_peers (pxi_agent *agent, uint32_t n_peers, uint64_t deadline_ns);
 
+typedef enum pxi_others {
+    PXI_OTHERS_NONE,
+    PXI_OTHERS_SOUGHT, /* this peer has addresses to join, but nobody is there at the moment */
+    PXI_OTHERS_AT_HAND, /* peers are there, have answered before their first handshake, or are being started */
+} pxi_others;
+
+/* Return whether a job could use other peers. This does not wait for the agent's thread. */
+pxi_others pxi_agent_has_others (pxi_agent *agent);
+
 /* Say whether further hosts are starting, or can be had on demand. Jobs that no host can run then wait. Unless
  * `why_not` is "", it says why no more hosts will come, and such jobs fail with it at once. */
 void pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic,

@@ -285,3 +285,15 @@ bool pxi_agent_has_met_self (pxi_agent *agent)
     pthread_mutex_unlock (&agent->lock);
     return has_met;
 }
+
+pxi_others pxi_agent_has_others (pxi_agent *agent)
+{
+    pthread_mutex_lock (&agent->lock);
+    const bool is_meeting = agent->joins->n_joined && !agent->has_had_peers;
+    const pxi_others others = agent->n_peers || is_meeting || agent->expects_hosts
+                                  ? PXI_OTHERS_AT_HAND
+                              : agent->joins->n || agent->has_had_peers ? PXI_OTHERS_SOUGHT
+                                                                        : PXI_OTHERS_NONE;
+    pthread_mutex_unlock (&agent->lock);
+    return others;
+}

@@ -149,6 +149,7 @@ void pxi_mail_view_changed (pxi_agent *agent, const pxi_action *action)
 {
     pthread_mutex_lock (&agent->lock);
     agent->n_peers = action->count;
+    agent->has_had_peers |= action->count > 0;
     pthread_cond_broadcast (&agent->changed);
     pthread_mutex_unlock (&agent->lock);
     pxi_roster_look (agent);

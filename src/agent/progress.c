@@ -104,6 +104,9 @@ static void expect (pxi_agent *agent, void *argument)
     const expectation *of = argument;
     agent->has_elastic_hosts = of->are_elastic;
     agent->has_starting_hosts = of->are_starting;
+    pthread_mutex_lock (&agent->lock);
+    agent->expects_hosts = of->are_starting || of->are_elastic;
+    pthread_mutex_unlock (&agent->lock);
     pxi_core_expect_hosts (agent->core, of->are_starting);
     pxi_format (agent->why_no_hosts, sizeof agent->why_no_hosts, "%s", of->why_not);
     /* The user's own hosts can wait out a network pause. Hosts on demand are replaced instead. */

@@ -86,6 +86,7 @@ struct pxi_agent {
     pthread_cond_t changed;
     /* Under lock. */
     uint32_t n_peers;
+    bool has_had_peers, expects_hosts; /* the latter are starting, or can be had on demand */
     struct pxi_joins *joins;
     bool drained, closing, emptied;
     uint32_t n_submitted; /* charged by px_job_submit (), until the root is done */

@@ -23,7 +23,7 @@
 #include "snapshot/slot.h"
 
 static atomic_bool is_running;
-static pxi_loops *loops; /* belongs to the thread that has set is_running */
+static pxi_loops *_Atomic loops; /* belongs to the thread that has set is_running */
 
 /* The threads do not exist in a child of fork (). */
 static void after_fork (void)
@@ -68,6 +68,12 @@ static px_err run_with_peer (const px_loop *loop, void **total)
     if (err == PX_ENOBODY)
         pxi_start_exit (EXIT_NOBODY);
     return err;
+}
+
+void pxi_loop_report (pxi_log_sink *log)
+{
+    if (loops)
+        pxi_loops_report (loops, log);
 }
 
 static bool is_valid (const px_loop *loop, void **total)

@@ -35,6 +35,9 @@ struct px_peer {
     bool is_tried;                   /* it belongs to the run of --px-try with other peers */
 };
 
+/* loop.c: log the lines of --px-report about the parallel loops of this process. */
+void pxi_loop_report (pxi_log_sink *log);
+
 /* Fill the caller's options up to those that this version knows. PX_EINVAL, with `why`. */
 px_err pxi_options_copy (const px_peer_options *given, px_peer_options *options, char *why);
 /* Make the configuration of an agent, which points into `options`, and check it. Errors as of px_peer_open (). */

@@ -24,6 +24,7 @@
 #include "snapshot/worker/worker.h"
 
 enum { BAR_MS = 200 };
+#define STAND_IN UINT64_MAX /* as the index of a chunk */
 
 /* The shared object that other hosts load, as bytes (meson.build). */
 extern const char pxi_worker_module[];
@@ -74,11 +75,35 @@ static px_err run_chunk (px_task *task, const void *input, size_t input_size)
     const bool is_wanted = of && of->snapshot == chunk->snapshot;
     master->n_inside += is_wanted;
     pthread_mutex_unlock (&master->lock);
-    if (is_wanted) {
+    if (!is_wanted)
+        return PX_OK;
+    if (chunk->index == STAND_IN)
+        pxi_stragglers_stand_in (of->round->stragglers);
+    else
         pxi_branching_run_here (of, chunk);
-        leave (master, false);
-    }
+    leave (master, false);
     return PX_OK;
+}
+
+/* Run a round that has stragglers, beside a local branch of their stand-ins. */
+static void run_beside_stragglers (pxi_branching *of, px_task *root)
+{
+    pxi_stragglers *stragglers = of->round->stragglers;
+    const pxi_loop_chunk input = {.snapshot = of->snapshot, .index = STAND_IN};
+    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
+    px_branch branch;
+    options.number = 0;
+    const px_err opened = px_branch_open (root, "stand-ins", &options, &branch);
+    px_err err = opened;
+    for (uint32_t i = 1; err == PX_OK && i < stragglers->slots; i++)
+        err = px_branch_add (branch, run_chunk, &input, sizeof input);
+    if (err == PX_OK)
+        pxi_stragglers_await_stand_ins (stragglers);
+    else
+        pxi_stragglers_await (stragglers, 0);
+    pxi_branching_run (of, root, run_chunk);
+    if (opened == PX_OK)
+        px_branch_close (branch);
 }
 
 static px_err run_root (px_task *task, const void *input, size_t input_size)
@@ -95,10 +120,13 @@ static px_err run_root (px_task *task, const void *input, size_t input_size)
         pthread_mutex_unlock (&master->lock);
         if (ends)
             return err;
-        if (of) {
+        if (!of)
+            continue;
+        if (of->round->stragglers)
+            run_beside_stragglers (of, task);
+        else
             pxi_branching_run (of, task, run_chunk);
-            leave (master, true);
-        }
+        leave (master, true);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "module/load.h"
 #include "snapshot/loop.h"
+#include "snapshot/stragglers.h"
 
 typedef struct pxi_master pxi_master;
 
@@ -19,10 +20,11 @@ typedef enum pxi_round_end {
 /* One snapshot, and the branch that runs in it. */
 typedef struct pxi_round {
     pxi_loop *loop;
-    const char *point; /* outlives the job */
-    uint64_t grain;    /* units of a subtask */
-    double unit_ns;    /* estimate before the round, and measurement after it; 0 = none */
-    bool has_bar;      /* px_job_wait () draws a progress bar */
+    const char *point;          /* outlives the job */
+    uint64_t grain;             /* units of a subtask */
+    double unit_ns;             /* estimate before the round, and measurement after it; 0 = none */
+    bool has_bar;               /* px_job_wait () draws a progress bar */
+    pxi_stragglers *stragglers; /* NULL = no item is running at the start */
     /* Results. */
     bool has_crashed;       /* the next round then runs items one by one, to name the right one */
     uint64_t n_remote;      /* units that other hosts have run */
@@ -32,8 +34,8 @@ typedef struct pxi_round {
 
 /* Make the module of the job, which is built into the library. *module is NULL if this CPU has none. PX_ENOMEM. */
 px_err pxi_master_module (pxi_module **module, char *why);
-/* Take a snapshot, and run the loop's work as a branch. No item may be running. What is left remains in loop->work.
- * The first call submits the job, and sets module->master. */
+/* Take a snapshot, and run the loop's work as a branch. What is left remains in loop->work. The first
+ * call submits the job, and sets module->master. */
 pxi_round_end pxi_master_run (px_peer *peer, pxi_module *module, pxi_round *round);
 /* End the job before the peer closes, and free the master afterwards. NULL is fine. */
 void pxi_master_end (pxi_master *master);

@@ -1,4 +1,5 @@
-snapshot_src = files('item_stack.c', 'loop.c', 'payoff.c', 'run.c', 'slot.c', 'team.c')
+snapshot_src = files('item_stack.c', 'loop.c', 'payoff.c', 'run.c', 'site.c', 'slot.c', 'stragglers.c', 'team.c',
+  'ticker.c')
 if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_worker_src = files('worker/copy.c', 'worker/launch.c', 'worker/suitable.c', 'worker/worker.c')
   # Without the C library on the linker's command line, its functions get no versions, so that the object also loads on

@@ -2,8 +2,6 @@
  * part of the loop. The first transfer is paid for by all loops together, as in the ski rental problem. */
 #include "snapshot/payoff.h"
 
-#include "base/number.h"
-
 /* CPU time of the submitter, rounded up from measurements on one core of an EPYC. */
 #define FIXED_NS 2e6
 #define SCAN_NS_PER_BYTE 0.3
@@ -14,8 +12,9 @@ enum {
     FIRST_FACTOR = 3,    /* and of the first transfer, */
     SLOTS_AT_FACTOR = 5, /* which matters less with more local slots than this */
     FEW_PER_SLOT = 16,
-    CHUNKS_PER_SLOT = 32, /* the last chunk then delays the loop by under 2 % on average */
-    CHUNKS_USUAL = 256,   /* for hosts that join later */
+    CHUNKS_PER_SLOT = 32,    /* the last chunk then delays the loop by under 2 % on average */
+    CHUNKS_PER_SLOT_MIN = 4, /* in case the estimate is far too low */
+    CHUNKS_USUAL = 256,      /* for hosts that join later */
     CHUNKS_MAX = 1 << 16,
     CHUNK_BYTES_MAX = 8 << 20,
 };
@@ -56,9 +55,55 @@ void pxi_payoff_missed (pxi_payoff *payoff, double loop_ns, double state_bytes)
         payoff->changed_bytes -= payoff->changed_bytes / 16;
 }
 
-bool pxi_payoff_is_few (uint64_t n_units, uint64_t cluster_slots)
+static double estimated_ns (const pxi_outlook *of)
 {
-    return n_units < FEW_PER_SLOT * cluster_slots;
+    return of->unit_ns * (double)of->n_left / of->slots;
+}
+
+/* Any estimate can be wrong, because items differ. A loop is therefore expected to last at least as long again, and
+ * leaves at the latest when a snapshot at its start would have paid. */
+static double left_ns (const pxi_outlook *of)
+{
+    return most (estimated_ns (of), of->elapsed_ns);
+}
+
+static bool is_unknown (const pxi_outlook *of)
+{
+    return !(of->unit_ns > 0) && !(of->elapsed_ns > 0);
+}
+
+bool pxi_payoff_may_leave (const pxi_outlook *of)
+{
+    return of->n_left > of->n_free && (is_unknown (of) || left_ns (of) >= PXI_PAYOFF_MIN_NS);
+}
+
+/* Timing the first of few units would waste much of the cluster. */
+bool pxi_payoff_leaves (const pxi_payoff *payoff, const pxi_outlook *of, uint64_t cluster_slots,
+                        double state_bytes)
+{
+    return is_unknown (of) ? of->n_left < FEW_PER_SLOT * cluster_slots
+                           : pxi_payoff_pays (payoff, left_ns (of), of->slots, state_bytes);
+}
+
+double pxi_payoff_unit_ns (const pxi_outlook *of)
+{
+    return estimated_ns (of) >= of->elapsed_ns ? of->unit_ns : 0;
+}
+
+/* There is a bit for each power of two. A loop whose size varies thus takes only a few needless snapshots. */
+bool pxi_payoff_is_new_size (uint64_t *sizes, uint64_t n_items)
+{
+    const uint64_t before = *sizes;
+    *sizes |= UINT64_C (1) << (63 - __builtin_clzll (n_items | 1));
+    return *sizes != before;
+}
+
+pxi_stay_cause pxi_payoff_stay_cause (const pxi_payoff *payoff, uint64_t n_units, uint32_t slots,
+                                      double loop_ns, double state_bytes)
+{
+    if (n_units <= slots)
+        return PXI_STAY_FEW;
+    return pxi_payoff_pays (payoff, loop_ns, slots, state_bytes) ? PXI_STAY_LATE : PXI_STAY_SHORT;
 }
 
 uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
@@ -72,5 +117,6 @@ uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
     }
     if (unit_bytes > 0)
         grain = least (grain, CHUNK_BYTES_MAX / unit_bytes);
-    return pxi_max ((uint64_t)least (grain, n / 2), n_units / CHUNKS_MAX + 1);
+    return pxi_max ((uint64_t)least (grain, n / (CHUNKS_PER_SLOT_MIN * slots)),
+                    n_units / CHUNKS_MAX + 1);
 }

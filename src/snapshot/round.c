@@ -223,6 +223,7 @@ static px_err add_chunks (pxi_branching *of, px_branch branch, px_task_fn *funct
         input.result_bytes = unit_bytes * (double)(input.end - input.begin);
         PX_TRY (px_branch_add (branch, function, &input, sizeof input));
     }
+    pxi_stragglers_await_slot (round->stragglers);
     return px_branch_join (branch);
 }
 

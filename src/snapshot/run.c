@@ -1,15 +1,16 @@
-/* A loop starts on the local team, which times it and initializes lazy statics. If the rest pays for a snapshot, the
- * team pauses between two items, and the rest becomes a branch. After a remote stop the team goes on, and the loop gets
- * one more snapshot, because the cause may have been an initialization. After a second stop, it stays local.
+/* A loop starts on the local team, which initializes lazy statics. The ticker watches it. If the rest pays for a
+ * snapshot, the team pauses between two items, and the rest becomes a branch. After a remote stop the team goes on, and
+ * the loop gets one more snapshot, because the cause may have been an initialization. After a second stop, it stays
+ * local.
  *
- * Threads: the caller's, except for run_ranges (). */
+ * If some members do not pause soon, the ticker runs that round itself, beside them. Items that run on several threads
+ * cannot tell this from any other order. Items on a single slot can, since they need not be thread-safe.
+ *
+ * Threads: the caller's. While the team runs, its members use run_ranges (), and the ticker has the rest of the call. */
 #include "snapshot/run.h"
 
-#include <errno.h>
-#include <stdio.h>
+#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 #include "agent/monitor/sampler.h"
 #include "base/capacity.h"
@@ -18,32 +19,26 @@
 #include "base/print.h"
 #include "core/limits.h"
 #include "snapshot/payoff.h"
+#include "snapshot/site.h"
 #include "snapshot/slot.h"
 #include "snapshot/team.h"
+#include "snapshot/ticker.h"
 
-enum { ROUNDS_STOPPED_MAX = 2, PAUSE_CALLS_MAX = 64, SITE_BUCKETS = 64 };
+enum { ROUNDS_STOPPED_MAX = 2, PAUSE_CALLS_MAX = 64 };
 #define BATCH_NS 50000      /* a thread claims this much work at once, so claims cost under 0.2 % */
+#define SMALL_BATCH_NS 5000 /* or 1 %, if other hosts may want that work */
 #define CHECK_MIN_NS PXI_MS /* time from the start of a loop to its first estimate */
 #define CHECK_MAX_NS (100 * PXI_MS)
-#define REPORTED_NS 1e9 /* a loop that stays local for longer is worth an explanation */
-
-/* A loop in the program's code. */
-typedef struct site {
-    struct site *next;
-    void (*code) (void);
-    int64_t line;
-    char point[PX_POINT_SIZE_MAX + 1];
-    double item_ns;           /* slot time of an item in the last call; 0 = unknown */
-    uint32_t pause, n_paused; /* calls that stay local after a stop, and those left of them */
-    bool has_warned;
-    char name[];
-} site;
+#define PAUSE_NS (20 * PXI_MS) /* for the team to pause, before a round starts without it */
+#define REPORTED_NS PXI_SECOND /* a loop that stays local for longer is worth an explanation */
 
 struct pxi_loops {
     pxi_team *team;
-    site *sites[SITE_BUCKETS];
+    pxi_ticker ticker;
+    pxi_stragglers stragglers;
+    pxi_sites sites;
     pxi_payoff payoff;
-    bool has_explained;
+    unsigned explained; /* a bit for each pxi_stay_cause */
 };
 
 /* One call of a loop. */
@@ -51,14 +46,26 @@ typedef struct call {
     pxi_loop loop;
     pxi_loops *loops;
     const pxi_loop_hosts *hosts;
-    site *site;
+    pxi_site *site;
     uint32_t slots;
     double unit_ns;
     bool may_leave;
     double declined_bytes; /* size of a snapshot that did not pay; 0 = none was considered */
+    uint64_t first_ns;     /* when the team first ran; 0 = it has not */
+    /* The rounds so far. */
+    pxi_round *round; /* is filled by the first one */
+    pxi_round_end end;
+    uint32_t n_rounds, n_stopped;
+    bool has_overlapped; /* a round has started beside the team */
+    /* The team's work since the last round. */
+    uint64_t began_ns, elapsed_ns, check_ns, n_before;
     /* The current run of the team. */
-    uint64_t began_ns, check_ns, n_before, first_batch;
+    pxi_units *ranges; /* the loop's work, until a round takes the rest of it */
+    size_t n_ranges;
+    uint64_t first_batch;
+    bool has_others, is_brief;
     atomic_bool is_paused;
+    _Atomic uint64_t batch_ns; /* time of a long batch that has ended a run; 0 = none */
 } call;
 
 pxi_loops *pxi_loops_new (void)
@@ -68,155 +75,68 @@ pxi_loops *pxi_loops_new (void)
         free (loops);
         return NULL;
     }
+    pxi_ticker_init (&loops->ticker);
+    pxi_stragglers_init (&loops->stragglers);
     return loops;
 }
 
-static site *find_site (pxi_loops *loops, const px_loop *def)
+void pxi_loops_report (const pxi_loops *loops, pxi_log_sink *log)
 {
-    site **bucket = &loops->sites[(uintptr_t)def->code / 16 % SITE_BUCKETS], *found = *bucket;
-    while (found && (found->code != def->code || found->line != def->line ||
-                     strcmp (found->name, def->name) != 0))
-        found = found->next;
-    if (found || !(found = malloc (sizeof *found + strlen (def->name) + 1)))
-        return found;
-    *found = (site){.next = *bucket, .code = def->code, .line = def->line};
-    memcpy (found->name, def->name, strlen (def->name) + 1);
-    const char *slash = strrchr (def->name, '/');
-    pxi_format (found->point, sizeof found->point, def->line ? "%.46s:%d" : "%.56s",
-                slash ? slash + 1 : def->name, (int)def->line);
-    return *bucket = found;
+    pxi_sites_report (&loops->sites, log);
 }
 
 /* ---- the decision ----------------------------------------------------------------------------- */
 
-static bool has_peers (const call *of)
-{
-    return pxi_agent_wait_peers (of->hosts->agent, 1, 0) == PX_OK;
-}
-
-static uint64_t cluster_slots (const call *of)
+static uint64_t remote_slots (const call *of)
 {
     px_peer_other *others = malloc (PXI_VIEW_MAX * sizeof *others);
     const size_t n = others ? pxi_agent_others (of->hosts->agent, others, PXI_VIEW_MAX) : 0;
-    uint64_t slots = of->slots;
+    uint64_t slots = 0;
     for (size_t i = 0; i < n && i < PXI_VIEW_MAX; i++)
         slots += others[i].unresponsive || others[i].foreign_guest ? 0 : others[i].slots;
     free (others);
     return slots;
 }
 
-static bool should_leave (call *of)
+/* Hosts that the program has not met yet are taken to be one like this. */
+static uint64_t cluster_slots (const call *of)
 {
-    const uint64_t n_left = pxi_loop_left (&of->loop);
-    const double left_ns = of->unit_ns * (double)n_left / of->slots;
-    if (!of->may_leave || !n_left || of->hosts->is_forced)
-        return of->may_leave && n_left;
-    if (n_left <= of->slots || (of->unit_ns > 0 && left_ns < PXI_PAYOFF_MIN_NS) || !has_peers (of))
+    const uint64_t slots = remote_slots (of);
+    return of->slots + (slots ? slots : of->slots);
+}
+
+static double state_bytes (void)
+{
+    const uint64_t all = pxi_capacity_resident_bytes (0);
+    return (double)pxi_max (pxi_above (all, pxi_item_stacks_resident_bytes ()), 1);
+}
+
+static pxi_outlook outlook_of (const call *of, uint32_t n_free)
+{
+    return (pxi_outlook){pxi_loop_left (&of->loop), of->slots, n_free, of->unit_ns,
+                         (double)of->elapsed_ns};
+}
+
+static bool should_leave (call *of, uint32_t n_free)
+{
+    if (!of->may_leave || of->hosts->is_forced)
+        return of->may_leave;
+    const pxi_outlook outlook = outlook_of (of, n_free);
+    if (!pxi_payoff_may_leave (&outlook) ||
+        pxi_agent_has_others (of->hosts->agent) != PXI_OTHERS_AT_HAND)
         return false;
-    if (!(of->unit_ns > 0))
-        return pxi_payoff_is_few (n_left, cluster_slots (of));
-    const double bytes = (double)pxi_max (
-        pxi_above (pxi_capacity_resident_bytes (0), pxi_item_stacks_resident_bytes ()), 1);
-    const bool pays = pxi_payoff_pays (&of->loops->payoff, left_ns, of->slots, bytes);
-    of->declined_bytes = pays ? 0 : bytes;
-    return pays;
-}
-
-/* ---- on the team ------------------------------------------------------------------------------ */
-
-static void measure (call *of, uint64_t now_ns)
-{
-    const uint64_t n_claimed = pxi_above (of->n_before, pxi_loop_left (&of->loop));
-    if (n_claimed)
-        of->unit_ns = (double)pxi_max (now_ns - of->began_ns, 1) *
-                      (double)pxi_min (of->slots, n_claimed) / (double)n_claimed;
-}
-
-static void check (call *of, uint64_t now_ns)
-{
-    of->check_ns = now_ns + pxi_min (now_ns - of->began_ns, CHECK_MAX_NS);
-    measure (of, now_ns);
-    of->is_paused = should_leave (of);
-}
-
-typedef struct part {
-    call *of;
-    uint32_t member;
-} part;
-
-/* Each member begins with a range of its own, so it touches the same data in every call, and then helps with the
- * others. Claims shrink towards the end of a range. */
-static void run_ranges (void *context)
-{
-    call *of = ((const part *)context)->of;
-    const uint32_t member = ((const part *)context)->member;
-    pxi_loop *loop = &of->loop;
-    const size_t first = member * loop->n_work / of->slots;
-    uint64_t batch = of->first_batch, before_ns = pxi_clock_ns ();
-    if (member)
-        fesetenv (&loop->modes);
-    for (size_t i = 0; i < loop->n_work && !of->is_paused;) {
-        pxi_units *range = &loop->work[(first + i) % loop->n_work];
-        uint64_t next = range->next;
-        const uint64_t left = pxi_above (pxi_min (range->end, loop->limit), next);
-        const uint64_t share = pxi_max (left / (i ? of->slots : 2), batch / 32 + 1);
-        const uint64_t n = pxi_min (pxi_min (batch, share), left);
-        i += !left;
-        if (!left || !atomic_compare_exchange_weak (&range->next, &next, next + n))
-            continue;
-        pxi_loop_run (loop, next, next + n);
-        const uint64_t now_ns = pxi_clock_ns ();
-        batch = pxi_min (4 * pxi_max (n, batch / 4), n * BATCH_NS / (now_ns - before_ns + 1) + 1);
-        before_ns = now_ns;
-        if (!member && of->may_leave && now_ns >= of->check_ns)
-            check (of, now_ns);
-    }
-}
-
-static void take_part (void *context, uint32_t member)
-{
-    pxi_slot_call (member ? PXI_STACK_SEPARATE : PXI_STACK_OF_CALLER, run_ranges,
-                   &(part){context, member});
-}
-
-/* Run units until none is left, or the rest should leave. */
-static void run_locally (call *of)
-{
-    of->began_ns = pxi_clock_ns ();
-    of->check_ns = of->began_ns + (of->hosts->is_forced ? 0 : CHECK_MIN_NS);
-    of->n_before = pxi_loop_left (&of->loop);
-    of->first_batch = (uint64_t)(of->unit_ns > 0 ? BATCH_NS / of->unit_ns : 0) + 1;
-    of->is_paused = false;
-    pxi_sampler_note_loop (of->hosts->agent, of->slots);
-    if (of->slots > 1 && of->n_before > 1)
-        pxi_team_run (of->loops->team, of->slots, take_part, of);
-    else
-        take_part (of, 0);
-    pxi_sampler_note_loop (of->hosts->agent, 0);
-    measure (of, pxi_clock_ns ());
+    const double bytes = state_bytes ();
+    const bool leaves = pxi_payoff_leaves (&of->loops->payoff, &outlook, cluster_slots (of), bytes);
+    of->declined_bytes = leaves ? 0 : bytes;
+    return leaves;
 }
 
 /* ---- on the cluster --------------------------------------------------------------------------- */
 
-static pxi_round_end run_round (call *of, pxi_round *round)
-{
-    const pxi_loop_hosts *hosts = of->hosts;
-    round->grain = pxi_payoff_grain (pxi_loop_left (&of->loop), of->unit_ns,
-                                     pxi_loop_unit_bytes (&of->loop), cluster_slots (of));
-    round->unit_ns = of->unit_ns;
-    const pxi_round_end end = pxi_master_run (
-        hosts->peer, pxi_registry_builtin (pxi_agent_registry (hosts->agent)), round);
-    of->unit_ns = round->unit_ns;
-    of->loops->payoff.has_sent |= round->n_remote > 0;
-    if (round->changed_bytes)
-        of->loops->payoff.changed_bytes = (double)round->changed_bytes;
-    return end;
-}
-
 /* Warn once for each loop in the code. Its next calls stay local, more of them after each stop. */
 static void give_up (call *of, char *why)
 {
-    site *at = of->site;
+    pxi_site *at = of->site;
     pxi_log_sink *log = pxi_agent_log (of->hosts->agent);
     at->n_paused = at->pause;
     at->pause = (uint32_t)pxi_min (2 * at->pause + 1, PAUSE_CALLS_MAX);
@@ -230,64 +150,281 @@ static void give_up (call *of, char *why)
     pxi_log_deliver (log, PXI_LOG_DELIVER_NS);
 }
 
-/* Run a loop that should leave now, until nothing is left. Return false if the chosen hosts are missing. */
-static bool run_rounds (call *of)
+/* A stop beside the team does not count, because a running item may have held a lock. */
+static void run_round (call *of, pxi_stragglers *stragglers)
 {
-    pxi_round round = {.loop = &of->loop, .point = of->site->point, .has_bar = of->hosts->has_bar};
-    for (uint32_t n_stopped = 0; pxi_loop_left (&of->loop);) {
-        const pxi_round_end end = run_round (of, &round);
-        if (end == PXI_ROUND_NOBODY)
-            return false;
-        if (end == PXI_ROUND_FAILED ||
-            (end == PXI_ROUND_STOPPED && ++n_stopped == ROUNDS_STOPPED_MAX))
-            give_up (of, round.why);
-        if (pxi_loop_left (&of->loop) && (end != PXI_ROUND_DONE || !should_leave (of)))
-            run_locally (of);
-        if (end == PXI_ROUND_STOPPED && of->may_leave && !pxi_loop_left (&of->loop))
-            give_up (of, round.why);
+    const pxi_loop_hosts *hosts = of->hosts;
+    const pxi_outlook outlook = outlook_of (of, 0);
+    pxi_round *round = of->round;
+    if (!of->n_rounds++)
+        *round =
+            (pxi_round){.loop = &of->loop, .point = of->site->point, .has_bar = hosts->has_bar};
+    round->stragglers = stragglers;
+    round->unit_ns = pxi_payoff_unit_ns (&outlook);
+    round->grain = pxi_payoff_grain (outlook.n_left, round->unit_ns,
+                                     pxi_loop_unit_bytes (&of->loop), cluster_slots (of));
+    of->end = pxi_master_run (hosts->peer, pxi_registry_builtin (pxi_agent_registry (hosts->agent)),
+                              round);
+    of->unit_ns = round->unit_ns > 0 ? round->unit_ns : of->unit_ns;
+    of->began_ns = of->elapsed_ns = 0;
+    of->loops->payoff.has_sent |= round->n_remote > 0;
+    if (round->changed_bytes)
+        of->loops->payoff.changed_bytes = (double)round->changed_bytes;
+    of->n_stopped += of->end == PXI_ROUND_STOPPED && !stragglers;
+    if (of->end == PXI_ROUND_FAILED || of->n_stopped == ROUNDS_STOPPED_MAX)
+        give_up (of, round->why);
+}
+
+/* Take the units that no member has claimed, while members may still try to. False: out of memory. */
+static bool take_rest (call *of)
+{
+    pxi_units *rest = aligned_alloc (_Alignof(pxi_units), of->n_ranges * sizeof *rest);
+    if (!rest)
+        return false;
+    for (size_t i = 0; i < of->n_ranges; i++) {
+        const uint64_t end = of->ranges[i].end;
+        rest[i] = (pxi_units){.next = atomic_exchange (&of->ranges[i].next, end), .end = end};
     }
+    of->loop.work = rest;
     return true;
 }
 
-/* Account for a loop that was too short for its snapshot. */
-static void explain_local (call *of)
+/* ---- on the team ------------------------------------------------------------------------------ */
+
+static void measure (call *of, uint64_t now_ns)
+{
+    const uint64_t n_claimed = pxi_above (of->n_before, pxi_loop_left (&of->loop));
+    of->elapsed_ns = pxi_max (now_ns - of->began_ns, 1);
+    if (n_claimed)
+        of->unit_ns =
+            (double)of->elapsed_ns * (double)pxi_min (of->slots, n_claimed) / (double)n_claimed;
+}
+
+/* In the ticker's thread. */
+static void check (void *context)
+{
+    call *of = context;
+    pxi_stragglers *stragglers = &of->loops->stragglers;
+    const uint64_t now_ns = pxi_clock_ns ();
+    if (of->is_paused || now_ns < of->check_ns)
+        return;
+    measure (of, now_ns);
+    of->check_ns = now_ns + pxi_min (of->elapsed_ns / 2, CHECK_MAX_NS);
+    if (!should_leave (of, 0))
+        return;
+    pxi_stragglers_begin (stragglers, of->slots);
+    of->is_paused = true;
+    if (of->slots == 1 || of->has_overlapped ||
+        pxi_stragglers_wait_until (stragglers, now_ns + PAUSE_NS) || !pxi_loop_left (&of->loop))
+        return;
+    measure (of, pxi_clock_ns ());
+    of->has_overlapped = take_rest (of);
+    if (of->has_overlapped)
+        run_round (of, stragglers);
+}
+
+typedef struct part {
+    call *of;
+    uint32_t member;
+} part;
+
+/* Each member begins with a range of its own, so it touches the same data in every call, and then helps with the
+ * others. Claims shrink towards the end of a range, where their time no longer matters. */
+static void run_ranges (void *context)
+{
+    call *of = ((const part *)context)->of;
+    const uint32_t member = ((const part *)context)->member;
+    const uint64_t wanted_ns = of->has_others ? SMALL_BATCH_NS : BATCH_NS;
+    pxi_loop *loop = &of->loop;
+    size_t at = member * of->n_ranges / of->slots;
+    uint64_t batch = of->first_batch, before_ns = pxi_clock_ns (), n_last = 0, n_untimed = 0;
+    if (member)
+        fesetenv (&loop->modes);
+    for (size_t i = 0; i < of->n_ranges && !of->is_paused;) {
+        pxi_units *range = &of->ranges[at];
+        uint64_t next = range->next;
+        const uint64_t left = pxi_above (pxi_min (range->end, loop->limit), next);
+        if (!left) {
+            i++;
+            at = at + 1 < of->n_ranges ? at + 1 : 0;
+            continue;
+        }
+        const uint64_t n = pxi_payoff_claim (left, batch, i ? of->slots : 2, of->has_others);
+        if (!atomic_compare_exchange_weak (&range->next, &next, next + n))
+            continue;
+        pxi_loop_run (loop, next, next + n);
+        n_last = n;
+        if (of->is_brief && !member)
+            of->is_paused = true;
+        n_untimed += n;
+        if (of->is_paused || (of->has_others && n < batch))
+            continue;
+        const uint64_t now_ns = pxi_clock_ns ();
+        batch = pxi_min (4 * pxi_max (n, batch / 4),
+                         n_untimed * wanted_ns / (now_ns - before_ns + 1) + 1);
+        before_ns = now_ns;
+        n_untimed = 0;
+    }
+    if (of->is_paused && n_last > 1 && pxi_clock_ns () - before_ns >= REPORTED_NS)
+        of->batch_ns = pxi_clock_ns () - before_ns;
+}
+
+static void take_part (void *context, uint32_t member)
+{
+    call *of = context;
+    pxi_slot_call (member ? PXI_STACK_SEPARATE : PXI_STACK_OF_CALLER, run_ranges,
+                   &(part){of, member});
+    if (of->is_paused)
+        pxi_stragglers_leave (&of->loops->stragglers, 1);
+}
+
+/* With other hosts, no estimate sizes the first batch. A forced loop leaves again after that batch. */
+static void prepare_team (call *of)
+{
+    const uint64_t now_ns = pxi_clock_ns ();
+    if (!of->began_ns) {
+        of->began_ns = now_ns;
+        of->n_before = pxi_loop_left (&of->loop);
+    }
+    of->first_ns = of->first_ns ? of->first_ns : now_ns;
+    of->check_ns = now_ns + CHECK_MIN_NS;
+    of->ranges = of->loop.work;
+    of->n_ranges = of->loop.n_work;
+    of->is_brief = of->may_leave && of->hosts->is_forced;
+    of->has_others = of->may_leave && pxi_agent_has_others (of->hosts->agent) != PXI_OTHERS_NONE;
+    of->first_batch =
+        (uint64_t)(of->unit_ns > 0 && !of->has_others ? BATCH_NS / of->unit_ns : 0) + 1;
+    atomic_store_explicit (&of->is_paused, false, memory_order_relaxed);
+}
+
+/* Run units until none is left, or the rest should leave. Return false if a round has run meanwhile. */
+static bool run_locally (call *of)
 {
     pxi_loops *loops = of->loops;
-    const double loop_ns = (double)(pxi_clock_ns () - of->began_ns);
-    pxi_payoff_missed (&loops->payoff, loop_ns, of->declined_bytes);
-    if (loops->has_explained || loop_ns < REPORTED_NS)
+    const uint32_t n_rounds = of->n_rounds;
+    prepare_team (of);
+    const bool is_watched = of->may_leave && !of->is_brief;
+    const bool has_team = of->slots > 1 && of->n_before > 1;
+    if (is_watched)
+        pxi_ticker_set (&loops->ticker, check, of);
+    pxi_sampler_note_loop (of->hosts->agent, of->slots);
+    if (has_team)
+        pxi_team_run (loops->team, of->slots, take_part, of);
+    else
+        take_part (of, 0);
+    pxi_sampler_note_loop (of->hosts->agent, 0);
+    if (of->is_paused) /* also those that have not taken part */
+        pxi_stragglers_leave (&loops->stragglers, of->slots);
+    if (is_watched)
+        pxi_ticker_set (&loops->ticker, NULL, NULL);
+    if (of->n_rounds == n_rounds)
+        measure (of, pxi_clock_ns ());
+    else
+        free (of->ranges);
+    return of->n_rounds == n_rounds;
+}
+
+/* ---- a call ----------------------------------------------------------------------------------- */
+
+static void print_cause (pxi_printer *to, const call *of, pxi_stay_cause cause, double loop_s)
+{
+    pxi_print (to, "the loop '%s' ran %son this host only: ", of->site->point,
+               cause == PXI_STAY_BATCH ? "its longest items " : "");
+    if (cause == PXI_STAY_FEW)
+        pxi_print (to,
+                   "it took %.1f s, but has no more items (%" PRIu64 ") than this host has slots "
+                   "(%" PRIu32 "). To use other hosts, divide its work into more items",
+                   loop_s, of->loop.n_items, of->slots);
+    else if (cause == PXI_STAY_SHORT)
+        pxi_print (to,
+                   "it took %.1f s, which is too short to be worth sending a snapshot of %.0f MB "
+                   "of the program's memory",
+                   loop_s, state_bytes () / 1e6);
+    else if (cause == PXI_STAY_LATE)
+        pxi_print (to,
+                   "it took %.1f s, but its last items had to start before its length or the other "
+                   "hosts were known. To send loops from their start, pass --px-want 1",
+                   loop_s);
+    else
+        pxi_print (to,
+                   "they took %.1f s, and were started in one batch, because the items before them "
+                   "were short. Put long items first, or into a loop of their own",
+                   (double)of->batch_ns / 1e9);
+}
+
+/* Each cause is explained once in a program. */
+static void explain (call *of, pxi_stay_cause cause, double loop_ns)
+{
+    char text[PXI_LOG_TEXT_MAX];
+    if ((of->loops->explained & 1u << cause) || !remote_slots (of))
         return;
-    loops->has_explained = true;
-    pxi_log (pxi_agent_log (of->hosts->agent), PX_LOG_WARNING, "loop",
-             "the loop '%s' ran on this host only: it took %.1f s, which is too short to be worth "
-             "sending a snapshot of %.0f MB of the program's memory",
-             of->site->point, loop_ns / 1e9, of->declined_bytes / 1e6);
+    of->loops->explained |= 1u << cause;
+    print_cause (&(pxi_printer){text, sizeof text, 0}, of, cause, loop_ns / 1e9);
+    pxi_log (pxi_agent_log (of->hosts->agent), PX_LOG_WARNING, "loop", "%s", text);
     pxi_log_deliver (pxi_agent_log (of->hosts->agent), PXI_LOG_DELIVER_NS);
+}
+
+/* Account for a loop that has ended although other hosts have done little or nothing. */
+static void review (call *of)
+{
+    pxi_payoff *payoff = &of->loops->payoff;
+    const double loop_ns = (double)of->elapsed_ns;
+    if (of->end == PXI_ROUND_STOPPED)
+        give_up (of, of->round->why);
+    else if (of->n_rounds && of->batch_ns && 2 * of->batch_ns > pxi_clock_ns () - of->first_ns)
+        explain (of, PXI_STAY_BATCH, loop_ns);
+    else if (!of->n_rounds && of->elapsed_ns >= REPORTED_NS)
+        explain (
+            of,
+            pxi_payoff_stay_cause (payoff, of->loop.n_units, of->slots, loop_ns, state_bytes ()),
+            loop_ns);
+    if (!of->n_rounds && of->declined_bytes > 0)
+        pxi_payoff_missed (payoff, loop_ns, of->declined_bytes);
+}
+
+/* Run until nothing is left, or the chosen hosts are missing. */
+static void run_call (call *of)
+{
+    for (bool may_leave_now = true; pxi_loop_left (&of->loop);) {
+        bool was_local = false;
+        if (may_leave_now && should_leave (of, of->slots))
+            run_round (of, NULL);
+        else
+            was_local = run_locally (of);
+        if (of->end == PXI_ROUND_NOBODY) {
+            of->loop.err = PX_ENOBODY;
+            return;
+        }
+        may_leave_now = was_local || of->end == PXI_ROUND_DONE;
+    }
+    if (of->may_leave)
+        review (of);
 }
 
 px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_loop *def,
                       void **total)
 {
+    pxi_round round;
     call of = {.loops = loops,
                .hosts = hosts,
-               .site = find_site (loops, def),
-               .slots = hosts->slots ? hosts->slots : pxi_team_processors (loops->team)};
-    if (!of.site)
+               .site = pxi_sites_find (&loops->sites, def),
+               .slots = hosts->slots ? hosts->slots : pxi_team_processors (loops->team),
+               .round = &round};
+    pxi_site *site = of.site;
+    if (!site)
         return PX_ENOMEM;
     pxi_slots_fix (of.slots);
     if (!pxi_loop_begin (&of.loop, def, of.slots))
         return pxi_loop_end (&of.loop, total);
     const double unit_items = (double)of.loop.n_items / (double)of.loop.n_units;
-    of.unit_ns = of.site->item_ns * unit_items;
-    of.may_leave = hosts->peer && !of.site->n_paused;
-    of.site->n_paused -= of.site->n_paused > 0;
-    if (!should_leave (&of))
-        run_locally (&of);
-    if (!pxi_loop_left (&of.loop) && of.declined_bytes > 0)
-        explain_local (&of);
-    if (pxi_loop_left (&of.loop) && !run_rounds (&of))
-        of.loop.err = PX_ENOBODY;
-    of.site->item_ns = of.unit_ns / unit_items;
+    if (!pxi_payoff_is_new_size (&site->sizes, of.loop.n_items))
+        of.unit_ns = site->item_ns * unit_items;
+    of.may_leave = hosts->peer && !site->n_paused;
+    site->n_paused -= site->n_paused > 0;
+    run_call (&of);
+    site->item_ns = of.unit_ns / unit_items;
+    pxi_site_count (site, of.loop.n_items,
+                    of.n_rounds ? (uint64_t)((double)round.n_remote * unit_items + 0.5) : 0);
     return pxi_loop_end (&of.loop, total);
 }
 

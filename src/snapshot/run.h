@@ -23,7 +23,10 @@ pxi_loops *pxi_loops_new (void);
  * user has asked for are missing, and items are left. */
 px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_loop *def,
                       void **total);
-/* Run it in this thread alone. This changes no memory of the library, so it also works in a sandbox. */
+/* Log the lines of --px-report. Any thread. */
+void pxi_loops_report (const pxi_loops *loops, pxi_log_sink *log);
+/* Run a loop in this thread alone. Within an item, this changes no memory of the library, so it also works in a
+ * sandbox. */
 px_err pxi_loops_run_serially (const px_loop *def, void **total);
 
 #endif

@@ -172,6 +172,8 @@ if has_cpp and host_machine.cpu_family() == 'x86_64'
     timeout: 600, depends: [peerd, px_exec, peerexec_shared])
 endif
 if host_machine.cpu_family() == 'x86_64'
+  test('cluster-loop-lengths', pytest, args: files('library/test_loop_lengths.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+    depends: [peerd, px_exec, px_program, executable('loop-lengths', 'programs/loop_lengths.c', dependencies: peerexec_dep)])
   test('cluster-loop-threads', pytest, args: files('library/test_loop_threads.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, px_program, peerexec_shared,
       executable('loop-threads', 'programs/loop_threads.c', dependencies: [peerexec_dep, thread_dep])])

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "agent/agent.h"
+#include "api/peer.h"
 #include "base/overhead.h"
 
 #define REPORT(...) pxi_log (pxi_agent_log (tuning->agent), PX_LOG_NOTICE, "report", __VA_ARGS__)
@@ -41,4 +42,5 @@ void pxi_tuning_report (const pxi_tuning *tuning)
         report_point (tuning, i);
     if (tuning->n_jobs && !tuning->n_points)
         REPORT ("no loop offered subtasks to other peers, so branch numbers had no effect");
+    pxi_loop_report (pxi_agent_log (tuning->agent));
 }
