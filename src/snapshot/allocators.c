@@ -14,7 +14,7 @@
 #include "module/elf_file.h"
 #include "snapshot/sandbox/sandbox.h"
 
-enum { NAME_SIZE = 100 };
+enum { NAME_SIZE = 100, PADDED_SIZE = 16 };
 
 /* A loaded file. */
 typedef struct object {
@@ -90,10 +90,22 @@ static bool is_forwarder (const pxi_patch *function)
     return function->size == first + JUMP_SIZE && code[first] == JUMP;
 }
 
+/* Return whether a short function begins a block of 16 bytes, the rest of which is one long no-op for alignment. */
+static bool is_padded (const pxi_patch *function)
+{
+    const uint8_t *code = (const uint8_t *)function->address + function->size;
+    while (*code == 0x66 || *code == 0x2e)
+        code++;
+    return function->address % PADDED_SIZE == 0 && code[0] == 0x0f && code[1] == 0x1f;
+}
+
 /* If a function has several names, the first decides. */
 static void add_patch (pxi_allocators *to, pxi_patch patch, const pxi_replacement *by,
                        uintptr_t measure)
 {
+    /* A forwarder's target may have no name, as that of memalign () in glibc 2.43. */
+    if (patch.address && is_forwarder (&patch) && is_padded (&patch))
+        patch.size = PADDED_SIZE;
     if (!patch.address || is_forwarder (&patch) || to->n_patches == PXI_ALLOCATOR_PATCHES_MAX)
         return;
     for (size_t i = 0; i < to->n_patches; i++) {
