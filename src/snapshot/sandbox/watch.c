@@ -41,6 +41,13 @@ static uint64_t mix_page (uint64_t hash, uintptr_t page)
     return pxi_probe_read (page) ? hash : mix_bytes (hash, (const void *)page, PXI_PAGE);
 }
 
+/* Return the page where the used part of the stack begins, which includes the red zone. */
+static uintptr_t stack_page (const mcontext_t *context)
+{
+    enum { RED_ZONE = 128 };
+    return ((uintptr_t)context->gregs[REG_RSP] - RED_ZONE) & -(uintptr_t)PXI_PAGE;
+}
+
 /* Pages that are not resident have not been written lately, and reading them would allocate memory. */
 static uint64_t mix_resident (uint64_t hash, uintptr_t begin, uintptr_t end)
 {
@@ -56,14 +63,18 @@ static uint64_t mix_resident (uint64_t hash, uintptr_t begin, uintptr_t end)
     return hash;
 }
 
-static uint64_t mix_memory (uint64_t hash)
+/* Items run on the loader's stack, or on a larger one below POOL_ADDRESS. */
+static uint64_t mix_memory (uint64_t hash, const mcontext_t *context)
 {
+    const uintptr_t stack = stack_page (context);
     const pxi_sandbox_start *start = SANDBOX->start;
     for (const pxi_region *at = start->regions; at < start->regions + start->n_regions; at++) {
         if (at->flags & PROT_WRITE)
             hash = mix_resident (hash, at->begin, at->end);
     }
     hash = mix_resident (hash, SANDBOX->heap.begin, SANDBOX->heap.mapped_end);
+    if (stack > HEAP_LIMIT)
+        hash = mix_resident (hash, stack, POOL_ADDRESS);
     return mix_resident (hash, PXI_SANDBOX_STACK, PXI_SANDBOX_STACK_END);
 }
 
@@ -72,7 +83,7 @@ static uint64_t mix_registers (uint64_t hash, const mcontext_t *context)
 {
     enum { LEGACY_SIZE = 512, NOTE_AT = 464 };
     const struct _fpx_sw_bytes *note = (const void *)((const char *)context->fpregs + NOTE_AT);
-    const uintptr_t stack = (uintptr_t)context->gregs[REG_RSP] & -(uintptr_t)PXI_PAGE;
+    const uintptr_t stack = stack_page (context);
     hash = mix_bytes (hash, context->gregs, (REG_EFL + 1) * sizeof (greg_t));
     hash = mix_bytes (hash, context->fpregs,
                       note->magic1 == FP_XSTATE_MAGIC1 ? note->xstate_size : LEGACY_SIZE);
@@ -93,7 +104,7 @@ static bool has_repeated (watch *self, const mcontext_t *context)
     if (began_ns < self->repeats_since_ns + PATIENCE_NS || began_ns < self->next_hash_ns)
         return false;
     const uint64_t before = seen->memory;
-    seen->memory = mix_memory (registers);
+    seen->memory = mix_memory (registers, context);
     self->next_hash_ns =
         began_ns + HASH_COST_RATIO * (pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - began_ns);
     return seen->memory == before;

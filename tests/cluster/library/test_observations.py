@@ -47,7 +47,7 @@ def observe(build, *options, prefix=()):
     return types.SimpleNamespace(probes=found, output=done.stdout, errors=done.stderr)
 
 
-def observe_both(build, directory, *probes):
+def observe_both(build, directory, *probes, variables=()):
     """Run probes locally, and on a worker that has another name and uptime, and uses another CPU."""
     cpus = sorted(os.sched_getaffinity(0))
     enter = ['unshare', '--map-root-user', '--uts', '--time', '--monotonic=999999', '--boottime=777777', '--kill-child',
@@ -56,7 +56,8 @@ def observe_both(build, directory, *probes):
         pytest.skip('no time namespaces')
     with Peerd(build, directory, 'worker', '--cluster', 'none', modules=(),
                host=types.SimpleNamespace(enter=enter)) as worker:
-        return [observe(build, *probes, *options, prefix=('taskset', '-c', cpus[0])) for options in (
+        prefix = 'env', *variables, 'taskset', '-c', cpus[0]
+        return [observe(build, *probes, *options, prefix=prefix) for options in (
             ('--px-cluster', 'none'), ('--px-join', worker.address, '--px-not-here'))]
 
 
@@ -86,6 +87,10 @@ def test_a_remote_item_observes_what_the_manual_says(quick, probe):
 @pytest.mark.parametrize('probe', SLOW)
 def test_a_slow_item_stops_only_if_it_waits_for_another_thread(build, scratch, probe):
     check(probe, *observe_both(build, scratch, probe))
+
+
+def test_a_slow_item_may_progress_in_a_large_stack(build, scratch):
+    check('progresses_in_stack', *observe_both(build, scratch, 'progresses_in_stack', variables=['OMP_STACKSIZE=1G']))
 
 
 def test_text_appears_once(quick):
