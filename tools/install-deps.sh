@@ -6,6 +6,7 @@
 #     install_missing build package     and to make Debian packages
 #     install_missing build test        and to run the quick check
 #     install_missing build test gate   and to run the stage gate
+#     install_missing build test loops  and to run the tests of parallel loops, also with clang
 #     install_missing build test lint   and to run the linters
 #     install_missing build test check  and to run every stage of the whole check
 #     install_missing machines          what the stage machines needs besides the lists build and test
@@ -33,14 +34,15 @@ packages_manual="mkdocs mkdocs-material"
 packages_test="ccache libcriterion-dev python3-pytest iproute2 tzdata strace g++ make python3-cloudpickle python3-venv
     sqlite3"
 
+# A compiler for the Fortran module; a library whose types need a free serialize (); allocators and numerical libraries
+# that the items of loops call.
+packages_loops="gfortran libeigen3-dev libjemalloc-dev libgoogle-perftools-dev libmimalloc-dev libtbb-dev
+    libopenblas0-serial libopenblas0-pthread libopenblas0-openmp libfftw3-dev libgsl-dev"
+
 # The history and the linker for the releases; the check of the binary interface; an OpenCL implementation and its
-# loader; ssh; ACLs, and a file system that caches attributes; a compiler for the Fortran module; a firewall; plots;
-# libraries that use the Python executor; a library whose types need a free serialize (); allocators and numerical
-# libraries that the items of loops call.
+# loader; ssh; ACLs, and a file system that caches attributes; a firewall; plots; libraries that use the Python executor.
 packages_gate="git binutils-gold abigail-tools pocl-opencl-icd ocl-icd-libopencl1 openssh-client openssh-server acl
-    bindfs gfortran nftables gnuplot-nox python3-dask python3-joblib python3-numpy libeigen3-dev
-    libjemalloc-dev libgoogle-perftools-dev libmimalloc-dev libtbb-dev libopenblas0-serial libopenblas0-pthread
-    libopenblas0-openmp libfftw3-dev libgsl-dev"
+    bindfs nftables gnuplot-nox python3-dask python3-joblib python3-numpy $packages_loops"
 
 packages_lint="git clang-format clang-tidy shellcheck flake8 mypy"
 
@@ -114,6 +116,7 @@ install_missing ()
         test) packages="$packages $packages_test" ;;
         manual) packages="$packages $packages_manual" ;;
         gate) packages="$packages $packages_gate" ;;
+        loops) packages="$packages $packages_loops clang libclang-rt-dev" ;;
         lint) packages="$packages $packages_lint" ;;
         check) packages="$packages $packages_check" ;;
         machines) packages="$packages $packages_machines" ;;
