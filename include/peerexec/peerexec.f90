@@ -19,7 +19,7 @@ module peerexec
     implicit none
     private
     public :: px_start, px_memory, px_writes, px_scratch, px_snapshot_exclude
-    public :: px_loop_slot, px_loop_slots
+    public :: px_loop_slot, px_loop_slots, px_scratch_library
     public :: px_parallel_for, px_parallel_sum, px_parallel_min, px_parallel_max, px_parallel_reduce
 
     integer, parameter :: memory_end = 0, memory_rows = 1, memory_scratch = 4 ! px_memory_kind
@@ -119,6 +119,10 @@ module peerexec
             type(c_ptr), value :: address
             integer(c_size_t), value :: size
         end function
+        integer(c_int) function c_scratch_library (name) bind(c, name='px_scratch_library')
+            import
+            character(kind=c_char) :: name(*)
+        end function
         type(c_ptr) function c_calloc (n, size) bind(c, name='calloc')
             import
             integer(c_size_t), value :: n, size
@@ -204,6 +208,13 @@ contains
         output%memory = memory_of (variable, 'px_scratch ()')
         output%memory%kind = memory_scratch
     end function
+
+    !> Declare the memory of a loaded shared library, such as 'libfoo', as scratch in all later loops.
+    recursive subroutine px_scratch_library (name)
+        character(*), intent(in) :: name
+        if (c_scratch_library (trim (name) // c_null_char) /= 0) &
+            call fail ('px_scratch_library (): ' // trim (name) // ' is not loaded, or is the runtime of a language')
+    end subroutine
 
     !> Keep all pages that a variable touches out of later snapshots.
     recursive subroutine px_snapshot_exclude (variable)

@@ -19,6 +19,7 @@
 #include "base/cgroup.h"
 #include "base/sized.h"
 #include "base/tsan.h"
+#include "snapshot/libraries.h"
 #include "snapshot/run.h"
 #include "snapshot/slot.h"
 
@@ -142,6 +143,12 @@ px_err px_snapshot_exclude (const void *address, size_t size)
                   madvise ((char *)address - before, before + size, MADV_DONTDUMP) == 0))
         return PX_OK;
     return size <= PTRDIFF_MAX && errno == EAGAIN ? PX_ENOMEM : PX_EINVAL;
+}
+
+px_err px_scratch_library (const char *name)
+{
+    PXI_KEEP_ERRNO;
+    return pxi_library_declare (name);
 }
 
 /* ---- items in C ------------------------------------------------------------------------------- */

@@ -1,6 +1,7 @@
 /* A message names the item, the library function that it called, the variable or file, and the item's own function. */
 #include "snapshot/explain.h"
 
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <link.h>
@@ -13,7 +14,9 @@
 #include "base/descriptor.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "module/elf_file.h"
 #include "module/symbols.h"
+#include "snapshot/libraries.h"
 
 enum { NAME_SIZE = 100, CRASH_FRAMES = 8, SEARCHED_WORDS_MAX = 1 << 22 };
 
@@ -85,38 +88,51 @@ static size_t own_frame (const pxi_item_trace *trace, const px_loop *loop)
     return at;
 }
 
+/* Return the file that contains an address, unless that is the program or the file with the loop. */
+static const char *library_of (uint64_t address, const px_loop *loop)
+{
+    uint64_t unused;
+    const char *file = file_of (address, &unused), *own = file_of ((uintptr_t)loop->code, &unused);
+    return file && file != program_invocation_short_name && file != own ? file : NULL;
+}
+
 /* ---- memory ----------------------------------------------------------------------------------- */
 
 typedef struct search {
     uint64_t target, pointer, holder; /* the highest pointer up to the target, and its address */
 } search;
 
-static int search_program (struct dl_phdr_info *object, size_t size, void *context)
+/* The program comes first, so it wins if a library has the same pointer. */
+static int search_object (struct dl_phdr_info *object, size_t size, void *context)
 {
     search *of = context;
     for (const Elf64_Phdr *at = object->dlpi_phdr; at < object->dlpi_phdr + object->dlpi_phnum;
          at++) {
         const uint64_t *words = (const uint64_t *)((object->dlpi_addr + at->p_vaddr + 7) / 8 * 8);
-        const bool is_data = at->p_type == PT_LOAD && (at->p_flags & PF_W);
+        const bool is_data = at->p_type == PT_LOAD && (at->p_flags & PF_W) &&
+                             !pxi_library_is_runtime (object->dlpi_name);
         for (size_t i = 0; is_data && i < pxi_min (at->p_memsz / 8, SEARCHED_WORDS_MAX); i++) {
             if (words[i] <= of->target && words[i] > of->pointer && words[i] % 16 == 0)
                 *of = (search){of->target, words[i], (uintptr_t)&words[i]};
         }
     }
-    return 1;
+    return 0;
 }
 
-/* Find a global variable that points to the block of malloc () with this address. A block's size precedes it. */
-static bool name_holder (uint64_t address, char name[NAME_SIZE])
+/* Return the address of a global variable that points to the block of glibc's malloc () with this address, or 0. A
+ * block's size precedes it. A mapping has no such header, and is only recognised near its beginning. */
+static uint64_t holder_of (uint64_t address)
 {
+    enum { NEAR = 1 << 16 };
     search found = {.target = address};
     uint64_t size = 0;
-    dl_iterate_phdr (search_program, &found);
+    dl_iterate_phdr (search_object, &found);
     const int fd = open ("/proc/self/mem", O_RDONLY | O_CLOEXEC);
     const bool has_size = found.pointer && pread (fd, &size, 8, (off_t)found.pointer - 8) == 8;
     pxi_descriptor_close (fd);
-    return has_size && address - found.pointer + 8 < size / 16 * 16 && size < UINT64_C (1) << 40 &&
-           name_of (found.holder, name);
+    const uint64_t offset = address - found.pointer;
+    const bool is_block = has_size && offset + 8 < size / 16 * 16 && size < UINT64_C (1) << 40;
+    return is_block || (found.pointer % PXI_PAGE == 0 && offset < NEAR) ? found.holder : 0;
 }
 
 static bool is_on_own_stack (uint64_t address)
@@ -148,17 +164,116 @@ static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop
             is_output = true;
         }
     }
+    const uint64_t holder = file ? 0 : holder_of (address);
+    const char *library = library_of (file ? address : holder, loop);
     if (name_of (address, name))
-        pxi_print (to, "the variable '%s'", name);
+        pxi_print (to, "the variable '%s'%s%s", name, library ? " of " : "",
+                   library ? library : "");
     else if (file)
         pxi_print (to, "a variable of %s", file);
     else if (is_on_own_stack (address))
         pxi_print (to, "a local variable of the loop's caller");
-    else if (name_holder (address, name))
+    else if (library)
+        pxi_print (to, "the heap memory of %s", library);
+    else if (name_of (holder, name))
         pxi_print (to, "the heap memory of the variable '%s'", name);
     else
         pxi_print (to, "memory at 0x%" PRIx64, address);
     return is_output;
+}
+
+/* ---- libraries -------------------------------------------------------------------------------- */
+
+/* Return whether one of the first `n` frames is in a function whose name begins with one of the prefixes. */
+static bool is_within (const pxi_item_trace *trace, size_t n, const char *const *prefixes)
+{
+    char name[NAME_SIZE];
+    for (size_t i = 0; i < n; i++) {
+        const bool has_name = name_of (trace->frames[i], name);
+        for (const char *const *at = prefixes; has_name && *at; at++) {
+            if (has_prefix (name, *at))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Return the innermost library among the first `n` frames that is no runtime; NULL = there is none. */
+static const char *running_library (const pxi_item_trace *trace, size_t n, const px_loop *loop)
+{
+    for (size_t i = 0; i < n; i++) {
+        const char *library = library_of (trace->frames[i], loop);
+        if (library && !pxi_library_is_runtime (library))
+            return library;
+    }
+    return NULL;
+}
+
+/* Return whether the program defines malloc (), but has no table of symbols that could identify that allocator. */
+static bool hides_allocator (void)
+{
+    uint64_t unused;
+    pxi_elf file;
+    if (file_of ((uintptr_t)dlsym (RTLD_DEFAULT, "malloc"), &unused) !=
+            program_invocation_short_name ||
+        !pxi_elf_open ("/proc/self/exe", &file))
+        return false;
+    const bool is_stripped = !pxi_elf_has_function (&file, "main");
+    pxi_elf_close (&file);
+    return is_stripped;
+}
+
+/* Print advice for memory of a library. */
+static void advise_owner (pxi_printer *to, const char *library, bool is_variable)
+{
+    if (pxi_library_is_runtime (library))
+        pxi_print (to, "Results may depend on this state of the runtime, so move that call out of "
+                       "the loop, or use a function that takes its state as an argument");
+    else if (pxi_library_is_scratch (library) && !is_variable)
+        pxi_print (
+            to,
+            "That library is scratch, but this memory is not: the program also points to it, or "
+            "does not use glibc's malloc (). Declare the memory as an output or as scratch");
+    else
+        pxi_print (to,
+                   "Move that call out of the loop. If the library only keeps caches, buffers or "
+                   "statistics, call px_scratch_library (\"%s\") before the loop",
+                   library);
+}
+
+/* Print advice if a library is the cause of a stop, and return whether it is. `own` is the user's innermost frame. */
+static bool advise_library (pxi_printer *to, const pxi_stop *stop, size_t own, const px_loop *loop)
+{
+    static const char *const threads[] = {"exec_blas", "GOMP_parallel", "goto_set_num_threads",
+                                          NULL};
+    static const char *const allocators[] = {"malloc", "calloc", "realloc", "operator new", NULL};
+    const pxi_item_trace *trace = &stop->trace;
+    const char *running = running_library (trace, own, loop);
+    uint64_t unused;
+    const bool is_memory = stop->kind == PXI_STOP_WRITE || stop->kind == PXI_STOP_FREE;
+    const bool is_variable = is_memory && file_of (stop->address, &unused);
+    const uint64_t holder = is_variable ? stop->address : is_memory ? holder_of (stop->address) : 0;
+    const char *owner = library_of (holder, loop);
+    const bool is_of_program = is_memory && ((holder && !owner) || is_on_own_stack (stop->address));
+    if (is_of_program || (!is_memory && stop->kind != PXI_STOP_CALL))
+        return false;
+    if ((owner ? pxi_library_is_runtime (owner) : !is_memory) && is_within (trace, own, threads))
+        pxi_print (
+            to, "Items cannot use a library's threads: start the program with %sOMP_NUM_THREADS=1",
+            running && strstr (running, "blas") ? "OPENBLAS_NUM_THREADS=1 and " : "");
+    else if (stop->kind != PXI_STOP_FREE && is_within (trace, own, allocators))
+        pxi_print (to, "Workers cannot replace this allocator: use that of glibc, jemalloc, "
+                       "tcmalloc, mimalloc or TBB");
+    else if (owner)
+        advise_owner (to, owner, is_variable);
+    else if (is_memory && running && !pxi_library_is_scratch (running))
+        pxi_print (to,
+                   "Declare an array of yours as an output, and give each item its own workspace "
+                   "or generator. For caches of the library, call px_scratch_library (\"%s\")",
+                   running);
+    else
+        return false;
+    return true;
 }
 
 /* ---- messages --------------------------------------------------------------------------------- */
@@ -262,12 +377,22 @@ void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *pe
         print_frame (&to, trace.frames[own]);
         return;
     }
-    if (has_call && (stop->kind != PXI_STOP_FREE || has_prefix (called, "std::")))
+    const char *library =
+        own > 0 && own < trace.n_frames ? library_of (trace.frames[own - 1], loop) : NULL;
+    if (library && pxi_library_is_runtime (library))
+        library = NULL;
+    if (library)
+        pxi_print (&to, "calls %s of %s, which ", has_call ? called : "a function", library);
+    else if (has_call && (stop->kind != PXI_STOP_FREE || has_prefix (called, "std::")))
         pxi_print (&to, "calls %s, which ", called);
     const char *advice = print_deed (&to, stop, loop);
     if (own < trace.n_frames) {
         pxi_print (&to, ", in ");
         print_frame (&to, trace.frames[own]);
     }
-    pxi_print (&to, ". %s", advice);
+    pxi_print (&to, ". ");
+    if (!advise_library (&to, stop, own, loop))
+        pxi_print (&to, "%s", advice);
+    if (hides_allocator ())
+        pxi_print (&to, ". If an allocator is linked into the program, do not strip the program");
 }

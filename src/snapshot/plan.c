@@ -15,6 +15,7 @@
 
 #include "module/reads.h"
 #include "snapshot/format.h"
+#include "snapshot/libraries.h"
 
 typedef struct planning {
     pxi_snapshot_plan *plan;
@@ -65,11 +66,13 @@ static void ignore_scratch (planning *to, uintptr_t begin, size_t size)
 /* The dynamic linker and the unwinder keep caches and locks in their data. */
 static int ignore_object (struct dl_phdr_info *object, size_t size, void *context)
 {
-    const bool is_runtime = (object->dlpi_addr && object->dlpi_addr == getauxval (AT_BASE)) ||
-                            strstr (object->dlpi_name, "/" LIBGCC_S_SO);
+    const bool is_declared = pxi_library_is_scratch (object->dlpi_name);
+    const bool is_ignored = (object->dlpi_addr && object->dlpi_addr == getauxval (AT_BASE)) ||
+                            strstr (object->dlpi_name, "/" LIBGCC_S_SO) || is_declared;
+    ((planning *)context)->plan->has_owned_memory |= is_declared;
     for (const Elf64_Phdr *at = object->dlpi_phdr; at < object->dlpi_phdr + object->dlpi_phnum;
          at++) {
-        if (at->p_type == PT_LOAD && (at->p_flags & PF_W) && is_runtime)
+        if (at->p_type == PT_LOAD && (at->p_flags & PF_W) && is_ignored)
             ignore (context, object->dlpi_addr + at->p_vaddr, at->p_memsz);
         else if (at->p_type == PT_LOAD && (at->p_flags & PF_W))
             ignore_scratch (context, object->dlpi_addr + at->p_vaddr, at->p_filesz);
@@ -135,6 +138,8 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
     if (!libc)
         return "the memory of a statically linked program cannot be sent to other hosts: link it "
                "with the shared C library";
+    const bool has_glibc_heap =
+        dlsym (libc, "malloc_usable_size") == dlsym (RTLD_DEFAULT, "malloc_usable_size");
     dlclose (libc);
     pxi_allocators_update (&plan->allocators);
     patch_vdso (plan);
@@ -143,6 +148,7 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
     /* From glibc 2.41 on, a thread's first call takes a state for the vDSO from a pool, which a sandbox must not do. */
     (void)!getrandom (&frame, 1, GRND_NONBLOCK);
     dl_iterate_phdr (ignore_object, &to);
+    plan->has_owned_memory &= has_glibc_heap;
     ignore_thread (&to);
     ignore (&to, (uintptr_t)stdout, sizeof (FILE));
     ignore (&to, (uintptr_t)stderr, sizeof (FILE));

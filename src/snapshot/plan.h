@@ -13,7 +13,8 @@ typedef struct pxi_snapshot_plan {
     const pxi_loop *loop;
     pxi_extent *ignored; /* memory whose changes do not matter */
     size_t n_ignored;
-    pxi_extent own_stack; /* on which the snapshot is taken and scanned; no part of it */
+    bool has_owned_memory; /* libraries that are scratch may have blocks and mappings, too */
+    pxi_extent own_stack;  /* on which the snapshot is taken and scanned; no part of it */
     pxi_patch patches[PXI_PATCHES_MAX];
     size_t n_patches;
     pxi_dispatch dispatch;

@@ -59,7 +59,7 @@ static uintptr_t ignored_until (uintptr_t address)
         if (address >= at->begin && address < at->end)
             return at->end;
     }
-    return 0;
+    return pxi_owned_find (address).end;
 }
 
 void pxi_audit_open_ignored (void)

@@ -29,7 +29,7 @@ static unsigned classify (size_t *size)
 /* The header is not counted in a size class, so a block has the room that jemalloc's nallocx () predicts. */
 void *pxi_heap_allocate (size_t alignment, size_t size)
 {
-    if (size > POOL_ADDRESS - HEAP_ADDRESS || alignment > RETURNED_MIN)
+    if (size > HEAP_LIMIT - HEAP_ADDRESS || alignment > RETURNED_MIN)
         pxi_sandbox_need (-ENOMEM);
     alignment =
         alignment <= ALIGNMENT ? ALIGNMENT : (size_t)2 << (63 - __builtin_clzl (alignment - 1));
@@ -73,6 +73,9 @@ size_t pxi_heap_old_size (const void *memory)
  * set-up frees the buffers of the standard streams. */
 static size_t give_up_old (const void *memory)
 {
+    const pxi_extent scratch = pxi_owned_find ((uintptr_t)memory);
+    if (scratch.begin == (uintptr_t)memory)
+        return scratch.end - scratch.begin;
     if (SANDBOX->is_ready)
         pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_FREE, .address = (uintptr_t)memory}, NULL);
     return 0;

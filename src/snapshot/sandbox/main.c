@@ -184,6 +184,7 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     pxi_sandbox_inherit ();
     pxi_watch_start ();
     begin_result ();
+    pxi_owned_search ();
     unbuffer (stdout);
     unbuffer (stderr);
     self->is_ready = true;

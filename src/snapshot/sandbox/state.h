@@ -52,6 +52,7 @@ typedef struct sandbox {
     area dirty; /* addresses of the first write to each page in this chunk */
     pxi_item_trace writes[TRACED_WRITES]; /* the first of these writes */
     const pxi_patch *called;              /* the allocator's function that was called last */
+    void *owned;                          /* the tree of owned.c */
     area heap;
     void *free_blocks[SIZE_CLASSES];
     uint64_t n_blocks; /* in use */
@@ -135,6 +136,12 @@ size_t pxi_heap_old_size (const void *memory);
 /* These two accept NULL, and stop at a block of the snapshot. */
 void pxi_heap_release (void *memory);
 void *pxi_heap_resize (void *memory, size_t alignment, size_t size, bool adds_zeros);
+
+/* ---- owned.c ---- */
+/* Find the heap blocks and mappings of the libraries that are scratch. */
+void pxi_owned_search (void);
+/* Return the one that contains an address, or zeros. */
+pxi_extent pxi_owned_find (uintptr_t address);
 
 /* ---- audit.c ---- */
 /* Return the region that contains an address; NULL = none does. */

@@ -1,5 +1,6 @@
 """Loops that use other allocators and numerical libraries give the local answer: remotely, or with a useful warning."""
 
+import os
 import pathlib
 import re
 
@@ -80,6 +81,10 @@ def test_items_use_a_linked_allocator(make, compare, name):
     assert compare(program, 'old_size') == ('', ITEMS)
 
 
+def test_the_warning_explains_an_allocator_in_a_stripped_program(make, compare):
+    assert 'do not strip' in compare(make('allocates.cpp', library('libjemalloc_pic.a'), '-s'), 'all')[0]
+
+
 @pytest.mark.parametrize('name', ['jemalloc', 'tbbmalloc_proxy'])
 def test_an_item_may_not_free_a_block_from_before_the_loop(make, compare, name):
     assert 'frees ' in compare(make('allocates.cpp'), 'old_free', **preloaded(name))[0]
@@ -118,3 +123,64 @@ def test_items_call_blas_and_lapack(make, compare, flavour, case):
 def test_blas_may_not_write_an_undeclared_matrix(make, compare):
     warning, n_remote = compare(with_openblas(make, 'pthread'), 'undeclared', 150, **ONE_THREAD)
     assert "the heap memory of the variable 'products'" in warning and n_remote == 0
+
+
+@pytest.mark.parametrize('flavour', ['pthread', 'openmp'])
+def test_the_warning_for_a_threaded_blas_names_the_variables_to_set(make, compare, flavour):
+    if len(os.sched_getaffinity(0)) < 2:
+        pytest.skip('OpenBLAS starts no threads on one CPU')
+    command = with_openblas(make, flavour), 'used_before', 150
+    warning, _ = compare(*command, OPENBLAS_NUM_THREADS='2', OMP_NUM_THREADS='2')
+    assert 'of libopenblas' in warning and dict(re.findall(r'(\w+)=(\d)', warning)) == ONE_THREAD, warning
+
+
+# ---- libraries as scratch -------------------------------------------------------------------------------
+
+def advised_library(warning):
+    found = re.search(r'px_scratch_library \("(.*)"\)', warning)
+    assert found, warning
+    return found[1]
+
+
+@pytest.fixture(scope='module')
+def cached(make, tmp_path_factory):
+    path = tmp_path_factory.mktemp('caches') / 'libcaches.so'
+    run('gcc', '-O1', '-shared', '-fPIC', '-o', path, PROGRAMS / 'caches.c', check=True)
+    return make('cached.c', path)
+
+
+@pytest.mark.parametrize('kind', ['variable', 'small block', 'large block', 'growing block', 'mapping', 'nodes'])
+def test_the_remedy_for_a_cache_of_a_library_works(cached, compare, kind):
+    warning, _ = compare(cached, kind)
+    assert 'of libcaches.so' in warning
+    assert compare(cached, kind, advised_library(warning)) == ('', ITEMS)
+
+
+@pytest.mark.parametrize('kind', ['remembered', 'adjacent'])
+def test_a_scratch_library_hides_no_change_of_the_programs_memory(cached, compare, kind):
+    warning, n_remote = compare(cached, kind, 'libcaches')
+    assert 'changes ' in warning and 'px_scratch_library' not in warning and n_remote == 0
+
+
+@pytest.mark.parametrize('name', ['', 'libcache', 'libc', 'libc.so.6', 'libpeerexec'])
+def test_only_a_loaded_library_that_is_no_runtime_can_be_scratch(cached, name):
+    assert run(cached, 'variable', name, '--px-cluster', 'none').returncode == 9
+
+
+@pytest.fixture
+def transforms(make):
+    return make('transforms.c', library('libfftw3.so'), library('libgsl.so'), '-lgslcblas')
+
+
+def test_items_call_fftw_and_gsl(transforms, compare):
+    assert compare(transforms, 'pure') == ('', ITEMS)
+
+
+def test_the_remedy_for_the_planner_of_fftw_works(transforms, compare):
+    warning, _ = compare(transforms, 'planning')
+    assert compare(transforms, 'planning', advised_library(warning)) == ('', ITEMS)
+
+
+def test_a_generator_of_the_program_is_no_memory_of_gsl(transforms, compare):
+    assert re.search('of libgsl.* its own workspace or generator', compare(transforms, 'generator')[0])
+    assert compare(transforms, 'generator', 'libgsl')[1] == 0

@@ -1,0 +1,65 @@
+/* Names are kept rather than addresses, which another library could take after dlclose (). */
+#include "snapshot/libraries.h"
+
+#include <link.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+typedef struct declared {
+    struct declared *next;
+    char name[];
+} declared;
+
+static declared *_Atomic all;
+
+/* "libfoo" names libfoo.so.1 and libfoo-2.so, but not libfoobar.so. */
+static bool is_named (const char *path, const char *name)
+{
+    const char *file = strrchr (path, '/') ? strrchr (path, '/') + 1 : path;
+    return !strncmp (file, name, strlen (name)) && strchr (".-", file[strlen (name)]);
+}
+
+bool pxi_library_is_runtime (const char *path)
+{
+    static const char *const names[] = {"ld",          "libc",     "libm",      "libpthread",
+                                        "libdl",       "libgcc_s", "libstdc++", "libc++",
+                                        "libgfortran", "libgomp",  "libomp",    "libpeerexec"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (is_named (path, names[i]))
+            return true;
+    }
+    return false;
+}
+
+bool pxi_library_is_scratch (const char *path)
+{
+    for (const declared *at = all; at; at = at->next) {
+        if (is_named (path, at->name))
+            return !pxi_library_is_runtime (path);
+    }
+    return false;
+}
+
+static int is_candidate (struct dl_phdr_info *object, size_t size, void *name)
+{
+    return is_named (object->dlpi_name, name) && !pxi_library_is_runtime (object->dlpi_name);
+}
+
+px_err pxi_library_declare (const char *name)
+{
+    if (!name || !*name || !dl_iterate_phdr (is_candidate, (void *)name))
+        return PX_EINVAL;
+    for (const declared *at = all; at; at = at->next) {
+        if (!strcmp (at->name, name))
+            return PX_OK;
+    }
+    declared *added = malloc (sizeof *added + strlen (name) + 1);
+    if (!added)
+        return PX_ENOMEM;
+    memcpy (added->name, name, strlen (name) + 1);
+    added->next = all;
+    while (!atomic_compare_exchange_weak (&all, &added->next, added))
+        continue;
+    return PX_OK;
+}

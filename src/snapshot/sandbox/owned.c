@@ -1,0 +1,210 @@
+/* Finds the heap blocks and mappings of the libraries that are declared as scratch.
+ *
+ * Nothing records who allocated a block, and it does not matter who writes to it, since libraries also write their
+ * callers' arrays. So pointers are followed, as by a conservative garbage collector. A library owns what its variables
+ * lead to, unless the program's variables or the caller's stack lead there, too. A word that only looks like a pointer
+ * of the program makes a chunk stop, which is safe.
+ *
+ * Only glibc's allocator lets us recognise the beginning of a block. Under another one, libraries own nothing. */
+#include "snapshot/sandbox/state.h"
+
+#include <errno.h>
+#include <link.h>
+#include <search.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/number.h"
+#include "module/symbols.h"
+#include "snapshot/libraries.h"
+
+/* glibc's header of a block has two words. The second is the distance to the next header, plus these flags. */
+enum { HEADER = 16, FOLLOWS_USED = 1, IS_MAPPED = 2, FLAGS = 7 };
+enum { CHECKED_HEADERS = 8, ARENA_SIZE = 64 << 20, MAPPING_SIZE_MAX = 1 << 30 };
+
+typedef struct block {
+    pxi_extent extent;
+    uintptr_t owned_end; /* the program points to what follows */
+    bool is_mapping;
+    struct block *next; /* to be searched for pointers */
+} block;
+
+/* A search from the variables of the libraries, or from those of the program. */
+typedef struct walk {
+    bool is_of_program;
+    void *found; /* blocks, for tsearch () */
+    block *pending;
+} walk;
+
+static int compare (const void *left, const void *right)
+{
+    const pxi_extent *a = left, *b = right;
+    return a->end <= b->begin ? -1 : b->end <= a->begin;
+}
+
+static block *find (void *const *tree, uintptr_t address)
+{
+    block **found = tfind (&(pxi_extent){address, address + 1}, tree, compare);
+    return found ? *found : NULL;
+}
+
+/* Reading the mapped image would fill its holes with pages. */
+static void read_image (uintptr_t *to, uintptr_t address, size_t size)
+{
+    if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, to, size, address) != (long)size)
+        pxi_sandbox_need (-EIO);
+}
+
+/* ---- extents: each function returns the end, or 0 if nothing of its kind begins at the address -- */
+
+static uintptr_t end_of_mapped_block (uintptr_t address, const pxi_region *in)
+{
+    uintptr_t words[2];
+    read_image (words, address - HEADER, sizeof words);
+    const uintptr_t size = words[1] - IS_MAPPED, end = address - HEADER + size;
+    return size > HEADER && size <= in->end - (address - HEADER) && end % PXI_PAGE == 0 &&
+                   words[0] <= address - HEADER - in->begin && (words[0] + size) % PXI_PAGE == 0
+               ? end
+               : 0;
+}
+
+/* Data may look like one header, but not like a chain of them. The last block of a heap ends with a page. */
+static uintptr_t end_of_block (uintptr_t address, const pxi_region *in)
+{
+    uintptr_t at = address - HEADER, end = 0, word;
+    for (int n = 0; n < CHECKED_HEADERS && (n < 2 || at % PXI_PAGE); n++) {
+        if (in->end - at < HEADER)
+            return 0;
+        read_image (&word, at + sizeof word, sizeof word);
+        const uintptr_t size = word & ~(uintptr_t)FLAGS;
+        if (size < 2 * (uintptr_t)HEADER || size % HEADER || size > in->end - at ||
+            (word & IS_MAPPED) || (n == 1 && !(word & FOLLOWS_USED)))
+            return 0;
+        at += size;
+        end = end ? end : at + sizeof word;
+    }
+    return end;
+}
+
+/* The heap of a thread is aligned to its maximum size, and its fourth word is its accessible size. */
+static bool is_heap_or_stack (uintptr_t address, const pxi_region *in)
+{
+    const uintptr_t arena = address & -(uintptr_t)ARENA_SIZE;
+    uintptr_t words[4] = {0};
+    if (arena >= in->begin)
+        read_image (words, arena, sizeof words);
+    return (words[3] <= ARENA_SIZE && words[3] % PXI_PAGE == 0 && address - arena < words[3]) ||
+           in == pxi_audit_region ((uintptr_t)sbrk (0) - 1) ||
+           in == pxi_audit_region ((uintptr_t)SANDBOX->plan->loop);
+}
+
+/* The kernel merges adjacent mappings, so this one ends where something else is known to begin. */
+static uintptr_t end_of_mapping (const walk *of, uintptr_t address, const pxi_region *in)
+{
+    if (address % PXI_PAGE || is_heap_or_stack (address, in))
+        return 0;
+    uintptr_t end = address;
+    while (end < pxi_min (in->end, address + MAPPING_SIZE_MAX) && !find (&of->found, end) &&
+           !end_of_mapped_block (end + HEADER, in))
+        end += PXI_PAGE;
+    return end > address ? end : 0;
+}
+
+/* ---- the search ------------------------------------------------------------------------------- */
+
+static void add (walk *to, uintptr_t begin, uintptr_t end, bool is_mapping)
+{
+    block *added = pxi_heap_allocate (0, sizeof *added);
+    *added = (block){{begin, end}, end, is_mapping, to->pending};
+    if (*(block **)tsearch (added, &to->found, compare) != added)
+        pxi_heap_release (added);
+    else if (!is_mapping)
+        to->pending = added;
+}
+
+static void follow (walk *of, uintptr_t address)
+{
+    const pxi_region *in = pxi_audit_region (address);
+    const char *path;
+    uint64_t in_file;
+    if (!in || !(in->flags & PROT_WRITE))
+        return;
+    block *shared = of->is_of_program ? find (&SANDBOX->owned, address) : NULL;
+    if (shared)
+        shared->owned_end =
+            pxi_min (shared->owned_end,
+                     shared->is_mapping ? address & -(uintptr_t)PXI_PAGE : shared->extent.begin);
+    if (address % HEADER || find (&of->found, address) ||
+        (!of->is_of_program && pxi_symbol_file_of ((const void *)address, &path, &in_file)))
+        return;
+    uintptr_t end = address > in->begin ? end_of_mapped_block (address, in) : 0;
+    if (end || (address > in->begin && (end = end_of_block (address, in))))
+        add (of, address, end, false);
+    else if (!of->is_of_program && (end = end_of_mapping (of, address, in)))
+        add (of, address, end, true);
+}
+
+static void search_words (walk *of, pxi_extent extent)
+{
+    uintptr_t words[PXI_PAGE / sizeof (uintptr_t)];
+    for (uintptr_t at = extent.begin & -sizeof *words; at < extent.end; at += sizeof words) {
+        const size_t n = pxi_min (extent.end - at, sizeof words) / sizeof *words;
+        read_image (words, at, n * sizeof *words);
+        for (size_t i = 0; i < n; i++) {
+            if (words[i] >= PXI_PAGE && words[i] >> 47 == 0)
+                follow (of, words[i]);
+        }
+    }
+}
+
+static void search_from (walk *of, pxi_extent variables)
+{
+    search_words (of, variables);
+    for (const block *next; (next = of->pending);) {
+        of->pending = next->next;
+        search_words (of, next->extent);
+    }
+}
+
+/* The program includes the library that contains the loop. */
+static int search_object (struct dl_phdr_info *object, size_t size, void *context)
+{
+    walk *of = context;
+    const Elf64_Phdr *end = object->dlpi_phdr + object->dlpi_phnum;
+    const uintptr_t code = (uintptr_t)SANDBOX->plan->loop->def.code - object->dlpi_addr;
+    const bool is_scratch = pxi_library_is_scratch (object->dlpi_name);
+    bool is_program = !*object->dlpi_name;
+    for (const Elf64_Phdr *at = object->dlpi_phdr; at < end; at++)
+        is_program |= at->p_type == PT_LOAD && code - at->p_vaddr < at->p_memsz && !is_scratch;
+    for (const Elf64_Phdr *at = object->dlpi_phdr; at < end; at++) {
+        const uintptr_t begin = object->dlpi_addr + at->p_vaddr;
+        if (at->p_type == PT_LOAD && (at->p_flags & PF_W) &&
+            (of->is_of_program ? is_program : is_scratch))
+            search_from (of, (pxi_extent){begin, begin + at->p_memsz});
+    }
+    return 0;
+}
+
+void pxi_owned_search (void)
+{
+    sandbox *self = SANDBOX;
+    walk libraries = {0}, program = {.is_of_program = true};
+    if (!self->plan->has_owned_memory)
+        return;
+    dl_iterate_phdr (search_object, &libraries);
+    self->owned = libraries.found;
+    if (!self->owned)
+        return;
+    const uintptr_t callers = (uintptr_t)(self->plan->loop + 1);
+    dl_iterate_phdr (search_object, &program);
+    search_from (&program, (pxi_extent){callers, pxi_audit_region (callers)->end});
+    tdestroy (program.found, pxi_heap_release);
+}
+
+pxi_extent pxi_owned_find (uintptr_t address)
+{
+    const block *found = SANDBOX->owned ? find (&SANDBOX->owned, address) : NULL;
+    return found && address < found->owned_end ? (pxi_extent){found->extent.begin, found->owned_end}
+                                               : (pxi_extent){0};
+}
