@@ -45,6 +45,22 @@ static pxi_loop_hosts hosts_of (px_peer *peer)
                             .has_bar = peer->console && peer->console->has_bar};
 }
 
+static void warn_of_libraries (const pxi_loop_hosts *hosts)
+{
+    static bool has_checked;
+    const char *blas = hosts->slots > 1 && !has_checked ? pxi_library_unlocked_blas () : NULL;
+    has_checked |= hosts->slots > 1;
+    if (!blas)
+        return;
+    pxi_log (
+        pxi_agent_log (hosts->agent), PX_LOG_WARNING, "loop",
+        "%s is a serial OpenBLAS without locks, which gives wrong results if the items of a "
+        "parallel "
+        "loop call it: use its pthread build with OPENBLAS_NUM_THREADS=1, or pass --px-slots 1",
+        blas);
+    pxi_log_deliver (pxi_agent_log (hosts->agent), PXI_LOG_DELIVER_NS);
+}
+
 /* A program cannot go on without the results of a loop, and need not check for this error. */
 static px_err run_with_peer (const px_loop *loop, void **total)
 {
@@ -58,6 +74,7 @@ static px_err run_with_peer (const px_loop *loop, void **total)
     if (!loops && !(loops = pxi_loops_new ()))
         return PX_ENOMEM;
     const pxi_loop_hosts hosts = hosts_of (peer);
+    warn_of_libraries (&hosts);
     if (peer)
         peer->n_unfinished++; /* before an item can call exit () */
     const px_err err = pxi_loops_run (loops, &hosts, loop, total);

@@ -137,6 +137,11 @@ bool pxi_elf_has_function (const pxi_elf *file, const char *name)
     return pxi_elf_each_symbol (file, SHT_SYMTAB, is_function, (void *)name);
 }
 
+bool pxi_elf_imports (const pxi_elf *file, const char *name)
+{
+    return pxi_elf_each_symbol (file, SHT_DYNSYM, is_import, (void *)name);
+}
+
 /* Return the bytes of a section, with a NUL behind them; NULL = they are not all there. */
 static void *read_whole (const pxi_elf *file, const ElfW (Shdr) * section)
 {
@@ -250,11 +255,6 @@ bool pxi_is_executable (const char *path)
     return is_one;
 }
 
-static bool calls (const pxi_elf *file, const char *name)
-{
-    return pxi_elf_each_symbol (file, SHT_DYNSYM, is_import, (void *)name);
-}
-
 static const char *fault_of (const pxi_elf *file)
 {
     ElfW (Phdr) part;
@@ -262,11 +262,11 @@ static const char *fault_of (const pxi_elf *file)
         return "is for another CPU architecture";
     if (!find_part (file, PT_INTERP, &part))
         return "is linked statically: link it without -static";
-    if (calls (file, "px_main"))
+    if (pxi_elf_imports (file, "px_main"))
         return NULL;
-    if (calls (file, "px_start")) /* the macro of main.h also refers to px_main () */
+    if (pxi_elf_imports (file, "px_start")) /* the macro of main.h also refers to px_main () */
         return "has no tasks: it calls px_start () without including <peerexec/peerexec.h>";
-    return calls (file, "px_peer_open")
+    return pxi_elf_imports (file, "px_peer_open")
                ? "calls neither px_start () nor px_main (), so only its own process can run its "
                  "tasks: call px_start () first in main ()"
                : "is not linked with the shared library of peerexec, libpeerexec.so";

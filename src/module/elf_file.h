@@ -39,6 +39,8 @@ bool pxi_elf_each_symbol (const pxi_elf *file, uint32_t type, pxi_elf_symbol_fn 
 bool pxi_elf_symbol_name (const pxi_elf_symbol *entry, char *name, size_t size);
 /* Return whether the file defines a function of this name, static or not. */
 bool pxi_elf_has_function (const pxi_elf *file, const char *name);
+/* Return whether the file uses a symbol of another file. */
+bool pxi_elf_imports (const pxi_elf *file, const char *name);
 /* Read the table of all symbols, and their names, for the caller to free. False: there is none, or no memory. */
 bool pxi_elf_read_symbols (const pxi_elf *file, ElfW (Sym) * *symbols, size_t *n, char **names,
                            size_t *names_size);

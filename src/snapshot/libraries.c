@@ -1,10 +1,14 @@
 /* Names are kept rather than addresses, which another library could take after dlclose (). */
 #include "snapshot/libraries.h"
 
+#include <dlfcn.h>
 #include <link.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "module/elf_file.h"
+#include "module/symbols.h"
 
 typedef struct declared {
     struct declared *next;
@@ -62,4 +66,21 @@ px_err pxi_library_declare (const char *name)
     while (!atomic_compare_exchange_weak (&all, &added->next, added))
         continue;
     return PX_OK;
+}
+
+/* A build without threads has locks only by an option, which nothing but its imports reveals. */
+const char *pxi_library_unlocked_blas (void)
+{
+    void *address = dlsym (RTLD_DEFAULT, "openblas_get_parallel");
+    int (*is_threaded) (void);
+    const char *path;
+    uint64_t in_file;
+    pxi_elf file;
+    memcpy (&is_threaded, &address, sizeof is_threaded);
+    if (!address || is_threaded () || !pxi_symbol_file_of (address, &path, &in_file) ||
+        !pxi_elf_open (path, &file))
+        return NULL;
+    const bool has_locks = pxi_elf_imports (&file, "pthread_mutex_lock");
+    pxi_elf_close (&file);
+    return has_locks ? NULL : path;
 }

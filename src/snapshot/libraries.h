@@ -1,4 +1,4 @@
-/* The libraries whose memory the program has declared as scratch, with px_scratch_library (). Threads: any. */
+/* Knows which of the program's libraries are scratch, and which are unsafe in threads. Threads: any. */
 #ifndef PXI_SNAPSHOT_LIBRARIES_H
 #define PXI_SNAPSHOT_LIBRARIES_H
 
@@ -12,5 +12,7 @@ px_err pxi_library_declare (const char *name);
 bool pxi_library_is_scratch (const char *path);
 /* Return whether it is the runtime of C, C++, Fortran or OpenMP, or this library. Results depend on their state. */
 bool pxi_library_is_runtime (const char *path);
+/* Return the path of a loaded OpenBLAS that has no locks, so that threads share its buffers; NULL = there is none. */
+const char *pxi_library_unlocked_blas (void);
 
 #endif

@@ -59,7 +59,7 @@ manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', '
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
   'guides': ['benchmarking', 'builds', 'cache', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
-    'long-commands', 'long-jobs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
+    'long-commands', 'long-jobs', 'loop-libraries', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'loop-items', 'options', 'python'],

@@ -120,6 +120,15 @@ def test_items_call_blas_and_lapack(make, compare, flavour, case):
     assert compare(with_openblas(make, flavour), case, 150, **ONE_THREAD) == ('', ITEMS)
 
 
+@pytest.mark.parametrize('flavour', ['serial', 'pthread', 'openmp'])
+def test_threads_give_the_answer_of_one_slot_or_a_warning(make, flavour):
+    command = with_openblas(make, flavour), 'first_use', 100, '--px-cluster', 'none', '--px-slots'
+    one, three = (run(*command, slots, env={**ENVIRONMENT, **ONE_THREAD}) for slots in (1, 3))
+    has_locks = 'pthread_mutex_lock' in run('nm', '-D', library(f'openblas-{flavour}/libopenblas.so.0')).stdout
+    assert ('without locks' in one.stderr, 'without locks' in three.stderr) == (False, not has_locks)
+    assert not has_locks or (three.stdout, three.returncode) == (one.stdout, 0)
+
+
 def test_blas_may_not_write_an_undeclared_matrix(make, compare):
     warning, n_remote = compare(with_openblas(make, 'pthread'), 'undeclared', 150, **ONE_THREAD)
     assert "the heap memory of the variable 'products'" in warning and n_remote == 0
@@ -143,10 +152,15 @@ def advised_library(warning):
 
 
 @pytest.fixture(scope='module')
-def cached(make, tmp_path_factory):
+def caches(tmp_path_factory):
     path = tmp_path_factory.mktemp('caches') / 'libcaches.so'
     run('gcc', '-O1', '-shared', '-fPIC', '-o', path, PROGRAMS / 'caches.c', check=True)
-    return make('cached.c', path)
+    return path
+
+
+@pytest.fixture
+def cached(make, caches):
+    return make('cached.c', caches)
 
 
 @pytest.mark.parametrize('kind', ['variable', 'small block', 'large block', 'growing block', 'mapping', 'nodes'])
@@ -165,6 +179,15 @@ def test_a_scratch_library_hides_no_change_of_the_programs_memory(cached, compar
 @pytest.mark.parametrize('name', ['', 'libcache', 'libc', 'libc.so.6', 'libpeerexec'])
 def test_only_a_loaded_library_that_is_no_runtime_can_be_scratch(cached, name):
     assert run(cached, 'variable', name, '--px-cluster', 'none').returncode == 9
+
+
+def test_fortran_items_use_another_allocator_and_a_scratch_library(build, scratch, caches, compare):
+    library('libgfortran.so')
+    done = run('gfortran', '-o', 'cached', SOURCE / 'include/peerexec/peerexec.f90', PROGRAMS / 'cached.f90', caches,
+               f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec', cwd=scratch, timeout_s=240)
+    assert done.returncode == 0, done.stderr
+    for name in ALLOCATORS[:-1]:
+        assert compare(scratch / 'cached', **preloaded(name)) == ('', ITEMS), name
 
 
 @pytest.fixture
