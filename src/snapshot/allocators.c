@@ -96,7 +96,8 @@ static bool is_padded (const pxi_patch *function)
     const uint8_t *code = (const uint8_t *)function->address + function->size;
     while (*code == 0x66 || *code == 0x2e)
         code++;
-    return function->address % PADDED_SIZE == 0 && code[0] == 0x0f && code[1] == 0x1f;
+    return function->address % PADDED_SIZE == 0 && code[0] == 0x0f && code[1] == 0x1f &&
+           (code[2] == 0x80 || code[2] == 0x84); /* at least seven bytes */
 }
 
 /* If a function has several names, the first decides. */
