@@ -40,7 +40,7 @@ packages_loops="gfortran libeigen3-dev libjemalloc-dev libgoogle-perftools-dev l
     libopenblas0-serial libopenblas0-pthread libopenblas0-openmp libfftw3-dev libgsl-dev"
 
 # The history and the linker for the releases; the check of the binary interface; an OpenCL implementation and its
-# loader; ssh; ACLs, and a file system that caches attributes; a firewall; plots; libraries that use the Python executor.
+# loader; ssh; ACLs, and a file system that caches attributes; a firewall; plots; users of the Python executor.
 packages_gate="git binutils-gold abigail-tools pocl-opencl-icd ocl-icd-libopencl1 openssh-client openssh-server acl
     bindfs nftables gnuplot-nox python3-dask python3-joblib python3-numpy $packages_loops"
 
