@@ -633,6 +633,16 @@ size_t pxi_agent_others (pxi_agent *agent, px_peer_other *others, size_t n_max)
     return n;
 }
 
+static void forget_costs (pxi_agent *agent, void *module)
+{
+    pxi_core_forget_costs (agent->core, *(const uint64_t *)module);
+}
+
+void pxi_agent_forget_costs (pxi_agent *agent, uint64_t module)
+{
+    pxi_agent_call (agent, forget_costs, &module);
+}
+
 pxi_log_sink *pxi_agent_log (pxi_agent *agent)
 {
     return &agent->log;

@@ -310,6 +310,8 @@ void pxi_core_use_facts (pxi_core *core, const char *facts);
 void pxi_core_use_weights (pxi_core *core, const pxi_weight *weights, uint32_t n);
 /* While hosts are starting, subtasks whose resources fit no known host keep waiting. */
 void pxi_core_expect_hosts (pxi_core *core, bool are_starting);
+/* Forget the run times of a module's tasks, because its next subtasks are unlike the earlier ones. */
+void pxi_core_forget_costs (pxi_core *core, uint64_t module);
 /* From now on, do not ask a peer whose name shows that it does not fit a job (pxi_need_excludes ()). This saves a probe
  * of every peer for each job, but the peer's own explanation is then missing. */
 void pxi_core_screen_peers (pxi_core *core);

@@ -338,6 +338,19 @@ void pxi_estimate_result (pxi_core *core, const pxi_attempt_state *attempt, uint
         learn_here (core, subtask->spec.module, &key, run_ns, result_bytes);
 }
 
+void pxi_core_forget_costs (pxi_core *core, uint64_t module)
+{
+    for (uint32_t i = 0; i < core->n_costs; i++) {
+        pxi_cost_task *cost = core->costs[i];
+        if (cost->module == module)
+            *cost = (pxi_cost_task){.module = module, .task = cost->task, .used = cost->used};
+    }
+    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+        if (job->module == module)
+            pxi_straggler_forget (job);
+    }
+}
+
 uint32_t pxi_core_costs (const pxi_core *core, pxi_cost_look *looks, uint32_t max)
 {
     uint32_t n = pxi_min (core->n_costs, max);

@@ -65,6 +65,14 @@ void pxi_straggler_sample (pxi_job *job, uint32_t task, uint64_t run_ns)
     job->straggler->samples[at].task = task;
 }
 
+void pxi_straggler_forget (pxi_job *job)
+{
+    pxi_job_straggler *of = job->straggler;
+    of->n_samples = of->alike_at = of->close_at = 0;
+    of->alike_ns = 0;
+    of->close = (pxi_cost_span){0};
+}
+
 void pxi_straggler_chunk (pxi_job *job, uint64_t n_items, uint64_t run_ns)
 {
     uint64_t cost = pxi_speed_cost (n_items, run_ns);

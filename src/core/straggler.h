@@ -19,6 +19,7 @@ typedef struct pxi_job_straggler {
 } pxi_job_straggler;
 
 void pxi_straggler_sample (pxi_job *job, uint32_t task, uint64_t run_ns);
+void pxi_straggler_forget (pxi_job *job);
 /* Record the run time of a chunk. Chunks differ in size, so it counts per index. */
 void pxi_straggler_chunk (pxi_job *job, uint64_t n_items, uint64_t run_ns);
 void pxi_straggler_watch (pxi_core *core, pxi_job *job);

@@ -12,6 +12,7 @@ enum {
     FIRST_FACTOR = 3,    /* and of the first transfer, */
     SLOTS_AT_FACTOR = 5, /* which matters less with more local slots than this */
     FEW_PER_SLOT = 16,
+    ALIKE_FACTOR = 4,
     CHUNKS_PER_SLOT = 32,    /* the last chunk then delays the loop by under 2 % on average */
     CHUNKS_PER_SLOT_MIN = 4, /* in case the estimate is far too low */
     CHUNKS_USUAL = 256,      /* for hosts that join later */
@@ -119,4 +120,11 @@ uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
         grain = least (grain, CHUNK_BYTES_MAX / unit_bytes);
     return pxi_max ((uint64_t)least (grain, n / (CHUNKS_PER_SLOT_MIN * slots)),
                     n_units / CHUNKS_MAX + 1);
+}
+
+/* Only a guess or an option leads to subtasks below CHUNK_MIN_NS, so their estimate is worth little. */
+bool pxi_payoff_is_like_last (const pxi_payoff *payoff, double chunk_ns)
+{
+    return 2 * chunk_ns >= CHUNK_MIN_NS && chunk_ns < ALIKE_FACTOR * payoff->chunk_ns &&
+           payoff->chunk_ns < ALIKE_FACTOR * chunk_ns;
 }

@@ -14,6 +14,7 @@
 typedef struct pxi_payoff {
     double changed_bytes; /* between its last two snapshots */
     double missed_ns;     /* time of the loops that only the first transfer has kept local */
+    double chunk_ns;      /* mean time of the last branch's subtasks */
     bool has_sent;
 } pxi_payoff;
 
@@ -67,5 +68,8 @@ static inline uint64_t pxi_payoff_claim (uint64_t n_left, uint64_t batch, uint32
 /* Return the units of a subtask. `unit_ns` is 0 if it is unknown. */
 uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
                            uint64_t cluster_slots);
+/* Return whether subtasks that are expected to take `chunk_ns` are like those of the last branch. If not, the core's
+ * measurements would mislead it: after short subtasks, it keeps most local, and sends the rest in batches. */
+bool pxi_payoff_is_like_last (const pxi_payoff *payoff, double chunk_ns);
 
 #endif

@@ -6,7 +6,7 @@
  * If some members do not pause soon, the ticker runs that round itself, beside them. Items that run on several threads
  * cannot tell this from any other order. Items on a single slot can, since they need not be thread-safe.
  *
- * Threads: the caller's. While the team runs, its members use run_ranges (), and the ticker has the rest of the call. */
+ * Threads: the caller's. While the team runs, its members use run_ranges (), and the ticker owns all other fields. */
 #include "snapshot/run.h"
 
 #include <inttypes.h>
@@ -155,6 +155,8 @@ static void run_round (call *of, pxi_stragglers *stragglers)
 {
     const pxi_loop_hosts *hosts = of->hosts;
     const pxi_outlook outlook = outlook_of (of, 0);
+    pxi_module *module = pxi_registry_builtin (pxi_agent_registry (hosts->agent));
+    pxi_payoff *payoff = &of->loops->payoff;
     pxi_round *round = of->round;
     if (!of->n_rounds++)
         *round =
@@ -163,13 +165,15 @@ static void run_round (call *of, pxi_stragglers *stragglers)
     round->unit_ns = pxi_payoff_unit_ns (&outlook);
     round->grain = pxi_payoff_grain (outlook.n_left, round->unit_ns,
                                      pxi_loop_unit_bytes (&of->loop), cluster_slots (of));
-    of->end = pxi_master_run (hosts->peer, pxi_registry_builtin (pxi_agent_registry (hosts->agent)),
-                              round);
+    if (module && !pxi_payoff_is_like_last (payoff, round->unit_ns * (double)round->grain))
+        pxi_agent_forget_costs (hosts->agent, module->key);
+    of->end = pxi_master_run (hosts->peer, module, round);
+    payoff->chunk_ns = round->unit_ns * (double)round->grain;
     of->unit_ns = round->unit_ns > 0 ? round->unit_ns : of->unit_ns;
     of->began_ns = of->elapsed_ns = 0;
-    of->loops->payoff.has_sent |= round->n_remote > 0;
+    payoff->has_sent |= round->n_remote > 0;
     if (round->changed_bytes)
-        of->loops->payoff.changed_bytes = (double)round->changed_bytes;
+        payoff->changed_bytes = (double)round->changed_bytes;
     of->n_stopped += of->end == PXI_ROUND_STOPPED && !stragglers;
     if (of->end == PXI_ROUND_FAILED || of->n_stopped == ROUNDS_STOPPED_MAX)
         give_up (of, round->why);

@@ -42,11 +42,12 @@ void pxi_site_count (pxi_site *site, uint64_t n_items, uint64_t n_remote_items)
 void pxi_sites_report (const pxi_sites *sites, pxi_log_sink *log)
 {
     for (const pxi_site *at = sites->first; at; at = at->later) {
-        const uint64_t n_calls = at->n_calls, n_items = at->n_items;
+        const uint64_t n_remote = at->n_remote_items, n_items = at->n_items, n_calls = at->n_calls;
         if (n_items)
             pxi_log (log, PX_LOG_NOTICE, "report",
-                     "%s: %.1f %% of %" PRIu64 " item%s in %" PRIu64 " call%s ran remotely",
-                     at->point, 100 * (double)at->n_remote_items / (double)n_items, n_items,
-                     n_items == 1 ? "" : "s", n_calls, n_calls == 1 ? "" : "s");
+                     "%s: %" PRIu64 " of %" PRIu64 " items (%.1f %%) ran remotely, in %" PRIu64
+                     " call%s",
+                     at->point, n_remote, n_items, 100 * (double)n_remote / (double)n_items,
+                     n_calls, n_calls == 1 ? "" : "s");
     }
 }

@@ -1,4 +1,4 @@
-/* Stand-in number k waits while at least k members are left. The root is the last of them, and so the first to go on. */
+/* Stand-in number k waits while at least k members are left. The root is the last of them, and goes on first. */
 #include "snapshot/stragglers.h"
 
 #include "base/number.h"

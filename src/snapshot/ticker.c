@@ -1,4 +1,4 @@
-/* The thread goes on ticking between loops that follow each other closely, so that a short loop makes no system call. */
+/* The thread goes on ticking between loops that follow each other closely, so that short loops need no system call. */
 #include "snapshot/ticker.h"
 
 #include "base/affinity.h"

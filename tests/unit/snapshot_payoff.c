@@ -108,3 +108,12 @@ Test (payoff, a_loop_that_stayed_has_the_true_cause)
     cr_assert (pxi_payoff_stay_cause (&payoff, 5, 4, 2 * SECOND, GB) == PXI_STAY_SHORT);
     cr_assert (pxi_payoff_stay_cause (&payoff, 5, 4, 9 * SECOND, GB) == PXI_STAY_LATE);
 }
+
+Test (payoff, the_cores_measurements_are_kept_only_for_similar_subtasks)
+{
+    cr_assert (pxi_payoff_is_like_last (&(pxi_payoff){.chunk_ns = 3e7}, 2e7));
+    cr_assert_not (pxi_payoff_is_like_last (&(pxi_payoff){.chunk_ns = 3e7}, 0));
+    cr_assert_not (pxi_payoff_is_like_last (&(pxi_payoff){.chunk_ns = 3e7}, SECOND));
+    cr_assert_not (pxi_payoff_is_like_last (&(pxi_payoff){.chunk_ns = SECOND}, 3e7));
+    cr_assert_not (pxi_payoff_is_like_last (&(pxi_payoff){.chunk_ns = 100}, 100));
+}

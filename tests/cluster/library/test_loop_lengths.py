@@ -71,8 +71,8 @@ def test_a_loop_without_other_hosts_is_silent(build):
     assert (done.returncode, done.stderr) == (0, '')
 
 
-@pytest.mark.parametrize('option, share', [('--px-not-here', '100.0'), ('--px-no-snapshot', '0.0')])
-def test_the_report_has_the_share_of_remote_items(build, worker, option, share):
+@pytest.mark.parametrize('option, n', [('--px-not-here', 1600), ('--px-no-snapshot', 0)])
+def test_the_report_has_the_share_of_remote_items(build, worker, option, n):
     done = run(build / 'tests/cluster/loop-lengths', 'short', '--px-join', worker.address, '--px-report', option,
                stdin=subprocess.DEVNULL)
-    assert f': item: {share} % of 1600 items in 4 calls ran remotely\n' in done.stderr, done.stderr
+    assert f': item: {n} of 1600 items ({n / 16} %) ran remotely, in 4 calls\n' in done.stderr, done.stderr
