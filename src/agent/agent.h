@@ -19,6 +19,8 @@ enum {
     PXI_DEFAULT_INPUT = 2, /* input_size_max does not limit broadcast data */
 };
 
+#define PXI_DEFAULT_LISTEN "tcp://127.0.0.1:*"
+
 /* Listen, and start the agent's thread. `toward` are the addresses that will be joined. The registry is taken on PX_OK.
  * `defaults` has the PXI_DEFAULT_ bits.
  * PX_EADDRESS, PX_EINUSE, PX_ESYSTEM, PX_ENOMEM, PX_EINVAL, PX_ECONFIG; `why` as for pxi_fail (). */
@@ -67,7 +69,7 @@ px_err pxi_agent_wait_peers (pxi_agent *agent, uint32_t n_peers, uint64_t deadli
 
 typedef enum pxi_others {
     PXI_OTHERS_NONE,
-    PXI_OTHERS_SOUGHT, /* this peer has addresses to join, but nobody is there at the moment */
+    PXI_OTHERS_SOUGHT, /* nobody is there, but this peer joins addresses, or listens for others */
     PXI_OTHERS_AT_HAND, /* peers are there, have answered before their first handshake, or are being started */
 } pxi_others;
 

@@ -1,6 +1,8 @@
 /* Threads that call pxi_agent_wait_joined () wait under the agent's lock, and the loop wakes them. */
 #include "agent/joins.h"
 
+#include <string.h>
+
 #include "agent/agent.h"
 #include "agent/contacts.h"
 #include "agent/discovery.h"
@@ -290,10 +292,11 @@ pxi_others pxi_agent_has_others (pxi_agent *agent)
 {
     pthread_mutex_lock (&agent->lock);
     const bool is_meeting = agent->joins->n_joined && !agent->has_had_peers;
-    const pxi_others others = agent->n_peers || is_meeting || agent->expects_hosts
-                                  ? PXI_OTHERS_AT_HAND
-                              : agent->joins->n || agent->has_had_peers ? PXI_OTHERS_SOUGHT
-                                                                        : PXI_OTHERS_NONE;
+    const bool are_at_hand = agent->n_peers || is_meeting || agent->expects_hosts;
+    const bool may_return = agent->joins->n || agent->has_had_peers;
     pthread_mutex_unlock (&agent->lock);
-    return others;
+    if (are_at_hand)
+        return PXI_OTHERS_AT_HAND;
+    return may_return || strcmp (agent->config.listen, PXI_DEFAULT_LISTEN) != 0 ? PXI_OTHERS_SOUGHT
+                                                                                : PXI_OTHERS_NONE;
 }

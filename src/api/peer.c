@@ -220,7 +220,7 @@ px_err pxi_options_use (const px_peer_options *options, const char *name, pxi_ag
 {
     *config = *options;
     config->name = name;
-    config->listen = options->listen ? options->listen : "tcp://127.0.0.1:*";
+    config->listen = options->listen ? options->listen : PXI_DEFAULT_LISTEN;
     if (config->devices && strcmp (config->devices, "none") == 0)
         config->devices = NULL;
     uint32_t n_processors = pxi_processors ();

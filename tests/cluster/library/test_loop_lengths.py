@@ -52,7 +52,7 @@ def test_a_loop_at_the_start_reaches_the_worker(build, worker):
 
 def test_a_worker_that_joins_during_the_loop_is_used(build, scratch):
     with contextlib.ExitStack() as later, \
-            held(build, 'all_wait', '--px-listen', 'tcp://127.0.0.1:*', '--px-slots', 2) as address:
+            held(build, 'all_wait', '--px-listen', 'tcp://127.0.0.2:*', '--px-slots', 2) as address:
         worker = later.enter_context(harness.Peerd(build, scratch, 'late', '--join', address, modules=()))
         wait_for(lambda: has_snapshot(worker))
 
