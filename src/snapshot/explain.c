@@ -317,8 +317,10 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
         return "Allocate the memory before the loop and declare it as an output, or make the C++ "
                "object that owns it serializable";
     case PXI_STOP_ALLOCATION:
-        pxi_print (to, "requests memory with an invalid size or alignment");
-        return "Correct the arguments of that call";
+        pxi_print (to, stop->number ? "needs the program's own heap"
+                                    : "requests memory with an invalid size or alignment");
+        return stop->number ? "Use malloc (), realloc () and free () instead"
+                            : "Correct the arguments of that call";
     case PXI_STOP_EXCLUDED:
         if (stop->number == PXI_REGION_WITHHELD) {
             pxi_print (to, "reads the environment variable %.*s, which looks like a secret",
@@ -383,6 +385,8 @@ void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *pe
         library = NULL;
     if (library)
         pxi_print (&to, "calls %s of %s, which ", has_call ? called : "a function", library);
+    else if (stop->kind == PXI_STOP_ALLOCATION && name_of (stop->address, called))
+        pxi_print (&to, "calls %s, which ", called);
     else if (has_call && (stop->kind != PXI_STOP_FREE || has_prefix (called, "std::")))
         pxi_print (&to, "calls %s, which ", called);
     const char *advice = print_deed (&to, stop, loop);

@@ -126,7 +126,7 @@ typedef enum pxi_stop_kind {
     PXI_STOP_EXCLUDED, /* use of `address`, whose region has the flags `number`; `path` names a variable */
     PXI_STOP_CALL,  /* system call `number`, with the first argument `address`, and maybe a path */
     PXI_STOP_CRASH, /* signal `number` at `address` */
-    PXI_STOP_ALLOCATION, /* with arguments for which allocators differ */
+    PXI_STOP_ALLOCATION, /* the function at `address` has invalid arguments, or is refused if `number` is 1 */
 } pxi_stop_kind;
 
 enum { PXI_STOP_FRAMES = 24, PXI_STOP_PATH_SIZE = 256 };

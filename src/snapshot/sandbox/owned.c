@@ -58,14 +58,17 @@ static void read_image (uintptr_t *to, uintptr_t address, size_t size)
 
 /* ---- extents: each function returns the end, or 0 if nothing of its kind begins at the address -- */
 
+/* The first word is the offset of the header in its mapping. Since glibc 2.43, the size does not include the header. */
 static uintptr_t end_of_mapped_block (uintptr_t address, const pxi_region *in)
 {
     uintptr_t words[2];
     read_image (words, address - HEADER, sizeof words);
-    const uintptr_t size = words[1] - IS_MAPPED, end = address - HEADER + size;
-    return size > HEADER && size <= in->end - (address - HEADER) && end % PXI_PAGE == 0 &&
-                   words[0] <= address - HEADER - in->begin && (words[0] + size) % PXI_PAGE == 0
-               ? end
+    const uintptr_t header = address - HEADER, offset = words[0] & ~(uintptr_t)FLAGS;
+    const uintptr_t given = words[1] - IS_MAPPED;
+    const uintptr_t size = (header + given) % PXI_PAGE ? given + HEADER : given;
+    return size > HEADER && size <= in->end - header && (header + size) % PXI_PAGE == 0 &&
+                   offset <= header - in->begin && (header - offset) % PXI_PAGE == 0
+               ? header + size
                : 0;
 }
 

@@ -12,7 +12,16 @@
 static void require (bool is_valid)
 {
     if (!is_valid)
-        pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_ALLOCATION}, NULL);
+        pxi_sandbox_stop (
+            &(pxi_stop){.kind = PXI_STOP_ALLOCATION, .address = SANDBOX->called->address}, NULL);
+}
+
+/* For rare functions that take a block. They might call one of the sandbox invalid, and return an error. */
+static void refuse (void)
+{
+    pxi_sandbox_stop (
+        &(pxi_stop){.kind = PXI_STOP_ALLOCATION, .number = 1, .address = SANDBOX->called->address},
+        NULL);
 }
 
 static bool is_power_of_two (size_t n)
@@ -229,6 +238,7 @@ static void wait_for_threads (void)
 #define BY(name, function) {name, (void (*) (void))(function)}
 #define FREE(name) BY (name, pxi_heap_release)
 #define SIZE(name) BY (name, usable_size)
+#define REFUSE(name) BY (name, refuse)
 #define END {NULL, NULL}
 #define NOTHROW "RKSt9nothrow_t"
 #define ALIGNED "St11align_val_t"
@@ -275,7 +285,12 @@ static const pxi_replacement mimalloc[] = {
     BY ("new_aligned", new_aligned), BY ("new_aligned_nothrow", new_aligned),
     BY ("new_realloc", resize_to_any), BY ("new_reallocn", resize_array),
     FREE ("free"), FREE ("cfree"), FREE ("free_size"), FREE ("free_aligned"), FREE ("free_size_aligned"),
-    SIZE ("usable_size"), END};
+    BY ("reallocarray", resize_array), SIZE ("usable_size"), SIZE ("malloc_size"), SIZE ("malloc_usable_size"),
+    REFUSE ("_expand"), REFUSE ("reallocarr"), REFUSE ("urealloc"), REFUSE ("ufree"), REFUSE ("realloc_aligned_at"),
+    REFUSE ("rezalloc_aligned"), REFUSE ("rezalloc_aligned_at"), REFUSE ("recalloc_aligned"),
+    REFUSE ("recalloc_aligned_at"), REFUSE ("heap_realloc"), REFUSE ("heap_reallocn"), REFUSE ("heap_reallocf"),
+    REFUSE ("heap_rezalloc"), REFUSE ("heap_recalloc"), REFUSE ("heap_realloc_aligned"), REFUSE ("check_owned"),
+    REFUSE ("is_in_heap_region"), END};
 
 /* The proxy library and TBB's allocator classes call these. */
 static const pxi_replacement tbbmalloc[] = {

@@ -103,6 +103,10 @@ def test_a_wrapper_that_counts_is_not_bypassed(make, compare, wrapper, name):
     assert "changes the variable 'n_counted'" in warning
 
 
+def test_mimalloc_is_not_asked_about_a_block_of_the_worker(make, compare):
+    assert 'calls mi_is_in_heap_region' in compare(make('allocates.cpp'), 'owner', **preloaded('mimalloc'))[0]
+
+
 def test_a_hook_of_tcmalloc_is_not_bypassed(make, compare):
     assert "'n_counted'" in compare(make('allocates.cpp'), 'hook', **preloaded('tcmalloc_minimal'))[0]
 

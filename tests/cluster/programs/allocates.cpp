@@ -37,6 +37,7 @@ WEAK void *mi_realloc_aligned (void *, size_t, size_t);
 WEAK void *mi_new_n (size_t, size_t);
 WEAK char *mi_strdup (const char *);
 WEAK size_t mi_malloc_size (const void *);
+WEAK bool mi_is_in_heap_region (const void *);
 WEAK void mi_free (void *);
 WEAK void mi_free_size (void *, size_t);
 WEAK void *scalable_calloc (size_t, size_t);
@@ -227,6 +228,14 @@ static uint64_t misalign (size_t i)
     return block != nullptr;
 }
 
+static uint64_t ask_owner (size_t i)
+{
+    void *block = malloc (i + 1);
+    const bool is_known = mi_is_in_heap_region (block);
+    free (block);
+    return is_known;
+}
+
 static uint64_t (*chosen) (size_t);
 
 static void item (size_t i, void *)
@@ -242,6 +251,7 @@ int main (int argc, char **argv)
     const std::string name = argv[1];
     chosen = name == "old_size"   ? measure_old
              : name == "old_free" ? free_old
+             : name == "owner"    ? ask_owner
              : name == "invalid"  ? misalign
                                   : use_all;
     free (valloc (1)); /* the first call initializes a variable of tbbmalloc_proxy */
