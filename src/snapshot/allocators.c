@@ -125,7 +125,9 @@ static void search_object (pxi_allocators *found, const object *in)
         if ((known->file && !strstr (in->path, known->file)) ||
             !find_function (in, known->marker).address)
             continue;
-        const uintptr_t measure = find_function (in, known->measure).address;
+        const uintptr_t measure = known->measure ? find_function (in, known->measure).address : 0;
+        if (known->measure && !measure)
+            continue;
         for (const pxi_replacement *at = known->replacements; at->name; at++) {
             pxi_format (name, sizeof name, "%s%s", known->prefix, at->name);
             add_patch (found, find_function (in, name), at, measure);
@@ -141,7 +143,7 @@ static void search_object (pxi_allocators *found, const object *in)
     }
 }
 
-void pxi_allocators_update (pxi_allocators *found)
+static void search_process (pxi_allocators *found)
 {
     object at;
     if (!find_object (0, &at) || at.n_loads == found->n_loads)
@@ -156,5 +158,15 @@ void pxi_allocators_update (pxi_allocators *found)
             continue;
         search_object (found, &at);
         dlclose (at.handle);
+    }
+}
+
+void pxi_allocators_update (pxi_allocators *found)
+{
+    search_process (found);
+    /* A thread's first call may allocate the allocator's state for that thread, which a sandbox cannot do. */
+    for (const pxi_patch *at = found->patches; at < found->patches + found->n_patches; at++) {
+        if (at->address == at->measure)
+            ((size_t (*) (const void *))at->measure) (NULL);
     }
 }

@@ -28,7 +28,8 @@ typedef struct pxi_allocators {
     void (*before_release) (const void *memory);
 } pxi_allocators;
 
-/* Search the program and its libraries, unless they are those of the last search. `found` starts as zeros. */
+/* Search the program and its libraries, unless they are those of the last search. `found` starts as zeros.
+ * Call it in the thread whose thread-local storage the sandbox will use. */
 void pxi_allocators_update (pxi_allocators *found);
 
 #endif

@@ -244,8 +244,8 @@ static void advise_owner (pxi_printer *to, const char *library, bool is_variable
 /* Print advice if a library is the cause of a stop, and return whether it is. `own` is the user's innermost frame. */
 static bool advise_library (pxi_printer *to, const pxi_stop *stop, size_t own, const px_loop *loop)
 {
-    static const char *const threads[] = {"exec_blas", "GOMP_parallel", "goto_set_num_threads",
-                                          NULL};
+    static const char *const blas[] = {"exec_blas", "goto_set_num_threads", NULL};
+    static const char *const openmp[] = {"GOMP_parallel", NULL};
     static const char *const allocators[] = {"malloc", "calloc", "realloc", "operator new", NULL};
     const pxi_item_trace *trace = &stop->trace;
     const char *running = running_library (trace, own, loop);
@@ -257,10 +257,12 @@ static bool advise_library (pxi_printer *to, const pxi_stop *stop, size_t own, c
     const bool is_of_program = is_memory && ((holder && !owner) || is_on_own_stack (stop->address));
     if (is_of_program || (!is_memory && stop->kind != PXI_STOP_CALL))
         return false;
-    if ((owner ? pxi_library_is_runtime (owner) : !is_memory) && is_within (trace, own, threads))
+    const bool is_in_blas = is_within (trace, pxi_min (trace->n_frames, PXI_STOP_FRAMES), blas);
+    const bool is_threaded = is_in_blas || is_within (trace, own, openmp);
+    if ((owner ? pxi_library_is_runtime (owner) : !is_memory) && is_threaded)
         pxi_print (
             to, "Items cannot use a library's threads: start the program with %sOMP_NUM_THREADS=1",
-            running && strstr (running, "blas") ? "OPENBLAS_NUM_THREADS=1 and " : "");
+            is_in_blas ? "OPENBLAS_NUM_THREADS=1 and " : "");
     else if (stop->kind != PXI_STOP_FREE && is_within (trace, own, allocators))
         pxi_print (to, "Workers cannot replace this allocator: use that of glibc, jemalloc, "
                        "tcmalloc, mimalloc or TBB");
@@ -373,7 +375,8 @@ void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *pe
         return;
     }
     const bool has_call =
-        own > 0 && own < trace.n_frames && name_of (trace.frames[own - 1], called);
+        own > 0 && own < trace.n_frames && name_of (trace.frames[own - 1], called) &&
+        strcmp (called, "wait_for_threads") != 0; /* a replacement of the sandbox */
     if (has_call && !strcmp (called, "exit")) {
         pxi_print (&to, "calls exit, in ");
         print_frame (&to, trace.frames[own]);

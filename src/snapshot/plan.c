@@ -2,7 +2,6 @@
 #include "snapshot/plan.h"
 
 #include <dlfcn.h>
-#include <execinfo.h>
 #include <gnu/lib-names.h>
 #include <link.h>
 #include <pthread.h>
@@ -140,11 +139,13 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
                "with the shared C library";
     const bool has_glibc_heap =
         dlsym (libc, "malloc_usable_size") == dlsym (RTLD_DEFAULT, "malloc_usable_size");
+    void *unwinder = dlsym (libc, "backtrace");
+    memcpy (&plan->backtrace, &unwinder, sizeof plan->backtrace);
     dlclose (libc);
     pxi_allocators_update (&plan->allocators);
     patch_vdso (plan);
     pxi_dispatch_find (&plan->dispatch);
-    backtrace (&frame, 1); /* loads the unwinder, which a sandbox could not do */
+    plan->backtrace (&frame, 1); /* loads the unwinder, which a sandbox could not do */
     /* From glibc 2.41 on, a thread's first call takes a state for the vDSO from a pool, which a sandbox must not do. */
     (void)!getrandom (&frame, 1, GRND_NONBLOCK);
     dl_iterate_phdr (ignore_object, &to);

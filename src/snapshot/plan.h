@@ -18,8 +18,9 @@ typedef struct pxi_snapshot_plan {
     pxi_patch patches[PXI_PATCHES_MAX];
     size_t n_patches;
     pxi_dispatch dispatch;
-    pxi_allocators allocators; /* kept from one snapshot to the next */
-    pxi_origin origin;         /* set by capture.c */
+    pxi_allocators allocators;               /* kept from one snapshot to the next */
+    pxi_origin origin;                       /* set by capture.c */
+    int (*backtrace) (void **frames, int n); /* glibc's; that of libunwind makes system calls */
 } pxi_snapshot_plan;
 
 /* Fill the plan, in the thread whose thread-local storage the sandbox will use. Return NULL, or why this process

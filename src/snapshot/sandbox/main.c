@@ -5,7 +5,6 @@
 #include "snapshot/sandbox/state.h"
 
 #include <errno.h>
-#include <execinfo.h>
 #include <stdio.h>
 #include <stdio_ext.h>
 #include <string.h>
@@ -87,7 +86,7 @@ void pxi_sandbox_trace (pxi_item_trace *trace, const ucontext_t *context)
     if (SANDBOX->is_tracing)
         return;
     SANDBOX->is_tracing = true;
-    int n = backtrace (frames, FRAMES_MAX), at = 0;
+    int n = SANDBOX->plan->backtrace (frames, FRAMES_MAX), at = 0;
     SANDBOX->is_tracing = false;
     n -= n < FRAMES_MAX ? SANDBOX->outer_frames : 0;
     while (at < n && (uintptr_t)frames[at] != trace->frames[0])
@@ -213,7 +212,7 @@ static __attribute__ ((noinline)) bool run_items (const px_loop *def, int64_t be
     sandbox *self = SANDBOX;
     bool goes_on = true;
     if (!self->outer_frames)
-        self->outer_frames = backtrace (frames, PXI_STOP_FRAMES);
+        self->outer_frames = SANDBOX->plan->backtrace (frames, PXI_STOP_FRAMES);
     for (self->item = begin; goes_on && self->item < end; self->item = self->item_end) {
         self->item_end =
             self->item + (int64_t)pxi_min (self->chunk.step, (uint64_t)(end - self->item));

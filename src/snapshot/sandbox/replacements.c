@@ -245,27 +245,27 @@ static void wait_for_threads (void)
 #define NEW(rest, function) BY ("_Znwm" rest, function), BY ("_Znam" rest, function)
 #define DELETE(rest) FREE ("_ZdlPv" rest), FREE ("_ZdaPv" rest)
 
+/* A function that calls a standard one must not be listed, since the program may have a wrapper for that. */
 static const pxi_replacement standard[] = {
     BY ("malloc", allocate), BY ("calloc", allocate_zeros), BY ("realloc", resize),
     BY ("memalign", allocate_aligned), BY ("aligned_alloc", allocate_aligned),
     BY ("posix_memalign", allocate_posix), BY ("valloc", allocate_pages), BY ("pvalloc", allocate_pages),
-    FREE ("free"), FREE ("free_sized"), FREE ("free_aligned_sized"), SIZE ("malloc_usable_size"), END};
-
-static const pxi_replacement operators[] = {
-    NEW ("", allocate), NEW (NOTHROW, allocate), NEW (ALIGNED, new_aligned), NEW (ALIGNED NOTHROW, new_aligned),
-    DELETE (""), DELETE ("m"), DELETE (NOTHROW), DELETE (ALIGNED), DELETE ("m" ALIGNED), DELETE (ALIGNED NOTHROW), END};
+    FREE ("free"), SIZE ("malloc_usable_size"), END};
 
 static const pxi_replacement glibc[] = {BY ("__cxa_thread_atexit_impl", forget_destructor), END};
 
 static const pxi_replacement jemalloc[] = {
     BY ("mallocx", allocate_by_flags), BY ("rallocx", resize_by_flags), BY ("xallocx", keep_size),
-    FREE ("dallocx"), FREE ("sdallocx"), SIZE ("sallocx"), END};
+    FREE ("dallocx"), FREE ("sdallocx"), FREE ("free_sized"), FREE ("free_aligned_sized"), SIZE ("sallocx"), END};
+
+static const pxi_replacement jemalloc_operators[] = {NEW ("", allocate), NEW (NOTHROW, allocate), DELETE ("m"), END};
 
 static const pxi_replacement tcmalloc[] = {
     BY ("malloc_skip_new_handler", allocate), BY ("new", allocate), BY ("newarray", allocate),
     BY ("new_nothrow", allocate), BY ("newarray_nothrow", allocate),
     BY ("new_aligned", new_aligned), BY ("newarray_aligned", new_aligned),
     BY ("new_aligned_nothrow", new_aligned), BY ("newarray_aligned_nothrow", new_aligned),
+    FREE ("free_sized"), FREE ("free_aligned_sized"),
     FREE ("cfree"), FREE ("delete"), FREE ("deletearray"), FREE ("delete_sized"), FREE ("deletearray_sized"),
     FREE ("delete_nothrow"), FREE ("deletearray_nothrow"), FREE ("delete_aligned"), FREE ("deletearray_aligned"),
     FREE ("delete_sized_aligned"), FREE ("deletearray_sized_aligned"),
@@ -292,6 +292,11 @@ static const pxi_replacement mimalloc[] = {
     REFUSE ("heap_rezalloc"), REFUSE ("heap_recalloc"), REFUSE ("heap_realloc_aligned"), REFUSE ("check_owned"),
     REFUSE ("is_in_heap_region"), END};
 
+static const pxi_replacement mimalloc_overrides[] = {
+    NEW ("", allocate), NEW (NOTHROW, allocate), NEW (ALIGNED, new_aligned), NEW (ALIGNED NOTHROW, new_aligned),
+    DELETE (""), DELETE ("m"), DELETE (NOTHROW), DELETE (ALIGNED), DELETE ("m" ALIGNED), DELETE (ALIGNED NOTHROW),
+    BY ("reallocarray", resize_array), END};
+
 /* The proxy library and TBB's allocator classes call these. */
 static const pxi_replacement tbbmalloc[] = {
     BY ("scalable_malloc", allocate), BY ("scalable_calloc", allocate_zeros), BY ("scalable_realloc", resize),
@@ -305,22 +310,24 @@ static const pxi_replacement openblas[] = {
     BY ("exec_blas_async", wait_for_threads), END};
 /* clang-format on */
 
-/* The standard functions of tcmalloc and mimalloc are aliases of their own, or call them. Those of jemalloc are in the
- * same object file as their marker, so a program that has the marker cannot have its own. Its operators are in a
- * second object file. Its shared library does not export the marker of that file, but has no foreign code either. */
+/* The standard functions of tcmalloc are aliases of its own. Those of jemalloc and mimalloc are in the same object file
+ * as their marker, so a program that has the marker cannot have its own. The operators of jemalloc are in a second
+ * object file. Its shared library does not export the marker of that file, but has no foreign code either. */
 const pxi_known_allocator pxi_known_allocators[] = {
     {"gnu_get_libc_version", "", standard, "malloc_usable_size", NULL},
     {"gnu_get_libc_version", "", glibc, "malloc_usable_size", NULL},
     {"mallctlnametomib", "", standard, "malloc_usable_size", NULL},
     {"mallctlnametomib", "", jemalloc, "malloc_usable_size", NULL},
-    {"mallctlnametomib", "", operators, "malloc_usable_size", "libjemalloc"},
-    {"_ZL9handleOOMmb", "", operators, "malloc_usable_size", NULL},
+    {"mallctlnametomib", "", jemalloc_operators, "malloc_usable_size", "libjemalloc"},
+    {"_ZL9handleOOMmb", "", jemalloc_operators, "malloc_usable_size", NULL},
     {"je_mallctlnametomib", "je_", standard, "je_malloc_usable_size", NULL},
     {"je_mallctlnametomib", "je_", jemalloc, "je_malloc_usable_size", NULL},
     {"tc_malloc_size", "tc_", standard, "tc_malloc_size", NULL},
     {"tc_malloc_size", "tc_", tcmalloc, "tc_malloc_size", NULL},
     {"mi_process_init", "mi_", mimalloc, "mi_usable_size", NULL},
+    {"malloc_good_size", "", standard, "mi_usable_size", NULL},
+    {"malloc_good_size", "", mimalloc_overrides, "mi_usable_size", NULL},
     {"scalable_allocation_mode", "", tbbmalloc, "scalable_msize", NULL},
-    {"blas_memory_alloc", "", openblas, "", NULL},
+    {"blas_memory_alloc", "", openblas, NULL, NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };

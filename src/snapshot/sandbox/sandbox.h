@@ -14,12 +14,12 @@ typedef struct pxi_replacement {
     void (*function) (void);
 } pxi_replacement;
 
-/* Functions that a sandbox replaces in every file that defines the function `marker`. */
+/* Functions that a sandbox replaces in every file that defines the functions `marker` and `measure`. */
 typedef struct pxi_known_allocator {
     const char *marker, *prefix;         /* the latter precedes each name */
     const pxi_replacement *replacements; /* a NULL name ends them */
-    const char *measure;                 /* the name of its malloc_usable_size () */
-    const char *file;                    /* a part of the file's path; NULL = any file */
+    const char *measure; /* the name of its malloc_usable_size (); NULL = it has none */
+    const char *file;    /* a part of the file's path; NULL = any file */
 } pxi_known_allocator;
 
 /* A NULL marker ends the list. */

@@ -81,6 +81,10 @@ def test_items_use_a_linked_allocator(make, compare, name):
     assert compare(program, 'old_size') == ('', ITEMS)
 
 
+def test_items_use_tcmalloc_with_its_unwinder(make, compare):
+    assert compare(make('allocates.cpp', library('libtcmalloc.a'), '-lunwind'), 'old_size') == ('', ITEMS)
+
+
 def test_the_warning_explains_an_allocator_in_a_stripped_program(make, compare):
     assert 'do not strip' in compare(make('allocates.cpp', library('libjemalloc_pic.a'), '-s'), 'all')[0]
 
@@ -101,6 +105,11 @@ def test_a_wrapper_that_counts_is_not_bypassed(make, compare, wrapper, name):
     words = ['-lstdc++', library(name)] if name else []
     warning, _ = compare(make('allocates.cpp', *words, defines=[f'-DCOUNT_{wrapper}']), 'all')
     assert "changes the variable 'n_counted'" in warning
+
+
+def test_a_wrapper_of_free_is_not_bypassed_by_delete(make, compare):
+    program = make('allocates.cpp', defines=['-DCOUNT_FREE'])
+    assert "'n_counted'" in compare(program, 'delete', **preloaded('jemalloc'))[0]
 
 
 def test_mimalloc_is_not_asked_about_a_block_of_the_worker(make, compare):

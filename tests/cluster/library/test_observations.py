@@ -115,7 +115,7 @@ def test_the_page_lists_the_replaced_functions_of_glibc_and_names_other_librarie
     functions = re.findall(r'"(\w+)"', tables.pop('standard') + tables.pop('glibc'))
     section = re.search('## Replaced functions(.*?)\n## ', PAGE, re.S)[1]
     assert functions and [name for name in functions if f'`{name}`' not in section] == []
-    assert tables and [name for name in tables if name not in section.lower()] == []
+    assert tables and [name for name in tables if name.split('_')[0] not in section.lower()] == []
 
 
 def test_the_page_lists_the_patched_functions_of_the_vdso():

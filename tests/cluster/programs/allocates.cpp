@@ -1,6 +1,6 @@
 /* Loops whose items use an allocator: allocates CASE. The program prints a checksum, and the number of remote items to
  * standard error. The functions of each allocator are weak, so one object file serves for all of them.
- * With -DCOUNT_NEW or -DCOUNT_MALLOC, the program has a wrapper that counts. */
+ * With -DCOUNT_NEW, -DCOUNT_MALLOC or -DCOUNT_FREE, the program has a wrapper that counts. */
 #include <atomic>
 #include <cstdint>
 #include <cstdio>
@@ -82,6 +82,17 @@ extern "C" void *malloc (size_t size) noexcept
         next = reinterpret_cast<void *(*)(size_t)> (dlsym (RTLD_NEXT, "malloc"));
     n_counted += is_in_item;
     return next (size);
+}
+#endif
+
+#ifdef COUNT_FREE
+extern "C" void free (void *memory) noexcept
+{
+    static void (*next) (void *);
+    if (!next)
+        next = reinterpret_cast<void (*) (void *)> (dlsym (RTLD_NEXT, "free"));
+    n_counted += is_in_item;
+    next (memory);
 }
 #endif
 
@@ -236,6 +247,12 @@ static uint64_t ask_owner (size_t i)
     return is_known;
 }
 
+static uint64_t only_delete (size_t i)
+{
+    ::operator delete (::operator new (i + 1));
+    return 1;
+}
+
 static uint64_t (*chosen) (size_t);
 
 static void item (size_t i, void *)
@@ -252,6 +269,7 @@ int main (int argc, char **argv)
     chosen = name == "old_size"   ? measure_old
              : name == "old_free" ? free_old
              : name == "owner"    ? ask_owner
+             : name == "delete"   ? only_delete
              : name == "invalid"  ? misalign
                                   : use_all;
     free (valloc (1)); /* the first call initializes a variable of tbbmalloc_proxy */
