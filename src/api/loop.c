@@ -71,7 +71,9 @@ static px_err run_with_peer (const px_loop *loop, void **total)
     if (!handles_fork)
         pxi_loop_setup_threads (peer, loop);
     handles_fork = true;
-    if (!loops && !(loops = pxi_loops_new ()))
+    if (!loops)
+        loops = pxi_loops_new ();
+    if (!loops)
         return PX_ENOMEM;
     const pxi_loop_hosts hosts = hosts_of (peer);
     warn_of_libraries (&hosts);
