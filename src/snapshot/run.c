@@ -56,7 +56,6 @@ typedef struct call {
     pxi_round *round; /* is filled by the first one */
     pxi_round_end end;
     uint32_t n_rounds, n_stopped;
-    bool has_overlapped; /* a round has started beside the team */
     /* The team's work since the last round. */
     uint64_t began_ns, elapsed_ns, check_ns, n_before;
     /* The current run of the team. */
@@ -150,7 +149,7 @@ static void give_up (call *of, char *why)
     pxi_log_deliver (log, PXI_LOG_DELIVER_NS);
 }
 
-/* A stop beside the team does not count, because a running item may have held a lock. */
+/* A stop beside the team does not count, because a running item may have held a lock. Later rounds wait instead. */
 static void run_round (call *of, pxi_stragglers *stragglers)
 {
     const pxi_loop_hosts *hosts = of->hosts;
@@ -175,6 +174,7 @@ static void run_round (call *of, pxi_stragglers *stragglers)
     if (round->changed_bytes)
         payoff->changed_bytes = (double)round->changed_bytes;
     of->n_stopped += of->end == PXI_ROUND_STOPPED && !stragglers;
+    of->site->needs_pause |= of->end == PXI_ROUND_STOPPED && stragglers;
     if (of->end == PXI_ROUND_FAILED || of->n_stopped == ROUNDS_STOPPED_MAX)
         give_up (of, round->why);
 }
@@ -218,12 +218,11 @@ static void check (void *context)
         return;
     pxi_stragglers_begin (stragglers, of->slots);
     of->is_paused = true;
-    if (of->slots == 1 || of->has_overlapped ||
+    if (of->slots == 1 || of->site->needs_pause ||
         pxi_stragglers_wait_until (stragglers, now_ns + PAUSE_NS) || !pxi_loop_left (&of->loop))
         return;
     measure (of, pxi_clock_ns ());
-    of->has_overlapped = take_rest (of);
-    if (of->has_overlapped)
+    if (take_rest (of))
         run_round (of, stragglers);
 }
 
@@ -373,7 +372,8 @@ static void review (call *of)
 {
     pxi_payoff *payoff = &of->loops->payoff;
     const double loop_ns = (double)of->elapsed_ns;
-    if (of->end == PXI_ROUND_STOPPED)
+    if (of->end == PXI_ROUND_STOPPED &&
+        (of->n_stopped || pxi_clock_ns () - of->first_ns >= REPORTED_NS))
         give_up (of, of->round->why);
     else if (of->n_rounds && of->batch_ns && 2 * of->batch_ns > pxi_clock_ns () - of->first_ns)
         explain (of, PXI_STAY_BATCH, loop_ns);

@@ -22,6 +22,7 @@ typedef struct pxi_site {
     uint64_t sizes;           /* for pxi_payoff_is_new_size () */
     uint32_t pause, n_paused; /* calls that stay local after a stop, and those left of them */
     bool has_warned;
+    bool needs_pause; /* a round has stopped that began while items were running */
     _Atomic uint64_t n_calls, n_items, n_remote_items;
     char name[];
 } pxi_site;
