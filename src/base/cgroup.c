@@ -1,6 +1,9 @@
 /* A controller belongs either to version 1, where it has a tree of its own, or to version 2, where all share one. The
  * folder of a group is where that tree is mounted, and below it the group's path without the part that is not mounted:
- * a container sees only its own part of the tree. A limit holds for all groups below, so the smallest one counts. */
+ * a container sees only its own part of the tree. A limit holds for all groups below, so the smallest one counts.
+ *
+ * This file is also a part of the module of loops (snapshot/worker/worker.h). It cannot call scanf () or strtol (), for
+ * which newer versions of glibc have new symbols. */
 #include "base/cgroup.h"
 
 #include <errno.h>
@@ -61,16 +64,23 @@ typedef struct mount {
 } mount;
 
 /* "31 24 0:26 ROOT POINT options - TYPE SOURCE OPTIONS": the last word of a mount of version 1 lists its
- * controllers. */
-static bool is_mount (const char *line, const char *controller, mount *found)
+ * controllers. The line is split in place. */
+static bool is_mount (char *line, const char *controller, mount *found)
 {
-    char type[32], options[512];
-    const char *rest = strstr (line, " - ");
-    if (!rest || sscanf (line, "%*s %*s %*s %4095s %4095s", found->root, found->point) != 2 ||
-        sscanf (rest, " - %31s %*s %511s", type, options) != 2)
+    char *rest = strstr (line, " - "), *before[5], *after[3];
+    if (!rest)
         return false;
-    return controller ? strcmp (type, "cgroup") == 0 && lists (options, controller)
-                      : strcmp (type, "cgroup2") == 0;
+    *rest = '\0';
+    rest += strlen (" - ");
+    for (size_t i = 0; i < 5; i++)
+        before[i] = strsep (&line, " ");
+    for (size_t i = 0; i < 3; i++)
+        after[i] = strsep (&rest, " \n");
+    if (!before[4] || !after[2] || strcmp (after[0], controller ? "cgroup" : "cgroup2") != 0 ||
+        (controller && !lists (after[2], controller)))
+        return false;
+    return snprintf (found->root, PATH_MAX, "%s", before[3]) < PATH_MAX &&
+           snprintf (found->point, PATH_MAX, "%s", before[4]) < PATH_MAX;
 }
 
 static bool read_mount (const char *file_name, const char *controller, mount *found)
@@ -127,34 +137,44 @@ static FILE *open_in (const group *at, const char *name)
     return fopen (path, "re");
 }
 
-/* Read up to two numbers from a file. One that is not there, or that is no number ("max"), is 0. */
-static void read_numbers (const group *at, const char *name, long long numbers[2])
+/* Return the number after any spaces, and move past it. Anything else, such as "max" or "-1", is 0. */
+static uint64_t parse_number (const char **text)
 {
-    numbers[0] = numbers[1] = 0;
+    uint64_t n = 0;
+    for (*text += strspn (*text, " "); **text >= '0' && **text <= '9'; ++*text)
+        n = 10 * n + (uint64_t)(**text - '0');
+    return n;
+}
+
+/* Read up to two numbers from a file. One that is not there is 0. */
+static void read_numbers (const group *at, const char *name, uint64_t numbers[2])
+{
+    char line[64];
     FILE *file = open_in (at, name);
-    if (file && fscanf (file, "%lld %lld", &numbers[0], &numbers[1]) < 1)
-        numbers[0] = 0;
+    const char *text = file && fgets (line, sizeof line, file) ? line : "";
+    numbers[0] = parse_number (&text);
+    numbers[1] = parse_number (&text);
     if (file)
         fclose (file);
 }
 
 static uint64_t read_number (const group *at, const char *name)
 {
-    long long numbers[2];
+    uint64_t numbers[2];
     read_numbers (at, name, numbers);
-    return numbers[0] > 0 ? (uint64_t)numbers[0] : 0;
+    return numbers[0];
 }
 
 static uint64_t permille_of (const group *at)
 {
-    long long numbers[2]; /* quota, period */
+    uint64_t numbers[2]; /* quota, period */
     read_numbers (at, at->unified ? "cpu.max" : "cpu.cfs_quota_us", numbers);
     if (!at->unified)
-        numbers[1] = (long long)read_number (at, "cpu.cfs_period_us");
-    if (numbers[0] <= 0 || numbers[1] <= 0 || numbers[0] / numbers[1] >= UINT32_MAX)
+        numbers[1] = read_number (at, "cpu.cfs_period_us");
+    if (!numbers[0] || !numbers[1] || numbers[0] / numbers[1] >= UINT32_MAX)
         return UINT64_MAX;
-    const uint64_t period = (uint64_t)numbers[1], rest = (uint64_t)numbers[0] % period;
-    return (uint64_t)numbers[0] / period * 1000 + (rest * 1000 + period - 1) / period;
+    const uint64_t period = numbers[1], rest = numbers[0] % period;
+    return numbers[0] / period * 1000 + (rest * 1000 + period - 1) / period;
 }
 
 uint64_t pxi_cgroup_cpu_permille (const pxi_cgroup_files *files)
@@ -182,12 +202,12 @@ uint32_t pxi_cgroup_processors (const pxi_cgroup_files *files)
 static uint64_t read_named (const group *at, const char *file_name, const char *name)
 {
     char line[128];
-    unsigned long long n = 0;
+    uint64_t n = 0;
     size_t size = strlen (name);
     FILE *file = open_in (at, file_name);
     while (file && fgets (line, sizeof line, file)) {
         if (strncmp (line, name, size) == 0 && line[size] == ' ') {
-            n = strtoull (line + size, NULL, 10);
+            n = parse_number (&(const char *){line + size});
             break;
         }
     }
@@ -202,14 +222,18 @@ static uint64_t memory_in (const group *at)
     return most ? most : UINT64_MAX;
 }
 
+/* Above memory.high, the kernel slows a group down until it almost stands still. */
 static uint64_t memory_left_in (const group *at)
 {
+    const uint64_t high = at->unified ? read_number (at, "memory.high") : 0;
     uint64_t most = memory_in (at);
-    uint64_t used = read_number (at, at->unified ? "memory.current" : "memory.usage_in_bytes");
-    uint64_t cache =
-        read_named (at, "memory.stat", at->unified ? "inactive_file" : "total_inactive_file");
+    most = high && high < most ? high : most;
     if (most == UINT64_MAX)
         return most;
+    uint64_t used = read_number (at, at->unified ? "memory.current" : "memory.usage_in_bytes");
+    const uint64_t cache =
+        read_named (at, "memory.stat", at->unified ? "inactive_file" : "total_inactive_file") +
+        read_named (at, "memory.stat", at->unified ? "active_file" : "total_active_file");
     used -= cache < used ? cache : used;
     return most > used ? most - used : 0;
 }

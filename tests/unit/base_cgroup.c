@@ -118,6 +118,17 @@ static const struct {
       0},
      2048,
      4096},
+    {{"2, throttled below its limit, with pages of files that were read twice",
+      "0::/a\n",
+      MOUNTED_2,
+      {{"a/memory.max", "9000\n"},
+       {"a/memory.high", "5000\n"},
+       {"a/memory.current", "4000\n"},
+       {"a/memory.stat", "shmem 900\ninactive_file 100\nactive_file 2000\n"}},
+      UINT32_MAX,
+      0},
+     3100,
+     9000},
 };
 
 static void write_file (const char *folder, const char *name, const char *text)
