@@ -159,6 +159,7 @@ static void submit_to_core (pxi_agent *agent, const pxi_root *root)
     pxi_blob blob = {pxi_bytes_acquire (root->spec), pxi_bytes_acquire (root->input), PX_OK};
     pxi_event event = {.kind = PXI_EV_SUBMIT,
                        .count = root->n_wanted,
+                       .refusals_last = root->refusals_last,
                        .need = root->need,
                        .copies = root->n_copies,
                        .flag = root->start_ns || root->leave_ns,
@@ -189,6 +190,7 @@ void pxi_jobs_submit (pxi_agent *agent, void *submitted)
     }
     job->root = root;
     job->module = root->module;
+    root->refusals_last = root->module->is_builtin;
     set_spec (agent, job, root->spec);
     pxi_tracing_begin (agent, job);
     /* Whether any host fits may be known at once. */

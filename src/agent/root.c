@@ -426,7 +426,9 @@ size_t pxi_root_bystanders (pxi_root *root, px_bystander *bystanders, size_t n_m
     size_t n = 0;
     pthread_mutex_lock (&root->lock);
     for (uint32_t i = 0; root->done && i < root->n_bystanders; i++) {
-        if (has_share (root, root->bystanders[i].peer_id))
+        const bool has_ceased =
+            root->refusals_last && root->bystanders[i].cause == PX_BYSTANDER_UNABLE;
+        if (!has_ceased && has_share (root, root->bystanders[i].peer_id))
             continue;
         if (n < n_max)
             bystanders[n] = root->bystanders[i];

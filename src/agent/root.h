@@ -59,10 +59,11 @@ typedef struct pxi_root {
     pxi_job_label label;
     uint64_t part_of; /* number of the job of px_job_options.part_of; 0 = none */
     uint64_t timeout_ns, started_ns;
-    uint32_t n_wanted; /* peers that must be able to run it */
-    uint32_t n_copies; /* peers that go on with it if this one is lost */
-    uint64_t start_ns; /* Unix time; 0 = at once */
-    bool is_periodic;  /* then start_ns is a whole second */
+    uint32_t n_wanted;  /* peers that must be able to run it */
+    bool refusals_last; /* see pxi_job_bystanders */
+    uint32_t n_copies;  /* peers that go on with it if this one is lost */
+    uint64_t start_ns;  /* Unix time; 0 = at once */
+    bool is_periodic;   /* then start_ns is a whole second */
     /* for which it does not begin here, as another peer is to go on with it; 0 = it begins */
     uint64_t leave_ns;
     uint64_t secret;   /* for who may cancel it from elsewhere; 0 = nobody */

@@ -1,7 +1,8 @@
 /* Peers that are there and do not help with a job of this peer, and why.
  *
  * The core keeps the answers of a peer per job: the latest answer counts, and a result that was used settles the
- * matter. Peers that were never asked are judged by their records. Nothing in here changes what the core does.
+ * matter, unless refusals last. Peers that were never asked are judged by their records. Nothing in here changes what
+ * the core does.
  *
  * Nothing is said of a job whose subtasks waited for less than WAITED_MIN_NS in all: it needed no help. Except if it
  * wants more peers than can run its program, or may not use this host.
@@ -63,6 +64,8 @@ static void note (pxi_job *job, const pxi_peer *peer, uint32_t cause)
     if (at == PXI_BYSTANDERS_MAX)
         return;
     uint32_t before = at < job->bystanders->n ? job->bystanders->of[at].cause : 0;
+    if (before == HELPED && cause == PX_BYSTANDER_UNABLE && job->bystanders->refusals_last)
+        before = 0;
     bool is_busy = cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE;
     if (!before || cause == HELPED)
         job->bystanders->of[at].obstacle = 0;

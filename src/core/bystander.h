@@ -9,6 +9,9 @@ typedef struct pxi_job_bystanders {
     uint64_t waited_ns, since_ns; /* for so long subtasks have waited here, up to since_ns */
     uint32_t n_wanted;            /* peers that are to have the program, whatever waits */
     bool lacks_heirs;             /* the same: no peer that has it can be an heir */
+    /* A peer that has helped is still reported if it cannot run later subtasks, and nobody waits for it. The job of a
+     * program's loops is like that: a later loop may need more memory, or other instructions. */
+    bool refusals_last;
     uint32_t n;
     struct {
         uint64_t peer;

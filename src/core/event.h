@@ -226,6 +226,7 @@ typedef struct pxi_event {
     pxi_address address;
     uint64_t peer;
     bool flag;
+    bool refusals_last; /* of PXI_EV_SUBMIT: see pxi_job_bystanders */
     pxi_job_id job;
     uint64_t module;
     uint32_t task;

@@ -233,6 +233,7 @@ void pxi_worker_submit (pxi_core *core, const pxi_event *event)
     pxi_job *job = core->draining ? NULL : pxi_job_open (core, &event->attempt, event->need);
     if (job) {
         job->bystanders->n_wanted = event->count;
+        job->bystanders->refusals_last = event->refusals_last;
         if (pxi_worker_root (core, job, &event->attempt)) {
             SAY (core, "root submitted -> runs here");
             if (event->copies)
