@@ -244,6 +244,7 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.self.features =
         PXI_FEATURE_BROADCASTS | (agent->has_broadcasts ? PXI_FEATURE_ANY_BROADCAST : 0);
     config.relays = agent->config.key != NULL;
+    config.relay_bytes_max = pxi_cgroup_memory (&pxi_cgroup_own) / 16; /* tasks need the rest */
     config.self.processor = pxi_facts_processor ();
     config.self.input_max = (uint32_t)agent->config.input_size_max;
     config.self.result_max = (uint32_t)agent->config.result_size_max;

@@ -65,6 +65,7 @@ pxi_core_config pxi_core_config_default (void)
         .shared_size_max = PXI_SHARED_SIZE_MAX,
         .known_bytes_max = PXI_KNOWN_BYTES,
         .data_bytes_max = PXI_DATA_BYTES,
+        .relay_bytes_max = UINT64_MAX,
         .outcome_ns = PXI_OUTCOME_NS,
         .outcomes_bytes_max = PXI_OUTCOMES_BYTES,
         .part_bytes = PXI_PART_BYTES,

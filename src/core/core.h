@@ -66,7 +66,9 @@ typedef struct pxi_core_config {
     bool spills_outcomes; /* the driver moves large outcomes to disk */
     bool speculation, inlining, reservations, volunteers, backoff,
         adaptation; /* default true; off for comparison */
-    bool relays;    /* it fetches pieces from other peers than their source (core/data/relay.h) */
+    uint64_t
+        relay_bytes_max; /* of pieces that it keeps, if that is less than data_bytes_max allows; default no limit */
+    bool relays; /* it fetches pieces from other peers than their source (core/data/relay.h) */
 } pxi_core_config;
 
 /* All defaults; the caller fills self, seed, now_ns. */
@@ -104,6 +106,8 @@ bool pxi_core_may_publish (const pxi_core *core, const px_data *data);
 /* Name the piece that a request to `source` asks for, or that its reply has. False: the message is neither. */
 bool pxi_core_name_piece (uint64_t source, const pxi_message *message, pxi_piece_name *name);
 bool pxi_core_wants_piece (const pxi_core *core, pxi_piece_name name);
+/* Return the size of the pieces that this peer keeps for others. */
+uint64_t pxi_core_kept_piece_bytes (const pxi_core *core);
 /* Return whether other peers want this peer's piece, whose checksum is not known yet. */
 bool pxi_core_lacks_checksum (const pxi_core *core, pxi_piece_name name);
 /* Return whether a result that stays fits into this peer's memory. */

@@ -1,12 +1,15 @@
 /* The bytes of pieces that peers fetch from each other (core/data/relay.h). The core decides everything; this file
  * computes checksums, and passes relayed bytes on as if their source had sent them. One thread, the loop's. */
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "agent/blob.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/transfer/state.h"
+#include "base/clock.h"
 #include "base/digest.h"
+#include "base/number.h"
 
 /* A reply that waits for the end of the core's step. */
 typedef struct relayed {
@@ -42,6 +45,29 @@ void pxi_relayed_sent (pxi_agent *agent, pxi_piece_name name, const pxi_bytes *b
                                             .size_bytes = (uint32_t)pxi_bytes_size (bytes)});
 }
 
+/* Pieces can outlive their job, at whose end the heap is trimmed. They contain the memory or files of a program, which
+ * malloc () would otherwise keep for good. A cache that stays full reuses its memory, and is not trimmed. */
+static void trim_heap (pxi_agent *agent, void *unused)
+{
+    struct pxi_travel *travel = agent->travel;
+    const uint64_t kept_bytes = pxi_core_kept_piece_bytes (agent->core);
+    if (kept_bytes <= travel->relayed_peak_bytes / 2) {
+        malloc_trim (0);
+        travel->relayed_peak_bytes = kept_bytes;
+    }
+    if (kept_bytes)
+        pxi_agent_alarm_after (agent, &travel->relayed_trim, trim_heap, NULL, PXI_SECOND);
+}
+
+static void watch_heap (pxi_agent *agent)
+{
+    struct pxi_travel *travel = agent->travel;
+    travel->relayed_peak_bytes =
+        pxi_max (travel->relayed_peak_bytes, pxi_core_kept_piece_bytes (agent->core));
+    if (travel->relayed_peak_bytes && !pxi_heap_holds (&travel->relayed_trim.node))
+        pxi_agent_alarm_after (agent, &travel->relayed_trim, trim_heap, NULL, PXI_SECOND);
+}
+
 void pxi_relayed_came (pxi_agent *agent, pxi_piece_name name, pxi_bytes *bytes)
 {
     if (!pxi_core_wants_piece (agent->core, name))
@@ -51,6 +77,7 @@ void pxi_relayed_came (pxi_agent *agent, pxi_piece_name name, pxi_bytes *bytes)
     if (bytes)
         event.blob = pxi_blobs_put (&agent->blobs, (pxi_blob){.first = pxi_bytes_acquire (bytes)});
     pxi_agent_step (agent, &event);
+    watch_heap (agent);
 }
 
 void pxi_relayed_send (pxi_agent *agent, const pxi_message *reply, const pxi_bytes *bytes)
@@ -82,6 +109,7 @@ static void deliver_all (pxi_agent *agent, void *unused)
 void pxi_relayed_apply (pxi_agent *agent, const pxi_action *action)
 {
     pxi_bytes *bytes = pxi_blobs_get (&agent->blobs, action->blob).first;
+    watch_heap (agent);
     if (!action->message.kind) {
         pxi_asks_resume (agent, action->piece, bytes);
         return;

@@ -60,6 +60,8 @@ struct pxi_travel {
     pxi_agent_alarm trim;
     pxi_list relayed; /* replies that relayed.c has not delivered yet */
     pxi_agent_alarm relayed_due;
+    pxi_agent_alarm relayed_trim; /* set while the core may keep pieces */
+    uint64_t relayed_peak_bytes;  /* of kept pieces since the heap was last trimmed */
 };
 
 /* ---- programs.c ------------------------------------------------------------------------------ */

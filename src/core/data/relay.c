@@ -82,6 +82,11 @@ bool pxi_core_wants_piece (const pxi_core *core, pxi_piece_name name)
     return found && !found->blob;
 }
 
+uint64_t pxi_core_kept_piece_bytes (const pxi_core *core)
+{
+    return core->data->relay ? core->data->relay->kept_bytes : 0;
+}
+
 static void piece_free (pxi_core *core, piece *one)
 {
     pxi_relay *relay = core->data->relay;
@@ -128,9 +133,11 @@ static void use (pxi_core *core, piece *one)
 static void trim (pxi_core *core)
 {
     pxi_relay *relay = core->data->relay;
+    const uint64_t room =
+        pxi_min (core->config.data_bytes_max / ROOM_PART, core->config.relay_bytes_max);
     PXI_LIST_EACH_OF_SAFE (piece, oldest, in_relay, &relay->kept) {
-        const bool fits = relay->kept_bytes <= core->config.data_bytes_max / ROOM_PART &&
-                          pxi_map_size (&relay->pieces) <= PIECES_MAX / 2;
+        const bool fits =
+            relay->kept_bytes <= room && pxi_map_size (&relay->pieces) <= PIECES_MAX / 2;
         if (oldest->until_ns > core->now_ns && (fits || relay->kept_bytes == oldest->size_bytes))
             return;
         piece_free (core, oldest);

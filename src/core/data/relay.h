@@ -99,7 +99,7 @@ void pxi_relay_request (pxi_core *core, const pxi_peer *source, const pxi_messag
                         uint64_t size_bytes);
 /* Return whether replies of this peer are late because they are to come from others. */
 bool pxi_relay_delays (const pxi_core *core, const pxi_peer *source);
-/* Free the kept pieces of a source that leaves. */
+/* Free the kept pieces of a source that leaves or is declared dead. */
 void pxi_relay_forget_source (pxi_core *core, const pxi_peer *source);
 void pxi_relay_want (pxi_core *core, const pxi_event *event);
 void pxi_relay_came (pxi_core *core, const pxi_event *event);

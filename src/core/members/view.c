@@ -330,6 +330,7 @@ void pxi_view_unresponsive (pxi_core *core, pxi_peer *peer)
     peer->lost_ns = core->now_ns;
     pxi_gossip_doubt (core, peer);
     pxi_place_forget_peer (core, peer);
+    pxi_relay_forget_source (core, peer);
 }
 
 void pxi_view_leaves (pxi_core *core, pxi_peer *peer)
