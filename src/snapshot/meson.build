@@ -4,7 +4,7 @@ if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_worker_src = files('worker/copy.c', 'worker/launch.c', 'worker/suitable.c', 'worker/worker.c')
   # Without the C library on the linker's command line, its functions get no versions, so that the object also loads on
   # older distributions. The library contains the object, and ships it to workers.
-  snapshot_module = shared_module('px_loop', 'worker/module.c', snapshot_worker_src, name_prefix: '',
+  snapshot_module = shared_module('px_loop', 'worker/module.c', '../base/cgroup.c', snapshot_worker_src, name_prefix: '',
     include_directories: layer_inc, implicit_include_directories: false, gnu_symbol_visibility: 'hidden',
     c_args: ['-fno-sanitize=all', '-U_FORTIFY_SOURCE'], link_args: ['-fno-sanitize=all', '-nostdlib', '-s'],
     override_options: ['b_sanitize=none', 'b_coverage=false', 'b_lto=false'])

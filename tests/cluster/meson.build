@@ -177,8 +177,11 @@ if host_machine.cpu_family() == 'x86_64'
   test('cluster-loop-threads', pytest, args: files('library/test_loop_threads.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, px_program, peerexec_shared,
       executable('loop-threads', 'programs/loop_threads.c', dependencies: [peerexec_dep, thread_dep])])
+  iterates = executable('iterates', 'programs/iterates.c', dependencies: [peerexec_dep, thread_dep])
+  test('cluster-snapshot-memory', pytest, args: files('library/test_snapshot_memory.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+    depends: [peerd, px_exec, px_program, iterates])
   test('cluster-snapshot-hosts', pytest, args: files('library/test_snapshot_hosts.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
-    depends: [peerd, px_exec, px_program, executable('iterates', 'programs/iterates.c', dependencies: [peerexec_dep, thread_dep])])
+    depends: [peerd, px_exec, px_program, iterates])
   if cc.has_header('sys/platform/x86.h')
     test('cluster-snapshot-cpus', pytest, args: files('library/test_snapshot_cpus.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
       depends: [peerd, px_exec, px_program, executable('newer_cpu', 'programs/newer_cpu.c', c_args: '-fno-builtin',

@@ -5,6 +5,7 @@
 #include "snapshot/sandbox/state.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdio_ext.h>
 #include <string.h>
@@ -162,6 +163,17 @@ static void unbuffer (FILE *stream)
     setvbuf (stream, NULL, _IONBF, 0);
 }
 
+/* Items may allocate any amount. If memory runs out, the kernel should kill a sandbox, and not the peer. */
+static void prefer_being_killed (void)
+{
+    static const char most[] = "1000";
+    const long fd = CALL (SYS_open, "/proc/self/oom_score_adj", O_WRONLY);
+    if (fd >= 0) {
+        CALL (SYS_write, fd, most, sizeof most - 1);
+        CALL (SYS_close, fd);
+    }
+}
+
 static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start)
 {
     static const int signals[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP};
@@ -178,6 +190,7 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
         pxi_sandbox_handle (signals[i], on_fault);
     pxi_cpu_adapt (&plan->dispatch);
     pxi_patch_all ();
+    prefer_being_killed ();
     pxi_audit_open_ignored ();
     pxi_sandbox_filter_calls ();
     pxi_sandbox_inherit ();

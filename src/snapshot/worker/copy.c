@@ -6,12 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
 #pragma weak px_task_ask
 
-enum { QUESTIONS_AHEAD = 8 };
+enum { QUESTIONS_AHEAD = 8, CHECKED_BYTES = 4 * PXI_SEGMENT };
 #define ADDRESSES_END (INT64_C (1) << 47)
 
 typedef struct fetch {
@@ -19,7 +21,9 @@ typedef struct fetch {
     const pxi_segment *wanted;
     size_t asked, answered; /* indices of segments */
     pxi_snapshot_question question;
-    int error; /* ESTALE: the snapshot is gone */
+    int error;                           /* ESTALE: the snapshot is gone */
+    uint64_t unchecked_bytes;            /* received since the last check for room */
+    char no_room[PX_BYSTANDER_WHY_SIZE]; /* why the rest does not fit; "" = it does */
 } fetch;
 
 static const pxi_segment *segments_of (const pxi_layout *layout)
@@ -64,8 +68,8 @@ static px_err fetch_layout (pxi_copy *copy, px_task *task, uint64_t snapshot)
     return PX_OK;
 }
 
-/* Give `held` the segments of the layout, and erase all others. Count those that the file does not have at all. */
-static bool match_segments (pxi_copy *copy, size_t *n_new)
+/* Give `held` the segments of the layout, and erase all others. */
+static bool match_segments (pxi_copy *copy)
 {
     const pxi_segment *wanted = segments_of (copy->layout);
     const size_t n = copy->layout->n_segments;
@@ -82,7 +86,6 @@ static bool match_segments (pxi_copy *copy, size_t *n_new)
                 is_done = erase (copy, copy->held[old].address, PXI_SEGMENT);
             }
         }
-        *n_new += i < n && !held[i].version;
     }
     free (is_done ? copy->held : held);
     if (is_done) {
@@ -93,6 +96,18 @@ static bool match_segments (pxi_copy *copy, size_t *n_new)
 }
 
 /* ---- the pages -------------------------------------------------------------------------------- */
+
+/* Other programs take memory while this one fetches, so the check is repeated. glibc 2.28 has no function fstat (). */
+static void check_room (fetch *of)
+{
+    const uint64_t size = of->copy->layout->size_bytes;
+    struct stat file;
+    const uint64_t stored =
+        syscall (SYS_fstat, of->copy->fd, &file) == 0 ? (uint64_t)file.st_blocks * 512 : 0;
+    of->unchecked_bytes = 0;
+    if (stored < size && !pxi_host_has_room (size - stored, "a snapshot", size, of->no_room))
+        of->error = ENOMEM;
+}
 
 static size_t next_outdated (const fetch *of, size_t at)
 {
@@ -151,6 +166,8 @@ static void take_answer (void *context, const void *answer, size_t size)
         held->version = of->wanted[of->answered].version;
     else if (!held->version)
         erase (of->copy, held->address, PXI_SEGMENT);
+    if (!of->error && (of->unchecked_bytes += size) >= CHECKED_BYTES)
+        check_room (of);
 }
 
 static bool open_file (pxi_copy *copy)
@@ -168,22 +185,29 @@ static bool open_file (pxi_copy *copy)
 
 px_err pxi_copy_update (pxi_copy *copy, px_task *task, uint64_t snapshot)
 {
-    size_t n_new = 0;
     copy->snapshot = 0;
     px_err err = fetch_layout (copy, task, snapshot);
     if (err != PX_OK)
         return err;
     const pxi_layout *layout = copy->layout;
-    if (!match_segments (copy, &n_new))
+    if (!match_segments (copy))
         return px_task_cannot (task, "out of memory");
-    err = pxi_host_check (task, layout, layout->size_bytes / (layout->n_segments + 1) * n_new);
+    err = pxi_host_check (task, layout);
     if (err != PX_OK)
         return err;
     fetch of = {copy, segments_of (layout), .question.snapshot = snapshot};
     of.error = open_file (copy) ? 0 : errno;
+    if (!of.error)
+        check_room (&of);
     err = px_task_ask_shared (task, QUESTIONS_AHEAD, next_question, take_answer, &of);
+    if (of.no_room[0]) { /* a part of a snapshot is of no use, and other programs need the memory */
+        erase (copy, 0, ADDRESSES_END);
+        copy->n_held = 0;
+    }
     if (err == PX_ECANCELLED)
         return err;
+    if (of.no_room[0])
+        return px_task_cannot (task, "%s", of.no_room);
     if (of.error == ESTALE)
         return px_task_fail (task, "the submitting host did not provide the snapshot of the "
                                    "program's memory, perhaps because the loop has ended");

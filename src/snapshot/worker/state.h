@@ -22,7 +22,8 @@ typedef struct pxi_copy {
 } pxi_copy;
 
 /* ---- copy.c ---- */
-/* Fetch what the copy is missing of a snapshot. After a failure, it keeps the segments that have arrived. */
+/* Fetch what the copy is missing of a snapshot. After a failure, it keeps the segments that have arrived, unless
+ * memory is short. */
 px_err pxi_copy_update (pxi_copy *copy, px_task *task, uint64_t snapshot);
 void pxi_copy_fini (pxi_copy *copy);
 
@@ -43,7 +44,11 @@ int pxi_sandbox_end (pxi_sandbox *sandbox);
  * "". `cpu` has the submitter's features. */
 void pxi_cpu_explain (const uint32_t cpu[PXI_CPU_WORDS], const char *library, char *why,
                       size_t size);
-/* Return an error if this host cannot hold `size_bytes` more, or cannot map the layout. */
-px_err pxi_host_check (px_task *task, const pxi_layout *layout, uint64_t size_bytes);
+/* Return an error if this host cannot store or map the layout. */
+px_err pxi_host_check (px_task *task, const pxi_layout *layout);
+/* Return whether this host and its control groups have room for `size_bytes` more. If not, write the reason, in which
+ * `what` needs `total_bytes`. */
+bool pxi_host_has_room (uint64_t size_bytes, const char *what, uint64_t total_bytes,
+                        char why[PX_BYSTANDER_WHY_SIZE]);
 
 #endif

@@ -10,7 +10,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/cgroup.h"
 #include "snapshot/cpu.h"
+
+/* Memory that stays free: for what arrives until the next check, and for the first pages of sandboxes. */
+#define RESERVE_BYTES (UINT64_C (16) << 20)
 
 /* Those by which glibc selects functions, with the names of its tunable. */
 static const struct {
@@ -80,7 +84,24 @@ static uint64_t available_bytes (void)
     return kib << 10;
 }
 
-px_err pxi_host_check (px_task *task, const pxi_layout *layout, uint64_t size_bytes)
+bool pxi_host_has_room (uint64_t size_bytes, const char *what, uint64_t total_bytes,
+                        char why[PX_BYSTANDER_WHY_SIZE])
+{
+    const uint64_t in_host = available_bytes (),
+                   in_group = pxi_cgroup_memory_left (&pxi_cgroup_own);
+    const uint64_t left = in_group < in_host ? in_group : in_host;
+    if (size_bytes + RESERVE_BYTES <= left)
+        return true;
+    snprintf (why, PX_BYSTANDER_WHY_SIZE,
+              "it has too little free memory for %s of %llu MB: it needs %llu MB more than %s",
+              what, (unsigned long long)total_bytes / 1000000,
+              (unsigned long long)(size_bytes + RESERVE_BYTES - left) / 1000000 + 1,
+              in_group < in_host ? "the memory limit of its control group (cgroup) leaves"
+                                 : "the host has available");
+    return false;
+}
+
+px_err pxi_host_check (px_task *task, const pxi_layout *layout)
 {
     struct rlimit limit;
     const pxi_region *regions = (const pxi_region *)(layout + 1);
@@ -92,10 +113,6 @@ px_err pxi_host_check (px_task *task, const pxi_layout *layout, uint64_t size_by
         return px_task_cannot (
             task, "a snapshot of the program's memory cannot be stored while 'ulimit -f' limits "
                   "the file size: start that host's peer with 'ulimit -f unlimited'");
-    if (size_bytes > available_bytes ())
-        return px_task_cannot (
-            task, "it has too little free memory for a snapshot of %llu MB of the program's memory",
-            (unsigned long long)layout->size_bytes / 1000000);
     for (const pxi_region *at = regions; at < regions + layout->n_regions; at++) {
         if (at->begin < PXI_SANDBOX_END && at->end > PXI_SANDBOX_BEGIN)
             return px_task_fail (task,

@@ -12,12 +12,16 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "base/cgroup.h"
 #include "snapshot/worker/state.h"
 
 /* The shared object also loads on hosts of earlier releases, to say that they are too old. */
 #pragma weak px_task_job_state
 #pragma weak px_task_poll
 #pragma weak px_task_wake
+
+/* The outputs of a chunk are in the sandbox's pages, in its result, in the task's result, and in the peer. */
+enum { RESULT_COPIES = 4 };
 
 typedef struct waiter {
     struct waiter *next;
@@ -30,11 +34,12 @@ typedef struct worker {
     pxi_copy copy;
     uint64_t newest; /* snapshot that any task has wanted */
     bool is_updating;
+    uint64_t n_oom_kills;        /* in the control group, before this job */
     uint32_t cpu[PXI_CPU_WORDS]; /* the submitter's */
     waiter *waiters;
     pxi_sandbox *idle;
-    char
-        unsuitable[PX_BYSTANDER_WHY_SIZE]; /* why this CPU cannot run the program; "" = not known */
+    /* Why this host will run no more chunks of the job; "" = it may. Each try would crash, or call the OOM killer. */
+    char unsuitable[PX_BYSTANDER_WHY_SIZE];
 } worker;
 
 static void end_idle (worker *self)
@@ -49,7 +54,9 @@ static void *make_worker (void)
 {
     worker *self = malloc (sizeof *self);
     if (self)
-        *self = (worker){.lock = PTHREAD_MUTEX_INITIALIZER, .copy.fd = -1};
+        *self = (worker){.lock = PTHREAD_MUTEX_INITIALIZER,
+                         .copy.fd = -1,
+                         .n_oom_kills = pxi_cgroup_out_of_memory (&pxi_cgroup_own)};
     return self;
 }
 
@@ -171,6 +178,14 @@ static px_err explain_death (worker *self, px_task *task, int status)
         return px_task_cannot (task,
                                "cannot run the loop in the snapshot of the program's memory: %s",
                                strerror (code));
+    if (WTERMSIG (status) == SIGKILL &&
+        pxi_cgroup_out_of_memory (&pxi_cgroup_own) > self->n_oom_kills) {
+        strcpy (self->unsuitable,
+                "it has too little free memory for what the loop's items allocate or write, so the "
+                "kernel killed them: give its peer more memory or fewer --slots");
+        end_idle (self);
+        return px_task_cannot (task, "%s", self->unsuitable);
+    }
     return px_task_cannot (task, "the process that runs the loop's items was killed by signal %d",
                            WTERMSIG (status));
 }
@@ -210,6 +225,11 @@ px_err pxi_worker_run_chunk (px_task *task, const void *input, size_t input_size
     if (input_size != sizeof *chunk || !chunk->snapshot)
         return px_task_fail (
             task, "the input is not a chunk of a loop: only px_loop_run () can start this task");
+    char why[PX_BYSTANDER_WHY_SIZE];
+    const uint64_t result_bytes = (uint64_t)chunk->result_bytes;
+    if (result_bytes >= PXI_SEGMENT &&
+        !pxi_host_has_room (RESULT_COPIES * result_bytes, "a chunk's outputs", result_bytes, why))
+        return px_task_cannot (task, "%s", why);
     worker *self = px_task_job_state (task, make_worker, free_worker);
     if (!self)
         return px_task_cannot (task, "out of memory");

@@ -1,6 +1,6 @@
 /* The tasks of loops on a worker. They are in the library, for programs that serve, and in a shared object that the
  * submitter ships to every peerd. That object must load with any supported C library, so this directory calls only
- * functions that glibc 2.28 has, and nothing of the other layers. */
+ * functions that glibc 2.28 has, and of the other layers only base/cgroup.c. */
 #ifndef PXI_SNAPSHOT_WORKER_WORKER_H
 #define PXI_SNAPSHOT_WORKER_WORKER_H
 

@@ -96,11 +96,24 @@ static void large (void)
     make_state (64);
 }
 
+static void larger (void)
+{
+    make_state (128);
+}
+
 /* Change 256 pages, which are spread over the state. */
 static void touch (void)
 {
     for (size_t at = 0; at < n_words; at += n_words / 256)
         state[at]++;
+}
+
+/* Put 32 bytes of standard input into each page of the state. */
+static void mark (void)
+{
+    need (read (0, state, 32) == 32);
+    for (size_t at = PAGE / 8; at < n_words; at += PAGE / 8)
+        memcpy (state + at, state, 32);
 }
 
 static void hold (void)
@@ -231,7 +244,7 @@ static const struct {
     void (*run) (void);
 } steps[] = {STEP (loop) STEP (large) STEP (touch) STEP (wait_for_line) STEP (secrets)
                  STEP (exit_in_item) STEP (fork_and_loop) STEP (fork_and_exit) STEP (threads)
-                     STEP (map) STEP (reduce) STEP (hold) STEP (clocks)};
+                     STEP (map) STEP (reduce) STEP (hold) STEP (clocks) STEP (mark) STEP (larger)};
 
 int main (int argc, char **argv)
 {
