@@ -118,6 +118,18 @@ static void add_patch (pxi_allocators *to, pxi_patch patch, const pxi_replacemen
     to->patches[to->n_patches++] = patch;
 }
 
+/* The scope of tcmalloc's functions depends on its version. */
+static void find_hooks (pxi_allocators *found, const object *in, const char *scope)
+{
+    char name[NAME_SIZE];
+    if (found->after_allocation)
+        return;
+    pxi_format (name, sizeof name, "%s17InvokeNewHookSlowEPKvm", scope);
+    found->after_allocation = (void (*) (const void *, size_t))find_function (in, name).address;
+    pxi_format (name, sizeof name, "%s20InvokeDeleteHookSlowEPKv", scope);
+    found->before_release = (void (*) (const void *))find_function (in, name).address;
+}
+
 static void search_object (pxi_allocators *found, const object *in)
 {
     char name[NAME_SIZE];
@@ -133,14 +145,8 @@ static void search_object (pxi_allocators *found, const object *in)
             add_patch (found, find_function (in, name), at, measure);
         }
     }
-    if (!found->after_allocation) {
-        found->after_allocation = (void (*) (const void *, size_t))find_function (
-                                      in, "_ZN10MallocHook17InvokeNewHookSlowEPKvm")
-                                      .address;
-        found->before_release =
-            (void (*) (const void *))find_function (in, "_ZN10MallocHook20InvokeDeleteHookSlowEPKv")
-                .address;
-    }
+    find_hooks (found, in, "_ZN10MallocHook");
+    find_hooks (found, in, "_ZN8tcmalloc");
 }
 
 static void search_process (pxi_allocators *found)
