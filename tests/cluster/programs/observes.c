@@ -126,7 +126,8 @@ static long gettimeofday_ (void)
 {
     struct timeval now;
     struct timezone zone = {77, 77};
-    need (!syscall (SYS_gettimeofday, NULL, &zone) && !gettimeofday (&now, NULL));
+    need (!syscall (SYS_gettimeofday, NULL, &zone));
+    need (!gettimeofday (&now, NULL));
     return follows (CLOCK_REALTIME, us_of (now) * 1000, 1000) + 2L * zone.tz_minuteswest;
 }
 
