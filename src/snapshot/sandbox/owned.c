@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <link.h>
 #include <search.h>
-#include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -49,7 +49,7 @@ static block *find (void *const *tree, uintptr_t address)
     return found ? *found : NULL;
 }
 
-/* Reading the mapped image would fill its holes with pages. */
+/* Reading the mapped image fills its holes with pages, so large ranges are read from its file. */
 static void read_image (uintptr_t *to, uintptr_t address, size_t size)
 {
     if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, to, size, address) != (long)size)
@@ -59,10 +59,9 @@ static void read_image (uintptr_t *to, uintptr_t address, size_t size)
 /* ---- extents: each function returns the end, or 0 if nothing of its kind begins at the address -- */
 
 /* The first word is the offset of the header in its mapping. Since glibc 2.43, the size does not include the header. */
-static uintptr_t end_of_mapped_block (uintptr_t address, const pxi_region *in)
+static uintptr_t end_of_mapped_block (uintptr_t address, const uintptr_t words[2],
+                                      const pxi_region *in)
 {
-    uintptr_t words[2];
-    read_image (words, address - HEADER, sizeof words);
     const uintptr_t header = address - HEADER, offset = words[0] & ~(uintptr_t)FLAGS;
     const uintptr_t given = words[1] - IS_MAPPED;
     const uintptr_t size = (header + given) % PXI_PAGE ? given + HEADER : given;
@@ -75,11 +74,11 @@ static uintptr_t end_of_mapped_block (uintptr_t address, const pxi_region *in)
 /* Data may look like one header, but not like a chain of them. The last block of a heap ends with a page. */
 static uintptr_t end_of_block (uintptr_t address, const pxi_region *in)
 {
-    uintptr_t at = address - HEADER, end = 0, word;
+    uintptr_t at = address - HEADER, end = 0;
     for (int n = 0; n < CHECKED_HEADERS && (n < 2 || at % PXI_PAGE); n++) {
         if (in->end - at < HEADER)
             return 0;
-        read_image (&word, at + sizeof word, sizeof word);
+        const uintptr_t word = ((const uintptr_t *)at)[1];
         const uintptr_t size = word & ~(uintptr_t)FLAGS;
         if (size < 2 * (uintptr_t)HEADER || size % HEADER || size > in->end - at ||
             (word & IS_MAPPED) || (n == 1 && !(word & FOLLOWS_USED)))
@@ -107,10 +106,13 @@ static uintptr_t end_of_mapping (const walk *of, uintptr_t address, const pxi_re
 {
     if (address % PXI_PAGE || is_heap_or_stack (address, in))
         return 0;
-    uintptr_t end = address;
-    while (end < pxi_min (in->end, address + MAPPING_SIZE_MAX) && !find (&of->found, end) &&
-           !end_of_mapped_block (end + HEADER, in))
-        end += PXI_PAGE;
+    uintptr_t end = address, words[2];
+    for (; end < pxi_min (in->end, address + MAPPING_SIZE_MAX) && !find (&of->found, end);
+         end += PXI_PAGE) {
+        read_image (words, end, sizeof words);
+        if (end_of_mapped_block (end + HEADER, words, in))
+            break;
+    }
     return end > address ? end : 0;
 }
 
@@ -141,7 +143,9 @@ static void follow (walk *of, uintptr_t address)
     if (address % HEADER || find (&of->found, address) ||
         (!of->is_of_program && pxi_symbol_file_of ((const void *)address, &path, &in_file)))
         return;
-    uintptr_t end = address > in->begin ? end_of_mapped_block (address, in) : 0;
+    uintptr_t end = address > in->begin
+                        ? end_of_mapped_block (address, (const uintptr_t *)(address - HEADER), in)
+                        : 0;
     if (end || (address > in->begin && (end = end_of_block (address, in))))
         add (of, address, end, false);
     else if (!of->is_of_program && (end = end_of_mapping (of, address, in)))
@@ -153,7 +157,10 @@ static void search_words (walk *of, pxi_extent extent)
     uintptr_t words[PXI_PAGE / sizeof (uintptr_t)];
     for (uintptr_t at = extent.begin & -sizeof *words; at < extent.end; at += sizeof words) {
         const size_t n = pxi_min (extent.end - at, sizeof words) / sizeof *words;
-        read_image (words, at, n * sizeof *words);
+        if (n * sizeof *words < sizeof words)
+            memcpy (words, (const void *)at, n * sizeof *words);
+        else
+            read_image (words, at, sizeof words);
         for (size_t i = 0; i < n; i++) {
             if (words[i] >= PXI_PAGE && words[i] >> 47 == 0)
                 follow (of, words[i]);

@@ -3,9 +3,10 @@
 #include "snapshot/sandbox/state.h"
 
 #include <errno.h>
+#include <string.h>
 #include <sys/mman.h>
 
-enum { JUMP_SIZE = 12, THUNK_SIZE = 32, BREAKPOINT = 0xcc };
+enum { THUNK_SIZE = 32, BREAKPOINT = 0xcc };
 
 /* In a program with the static library, this function may be on the page that it changes. So the page stays executable,
  * unless the host forbids that. */
@@ -96,15 +97,35 @@ bool pxi_patch_breakpoint (ucontext_t *context)
     return false;
 }
 
+/* Swap the first bytes of a function with those that are saved for it. Items may ask for millions of sizes, so its page
+ * stays writable if the host allows that. */
+static void swap_code (const pxi_patch *patch, saved_code *saved)
+{
+    const size_t size = patch->size < JUMP_SIZE ? 1 : JUMP_SIZE;
+    const uintptr_t page = patch->address & -(uintptr_t)PXI_PAGE;
+    uint8_t code[JUMP_SIZE];
+    if (!saved->is_read) {
+        if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, saved->bytes, size, patch->address) !=
+            (long)size)
+            pxi_sandbox_need (-EIO);
+        saved->is_read = true;
+        saved->is_writable = CALL (SYS_mprotect, page, patch->address + size - page,
+                                   PROT_READ | PROT_WRITE | PROT_EXEC) == 0;
+    }
+    memcpy (code, saved->bytes, size);
+    memcpy (saved->bytes, (const void *)patch->address, size);
+    if (saved->is_writable)
+        memcpy ((void *)patch->address, code, size);
+    else
+        pxi_sandbox_overwrite (patch->address, code, size);
+}
+
 size_t pxi_patch_call_original (const void *memory, uintptr_t second)
 {
     const pxi_patch *patch = SANDBOX->called;
-    const size_t size = patch->size < JUMP_SIZE ? 1 : JUMP_SIZE;
-    uint8_t code[JUMP_SIZE];
-    if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, code, size, patch->address) != (long)size)
-        pxi_sandbox_need (-EIO);
-    pxi_sandbox_overwrite (patch->address, code, size);
+    saved_code *saved = &SANDBOX->saved[patch - SANDBOX->plan->allocators.patches];
+    swap_code (patch, saved);
     const size_t result = ((size_t (*) (const void *, uintptr_t))patch->address) (memory, second);
-    redirect (patch);
+    swap_code (patch, saved);
     return result;
 }

@@ -16,7 +16,7 @@
 /* As a number or a pair of numbers, an address of the heap is an unlikely result. */
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
 #define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
-#define HEAP_LIMIT (POOL_ADDRESS - 2 * PXI_ITEM_STACK_MAX) /* a large stack may follow */
+#define HEAP_LIMIT (POOL_ADDRESS - 2 * PXI_ITEM_STACK_MAX)    /* a large stack may follow */
 
 enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
 
@@ -39,6 +39,14 @@ typedef struct watch {
     } states[WATCHED_STATES];
 } watch;
 
+enum { JUMP_SIZE = 12 };
+
+/* The bytes that a patch has replaced, from the first call of the original function on. */
+typedef struct saved_code {
+    uint8_t bytes[JUMP_SIZE];
+    bool is_read, is_writable;
+} saved_code;
+
 typedef struct sandbox {
     const pxi_snapshot_plan *plan;
     const pxi_sandbox_start *start;
@@ -53,6 +61,7 @@ typedef struct sandbox {
     pxi_item_trace writes[TRACED_WRITES]; /* the first of these writes */
     const pxi_patch *called;              /* the allocator's function that was called last */
     void *owned;                          /* the tree of owned.c */
+    saved_code saved[PXI_ALLOCATOR_PATCHES_MAX];
     area heap;
     void *free_blocks[SIZE_CLASSES];
     uint64_t n_blocks; /* in use */
@@ -122,7 +131,7 @@ void pxi_sandbox_overwrite (uintptr_t address, const void *bytes, size_t size);
 void pxi_patch_all (void);
 /* Make a SIGTRAP continue in the replacement of its function. False: no patch has raised the signal. */
 bool pxi_patch_breakpoint (ucontext_t *context);
-/* Call the original of the allocator's function that was called last. This costs five system calls. */
+/* Call the original of the allocator's function that was called last. */
 size_t pxi_patch_call_original (const void *memory, uintptr_t second);
 
 /* ---- heap.c: an alignment is a power of two, or 0 for that of malloc () ---- */
