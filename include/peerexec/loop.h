@@ -31,7 +31,11 @@ typedef enum px_memory_kind {
     PX_MEMORY_ROWS = 1,     /* an array with a row of `size` bytes for each item */
     PX_MEMORY_INDIRECT = 2, /* an array with a pointer to such a row for each item */
     PX_MEMORY_OBJECTS = 3,  /* rows that px_loop.pack sends instead of the library */
-    PX_MEMORY_SCRATCH = 4   /* `size` bytes that any item may change */
+    PX_MEMORY_SCRATCH = 4,  /* `size` bytes that any item may change */
+    PX_MEMORY_ANYWHERE =
+        5, /* `last` elements of `size` bytes, of which items write different ones; since 0.6 */
+    PX_MEMORY_OWNERS =
+        6 /* rows of objects that own memory, and that items change in place; since 0.6 */
 } px_memory_kind;
 
 /* Memory that the items of a loop may change. The macros below create it. */
@@ -48,6 +52,12 @@ PX_INLINE px_memory px_memory_of (px_memory_kind kind, void *address, size_t siz
     return memory;
 }
 
+PX_INLINE px_memory px_memory_anywhere (void *address, size_t element_size, size_t count)
+{
+    const px_memory memory = {PX_MEMORY_ANYWHERE, address, element_size, 0, (int64_t)count};
+    return memory;
+}
+
 /** Declare that item i writes array[i]. */
 #define PX_WRITES(array) PX_WRITES_ROWS (array, 1)
 
@@ -58,6 +68,13 @@ PX_INLINE px_memory px_memory_of (px_memory_kind kind, void *address, size_t siz
 /** Declare that item i writes the `length` elements to which pointers[i] points. */
 #define PX_WRITES_INDIRECT(pointers, length)                                                       \
     px_memory_of (PX_MEMORY_INDIRECT, pointers, sizeof **(pointers) * (size_t)(length))
+
+/** Declare that items write different elements among the first `count` of an array, in any pattern. An item may read
+ *  only the elements that it changes, and those that no item writes. If two items change the same element, the rest of
+ *  the loop runs locally. For an array with several dimensions, pass its first element, as in &matrix[0][0].
+ *  Since:     0.6 */
+#define PX_WRITES_ANYWHERE(array, count)                                                           \
+    px_memory_anywhere (array, sizeof *(array), (size_t)(count))
 
 /** Declare `size` bytes that any item may change, such as statistics or a cache. Remote changes are discarded, so no
  *  result may depend on them. */
@@ -70,23 +87,25 @@ typedef void px_accumulate_fn (size_t index, void *context, void *total);
 typedef void px_combine_fn (void *total, const void *part);
 
 /** Call `item (index, context)` for each index from `begin` up to, but not including, `end`, and wait for all calls:
- *  px_parallel_for (begin, end, item, context, outputs...). The outputs are any number of PX_WRITES (),
- *  PX_WRITES_ROWS (), PX_WRITES_INDIRECT () and PX_SCRATCH_RANGE (). The branch point has the name of `item`. */
+ *  px_parallel_for (begin, end, item, context, outputs...). The outputs are any number of the declarations
+ *  above. The branch point has the name of `item`. */
 #define px_parallel_for(begin, end, item, ...)                                                     \
     PX_FOR_LISTED (#item, begin, end, item, __VA_ARGS__, px_memory_of (PX_MEMORY_END, NULL, 0))
 
 /** Run a loop like px_parallel_for (), and combine the contributions of its items into *total:
  *  px_parallel_reduce (begin, end, accumulate, combine, &total, identity, context, outputs...). Each partial total
  *  starts as a copy of *identity, or as zeros if `identity` is NULL. The order of combination depends only on the
- *  number of items, so floating-point totals have the same bits on every cluster. */
+ *  number of items, so floating-point totals have the same bits on every cluster. The total may also be an array, or
+ *  its address. If `accumulate` writes beyond a total, the loop prints an error and returns PX_EINVAL. */
 #define px_parallel_reduce(begin, end, accumulate, combine, total, identity, ...)                  \
     PX_REDUCE_LISTED (#accumulate, begin, end, accumulate, combine, total, identity, __VA_ARGS__,  \
                       px_memory_of (PX_MEMORY_END, NULL, 0))
 
+#define PX_TOTAL_SIZE(total) (PX_IS_ARRAY (total) ? sizeof (total) : sizeof *(total))
 #define PX_FOR_LISTED(name, begin, end, item, context, ...)                                        \
     px_loop_for (name, begin, end, item, context, PX_MEMORY_LIST (__VA_ARGS__))
 #define PX_REDUCE_LISTED(name, begin, end, accumulate, combine, total, identity, context, ...)     \
-    px_loop_reduce (name, begin, end, accumulate, combine, total, sizeof *(total), identity,       \
+    px_loop_reduce (name, begin, end, accumulate, combine, total, PX_TOTAL_SIZE (total), identity, \
                     context, PX_MEMORY_LIST (__VA_ARGS__))
 
 /** Run the loop of px_parallel_for (). `name` is its branch point, and `memory` ends with PX_MEMORY_END or is NULL.
@@ -136,6 +155,16 @@ PX_API px_err px_scratch_library (const char *name);
 
 /* ---- the low-level interface, for other languages -------------------------------------------- */
 
+/* The parts of an object, which px_loop.survey reports. Since 0.6. */
+typedef enum px_part_kind {
+    PX_PART_VALUES = 0,   /* serialized bytes */
+    PX_PART_INTEGERS = 1, /* the same, if they have no padding */
+    PX_PART_LINKS =
+        2, /* a container, whose pointers lead to memory that deserialization rebuilds */
+    PX_PART_OMITTED = 3 /* members that are not serialized */
+} px_part_kind;
+typedef void px_part_fn (px_part_kind kind, const void *address, size_t size);
+
 /* A loop whose functions get ranges of items, `begin` up to but not including `end`. Those that return an int return 0,
  * or any other value to end the loop. */
 typedef struct px_loop {
@@ -157,6 +186,11 @@ typedef struct px_loop {
     int (*pack) (void *context, int64_t begin, int64_t end, void *total, px_packing *to);
     int (*unpack) (void *context, int64_t begin, int64_t end, void *total, const void *bytes,
                    size_t size);
+    /* Since 0.6, for PX_MEMORY_OWNERS; NULL = unused. With survey, pack and unpack handle only the total, or only the
+     * objects if `total` is NULL. pack leaves the objects intact, and unpack reuses their memory. survey reports the
+     * parts of what pack would serialize, in an order that depends only on the values. destroy frees the objects. */
+    int (*survey) (void *context, int64_t begin, int64_t end, void *total, px_part_fn *see);
+    void (*destroy) (void *context, int64_t begin, int64_t end);
 } px_loop;
 
 /** Run a loop, and wait for it. If a function ends the loop, all items before its range still run.
@@ -175,7 +209,14 @@ template <size_t n> inline const px_memory *px_memory_list (const px_memory (&al
 {
     return all;
 }
+template <class T> struct px_array_test {
+    static const bool is_array = false;
+};
+template <class T, size_t n> struct px_array_test<T (&)[n]> {
+    static const bool is_array = true;
+};
 }
+#define PX_IS_ARRAY(value) px_array_test<decltype ((value))>::is_array
 #define PX_MEMORY_LIST(...) px_memory_list ({__VA_ARGS__})
 #else
 #define PX_MEMORY_LIST(...) ((const px_memory[]){__VA_ARGS__})

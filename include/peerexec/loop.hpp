@@ -16,8 +16,8 @@
 namespace px
 {
 /** Declare that item i of a loop writes `output[i]`, or the row of `row_length` elements from `output[i * row_length]`
- *  on. `output` is an array, a pointer, or a contiguous container such as std::vector. Elements that own memory, such
- *  as strings and vectors, are serialized. */
+ *  on. `output` is an array, a pointer, or a contiguous container such as std::vector. Elements may own memory if they
+ *  are serializable, as strings and vectors are. */
 template <class Output> auto writes (Output &&output, size_t row_length = 1)
 {
     if constexpr (std::is_pointer_v<std::remove_reference_t<Output>>)
@@ -34,6 +34,28 @@ template <class T> detail::declared<void> writes_indirect (T *const *pointers, s
         std::is_trivially_destructible_v<T> && !std::is_const_v<T>,
         "px::writes_indirect () needs elements that are trivially destructible and not const");
     return {px_memory_of (PX_MEMORY_INDIRECT, const_cast<T **> (pointers), length * sizeof (T))};
+}
+
+/** Declare that the items of a loop write different elements among the `count` from `array` on, in any pattern. An item
+ *  may read only the elements that it changes, and those that no item writes.
+ *  Since:     0.6 */
+template <class T> detail::declared<void> writes_anywhere (T *array, size_t count)
+{
+    using Element = std::remove_all_extents_t<T>;
+    static_assert (std::is_trivially_destructible_v<T> && !std::is_const_v<T>,
+                   "px::writes_anywhere () needs elements that own no memory and are not const: "
+                   "store a matrix in one vector, not in a vector of vectors");
+    return {px_memory_anywhere (array, sizeof (Element), count * (sizeof (T) / sizeof (Element)))};
+}
+
+/** Declare the same of all elements of an array, or of a contiguous container such as std::vector.
+ *  Since:     0.6 */
+template <class Output> detail::declared<void> writes_anywhere (Output &&output)
+{
+    static_assert (!std::is_pointer_v<std::remove_reference_t<Output>>,
+                   "px::writes_anywhere () of a pointer needs the number of elements: write "
+                   "px::writes_anywhere (pointer, count)");
+    return writes_anywhere (std::data (output), size_t (std::size (output)));
 }
 
 /** Declare `size` bytes that any item of a loop may change, such as statistics or a cache. Remote changes are
@@ -68,7 +90,7 @@ inline size_t loop_slots ()
 }
 
 /** Call `body (i)` in parallel for each i from `first` up to, but not including, `last`:
- *  px::parallel_for (first, last, outputs..., body). The outputs are any number of px::writes () and px::scratch ().
+ *  px::parallel_for (first, last, outputs..., body). The outputs are any number of the declarations above.
  *  If items throw, the loop ends soon, and rethrows the exception of the lowest one. */
 template <class Index, class... Rest>
 void parallel_for (detail::located first, Index last, Rest &&...rest)

@@ -18,11 +18,11 @@ module peerexec
     use, intrinsic :: iso_fortran_env, only: error_unit, int32, int64, real32, real64
     implicit none
     private
-    public :: px_start, px_memory, px_writes, px_scratch, px_snapshot_exclude
+    public :: px_start, px_memory, px_writes, px_writes_anywhere, px_scratch, px_snapshot_exclude
     public :: px_loop_slot, px_loop_slots, px_scratch_library
     public :: px_parallel_for, px_parallel_sum, px_parallel_min, px_parallel_max, px_parallel_reduce
 
-    integer, parameter :: memory_end = 0, memory_rows = 1, memory_scratch = 4 ! px_memory_kind
+    integer, parameter :: memory_end = 0, memory_rows = 1, memory_scratch = 4, memory_anywhere = 5 ! px_memory_kind
     integer, parameter :: by_sum = 1, by_min = 2, by_max = 3
     integer, parameter :: of_int32 = 1, of_int64 = 2, of_real32 = 3, of_real64 = 4
 
@@ -50,7 +50,7 @@ module peerexec
         type(c_funptr) :: reserve
     end type
 
-    !> Memory that the items of a loop may change. px_writes () and px_scratch () create it.
+    !> Memory that the items of a loop may change. px_writes (), px_writes_anywhere () and px_scratch () create it.
     type :: px_memory
         private
         type(c_memory) :: memory
@@ -135,7 +135,7 @@ module peerexec
 
     !> Call `body (i)` in parallel for each i from `first` to `last`, inclusive, and wait for all calls:
     !> px_parallel_for (first, last, body [, outputs] [, name]). `i` is intent(in), with the kind of `last`.
-    !> `outputs` is one px_writes () or px_scratch (), or an array of them. `name` is the loop's branch point.
+    !> `outputs` is one px_memory, such as px_writes (a), or an array of them. `name` is the loop's branch point.
     interface px_parallel_for
         module procedure for_int32, for_int64
     end interface
@@ -199,6 +199,17 @@ contains
         output%memory%first = 1
         if (present (lower)) output%memory%first = index_of (lower)
         output%memory%last = output%memory%first + n_slices
+    end function
+
+    !> Declare that items write different elements of `array`, in any pattern. An item may read only the elements that
+    !> it changes, and those that no item writes.
+    recursive type(px_memory) function px_writes_anywhere (array) result (output)
+        class(*), target :: array(..)
+        output%memory = memory_of (array, 'px_writes_anywhere ()')
+        output%has_lower = .true.
+        output%memory%kind = memory_anywhere
+        output%memory%last = size (array, kind=int64)
+        output%memory%size = output%memory%size / max (output%memory%last, 1_int64)
     end function
 
     !> Declare a scalar or an array that any item may change, such as statistics or a cache. Remote changes are

@@ -5,6 +5,7 @@
 #include <peerexec/loop.h>
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -17,9 +18,11 @@
 #include "api/peer.h"
 #include "base/affinity.h"
 #include "base/cgroup.h"
+#include "base/number.h"
 #include "base/sized.h"
 #include "base/tsan.h"
 #include "snapshot/libraries.h"
+#include "snapshot/overlap.h"
 #include "snapshot/run.h"
 #include "snapshot/slot.h"
 
@@ -29,6 +32,7 @@ static pxi_loops *_Atomic loops; /* belongs to the thread that has set is_runnin
 /* The threads do not exist in a child of fork (). */
 static void after_fork (void)
 {
+    pxi_overlap_after_fork ();
     loops = NULL;
     is_running = false;
 }
@@ -103,11 +107,25 @@ static bool is_valid (const px_loop *loop, void **total)
         (loop->make_total && !(loop->combine && loop->free_total && loop->pack && total)))
         return false;
     for (const px_memory *at = loop->memory; at && at->kind != PX_MEMORY_END; at++) {
-        if (at->kind < 0 || at->kind > PX_MEMORY_SCRATCH || at->size > PTRDIFF_MAX ||
+        if (at->kind < 0 || at->kind > PX_MEMORY_OWNERS || at->size > PTRDIFF_MAX ||
+            (at->kind == PX_MEMORY_ANYWHERE &&
+             (uint64_t)at->last > PTRDIFF_MAX / pxi_max (at->size, 1)) ||
+            (at->kind == PX_MEMORY_OWNERS &&
+             !(PXI_HAS (loop, destroy) && loop->survey && loop->destroy && loop->pack)) ||
             (!at->address && at->size && at->first < at->last && loop->begin < loop->end))
             return false;
     }
     return true;
+}
+
+/* Run a loop while another thread's loop has the team. */
+static px_err run_beside (const px_loop *loop, void **total)
+{
+    pxi_serial_loop entry;
+    pxi_overlap_enter (&entry, loop);
+    const px_err err = pxi_loops_run_serially (loop, total);
+    pxi_overlap_leave (&entry);
+    return err;
 }
 
 px_err px_loop_run (const px_loop *loop, void **total)
@@ -123,7 +141,7 @@ px_err px_loop_run (const px_loop *loop, void **total)
         return pxi_loops_run_serially (loop, total);
     pxi_loop_setup_process ();
     if (is_running || atomic_exchange (&is_running, true))
-        return pxi_loops_run_serially (loop, total);
+        return run_beside (loop, total);
     pxi_tsan_acquire (&is_running);
     const px_err err = run_with_peer (loop, total);
     pxi_tsan_release (&is_running);
@@ -181,6 +199,15 @@ typedef struct items {
     size_t total_size;
 } items;
 
+/* A total is followed by these bytes, which reveal an item that takes it for a longer array. Sums change them. */
+enum { GUARD_SIZE = 64, GUARD_BYTE = 1 };
+
+static bool is_intact (const void *total, size_t size)
+{
+    const uint8_t *guard = (const uint8_t *)total + size;
+    return guard[0] == GUARD_BYTE && !memcmp (guard, guard + 1, GUARD_SIZE - 1);
+}
+
 static int run_items (void *context, int64_t begin, int64_t end, void *total)
 {
     const items of = *(const items *)context;
@@ -188,7 +215,7 @@ static int run_items (void *context, int64_t begin, int64_t end, void *total)
         of.item ((size_t)i, of.context);
     for (int64_t i = begin; total && i < end; i++)
         of.accumulate ((size_t)i, of.context, total);
-    return 0;
+    return total && !is_intact (total, of.total_size);
 }
 
 /* A total has cache lines of its own, and any alignment that a vector type needs. */
@@ -196,9 +223,10 @@ static void *make_total (void *context)
 {
     enum { LINE = 64 };
     const items *of = context;
-    void *total = aligned_alloc (LINE, (of->total_size + LINE - 1) / LINE * LINE);
+    void *total = aligned_alloc (LINE, (of->total_size + GUARD_SIZE + LINE - 1) / LINE * LINE);
     if (!total)
         return NULL;
+    memset ((char *)total + of->total_size, GUARD_BYTE, GUARD_SIZE);
     return of->identity ? memcpy (total, of->identity, of->total_size)
                         : memset (total, 0, of->total_size);
 }
@@ -270,5 +298,12 @@ px_err px_loop_reduce (const char *name, size_t begin, size_t end, px_accumulate
     if (all)
         combine (total, all);
     free (all);
-    return err;
+    if (err != PX_EFAILED)
+        return err;
+    /* No result is right without this total, so the message does not depend on a log. */
+    fprintf (stderr,
+             "%s: the loop '%s' writes beyond its total of %zu bytes: pass an array itself, not a "
+             "pointer to its first element, or call px_loop_reduce () with the size of the total\n",
+             program_invocation_short_name, name, total_size);
+    return PX_EINVAL;
 }

@@ -157,7 +157,8 @@ static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop
     for (const px_memory *at = loop->memory; at && at->kind != PX_MEMORY_END; at++) {
         const uint64_t row = (address - (uintptr_t)at->address) / pxi_max (at->size, 1);
         if (at->kind != PX_MEMORY_SCRATCH && at->kind != PX_MEMORY_INDIRECT &&
-            address >= (uintptr_t)at->address && loop->end > at->first &&
+            at->kind != PX_MEMORY_ANYWHERE && address >= (uintptr_t)at->address &&
+            loop->end > at->first &&
             row < pxi_min ((uint64_t)(loop->end - at->first),
                            (uint64_t)at->last - (uint64_t)at->first)) {
             pxi_print (to, "the output of item %" PRId64 " in ", at->first + (int64_t)row);
@@ -318,6 +319,22 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
         pxi_print (to, "returns a pointer to memory that it has allocated");
         return "Allocate the memory before the loop and declare it as an output, or make the C++ "
                "object that owns it serializable";
+    case PXI_STOP_OMITTED:
+        pxi_print (to, "changes a member that serialize () omits, in an object that has allocated "
+                       "or freed memory");
+        return "Pass that member itself to the archive in serialize (), or give the object's "
+               "containers their final size before the loop";
+    case PXI_STOP_MOVED:
+        pxi_print (to, "moves memory from before the loop to another place, in an object that has "
+                       "also allocated or freed memory");
+        return "Copy the values instead of moving them, or give the object's containers their "
+               "final size before the loop";
+    case PXI_STOP_CONFLICT:
+        pxi_print (to, "and another item use the same element or row of ");
+        print_memory (to, stop->address, &(px_loop){0});
+        return "Let only one item change each element, or use a reduction. If items change "
+               "different elements of a shared row, declare the array with PX_WRITES_ANYWHERE () "
+               "or px::writes_anywhere ()";
     case PXI_STOP_ALLOCATION:
         pxi_print (to, stop->number ? "needs the program's own heap"
                                     : "requests memory with an invalid size or alignment");

@@ -19,6 +19,7 @@ typedef struct pxi_loop_chunk {
     uint64_t begin, end;
     uint64_t step; /* items of one call of px_loop.run, which a stop names */
     double work_s, result_bytes;
+    uint64_t is_validated; /* other items may write the same rows or elements */
 } pxi_loop_chunk;
 
 /* ---- questions of a worker; the answer is empty if the snapshot is gone ----------------------- */
@@ -104,8 +105,32 @@ typedef enum pxi_chunk_note_kind {
     PXI_CHUNK_TEXT,   /* `where` is the stream */
     PXI_CHUNK_PACKED, /* by px_loop.pack; `where` is the first unit */
     PXI_CHUNK_CHANGE, /* `size` bytes of an output at the address `where`, then a bit for each changed one */
+    PXI_CHUNK_STORAGE, /* the same for objects that own memory, and for that memory */
+    PXI_CHUNK_OBJECTS, /* such objects, by px_loop.pack */
+    PXI_CHUNK_ELEMENTS, /* a pxi_element_run for each run of changed elements on the page at `where` */
+    PXI_CHUNK_ROW,      /* `size` bytes at `where` must not have changed; the note has no bytes */
+    PXI_CHUNK_CHECKSUM, /* of the old rows and elements since the previous one, in the output at `where` */
     PXI_CHUNK_STOP, /* a pxi_stop */
 } pxi_chunk_note_kind;
+
+/* `size` bytes follow it, in which the changed bits are set. So each byte of arrays that overlap changes only once. */
+typedef struct pxi_element_run {
+    uint16_t offset, size;
+} pxi_element_run;
+
+static inline void pxi_flip_bits (uint8_t *restrict bytes, const uint8_t *restrict flips,
+                                  uint64_t size)
+{
+    uint64_t at = 0, word, flipped;
+    for (; at + sizeof word <= size; at += sizeof word) {
+        __builtin_memcpy (&word, bytes + at, sizeof word);
+        __builtin_memcpy (&flipped, flips + at, sizeof word);
+        word ^= flipped;
+        __builtin_memcpy (bytes + at, &word, sizeof word);
+    }
+    for (; at < size; at++)
+        bytes[at] ^= flips[at];
+}
 
 /* The bytes of a note follow it, padded to a multiple of 8. */
 typedef struct pxi_chunk_note {
@@ -115,7 +140,9 @@ typedef struct pxi_chunk_note {
 
 static inline uint64_t pxi_chunk_note_size (uint32_t kind, uint64_t size)
 {
-    const uint64_t bytes = size + (kind == PXI_CHUNK_CHANGE ? (size + 7) / 8 : 0);
+    const uint64_t mask =
+        kind == PXI_CHUNK_CHANGE || kind == PXI_CHUNK_STORAGE ? (size + 7) / 8 : 0;
+    const uint64_t bytes = kind == PXI_CHUNK_ROW ? 0 : size + mask;
     return sizeof (pxi_chunk_note) + (bytes + 7) / 8 * 8;
 }
 
@@ -123,6 +150,9 @@ typedef enum pxi_stop_kind {
     PXI_STOP_WRITE,   /* to `address`, which is no output */
     PXI_STOP_FREE,    /* of memory at `address` that existed before the loop */
     PXI_STOP_POINTER, /* to new memory, in the output at `address` */
+    PXI_STOP_OMITTED, /* change of a member that is not serialized, at `address` if that is not 0 */
+    PXI_STOP_MOVED, /* of the memory at `address`, which existed before the loop, within or between objects */
+    PXI_STOP_CONFLICT, /* with another item, in the output at `address`; only the submitter finds it */
     PXI_STOP_EXCLUDED, /* use of `address`, whose region has the flags `number`; `path` names a variable */
     PXI_STOP_CALL,  /* system call `number`, with the first argument `address`, and maybe a path */
     PXI_STOP_CRASH, /* signal `number` at `address` */

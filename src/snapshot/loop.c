@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/number.h"
+#include "base/sized.h"
 #include "base/tsan.h"
 
 /* A reduction has enough partial totals for a cluster, and few enough to cost nothing in a short loop. */
@@ -39,11 +40,9 @@ bool pxi_loop_begin (pxi_loop *loop, const px_loop *def, size_t n_ranges)
     const uint64_t n = (uint64_t)def->end - (uint64_t)def->begin;
     const uint64_t n_totals = pxi_min (pxi_max (n / ITEMS_PER_TOTAL, TOTALS_FEW), TOTALS_MAX);
     const uint64_t n_units = def->make_total ? pxi_min (n, n_totals) : n;
-    *loop = (pxi_loop){.def = *def,
-                       .n_items = n,
-                       .n_units = n_units,
-                       .limit = n_units,
-                       .is_ordered = n_ranges == 1};
+    *loop =
+        (pxi_loop){.n_items = n, .n_units = n_units, .limit = n_units, .is_ordered = n_ranges == 1};
+    pxi_sized_copy (&loop->def, sizeof loop->def, def, def->size);
     fegetenv (&loop->modes);
     loop->work = aligned_alloc (_Alignof(pxi_units), n_ranges * sizeof *loop->work);
     loop->parked = def->make_total ? calloc (n_units, sizeof *loop->parked) : NULL;
@@ -175,6 +174,14 @@ void pxi_loop_unpack (pxi_loop *loop, uint64_t begin, uint64_t end, const void *
     complete (loop, begin, end, bytes, size);
 }
 
+void pxi_loop_unpack_objects (pxi_loop *loop, uint64_t begin, uint64_t end, const void *bytes,
+                              size_t size)
+{
+    if (loop->def.unpack (loop->def.context, pxi_loop_item (loop, begin), pxi_loop_item (loop, end),
+                          NULL, bytes, size))
+        fail (loop, begin, PX_EFAILED);
+}
+
 px_err pxi_loop_end (pxi_loop *loop, void **total)
 {
     print_held (loop, UINT64_MAX);
@@ -194,34 +201,53 @@ px_err pxi_loop_end (pxi_loop *loop, void **total)
 double pxi_loop_unit_bytes (const pxi_loop *loop)
 {
     double bytes = 0;
-    for (const px_memory *at = loop->def.memory; at && at->kind != PX_MEMORY_END; at++)
-        bytes += at->kind == PX_MEMORY_SCRATCH ? 0 : (double)at->size;
-    return bytes * (double)loop->n_items / (double)loop->n_units;
+    PXI_EACH_MEMORY (at, &loop->def) {
+        const double n = at->kind == PX_MEMORY_ANYWHERE ? (double)at->last : (double)loop->n_items;
+        bytes += at->kind == PX_MEMORY_SCRATCH ? 0 : n * (double)at->size;
+    }
+    return bytes / (double)loop->n_units;
 }
 
-pxi_rows pxi_loop_rows (const pxi_loop *loop, uint64_t begin, uint64_t end)
+bool pxi_loop_declares (const px_loop *def, px_memory_kind kind)
 {
-    const int64_t first = pxi_loop_item (loop, begin);
-    return (pxi_rows){loop->def.memory, first, pxi_loop_item (loop, end), first};
+    PXI_EACH_MEMORY (at, def) {
+        if (at->kind == kind)
+            return true;
+    }
+    return false;
+}
+
+bool pxi_loop_packs_units (const px_loop *def)
+{
+    return def->make_total || (def->pack && !def->survey);
+}
+
+pxi_extent pxi_memory_array (const px_memory *memory)
+{
+    const uintptr_t begin = (uintptr_t)memory->address;
+    return (pxi_extent){begin, begin + (uint64_t)memory->last * memory->size};
+}
+
+pxi_rows pxi_rows_of (const px_memory *memory, int64_t begin, int64_t end)
+{
+    return (pxi_rows){memory, begin, end, begin};
 }
 
 bool pxi_rows_next (pxi_rows *rows, pxi_extent *row)
 {
-    for (; rows->memory && rows->memory->kind != PX_MEMORY_END; rows->memory++) {
-        const px_memory *memory = rows->memory;
-        const int64_t begin = rows->next > memory->first ? rows->next : memory->first;
-        const int64_t end = rows->end < memory->last ? rows->end : memory->last;
-        if (memory->kind == PX_MEMORY_SCRATCH || begin >= end) {
-            rows->next = rows->begin;
-            continue;
-        }
-        const bool is_indirect = memory->kind == PX_MEMORY_INDIRECT;
-        const uint64_t index = (uint64_t)(begin - memory->first);
-        rows->next = is_indirect ? begin + 1 : end;
-        row->begin = is_indirect ? (uintptr_t)((void *const *)memory->address)[index]
-                                 : (uintptr_t)memory->address + index * memory->size;
-        row->end = row->begin + (uint64_t)(rows->next - begin) * memory->size;
-        return true;
-    }
-    return false;
+    const px_memory *memory = rows->memory;
+    const bool is_indirect = memory->kind == PX_MEMORY_INDIRECT;
+    if (!is_indirect && memory->kind != PX_MEMORY_ROWS && memory->kind != PX_MEMORY_OBJECTS &&
+        memory->kind != PX_MEMORY_OWNERS)
+        return false;
+    const int64_t begin = rows->next > memory->first ? rows->next : memory->first;
+    const int64_t end = rows->end < memory->last ? rows->end : memory->last;
+    if (begin >= end || !memory->size)
+        return false;
+    const uint64_t index = (uint64_t)(begin - memory->first);
+    rows->next = is_indirect ? begin + 1 : end;
+    row->begin = is_indirect ? (uintptr_t)((void *const *)memory->address)[index]
+                             : (uintptr_t)memory->address + index * memory->size;
+    row->end = row->begin + (uint64_t)(rows->next - begin) * memory->size;
+    return true;
 }

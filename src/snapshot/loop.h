@@ -49,20 +49,32 @@ uint64_t pxi_loop_left (const pxi_loop *loop);
 /* Return the bytes that a unit writes to the outputs, on average. */
 double pxi_loop_unit_bytes (const pxi_loop *loop);
 
-/* Run units in this thread. Any number of threads may call this and the next two functions at once. */
+/* Run units in this thread. Any number of threads may call this and the next three functions at once. */
 void pxi_loop_run (pxi_loop *loop, uint64_t begin, uint64_t end);
 /* Take what px_loop.pack has made of units on another host. In a reduction, that is a single unit. */
 void pxi_loop_unpack (pxi_loop *loop, uint64_t begin, uint64_t end, const void *bytes, size_t size);
+/* The same for the objects of PX_MEMORY_OWNERS. */
+void pxi_loop_unpack_objects (pxi_loop *loop, uint64_t begin, uint64_t end, const void *bytes,
+                              size_t size);
 /* Print the text of a remote unit, or hold it back until the earlier units have run. */
 void pxi_loop_print (pxi_loop *loop, uint64_t unit, int stream, const void *text, size_t size);
 
-/* An iterator over the rows that a range of items may write. */
+#define PXI_EACH_MEMORY(at, def)                                                                   \
+    for (const px_memory *at = (def)->memory; at && at->kind != PX_MEMORY_END; at++)
+
+bool pxi_loop_declares (const px_loop *def, px_memory_kind kind);
+/* Return whether px_loop.pack is called for the units of a chunk. */
+bool pxi_loop_packs_units (const px_loop *def);
+/* Return the bytes of a PX_MEMORY_ANYWHERE. */
+pxi_extent pxi_memory_array (const px_memory *memory);
+
+/* An iterator over the rows of one output that a range of items may write. Other memory has none. */
 typedef struct pxi_rows {
-    const px_memory *memory; /* output of the current row */
+    const px_memory *memory;
     int64_t begin, end, next;
 } pxi_rows;
 
-pxi_rows pxi_loop_rows (const pxi_loop *loop, uint64_t begin, uint64_t end);
+pxi_rows pxi_rows_of (const px_memory *memory, int64_t begin, int64_t end);
 /* Get the next row, or several adjacent ones. False: there are no more. */
 bool pxi_rows_next (pxi_rows *rows, pxi_extent *row);
 

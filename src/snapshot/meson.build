@@ -1,5 +1,5 @@
-snapshot_src = files('item_stack.c', 'libraries.c', 'loop.c', 'payoff.c', 'run.c', 'site.c', 'slot.c', 'stragglers.c', 'team.c',
-  'ticker.c')
+snapshot_src = files('item_stack.c', 'libraries.c', 'loop.c', 'overlap.c', 'payoff.c', 'run.c', 'site.c', 'slot.c',
+  'stragglers.c', 'team.c', 'ticker.c')
 if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_worker_src = files('worker/copy.c', 'worker/launch.c', 'worker/suitable.c', 'worker/worker.c')
   # Without the C library on the linker's command line, its functions get no versions, so that the object also loads on
@@ -11,6 +11,7 @@ if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_src += snapshot_worker_src + files('capture.c', 'dispatch.c', 'explain.c', 'master.c', 'plan.c', 'round.c', 'scan.c',
     'probe.c', 'withhold.c', 'sandbox/audit.c', 'sandbox/calls.c', 'sandbox/cpu.c', 'sandbox/heap.c', 'sandbox/main.c')
   snapshot_src += files('allocators.c', 'sandbox/owned.c', 'sandbox/patch.c', 'sandbox/replacements.c')
+  snapshot_src += files('result.c', 'sandbox/objects.c', 'sandbox/outputs.c')
   snapshot_src += files('origin.c', 'sandbox/emulate.c', 'sandbox/watch.c')
   snapshot_src += custom_target('loop-module', input: snapshot_module, output: 'loop_module.c',
     command: [find_program('python3'), files('../../packaging/embed.py'), 'pxi_worker_module', '@INPUT@', '@OUTPUT@'])

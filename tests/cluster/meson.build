@@ -59,7 +59,7 @@ manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', '
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
   'guides': ['benchmarking', 'builds', 'cache', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
-    'long-commands', 'long-jobs', 'loop-libraries', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
+    'long-commands', 'long-jobs', 'loop-libraries', 'loop-outputs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'loop-items', 'options', 'python'],
@@ -166,6 +166,9 @@ if has_cpp and host_machine.cpu_family() == 'x86_64'
   test('cluster-snapshots', pytest, args: files('library/test_snapshots.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, px_program, executable('snapshots', 'programs/snapshots.cpp', dependencies: [peerexec_dep, thread_dep],
       override_options: 'optimization=1')])
+  test('cluster-snapshot-outputs', pytest, args: files('library/test_loop_outputs.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
+    depends: [peerd, px_exec, px_program, executable('outputs', 'programs/outputs.cpp', dependencies: [peerexec_dep, thread_dep],
+      override_options: 'optimization=0')])
   test('cluster-fortran', pytest, args: files('library/test_fortran.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, peerexec_shared])
   test('cluster-loop-libraries', pytest, args: files('library/test_loop_libraries.py'), protocol: 'tap', suite: 'cluster',

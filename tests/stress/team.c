@@ -41,7 +41,8 @@ static void work (void *context, uint32_t member)
 
 int main (void)
 {
-    static const px_loop def = {.end = ITEMS,
+    static const px_loop def = {.size = sizeof def,
+                                .end = ITEMS,
                                 .run = run,
                                 .make_total = make_total,
                                 .combine = combine,

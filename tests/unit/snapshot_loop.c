@@ -1,10 +1,12 @@
 /* snapshot/loop: units, the tree of totals, failures and rows. Also the arguments of px_loop_run (). */
 #include <criterion/criterion.h>
+#include <criterion/redirect.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/prng.h"
 #include "snapshot/loop.h"
+#include "snapshot/overlap.h"
 
 /* A total is its range of items, and a hash of the order in which it was combined. */
 typedef struct total {
@@ -144,7 +146,7 @@ Test (loop, a_failure_frees_every_total)
 Test (loop, only_units_before_a_failure_still_run)
 {
     rig of = NO_FAILURES;
-    const px_loop def = {.begin = 100, .end = 110, .context = &of, .run = run};
+    const px_loop def = {.size = sizeof def, .begin = 100, .end = 110, .context = &of, .run = run};
     pxi_loop loop;
     of.failing_item = 106;
     cr_assert (pxi_loop_begin (&loop, &def, 3) && pxi_loop_left (&loop) == 10);
@@ -170,18 +172,45 @@ Test (loop, rows_are_those_of_the_items_in_each_output)
         {.kind = PX_MEMORY_END}};
     static const int expected[][2] = {{30, 60},   {100, 108}, {232, 240},
                                       {800, 805}, {700, 705}, {600, 605}};
-    const px_loop def = {.begin = 2, .end = 8, .memory = memory};
-    pxi_loop loop;
+    size_t n = 0;
     pxi_extent row;
-    cr_assert (pxi_loop_begin (&loop, &def, 1));
-    pxi_rows rows = pxi_loop_rows (&loop, 1, 4);
-    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++) {
-        cr_assert (pxi_rows_next (&rows, &row));
-        cr_assert (row.begin == (uintptr_t)(bytes + expected[i][0]), "row %zu", i);
-        cr_assert (row.end == (uintptr_t)(bytes + expected[i][1]), "row %zu", i);
+    for (const px_memory *at = memory; at->kind != PX_MEMORY_END; at++) {
+        for (pxi_rows rows = pxi_rows_of (at, 3, 6); pxi_rows_next (&rows, &row); n++) {
+            cr_assert (n < sizeof expected / sizeof *expected);
+            cr_assert (row.begin == (uintptr_t)(bytes + expected[n][0]), "row %zu", n);
+            cr_assert (row.end == (uintptr_t)(bytes + expected[n][1]), "row %zu", n);
+        }
     }
-    cr_assert (!pxi_rows_next (&rows, &row));
-    cr_assert (pxi_loop_end (&loop, NULL) == PX_OK);
+    cr_assert (n == sizeof expected / sizeof *expected);
+}
+
+Test (loop, outputs_overlap_unless_each_item_has_rows_of_its_own)
+{
+    static char bytes[1000];
+    char *rising[] = {bytes, bytes + 10, bytes + 25, bytes + 40};
+    char *shared[] = {bytes, bytes + 10, bytes + 10, bytes + 40};
+    const px_memory rows = PX_WRITES_ROWS (bytes, 10),
+                    objects = {PX_MEMORY_OWNERS, bytes, 10, 0, 4};
+    const struct {
+        px_memory memory[3];
+        pxi_overlap overlap;
+    } cases[] = {
+        {{rows, PX_WRITES_ROWS (bytes + 40, 10)}, PXI_OVERLAP_NONE},
+        {{rows, PX_WRITES_ROWS (bytes + 39, 10)}, PXI_OVERLAP_POSSIBLE},
+        {{rows, rows}, PXI_OVERLAP_NONE},
+        {{rows, PX_WRITES_ROWS (bytes, 11)}, PXI_OVERLAP_POSSIBLE},
+        {{rows, PX_SCRATCH_RANGE (bytes, 1000)}, PXI_OVERLAP_NONE},
+        {{PX_WRITES_INDIRECT (rising, 10)}, PXI_OVERLAP_NONE},
+        {{PX_WRITES_INDIRECT (rising, 11)}, PXI_OVERLAP_POSSIBLE},
+        {{PX_WRITES_INDIRECT (shared, 1)}, PXI_OVERLAP_POSSIBLE},
+        {{PX_WRITES_INDIRECT (rising, 10), PX_WRITES (bytes + 49)}, PXI_OVERLAP_POSSIBLE},
+        {{PX_WRITES_ANYWHERE (bytes, 1000)}, PXI_OVERLAP_POSSIBLE},
+        {{objects, objects}, PXI_OVERLAP_OBJECTS},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const px_loop def = {.end = 4, .memory = cases[i].memory};
+        cr_assert (pxi_overlap_of (&def) == cases[i].overlap, "case %zu", i);
+    }
 }
 
 /* ---- arguments -------------------------------------------------------------------------------- */
@@ -190,7 +219,7 @@ Test (loop, an_invalid_loop_runs_no_item)
 {
     static char bytes[4];
     const px_memory wrong[][2] = {{{-1, bytes, 1, 0, 4}},
-                                  {{PX_MEMORY_SCRATCH + 1, bytes, 1, 0, 4}},
+                                  {{PX_MEMORY_OWNERS + 1, bytes, 1, 0, 4}},
                                   {{PX_MEMORY_ROWS, NULL, 1, 0, 4}},
                                   {{PX_MEMORY_ROWS, bytes, SIZE_MAX, 0, 4}}};
     rig of = NO_FAILURES;
@@ -217,6 +246,41 @@ Test (loop, an_invalid_loop_runs_no_item)
 static void item (size_t index, void *context)
 {
     abort ();
+}
+
+Test (loop, an_impossible_number_of_elements_is_refused)
+{
+    static double numbers[4];
+    const px_memory objects = {PX_MEMORY_OWNERS, numbers, 8, 0, 4}; /* needs px_loop.survey */
+    cr_assert (px_parallel_for (0, 4, item, NULL, PX_WRITES_ANYWHERE (numbers, -1)) == PX_EINVAL);
+    cr_assert (px_parallel_for (0, 4, item, NULL, PX_WRITES_ANYWHERE (numbers, INT64_MAX)) ==
+               PX_EINVAL);
+    cr_assert (px_parallel_for (0, 4, item, NULL, objects) == PX_EINVAL);
+}
+
+static void pull (size_t index, void *context, void *sum)
+{
+    for (int axis = 0; axis < 3; axis++)
+        ((double *)sum)[axis] += axis + 1;
+}
+
+static void add_forces (void *sum, const void *part)
+{
+    for (int axis = 0; axis < 3; axis++)
+        ((double *)sum)[axis] += ((const double *)part)[axis];
+}
+
+Test (loop, an_array_is_a_whole_total, .init = cr_redirect_stderr)
+{
+    double force[3] = {0};
+    double *const first = force;
+    cr_assert (px_parallel_reduce (0, 10, pull, add_forces, force, NULL, NULL) == PX_OK);
+    cr_assert (px_parallel_reduce (0, 10, pull, add_forces, &force, NULL, NULL) == PX_OK);
+    cr_assert (px_parallel_reduce (0, 10, pull, add_forces, first, NULL, NULL) == PX_EINVAL);
+    cr_assert (force[0] == 20 && force[1] == 40 && force[2] == 60);
+    char said[400];
+    cr_assert (fgets (said, sizeof said, cr_get_redirected_stderr ()));
+    cr_assert (strstr (said, "the loop 'pull' writes beyond its total of 8 bytes"), "%s", said);
 }
 
 static void accumulate (size_t index, void *context, void *to)

@@ -19,7 +19,10 @@ run_target('worlds', depends: worlds_needs, command: [python, files('worlds.py')
 # ---- snapshot loops; the test compiles its program in several ways ----
 if host_machine.cpu_family() == 'x86_64'
   test('worlds-loops', pytest, args: files('test_generated_loops.py'), protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600,
-    depends: [peerd, px_exec, peerexec_static, executable('loops', 'loops.c', dependencies: [peerexec_dep, thread_dep])])
+    depends: [peerd, px_exec, peerexec_static, executable('loops', 'loops.c', dependencies: [peerexec_dep, thread_dep]),
+      executable('overlaps', 'overlaps.c', dependencies: [peerexec_dep, thread_dep]),
+      has_cpp ? executable('objects', 'objects.cpp', dependencies: peerexec_dep, override_options: 'optimization=1',
+        implicit_include_directories: false) : []])
 endif
 
 # ---- launches of OpenCL kernels ----

@@ -1,4 +1,5 @@
-"""Generated snapshot loops (loops.c) give the serial answer, however the program is compiled and linked.
+"""Generated snapshot loops give the serial answer: however the program is compiled and linked (loops.c), with outputs
+that overlap (overlaps.c), and with objects that own memory (objects.cpp).
 
     pytest-3 tests/worlds/test_generated_loops.py --loop-seeds=100-400"""
 
@@ -65,3 +66,28 @@ def test_loops_give_the_serial_answer(compiled, cluster, loop_seed, pytestconfig
             assert n_warnings <= (loop[1] != 'PURE'), context
             assert loop[1] != 'PURE' or '--px-not-here' not in options or loop[2] == loop[3], context
             n_warnings = 0
+
+
+def test_overlapping_outputs_give_the_answer_of_some_order(build, cluster, loop_seed):
+    options = PLACEMENTS[loop_seed % 2]
+    done = run(build / 'tests/worlds/overlaps', loop_seed, '--px-slots', 1 + loop_seed % 3, *options, *cluster)
+    context = f'{done.args}\n{done.stdout}{done.stderr}'
+    loops = [line.split() for line in done.stdout.splitlines()]
+    assert done.returncode == 0 and len(loops) == 8, context
+    for name, verdict, kind, n_remote, n_items in loops:
+        has_warning = f"the loop '{name}' continues on this host only" in done.stderr
+        assert verdict == 'right' and not (has_warning and kind == 'disjoint'), context
+        assert has_warning or '--px-not-here' not in options or n_remote == n_items, context
+
+
+def test_objects_and_pointers_into_them_equal_the_serial_ones(build, cluster, loop_seed):
+    options = PLACEMENTS[loop_seed % 4 == 3]
+    serial = run(build / 'tests/worlds/objects', loop_seed, 'serial', '--px-cluster', 'none')
+    done = run(build / 'tests/worlds/objects', loop_seed, '--px-slots', 1 + loop_seed % 3, *options, *cluster)
+    context = f'{done.args}\n{done.stderr}'
+    assert (serial.returncode, done.returncode, done.stdout) == (0, 0, serial.stdout), context
+    loops = re.findall(r'^loop (\d) (\S+) (\d+) (\d+)$', done.stderr, re.M)
+    assert len(loops) == 8, context
+    for number, kind, n_remote, n_items in loops:
+        assert kind == 'may-stop' or f"'objects:{int(number) + 1}'" not in done.stderr, context
+        assert kind == 'may-stop' or '--px-not-here' not in options or n_remote == n_items, context

@@ -33,10 +33,12 @@ template <class Self, bool loads> class archive : public archive_base
     template <class... T> Self &operator() (T &&...values)
     {
         Self &self = static_cast<Self &> (*this);
-        (detail::transfer (self,
-                           const_cast<std::remove_const_t<std::remove_reference_t<T>> &> (values)),
-         ...);
+        (self.each (const_cast<std::remove_const_t<std::remove_reference_t<T>> &> (values)), ...);
         return self;
+    }
+    template <class T> void each (T &value)
+    {
+        detail::transfer (static_cast<Self &> (*this), value);
     }
     template <class T> Self &operator& (T &&value)
     {

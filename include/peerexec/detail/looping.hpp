@@ -7,8 +7,7 @@
 #include <forward_list>
 #include <mutex>
 #include <optional>
-#include <peerexec/detail/archive.hpp>
-#include <peerexec/loop.h>
+#include <peerexec/detail/objects.hpp>
 #include <tuple>
 
 namespace px::detail
@@ -36,7 +35,8 @@ template <class T> struct declared {
     /* A pointer also has rows for negative indices. */
     declared from (int64_t first) const
     {
-        if (first >= 0 || memory.last != INT64_MAX || memory.kind == PX_MEMORY_SCRATCH)
+        if (first >= 0 || memory.last != INT64_MAX || memory.kind == PX_MEMORY_SCRATCH ||
+            memory.kind == PX_MEMORY_ANYWHERE)
             return *this;
         const size_t step = memory.kind == PX_MEMORY_INDIRECT ? sizeof (void *) : memory.size;
         return {{memory.kind, static_cast<char *> (memory.address) + first * int64_t (step),
@@ -70,7 +70,7 @@ template <class T> auto rows (T *first, size_t length, size_t n_rows)
     static_assert (!std::is_const_v<T>, "px::writes () needs an output that is not const");
     constexpr bool are_objects = is_serialized<T> ();
     return declared<std::conditional_t<are_objects, T, void>>{
-        {are_objects ? PX_MEMORY_OBJECTS : PX_MEMORY_ROWS, first, length * sizeof (T), 0,
+        {are_objects ? PX_MEMORY_OWNERS : PX_MEMORY_ROWS, first, length * sizeof (T), 0,
          int64_t (n_rows)}};
 }
 
@@ -160,61 +160,69 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
             return 0;
     }
 
-    /* The old memory of an object belongs to the snapshot, so it is neither changed nor freed. */
-    static int isolate (void *context, int64_t begin, int64_t end)
+    /* Call a function with the total if there is one, and else with each object of the items. */
+    template <class F> void for_packed (int64_t begin, int64_t end, void *part, F function) const
     {
-        return guard (context, begin, [=] (looping &self) {
-            self.for_objects (begin, end, [] (auto &object) {
-                using T = std::remove_reference_t<decltype (object)>;
-                T copy (object);
-                new (std::addressof (object)) T (std::move (copy));
-            });
-        });
-    }
-
-    void write (writer &to, int64_t begin, int64_t end, [[maybe_unused]] const Part *part) const
-    {
-        if constexpr (reduces && is_raw)
-            to.raw (reinterpret_cast<const char *> (std::addressof (**part)), sizeof (Total));
-        else if constexpr (reduces)
-            save_whole<Total> (to, **part);
-        for_objects (begin, end, [&] (auto &object) {
-            save_whole<std::remove_reference_t<decltype (object)>> (to, object);
-        });
+        if (!part)
+            for_objects (begin, end, function);
+        else if constexpr (reduces && !is_raw)
+            function (**static_cast<Part *> (part));
     }
 
     static int pack (void *context, int64_t begin, int64_t end, void *part, px_packing *packing)
     {
         return guard (context, begin, [=] (looping &self) {
-            writer counter, to;
-            self.write (counter, begin, end, static_cast<Part *> (part));
-            to.room = counter.size;
-            to.to = static_cast<char *> (packing->reserve (packing, 0, counter.size));
-            self.write (to, begin, end, static_cast<Part *> (part));
-            self.for_objects (begin, end,
-                              [] (auto &object) { std::destroy_at (std::addressof (object)); });
+            if constexpr (reduces && is_raw) {
+                if (part) {
+                    const void *total = std::addressof (**static_cast<Part *> (part));
+                    std::memcpy (packing->reserve (packing, 0, sizeof (Total)), total,
+                                 sizeof (Total));
+                    return;
+                }
+            }
+            object_writer counter, all;
+            self.for_packed (begin, end, part, [&] (auto &object) {
+                writer check;
+                save_whole<std::remove_reference_t<decltype (object)>> (check, object);
+                counter (object);
+            });
+            all.to.room = counter.to.size;
+            all.to.to = static_cast<char *> (packing->reserve (packing, 0, all.to.room));
+            self.for_packed (begin, end, part, [&] (auto &object) { all (object); });
         });
     }
 
-    /* Objects are assigned by copy, so that a vector of the same size keeps its address. */
-    static int unpack (void *context, int64_t begin, int64_t end, [[maybe_unused]] void *part,
-                       const void *bytes, size_t size)
+    static int unpack (void *context, int64_t begin, int64_t end, void *part, const void *bytes,
+                       size_t size)
     {
-        return guard (context, begin, [&] (looping &self) {
-            reader from (bytes, size);
-            if constexpr (reduces && is_raw) {
+        return guard (context, begin, [=] (looping &self) {
+            object_reader all (bytes, size);
+            if (!part) {
+                self.for_objects (begin, end, [&] (auto &object) { all (object); });
+            } else if constexpr (reduces && is_raw) {
                 alignas (Total) char raw[sizeof (Total)];
-                from.raw (raw, sizeof raw);
+                all.from.raw (raw, sizeof raw);
                 static_cast<Part *> (part)->emplace (
                     *std::launder (reinterpret_cast<Total *> (raw)));
             } else if constexpr (reduces) {
-                static_cast<Part *> (part)->emplace (load<Total> (from));
+                static_cast<Part *> (part)->emplace (all.make<Total> ());
             }
-            self.for_objects (begin, end, [&] (auto &object) {
-                const auto received = load<std::remove_reference_t<decltype (object)>> (from);
-                object = received;
-            });
         });
+    }
+
+    static int survey (void *context, int64_t begin, int64_t end, void *part, px_part_fn *see)
+    {
+        return guard (context, begin, [=] (looping &self) {
+            object_writer all;
+            all.see = see;
+            self.for_packed (begin, end, part, [&] (auto &object) { all (object); });
+        });
+    }
+
+    static void destroy (void *context, int64_t begin, int64_t end)
+    {
+        static_cast<looping *> (context)->for_objects (
+            begin, end, [] (auto &object) { std::destroy_at (std::addressof (object)); });
     }
 };
 
@@ -233,8 +241,9 @@ void run_loop (const located &first, int64_t last, Outputs outputs, const Run &r
                           memory,        &self,
                           Loop::run,     Loop::reduces ? Loop::make_total : nullptr,
                           Loop::combine, Loop::free_total,
-                          Loop::isolate, Loop::pack,
-                          Loop::unpack};
+                          nullptr,       Loop::pack,
+                          Loop::unpack,  Loop::survey,
+                          Loop::destroy};
     void *total = nullptr;
     const px_err code = px_loop_run (&loop, &total);
     const std::unique_ptr<typename Loop::Part> owned (static_cast<typename Loop::Part *> (total));

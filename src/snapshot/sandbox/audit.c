@@ -9,7 +9,7 @@
 
 #include "base/number.h"
 
-#define PAGE_OF(address) ((address) & -(uintptr_t)PXI_PAGE)
+enum { AHEAD_MAX = 256, FAULTS_PER_STEP = 4096 };
 
 const pxi_region *pxi_audit_region (uintptr_t address)
 {
@@ -68,14 +68,61 @@ void pxi_audit_open_ignored (void)
         protect (whole_pages (SANDBOX->plan->ignored[i]), true);
 }
 
+bool pxi_audit_is_writable (pxi_extent bytes)
+{
+    return writable (bytes) != 0;
+}
+
+void pxi_audit_open (pxi_extent row)
+{
+    protect (whole_pages (row), true);
+}
+
+void pxi_audit_close (pxi_extent row)
+{
+    const pxi_extent pages = whole_pages (row);
+    if (protect (pages, false))
+        NEED (SYS_madvise, pages.begin, pages.end - pages.begin, MADV_DONTNEED);
+}
+
+void pxi_audit_watch (pxi_extent array)
+{
+    const pxi_region *region = SANDBOX->start->regions;
+    for (size_t i = 0; i < SANDBOX->start->n_regions; i++)
+        protect ((pxi_extent){pxi_max (PAGE_OF (array.begin), region[i].begin),
+                              pxi_min (PAGE_OF (array.end + PXI_PAGE - 1), region[i].end)},
+                 false);
+}
+
+/* ---- faults ----------------------------------------------------------------------------------- */
+
+/* Return the pages to open at a fault. Sequential writes open more and more pages ahead. Each scattered write splits a
+ * mapping, so blocks grow with the number of faults, and the sandbox stays below vm.max_map_count. */
+static pxi_extent pages_for (uintptr_t page, const pxi_region *region)
+{
+    const sandbox *self = SANDBOX;
+    const uintptr_t block = (uintptr_t)PXI_PAGE
+                            << 2 * pxi_above (self->n_faults / FAULTS_PER_STEP, 1);
+    const uintptr_t begin = page & -block;
+    uintptr_t end = begin + block;
+    if (page == self->opened.end && self->n_faults >= TRACED_WRITES)
+        end = pxi_max (
+            end, page + pxi_min (2 * (page - self->opened.begin), (size_t)AHEAD_MAX * PXI_PAGE));
+    return (pxi_extent){pxi_max (begin, region->begin), pxi_min (end, region->end)};
+}
+
 /* The unwinder itself writes to ignored memory, while it holds its locks. */
 bool pxi_audit_fault (uintptr_t address, const ucontext_t *context)
 {
     sandbox *self = SANDBOX;
-    const size_t index = (self->dirty.end - self->dirty.begin) / sizeof address;
-    if (!protect ((pxi_extent){PAGE_OF (address), PAGE_OF (address) + PXI_PAGE}, true))
+    const pxi_region *region = pxi_audit_region (address);
+    const size_t index = self->n_faults;
+    if (!region || !protect (self->opened = pages_for (PAGE_OF (address), region), true))
         return false;
-    *(uintptr_t *)pxi_sandbox_grow (&self->dirty, sizeof address) = address;
+    self->n_faults++;
+    for (uintptr_t page = self->opened.begin; page < self->opened.end; page += PXI_PAGE)
+        *(uintptr_t *)pxi_sandbox_grow (&self->dirty, sizeof page) =
+            page == PAGE_OF (address) ? address : page;
     if (index < TRACED_WRITES)
         self->writes[index].n_frames = 0;
     if (index < TRACED_WRITES && self->item != self->item_end && !ignored_until (address))
@@ -83,30 +130,95 @@ bool pxi_audit_fault (uintptr_t address, const ucontext_t *context)
     return true;
 }
 
-/* ---- outputs ---------------------------------------------------------------------------------- */
+/* ---- changes ---------------------------------------------------------------------------------- */
 
-static pxi_rows rows_of_chunk (void)
+const uint8_t *pxi_audit_before (uintptr_t address)
 {
-    return pxi_loop_rows (SANDBOX->plan->loop, SANDBOX->chunk.begin, SANDBOX->chunk.end);
+    sandbox *self = SANDBOX;
+    const uintptr_t page = PAGE_OF (address);
+    if (page != self->old_page &&
+        NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, self->old_bytes, PXI_PAGE, page) != PXI_PAGE)
+        pxi_sandbox_need (-EIO);
+    self->old_page = page;
+    return self->old_bytes + (address - page);
 }
 
-/* Pages that belong wholly to the chunk need no faults. */
-void pxi_audit_begin (void)
+uintptr_t pxi_audit_find_change (pxi_extent piece)
 {
-    pxi_extent row;
-    for (pxi_rows rows = rows_of_chunk (); pxi_rows_next (&rows, &row);) {
-        if (writable (row))
-            protect (whole_pages (row), true);
+    if (piece.begin >= piece.end)
+        return piece.end;
+    const uint8_t *now = (const uint8_t *)piece.begin, *before = pxi_audit_before (piece.begin);
+    const size_t size = piece.end - piece.begin;
+    size_t at = 0;
+    for (uint64_t a, b; at + sizeof a <= size; at += sizeof a) {
+        memcpy (&a, now + at, sizeof a);
+        memcpy (&b, before + at, sizeof b);
+        if (a != b)
+            return piece.begin + at + (size_t)__builtin_ctzl (a ^ b) / 8;
+    }
+    while (at < size && now[at] == before[at])
+        at++;
+    return piece.begin + at;
+}
+
+void pxi_audit_restore (pxi_extent piece)
+{
+    memcpy ((void *)piece.begin, pxi_audit_before (piece.begin), piece.end - piece.begin);
+}
+
+/* The first write to a page explains a change if it was near it. Visiting may itself bind a function, which adds a
+ * page to the list. */
+void pxi_audit_each_change (pxi_change_fn *visit)
+{
+    enum { NEAR = 256 };
+    sandbox *self = SANDBOX;
+    EACH_IN (const uintptr_t, written, &self->dirty) {
+        const size_t index = (size_t)(written - (const uintptr_t *)self->dirty.begin);
+        pxi_extent rest = {PAGE_OF (*written), PAGE_OF (*written) + PXI_PAGE};
+        while ((rest.begin = pxi_audit_find_change (rest)) < rest.end) {
+            const uintptr_t end = ignored_until (rest.begin);
+            const bool is_traced = index < TRACED_WRITES && rest.begin + NEAR - *written < 2 * NEAR;
+            rest.begin = end ? end : visit (rest, is_traced ? &self->writes[index] : NULL);
+        }
     }
 }
 
-static void read_image (uint8_t *to, uintptr_t address, size_t size)
+/* Pages that equal the snapshot give their memory back, so a sandbox does not grow with each chunk. */
+void pxi_audit_reset (void)
 {
-    if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, to, size, address) != (long)size)
-        pxi_sandbox_need (-EIO);
+    sandbox *self = SANDBOX;
+    pxi_extent equal = {0, 0};
+    EACH_IN (const uintptr_t, written, &self->dirty) {
+        const pxi_extent page = {PAGE_OF (*written), PAGE_OF (*written) + PXI_PAGE};
+        if (pxi_audit_find_change (page) < page.end) {
+            protect (page, false);
+        } else if (page.begin == equal.end && writable ((pxi_extent){equal.begin, page.end})) {
+            equal.end = page.end;
+        } else {
+            pxi_audit_close (equal);
+            equal = page;
+        }
+    }
+    pxi_audit_close (equal);
+    self->dirty.end = self->dirty.begin;
+    self->n_faults = 0;
 }
 
-static _Noreturn void stop_at (pxi_stop_kind kind, uintptr_t address, const pxi_item_trace *trace)
+/* ---- stops ------------------------------------------------------------------------------------ */
+
+const void *pxi_audit_find_pointer (const void *bytes, size_t size)
+{
+    const area *heap = &SANDBOX->heap;
+    uintptr_t word;
+    for (size_t at = -(uintptr_t)bytes % sizeof word; at + sizeof word <= size; at += sizeof word) {
+        memcpy (&word, (const char *)bytes + at, sizeof word);
+        if (word > heap->begin && word <= heap->end)
+            return (const char *)bytes + at;
+    }
+    return NULL;
+}
+
+void pxi_audit_stop (pxi_stop_kind kind, uintptr_t address, const pxi_item_trace *trace)
 {
     const pxi_loop *loop = SANDBOX->plan->loop;
     pxi_stop stop = {.kind = kind,
@@ -116,94 +228,4 @@ static _Noreturn void stop_at (pxi_stop_kind kind, uintptr_t address, const pxi_
     if (trace && trace->n_frames)
         stop.trace = *trace;
     pxi_sandbox_report (&stop);
-}
-
-void pxi_audit_pointers (const void *bytes, size_t size, uintptr_t output)
-{
-    const area *heap = &SANDBOX->heap;
-    uintptr_t word;
-    for (size_t at = -(uintptr_t)bytes % sizeof word; SANDBOX->n_blocks && at + sizeof word <= size;
-         at += sizeof word) {
-        memcpy (&word, (const char *)bytes + at, sizeof word);
-        if (word > heap->begin && word < heap->end)
-            stop_at (PXI_STOP_POINTER, output ? output + at : 0, NULL);
-    }
-}
-
-static void note_change (const uint8_t *now, const uint8_t *before, size_t size)
-{
-    pxi_audit_pointers (now, size, (uintptr_t)now);
-    uint8_t *mask = mempcpy (pxi_sandbox_note (PXI_CHUNK_CHANGE, (uintptr_t)now, size), now, size);
-    for (size_t at = 0; at < size; at += 8) {
-        uint64_t a = 0, b = 0;
-        if (at + 8 <= size) {
-            memcpy (&a, now + at, 8);
-            memcpy (&b, before + at, 8);
-        } else {
-            memcpy (&a, now + at, size - at);
-            memcpy (&b, before + at, size - at);
-        }
-        /* Set the top bit of each byte that differs, and gather these bits. */
-        const uint64_t low = UINT64_C (0x7f7f7f7f7f7f7f7f), differs = a ^ b;
-        const uint64_t tops = (((differs & low) + low) | differs) & ~low;
-        *mask++ = (uint8_t)((tops >> 7) * UINT64_C (0x0102040810204080) >> 56);
-    }
-}
-
-/* A row that the program could not write is skipped. If a part of it has changed, the chunk stops below. */
-static void collect (pxi_extent row, bool is_sent)
-{
-    uint8_t before[PXI_PAGE];
-    const pxi_extent inner = whole_pages (row);
-    if (!writable (row))
-        return;
-    for (uintptr_t at = row.begin, end; at < row.end; at = end) {
-        end = pxi_min (PAGE_OF (at) + PXI_PAGE, row.end);
-        read_image (before, at, end - at);
-        if (!memcmp ((void *)at, before, end - at))
-            continue;
-        if (is_sent)
-            note_change ((const uint8_t *)at, before, end - at);
-        if (end - at < PXI_PAGE)
-            memcpy ((void *)at, before, end - at);
-    }
-    if (protect (inner, false))
-        NEED (SYS_madvise, inner.begin, inner.end - inner.begin, MADV_DONTNEED);
-}
-
-/* ---- everything else -------------------------------------------------------------------------- */
-
-/* The first write to the page explains the change if it was near it. */
-static void check_page (uintptr_t written, const pxi_item_trace *trace)
-{
-    enum { NEAR = 256 };
-    uint8_t before[PXI_PAGE];
-    const uintptr_t page = PAGE_OF (written);
-    const uint8_t *now = (const uint8_t *)page;
-    read_image (before, page, PXI_PAGE);
-    for (uintptr_t at = 0; at < PXI_PAGE && memcmp (now + at, before + at, PXI_PAGE - at) != 0;) {
-        while (now[at] == before[at])
-            at++;
-        const uintptr_t end = ignored_until (page + at);
-        if (!end)
-            stop_at (PXI_STOP_WRITE, page + at,
-                     page + at + NEAR - written < 2 * NEAR ? trace : NULL);
-        at = end - page;
-    }
-}
-
-/* Checking may itself bind a function, which adds a page. */
-void pxi_audit_end (void)
-{
-    sandbox *self = SANDBOX;
-    const uintptr_t *written = (const uintptr_t *)self->dirty.begin;
-    volatile const uintptr_t *end = &self->dirty.end;
-    pxi_extent row;
-    for (pxi_rows rows = rows_of_chunk (); pxi_rows_next (&rows, &row);)
-        collect (row, rows.memory->kind != PX_MEMORY_OBJECTS);
-    for (size_t i = 0; (uintptr_t)(written + i) < *end; i++) {
-        check_page (written[i], i < TRACED_WRITES ? &self->writes[i] : NULL);
-        protect ((pxi_extent){PAGE_OF (written[i]), PAGE_OF (written[i]) + PXI_PAGE}, false);
-    }
-    self->dirty.end = self->dirty.begin;
 }

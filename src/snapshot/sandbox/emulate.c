@@ -231,9 +231,11 @@ static long print (int stream, const struct iovec *pieces, long n)
     size_t size = 0;
     if ((stream != 1 && stream != 2) || n < 0 || n > IOV_MAX)
         return STOPS;
-    for (const struct iovec *at = pieces; at < pieces + n; size += at++->iov_len)
-        memcpy (pxi_sandbox_note (PXI_CHUNK_TEXT, (uint64_t)stream, at->iov_len), at->iov_base,
-                at->iov_len);
+    for (const struct iovec *at = pieces; at < pieces + n; size += at++->iov_len) {
+        if (!SANDBOX->is_muted)
+            memcpy (pxi_sandbox_note (PXI_CHUNK_TEXT, (uint64_t)stream, at->iov_len), at->iov_base,
+                    at->iov_len);
+    }
     return (long)size;
 }
 

@@ -76,9 +76,11 @@ static size_t give_up_old (const void *memory)
     const pxi_extent scratch = pxi_owned_find ((uintptr_t)memory);
     if (scratch.begin == (uintptr_t)memory)
         return scratch.end - scratch.begin;
-    if (SANDBOX->is_ready)
+    if (!SANDBOX->is_ready)
+        return 0;
+    if (!pxi_objects_may_free ((uintptr_t)memory))
         pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_FREE, .address = (uintptr_t)memory}, NULL);
-    return 0;
+    return pxi_objects_free (memory);
 }
 
 void pxi_heap_release (void *memory)

@@ -47,12 +47,13 @@ static void begin_result (void)
     pxi_sandbox_grow (&SANDBOX->result, sizeof (pxi_chunk_result));
 }
 
-/* Text continues the previous note if it can, because unbuffered streams write single characters. */
+/* Text and elements continue the previous note if they can, because they come in small pieces. */
 void *pxi_sandbox_note (pxi_chunk_note_kind kind, uint64_t where, uint64_t size)
 {
     pxi_chunk_note *note = SANDBOX->last_note;
     uint64_t before = 0;
-    if (kind == PXI_CHUNK_TEXT && note && note->kind == kind && note->where == where) {
+    if ((kind == PXI_CHUNK_TEXT || kind == PXI_CHUNK_ELEMENTS) && note && note->kind == kind &&
+        note->where == where) {
         before = note->size;
         SANDBOX->result.end = (uintptr_t)note;
     }
@@ -174,6 +175,12 @@ static void prefer_being_killed (void)
     }
 }
 
+static area list_area (unsigned index)
+{
+    const uintptr_t begin = LISTS_ADDRESS + index * LIST_SIZE;
+    return (area){begin, begin, begin, begin + LIST_SIZE};
+}
+
 static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start)
 {
     static const int signals[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP};
@@ -184,6 +191,9 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     self->dirty = (area){DIRTY_ADDRESS, DIRTY_ADDRESS, DIRTY_ADDRESS, RESULT_ADDRESS};
     self->result = (area){RESULT_ADDRESS, RESULT_ADDRESS, RESULT_ADDRESS, HEAP_ADDRESS};
     self->heap = (area){HEAP_ADDRESS, HEAP_ADDRESS, HEAP_ADDRESS, HEAP_LIMIT};
+    self->rows = list_area (0);
+    self->objects.blocks = list_area (1);
+    self->objects.parts = list_area (2);
     const stack_t stack = {.ss_sp = self->signal_stack, .ss_size = sizeof self->signal_stack};
     NEED (SYS_sigaltstack, &stack);
     for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
@@ -206,16 +216,27 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
 
 typedef struct packing {
     px_packing base;
-    uint64_t unit;
-    void *bytes;
-    size_t size;
+    pxi_chunk_note_kind kind;
+    uint64_t where;
+    pxi_extent bytes;
 } packing;
 
 static void *reserve (px_packing *base, int is_broadcast, size_t size)
 {
     packing *to = (packing *)base;
-    to->size = size;
-    return to->bytes = pxi_sandbox_note (PXI_CHUNK_PACKED, to->unit, size);
+    void *bytes = pxi_sandbox_note (to->kind, to->where, size);
+    to->bytes = (pxi_extent){(uintptr_t)bytes, (uintptr_t)bytes + size};
+    return bytes;
+}
+
+bool pxi_sandbox_pack (pxi_chunk_note_kind kind, uint64_t where, int64_t begin, int64_t end,
+                       void *total, pxi_extent *packed)
+{
+    const px_loop *def = &SANDBOX->plan->loop->def;
+    packing to = {.base.reserve = reserve, .kind = kind, .where = where};
+    const bool is_packed = !def->pack (def->context, begin, end, total, &to.base);
+    *packed = to.bytes;
+    return is_packed;
 }
 
 static __attribute__ ((noinline)) bool run_items (const px_loop *def, int64_t begin, int64_t end,
@@ -239,15 +260,17 @@ static bool run_units (const pxi_loop *loop, uint64_t unit, uint64_t end_unit)
 {
     const px_loop *def = &loop->def;
     const int64_t begin = pxi_loop_item (loop, unit), end = pxi_loop_item (loop, end_unit);
-    packing to = {.base.reserve = reserve, .unit = unit};
+    pxi_extent packed = {0, 0};
     void *total = def->make_total ? def->make_total (def->context) : NULL;
     if ((def->isolate && def->isolate (def->context, begin, end)) ||
         !run_items (def, begin, end, total) ||
-        (def->pack && def->pack (def->context, begin, end, total, &to.base)))
+        (pxi_loop_packs_units (def) &&
+         !pxi_sandbox_pack (PXI_CHUNK_PACKED, unit, begin, end, total, &packed)) ||
+        (total && def->survey && !pxi_objects_check_total (def, begin, end, total, packed)))
         return false;
     if (total)
         def->free_total (def->context, total);
-    pxi_audit_pointers (to.bytes, to.size, 0);
+    pxi_outputs_check_pointers ((const void *)packed.begin, packed.end - packed.begin, false);
     return true;
 }
 
@@ -257,15 +280,20 @@ static void run_chunk (const pxi_loop *loop, const pxi_loop_chunk *chunk)
     const int64_t began_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC);
     pxi_watch_reset ();
     begin_result ();
-    pxi_audit_begin ();
+    const int64_t begin = pxi_loop_item (loop, chunk->begin),
+                  end = pxi_loop_item (loop, chunk->end);
+    bool goes_on = true;
+    pxi_objects_begin (&loop->def, begin, end);
+    pxi_outputs_begin (begin, end);
     fesetenv (&loop->modes);
-    for (uint64_t unit = chunk->begin; unit < chunk->end; unit += step) {
-        if (!run_units (loop, unit, unit + step)) {
-            begin_result ();
-            send_result (PXI_CHUNK_ENDS_LOOP, 0);
-        }
+    for (uint64_t unit = chunk->begin; goes_on && unit < chunk->end; unit += step)
+        goes_on = run_units (loop, unit, unit + step);
+    if (!goes_on || !pxi_objects_end (&loop->def, begin, end)) {
+        begin_result ();
+        send_result (PXI_CHUNK_ENDS_LOOP, 0);
     }
-    pxi_audit_end ();
+    pxi_audit_reset ();
+    pxi_outputs_add_checksums ();
     send_result (PXI_CHUNK_DONE, (uint64_t)(pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - began_ns));
 }
 
@@ -285,7 +313,7 @@ static bool map_item_stack (void)
     const size_t size = pxi_max (pxi_item_stack_size (), usual);
     const int protection = pxi_item_stack_protection ();
     return (size > usual || (protection & PROT_EXEC)) &&
-           CALL (SYS_mmap, POOL_ADDRESS - size, size, protection,
+           CALL (SYS_mmap, LISTS_ADDRESS - size, size, protection,
                  MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE, -1) > 0;
 }
 
@@ -293,7 +321,7 @@ void pxi_sandbox_main (const pxi_snapshot_plan *plan, const pxi_sandbox_start *s
 {
     set_up (plan, start);
     if (map_item_stack ())
-        pxi_item_stack_switch (NULL, run_chunks, (void *)POOL_ADDRESS);
+        pxi_item_stack_switch (NULL, run_chunks, (void *)LISTS_ADDRESS);
     else
         run_chunks (NULL);
     CALL (SYS_exit_group, 0);

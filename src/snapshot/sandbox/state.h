@@ -16,7 +16,9 @@
 /* As a number or a pair of numbers, an address of the heap is an unlikely result. */
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
 #define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
-#define HEAP_LIMIT (POOL_ADDRESS - 2 * PXI_ITEM_STACK_MAX)    /* a large stack may follow */
+#define LIST_SIZE (UINT64_C (1) << 34)
+#define LISTS_ADDRESS (POOL_ADDRESS - 3 * LIST_SIZE)        /* of rows, blocks and parts */
+#define HEAP_LIMIT (LISTS_ADDRESS - 2 * PXI_ITEM_STACK_MAX) /* a large stack may follow */
 
 enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
 
@@ -24,6 +26,20 @@ enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
 typedef struct area {
     uintptr_t begin, end, mapped_end, limit;
 } area;
+
+/* Walk over an area that holds an array, also while it grows. */
+#define EACH_IN(type, at, list)                                                                    \
+    for (type *at = (type *)(list)->begin; (uintptr_t)at < *(volatile uintptr_t *)&(list)->end;    \
+         at++)
+#define PAGE_OF(address) ((address) & -(uintptr_t)PXI_PAGE)
+
+typedef struct objects {
+    area blocks;               /* of old memory that the chunk's objects own, in ascending order */
+    area parts;                /* that the last survey has reported */
+    size_t n_seen, seen_bytes; /* the position of the rehearsal in these parts */
+    bool is_listing;           /* the objects are being destroyed, to find their blocks */
+    bool is_rebuilt;           /* they have freed a block, or point to a new one */
+} objects;
 
 enum { WATCHED_STATES = 1 << 14 }; /* a loop with a long back-off has many states */
 
@@ -54,14 +70,20 @@ typedef struct sandbox {
     int64_t item, item_end; /* those that are running; equal between items */
     int outer_frames;       /* frames of a backtrace that belong to the sandbox */
     bool is_ready, is_tracing;
+    bool is_muted;  /* printed text is dropped */
     pxi_stop *stop; /* that is being reported; NULL = none */
     area result;    /* a pxi_chunk_result and its notes */
     pxi_chunk_note *last_note;
     area dirty; /* addresses of the first write to each page in this chunk */
     pxi_item_trace writes[TRACED_WRITES]; /* the first of these writes */
-    const pxi_patch *called;              /* the allocator's function that was called last */
-    void *owned;                          /* the tree of owned.c */
-    saved_code saved[PXI_ALLOCATOR_PATCHES_MAX];
+    uint64_t n_faults;                    /* in this chunk */
+    pxi_extent opened;                    /* by the last fault */
+    uintptr_t old_page; /* the page whose bytes from the snapshot are in old_bytes; 0 = none */
+    uint8_t old_bytes[PXI_PAGE];
+    area rows; /* of the chunk's items */
+    objects objects;
+    const pxi_patch *called; /* the allocator's function that was called last */
+    void *owned;             /* the tree of owned.c */
     area heap;
     void *free_blocks[SIZE_CLASSES];
     uint64_t n_blocks; /* in use */
@@ -109,6 +131,9 @@ void pxi_watch_reset (void);
 void *pxi_sandbox_grow (area *of, uint64_t size);
 /* Add a note to the result, and return its bytes. */
 void *pxi_sandbox_note (pxi_chunk_note_kind kind, uint64_t where, uint64_t size);
+/* Add what px_loop.pack makes of a total or of objects as a note, and set its bytes. False: it has failed. */
+bool pxi_sandbox_pack (pxi_chunk_note_kind kind, uint64_t where, int64_t begin, int64_t end,
+                       void *total, pxi_extent *packed);
 /* Record the running items and the frames of a signal, or without `context` those of the caller. */
 void pxi_sandbox_trace (pxi_item_trace *trace, const ucontext_t *context);
 /* Replace the chunk's result by a stop, and exit. */
@@ -158,10 +183,49 @@ const pxi_region *pxi_audit_region (uintptr_t address);
 /* Let the running items write to a page, and record that they did. False: the program could not write there. */
 bool pxi_audit_fault (uintptr_t address, const ucontext_t *context);
 void pxi_audit_open_ignored (void);
-void pxi_audit_begin (void);
-/* Stop if the bytes point to memory that an item has allocated. `output` is their place in the program, or 0. */
-void pxi_audit_pointers (const void *bytes, size_t size, uintptr_t output);
-/* Add the chunk's changes of its outputs to the result, and undo them. Stop if anything else has changed. */
-void pxi_audit_end (void);
+bool pxi_audit_is_writable (pxi_extent bytes);
+/* Let items write to the whole pages of a row without faults, or restore and protect these pages. */
+void pxi_audit_open (pxi_extent row);
+void pxi_audit_close (pxi_extent row);
+/* Record the writes to an array, even where it is also scratch memory. */
+void pxi_audit_watch (pxi_extent array);
+/* Return the snapshot's bytes from an address to the end of its page. They are valid until the next call below. */
+const uint8_t *pxi_audit_before (uintptr_t address);
+/* These two take a part of one page. The first returns the first byte that differs from the snapshot, or the end. */
+uintptr_t pxi_audit_find_change (pxi_extent piece);
+void pxi_audit_restore (pxi_extent piece);
+/* `change` reaches from a changed byte that is not ignored to the end of its page. `trace` may be NULL. Return the
+ * address, after that byte, from which to search on. */
+typedef uintptr_t pxi_change_fn (pxi_extent change, const pxi_item_trace *trace);
+void pxi_audit_each_change (pxi_change_fn *visit);
+/* Protect and forget all pages that have faulted. */
+void pxi_audit_reset (void);
+/* Return the first aligned word among the bytes that points into the sandbox's heap; NULL = none does. */
+const void *pxi_audit_find_pointer (const void *bytes, size_t size);
+/* Stop because of what one of the chunk's items has done. `trace` may be NULL. */
+_Noreturn void pxi_audit_stop (pxi_stop_kind kind, uintptr_t address, const pxi_item_trace *trace);
+
+/* ---- outputs.c ---- */
+void pxi_outputs_begin (int64_t begin, int64_t end);
+/* Stop if the bytes point to memory that an item has allocated. `is_output`: they are at their place in the program. */
+void pxi_outputs_check_pointers (const void *bytes, size_t size, bool is_output);
+/* Add a note with the changes in a part of one page. */
+void pxi_outputs_note_change (pxi_chunk_note_kind kind, pxi_extent bytes);
+/* Add the chunk's changes of its rows and elements to the result, and undo them. */
+void pxi_outputs_collect (void);
+/* Complete the result, after all changes have been undone. */
+void pxi_outputs_add_checksums (void);
+
+/* ---- objects.c: false means that a function of the loop has failed ---- */
+/* Find the memory that the objects of the chunk's items own. */
+void pxi_objects_begin (const px_loop *def, int64_t begin, int64_t end);
+/* Return whether a block of the snapshot may be freed. If so, the next function notes that, and returns its size. */
+bool pxi_objects_may_free (uintptr_t address);
+size_t pxi_objects_free (const void *memory);
+/* Stop unless unpacking gives the same total. */
+bool pxi_objects_check_total (const px_loop *def, int64_t begin, int64_t end, void *total,
+                              pxi_extent packed);
+/* Add the changes of all outputs to the result. Stop if anything else has changed. */
+bool pxi_objects_end (const px_loop *def, int64_t begin, int64_t end);
 
 #endif

@@ -10,7 +10,7 @@ from harness import run, workers
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 ITEMS = 12
-PURE = ['arrays', 'bounds', 'numbers', 'custom']
+PURE = ['arrays', 'triangle', 'bounds', 'numbers', 'custom']
 
 
 @pytest.fixture(scope='module')

@@ -54,6 +54,28 @@ contains
         end subroutine
     end subroutine
 
+    ! `reversed` has one element for each item, which px_writes () would take for the item's own.
+    subroutine triangle (n)
+        integer, intent(in) :: n
+        complex(8) :: matrix(n, n)
+        integer :: reversed(n), k
+        matrix = 0
+        call px_parallel_for (1, n, body, [px_writes_anywhere (matrix), px_writes_anywhere (reversed), &
+                                           px_scratch (ran_here)])
+        call check (all (nint (real (matrix(2, :))) == [(2 * k, k = 1, n)]) .and. all (reversed == [(k, k = n, 1, -1)]))
+    contains
+        recursive subroutine body (i)
+            integer, intent(in) :: i
+            integer :: j
+            do j = 1, i
+                matrix(i, j) = i * j
+                matrix(j, i) = i * j
+            end do
+            reversed(n + 1 - i) = i
+            ran_here(i) = .true.
+        end subroutine
+    end subroutine
+
     subroutine bounds (n)
         integer, intent(in) :: n
         integer(8) :: exact(-3:n - 4), halo(2, -5:n), section(-9:n), k
@@ -189,6 +211,8 @@ program loops
     select case (which)
     case ('arrays')
         call arrays (n)
+    case ('triangle')
+        call triangle (n)
     case ('bounds')
         call bounds (n)
     case ('numbers')

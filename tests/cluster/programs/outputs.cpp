@@ -1,0 +1,361 @@
+/* Snapshot loops with unusual outputs, for test_loop_outputs.py. The argument names a case, which prints its answer.
+ * With a second argument, plain loops compute that answer instead. Standard error gets the number of remote items. */
+#include <peerexec/peerexec.hpp>
+
+#include <atomic>
+#include <future>
+#include <iostream>
+#include <map>
+#include <numeric>
+#include <thread>
+#include <unistd.h>
+
+namespace
+{
+constexpr size_t n = 40;
+bool is_serial;
+const pid_t own_pid = getpid ();
+std::vector<int> was_remote (n);
+
+template <class F, class... Outputs> void loop (F item, Outputs... outputs)
+{
+    const auto body = [&] (size_t i) {
+        item (i);
+        was_remote[i] = getpid () != own_pid;
+    };
+    for (size_t i = 0; is_serial && i < n; i++)
+        body (i);
+    if (!is_serial)
+        px::parallel_for (0, n, px::writes (was_remote), outputs..., body);
+}
+
+template <class All> void print (const All &all)
+{
+    uint64_t sum = 0;
+    for (const auto &one : all)
+        sum = sum * 31 + uint64_t (one);
+    std::cout << sum << '\n';
+}
+
+/* ---- elements in any pattern ------------------------------------------------------------------ */
+
+void symmetric ()
+{
+    static double matrix[n][n];
+    loop (
+        [] (size_t i) {
+            for (size_t j = 0; j <= i; j++)
+                matrix[i][j] = matrix[j][i] = double (i * j + 1);
+        },
+        px::writes_anywhere (matrix));
+    for (const auto &row : matrix)
+        print (row);
+}
+
+/* One item writes to more separate pages than a process may have mappings. */
+void scattered ()
+{
+    constexpr size_t stride = 2 * 4096, n_pages = 40000;
+    char *const bytes = static_cast<char *> (std::calloc (n_pages, stride));
+    loop (
+        [=] (size_t i) {
+            for (size_t page = 0; page < (i == 7 ? n_pages : 10); page++)
+                bytes[page * 7919 % n_pages * stride + i] = char (1 + page % 9);
+        },
+        px::writes_anywhere (bytes, n_pages * stride));
+    long sum = 0;
+    for (size_t page = 0; page < n_pages; page++)
+        sum = std::accumulate (bytes + page * stride, bytes + page * stride + n, sum);
+    std::cout << sum << '\n';
+    std::free (bytes);
+}
+
+void also_scratch ()
+{
+    std::vector<long> numbers (10000);
+    loop ([&] (size_t i) { numbers[i * 241] = long (i); }, px::scratch (numbers),
+          px::writes_anywhere (numbers));
+    print (numbers);
+}
+
+/* The declared row is the one to which the pointer points before the item runs. */
+void swapped_pointers ()
+{
+    std::vector<long> storage (2 * n * 2000);
+    std::vector<long *> next, spare;
+    for (size_t i = 0; i < n; i++) {
+        next.push_back (&storage[i * 2000]);
+        spare.push_back (&storage[(n + i) * 2000]);
+    }
+    loop (
+        [&] (size_t i) {
+            next[i][1000] = long (i);
+            std::swap (next[i], spare[i]);
+        },
+        px::writes_indirect (next.data (), 2000), px::writes (next), px::writes (spare));
+    print (storage);
+}
+
+/* ---- conflicts -------------------------------------------------------------------------------- */
+
+std::atomic<long> counters[4];
+
+void same_value ()
+{
+    loop ([] (size_t i) { counters[i % 3]++; }, px::writes_anywhere (counters));
+    print (counters);
+}
+
+/* The two sums change different bytes of the double. */
+void other_bytes ()
+{
+    static double sum[1] = {1024};
+    loop ([] (size_t i) { sum[0] += i == 0       ? 32
+                                    : i == n - 1 ? 1.0 / 4096
+                                                 : 0; },
+          px::writes_anywhere (sum));
+    std::cout << std::hexfloat << sum[0] << '\n';
+}
+
+void shared_rows ()
+{
+    std::vector<std::atomic<long> *> rows;
+    for (size_t i = 0; i < n; i++)
+        rows.push_back (counters + i % 2 * 2);
+    loop ([&] (size_t i) { rows[i][i / 2 % 2]++; }, px::writes_indirect (rows.data (), 2));
+    print (counters);
+}
+
+/* Each item marks its own node unless its partner's is marked, so only one of the two may do that. */
+void read_rows ()
+{
+    static char marks[n];
+    std::vector<char *> partners;
+    for (size_t i = 0; i < n; i++)
+        partners.push_back (&marks[n - 1 - i]);
+    loop ([&] (size_t i) { marks[i] = char (!*partners[i]); }, px::writes (marks),
+          px::writes_indirect (partners.data (), 1));
+    std::cout << std::accumulate (marks, marks + n, 0) << '\n';
+}
+
+bool is_first_local_item ()
+{
+    static std::atomic<bool> has_started;
+    return getpid () == own_pid && !has_started.exchange (true);
+}
+
+/* Remote results arrive while a local item is between reading and writing their counter. The thread that applies them
+ * runs the first items, so that item is one of the last. */
+void during_local_item ()
+{
+    loop (
+        [] (size_t i) {
+            const bool is_first = i >= n / 2 && is_first_local_item ();
+            const long before = counters[0];
+            usleep (is_serial ? 0 : is_first ? 2000000 : 100000);
+            if (is_first)
+                counters[0] = before + 1;
+            else
+                counters[getpid () == own_pid]++;
+        },
+        px::writes_anywhere (counters));
+    std::cout << counters[0] + counters[1] << '\n';
+}
+
+/* Another thread's loop declares the same array. It starts during this loop, and so runs in its caller. */
+void during_other_loop ()
+{
+    static long numbers[n];
+    std::promise<void> has_started, has_entered, has_ended;
+    std::thread other ([&] {
+        has_started.get_future ().wait ();
+        px::parallel_for (0, 1, px::writes_anywhere (numbers), [&] (int) {
+            has_entered.set_value ();
+            has_ended.get_future ().wait ();
+        });
+    });
+    loop (
+        [&] (size_t i) {
+            if (is_first_local_item ()) {
+                has_started.set_value ();
+                has_entered.get_future ().wait ();
+            }
+            usleep (is_serial ? 0 : 100000);
+            numbers[i] = long (i) + 1;
+        },
+        px::writes_anywhere (numbers));
+    has_ended.set_value ();
+    other.join ();
+    print (numbers);
+}
+
+/* ---- objects that own memory ------------------------------------------------------------------ */
+
+using Rows = std::vector<std::vector<long>>;
+
+void pointer_table ()
+{
+    Rows matrix (n, std::vector<long> (50));
+    std::vector<long *> table;
+    std::vector<long> sums (n);
+    for (auto &row : matrix)
+        table.push_back (row.data ());
+    loop (
+        [&] (size_t i) {
+            std::fill (matrix[i].begin (), matrix[i].end (), i + 1);
+            sums[i] = std::accumulate (table[i], table[i] + 50, 0L);
+            table[i][3] = 7;
+        },
+        px::writes (matrix), px::writes (sums));
+    print (sums);
+    print (matrix[9]);
+}
+
+void iterate (size_t size_before)
+{
+    Rows scores (n, std::vector<long> (size_before));
+    std::vector<std::vector<long>::iterator> best (n);
+    loop (
+        [&] (size_t i) {
+            scores[i].resize (n);
+            scores[i][i] = 1;
+            best[i] = std::max_element (scores[i].begin (), scores[i].end ());
+        },
+        px::writes (scores), px::writes (best));
+    for (size_t i = 0; i < n; i++)
+        std::cout << best[i] - scores[i].begin () << ' ';
+}
+
+void iterators ()
+{
+    iterate (n);
+}
+
+void iterators_into_new_memory ()
+{
+    iterate (1);
+}
+
+void integer_pointers ()
+{
+    std::vector<std::vector<uintptr_t>> rows (n);
+    loop ([&] (size_t i) { rows[i].resize (2), rows[i][0] = uintptr_t (&rows[i][1]); },
+          px::writes (rows));
+    for (const auto &row : rows)
+        std::cout << (row[0] == uintptr_t (&row[1]));
+}
+
+struct Track {
+    std::vector<long> points, cache = std::vector<long> (2, 5);
+    double weight = 0;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (points);
+    }
+};
+
+template <class F> void change_tracks (F change)
+{
+    std::vector<Track> tracks (n);
+    for (Track &track : tracks)
+        track.weight = 3, track.cache[0] = 4;
+    loop ([&] (size_t i) { change (tracks[i]); }, px::writes (tracks));
+    for (const Track &track : tracks)
+        std::cout << track.points.size () << track.cache[0] << track.weight;
+}
+
+void omitted_and_unchanged ()
+{
+    change_tracks ([] (Track &track) { track.points.push_back (1); });
+}
+
+void omitted_in_place ()
+{
+    change_tracks ([] (Track &track) { track.weight++, track.cache[0]++; });
+}
+
+void omitted_number ()
+{
+    change_tracks ([] (Track &track) { track.weight++, track.points.push_back (1); });
+}
+
+void omitted_buffer ()
+{
+    change_tracks ([] (Track &track) { track.cache[0]++, track.points.push_back (1); });
+}
+
+void omitted_in_total ()
+{
+    const auto add = [] (size_t i, Track &total) {
+        total.weight += double (i);
+        was_remote[i] = getpid () != own_pid;
+    };
+    const auto combine = [] (Track a, const Track &b) { return a.weight += b.weight, a; };
+    std::cout << px::parallel_reduce (0, n, Track (), px::writes (was_remote), add, combine).weight;
+}
+
+void kept_nodes ()
+{
+    std::vector<std::map<long, long>> maps (n, {{5, 1}, {9, 2}});
+    std::vector<long *> fives;
+    for (auto &map : maps)
+        fives.push_back (&map[5]);
+    loop ([&] (size_t i) { maps[i][long (i % 12)] += 10; }, px::writes (maps));
+    for (size_t i = 0; i < n; i++)
+        std::cout << (fives[i] == &maps[i][5]) << maps[i][5] << maps[i].size ();
+}
+
+void moved_rows ()
+{
+    std::vector<Rows> stacks (n, Rows (1, {1, 2}));
+    const long *const bottom = stacks[n - 1][0].data ();
+    loop ([&] (size_t i) { stacks[i].insert (stacks[i].begin (), {3}); }, px::writes (stacks));
+    std::cout << (bottom == stacks[n - 1][1].data ());
+}
+
+void other_row ()
+{
+    Rows rows (n, {1});
+    loop ([&] (size_t i) { rows[0][0] += long (i); }, px::writes (rows));
+    print (rows[0]);
+}
+
+void declared_twice ()
+{
+    Rows rows (n);
+    loop ([&] (size_t i) { rows[i].push_back (2); }, px::writes (rows), px::writes (rows));
+    print (rows[n - 1]);
+}
+} // namespace
+
+int main (int argc, char **argv)
+{
+    px_start (&argc, &argv);
+#define CASE(name) std::pair<const std::string, void (*) ()> (#name, name)
+    const std::map<std::string, void (*) ()> cases = {CASE (symmetric),
+                                                      CASE (scattered),
+                                                      CASE (also_scratch),
+                                                      CASE (swapped_pointers),
+                                                      CASE (same_value),
+                                                      CASE (other_bytes),
+                                                      CASE (shared_rows),
+                                                      CASE (read_rows),
+                                                      CASE (during_local_item),
+                                                      CASE (during_other_loop),
+                                                      CASE (pointer_table),
+                                                      CASE (iterators),
+                                                      CASE (iterators_into_new_memory),
+                                                      CASE (integer_pointers),
+                                                      CASE (omitted_and_unchanged),
+                                                      CASE (omitted_in_place),
+                                                      CASE (omitted_number),
+                                                      CASE (omitted_buffer),
+                                                      CASE (omitted_in_total),
+                                                      CASE (kept_nodes),
+                                                      CASE (moved_rows),
+                                                      CASE (other_row),
+                                                      CASE (declared_twice)};
+    is_serial = argc > 2;
+    cases.at (argv[1]) ();
+    std::cerr << "remote " << std::accumulate (was_remote.begin (), was_remote.end (), 0) << '\n';
+}
