@@ -84,6 +84,7 @@ typedef struct sandbox {
     objects objects;
     const pxi_patch *called; /* the allocator's function that was called last */
     void *owned;             /* the tree of owned.c */
+    saved_code saved[PXI_ALLOCATOR_PATCHES_MAX];
     area heap;
     void *free_blocks[SIZE_CLASSES];
     uint64_t n_blocks; /* in use */
