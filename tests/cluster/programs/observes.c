@@ -477,6 +477,18 @@ static long self (void)
     return pthread_equal (pthread_self (), caller);
 }
 
+static long slot (void)
+{
+    return 2L * px_loop_slots () + (px_loop_slot () >= 0 && px_loop_slot () < px_loop_slots ());
+}
+
+static long stack (void)
+{
+    volatile char bytes[6 << 20];
+    bytes[0] = 1;
+    return bytes[0];
+}
+
 static long locale (void)
 {
     return (long)MB_CUR_MAX;
@@ -831,6 +843,8 @@ static const probe probes[] = {
     {"callers_value", .observe = initial_value, set_own_value},
     {"specific", .observe = specific},
     {"self", .observe = self},
+    {"slot", .observe = slot},
+    {"stack", .observe = stack},
     {"locale", .observe = locale, set_locale},
     {"callers_locale", .observe = locale, use_locale},
     {"mask_after", .observe = blocks_signal, NULL, mask_after},
