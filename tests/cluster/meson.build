@@ -177,12 +177,13 @@ endif
 if host_machine.cpu_family() == 'x86_64'
   test('cluster-loop-lengths', pytest, args: files('library/test_loop_lengths.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, px_program, executable('loop-lengths', 'programs/loop_lengths.c', dependencies: peerexec_dep)])
-  test('cluster-loop-threads', pytest, args: files('library/test_loop_threads.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
-    depends: [peerd, px_exec, px_program, peerexec_shared,
-      executable('loop-threads', 'programs/loop_threads.c', dependencies: [peerexec_dep, thread_dep])])
   iterates = executable('iterates', 'programs/iterates.c', dependencies: [peerexec_dep, thread_dep])
   test('cluster-snapshot-memory', pytest, args: files('library/test_snapshot_memory.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, px_program, iterates])
+  cluster_loop_threads = {'protocol': 'tap', 'suite': 'cluster', 'timeout': 400, 'depends': [peerd, px_exec, px_program, peerexec_shared,
+    executable('loop-threads', 'programs/loop_threads.c', dependencies: [peerexec_dep, thread_dep])]}
+  test('cluster-loop-threads', pytest, args: [files('library/test_loop_threads.py'), '-k', 'not sanitizers'], kwargs: cluster_loop_threads)
+  test('cluster-loop-sanitizers', pytest, args: [files('library/test_loop_threads.py'), '-k', 'sanitizers'], kwargs: cluster_loop_threads)
   test('cluster-snapshot-hosts', pytest, args: files('library/test_snapshot_hosts.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, iterates])
   if cc.has_header('sys/platform/x86.h')

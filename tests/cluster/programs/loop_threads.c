@@ -55,7 +55,8 @@ static void wait_for_thread (size_t i, void *context)
 {
     pthread_t thread;
     const int slot = px_loop_slot ();
-    need (!atomic_exchange (&is_held[slot], 1) && !pthread_create (&thread, NULL, run_loop, NULL));
+    need (!atomic_exchange (&is_held[slot], 1));
+    need (!pthread_create (&thread, NULL, run_loop, NULL));
     pthread_join (thread, NULL);
     is_held[slot] = 0;
 }
