@@ -130,7 +130,8 @@ def count_in(pid, text):
     return n
 
 
-@pytest.mark.parametrize('ending', [None, signal.SIGKILL, signal.SIGSTOP], ids=['returns', 'killed', 'lost'])
+@pytest.mark.parametrize('ending', ['returns', 'killed in a loop', 'killed between loops', 'killed after px_exec',
+                                    'lost'])
 def test_workers_release_the_memory_of_a_program(cluster, ending):
     """With two workers, peerd keeps the pages for the other one."""
     def n_pages():
@@ -144,11 +145,16 @@ def test_workers_release_the_memory_of_a_program(cluster, ending):
     for worker in workers:
         wait_for(worker.sandboxes)
     assert n_pages() > 16384
-    for worker in workers:
-        worker.open()
-    assert output_until_it_waits(program) == ALL_REMOTE
-    if ending:
-        program.send_signal(ending)
-    else:
+    if ending != 'killed in a loop':
+        for worker in workers:
+            worker.open()
+        assert output_until_it_waits(program) == ALL_REMOTE
+    if ending == 'killed after px_exec':  # at whose end peerd trims its heap, while it still keeps the pages
+        for worker in workers:
+            os.kill(int(worker.copies()[0].parts[2]), signal.SIGKILL)
+            wait_for(lambda: not worker.copies())
+    if ending == 'returns':
         assert finish(program)[2] == 0
+    else:
+        program.send_signal(signal.SIGSTOP if ending == 'lost' else signal.SIGKILL)
     wait_for(lambda: not any(worker.copies() for worker in workers) and n_pages() < 200)
