@@ -35,7 +35,7 @@ extern "C" {
  *             an impure task. docs/guides/purity.md has the exit codes of --px-try.
  *  Threads:   Call it from the program's main thread. px_main () handles SIGTERM and SIGINT while it serves. While it
  *             serves or `run` has jobs, it also handles SIGSEGV to name a task that overflows its stack, unless the
- *             program has its own handler.
+ *             program has its own handler. A parallel loop installs such a handler for good.
  *  Since:     0.1 */
 typedef int px_main_fn (px_peer *peer, int argc, char **argv);
 PX_API int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run);

@@ -25,6 +25,7 @@ typedef struct pxi_round {
     double unit_ns;             /* estimate before the round, and measurement after it; 0 = none */
     bool has_bar;               /* px_job_wait () draws a progress bar */
     pxi_stragglers *stragglers; /* NULL = no item is running at the start */
+    bool may_run_here;          /* the user has not chosen the hosts */
     /* Results. */
     bool has_crashed;       /* the next round then runs items one by one, to name the right one */
     uint64_t n_remote;      /* units that other hosts have run */

@@ -284,6 +284,8 @@ static bool cut (pxi_branching *of, uint64_t grain)
     return of->chunks != NULL;
 }
 
+/* The root of an ordered loop keeps the first chunk. If the core sent all chunks away and then repeated the last one
+ * here, the first would run instead, and both remote attempts would be in vain. */
 static px_err add_chunks (pxi_branching *of, px_branch branch, px_task_fn *function)
 {
     const pxi_round *round = of->round;
@@ -294,7 +296,8 @@ static px_err add_chunks (pxi_branching *of, px_branch branch, px_task_fn *funct
         .snapshot = of->snapshot,
         .is_validated = of->overlap != PXI_OVERLAP_NONE,
         .step = item_ns > 0 && !round->has_crashed ? (uint64_t)(STEP_NS / item_ns) + 1 : 1};
-    for (input.index = of->n_chunks; input.index--;) {
+    const size_t n_kept = round->loop->is_ordered && round->may_run_here && of->n_chunks;
+    for (input.index = of->n_chunks; input.index-- > n_kept;) {
         input.begin = of->chunks[input.index].begin;
         input.end = of->chunks[input.index].end;
         input.work_s = round->unit_ns * (double)(input.end - input.begin) / 1e9;
@@ -302,7 +305,9 @@ static px_err add_chunks (pxi_branching *of, px_branch branch, px_task_fn *funct
         PX_TRY (px_branch_add (branch, function, &input, sizeof input));
     }
     pxi_stragglers_await_slot (round->stragglers);
-    return px_branch_join (branch);
+    if (n_kept)
+        pxi_branching_run_here (of, &(pxi_loop_chunk){.index = 0});
+    return round->loop->limit == of->limit ? px_branch_join (branch) : PX_ECANCELLED;
 }
 
 void pxi_branching_run (pxi_branching *of, px_task *root, px_task_fn *function)

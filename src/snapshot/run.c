@@ -158,8 +158,10 @@ static void run_round (call *of, pxi_stragglers *stragglers)
     pxi_payoff *payoff = &of->loops->payoff;
     pxi_round *round = of->round;
     if (!of->n_rounds++)
-        *round =
-            (pxi_round){.loop = &of->loop, .point = of->site->point, .has_bar = hosts->has_bar};
+        *round = (pxi_round){.loop = &of->loop,
+                             .point = of->site->point,
+                             .has_bar = hosts->has_bar,
+                             .may_run_here = !hosts->is_forced};
     round->stragglers = stragglers;
     round->unit_ns = pxi_payoff_unit_ns (&outlook);
     round->grain = pxi_payoff_grain (outlook.n_left, round->unit_ns,

@@ -43,11 +43,15 @@ def test_a_long_loop_reaches_the_worker(build, worker, case, slots):
         wait_for(lambda: has_snapshot(worker))
 
 
-def test_a_loop_at_the_start_reaches_the_worker(build, worker):
+def test_a_loop_at_the_start_sends_all_but_its_first_item(build, worker):
     for _ in range(10):
-        wait_for(lambda: not has_snapshot(worker))
-        with held(build, 'two', '--px-join', worker.address, '--px-slots', 1):
+        with harness.start(build / 'tests/cluster/loop-lengths', 'two', '--px-join', worker.address, '--px-slots', 1,
+                           '--px-report', stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                           stderr=subprocess.PIPE) as process:
             wait_for(lambda: has_snapshot(worker))
+            report = process.communicate(timeout=harness.TIMEOUT_S)[1]
+        assert process.returncode == 0 and '2 subtasks ran remotely' not in report, report
+        wait_for(lambda: not has_snapshot(worker))
 
 
 def test_a_worker_that_joins_during_the_loop_is_used(build, scratch):
