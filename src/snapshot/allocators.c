@@ -80,14 +80,34 @@ static pxi_patch find_function (const object *in, const char *name)
     return found;
 }
 
+enum { JUMP = 0xe9, JUMP_SIZE = 5, MARK_SIZE = 4 };
+
+/* Return a function's code after ENDBR64. */
+static const uint8_t *code_at (uintptr_t address)
+{
+    const uint8_t *code = (const uint8_t *)address;
+    return code + (!memcmp (code, "\xf3\x0f\x1e\xfa", MARK_SIZE) ? MARK_SIZE : 0);
+}
+
 /* Return whether a function only jumps to another one, which is then replaced in its stead. */
 static bool is_forwarder (const pxi_patch *function)
 {
-    enum { JUMP = 0xe9, JUMP_SIZE = 5, MARK_SIZE = 4 };
-    const uint8_t *code = (const uint8_t *)function->address;
-    const size_t first =
-        function->size > MARK_SIZE && !memcmp (code, "\xf3\x0f\x1e\xfa", MARK_SIZE) ? MARK_SIZE : 0;
-    return function->size == first + JUMP_SIZE && code[first] == JUMP;
+    const uint8_t *code = code_at (function->address);
+    return (uintptr_t)code + JUMP_SIZE == function->address + function->size && *code == JUMP;
+}
+
+/* Return whether a function jumps through the GOT, directly or by the PLT. The target may be the program's wrapper. */
+static bool is_linked_forwarder (const pxi_patch *function)
+{
+    enum { BOUND = 0xf2 };
+    const uint8_t *code = code_at (function->address);
+    if (is_forwarder (function)) {
+        int32_t distance;
+        memcpy (&distance, code + 1, sizeof distance);
+        code = code_at ((uintptr_t)(code + JUMP_SIZE + distance));
+    }
+    code += *code == BOUND;
+    return code[0] == 0xff && code[1] == 0x25;
 }
 
 /* Return whether a short function begins a block of 16 bytes, the rest of which is one long no-op for alignment. */
@@ -104,10 +124,12 @@ static bool is_padded (const pxi_patch *function)
 static void add_patch (pxi_allocators *to, pxi_patch patch, const pxi_replacement *by,
                        uintptr_t measure)
 {
+    if (!patch.address || is_linked_forwarder (&patch))
+        return;
     /* A forwarder's target may have no name, as that of memalign () in glibc 2.43. */
-    if (patch.address && is_forwarder (&patch) && is_padded (&patch))
+    if (is_forwarder (&patch) && is_padded (&patch))
         patch.size = PADDED_SIZE;
-    if (!patch.address || is_forwarder (&patch) || to->n_patches == PXI_ALLOCATOR_PATCHES_MAX)
+    if (is_forwarder (&patch) || to->n_patches == PXI_ALLOCATOR_PATCHES_MAX)
         return;
     for (size_t i = 0; i < to->n_patches; i++) {
         if (to->patches[i].address == patch.address)

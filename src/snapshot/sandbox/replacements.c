@@ -245,7 +245,8 @@ static void wait_for_threads (void)
 #define NEW(rest, function) BY ("_Znwm" rest, function), BY ("_Znam" rest, function)
 #define DELETE(rest) FREE ("_ZdlPv" rest), FREE ("_ZdaPv" rest)
 
-/* A function that calls a standard one must not be listed, since the program may have a wrapper for that. */
+/* A function that calls a standard one must not be listed, since the program may have a wrapper for that. One that only
+ * jumps there may be listed: allocators.c skips it. */
 static const pxi_replacement standard[] = {
     BY ("malloc", allocate), BY ("calloc", allocate_zeros), BY ("realloc", resize),
     BY ("memalign", allocate_aligned), BY ("aligned_alloc", allocate_aligned),
@@ -258,7 +259,9 @@ static const pxi_replacement jemalloc[] = {
     BY ("mallocx", allocate_by_flags), BY ("rallocx", resize_by_flags), BY ("xallocx", keep_size),
     FREE ("dallocx"), FREE ("sdallocx"), FREE ("free_sized"), FREE ("free_aligned_sized"), SIZE ("sallocx"), END};
 
-static const pxi_replacement jemalloc_operators[] = {NEW ("", allocate), NEW (NOTHROW, allocate), DELETE ("m"), END};
+static const pxi_replacement jemalloc_operators[] = {
+    NEW ("", allocate), NEW (NOTHROW, allocate),
+    DELETE (""), DELETE ("m"), DELETE (NOTHROW), DELETE (ALIGNED), DELETE ("m" ALIGNED), DELETE (ALIGNED NOTHROW), END};
 
 static const pxi_replacement tcmalloc[] = {
     BY ("malloc_skip_new_handler", allocate), BY ("new", allocate), BY ("newarray", allocate),

@@ -109,7 +109,12 @@ def test_a_wrapper_that_counts_is_not_bypassed(make, compare, wrapper, name):
 
 def test_a_wrapper_of_free_is_not_bypassed_by_delete(make, compare):
     program = make('allocates.cpp', defines=['-DCOUNT_FREE'])
-    assert "'n_counted'" in compare(program, 'delete', **preloaded('jemalloc'))[0]
+    warning, n_remote = compare(program, 'delete', **preloaded('jemalloc'))
+    local = run(program, 'delete', '--px-cluster', 'none', env={**ENVIRONMENT, **preloaded('jemalloc')})
+    if 'counted 0\n' in local.stdout:  # from jemalloc 5.3.1 on, delete does not call free ()
+        assert (warning, n_remote) == ('', ITEMS)
+    else:
+        assert "'n_counted'" in warning
 
 
 def test_mimalloc_is_not_asked_about_a_block_of_the_worker(make, compare):
