@@ -313,7 +313,7 @@ static bool map_item_stack (void)
     const size_t size = pxi_max (pxi_item_stack_size (), usual);
     const int protection = pxi_item_stack_protection ();
     return (size > usual || (protection & PROT_EXEC)) &&
-           CALL (SYS_mmap, LISTS_ADDRESS - size, size, protection,
+           CALL (SYS_mmap, ITEM_STACK_END - size, size, protection,
                  MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE, -1) > 0;
 }
 
@@ -321,7 +321,7 @@ void pxi_sandbox_main (const pxi_snapshot_plan *plan, const pxi_sandbox_start *s
 {
     set_up (plan, start);
     if (map_item_stack ())
-        pxi_item_stack_switch (NULL, run_chunks, (void *)LISTS_ADDRESS);
+        pxi_item_stack_switch (NULL, run_chunks, (void *)ITEM_STACK_END);
     else
         run_chunks (NULL);
     CALL (SYS_exit_group, 0);

@@ -17,8 +17,9 @@
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
 #define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
 #define LIST_SIZE (UINT64_C (1) << 34)
-#define LISTS_ADDRESS (POOL_ADDRESS - 3 * LIST_SIZE)        /* of rows, blocks and parts */
-#define HEAP_LIMIT (LISTS_ADDRESS - 2 * PXI_ITEM_STACK_MAX) /* a large stack may follow */
+#define LISTS_ADDRESS (POOL_ADDRESS - 3 * LIST_SIZE) /* of rows, blocks and parts */
+#define ITEM_STACK_END LISTS_ADDRESS                 /* of a large or executable stack */
+#define HEAP_LIMIT (ITEM_STACK_END - 2 * PXI_ITEM_STACK_MAX)
 
 enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
 

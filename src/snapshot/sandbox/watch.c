@@ -63,7 +63,7 @@ static uint64_t mix_resident (uint64_t hash, uintptr_t begin, uintptr_t end)
     return hash;
 }
 
-/* Items run on the loader's stack, or on a larger one below POOL_ADDRESS. */
+/* Items run on the loader's stack, or on a larger one below ITEM_STACK_END. */
 static uint64_t mix_memory (uint64_t hash, const mcontext_t *context)
 {
     const uintptr_t stack = stack_page (context);
@@ -74,7 +74,7 @@ static uint64_t mix_memory (uint64_t hash, const mcontext_t *context)
     }
     hash = mix_resident (hash, SANDBOX->heap.begin, SANDBOX->heap.mapped_end);
     if (stack > HEAP_LIMIT)
-        hash = mix_resident (hash, stack, POOL_ADDRESS);
+        hash = mix_resident (hash, stack, ITEM_STACK_END);
     return mix_resident (hash, PXI_SANDBOX_STACK, PXI_SANDBOX_STACK_END);
 }
 
