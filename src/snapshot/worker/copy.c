@@ -47,6 +47,8 @@ static px_err fetch_layout (pxi_copy *copy, px_task *task, uint64_t snapshot)
     struct timespec now;
     size_t size;
     const px_err err = px_task_ask (task, &question, sizeof question, &answer, &size);
+    if (err == PX_ESTATE) /* the peer kept this module from a loop of its own user */
+        return px_task_cannot (task, "it accepts loops from other hosts and users only with a key");
     if (err != PX_OK)
         return err == PX_ECANCELLED
                    ? err

@@ -299,3 +299,15 @@ def test_thread_sanitizer_is_silent(build, scratch, compiler):
     done = run(scratch / 'program', *'loop touch reduce touch threads touch loop'.split(), '--px-cluster', 'none',
                '--px-slots', 3)
     assert (done.stdout, done.stderr, done.returncode) == (NONE_REMOTE * 2, '', 0)
+
+
+def test_a_peerd_without_a_key_says_why_it_refuses_another_user_after_its_own(build, scratch):
+    build = harness.public_build(build)
+    program = build / 'tests/cluster/iterates'
+    if run(*AS_NOBODY, 'cat', program, text=False).returncode:
+        pytest.skip('needs root, and a build directory that others can read')
+    with harness.workers(build, scratch, [None]) as (worker,):
+        command = program, 'loop', '--px-cluster', 'none', '--px-join', worker.address, '--px-not-here'
+        assert run(*command).stdout == ALL_REMOTE
+        done = run(*AS_NOBODY, *command, cwd='/')
+        assert 'other hosts and users only with a key' in done.stderr and done.returncode == 5, done.stderr
