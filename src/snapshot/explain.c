@@ -237,8 +237,9 @@ static void advise_owner (pxi_printer *to, const char *library, bool is_variable
             "does not use glibc's malloc (). Declare the memory as an output or as scratch");
     else
         pxi_print (to,
-                   "Move that call out of the loop. If the library only keeps caches, buffers or "
-                   "statistics, call px_scratch_library (\"%s\") before the loop",
+                   "Declare results as outputs, or move that call out of the loop. If the library "
+                   "only keeps caches, buffers or statistics, call px_scratch_library (\"%s\") "
+                   "before the loop",
                    library);
 }
 

@@ -73,9 +73,8 @@ size_t pxi_heap_old_size (const void *memory)
  * set-up frees the buffers of the standard streams. */
 static size_t give_up_old (const void *memory)
 {
-    const pxi_extent scratch = pxi_owned_find ((uintptr_t)memory);
-    if (scratch.begin == (uintptr_t)memory)
-        return scratch.end - scratch.begin;
+    if (pxi_owned_find ((uintptr_t)memory).begin == (uintptr_t)memory)
+        return pxi_heap_old_size (memory);
     if (!SANDBOX->is_ready)
         return 0;
     if (!pxi_objects_may_free ((uintptr_t)memory))

@@ -128,6 +128,15 @@ static void add (walk *to, uintptr_t begin, uintptr_t end, bool is_mapping)
         to->pending = added;
 }
 
+/* Return where the program's part of a block begins, if it points to this address. A block's last word is also the
+ * beginning of the next header, and malloc () leaves pointers to that on the stack. */
+static uintptr_t first_shared (const block *of, uintptr_t address)
+{
+    if (of->is_mapping)
+        return address & -(uintptr_t)PXI_PAGE;
+    return address + sizeof address == of->extent.end ? address : of->extent.begin;
+}
+
 static void follow (walk *of, uintptr_t address)
 {
     const pxi_region *in = pxi_audit_region (address);
@@ -137,9 +146,7 @@ static void follow (walk *of, uintptr_t address)
         return;
     block *shared = of->is_of_program ? find (&SANDBOX->owned, address) : NULL;
     if (shared)
-        shared->owned_end =
-            pxi_min (shared->owned_end,
-                     shared->is_mapping ? address & -(uintptr_t)PXI_PAGE : shared->extent.begin);
+        shared->owned_end = pxi_min (shared->owned_end, first_shared (shared, address));
     if (address % HEADER || find (&of->found, address) ||
         (!of->is_of_program && pxi_symbol_file_of ((const void *)address, &path, &in_file)))
         return;
@@ -177,16 +184,13 @@ static void search_from (walk *of, pxi_extent variables)
     }
 }
 
-/* The program includes the library that contains the loop. */
+/* The program includes all libraries that are neither scratch nor a runtime. */
 static int search_object (struct dl_phdr_info *object, size_t size, void *context)
 {
     walk *of = context;
     const Elf64_Phdr *end = object->dlpi_phdr + object->dlpi_phnum;
-    const uintptr_t code = (uintptr_t)SANDBOX->plan->loop->def.code - object->dlpi_addr;
     const bool is_scratch = pxi_library_is_scratch (object->dlpi_name);
-    bool is_program = !*object->dlpi_name;
-    for (const Elf64_Phdr *at = object->dlpi_phdr; at < end; at++)
-        is_program |= at->p_type == PT_LOAD && code - at->p_vaddr < at->p_memsz && !is_scratch;
+    const bool is_program = !is_scratch && !pxi_library_is_runtime (object->dlpi_name);
     for (const Elf64_Phdr *at = object->dlpi_phdr; at < end; at++) {
         const uintptr_t begin = object->dlpi_addr + at->p_vaddr;
         if (at->p_type == PT_LOAD && (at->p_flags & PF_W) &&

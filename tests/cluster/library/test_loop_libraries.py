@@ -184,7 +184,7 @@ def cached(make, caches):
 @pytest.mark.parametrize('kind', ['variable', 'small block', 'large block', 'growing block', 'mapping', 'nodes'])
 def test_the_remedy_for_a_cache_of_a_library_works(cached, compare, kind):
     warning, _ = compare(cached, kind)
-    assert 'of libcaches.so' in warning
+    assert 'of libcaches.so' in warning and 'Declare results as outputs' in warning
     assert compare(cached, kind, advised_library(warning)) == ('', ITEMS)
 
 
@@ -192,6 +192,17 @@ def test_the_remedy_for_a_cache_of_a_library_works(cached, compare, kind):
 def test_a_scratch_library_hides_no_change_of_the_programs_memory(cached, compare, kind):
     warning, n_remote = compare(cached, kind, 'libcaches')
     assert 'changes ' in warning and 'px_scratch_library' not in warning and n_remote == 0
+
+
+def test_a_scratch_library_hides_no_change_of_another_librarys_memory(make, caches, compare, scratch):
+    run('gcc', '-O1', '-shared', '-fPIC', '-o', scratch / 'libmodel.so', PROGRAMS / 'model.c', check=True)
+    program = make('cached.c', caches, '-Wl,--no-as-needed', scratch / 'libmodel.so')
+    warning, n_remote = compare(program, 'foreign', 'libcaches')
+    assert 'Declare the memory as an output' in warning and n_remote == 0
+
+
+def test_a_pointer_to_the_next_header_leaves_a_block_scratch(cached, compare):
+    assert compare(cached, 'stale pointer', 'libcaches') == ('', ITEMS)
 
 
 @pytest.mark.parametrize('name', ['', 'libcache', 'libc', 'libc.so.6', 'libpeerexec'])

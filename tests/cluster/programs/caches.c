@@ -1,10 +1,11 @@
 /* A shared library that keeps memory of every kind between calls. No result depends on that memory. */
+#include <malloc.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
 enum { SIZE = 1 << 20 };
 
-static long n_calls, *small, *large, *grown, *mapped, *remembered;
+static long n_calls, *small, *large, *grown, *mapped, *volatile remembered;
 static struct node {
     struct node *next;
     long uses;
@@ -12,11 +13,18 @@ static struct node {
 
 long cache_call (char kind, long x);
 long *cache_map (void);
+void *cache_next_header (void);
 void cache_fill (long *array, size_t index, long x);
 
 long *cache_map (void)
 {
     return mmap (NULL, SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+}
+
+/* In glibc's heap, the next block's header begins with the last word of this one. */
+void *cache_next_header (void)
+{
+    return (char *)small + malloc_usable_size (small) - sizeof (long);
 }
 
 /* Compute 2 * x by way of a buffer's first and last elements. */
@@ -32,7 +40,7 @@ long cache_call (char kind, long x)
     case 'v':
         return n_calls++ >= 0 ? 2 * x : 0;
     case 's':
-        return twice (small ? small : (small = malloc (200)), 200, x);
+        return twice (small ? small : (small = malloc (192)), 192, x);
     case 'l':
         return twice (large ? large : (large = malloc (SIZE)), SIZE, x);
     case 'g':
