@@ -184,7 +184,7 @@ def cached(make, caches):
 @pytest.mark.parametrize('kind', ['variable', 'small block', 'large block', 'growing block', 'mapping', 'nodes'])
 def test_the_remedy_for_a_cache_of_a_library_works(cached, compare, kind):
     warning, _ = compare(cached, kind)
-    assert 'of libcaches.so' in warning and 'Declare results as outputs' in warning
+    assert 'of libcaches.so' in warning and re.search('Declare .* as (an )?output', warning)
     assert compare(cached, kind, advised_library(warning)) == ('', ITEMS)
 
 
