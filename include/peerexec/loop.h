@@ -96,12 +96,13 @@ typedef void px_combine_fn (void *total, const void *part);
  *  px_parallel_reduce (begin, end, accumulate, combine, &total, identity, context, outputs...). Each partial total
  *  starts as a copy of *identity, or as zeros if `identity` is NULL. The order of combination depends only on the
  *  number of items, so floating-point totals have the same bits on every cluster. The total may also be an array, or
- *  its address. If `accumulate` writes beyond a total, the loop prints an error and returns PX_EINVAL. */
+ *  its address. A pointer counts as one element: if `accumulate` changes the 64 bytes after that, the loop prints an
+ *  error and returns PX_EINVAL. */
 #define px_parallel_reduce(begin, end, accumulate, combine, total, identity, ...)                  \
     PX_REDUCE_LISTED (#accumulate, begin, end, accumulate, combine, total, identity, __VA_ARGS__,  \
                       px_memory_of (PX_MEMORY_END, NULL, 0))
 
-#define PX_TOTAL_SIZE(total) (PX_IS_ARRAY (total) ? sizeof (total) : sizeof *(total))
+#define PX_TOTAL_SIZE(total) (PX_IS_ARRAY (total) ? sizeof (__typeof__ (total)) : sizeof *(total))
 #define PX_FOR_LISTED(name, begin, end, item, context, ...)                                        \
     px_loop_for (name, begin, end, item, context, PX_MEMORY_LIST (__VA_ARGS__))
 #define PX_REDUCE_LISTED(name, begin, end, accumulate, combine, total, identity, context, ...)     \
@@ -161,7 +162,9 @@ typedef enum px_part_kind {
     PX_PART_INTEGERS = 1, /* the same, if they have no padding */
     PX_PART_LINKS =
         2, /* a container, whose pointers lead to memory that deserialization rebuilds */
-    PX_PART_OMITTED = 3 /* members that are not serialized */
+    PX_PART_OMITTED = 3, /* members that are not serialized */
+    PX_PART_POINTEE =
+        4 /* objects that serialization reaches through a pointer, in addition to their parts */
 } px_part_kind;
 typedef void px_part_fn (px_part_kind kind, const void *address, size_t size);
 
@@ -209,14 +212,10 @@ template <size_t n> inline const px_memory *px_memory_list (const px_memory (&al
 {
     return all;
 }
-template <class T> struct px_array_test {
-    static const bool is_array = false;
-};
-template <class T, size_t n> struct px_array_test<T (&)[n]> {
-    static const bool is_array = true;
-};
+template <class T> char px_array_test (T *const *);
+short px_array_test (...);
 }
-#define PX_IS_ARRAY(value) px_array_test<decltype ((value))>::is_array
+#define PX_IS_ARRAY(value) (sizeof (px_array_test ((__typeof__ (value) *)0)) > 1)
 #define PX_MEMORY_LIST(...) px_memory_list ({__VA_ARGS__})
 #else
 #define PX_MEMORY_LIST(...) ((const px_memory[]){__VA_ARGS__})

@@ -24,7 +24,8 @@ template <class Output> auto writes (Output &&output, size_t row_length = 1)
         return detail::rows (+output, row_length, INT64_MAX);
     else
         return detail::rows (std::data (output), row_length,
-                             row_length ? size_t (std::size (output)) / row_length : 0);
+                             row_length ? size_t (std::size (output)) / row_length : 0,
+                             row_length ? size_t (std::size (output)) % row_length : 0);
 }
 
 /** Declare that item i of a loop writes the `length` elements to which `pointers[i]` points, as in a `double **`. */

@@ -16,6 +16,7 @@
 #include "base/print.h"
 #include "module/elf_file.h"
 #include "module/symbols.h"
+#include "snapshot/loop.h"
 #include "snapshot/libraries.h"
 
 enum { NAME_SIZE = 100, CRASH_FRAMES = 8, SEARCHED_WORDS_MAX = 1 << 22 };
@@ -307,10 +308,10 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
     case PXI_STOP_WRITE:
         pxi_print (to, "changes ");
         return print_memory (to, stop->address, loop)
-                   ? "Each item may write only its own output: correct the row length, or loop "
-                     "over the index that selects the output element"
+                   ? "Each item may write only its own output: correct the row length, or declare "
+                     "the array with PX_WRITES_ANYWHERE () or writes_anywhere ()"
                    : "Declare that memory as an output of the loop or as scratch (temporary) "
-                     "memory, or use a reduction";
+                     "memory, or use a reduction. If it is declared, check the declared size";
     case PXI_STOP_FREE:
         pxi_print (to, "frees ");
         print_memory (to, stop->address, loop);
@@ -326,16 +327,16 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
         return "Pass that member itself to the archive in serialize (), or give the object's "
                "containers their final size before the loop";
     case PXI_STOP_MOVED:
-        pxi_print (to, "moves memory from before the loop to another place, in an object that has "
-                       "also allocated or freed memory");
-        return "Copy the values instead of moving them, or give the object's containers their "
-               "final size before the loop";
+        pxi_print (to,
+                   "moves memory of an output, which existed before the loop, to another object");
+        return "Copy the values instead of moving or swapping them";
     case PXI_STOP_CONFLICT:
         pxi_print (to, "and another item use the same element or row of ");
         print_memory (to, stop->address, &(px_loop){0});
-        return "Let only one item change each element, or use a reduction. If items change "
-               "different elements of a shared row, declare the array with PX_WRITES_ANYWHERE () "
-               "or px::writes_anywhere ()";
+        return pxi_loop_declares (loop, PX_MEMORY_ANYWHERE)
+                   ? "Let only one item change each element, or use a reduction"
+                   : "Use a reduction. If items change different elements of a shared row, declare "
+                     "the array with PX_WRITES_ANYWHERE () or writes_anywhere ()";
     case PXI_STOP_ALLOCATION:
         pxi_print (to, stop->number ? "needs the program's own heap"
                                     : "requests memory with an invalid size or alignment");

@@ -108,29 +108,15 @@ typedef enum pxi_chunk_note_kind {
     PXI_CHUNK_STORAGE, /* the same for objects that own memory, and for that memory */
     PXI_CHUNK_OBJECTS, /* such objects, by px_loop.pack */
     PXI_CHUNK_ELEMENTS, /* a pxi_element_run for each run of changed elements on the page at `where` */
-    PXI_CHUNK_ROW,      /* `size` bytes at `where` must not have changed; the note has no bytes */
+    PXI_CHUNK_READ,     /* `size` bytes at `where` must not have changed; the note has no bytes */
     PXI_CHUNK_CHECKSUM, /* of the old rows and elements since the previous one, in the output at `where` */
     PXI_CHUNK_STOP, /* a pxi_stop */
 } pxi_chunk_note_kind;
 
-/* `size` bytes follow it, in which the changed bits are set. So each byte of arrays that overlap changes only once. */
+/* `size` new bytes follow it. */
 typedef struct pxi_element_run {
     uint16_t offset, size;
 } pxi_element_run;
-
-static inline void pxi_flip_bits (uint8_t *restrict bytes, const uint8_t *restrict flips,
-                                  uint64_t size)
-{
-    uint64_t at = 0, word, flipped;
-    for (; at + sizeof word <= size; at += sizeof word) {
-        __builtin_memcpy (&word, bytes + at, sizeof word);
-        __builtin_memcpy (&flipped, flips + at, sizeof word);
-        word ^= flipped;
-        __builtin_memcpy (bytes + at, &word, sizeof word);
-    }
-    for (; at < size; at++)
-        bytes[at] ^= flips[at];
-}
 
 /* The bytes of a note follow it, padded to a multiple of 8. */
 typedef struct pxi_chunk_note {
@@ -142,7 +128,7 @@ static inline uint64_t pxi_chunk_note_size (uint32_t kind, uint64_t size)
 {
     const uint64_t mask =
         kind == PXI_CHUNK_CHANGE || kind == PXI_CHUNK_STORAGE ? (size + 7) / 8 : 0;
-    const uint64_t bytes = kind == PXI_CHUNK_ROW ? 0 : size + mask;
+    const uint64_t bytes = kind == PXI_CHUNK_READ ? 0 : size + mask;
     return sizeof (pxi_chunk_note) + (bytes + 7) / 8 * 8;
 }
 

@@ -202,7 +202,10 @@ double pxi_loop_unit_bytes (const pxi_loop *loop)
 {
     double bytes = 0;
     PXI_EACH_MEMORY (at, &loop->def) {
-        const double n = at->kind == PX_MEMORY_ANYWHERE ? (double)at->last : (double)loop->n_items;
+        const double n =
+            at->kind == PX_MEMORY_ANYWHERE
+                ? (double)at->last
+                : (double)pxi_min (loop->n_items, (uint64_t)at->last - (uint64_t)at->first);
         bytes += at->kind == PX_MEMORY_SCRATCH ? 0 : n * (double)at->size;
     }
     return bytes / (double)loop->n_units;

@@ -44,7 +44,8 @@ static bool is_same (const px_memory *a, const px_memory *b)
 
 pxi_overlap pxi_overlap_of (const px_loop *def)
 {
-    bool is_disjoint = true;
+    /* Objects can share memory, such as a reference count. */
+    bool is_disjoint = !pxi_loop_declares (def, PX_MEMORY_OWNERS);
     PXI_EACH_MEMORY (a, def) {
         const pxi_extent hull = hull_of (def, a, &is_disjoint);
         for (const px_memory *b = def->memory; b < a; b++) {

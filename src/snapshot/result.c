@@ -78,7 +78,7 @@ bool pxi_result_is_valid (const pxi_chunk_result *result, const pxi_loop *loop, 
         if (note->kind == PXI_CHUNK_PACKED) {
             is_valid = unit < end && note->where == unit;
             unit = def->make_total ? unit + 1 : end;
-        } else if (note->kind == PXI_CHUNK_CHANGE || note->kind == PXI_CHUNK_ROW) {
+        } else if (note->kind == PXI_CHUNK_CHANGE) {
             is_valid = find_row (&rows, &row, note);
         } else if (note->kind == PXI_CHUNK_STORAGE || note->kind == PXI_CHUNK_OBJECTS) {
             is_valid = has_owners;
@@ -120,7 +120,7 @@ const pxi_chunk_note *pxi_result_sum (const pxi_chunk_result *result, const pxi_
     pxi_extent run;
     *sum = 1;
     while ((note = pxi_result_next (result, note)) && note->kind != PXI_CHUNK_CHECKSUM) {
-        if (note->kind == PXI_CHUNK_ROW)
+        if (note->kind == PXI_CHUNK_READ)
             *sum = add_memory (*sum, (pxi_extent){note->where, note->where + note->size});
         for (size_t at = 0; next_run (note, &at, &run);)
             *sum = add_memory (*sum, run);
@@ -155,13 +155,13 @@ static void write_change (const pxi_chunk_note *note)
 
 void pxi_result_write (const pxi_chunk_result *result)
 {
-    const uint8_t *flips;
+    const uint8_t *bytes;
     pxi_extent run;
     for (const pxi_chunk_note *note = NULL; (note = pxi_result_next (result, note));) {
         if (note->kind == PXI_CHUNK_CHANGE || note->kind == PXI_CHUNK_STORAGE)
             write_change (note);
-        for (size_t at = 0; (flips = next_run (note, &at, &run));)
-            pxi_flip_bits ((uint8_t *)run.begin, flips, run.end - run.begin);
+        for (size_t at = 0; (bytes = next_run (note, &at, &run));)
+            memcpy ((void *)run.begin, bytes, run.end - run.begin);
     }
 }
 

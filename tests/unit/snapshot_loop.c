@@ -205,6 +205,7 @@ Test (loop, outputs_overlap_unless_each_item_has_rows_of_its_own)
         {{PX_WRITES_INDIRECT (shared, 1)}, PXI_OVERLAP_POSSIBLE},
         {{PX_WRITES_INDIRECT (rising, 10), PX_WRITES (bytes + 49)}, PXI_OVERLAP_POSSIBLE},
         {{PX_WRITES_ANYWHERE (bytes, 1000)}, PXI_OVERLAP_POSSIBLE},
+        {{objects}, PXI_OVERLAP_POSSIBLE},
         {{objects, objects}, PXI_OVERLAP_OBJECTS},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

@@ -91,6 +91,8 @@ struct Cell {
     std::multiset<long> bag{4};
     std::unordered_map<long, std::string> hashed{{0, std::string (40, 'h')}};
     std::list<long> list{8};
+    std::deque<long> deque;
+    std::vector<std::string> words{std::string (25, 'w')};
     std::forward_list<long> chain;
     std::queue<long> queue{std::deque<long> (100, 9)};
     std::optional<std::vector<long>> optional;
@@ -104,7 +106,7 @@ struct Cell {
     template <class Archive> void serialize (Archive &archive)
     {
         archive (fixed, growing, old_values, new_values, nested, flags, particles, text, ordered,
-                 bag, hashed, list, chain, queue, optional, variant, matrix);
+                 bag, hashed, list, deque, words, chain, queue, optional, variant, matrix);
     }
 };
 
@@ -146,8 +148,18 @@ const struct {
              i.cell.hashed[1 + (i.x >> k) % 50] += "some text";
          i.cell.hashed.erase (1 + i.x % 50);
      }},
-    {ALLOCATES, [] (Item i) { i.cell.list.push_front (i.x), i.cell.list.sort (); }},
-    {ALLOCATES, [] (Item i) { i.cell.chain.resize (size_t (i.x) % 6, i.x); }},
+    {ALLOCATES,
+     [] (Item i) {
+         i.cell.list.push_front (i.x), i.cell.list.sort (), i.cell.deque.push_front (i.x);
+     }},
+    {ALLOCATES,
+     [] (Item i) {
+         i.cell.chain.resize (size_t (i.x) % 6, i.x);
+         i.cell.words.emplace_back (size_t (i.x) % 4 * 10, 'w');
+         std::sort (i.cell.words.begin (), i.cell.words.end ());
+         i.cell.words.erase (std::unique (i.cell.words.begin (), i.cell.words.end ()),
+                             i.cell.words.end ());
+     }},
     {ALLOCATES,
      [] (Item i) {
          for (long k = 0; k < i.x % 90; k++)
@@ -182,6 +194,9 @@ uint64_t digest (const Cell &of)
         sum = digest (sum, *all);
     for (const auto &row : of.nested)
         sum = digest (sum, row);
+    for (const auto &word : of.words)
+        sum = digest (sum, word);
+    sum = digest (sum, of.deque);
     for (const Particle &one : of.particles)
         sum = digest (mix (mix (sum, uint64_t (one.id)), uint64_t (one.n_hits)), one.path);
     for (const auto &[key, value] : of.ordered)

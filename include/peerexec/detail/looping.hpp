@@ -24,13 +24,12 @@ struct located {
     int line;
 };
 
-template <class T> using contiguous = decltype (std::data (std::declval<T &> ()));
-
 /* ---- outputs ---------------------------------------------------------------------------------- */
 
 /* An output whose elements are serialized as T; void = its bytes are sent. */
 template <class T> struct declared {
     px_memory memory;
+    size_t rest_size = 0; /* of a shorter row after the others */
 
     /* A pointer also has rows for negative indices. */
     declared from (int64_t first) const
@@ -43,12 +42,24 @@ template <class T> struct declared {
                  memory.size, first, memory.last}};
     }
 
+    px_memory *list (px_memory *to) const
+    {
+        *to++ = memory;
+        if (rest_size)
+            *to++ = {memory.kind,
+                     static_cast<char *> (memory.address) + size_t (memory.last) * memory.size,
+                     rest_size, memory.last, memory.last + 1};
+        return to;
+    }
+
     template <class F> void for_each (int64_t begin, int64_t end, F function) const
     {
         if constexpr (!std::is_void_v<T>) {
             const int64_t length = int64_t (memory.size / sizeof (T));
+            const int64_t n_left =
+                begin <= memory.last && end > memory.last ? int64_t (rest_size / sizeof (T)) : 0;
             for (int64_t i = (std::max (begin, memory.first) - memory.first) * length;
-                 i < (std::min (end, memory.last) - memory.first) * length; i++)
+                 i < (std::min (end, memory.last) - memory.first) * length + n_left; i++)
                 function (static_cast<T *> (memory.address)[i]);
         }
     }
@@ -65,13 +76,14 @@ template <class T> constexpr bool is_serialized ()
         return kind_of<T> () < kind::pointer;
 }
 
-template <class T> auto rows (T *first, size_t length, size_t n_rows)
+template <class T> auto rows (T *first, size_t length, size_t n_rows, size_t n_left = 0)
 {
     static_assert (!std::is_const_v<T>, "px::writes () needs an output that is not const");
     constexpr bool are_objects = is_serialized<T> ();
     return declared<std::conditional_t<are_objects, T, void>>{
         {are_objects ? PX_MEMORY_OWNERS : PX_MEMORY_ROWS, first, length * sizeof (T), 0,
-         int64_t (n_rows)}};
+         int64_t (n_rows)},
+        n_left * sizeof (T)};
 }
 
 template <class... T>
@@ -233,8 +245,8 @@ void run_loop (const located &first, int64_t last, Outputs outputs, const Run &r
     using Loop = looping<Total, Outputs, Run, Combine>;
     std::apply ([&] (auto &...all) { ((all = all.from (first.index)), ...); }, outputs);
     Loop self = {outputs, run, combine};
-    px_memory memory[std::tuple_size_v<Outputs> + 1] = {}, *next = memory;
-    std::apply ([&] (const auto &...all) { ((*next++ = all.memory), ...); }, outputs);
+    px_memory memory[2 * std::tuple_size_v<Outputs> + 1] = {}, *next = memory;
+    std::apply ([&] (const auto &...all) { ((next = all.list (next)), ...); }, outputs);
     const px_loop loop = {sizeof loop,   first.file,
                           first.line,    reinterpret_cast<void (*) ()> (Loop::run),
                           first.index,   last,

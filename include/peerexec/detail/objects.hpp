@@ -13,7 +13,10 @@
 
 namespace px::detail
 {
-template <class T> using with_nodes = typename T::node_type;
+template <class T>
+using with_nodes = decltype (std::declval<T &> ().extract (std::declval<T &> ().begin ()),
+                             std::declval<typename T::node_type> ());
+template <class T> using contiguous = decltype (std::data (std::declval<T &> ()));
 template <class T> using with_allocator = typename T::allocator_type;
 template <class T> using serialized_as = std::remove_pointer_t<decltype (serialized_class<T> ())>;
 
@@ -57,6 +60,27 @@ template <class T> uintptr_t address_of_object (const T &value)
     return reinterpret_cast<uintptr_t> (std::addressof (value));
 }
 
+/* Return whether a sequence tells where its items are, so that those that have moved can be recognised. */
+template <class T> constexpr bool has_places ()
+{
+    using item = typename T::value_type;
+    if constexpr (storage_of<T> () == storage::blocks)
+        return std::is_default_constructible_v<item>;
+    else
+        return storage_of<T> () == storage::buffer &&
+               (is_a<item, std::basic_string> ||
+                (is_a<item, std::vector> && has<contiguous, item>));
+}
+
+/* Return the address of an item in a deque, or that of the buffer of an item in a vector. */
+template <class T> uintptr_t place_of (const typename T::value_type &item)
+{
+    if constexpr (has_places<T> () && storage_of<T> () == storage::buffer)
+        return reinterpret_cast<uintptr_t> (item.data ());
+    else
+        return address_of_object (item);
+}
+
 class object_writer : public archive<object_writer, false>
 {
   public:
@@ -73,6 +97,8 @@ class object_writer : public archive<object_writer, false>
             size = std::is_empty_v<T> ? 0 : data_size<T> ();
         if (begin >= parent.first && begin < parent.second)
             members.emplace_back (begin, begin + size);
+        else if (parent.first && see)
+            add_pointee (begin, sizeof value);
         if constexpr (is_leaf<T> ()) {
             to (value);
             report<T> (std::addressof (value), size);
@@ -80,6 +106,7 @@ class object_writer : public archive<object_writer, false>
             const size_t first = members.size ();
             object = {begin, begin + size};
             write_members (value);
+            add_pointee (0, 0);
             write_gaps (first, std::is_polymorphic_v<T>);
         } else {
             write_members (value);
@@ -91,6 +118,15 @@ class object_writer : public archive<object_writer, false>
     using extent = std::pair<uintptr_t, uintptr_t>;
     extent object;               /* whose members are being written, if it may omit some */
     std::vector<extent> members; /* of that object and those around it */
+    extent pointees;             /* adjacent ones that have not been reported */
+
+    void add_pointee (uintptr_t begin, size_t size)
+    {
+        if (begin != pointees.second && pointees.first)
+            see (PX_PART_POINTEE, reinterpret_cast<const void *> (pointees.first),
+                 pointees.second - pointees.first);
+        pointees = {begin == pointees.second ? pointees.first : begin, begin + size};
+    }
 
     template <class T> void report (const void *address, size_t size) const
     {
@@ -133,6 +169,8 @@ class object_writer : public archive<object_writer, false>
             for (auto at = items.rbegin (); at != items.rend (); ++at)
                 write_item<T> (**at);
         } else {
+            for (auto at = all.begin (); has_places<T> () && at != all.end (); ++at)
+                to (place_of<T> (*at));
             for (auto at = all.begin (); at != all.end (); ++at)
                 write_item<T> (*at);
         }
@@ -140,7 +178,7 @@ class object_writer : public archive<object_writer, false>
 
     template <class T> void write_item (const typename T::value_type &item)
     {
-        if constexpr (storage_of<T> () != storage::buffer && storage_of<T> () != storage::unknown)
+        if constexpr (storage_of<T> () == storage::list || storage_of<T> () == storage::nodes)
             to (address_of_object (item));
         if constexpr (has<keyed, T>)
             (*this) (item.first, item.second);
@@ -253,9 +291,9 @@ class object_reader : public archive<object_reader, true>
         if (held == value.index ())
             std::visit ([&] (auto &one) { (*this) (one); }, value);
         else
-            ((held == index &&
-              (value.template emplace<index> (make<std::variant_alternative_t<index, T>> ()),
-               true)),
+            ((held == index ? void (value.template emplace<index> (
+                                  make<std::variant_alternative_t<index, T>> ()))
+                            : void ()),
              ...);
     }
 
@@ -303,23 +341,70 @@ class object_reader : public archive<object_reader, true>
         }
     }
 
+    /* Give each item of a vector the buffer that it has on the remote host. */
+    template <class T>
+    static void arrange_buffers (T &all, const std::vector<uintptr_t> &places,
+                                 const std::unordered_map<uintptr_t, size_t> &old)
+    {
+        std::vector<typename T::value_type> items (std::make_move_iterator (all.begin ()),
+                                                   std::make_move_iterator (all.end ()));
+        all.resize (places.size ());
+        for (size_t i = 0; i < places.size (); i++) {
+            if (const auto kept = old.find (places[i]); kept != old.end ())
+                all[i].swap (items[kept->second]);
+        }
+    }
+
+    /* Move the front of a deque to where it is on the remote host, which may be the unused end of its last block. */
+    template <class T>
+    static void arrange_front (T &all, const std::vector<uintptr_t> &places,
+                               const std::unordered_map<uintptr_t, size_t> &old)
+    {
+        constexpr size_t block_size = 512;
+        size_t n_new = 0;
+        while (n_new < places.size () && !old.count (places[n_new]))
+            n_new++;
+        const bool keeps_some = n_new < places.size ();
+        for (size_t n = keeps_some ? old.at (places[n_new]) : all.size (); n; n--)
+            all.pop_front ();
+        for (; keeps_some && n_new; n_new--)
+            all.emplace_front ();
+        for (size_t at = 0; all.empty () && !places.empty () && at < block_size;
+             at += sizeof all[0]) {
+            if (address_of_object (all.emplace_back ()) != places[0])
+                all.pop_front ();
+        }
+    }
+
     template <class T> void read_sequence (T &all, size_t n)
     {
-        if constexpr (storage_of<T> () == storage::buffer)
-            all.reserve (size_t (load<uint64_t> (from)));
+        constexpr bool is_vector = storage_of<T> () == storage::buffer;
+        [[maybe_unused]] const size_t capacity = is_vector ? size_t (load<uint64_t> (from)) : 0;
+        if constexpr (is_vector)
+            all.reserve (capacity);
+        if constexpr (has_places<T> ()) {
+            std::vector<uintptr_t> places (n);
+            std::unordered_map<uintptr_t, size_t> old;
+            from.raw (places.data (), n);
+            for (size_t i = 0; i < all.size (); i++)
+                old.emplace (place_of<T> (all[i]), i);
+            if constexpr (is_vector)
+                arrange_buffers (all, places, old);
+            else
+                arrange_front (all, places, old);
+        }
+        while (all.size () > n)
+            all.pop_back ();
+        if constexpr (is_vector) {
+            if (all.capacity () > capacity)
+                all.shrink_to_fit (), all.reserve (capacity);
+        }
         for (size_t i = 0; i < n; i++) {
-            if constexpr (storage_of<T> () == storage::blocks) {
-                const uintptr_t address = load<uintptr_t> (from);
-                while (!i && !all.empty () && address_of_object (all.front ()) != address)
-                    all.pop_front ();
-            }
             if (i < all.size ())
                 (*this) (all[i]);
             else
                 all.push_back (make_item<T> ());
         }
-        while (all.size () > n)
-            all.pop_back ();
     }
 
     template <class T> void read_list (T &all, size_t n)

@@ -9,7 +9,7 @@
 
 #include "base/number.h"
 
-enum { AHEAD_MAX = 256, FAULTS_PER_STEP = 4096 };
+enum { AHEAD_MAX = 256, FAULTS_PER_STEP = 4096, KEPT_MAX = 8192 };
 
 const pxi_region *pxi_audit_region (uintptr_t address)
 {
@@ -120,13 +120,15 @@ bool pxi_audit_fault (uintptr_t address, const ucontext_t *context)
     if (!region || !protect (self->opened = pages_for (PAGE_OF (address), region), true))
         return false;
     self->n_faults++;
+    pxi_item_trace *trace =
+        index < TRACED_WRITES && self->item != self->item_end && !ignored_until (address)
+            ? &self->writes[index]
+            : NULL;
     for (uintptr_t page = self->opened.begin; page < self->opened.end; page += PXI_PAGE)
-        *(uintptr_t *)pxi_sandbox_grow (&self->dirty, sizeof page) =
-            page == PAGE_OF (address) ? address : page;
-    if (index < TRACED_WRITES)
-        self->writes[index].n_frames = 0;
-    if (index < TRACED_WRITES && self->item != self->item_end && !ignored_until (address))
-        pxi_sandbox_trace (&self->writes[index], context);
+        *(dirty_page *)pxi_sandbox_grow (&self->dirty, sizeof (dirty_page)) =
+            (dirty_page){.written = page == PAGE_OF (address) ? address : page, .trace = trace};
+    if (trace)
+        pxi_sandbox_trace (trace, context);
     return true;
 }
 
@@ -145,11 +147,14 @@ const uint8_t *pxi_audit_before (uintptr_t address)
 
 uintptr_t pxi_audit_find_change (pxi_extent piece)
 {
+    enum { BLOCK = 256 };
     if (piece.begin >= piece.end)
         return piece.end;
     const uint8_t *now = (const uint8_t *)piece.begin, *before = pxi_audit_before (piece.begin);
     const size_t size = piece.end - piece.begin;
     size_t at = 0;
+    while (at + BLOCK <= size && now[at] == before[at] && !memcmp (now + at, before + at, BLOCK))
+        at += BLOCK;
     for (uint64_t a, b; at + sizeof a <= size; at += sizeof a) {
         memcpy (&a, now + at, sizeof a);
         memcpy (&b, before + at, sizeof b);
@@ -171,14 +176,14 @@ void pxi_audit_restore (pxi_extent piece)
 void pxi_audit_each_change (pxi_change_fn *visit)
 {
     enum { NEAR = 256 };
-    sandbox *self = SANDBOX;
-    EACH_IN (const uintptr_t, written, &self->dirty) {
-        const size_t index = (size_t)(written - (const uintptr_t *)self->dirty.begin);
-        pxi_extent rest = {PAGE_OF (*written), PAGE_OF (*written) + PXI_PAGE};
+    EACH_IN (dirty_page, at, &SANDBOX->dirty) {
+        pxi_extent rest = {PAGE_OF (at->written),
+                           PAGE_OF (at->written) + (at->is_restored ? 0 : PXI_PAGE)};
+        at->is_restored = false;
         while ((rest.begin = pxi_audit_find_change (rest)) < rest.end) {
             const uintptr_t end = ignored_until (rest.begin);
-            const bool is_traced = index < TRACED_WRITES && rest.begin + NEAR - *written < 2 * NEAR;
-            rest.begin = end ? end : visit (rest, is_traced ? &self->writes[index] : NULL);
+            const bool is_near = rest.begin + NEAR - at->written < 2 * NEAR;
+            rest.begin = end ? end : visit (rest, is_near ? at->trace : NULL);
         }
     }
 }
@@ -187,10 +192,13 @@ void pxi_audit_each_change (pxi_change_fn *visit)
 void pxi_audit_reset (void)
 {
     sandbox *self = SANDBOX;
+    dirty_page *const first = (dirty_page *)self->dirty.begin, *kept = first;
     pxi_extent equal = {0, 0};
-    EACH_IN (const uintptr_t, written, &self->dirty) {
-        const pxi_extent page = {PAGE_OF (*written), PAGE_OF (*written) + PXI_PAGE};
-        if (pxi_audit_find_change (page) < page.end) {
+    EACH_IN (const dirty_page, at, &self->dirty) {
+        const pxi_extent page = {PAGE_OF (at->written), PAGE_OF (at->written) + PXI_PAGE};
+        if (at->is_kept && kept < first + KEPT_MAX) {
+            *kept++ = (dirty_page){.written = page.begin};
+        } else if (pxi_audit_find_change (page) < page.end) {
             protect (page, false);
         } else if (page.begin == equal.end && writable ((pxi_extent){equal.begin, page.end})) {
             equal.end = page.end;
@@ -200,7 +208,7 @@ void pxi_audit_reset (void)
         }
     }
     pxi_audit_close (equal);
-    self->dirty.end = self->dirty.begin;
+    self->dirty.end = (uintptr_t)kept;
     self->n_faults = 0;
 }
 

@@ -38,7 +38,10 @@ void *pxi_heap_allocate (size_t alignment, size_t size)
     room += alignment - ALIGNMENT;
     void **list = &SANDBOX->free_blocks[classify (&room)];
     char *block = *list ? *list : pxi_sandbox_grow (&SANDBOX->heap, sizeof (header) + room);
+    const bool is_reused = block == *list;
     *list = *(void **)(void *)block;
+    if (is_reused && SANDBOX->objects.blocks.end > SANDBOX->objects.blocks.begin)
+        memset (block, 0, sizeof (header) + room); /* for pxi_objects_check_block () */
     const size_t offset = -((uintptr_t)block + sizeof (header)) & (alignment - 1);
     header *head = (header *)(void *)(block + offset);
     *head = (header){offset, room - offset};
@@ -89,6 +92,8 @@ void pxi_heap_release (void *memory)
         give_up_old (memory);
     if (!room)
         return;
+    if (SANDBOX->objects.is_checking)
+        pxi_objects_check_block (memory, room);
     if (SANDBOX->plan->allocators.before_release)
         SANDBOX->plan->allocators.before_release (memory);
     const header *head = (const header *)memory - 1;

@@ -194,6 +194,7 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     self->rows = list_area (0);
     self->objects.blocks = list_area (1);
     self->objects.parts = list_area (2);
+    self->objects.pointees = list_area (3);
     const stack_t stack = {.ss_sp = self->signal_stack, .ss_size = sizeof self->signal_stack};
     NEED (SYS_sigaltstack, &stack);
     for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
@@ -202,6 +203,10 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     pxi_patch_all ();
     prefer_being_killed ();
     pxi_audit_open_ignored ();
+    PXI_EACH_MEMORY (memory, &plan->loop->def) {
+        if (memory->kind == PX_MEMORY_ANYWHERE)
+            pxi_audit_watch (pxi_memory_array (memory));
+    }
     pxi_sandbox_filter_calls ();
     pxi_sandbox_inherit ();
     pxi_watch_start ();
@@ -270,7 +275,8 @@ static bool run_units (const pxi_loop *loop, uint64_t unit, uint64_t end_unit)
         return false;
     if (total)
         def->free_total (def->context, total);
-    pxi_outputs_check_pointers ((const void *)packed.begin, packed.end - packed.begin, false);
+    if (!def->survey || SANDBOX->objects.parts.end == SANDBOX->objects.parts.begin)
+        pxi_outputs_check_pointers ((const void *)packed.begin, packed.end - packed.begin, false);
     return true;
 }
 

@@ -16,9 +16,9 @@
 typedef struct record {
     pxi_extent bytes;
     px_part_kind kind;
-    bool is_changed, is_surveyed, is_freed; /* of a block */
-    uintptr_t twin;                         /* address of a part in the rehearsal */
-    uint64_t value, twin_value;             /* of an omitted part, which has at most one word */
+    bool is_row, is_surveyed, has_pointees, is_freed; /* of a block */
+    uintptr_t twin;                                   /* address of a part in the rehearsal */
+    uint64_t value, twin_value; /* of an omitted part, which has at most one word */
 } record;
 
 static record *add (area *list, uintptr_t begin, size_t size)
@@ -58,12 +58,16 @@ static record *first_after (const area *list, uintptr_t address)
     return first;
 }
 
+/* Return the record of a sorted list that contains an address; NULL = none does. */
+static record *record_at (const area *list, uintptr_t address)
+{
+    record *after = first_after (list, address);
+    return (uintptr_t)after > list->begin && address < after[-1].bytes.end ? after - 1 : NULL;
+}
+
 static record *block_at (uintptr_t address)
 {
-    record *after = first_after (&SANDBOX->objects.blocks, address);
-    return (uintptr_t)after > SANDBOX->objects.blocks.begin && address < after[-1].bytes.end
-               ? after - 1
-               : NULL;
+    return record_at (&SANDBOX->objects.blocks, address);
 }
 
 static bool is_old (uintptr_t address)
@@ -75,7 +79,10 @@ static bool is_old (uintptr_t address)
 
 bool pxi_objects_may_free (uintptr_t address)
 {
-    return SANDBOX->objects.is_listing || block_at (address);
+    if (SANDBOX->objects.is_listing)
+        return true;
+    const record *block = block_at (address);
+    return block && !block->is_row && !block->is_freed;
 }
 
 size_t pxi_objects_free (const void *memory)
@@ -124,7 +131,7 @@ void pxi_objects_begin (const px_loop *def, int64_t begin, int64_t end)
     PXI_EACH_MEMORY (memory, def) {
         pxi_rows rows = pxi_rows_of (memory, begin, end);
         if (memory->kind == PX_MEMORY_OWNERS && pxi_rows_next (&rows, &row))
-            add (&self->blocks, row.begin, row.end - row.begin)->is_surveyed = true;
+            add (&self->blocks, row.begin, row.end - row.begin)->is_row = true;
     }
     self->is_listing = true;
     destroy_and_restore (def, begin, end);
@@ -140,24 +147,9 @@ static uintptr_t examine_change (pxi_extent change, const pxi_item_trace *trace)
         return (uintptr_t)next < blocks->end ? next->bytes.begin : change.end;
     }
     const uintptr_t word = change.begin & -sizeof word;
-    block->is_changed = true;
     if (pxi_audit_find_pointer ((const void *)word, pxi_min (change.end, block->bytes.end) - word))
         SANDBOX->objects.is_rebuilt = true;
     return block->bytes.end;
-}
-
-/* Stop at any change of other memory. */
-static uintptr_t take_change (pxi_extent change, const pxi_item_trace *trace)
-{
-    const record *block = block_at (change.begin);
-    if (!block)
-        pxi_audit_stop (PXI_STOP_WRITE, change.begin, trace);
-    change.end = pxi_min (change.end, block->bytes.end);
-    if (!SANDBOX->objects.is_rebuilt) {
-        pxi_outputs_note_change (PXI_CHUNK_STORAGE, change);
-        pxi_audit_restore (change);
-    }
-    return change.end;
 }
 
 /* ---- surveys ---------------------------------------------------------------------------------- */
@@ -169,11 +161,13 @@ static size_t record_size (px_part_kind kind, uintptr_t address, size_t size)
                                    : size;
 }
 
-static void mark_surveyed (uintptr_t address)
+static void mark_surveyed (uintptr_t address, bool is_pointee)
 {
     record *block = is_old (address) ? block_at (address) : NULL;
-    if (block)
+    if (block) {
         block->is_surveyed = true;
+        block->has_pointees |= is_pointee;
+    }
 }
 
 /* Adjacent values share a record. */
@@ -182,10 +176,14 @@ static void see (px_part_kind kind, const void *bytes, size_t size)
     area *parts = &SANDBOX->objects.parts;
     record *last = parts->end > parts->begin ? (record *)parts->end - 1 : NULL;
     uintptr_t address = (uintptr_t)bytes, word;
-    mark_surveyed (address);
+    mark_surveyed (address, kind == PX_PART_POINTEE);
+    if (kind == PX_PART_POINTEE) {
+        add (&SANDBOX->objects.pointees, address, size);
+        return;
+    }
     for (size_t at = 0; kind == PX_PART_LINKS && at + sizeof word <= size; at += sizeof word) {
         memcpy (&word, (const char *)bytes + at, sizeof word);
-        mark_surveyed (word);
+        mark_surveyed (word, false);
     }
     if (kind == PX_PART_INTEGERS)
         pxi_outputs_check_pointers (bytes, size, false);
@@ -210,6 +208,8 @@ static void see_again (px_part_kind kind, const void *bytes, size_t size)
 {
     objects *self = &SANDBOX->objects;
     uintptr_t address = (uintptr_t)bytes;
+    if (kind == PX_PART_POINTEE)
+        return;
     do {
         record *part = (record *)self->parts.begin + self->n_seen;
         const size_t n = record_size (kind, address, size);
@@ -237,7 +237,29 @@ static bool survey (const px_loop *def, int64_t begin, int64_t end, void *total)
     objects *self = &SANDBOX->objects;
     self->parts.end = self->parts.begin;
     self->n_seen = self->seen_bytes = 0;
-    return !def->survey (def->context, begin, end, total, see);
+    self->pointees.end = self->pointees.begin;
+    const bool has_failed = def->survey (def->context, begin, end, total, see);
+    sort (&self->pointees);
+    return !has_failed;
+}
+
+/* The heap clears the blocks that it reuses, so all that is not zero was written by an item. A class that aligns its
+ * memory keeps a pointer or an offset in the word before it. */
+void pxi_objects_check_block (const void *memory, size_t size)
+{
+    const area *pointees = &SANDBOX->objects.pointees;
+    const uintptr_t begin = (uintptr_t)memory, end = begin + size;
+    const record *last = first_after (pointees, end - 1) - 1;
+    if ((uintptr_t)last < pointees->begin || last->bytes.begin < begin)
+        return;
+    const uintptr_t first = first_after (pointees, begin - 1)->bytes.begin;
+    const bool is_aligned = first % 32 == 0 && first - begin >= 16 && first - begin <= 64;
+    for (uintptr_t at = begin; at < end;) {
+        const record *pointee = record_at (pointees, at);
+        if (!pointee && *(const char *)at && !(is_aligned && first - at <= sizeof at))
+            pxi_audit_stop (PXI_STOP_OMITTED, 0, NULL);
+        at = pointee ? pointee->bytes.end : at + 1;
+    }
 }
 
 /* An omitted pointer may differ if it points to the same value in both, as in a matrix that serializes its elements. */
@@ -265,9 +287,8 @@ static bool rehearse (const px_loop *def, int64_t begin, int64_t end, void *tota
         return false;
     if (self->parts.begin + self->n_seen * sizeof (record) != self->parts.end)
         pxi_audit_stop (PXI_STOP_OMITTED, 0, NULL);
-    EACH_IN (record, part, &self->parts) {
+    EACH_IN (record, part, &self->parts)
         is_equal &= part->value == part->twin_value;
-    }
     if (is_equal)
         return true;
     sort (&self->parts);
@@ -294,25 +315,78 @@ bool pxi_objects_check_total (const px_loop *def, int64_t begin, int64_t end, vo
 
 /* ---- the end of a chunk ----------------------------------------------------------------------- */
 
+/* A container in an arena frees nothing, so only a survey finds its elements. The first call makes it. */
+static const record *surveyed_part_at (uintptr_t address)
+{
+    objects *self = &SANDBOX->objects;
+    const pxi_loop *loop = SANDBOX->plan->loop;
+    if (self->is_rebuilt || self->blocks.end == self->blocks.begin)
+        return NULL;
+    if (self->parts.end == self->parts.begin) {
+        survey (&loop->def, pxi_loop_item (loop, SANDBOX->chunk.begin),
+                pxi_loop_item (loop, SANDBOX->chunk.end), NULL);
+        sort (&self->parts);
+    }
+    const record *part = record_at (&self->parts, address);
+    return part && part->kind < PX_PART_LINKS ? part : NULL;
+}
+
+/* Stop at a change of other memory, and at one that serialization has missed. */
+static uintptr_t take_change (pxi_extent change, const pxi_item_trace *trace)
+{
+    objects *self = &SANDBOX->objects;
+    const record *owned = block_at (change.begin);
+    if (!owned && !(owned = surveyed_part_at (change.begin)))
+        pxi_audit_stop (PXI_STOP_WRITE, change.begin, trace);
+    const uintptr_t word = pxi_max (change.begin & -sizeof word, owned->bytes.begin);
+    if (self->is_rebuilt && !owned->is_row && !owned->is_freed &&
+        (!owned->is_surveyed || owned->has_pointees) &&
+        !(owned = record_at (&self->pointees, change.begin)))
+        pxi_audit_stop (PXI_STOP_OMITTED, change.begin, NULL);
+    change.end = pxi_min (change.end, owned->bytes.end);
+    pxi_outputs_note_read ((pxi_extent){word, change.end});
+    if (!self->is_rebuilt)
+        pxi_outputs_note_change (PXI_CHUNK_STORAGE, change);
+    if (!block_at (change.begin))
+        pxi_audit_restore (change);
+    return change.end;
+}
+
+/* A block that the objects have neither kept nor freed now belongs to something else. */
+static void destroy_and_check (const px_loop *def, int64_t begin, int64_t end)
+{
+    objects *self = &SANDBOX->objects;
+    self->is_checking = self->is_rebuilt;
+    destroy_and_restore (def, begin, end);
+    self->is_checking = false;
+    EACH_IN (record, block, &self->blocks) {
+        if (!block->is_row && !block->is_freed)
+            pxi_audit_stop (PXI_STOP_MOVED, block->bytes.begin, NULL);
+        block->is_freed = false;
+    }
+}
+
 /* The objects are packed first, because collecting another output can restore memory that they share with it. */
 bool pxi_objects_end (const px_loop *def, int64_t begin, int64_t end)
 {
     objects *self = &SANDBOX->objects;
+    const bool has_objects = self->blocks.end > self->blocks.begin;
     pxi_extent packed = {0, 0};
-    if (self->blocks.end > self->blocks.begin)
+    self->parts.end = self->parts.begin;
+    if (has_objects)
         pxi_audit_each_change (examine_change);
-    if (self->is_rebuilt && !(pxi_sandbox_pack (PXI_CHUNK_OBJECTS, 0, begin, end, NULL, &packed) &&
-                              survey (def, begin, end, NULL)))
+    const bool is_rebuilt = self->is_rebuilt;
+    if (is_rebuilt && !(pxi_sandbox_pack (PXI_CHUNK_OBJECTS, 0, begin, end, NULL, &packed) &&
+                        survey (def, begin, end, NULL)))
         return false;
     pxi_outputs_collect ();
     pxi_audit_each_change (take_change);
-    if (!self->is_rebuilt)
+    if (!has_objects)
         return true;
-    EACH_IN (record, block, &self->blocks) {
-        if (block->is_changed && !block->is_freed && !block->is_surveyed)
-            pxi_audit_stop (PXI_STOP_OMITTED, block->bytes.begin, NULL);
-    }
-    destroy_and_restore (def, begin, end);
+    pxi_outputs_note_checksum (((const record *)self->blocks.begin)->bytes.begin);
+    destroy_and_check (def, begin, end);
+    if (!is_rebuilt)
+        return true;
     if (!rehearse (def, begin, end, NULL, packed))
         return false;
     destroy_and_restore (def, begin, end);

@@ -9,32 +9,41 @@
 #include "base/number.h"
 #include "snapshot/result.h"
 
-enum { ROW_NOTE_MAX = 1 << 30 };
+enum { READ_SIZE_MAX = 1 << 30 };
 
 typedef struct declared_row {
     pxi_extent bytes;
     const px_memory *memory;
 } declared_row;
 
+/* Return whether one of the outputs from `first` on is an array with PX_MEMORY_ANYWHERE that has some of the bytes. */
+static bool has_elements (const px_memory *first, pxi_extent bytes)
+{
+    for (const px_memory *at = first; at->kind != PX_MEMORY_END; at++) {
+        if (at->kind == PX_MEMORY_ANYWHERE && bytes.begin < pxi_memory_array (at).end &&
+            bytes.end > pxi_memory_array (at).begin)
+            return true;
+    }
+    return false;
+}
+
 /* The rows are listed first, because an item may change the pointer to its row. A row that the program could not write
- * is left out: if a part of it changes, the audit stops the chunk. */
+ * is left out: if a part of it changes, the audit stops the chunk. Elements are found only by faults. */
 void pxi_outputs_begin (int64_t begin, int64_t end)
 {
     area *list = &SANDBOX->rows;
     pxi_extent row;
     list->end = list->begin;
     PXI_EACH_MEMORY (memory, &SANDBOX->plan->loop->def) {
-        if (memory->kind == PX_MEMORY_ANYWHERE)
-            pxi_audit_watch (pxi_memory_array (memory));
         for (pxi_rows rows = pxi_rows_of (memory, begin, end); pxi_rows_next (&rows, &row);) {
-            if (pxi_audit_is_writable (row))
-                *(declared_row *)pxi_sandbox_grow (list, sizeof (declared_row)) =
-                    (declared_row){row, memory};
+            if (!pxi_audit_is_writable (row))
+                continue;
+            *(declared_row *)pxi_sandbox_grow (list, sizeof (declared_row)) =
+                (declared_row){row, memory};
+            if (memory->kind != PX_MEMORY_OWNERS &&
+                !has_elements (SANDBOX->plan->loop->def.memory, row))
+                pxi_audit_open (row);
         }
-    }
-    EACH_IN (declared_row, at, list) {
-        if (at->memory->kind != PX_MEMORY_OWNERS)
-            pxi_audit_open (at->bytes);
     }
 }
 
@@ -48,6 +57,12 @@ void pxi_outputs_check_pointers (const void *bytes, size_t size, bool is_output)
     const void *pointer = may_point ? pxi_audit_find_pointer (bytes, size) : NULL;
     if (pointer)
         pxi_audit_stop (PXI_STOP_POINTER, is_output ? (uintptr_t)pointer : 0, NULL);
+}
+
+void pxi_outputs_note_read (pxi_extent bytes)
+{
+    for (uintptr_t at = bytes.begin; at < bytes.end; at += READ_SIZE_MAX)
+        pxi_sandbox_note (PXI_CHUNK_READ, at, pxi_min (bytes.end - at, READ_SIZE_MAX));
 }
 
 void pxi_outputs_note_change (pxi_chunk_note_kind kind, pxi_extent bytes)
@@ -87,8 +102,8 @@ static bool has_changed (pxi_extent piece)
 /* Closing the row restores its whole pages. */
 static void collect_row (pxi_extent row, int64_t kind)
 {
-    for (uintptr_t at = row.begin; SANDBOX->chunk.is_validated && at < row.end; at += ROW_NOTE_MAX)
-        pxi_sandbox_note (PXI_CHUNK_ROW, at, pxi_min (row.end - at, ROW_NOTE_MAX));
+    if (SANDBOX->chunk.is_validated)
+        pxi_outputs_note_read (row);
     if (kind == PX_MEMORY_OWNERS)
         return;
     for (pxi_extent piece = piece_of (row, row.begin); piece.begin < row.end;
@@ -108,63 +123,96 @@ static void collect_row (pxi_extent row, int64_t kind)
 
 /* ---- elements --------------------------------------------------------------------------------- */
 
-/* Elements are restored at once, so one that lies on several pages is found only once. */
-static void note_elements (pxi_extent elements)
-{
-    pxi_outputs_check_pointers ((const void *)elements.begin, elements.end - elements.begin, true);
-    for (pxi_extent piece = piece_of (elements, elements.begin); piece.begin < elements.end;
-         piece = piece_of (elements, piece.end)) {
-        const pxi_element_run run = {piece.begin % PXI_PAGE, (uint16_t)(piece.end - piece.begin)};
-        uint8_t *flips = mempcpy (
-            pxi_sandbox_note (PXI_CHUNK_ELEMENTS, PAGE_OF (piece.begin), sizeof run + run.size),
-            &run, sizeof run);
-        memcpy (flips, (const void *)piece.begin, run.size);
-        pxi_flip_bits (flips, pxi_audit_before (piece.begin), run.size);
-        if (has_changed (piece))
-            pxi_audit_restore (piece);
-    }
-}
-
-static void collect_page (const px_memory *memory, pxi_extent page)
-{
-    const uintptr_t array = (uintptr_t)memory->address;
-    while ((page.begin = pxi_audit_find_change (page)) < page.end) {
-        const uintptr_t first = page.begin - (page.begin - array) % memory->size;
-        uintptr_t end = first + memory->size;
-        while (end < page.end &&
-               has_changed ((pxi_extent){end, pxi_min (end + memory->size, page.end)}))
-            end += memory->size;
-        note_elements ((pxi_extent){first, end});
-        page.begin = pxi_min (end, page.end);
-    }
-}
-
-static void collect_elements (const px_memory *memory)
+/* Return the part of a dirty page that lies in an array, which may be empty. */
+static pxi_extent part_of (const px_memory *memory, const dirty_page *page)
 {
     const pxi_extent array = pxi_memory_array (memory);
-    EACH_IN (uintptr_t, written, &SANDBOX->dirty) {
-        const uintptr_t begin = pxi_max (PAGE_OF (*written), array.begin);
-        const uintptr_t end = pxi_min (PAGE_OF (*written) + PXI_PAGE, array.end);
-        if (begin < end)
-            collect_page (memory, (pxi_extent){begin, end});
+    return (pxi_extent){pxi_max (PAGE_OF (page->written), array.begin),
+                        pxi_min (PAGE_OF (page->written) + PXI_PAGE, array.end)};
+}
+
+/* An element that reaches beyond the page is validated as a whole. *last is the previous such element. */
+static void note_crossing (uintptr_t element, size_t size, pxi_extent page, uintptr_t *last)
+{
+    if ((element < page.begin || element + size > page.end) && element != *last) {
+        pxi_outputs_note_read ((pxi_extent){element, element + size});
+        *last = element;
+    }
+}
+
+/* Add a note for each run of changed elements. Return whether there is one. */
+static bool collect_page (const px_memory *memory, pxi_extent page, uintptr_t *last)
+{
+    const size_t size = memory->size;
+    uintptr_t end = page.begin;
+    for (uintptr_t at; (at = pxi_audit_find_change ((pxi_extent){end, page.end})) < page.end;) {
+        const uintptr_t first = at - (at - (uintptr_t)memory->address) % size;
+        end = first + size;
+        while (end < page.end && has_changed ((pxi_extent){end, pxi_min (end + size, page.end)}))
+            end += size;
+        at = pxi_max (first, page.begin);
+        const pxi_element_run run = {at % PXI_PAGE, (uint16_t)(pxi_min (end, page.end) - at)};
+        void *note = pxi_sandbox_note (PXI_CHUNK_ELEMENTS, PAGE_OF (at), sizeof run + run.size);
+        memcpy (mempcpy (note, &run, sizeof run), (const void *)at, run.size);
+        pxi_outputs_check_pointers ((const void *)at, run.size, true);
+        note_crossing (first, size, page, last);
+        note_crossing (end - size, size, page, last);
+    }
+    return end != page.begin;
+}
+
+/* A change is undone at once, unless a later array contains it too, and has to validate its own element. */
+static void collect_array (const px_memory *memory)
+{
+    const bool is_restored = !has_elements (memory + 1, pxi_memory_array (memory));
+    uintptr_t last = 0;
+    EACH_IN (dirty_page, page, &SANDBOX->dirty) {
+        const pxi_extent part = part_of (memory, page);
+        const bool has_changes = collect_page (memory, part, &last);
+        if (has_changes && is_restored)
+            pxi_audit_restore (part);
+        page->is_kept |= has_changes;
+        page->is_restored |= is_restored && part.end == part.begin + PXI_PAGE;
+    }
+    pxi_outputs_note_checksum ((uintptr_t)memory->address);
+}
+
+static void restore_array (const px_memory *memory)
+{
+    EACH_IN (const dirty_page, page, &SANDBOX->dirty) {
+        if (page->is_kept && has_changed (part_of (memory, page)))
+            pxi_audit_restore (part_of (memory, page));
     }
 }
 
 /* ---- all outputs ------------------------------------------------------------------------------ */
 
+void pxi_outputs_note_checksum (uintptr_t output)
+{
+    if (SANDBOX->chunk.is_validated)
+        pxi_sandbox_note (PXI_CHUNK_CHECKSUM, output, sizeof (uint64_t));
+}
+
 void pxi_outputs_collect (void)
 {
-    const declared_row *row = (const declared_row *)SANDBOX->rows.begin;
-    PXI_EACH_MEMORY (memory, &SANDBOX->plan->loop->def) {
-        const declared_row *first = row;
+    const px_loop *def = &SANDBOX->plan->loop->def;
+    uintptr_t output = 0;
+    PXI_EACH_MEMORY (memory, def) {
         if (memory->kind == PX_MEMORY_ANYWHERE)
-            collect_elements (memory);
-        for (; (uintptr_t)row < SANDBOX->rows.end && row->memory == memory; row++)
-            collect_row (row->bytes, memory->kind);
-        if (SANDBOX->chunk.is_validated)
-            pxi_sandbox_note (PXI_CHUNK_CHECKSUM,
-                              first < row ? first->bytes.begin : (uintptr_t)memory->address,
-                              sizeof (uint64_t));
+            collect_array (memory);
+    }
+    PXI_EACH_MEMORY (memory, def) {
+        if (memory->kind == PX_MEMORY_ANYWHERE &&
+            has_elements (memory + 1, pxi_memory_array (memory)))
+            restore_array (memory);
+    }
+    EACH_IN (const declared_row, row, &SANDBOX->rows) {
+        output = output ? output : row->bytes.begin;
+        collect_row (row->bytes, row->memory->kind);
+        if ((uintptr_t)(row + 1) < SANDBOX->rows.end && row[1].memory == row->memory)
+            continue;
+        pxi_outputs_note_checksum (output);
+        output = 0;
     }
 }
 

@@ -17,7 +17,7 @@
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
 #define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
 #define LIST_SIZE (UINT64_C (1) << 34)
-#define LISTS_ADDRESS (POOL_ADDRESS - 3 * LIST_SIZE) /* of rows, blocks and parts */
+#define LISTS_ADDRESS (POOL_ADDRESS - 4 * LIST_SIZE) /* of rows, and of objects */
 #define ITEM_STACK_END LISTS_ADDRESS                 /* of a large or executable stack */
 #define HEAP_LIMIT (ITEM_STACK_END - 2 * PXI_ITEM_STACK_MAX)
 
@@ -34,11 +34,22 @@ typedef struct area {
          at++)
 #define PAGE_OF(address) ((address) & -(uintptr_t)PXI_PAGE)
 
+/* A page that items can write to without a further fault. */
+typedef struct dirty_page {
+    uintptr_t written;           /* address of the first write, if it is known */
+    const pxi_item_trace *trace; /* of that write; NULL = none */
+    bool is_kept;     /* it stays open for the next chunk, which will probably write to it too */
+    bool is_restored; /* the next search for changes can skip it */
+} dirty_page;
+
 typedef struct objects {
-    area blocks;               /* of old memory that the chunk's objects own, in ascending order */
-    area parts;                /* that the last survey has reported */
+    area blocks; /* of old memory that the chunk's objects own, in ascending order */
+    area parts;  /* that the last survey has reported */
+    area
+        pointees; /* the parts that serialize () has reached through a pointer, in ascending order */
     size_t n_seen, seen_bytes; /* the position of the rehearsal in these parts */
     bool is_listing;           /* the objects are being destroyed, to find their blocks */
+    bool is_checking;          /* they are being destroyed after they were serialized */
     bool is_rebuilt;           /* they have freed a block, or point to a new one */
 } objects;
 
@@ -75,8 +86,8 @@ typedef struct sandbox {
     pxi_stop *stop; /* that is being reported; NULL = none */
     area result;    /* a pxi_chunk_result and its notes */
     pxi_chunk_note *last_note;
-    area dirty; /* addresses of the first write to each page in this chunk */
-    pxi_item_trace writes[TRACED_WRITES]; /* the first of these writes */
+    area dirty;                           /* a dirty_page for each page */
+    pxi_item_trace writes[TRACED_WRITES]; /* the first faults of this chunk */
     uint64_t n_faults;                    /* in this chunk */
     pxi_extent opened;                    /* by the last fault */
     uintptr_t old_page; /* the page whose bytes from the snapshot are in old_bytes; 0 = none */
@@ -200,7 +211,7 @@ void pxi_audit_restore (pxi_extent piece);
  * address, after that byte, from which to search on. */
 typedef uintptr_t pxi_change_fn (pxi_extent change, const pxi_item_trace *trace);
 void pxi_audit_each_change (pxi_change_fn *visit);
-/* Protect and forget all pages that have faulted. */
+/* Protect and forget the dirty pages, except those that are kept. */
 void pxi_audit_reset (void);
 /* Return the first aligned word among the bytes that points into the sandbox's heap; NULL = none does. */
 const void *pxi_audit_find_pointer (const void *bytes, size_t size);
@@ -211,6 +222,10 @@ _Noreturn void pxi_audit_stop (pxi_stop_kind kind, uintptr_t address, const pxi_
 void pxi_outputs_begin (int64_t begin, int64_t end);
 /* Stop if the bytes point to memory that an item has allocated. `is_output`: they are at their place in the program. */
 void pxi_outputs_check_pointers (const void *bytes, size_t size, bool is_output);
+/* Note that the result relies on the old values of these bytes. */
+void pxi_outputs_note_read (pxi_extent bytes);
+/* End the rows and elements of the output at an address. */
+void pxi_outputs_note_checksum (uintptr_t output);
 /* Add a note with the changes in a part of one page. */
 void pxi_outputs_note_change (pxi_chunk_note_kind kind, pxi_extent bytes);
 /* Add the chunk's changes of its rows and elements to the result, and undo them. */
@@ -224,6 +239,8 @@ void pxi_objects_begin (const px_loop *def, int64_t begin, int64_t end);
 /* Return whether a block of the snapshot may be freed. If so, the next function notes that, and returns its size. */
 bool pxi_objects_may_free (uintptr_t address);
 size_t pxi_objects_free (const void *memory);
+/* Stop if a block of the heap that is being freed has contents that serialization has missed. */
+void pxi_objects_check_block (const void *memory, size_t size);
 /* Stop unless unpacking gives the same total. */
 bool pxi_objects_check_total (const px_loop *def, int64_t begin, int64_t end, void *total,
                               pxi_extent packed);

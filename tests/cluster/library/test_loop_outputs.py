@@ -9,7 +9,8 @@ from harness import run, workers
 ITEMS = 40
 CONFLICT = "and another item use the same element or row of the variable '%s'"
 REMOTE = ['symmetric', 'scattered', 'also_scratch', 'swapped_pointers', 'pointer_table', 'iterators',
-          'omitted_and_unchanged', 'omitted_in_place', 'kept_nodes']
+          'omitted_and_unchanged', 'omitted_in_place', 'kept_nodes', 'moved_rows', 'arena', 'total_with_nodes',
+          'short_last_row']
 STOPS = {
     'same_value': CONFLICT % 'counters',
     'other_bytes': CONFLICT % '.*sum',
@@ -20,7 +21,10 @@ STOPS = {
     'omitted_number': r'changes a member that serialize \(\) omits',
     'omitted_buffer': r'changes a member that serialize \(\) omits',
     'omitted_in_total': r'changes a member that serialize \(\) omits',
-    'moved_rows': 'moves memory from before the loop',
+    'omitted_in_old_pointee': r'changes a member that serialize \(\) omits',
+    'omitted_in_new_pointee': r'changes a member that serialize \(\) omits',
+    'moved_members': 'moves memory of an output',
+    'escaped_buffer': 'moves memory of an output',
     'other_row': 'changes memory at',
     'declared_twice': 'two of its outputs contain the same objects'}
 

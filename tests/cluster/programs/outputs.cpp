@@ -2,10 +2,12 @@
  * With a second argument, plain loops compute that answer instead. Standard error gets the number of remote items. */
 #include <peerexec/peerexec.hpp>
 
+#include <array>
 #include <atomic>
 #include <future>
 #include <iostream>
 #include <map>
+#include <memory_resource>
 #include <numeric>
 #include <thread>
 #include <unistd.h>
@@ -307,10 +309,117 @@ void kept_nodes ()
 
 void moved_rows ()
 {
-    std::vector<Rows> stacks (n, Rows (1, {1, 2}));
+    std::vector<Rows> stacks (n, {{1, 2}, {4}});
     const long *const bottom = stacks[n - 1][0].data ();
-    loop ([&] (size_t i) { stacks[i].insert (stacks[i].begin (), {3}); }, px::writes (stacks));
-    std::cout << (bottom == stacks[n - 1][1].data ());
+    loop ([&] (size_t i) { stacks[i].insert (stacks[i].begin (), {3}), stacks[i].pop_back (); },
+          px::writes (stacks));
+    std::cout << (bottom == stacks[n - 1][1].data ()) << stacks[n - 1].size ();
+}
+
+void moved_members ()
+{
+    std::vector<std::array<std::vector<long>, 2>> pairs (n, {{{1}, {}}});
+    const long *const first = pairs[n - 1][0].data ();
+    loop (
+        [&] (size_t i) {
+            pairs[i][1] = std::exchange (pairs[i][0], {2, 3});
+        },
+        px::writes (pairs));
+    std::cout << (first == pairs[n - 1][1].data ());
+}
+
+void escaped_buffer ()
+{
+    Rows rows (n, {1});
+    loop (
+        [&] (size_t i) {
+            thread_local std::vector<long> buffer;
+            buffer = std::move (rows[i]);
+            rows[i] = {buffer[0] + long (i)};
+        },
+        px::writes (rows));
+    print (rows[n - 1]);
+}
+
+void arena ()
+{
+    std::pmr::monotonic_buffer_resource memory;
+    std::pmr::vector<std::pmr::vector<long>> rows (n, std::pmr::vector<long> (9), &memory);
+    loop ([&] (size_t i) { rows[i][i % 9] += long (i); }, px::writes (rows));
+    for (const auto &row : rows)
+        print (row);
+}
+
+/* Only one member of each body is serialized. */
+struct Bodies {
+    struct Body {
+        long x = 0, force = 0;
+    };
+    std::shared_ptr<Body[]> all;
+    std::string name;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        if (!all)
+            all.reset (new Body[2]);
+        archive (name, all[0].x, all[1].x);
+    }
+};
+
+void change_bodies (bool exist)
+{
+    std::vector<Bodies> groups (n);
+    for (size_t i = 0; exist && i < n; i++)
+        groups[i].all.reset (new Bodies::Body[2]);
+    loop (
+        [&] (size_t i) {
+            if (!exist)
+                groups[i].all.reset (new Bodies::Body[2]);
+            groups[i].name.assign (30, 'a');
+            groups[i].all[1] = {1, 2};
+        },
+        px::writes (groups));
+    std::cout << groups[n - 1].all[1].force;
+}
+
+void omitted_in_old_pointee ()
+{
+    change_bodies (true);
+}
+
+void omitted_in_new_pointee ()
+{
+    change_bodies (false);
+}
+
+void total_with_nodes ()
+{
+    using Counts = std::map<size_t, long>;
+    Rows rows (n);
+    const auto add = [&] (size_t i, Counts &total) {
+        rows[i].push_back (total[i % 3] += 2);
+        was_remote[i] = getpid () != own_pid;
+    };
+    const auto combine = [] (Counts a, const Counts &b) {
+        for (const auto &[key, count] : b)
+            a[key] += count;
+        return a;
+    };
+    std::cout << px::parallel_reduce (0, n, Counts (), px::writes (was_remote), px::writes (rows),
+                                      add, combine)[1];
+}
+
+void short_last_row ()
+{
+    Rows rows (3 * n - 1);
+    std::vector<long> numbers (rows.size ());
+    loop (
+        [&] (size_t i) {
+            for (size_t k = 3 * i; k < std::min (3 * i + 3, rows.size ()); k++)
+                rows[k].push_back (numbers[k] = long (k));
+        },
+        px::writes (rows, 3), px::writes (numbers, 3));
+    print (numbers);
+    print (rows.back ());
 }
 
 void other_row ()
@@ -353,7 +462,14 @@ int main (int argc, char **argv)
                                                       CASE (omitted_in_total),
                                                       CASE (kept_nodes),
                                                       CASE (moved_rows),
+                                                      CASE (moved_members),
+                                                      CASE (escaped_buffer),
+                                                      CASE (arena),
+                                                      CASE (omitted_in_old_pointee),
+                                                      CASE (omitted_in_new_pointee),
+                                                      CASE (total_with_nodes),
                                                       CASE (other_row),
+                                                      CASE (short_last_row),
                                                       CASE (declared_twice)};
     is_serial = argc > 2;
     cases.at (argv[1]) ();
