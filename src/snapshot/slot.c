@@ -167,7 +167,12 @@ void pxi_slots_after_fork (void)
         is_taken[number] = *own_state () == NUMBERED + number;
 }
 
+/* The buffers of items that were running at the snapshot are half written. If those items had all numbers, an item
+ * that asks for one waits, and so stops. */
 void pxi_slot_enter_sandbox (void)
 {
-    thread.state = NUMBERED;
+    uint32_t number = 0;
+    while (number < count && is_taken[number])
+        number++;
+    thread.state = number < count ? NUMBERED + number : UNNUMBERED;
 }

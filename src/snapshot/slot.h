@@ -24,7 +24,7 @@ uint32_t pxi_slots_count (pxi_threads_fn *count_threads);
 void pxi_slots_fix (uint32_t n_threads);
 /* In a child of fork (): free the numbers of the threads that it lacks. */
 void pxi_slots_after_fork (void);
-/* In a sandbox: treat the calling thread as running items from now on, with the number 0. */
+/* In a sandbox: treat the calling thread as running items from now on, with a number that was free. */
 void pxi_slot_enter_sandbox (void);
 
 #endif

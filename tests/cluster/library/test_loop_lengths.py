@@ -43,6 +43,15 @@ def test_a_long_loop_reaches_the_worker(build, worker, case, slots):
         wait_for(lambda: has_snapshot(worker))
 
 
+def test_remote_items_do_not_get_the_slot_buffer_of_an_unfinished_item(build, worker):
+    with harness.start(build / 'tests/cluster/loop-lengths', 'slot_0', 'after meeting', '--px-join', worker.address,
+                       '--px-slots', 2, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        process.stdout.readline()
+        assert process.stdout.readline() == 'remote\n'
+        process.communicate(timeout=harness.TIMEOUT_S)
+    assert process.returncode == 0
+
+
 def test_a_loop_at_the_start_sends_all_but_its_first_item(build, worker):
     for _ in range(10):
         with harness.start(build / 'tests/cluster/loop-lengths', 'two', '--px-join', worker.address, '--px-slots', 1,

@@ -1,6 +1,6 @@
 /* The cases of test_loop_lengths.py: loops whose length is hard to predict. Local items that are long wait for the end
  * of standard input, so the test can see what other hosts do meanwhile. The program checks that each item has run once,
- * and that no more of them have run at once than it has slots. */
+ * that none has seen the slot buffer of a running item, and that no more have run at once than it has slots. */
 #include <peerexec/peerexec.h>
 
 #include <stdatomic.h>
@@ -26,6 +26,7 @@ static const shape shapes[] = {{"more_before", 20000, 60, 0, 60, 12, 50},
                                {"long_last", 0, 20060, 20000, 20060, 12, 50},
                                {"long_first", 0, 400, 0, 400, 200, 5},
                                {"all_wait", 400, 400, 0, 400, 0, 0},
+                               {"slot_0", 0, 2000, 0, 2000, 2000, 20},
                                {"one", 0, 1, 0, 1, 1, 1100},
                                {"late", 2, 2, 0, 1, 1, 1100},
                                {"batch", 0, ITEMS_MAX, 3000, 3001, 1, 1100},
@@ -34,6 +35,8 @@ static const shape shapes[] = {{"more_before", 20000, 60, 0, 60, 12, 50},
 static pid_t own_pid;
 static int counts[ITEMS_MAX];
 static atomic_int n_long, n_running;
+static int n_users[1025]; /* of each slot's buffer */
+PX_SCRATCH (n_users);
 
 static void await_input (void)
 {
@@ -45,15 +48,21 @@ static void await_input (void)
 static void item (size_t i, void *context)
 {
     const shape *of = context;
-    counts[i]++;
+    const int is_slot_case = of->name && !strcmp (of->name, "slot_0");
+    if (is_slot_case && getpid () != own_pid)
+        puts ("remote");
+    counts[i] += 1 + n_users[px_loop_slot ()];
     if (i < of->begin || i >= of->end || getpid () != own_pid)
         return;
     if (++n_running >= px_loop_slots ())
         abort ();
-    if (n_long++ >= of->n_timed || (!i && !strcmp (of->name, "long_first")))
+    n_users[px_loop_slot ()]++;
+    if (n_long++ >= of->n_timed || (!i && !strcmp (of->name, "long_first")) ||
+        (is_slot_case && px_loop_slot () == 0))
         await_input ();
     else
         usleep (1000 * (useconds_t)of->sleep_ms);
+    n_users[px_loop_slot ()]--;
     n_running--;
 }
 
