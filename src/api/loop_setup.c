@@ -26,7 +26,7 @@ static void set_up_process (void)
     size_t size = 0;
     pthread_atfork (NULL, NULL, pxi_slots_after_fork);
     const bool is_valid = !text || !*text || pxi_item_stack_parse (text, &size);
-    if ((pxi_item_stack_raise (size) && is_valid) || !text)
+    if ((pxi_item_stack_raise (size, (uint32_t)px_loop_slots ()) && is_valid) || !text)
         return;
     pxi_format (shown, sizeof shown, "%s", text);
     pxi_print_plain (shown);
@@ -137,7 +137,8 @@ static void check_thread_numbers (const px_loop *loop)
 void pxi_loop_setup_threads (const px_peer *peer, const px_loop *loop)
 {
     if (peer)
-        pxi_item_stack_raise (pxi_agent_configuration (peer->agent)->stack_size);
+        pxi_item_stack_raise (pxi_agent_configuration (peer->agent)->stack_size,
+                              (uint32_t)px_loop_slots ());
     catch_overflows (peer);
     check_thread_numbers (loop);
 }

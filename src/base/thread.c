@@ -6,14 +6,24 @@
 
 int pxi_background_start (pthread_t *thread, void *(*run) (void *), void *argument)
 {
+    return pxi_background_start_guarded (thread, 0, run, argument);
+}
+
+int pxi_background_start_guarded (pthread_t *thread, size_t guard_bytes, void *(*run) (void *),
+                                  void *argument)
+{
     static const int own[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS};
     sigset_t others, before;
+    pthread_attr_t attributes;
+    pthread_attr_init (&attributes);
+    pthread_attr_setguardsize (&attributes, guard_bytes);
     sigfillset (&others);
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         sigdelset (&others, own[i]);
     pthread_sigmask (SIG_BLOCK, &others, &before);
-    int result = pthread_create (thread, NULL, run, argument);
+    int result = pthread_create (thread, guard_bytes ? &attributes : NULL, run, argument);
     pthread_sigmask (SIG_SETMASK, &before, NULL);
+    pthread_attr_destroy (&attributes);
     return result;
 }
 

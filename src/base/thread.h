@@ -13,6 +13,9 @@
 /* Start a thread that takes no signal but those that it causes itself: all others are for the host program's
  * threads. Returns 0, or the error of pthread_create (). */
 int pxi_background_start (pthread_t *thread, void *(*run) (void *), void *argument);
+/* The same with this many inaccessible bytes below its stack; 0 = as usual. */
+int pxi_background_start_guarded (pthread_t *thread, size_t guard_bytes, void *(*run) (void *),
+                                  void *argument);
 
 /* Move a thread that runs, or waits for its turn, from this processor to another one that it may use. Return false if
  * there is none, or `processor` is -1. */

@@ -1,6 +1,6 @@
-/* Threads and fibers switch to a separate stack while they run items. So the size needs no cooperation from whoever has
- * created them, a large guard catches frames that would jump over a single page, and snapshots can leave the stacks
- * out. Stacks are reused, and never unmapped. No lock is involved, so a child of fork () can go on using them. */
+/* A thread or fiber can switch to a separate stack while it runs items. The size of that stack does not depend on how
+ * the thread was created, and snapshots leave it out. Its large guard catches frames that would jump over a single
+ * page. Stacks are reused, and never unmapped. There is no lock, so a child of fork () can go on using them. */
 #include "snapshot/item_stack.h"
 
 #include <link.h>
@@ -14,7 +14,6 @@
 #include <ucontext.h>
 #include <unistd.h>
 
-#include "base/cgroup.h"
 #include "base/number.h"
 #include "base/tsan.h"
 #include "exec/stacks.h"
@@ -33,6 +32,7 @@ typedef struct stack {
 
 static stack *_Atomic stacks;
 static _Atomic size_t size = PXI_ITEM_STACK_MIN;
+static _Atomic uint32_t n_sharing = 1; /* threads that need a stack */
 static atomic_int protection = PROT_READ | PROT_WRITE;
 
 /* A signal handler reads this, so it must need no allocation. */
@@ -102,7 +102,12 @@ size_t pxi_item_stack_size_for (uint64_t limit_bytes, uint64_t share_bytes)
 /* Under a limit such as `ulimit -v`, stacks and guards leave most of the address space to the program. */
 static uint64_t share_bytes (void)
 {
-    return pxi_stacks_room () / 16 / pxi_processors ();
+    return pxi_stacks_room () / 16 / n_sharing;
+}
+
+size_t pxi_item_stack_guard (void)
+{
+    return pxi_min (share_bytes (), PXI_STACK_GUARD - GRAIN) / GRAIN * GRAIN + GRAIN;
 }
 
 /* gfortran calls internal procedures through code on the stack. */
@@ -118,7 +123,7 @@ static int needs_code (struct dl_phdr_info *object, size_t info_size, void *cont
 /* Add a stack that is in use. NULL = there is no memory. */
 static stack *add_stack (size_t size_bytes)
 {
-    const size_t guard = pxi_min (share_bytes (), PXI_STACK_GUARD - GRAIN) / GRAIN * GRAIN + GRAIN;
+    const size_t guard = pxi_item_stack_guard ();
     stack *added = aligned_alloc (_Alignof(stack), sizeof *added);
     char *map = mmap (NULL, guard + size_bytes, PROT_NONE,
                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
@@ -148,9 +153,10 @@ static bool raise_to (size_t size_bytes)
     return true;
 }
 
-bool pxi_item_stack_raise (size_t least_bytes)
+bool pxi_item_stack_raise (size_t least_bytes, uint32_t n_threads)
 {
     struct rlimit limit = {0};
+    n_sharing = n_threads;
     if (dl_iterate_phdr (needs_code, NULL))
         protection |= PROT_EXEC;
     getrlimit (RLIMIT_STACK, &limit);
@@ -209,13 +215,11 @@ static void prepare_thread (void)
         pthread_setspecific (signal_stack_key, now.ss_sp);
 }
 
-/* Garbage collectors and interpreters expect a thread to stay on its stack, so it does in the usual case. A larger one
- * would become a part of snapshots. */
+/* The loop's callers may have used up to 1 MiB of the thread's stack. */
 static bool is_own_stack_enough (void)
 {
     const uintptr_t here = (uintptr_t)__builtin_frame_address (0);
-    return size == PXI_ITEM_STACK_MIN && here < thread.high &&
-           here > thread.low + PXI_ITEM_STACK_MIN / 8 * 7;
+    return here < thread.high && here > thread.low + size - PXI_ITEM_STACK_MIN / 8;
 }
 
 static bool try_to_use (stack *of)
@@ -274,7 +278,7 @@ void pxi_item_stack_call (pxi_stack_choice choice, pxi_items_fn *function, void 
     }
     if (!thread.is_prepared)
         prepare_thread ();
-    stack *used = choice == PXI_STACK_OF_CALLER && is_own_stack_enough () ? NULL : find_stack ();
+    stack *used = choice == PXI_STACK_OF_THREAD && is_own_stack_enough () ? NULL : find_stack ();
     thread.item_low = used ? (uintptr_t)used->low : thread.low;
     if (used) {
         pxi_tsan_acquire (used);

@@ -13,8 +13,8 @@ typedef void pxi_items_fn (void *context);
 
 typedef enum pxi_stack_choice {
     PXI_STACK_OF_TASK,   /* a loop within a task uses the task's stack */
-    PXI_STACK_OF_CALLER, /* a thread of the program keeps its stack if that is as good */
-    PXI_STACK_SEPARATE,  /* a thread or fiber of the library */
+    PXI_STACK_OF_THREAD, /* the thread keeps its stack if that is large enough */
+    PXI_STACK_SEPARATE,
 } pxi_stack_choice;
 
 /* Read a value of OMP_STACKSIZE, such as "64M". False: it is malformed, 0, or above PXI_ITEM_STACK_MAX. */
@@ -22,9 +22,12 @@ bool pxi_item_stack_parse (const char *text, size_t *size_bytes);
 /* Return the size for `ulimit -s` (UINT64_MAX = unlimited), if each thread can spare `share_bytes` of address space. */
 size_t pxi_item_stack_size_for (uint64_t limit_bytes, uint64_t share_bytes);
 
-/* Raise the size to that of `ulimit -s`, and to `least_bytes`. False: no stack of `least_bytes` can be mapped. */
-bool pxi_item_stack_raise (size_t least_bytes);
+/* Raise the size to that of `ulimit -s`, and to `least_bytes`, for about `n_threads` threads. False: no stack of
+ * `least_bytes` can be mapped. */
+bool pxi_item_stack_raise (size_t least_bytes, uint32_t n_threads);
 size_t pxi_item_stack_size (void);
+/* Return the size of the inaccessible area below a new stack. */
+size_t pxi_item_stack_guard (void);
 /* Return the protection of the stacks for mmap (). */
 int pxi_item_stack_protection (void);
 

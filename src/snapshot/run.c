@@ -3,8 +3,8 @@
  * the loop gets one more snapshot, because the cause may have been an initialization. After a second stop, it stays
  * local.
  *
- * If some members do not pause soon, the ticker runs that round itself, beside them. Items that run on several threads
- * cannot tell this from any other order. Items on a single slot can, since they need not be thread-safe.
+ * If some members do not pause soon, the ticker runs that round itself while their items continue. That is safe with
+ * several slots, where items must be thread-safe anyway. With a single slot, the round waits for the current item.
  *
  * Threads: the caller's. While the team runs, its members use run_ranges (), and the ticker owns all other fields. */
 #include "snapshot/run.h"
@@ -32,15 +32,6 @@ enum { ROUNDS_STOPPED_MAX = 2, PAUSE_CALLS_MAX = 64 };
 #define PAUSE_NS (20 * PXI_MS) /* for the team to pause, before a round starts without it */
 #define REPORTED_NS PXI_SECOND /* a loop that stays local for longer is worth an explanation */
 
-struct pxi_loops {
-    pxi_team *team;
-    pxi_ticker ticker;
-    pxi_stragglers stragglers;
-    pxi_sites sites;
-    pxi_payoff payoff;
-    unsigned explained; /* a bit for each pxi_stay_cause */
-};
-
 /* One call of a loop. */
 typedef struct call {
     pxi_loop loop;
@@ -67,10 +58,23 @@ typedef struct call {
     _Atomic uint64_t batch_ns; /* time of a long batch that has ended a run; 0 = none */
 } call;
 
+struct pxi_loops {
+    pxi_team *team;
+    pxi_ticker ticker;
+    pxi_stragglers stragglers;
+    pxi_sites sites;
+    pxi_payoff payoff;
+    unsigned explained; /* a bit for each pxi_stay_cause */
+    /* Not on the caller's stack, because the ticker still uses them after an item has left by longjmp (). */
+    call running;
+    pxi_loop_hosts hosts;
+    pxi_round round;
+};
+
 pxi_loops *pxi_loops_new (void)
 {
     pxi_loops *loops = calloc (1, sizeof *loops);
-    if (!loops || !(loops->team = pxi_team_new ())) {
+    if (!loops || !(loops->team = pxi_team_new (pxi_item_stack_guard ()))) {
         free (loops);
         return NULL;
     }
@@ -274,10 +278,13 @@ static void run_ranges (void *context)
         of->batch_ns = pxi_clock_ns () - before_ns;
 }
 
+/* Garbage collectors and interpreters expect a thread to stay on its stack. Only a team with large stacks leaves them,
+ * because those would become a part of snapshots. */
 static void take_part (void *context, uint32_t member)
 {
     call *of = context;
-    pxi_slot_call (member ? PXI_STACK_SEPARATE : PXI_STACK_OF_CALLER, run_ranges,
+    const bool is_separate = of->slots > 1 && pxi_item_stack_size () > PXI_ITEM_STACK_MIN;
+    pxi_slot_call (is_separate ? PXI_STACK_SEPARATE : PXI_STACK_OF_THREAD, run_ranges,
                    &(part){of, member});
     if (of->is_paused)
         pxi_stragglers_leave (&of->loops->stragglers, 1);
@@ -410,28 +417,29 @@ static void run_call (call *of)
 px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_loop *def,
                       void **total)
 {
-    pxi_round round;
-    call of = {.loops = loops,
-               .hosts = hosts,
-               .site = pxi_sites_find (&loops->sites, def),
-               .slots = hosts->slots ? hosts->slots : pxi_team_processors (loops->team),
-               .round = &round};
-    pxi_site *site = of.site;
+    call *of = &loops->running;
+    loops->hosts = *hosts;
+    *of = (call){.loops = loops,
+                 .hosts = &loops->hosts,
+                 .site = pxi_sites_find (&loops->sites, def),
+                 .slots = hosts->slots ? hosts->slots : pxi_team_processors (loops->team),
+                 .round = &loops->round};
+    pxi_site *site = of->site;
     if (!site)
         return PX_ENOMEM;
-    pxi_slots_fix (of.slots);
-    if (!pxi_loop_begin (&of.loop, def, of.slots))
-        return pxi_loop_end (&of.loop, total);
-    const double unit_items = (double)of.loop.n_items / (double)of.loop.n_units;
-    if (!pxi_payoff_is_new_size (&site->sizes, of.loop.n_items))
-        of.unit_ns = site->item_ns * unit_items;
-    of.may_leave = hosts->peer && !site->n_paused;
+    pxi_slots_fix (of->slots);
+    if (!pxi_loop_begin (&of->loop, def, of->slots))
+        return pxi_loop_end (&of->loop, total);
+    const double unit_items = (double)of->loop.n_items / (double)of->loop.n_units;
+    if (!pxi_payoff_is_new_size (&site->sizes, of->loop.n_items))
+        of->unit_ns = site->item_ns * unit_items;
+    of->may_leave = hosts->peer && !site->n_paused;
     site->n_paused -= site->n_paused > 0;
-    run_call (&of);
-    site->item_ns = of.unit_ns / unit_items;
-    pxi_site_count (site, of.loop.n_items,
-                    of.n_rounds ? (uint64_t)((double)round.n_remote * unit_items + 0.5) : 0);
-    return pxi_loop_end (&of.loop, total);
+    run_call (of);
+    site->item_ns = of->unit_ns / unit_items;
+    pxi_site_count (site, of->loop.n_items,
+                    of->n_rounds ? (uint64_t)((double)of->round->n_remote * unit_items + 0.5) : 0);
+    return pxi_loop_end (&of->loop, total);
 }
 
 static void run_all (void *context)
@@ -444,7 +452,7 @@ px_err pxi_loops_run_serially (const px_loop *def, void **total)
 {
     pxi_loop loop;
     if (pxi_loop_begin (&loop, def, 1))
-        pxi_slot_call (px_call_stack_inline () ? PXI_STACK_OF_TASK : PXI_STACK_OF_CALLER, run_all,
+        pxi_slot_call (px_call_stack_inline () ? PXI_STACK_OF_TASK : PXI_STACK_OF_THREAD, run_all,
                        &loop);
     return pxi_loop_end (&loop, total);
 }

@@ -1,4 +1,5 @@
-/* Stand-in number k waits while at least k members are left. The root is the last of them, and goes on first. */
+/* The k-th stand-in occupies its slot while at least k members are running. The root task stands in for the last slot,
+ * so it is the first to continue. */
 #include "snapshot/stragglers.h"
 
 #include "base/number.h"

@@ -19,6 +19,7 @@ struct pxi_team {
     _Atomic uint64_t state;
     pxi_team_fn *function;
     void *context;
+    size_t guard_bytes;
     uint32_t size, n_started, n_processors;
     atomic_uint n_numbered, n_sleeping;
     atomic_bool spins;
@@ -26,7 +27,7 @@ struct pxi_team {
     pthread_cond_t changed;
 };
 
-pxi_team *pxi_team_new (void)
+pxi_team *pxi_team_new (size_t guard_bytes)
 {
     pxi_team *team = calloc (1, sizeof *team);
     if (!team)
@@ -34,6 +35,7 @@ pxi_team *pxi_team_new (void)
     const pxi_affinity before = pxi_affinity_widen ();
     team->n_processors = pxi_processors ();
     pxi_affinity_restore (&before);
+    team->guard_bytes = guard_bytes;
     pxi_wait_init (&team->lock, &team->changed);
     return team;
 }
@@ -109,7 +111,8 @@ static void *serve (void *argument)
 void pxi_team_run (pxi_team *team, uint32_t size, pxi_team_fn *function, void *context)
 {
     pthread_t thread;
-    while (team->n_started + 1 < size && pxi_background_start (&thread, serve, team) == 0) {
+    while (team->n_started + 1 < size &&
+           pxi_background_start_guarded (&thread, team->guard_bytes, serve, team) == 0) {
         pthread_detach (thread);
         team->spins = ++team->n_started < team->n_processors;
     }

@@ -3,14 +3,16 @@
 #ifndef PXI_SNAPSHOT_TEAM_H
 #define PXI_SNAPSHOT_TEAM_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 typedef struct pxi_team pxi_team;
 /* `member` is 0 in the calling thread. */
 typedef void pxi_team_fn (void *context, uint32_t member);
 
-/* Return a team without threads, which lasts as long as the process. NULL = out of memory. */
-pxi_team *pxi_team_new (void);
+/* Return a team without threads, which lasts as long as the process. Its threads get a guard of this size below
+ * their stacks; 0 = the usual one. NULL = out of memory. */
+pxi_team *pxi_team_new (size_t guard_bytes);
 /* Return the number of CPUs that the process may use. */
 uint32_t pxi_team_processors (const pxi_team *team);
 /* Call `function` in this thread, and in up to `size` - 1 others. The others take no part if they arrive after this

@@ -47,7 +47,7 @@ int main (void)
                                 .make_total = make_total,
                                 .combine = combine,
                                 .free_total = free_total};
-    pxi_team *team = pxi_team_new ();
+    pxi_team *team = pxi_team_new (0);
     int n_wrong = 0;
     for (input = 0; input < CALLS; input++) {
         pxi_loop loop;

@@ -49,8 +49,8 @@ static void fill (void *context)
 
 Test (item_stack, a_stack_is_reused_and_its_memory_is_known)
 {
-    cr_assert (pxi_item_stack_raise (1024 * MIB));
-    pxi_item_stack_call (PXI_STACK_OF_CALLER, fill, NULL);
+    cr_assert (pxi_item_stack_raise (1024 * MIB, 1));
+    pxi_item_stack_call (PXI_STACK_SEPARATE, fill, NULL);
     pxi_item_stack_call (PXI_STACK_SEPARATE, fill, NULL);
     const uint64_t bytes = pxi_item_stacks_resident_bytes ();
     cr_assert (bytes >= 40 * MIB && bytes < 41 * MIB, "%zu", (size_t)bytes);

@@ -26,7 +26,7 @@ Test (team, each_member_calls_once_and_is_waited_for_as_the_size_changes)
 {
     static const uint32_t sizes[] = {1, 3, 2, MEMBERS_MAX, 1, 4, 4};
     static pxi_team *volatile team; /* is never freed */
-    cr_assert ((team = pxi_team_new ()) && pxi_team_processors (team) >= 1);
+    cr_assert ((team = pxi_team_new (0)) && pxi_team_processors (team) >= 1);
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         meeting of = {.caller = pthread_self ()};
         pthread_barrier_init (&of.all_are_here, NULL, sizes[i]);

@@ -112,6 +112,23 @@ def test_an_unlimited_stack_leaves_room_under_a_memory_limit(build):
     assert outcome(done) == (NONE_REMOTE, '', 0)
 
 
+@pytest.mark.parametrize('stack_kib', [8192, 'unlimited'])
+def test_many_threads_leave_room_under_a_memory_limit(build, stack_kib):
+    done = run(*limited(stack_kib), 'prlimit', f'--as={4096 * MIB}', build / 'tests/cluster/loop-threads', 'all', 2048,
+               'map', *ALONE, '--px-slots', 64, env={**ENVIRONMENT, 'MALLOC_ARENA_MAX': '1'})
+    assert outcome(done) == (NONE_REMOTE, '', 0)
+
+
+@pytest.mark.parametrize('slots, stack_kib', [(3, 8192), (1, 16384), (1, 'unlimited')])
+def test_threads_keep_their_own_stacks(program, slots, stack_kib):
+    done = program('all', *ALONE, '--px-slots', slots, stack_kib=stack_kib, OWN_STACK='1')
+    assert outcome(done) == (NONE_REMOTE, '', 0)
+
+
+def test_an_item_on_a_single_slot_may_leave_by_longjmp(program):
+    assert outcome(program('jump', 'loop', *ALONE, '--px-slots', 1)) == (NONE_REMOTE, '', 0)
+
+
 def test_stacks_are_no_part_of_snapshots(build, worker):
     """The first loop continues locally, where its items fill their stacks."""
     words = 40, 'sums', 'loop', 'pause', '--px-join', worker.address, '--px-not-here', '--px-slots', 3

@@ -4,11 +4,13 @@
 
 #include <alloca.h>
 #include <pthread.h>
+#include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 PX_MODULE ("threads", "1")
@@ -128,6 +130,57 @@ static void crash (size_t i, void *address)
     *(volatile int *)address = 1;
 }
 
+/* Garbage collectors and interpreters ask like this. */
+static void expect_own_stack (size_t i, void *context)
+{
+    pthread_attr_t attributes;
+    void *low;
+    size_t size;
+    need (!pthread_getattr_np (pthread_self (), &attributes));
+    pthread_attr_getstack (&attributes, &low, &size);
+    pthread_attr_destroy (&attributes);
+    need ((uintptr_t)__builtin_frame_address (0) - (uintptr_t)low < size);
+}
+
+/* Each of the loop's threads runs one item. */
+static void meet (size_t i, void *barrier)
+{
+    if (getenv ("OWN_STACK"))
+        expect_own_stack (i, NULL);
+    pthread_barrier_wait (barrier);
+}
+
+static void run_on_all_threads (void)
+{
+    pthread_barrier_t barrier;
+    pthread_barrier_init (&barrier, NULL, (unsigned)n_slots - 1);
+    need (px_parallel_for (0, (size_t)n_slots - 1, meet, &barrier) == PX_OK);
+}
+
+static void jump_out (size_t i, void *target)
+{
+    longjmp (target, 1);
+}
+
+/* The array covers the frames of a loop that was left. The sleep gives other threads time to change them. */
+static __attribute__ ((noinline)) void expect_quiet_stack (void)
+{
+    volatile char bytes[32 << 10];
+    for (size_t i = 0; i < sizeof bytes; i++)
+        bytes[i] = 0;
+    usleep (200000);
+    for (size_t i = 0; i < sizeof bytes; i++)
+        need (!bytes[i]);
+}
+
+static void leave_by_jump (void)
+{
+    jmp_buf target;
+    if (!setjmp (target))
+        need (px_parallel_for (0, ITEMS, jump_out, target) == PX_OK);
+    expect_quiet_stack ();
+}
+
 static void own_handler (int signal)
 {
     _exit (42);
@@ -155,6 +208,12 @@ static void run (const char *name)
             sum += sums[slot];
         need (sum == ITEMS * (ITEMS - 1) / 2);
     }
+    if (!strcmp (name, "all"))
+        run_on_all_threads ();
+    if (!strcmp (name, "map"))
+        need (mmap (NULL, frame_size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) != MAP_FAILED);
+    if (!strcmp (name, "jump"))
+        leave_by_jump ();
     if (!strcmp (name, "signal"))
         raise (SIGSEGV);
     if (!strcmp (name, "pause"))
