@@ -48,7 +48,7 @@ static void await_input (void)
 static void item (size_t i, void *context)
 {
     const shape *of = context;
-    const int is_slot_case = of->name && !strcmp (of->name, "slot_0");
+    const int is_slot_case = !strcmp (of->name, "slot_0");
     if (is_slot_case && getpid () != own_pid)
         puts ("remote");
     counts[i] += 1 + n_users[px_loop_slot ()];
@@ -87,7 +87,7 @@ int main (int argc, char **argv)
     if (argc > 2 && px_peer_wait (px_default_peer (), 1, PX_FOREVER) != PX_OK)
         abort ();
     for (int i = 0; i < 3; i++)
-        run ((shape){.n = of->n_before});
+        run ((shape){.name = "", .n = of->n_before});
     printf ("%s\n", px_peer_address (px_default_peer ()));
     fflush (stdout);
     run (*of);
