@@ -416,6 +416,7 @@ bool pxi_agent_has_broadcasts (const pxi_agent *agent)
 px_err pxi_agent_new (const pxi_agent_config *config, unsigned defaults, const pxi_address *toward,
                       uint32_t n_toward, pxi_registry **registry_p, pxi_agent **agent_p, char *why)
 {
+    pxi_threads_fit_locals ();
     pxi_agent *agent = pxi_agent_make (config);
     if (!agent)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));

@@ -14,6 +14,7 @@
 #include "api/main_settings.h"
 #include "api/peer.h"
 #include "base/print.h"
+#include "base/thread.h"
 #include "snapshot/slot.h"
 
 /* ---- the size of stacks ----------------------------------------------------------------------- */
@@ -25,6 +26,7 @@ static void set_up_process (void)
     char shown[40];
     size_t size = 0;
     pthread_atfork (NULL, NULL, pxi_slots_after_fork);
+    pxi_threads_fit_locals ();
     const bool is_valid = !text || !*text || pxi_item_stack_parse (text, &size);
     if ((pxi_item_stack_raise (size, (uint32_t)px_loop_slots ()) && is_valid) || !text)
         return;

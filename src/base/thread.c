@@ -1,8 +1,32 @@
 /* A new thread inherits its creator's mask, so that no signal can come in before the thread has set one. */
 #include "base/thread.h"
 
+#include <link.h>
 #include <sched.h>
 #include <signal.h>
+
+static int add_thread_locals (struct dl_phdr_info *object, size_t info_size, void *sum)
+{
+    for (size_t i = 0; i < object->dlpi_phnum; i++)
+        *(size_t *)sum += object->dlpi_phdr[i].p_type == PT_TLS ? object->dlpi_phdr[i].p_memsz : 0;
+    return 0;
+}
+
+/* The default is changed, because ZeroMQ has no option for the stacks of its threads. */
+void pxi_threads_fit_locals (void)
+{
+    enum { USUAL_SIZE = 8 << 20 };
+    size_t locals = 0, size = 0;
+    pthread_attr_t attributes;
+    dl_iterate_phdr (add_thread_locals, &locals);
+    if (pthread_getattr_default_np (&attributes) != 0)
+        return;
+    pthread_attr_getstacksize (&attributes, &size);
+    if (locals > size / 4 && size < locals + USUAL_SIZE &&
+        pthread_attr_setstacksize (&attributes, locals + USUAL_SIZE) == 0)
+        pthread_setattr_default_np (&attributes);
+    pthread_attr_destroy (&attributes);
+}
 
 int pxi_background_start (pthread_t *thread, void *(*run) (void *), void *argument)
 {

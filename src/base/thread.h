@@ -10,6 +10,10 @@
 
 #include "base/clock.h"
 
+/* Enlarge the stacks of later threads if the program's thread-local variables, which the C library takes out of each
+ * stack, would fill much of them. */
+void pxi_threads_fit_locals (void);
+
 /* Start a thread that takes no signal but those that it causes itself: all others are for the host program's
  * threads. Returns 0, or the error of pthread_create (). */
 int pxi_background_start (pthread_t *thread, void *(*run) (void *), void *argument);

@@ -58,6 +58,23 @@ def test_items_that_run_at_once_have_different_numbers(program, case, slots):
     assert outcome(program(case, *ALONE, '--px-slots', slots)) == (NONE_REMOTE, '', 0)
 
 
+def test_large_thread_local_variables_leave_room_for_stacks(build, scratch, program, worker):
+    path = compiled(build, scratch, 'cc', 'locals.c', '''
+        #include <peerexec/peerexec.h>
+        #include <stdio.h>
+        static _Thread_local volatile char buffer[16 << 20];
+        static int copies[100];
+        static void copy (size_t i, void *context) { buffer[i << 17] = i; copies[i] = buffer[i << 17]; }
+        int main (int argc, char **argv)
+        {
+            px_start (&argc, &argv);
+            PX_TRY (px_parallel_for (0, 100, copy, NULL, PX_WRITES (copies)));
+            printf ("%d", copies[99]);
+        }''')
+    for options in (*ALONE, '--px-slots', 4), ('--px-join', worker.address, '--px-not-here'):
+        assert outcome(program(*options, path=path)) == ('99', '', 0)
+
+
 def test_numbers_need_no_peer(program):
     assert outcome(program('loop', 'threads', NO_START='1')) == (NONE_REMOTE, '', 0)
 
