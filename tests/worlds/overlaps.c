@@ -98,7 +98,7 @@ static px_memory draw_rows (loop *of, uint8_t **rows, size_t base, bool may_shar
 {
     const size_t size = DRAW (1, 2, 8, 24, 1000, 4096, 8200), step = DRAW (1, 8, 5000);
     const size_t kind = draw (may_share ? 5 : 2), n_shared = DRAW (1, 4, of->n - 1);
-    size_t places[ITEMS_MAX];
+    size_t places[ITEMS_MAX] = {0};
     shuffle (places, of->n);
     for (size_t i = 0; i < of->n; i++) {
         const size_t offsets[] = {i * size, places[i] * size, places[i] % n_shared * size,
@@ -118,7 +118,7 @@ static px_memory draw_elements (loop *of, size_t base, bool may_share)
     const size_t size = DRAW (1, 2, 4, 8, 8, 24, 2100), count = OUTPUT_SIZE / size;
     const size_t kind = draw (may_share ? COLLIDING + 1 : COLLIDING), n_uses = kind ? USES : 1;
     const size_t spread = DRAW (1, count / ITEMS_MAX / USES), n_shared = DRAW (3, 200);
-    size_t places[ITEMS_MAX * USES], next = 0;
+    size_t places[ITEMS_MAX * USES] = {0}, next = 0;
     shuffle (places, of->n * USES);
     for (size_t i = 0; i < of->n; i++) {
         for (size_t k = 0; k < n_uses; k++) {

@@ -14,6 +14,13 @@
 #include <string>
 #include <unistd.h>
 
+#ifndef __cpp_sized_deallocation /* clang declares these only on request */
+void operator delete (void *, size_t) noexcept;
+void operator delete[] (void *, size_t) noexcept;
+void operator delete (void *, size_t, std::align_val_t) noexcept;
+void operator delete[] (void *, size_t, std::align_val_t) noexcept;
+#endif
+
 #define WEAK extern "C" __attribute__ ((weak))
 WEAK void *mallocx (size_t, int);
 WEAK void *rallocx (void *, size_t, int);

@@ -65,7 +65,7 @@ int main (int argc, char **argv)
     if (!strcmp (argv[1], "stale pointer")) /* as malloc () leaves one on the stack */
         next_header = cache_next_header ();
     if (argc > 2 && px_scratch_library (argv[2]) != PX_OK)
-        return 9;
+        exit (9);
     PX_TRY (px_parallel_for (0, ITEMS, item, of, PX_WRITES (results)));
     int n_remote = 0;
     for (size_t i = 0; i < ITEMS; i++) {
