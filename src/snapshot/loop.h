@@ -25,7 +25,9 @@ typedef struct pxi_extent {
 typedef struct pxi_loop {
     px_loop def;
     uint64_t n_items, n_units;
-    fenv_t modes;    /* floating-point modes of the caller */
+    fenv_t modes; /* floating-point modes of the caller */
+    uintptr_t
+        callers; /* where the caller's frames and registers begin on its stack; 0 = the loop is serial */
     pxi_units *work; /* in ascending order */
     size_t n_work;
     void *_Atomic *parked; /* totals that wait for their sibling, by the unit between the two */

@@ -430,6 +430,9 @@ px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_lo
     pxi_slots_fix (of->slots);
     if (!pxi_loop_begin (&of->loop, def, of->slots))
         return pxi_loop_end (&of->loop, total);
+    enum { SAVED_REGISTERS_SIZE = 48 }; /* which x86-64 pushes below the frame's address */
+    __builtin_unwind_init ();
+    of->loop.callers = (uintptr_t)__builtin_frame_address (0) - SAVED_REGISTERS_SIZE;
     const double unit_items = (double)of->loop.n_items / (double)of->loop.n_units;
     if (!pxi_payoff_is_new_size (&site->sizes, of->loop.n_items))
         of->unit_ns = site->item_ns * unit_items;

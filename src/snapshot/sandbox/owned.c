@@ -98,7 +98,7 @@ static bool is_heap_or_stack (uintptr_t address, const pxi_region *in)
         read_image (words, arena, sizeof words);
     return (words[3] <= ARENA_SIZE && words[3] % PXI_PAGE == 0 && address - arena < words[3]) ||
            in == pxi_audit_region ((uintptr_t)sbrk (0) - 1) ||
-           in == pxi_audit_region ((uintptr_t)SANDBOX->plan->loop);
+           in == pxi_audit_region (SANDBOX->plan->loop->callers);
 }
 
 /* The kernel merges adjacent mappings, so this one ends where something else is known to begin. */
@@ -210,7 +210,7 @@ void pxi_owned_search (void)
     self->owned = libraries.found;
     if (!self->owned)
         return;
-    const uintptr_t callers = (uintptr_t)(self->plan->loop + 1);
+    const uintptr_t callers = self->plan->loop->callers;
     dl_iterate_phdr (search_object, &program);
     search_from (&program, (pxi_extent){callers, pxi_audit_region (callers)->end});
     tdestroy (program.found, pxi_heap_release);

@@ -230,7 +230,8 @@ def test_items_call_fftw_and_gsl(transforms, compare):
 
 def test_the_remedy_for_the_planner_of_fftw_works(transforms, compare):
     warning, _ = compare(transforms, 'planning')
-    assert compare(transforms, 'planning', advised_library(warning)) == ('', ITEMS)
+    # With random addresses, a stale word can look like a pointer to a block of the planner.
+    assert compare('setarch', '-R', transforms, 'planning', advised_library(warning)) == ('', ITEMS)
 
 
 def test_a_generator_of_the_program_is_no_memory_of_gsl(transforms, compare):
