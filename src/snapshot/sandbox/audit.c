@@ -134,13 +134,18 @@ bool pxi_audit_fault (uintptr_t address, const ucontext_t *context)
 
 /* ---- changes ---------------------------------------------------------------------------------- */
 
+void pxi_audit_read (void *to, uintptr_t address, size_t size)
+{
+    if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, to, size, address) != (long)size)
+        pxi_sandbox_need (-EIO);
+}
+
 const uint8_t *pxi_audit_before (uintptr_t address)
 {
     sandbox *self = SANDBOX;
     const uintptr_t page = PAGE_OF (address);
-    if (page != self->old_page &&
-        NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, self->old_bytes, PXI_PAGE, page) != PXI_PAGE)
-        pxi_sandbox_need (-EIO);
+    if (page != self->old_page)
+        pxi_audit_read (self->old_bytes, page, PXI_PAGE);
     self->old_page = page;
     return self->old_bytes + (address - page);
 }

@@ -8,7 +8,6 @@
  * Only glibc's allocator lets us recognise the beginning of a block. Under another one, libraries own nothing. */
 #include "snapshot/sandbox/state.h"
 
-#include <errno.h>
 #include <link.h>
 #include <search.h>
 #include <string.h>
@@ -47,13 +46,6 @@ static block *find (void *const *tree, uintptr_t address)
 {
     block **found = tfind (&(pxi_extent){address, address + 1}, tree, compare);
     return found ? *found : NULL;
-}
-
-/* Reading the mapped image fills its holes with pages, so large ranges are read from its file. */
-static void read_image (uintptr_t *to, uintptr_t address, size_t size)
-{
-    if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, to, size, address) != (long)size)
-        pxi_sandbox_need (-EIO);
 }
 
 /* ---- extents: each function returns the end, or 0 if nothing of its kind begins at the address -- */
@@ -95,7 +87,7 @@ static bool is_heap_or_stack (uintptr_t address, const pxi_region *in)
     const uintptr_t arena = address & -(uintptr_t)ARENA_SIZE;
     uintptr_t words[4] = {0};
     if (arena >= in->begin)
-        read_image (words, arena, sizeof words);
+        pxi_audit_read (words, arena, sizeof words);
     return (words[3] <= ARENA_SIZE && words[3] % PXI_PAGE == 0 && address - arena < words[3]) ||
            in == pxi_audit_region ((uintptr_t)sbrk (0) - 1) ||
            in == pxi_audit_region (SANDBOX->plan->loop->callers);
@@ -109,7 +101,7 @@ static uintptr_t end_of_mapping (const walk *of, uintptr_t address, const pxi_re
     uintptr_t end = address, words[2];
     for (; end < pxi_min (in->end, address + MAPPING_SIZE_MAX) && !find (&of->found, end);
          end += PXI_PAGE) {
-        read_image (words, end, sizeof words);
+        pxi_audit_read (words, end, sizeof words);
         if (end_of_mapped_block (end + HEADER, words, in))
             break;
     }
@@ -167,7 +159,7 @@ static void search_words (walk *of, pxi_extent extent)
         if (n * sizeof *words < sizeof words)
             memcpy (words, (const void *)at, n * sizeof *words);
         else
-            read_image (words, at, sizeof words);
+            pxi_audit_read (words, at, sizeof words);
         for (size_t i = 0; i < n; i++) {
             if (words[i] >= PXI_PAGE && words[i] >> 47 == 0)
                 follow (of, words[i]);

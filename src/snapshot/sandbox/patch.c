@@ -2,7 +2,6 @@
  * saved function pointers, and calls within the same file. A function that is shorter than a jump gets a breakpoint. */
 #include "snapshot/sandbox/state.h"
 
-#include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
 
@@ -105,9 +104,7 @@ static void swap_code (const pxi_patch *patch, saved_code *saved)
     const uintptr_t page = patch->address & -(uintptr_t)PXI_PAGE;
     uint8_t code[JUMP_SIZE];
     if (!saved->is_read) {
-        if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, saved->bytes, size, patch->address) !=
-            (long)size)
-            pxi_sandbox_need (-EIO);
+        pxi_audit_read (saved->bytes, patch->address, size);
         saved->is_read = true;
         saved->is_writable = CALL (SYS_mprotect, page, patch->address + size - page,
                                    PROT_READ | PROT_WRITE | PROT_EXEC) == 0;

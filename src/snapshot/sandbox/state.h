@@ -202,6 +202,8 @@ void pxi_audit_open (pxi_extent row);
 void pxi_audit_close (pxi_extent row);
 /* Record the writes to an array, even where it is also scratch memory. */
 void pxi_audit_watch (pxi_extent array);
+/* Copy bytes from the snapshot's file. Unlike reading its mapping, this does not fill holes with pages. */
+void pxi_audit_read (void *to, uintptr_t address, size_t size);
 /* Return the snapshot's bytes from an address to the end of its page. They are valid until the next call below. */
 const uint8_t *pxi_audit_before (uintptr_t address);
 /* These two take a part of one page. The first returns the first byte that differs from the snapshot, or the end. */
