@@ -125,6 +125,10 @@ static int search_object (struct dl_phdr_info *object, size_t size, void *contex
 static uint64_t holder_of (uint64_t address)
 {
     enum { NEAR = 1 << 16 };
+    uint64_t unused;
+    const char *allocator = file_of ((uintptr_t)dlsym (RTLD_DEFAULT, "malloc"), &unused);
+    if (!allocator || !has_prefix (allocator, "libc.so"))
+        return 0;
     search found = {.target = address};
     uint64_t size = 0;
     dl_iterate_phdr (search_object, &found);
@@ -132,10 +136,6 @@ static uint64_t holder_of (uint64_t address)
     const bool has_size = found.pointer && pread (fd, &size, 8, (off_t)found.pointer - 8) == 8;
     pxi_descriptor_close (fd);
     const uint64_t offset = address - found.pointer;
-    uint64_t unused;
-    const char *allocator = file_of ((uintptr_t)dlsym (RTLD_DEFAULT, "malloc"), &unused);
-    if (!allocator || !has_prefix (allocator, "libc.so"))
-        return 0;
     const bool is_block = has_size && offset + 8 < size / 16 * 16 && size < UINT64_C (1) << 40;
     return is_block || (found.pointer % PXI_PAGE == 0 && offset < NEAR) ? found.holder : 0;
 }
