@@ -79,7 +79,8 @@ def states(host):
 def run_pytest(build, scratch, source, *wrapper):
     (scratch / 'test_inner.py').write_text(source)
     return harness.run(*wrapper, sys.executable, '-m', 'pytest', '-p', 'conftest', '-p', 'no:cacheprovider', '-rs',
-                       f'--build={build}', 'test_inner.py', cwd=scratch, timeout_s=3 * harness.TIMEOUT_S,
+                       f'--build={build}', '--rootdir=.', 'test_inner.py', cwd=scratch,
+                       timeout_s=3 * harness.TIMEOUT_S,
                        env=dict(harness.ENVIRONMENT, PYTHONPATH=str(TESTS), TMPDIR=str(scratch),
                                 PYTEST_DISABLE_PLUGIN_AUTOLOAD='1', PYTHONDONTWRITEBYTECODE='1'))
 
