@@ -28,6 +28,16 @@ uint64_t pxi_clock_unix_ns (void)
     return read_clock (CLOCK_REALTIME);
 }
 
+uint64_t pxi_clock_thread_ns (void)
+{
+    return read_clock (CLOCK_THREAD_CPUTIME_ID);
+}
+
+uint64_t pxi_clock_process_ns (void)
+{
+    return read_clock (CLOCK_PROCESS_CPUTIME_ID);
+}
+
 uint64_t pxi_system_seed (void)
 {
     uint64_t seed = 0;

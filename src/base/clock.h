@@ -9,6 +9,9 @@
 uint64_t pxi_clock_ns (void);
 /* Nanoseconds since 1970: for incarnations and for what people read; it may jump. */
 uint64_t pxi_clock_unix_ns (void);
+/* CPU time of the calling thread, and of the whole process. */
+uint64_t pxi_clock_thread_ns (void);
+uint64_t pxi_clock_process_ns (void);
 /* 64 random bits of the system; not 0. */
 uint64_t pxi_system_seed (void);
 
