@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/jobs.h"
+#include "agent/monitor/levels.h"
 #include "agent/monitor/monitor.h"
 #include "agent/root.h"
 #include "agent/spec.h"
@@ -72,6 +73,8 @@ void pxi_description_of (pxi_agent *agent, const pxi_agent_job *job, pxi_descrip
         pthread_mutex_unlock (&root->lock);
         to->part_of = root->part_of;
     }
+    if (root && root->module && root->module->is_builtin)
+        pxi_levels_describe (pxi_levels_shown (agent), agent->name, to);
     if (!to->name[0])
         memcpy (to->name, label.name, sizeof to->name);
     if (!to->is_reported)

@@ -50,6 +50,20 @@ static const field ERROR[] = {
     {"summary", LINE (pxi_task_error, summary)},
     {0},
 };
+static const field LOOP[] = {
+    {"point", LINE (pxi_loop_level, point)},
+    {"depth", NUMBER (pxi_loop_level, depth, 1)},
+    {"calls", NUMBER (pxi_loop_level, n_calls, 1)},
+    {"items", NUMBER (pxi_loop_level, n_items, 1)},
+    {"remote_items", NUMBER (pxi_loop_level, n_remote_items, 1)},
+    {0},
+};
+static const field LOOP_HOST[] = {
+    {"peer", LINE (pxi_loop_host, peer)},
+    {"calls", NUMBER (pxi_loop_host, n_calls, 1)},
+    {"items", NUMBER (pxi_loop_host, n_items, 1)},
+    {0},
+};
 
 static json_t *integer (uint64_t value)
 {
@@ -87,6 +101,27 @@ static json_t *put_errors (const pxi_task_error *errors, bool with_details)
     return list;
 }
 
+static json_t *put_loop (const pxi_loop_level *level)
+{
+    const size_t n_listed = pxi_loop_level_n_listed (level);
+    json_t *loop = put (json_object (), LOOP, level), *hosts = json_array ();
+    for (size_t i = 0; i < n_listed; i++)
+        json_array_append_new (hosts, put (json_object (), LOOP_HOST, &level->hosts[i]));
+    json_object_set_new (loop, "hosts", hosts);
+    json_object_set_new (loop, "hosts_cut", integer (level->n_hosts - n_listed));
+    return loop;
+}
+
+/* Only the job of a program's loops has these keys, and no journal stores that job. */
+static void put_loops (json_t *object, const pxi_description *of)
+{
+    json_t *loops = json_array ();
+    for (size_t i = 0; i < of->n_loops; i++)
+        json_array_append_new (loops, put_loop (&of->loops[i]));
+    json_object_set_new (object, "loops", loops);
+    json_object_set_new (object, "loops_cut", integer (of->n_loops_cut));
+}
+
 json_t *pxi_description_json (const pxi_description *of, bool with_details)
 {
     json_t *object = put (json_object (), JOB, of);
@@ -97,6 +132,8 @@ json_t *pxi_description_json (const pxi_description *of, bool with_details)
     json_object_set_new (object, "heaviest", put_tasks (of->heaviest));
     json_object_set_new (object, "latest", put_tasks (of->latest));
     json_object_set_new (object, "errors", put_errors (of->errors, with_details));
+    if (of->n_loops)
+        put_loops (object, of);
     if (of->part_of)
         json_object_set_new (object, "part_of", json_sprintf ("%" PRIu64, of->part_of));
     return object;
@@ -108,16 +145,40 @@ static const char *text_of (const json_t *object, const char *key)
     return text ? text : "";
 }
 
+static uint64_t number_of (const json_t *object, const char *key)
+{
+    const json_int_t value = json_integer_value (json_object_get (object, key));
+    return value > 0 ? (uint64_t)value : 0;
+}
+
 static void get (const json_t *object, const field *fields, void *to)
 {
     for (const field *at = fields; object && at->key; at++) {
         void *member = (char *)to + at->offset;
-        const json_int_t value = json_integer_value (json_object_get (object, at->key));
         if (at->unit)
-            *(uint64_t *)member = value > 0 ? (uint64_t)value * at->unit : 0;
+            *(uint64_t *)member = number_of (object, at->key) * at->unit;
         else
             pxi_description_line (member, at->size, text_of (object, at->key));
     }
+}
+
+static void get_loop (const json_t *loop, pxi_loop_level *to)
+{
+    const json_t *hosts = json_object_get (loop, "hosts");
+    get (loop, LOOP, to);
+    to->depth = pxi_min (to->depth, PXI_LOOP_LEVELS_MAX - 1);
+    to->n_hosts = json_array_size (hosts) + number_of (loop, "hosts_cut");
+    for (size_t i = 0; i < PXI_LOOP_HOSTS_MAX; i++)
+        get (json_array_get (hosts, i), LOOP_HOST, &to->hosts[i]);
+}
+
+static void get_loops (const json_t *object, pxi_description *to)
+{
+    const json_t *loops = json_object_get (object, "loops");
+    to->n_loops = pxi_min (json_array_size (loops), PXI_LOOP_LEVELS_MAX);
+    to->n_loops_cut = json_array_size (loops) - to->n_loops + number_of (object, "loops_cut");
+    for (size_t i = 0; i < to->n_loops; i++)
+        get_loop (json_array_get (loops, i), &to->loops[i]);
 }
 
 bool pxi_description_read (const json_t *object, pxi_description *to)
@@ -139,6 +200,7 @@ bool pxi_description_read (const json_t *object, pxi_description *to)
         get (error, ERROR, &to->errors[i]);
         pxi_text_clean (to->errors[i].detail, PXI_DETAIL_SIZE - 1, detail, strlen (detail));
     }
+    get_loops (object, to);
     return true;
 }
 

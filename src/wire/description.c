@@ -1,10 +1,12 @@
 /* Reports come from applications, executors and other peers, so all texts are cleaned where they enter. */
 #include "wire/description.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/number.h"
+#include "base/print.h"
 #include "base/sized.h"
 #include "wire/text.h"
 
@@ -91,4 +93,28 @@ void pxi_description_take (pxi_description *to, const pxi_task_report *report)
     pxi_description_count (to, report->counts);
     if (report->ended.task.number)
         pxi_description_add (to, &report->ended);
+}
+
+size_t pxi_loop_level_n_listed (const pxi_loop_level *level)
+{
+    return (size_t)pxi_min (level->n_hosts, PXI_LOOP_HOSTS_MAX);
+}
+
+bool pxi_loop_level_host (const pxi_loop_level *level, size_t index, pxi_loop_host *to)
+{
+    if (index >= level->n_hosts || index > PXI_LOOP_HOSTS_MAX)
+        return false;
+    if (index < PXI_LOOP_HOSTS_MAX) {
+        *to = level->hosts[index];
+        return true;
+    }
+    const uint64_t n_more = level->n_hosts - PXI_LOOP_HOSTS_MAX;
+    *to = (pxi_loop_host){.n_calls = level->n_calls, .n_items = level->n_items};
+    pxi_format (to->peer, sizeof to->peer, "%" PRIu64 " more host%s", n_more,
+                n_more == 1 ? "" : "s");
+    for (size_t i = 0; i < PXI_LOOP_HOSTS_MAX; i++) {
+        to->n_calls = pxi_above (to->n_calls, level->hosts[i].n_calls);
+        to->n_items = pxi_above (to->n_items, level->hosts[i].n_items);
+    }
+    return true;
 }

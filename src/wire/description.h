@@ -12,6 +12,8 @@ enum {
     PXI_DESCRIBED_MAX = 4, /* tasks in each list */
     PXI_ERROR_SIZE = 96,
     PXI_DETAIL_SIZE = 2001,
+    PXI_LOOP_LEVELS_MAX = 16, /* with their hosts, about 10 KB of JSON */
+    PXI_LOOP_HOSTS_MAX = 8,   /* hosts that a level lists by name */
 };
 
 typedef struct pxi_task_counts {
@@ -38,6 +40,22 @@ typedef struct pxi_task_report {
     pxi_task_error ended;
 } pxi_task_report;
 
+typedef struct pxi_loop_host {
+    char peer[PX_NAME_SIZE_MAX + 1];
+    uint64_t n_calls; /* calls of the loop of which this host was the master */
+    uint64_t n_items;
+} pxi_loop_host;
+
+/* A parallel loop at one place in the tree of a program's loops, summed over its calls. */
+typedef struct pxi_loop_level {
+    char point[PX_POINT_SIZE_MAX + 1];
+    uint64_t depth; /* number of enclosing loops */
+    uint64_t n_calls, n_items;
+    uint64_t n_remote_items;                 /* items that the submitter did not run */
+    uint64_t n_hosts;                        /* including those that are not listed */
+    pxi_loop_host hosts[PXI_LOOP_HOSTS_MAX]; /* masters first, then by items, the most first */
+} pxi_loop_level;
+
 typedef struct pxi_description {
     char name[PX_JOB_NAME_SIZE];
     uint64_t
@@ -51,7 +69,9 @@ typedef struct pxi_description {
     pxi_task_usage heaviest[PXI_DESCRIBED_MAX]; /* by memory, the largest first */
     pxi_task_usage latest[PXI_DESCRIBED_MAX];   /* the newest first */
     pxi_task_error errors[PXI_DESCRIBED_MAX];   /* the newest first */
-    char unused[2 * PX_BYSTANDER_WHY_SIZE]; /* why hosts were not used, once the job has ended */
+    char unused[2 * PX_BYSTANDER_WHY_SIZE];    /* why hosts were not used, once the job has ended */
+    uint64_t n_loops, n_loops_cut;             /* levels in `loops`, and those that are left out */
+    pxi_loop_level loops[PXI_LOOP_LEVELS_MAX]; /* each is followed by its inner loops */
 } pxi_description;
 
 /* Copy a report, and return how many bytes of `to` are used; 0 = the report is invalid. */
@@ -64,5 +84,11 @@ void pxi_description_count (pxi_description *to, pxi_task_counts counts);
 void pxi_description_take (pxi_description *to, const pxi_task_report *report);
 /* Copy text as one line. `from` has a NUL, or at least `size` - 1 bytes. */
 void pxi_description_line (char *to, size_t size, const char *from);
+
+/* Return the number of entries in `hosts`. */
+size_t pxi_loop_level_n_listed (const pxi_loop_level *level);
+/* Copy the entry with this index. The hosts that are not listed follow as one entry, named like "9 more hosts". Return
+ * false after the end. */
+bool pxi_loop_level_host (const pxi_loop_level *level, size_t index, pxi_loop_host *to);
 
 #endif

@@ -425,6 +425,21 @@ Test (spec, comes_back_as_it_was)
     TEST_NO_LEAKS ();
 }
 
+Test (spec, carries_the_choice_of_nested_loops_without_a_branch_point)
+{
+    pxi_spec spec = {.nests_loops = true};
+    pxi_executor_config config = {0};
+    pxi_bytes *bytes = encoded (NULL, 0, 1, 16);
+    cr_assert (pxi_spec_decode (pxi_bytes_data (bytes), pxi_bytes_size (bytes), &spec));
+    cr_assert (!spec.nests_loops);
+    cr_assert_eq (pxi_spec_set (&bytes, PXI_SPEC_NESTS, NULL), PX_OK);
+    cr_assert (pxi_spec_decode (pxi_bytes_data (bytes), pxi_bytes_size (bytes), &spec));
+    pxi_spec_configure (&spec, NULL, &config);
+    cr_assert (config.nests_loops && config.n_points == 0);
+    pxi_bytes_release (bytes);
+    TEST_NO_LEAKS ();
+}
+
 Test (spec, refuses_what_an_application_got_wrong)
 {
     char long_name[100] = {0};
