@@ -87,3 +87,30 @@ Test (cluster, shows_no_running_tasks_on_a_host_that_does_not_answer)
     json_decref (top.answers);
     json_decref (top.activity);
 }
+
+Test (cluster, a_finished_job_keeps_its_loops_beside_daemons_that_drop_them)
+{
+    static const char *const names[] = {"old", "new", "older"};
+    struct text text = {.n = 0};
+    cr_assert (cluster_init (&top.cluster));
+    for (int i = 0; i < 3; i++) {
+        json_t *loops = i != 1 ? NULL
+                               : json_pack ("[{s:s}, {s:s, s:i, s:[{s:s, s:i, s:i}]}]", "point",
+                                            "outer", "point", "inner", "depth", 1, "hosts", "peer",
+                                            "new", "items", 40, "calls", 2);
+        json_t *answer =
+            json_pack ("{s:s, s:s, s:i, s:[{s:s, s:i, s:{s:i, s:s, s:o*}}]}", "id", names[i],
+                       "name", names[i], "clock_ms", NOW_MS, "finished", "id", "1", "ended_ms",
+                       NOW_MS, "description", "version", 1, "name", "sweep", "loops", loops);
+        cluster_take (&top.cluster, names[i], answer, NOW_MS);
+        json_decref (answer);
+    }
+    top.finished = jobs_finished (&top.cluster, NULL, NOW_MS);
+    job_details_write (&top, &text);
+    cr_assert_eq (text.sections[0].n, 2);
+    cr_expect_str_eq (text.sections[0].rows[0], "sweep\vouter\v\v0\v");
+    cr_expect_str_eq (text.sections[0].rows[1], "\v  inner\vnew\v40\v2");
+    text_free (&text);
+    json_decref (top.finished);
+    cluster_fini (&top.cluster);
+}

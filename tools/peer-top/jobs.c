@@ -1,6 +1,10 @@
 /* The tables of running and finished jobs. */
 #include "peer-top/top.h"
 
+#include <inttypes.h>
+
+#include "agent/description.h"
+
 static double place (const struct top *top, const json_t *job)
 {
     static const char *const members[ORDERS] = {[ORDER_BUSY] = "peers", [ORDER_DONE] = "done"};
@@ -65,6 +69,29 @@ static void write_finished (const struct top *top, const json_t *job, struct tex
               count (description, "failed", failed),
               measured (n ? number_of (description, "cpu_ms") / n : 0, cpu),
               top_bytes (number_of (description, "memory_max_bytes"), memory));
+}
+
+/* Write a row for each host. A loop that has no counts yet gets one row, too. */
+static void write_loop (const char *title, const pxi_loop_level *level, struct text *text)
+{
+    pxi_loop_host host = {0};
+    for (size_t i = 0; pxi_loop_level_host (level, i, &host) || !i; i++) {
+        char calls[24];
+        snprintf (calls, sizeof calls, "%" PRIu64, host.n_calls);
+        text_row (text, "%s\v%*s%s\v%s\v%" PRIu64 "\v%s", i ? "" : title, 2 * (int)level->depth, "",
+                  i ? "" : level->point, host.peer, host.n_items, host.n_calls ? calls : "");
+    }
+}
+
+/* Only the first row names the job, so that two runs of a program are told apart. */
+static void write_loops (const json_t *job, struct text *text)
+{
+    pxi_description description;
+    pxi_description_read (json_object_get (job, "description"), &description);
+    for (size_t i = 0; i < description.n_loops; i++)
+        write_loop (i ? "" : job_title (job), &description.loops[i], text);
+    if (description.n_loops_cut)
+        text_row (text, "\v... %" PRIu64 " more", description.n_loops_cut);
 }
 
 static void write_heaviest (const json_t *job, struct text *text)
@@ -161,6 +188,9 @@ void job_details_write (const struct top *top, struct text *text)
 {
     char peers[24];
     json_t *jobs = select_jobs (top, top->finished), *job;
+    text_section (text, 0, "JOB\vLOOP\vPEER\v>ITEMS\v>MASTER");
+    for (size_t i = 0; (job = json_array_get (jobs, i)); i++)
+        write_loops (job, text);
     text_section (text, 0, "JOB\vLARGEST\vPEER\v>TOOK\v>CPU\v>PEAK");
     for (size_t i = 0; (job = json_array_get (jobs, i)); i++)
         write_heaviest (job, text);

@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-enum { SECTIONS_MAX = 16, CELLS_MAX = 12, ROW_SIZE_MAX = 2048 };
+enum { SECTIONS_MAX = 20, CELLS_MAX = 12, ROW_SIZE_MAX = 2048 };
 
 struct section {
     char *title; /* NULL = its rows need none */

@@ -98,6 +98,7 @@ def answer(number, names, hosts):
     """A kind of task, a job, a host and a failure of each name."""
     now_ms = int(time.monotonic() * 1000)
     part = {'done': 1, 'known': 10 ** 6, 'running': 3, 'failed': 2, 'mean_us': 5000}
+    counts = {'calls': 10 ** 6, 'items': 10 ** 12}
     memory = {'total_bytes': 9 ** 11, 'available_bytes': 9 ** 10}
     return {'number': number, 'problem': '', 'now_ms': now_ms, 'window_ms': 300000, 'silent_ms': SILENT_MS,
             'slots': 4, 'slots_used': 2, 'kinds': names, 'finished': [],
@@ -106,7 +107,9 @@ def answer(number, names, hosts):
                       for i in range(len(names))],
             'jobs': [{'id': str(i) * 26, 'name': name, 'submitter': name, 'state': 'running', 'done': 1,
                       'known': 10 ** 6, 'why': name, 'bystanders': name, 'user': name, 'from': name,
-                      'age_ms': 12000, 'kinds': [{'kind': i, **part}]}
+                      'age_ms': 12000, 'kinds': [{'kind': i, **part}],
+                      'description': {'loops': [{'point': name, 'depth': 15, **counts, 'hosts_cut': 92,
+                                                 'hosts': [{'peer': name, **counts}]}]}}
                      for i, name in enumerate(names)],
             'hosts': [{'name': name, 'address': f'tcp://{i}', 'state': 'ready', 'heard_ms': now_ms, 'runs': [[0, 3]],
                        'slots': 2, 'slots_used': 1, 'age_ms': 10 ** 9, 'why': name, 'memory': memory,

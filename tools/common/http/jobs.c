@@ -338,6 +338,14 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
     return list;
 }
 
+/* Release 0.5.0 drops the loops from its copy of a description, so prefer a copy that has them. */
+static void restore_loops (json_t *listed, const json_t *told)
+{
+    json_t *description = json_object_get (told, "description");
+    if (json_is_object (listed) && json_object_get (description, "loops"))
+        json_object_set (listed, "description", description);
+}
+
 json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uint64_t now_ms)
 {
     json_t *list = json_array (), *seen = json_object (), *told;
@@ -349,11 +357,12 @@ json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uin
              k++) {
             const int64_t ended_ms =
                 (int64_t)(number_of (told, "ended_ms") + (uint64_t)host->offset_ms);
-            if (is_set (seen, text_of (told, "id")) ||
-                ended_ms < (int64_t)now_ms - PXI_FINISHED_KEPT_MS)
+            json_t *listed = json_object_get (seen, text_of (told, "id"));
+            restore_loops (listed, told);
+            if (listed || ended_ms < (int64_t)now_ms - PXI_FINISHED_KEPT_MS)
                 continue;
             json_t *job = json_copy (told);
-            json_object_set (seen, text_of (told, "id"), json_true ());
+            json_object_set (seen, text_of (told, "id"), job);
             json_object_set_new (job, "ended_ms", json_integer (ended_ms));
             insert_by_time (list, job, "ended_ms");
             json_array_remove (list, FINISHED_MAX);

@@ -37,14 +37,40 @@ function tableOf (job, data)
         [kindName (data, kind.kind), count (kind.done), count (kind.running), count (kind.failed), known (kind.mean_us / 1000, duration)])];
 }
 
+/* The first row has the headings. */
+function fillTable (table, rows)
+{
+    keep (table, rows.entries (), ([i]) => i, () => make ('tr'), (row, [i, cells]) =>
+        keep (row, cells.entries (), ([k]) => k, () => make (i ? 'td' : 'th'), (cell, [, text]) => setText (cell, text)));
+}
+
 function updateTasks (box, job, data)
 {
     const {measured, cpu_ms: cpu, cpu_max_ms: most, memory_max_bytes: memory} = job.description ?? {}, rows = tableOf (job, data);
     box.hidden = rows.length < 2;
     setText (box.firstElementChild, joined (cpu && `CPU time per task ${duration (cpu / measured)}, at most ${duration (most)}`,
                                             memory && `peak memory ${bytes (memory)}`) || 'Tasks');
-    keep (box.lastElementChild, rows.entries (), ([i]) => i, () => make ('tr'), (row, [i, cells]) =>
-        keep (row, cells.entries (), ([k]) => k, () => make (i ? 'td' : 'th'), (cell, [, text]) => setText (cell, text)));
+    fillTable (box.lastElementChild, rows);
+}
+
+/* Return "anna (20, master of 2 calls), bert (15), 9 more hosts (45)", as --px-report does. */
+function hostsOf (loop)
+{
+    const rest = (key) => loop.hosts.reduce ((left, host) => left - host[key], loop[key]);
+    const more = loop.hosts_cut ? [{peer: plural (loop.hosts_cut, 'more host'), items: rest ('items'), calls: rest ('calls')}] : [];
+    return [...loop.hosts, ...more].map (({peer, items, calls}) =>
+        `${peer} (${count (items)}${calls ? `, master of ${plural (calls, 'call')}` : ''})`).join (', ');
+}
+
+function updateLoops (box, job)
+{
+    const {loops = [], loops_cut: cut} = job.description ?? {}, [summary, table] = box.children;
+    box.hidden = !loops.length;
+    setText (summary, joined ('Parallel loops', cut && `${count (cut)} more not shown`));
+    fillTable (table, [['Loop', 'Calls', 'Items', 'Items by host'], ...loops.map ((loop) =>
+        [loop.point, count (loop.calls), count (loop.items), hostsOf (loop)])]);
+    for (const [i, loop] of loops.entries ())
+        table.rows[i + 1].style.setProperty ('--depth', loop.depth);
 }
 
 function expectedEnd (job, data)
@@ -60,24 +86,27 @@ function expectedEnd (job, data)
     return job.left_ms < 1000 ? 'almost done' : `about ${duration (job.left_ms)} left`;
 }
 
-function createJob ()
+function createJob (job)
 {
     const item = make ('li'), head = make ('div', 'job-head'), cancel = make ('button', '', 'Cancel');
     cancel.type = 'button';
     cancel.addEventListener ('click', () => askToCancel (item.job, titleOf (item.job), whose (item.job)));
     head.append (makeLabel ('h3'), make ('span', 'muted'), make ('span', 'end'), cancel);
-    const progress = make ('div', 'progress'), meter = make ('span'), tasks = make ('details', 'tasks');
+    const progress = make ('div', 'progress'), meter = make ('span'), tasks = make ('details', 'tasks'),
+          loops = make ('details', 'tasks loops');
     meter.append (make ('i'));
     meter.setAttribute ('role', 'progressbar');
     progress.append (meter, make ('span', 'numbers'));
     tasks.append (make ('summary'), make ('table'));
-    item.append (head, progress, make ('p', 'why'), tasks);
+    loops.append (make ('summary'), make ('table'));
+    loops.open = !hasEnded (job);
+    item.append (head, progress, make ('p', 'why'), tasks, loops);
     return item;
 }
 
 function updateJob (item, job, data)
 {
-    const [head, progress, why, tasks] = item.children, [title, about, end, cancel] = head.children;
+    const [head, progress, why, tasks, loops] = item.children, [title, about, end, cancel] = head.children;
     const ago = (ms) => `${duration (Math.max (ms, 1000))} ago`;
     item.job = job;
     item.dataset.state = job.state === 'done' && job.description?.failed ? 'failed' : job.state;
@@ -91,6 +120,7 @@ function updateJob (item, job, data)
     cancel.ariaLabel = `Cancel ${titleOf (job)} of ${whose (job) || 'somebody'}`;
     updateProgress (progress, job);
     updateTasks (tasks, job, data);
+    updateLoops (loops, job);
     setText (why, joined (job.why, job.bystanders, job.description?.unused));
     why.hidden = !why.textContent;
 }
