@@ -111,7 +111,8 @@ typedef void px_combine_fn (void *total, const void *part);
 
 /** Run the loop of px_parallel_for (). `name` is its branch point, and `memory` ends with PX_MEMORY_END or is NULL.
  *  Errors:    PX_EINVAL, and PX_ENOMEM. Failures of hosts are no errors.
- *  Threads:   Call it from any thread. While another loop runs, and in a task, the caller runs all items itself.
+ *  Threads:   Call it from any thread. While another loop runs, and in a task, the caller runs all items itself,
+ *             unless the program has called px_nest_loops ().
  *  Since:     0.5 */
 PX_API px_err px_loop_for (const char *name, size_t begin, size_t end, px_item_fn *item,
                            void *context, const px_memory *memory);
@@ -125,10 +126,29 @@ PX_API px_err px_loop_reduce (const char *name, size_t begin, size_t end,
                               size_t total_size, const void *identity, void *context,
                               const px_memory *memory);
 
+/** Let nested loops, loops of several threads, and loops within tasks run in parallel from now on. By default, their
+ *  callers run them serially. The option `--px-nest-loops` has the same effect.
+ *
+ *  Local threads share an inner loop, and other hosts do if the enclosing loops leave slots idle. Each level is a
+ *  branch point. One with the name of an enclosing loop, as in a recursion, is called "NAME/2", "NAME/3" and so on.
+ *  If an inner item changes undeclared memory, its loop continues where its outer item runs, with a warning.
+ *
+ *  An inner item gets a copy of the outer item's thread-local variables, those of the executable and of the files with
+ *  the loops' code. Undeclared changes to them may be lost, so seed a random generator in each item. If they point to
+ *  writable memory or are outputs, other local threads do not share the inner loop. Do not leave it by longjmp ().
+ *
+ *  A loop within a task uses only threads of the task's host, and its items must not use the task. That applies on all
+ *  hosts to the jobs that this process submits after the call.
+ *  Threads:   Call it from any thread, before or after px_start ().
+ *  Since:     0.6 */
+PX_API void px_nest_loops (void);
+
 /** Return the slot number of the calling item, from 0 up to, but not including, px_loop_slots (). Items that run at the
  *  same time in one process have different numbers, so the number can select a temporary buffer. Declare such buffers
  *  as scratch memory. Results must not depend on the number, and partial sums need px_parallel_reduce ().
- *  The items of a nested loop have the number of the outer item. Outside items, the number is 0.
+ *  Inner items have the number of their outer item. After px_nest_loops (), that holds only if the outer item has
+ *  called this function, and inner items that call it then borrow the number one at a time. To keep them parallel,
+ *  call it at only one level. Outside items, the number is 0.
  *  Threads:   Call it from any thread. It waits if loops in other threads or tasks are using all numbers.
  *  Since:     0.6 */
 PX_API int px_loop_slot (void);

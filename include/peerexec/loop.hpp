@@ -78,7 +78,8 @@ template <class T> detail::declared<void> scratch (T &variable)
 }
 
 /** Return the slot number of the calling item, which is below px::loop_slots (). Items that run at the same time in one
- *  process have different numbers, so the number can select a temporary buffer. See px_loop_slot (). */
+ *  process have different numbers, so the number can select a temporary buffer. After px_nest_loops (), inner items
+ *  borrow the number of their outer item one at a time, if that item has asked for one. See px_loop_slot (). */
 inline size_t loop_slot ()
 {
     return size_t (px_loop_slot ());
@@ -92,7 +93,8 @@ inline size_t loop_slots ()
 
 /** Call `body (i)` in parallel for each i from `first` up to, but not including, `last`:
  *  px::parallel_for (first, last, outputs..., body). The outputs are any number of the declarations above.
- *  If items throw, the loop ends soon, and rethrows the exception of the lowest one. */
+ *  If items throw, the loop ends soon, and rethrows the exception of the lowest one.
+ *  A loop within an item or a task, or beside that of another thread, is serial unless you call px_nest_loops (). */
 template <class Index, class... Rest>
 void parallel_for (detail::located first, Index last, Rest &&...rest)
 {

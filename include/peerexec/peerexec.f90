@@ -19,7 +19,7 @@ module peerexec
     implicit none
     private
     public :: px_start, px_memory, px_writes, px_writes_anywhere, px_scratch, px_snapshot_exclude
-    public :: px_loop_slot, px_loop_slots, px_scratch_library
+    public :: px_loop_slot, px_loop_slots, px_nest_loops, px_scratch_library
     public :: px_parallel_for, px_parallel_sum, px_parallel_min, px_parallel_max, px_parallel_reduce
 
     integer, parameter :: memory_end = 0, memory_rows = 1, memory_scratch = 4, memory_anywhere = 5 ! px_memory_kind
@@ -105,6 +105,10 @@ module peerexec
         integer(c_int) function px_loop_slots () bind(c, name='px_loop_slots')
             import
         end function
+        !> Let nested loops, and loops of several threads, run in parallel from now on. By default, they are serial.
+        !> If an outer item has a slot number, its inner items borrow it one at a time. loop.h has the rules.
+        subroutine px_nest_loops () bind(c, name='px_nest_loops')
+        end subroutine
         subroutine c_start (argc, argv) bind(c, name='px_start')
             import
             type(c_ptr), value :: argc, argv

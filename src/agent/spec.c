@@ -261,6 +261,7 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
     spec->fixed_numbers = (header[1] & FLAG_FIXED) != 0;
     spec->default_rises = (header[1] & FLAG_RISES) != 0;
     spec->compute_again = spec->has_processes = spec->prints_once = spec->wants_effects = false;
+    spec->nests_loops = false;
     spec->rest_ms = 0;
     spec->values_size = 0;
     spec->n_points = 0;
@@ -282,7 +283,9 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
         spec->prints_once |= prints_once;
         bool wants_effects = strcmp (name, PXI_SPEC_EFFECTS) == 0;
         spec->wants_effects |= wants_effects;
-        if (has_processes || prints_once || wants_effects)
+        bool nests_loops = strcmp (name, PXI_SPEC_NESTS) == 0;
+        spec->nests_loops |= nests_loops;
+        if (has_processes || prints_once || wants_effects || nests_loops)
             continue;
         spec->points[spec->n_points++] = name;
         spec->compute_again |= strcmp (name, AGAIN) == 0;
@@ -306,6 +309,7 @@ void pxi_spec_configure (const pxi_spec *spec, const pxi_module *module,
     config->values_key = spec->values_key;
     config->fixed_numbers = spec->fixed_numbers;
     config->default_rises = spec->default_rises;
+    config->nests_loops = spec->nests_loops;
 }
 
 bool pxi_spec_is_traced (const pxi_bytes *bytes)

@@ -43,11 +43,12 @@ enum {
 #define PXI_SPEC_PROCESSES "px:processes" /* each slot is a process of its own */
 #define PXI_SPEC_PRINTS_ONCE "px:prints"  /* text comes only from attempts whose result is used */
 #define PXI_SPEC_EFFECTS "px:effects"     /* workers report side effects: module/effects.h */
+#define PXI_SPEC_NESTS "px:nests"         /* parallel loops within tasks use threads */
 #define PXI_SPEC_PRIVATE "px:private"     /* a point of jobs whose input no journal may have */
 
 typedef struct pxi_spec {
     bool trace, fixed_numbers, default_rises;
-    bool compute_again, has_processes, prints_once, wants_effects;
+    bool compute_again, has_processes, prints_once, wants_effects, nests_loops;
     uint32_t values_size;
     uint8_t values[PX_GLOBALS_SIZE_MAX]; /* of variables that travel: module/values.h */
     uint64_t values_key;                 /* a digest of them; 0 = there are none */

@@ -23,6 +23,7 @@
 #include "exec/port.h"
 #include "module/range.h"
 #include "module/values.h"
+#include "snapshot/nest.h"
 
 #define OUTPUT_SIZE_MAX (UINT64_C (64) << 20) /* by default */
 
@@ -159,6 +160,9 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
     }
     if (err == PX_OK && peer->findings) /* without room for it, there are no warnings */
         pxi_spec_set (&root->spec, PXI_SPEC_EFFECTS, NULL);
+    /* Without room for this, loops within remote tasks are serial. */
+    if (err == PX_OK && pxi_nest_is_enabled ())
+        pxi_spec_set (&root->spec, PXI_SPEC_NESTS, NULL);
     if (err == PX_OK && root->part_of)
         err = pxi_spec_set_part_of (&root->spec, root->part_of);
     /* The specification goes with every subtask, so it has the label only if heirs need it. */

@@ -1,7 +1,6 @@
 /* Parallel loops (peerexec/loop.h): checks the arguments, finds the peer, and gives C items the form of a px_loop.
  *
- * One loop at a time has the process's threads. Any other runs in its caller. In a sandbox, the loop that has the
- * threads never ends, so a loop within an item uses neither the peer nor a lock there. */
+ * Unless the program nests loops, one loop at a time has the process's threads, and any other runs in its caller. */
 #include <peerexec/loop.h>
 
 #include <pthread.h>
@@ -11,6 +10,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "api/console.h"
 #include "api/keep.h"
 #include "api/loop_setup.h"
@@ -21,18 +21,24 @@
 #include "base/number.h"
 #include "base/sized.h"
 #include "base/tsan.h"
+#include "exec/port.h"
 #include "snapshot/libraries.h"
+#include "snapshot/nest.h"
 #include "snapshot/overlap.h"
 #include "snapshot/run.h"
+#include "snapshot/sandbox/sandbox.h"
 #include "snapshot/slot.h"
 
 static atomic_bool is_running;
-static pxi_loops *_Atomic loops; /* belongs to the thread that has set is_running */
+static pxi_loops *_Atomic loops;
+static pthread_mutex_t setup_lock = PTHREAD_MUTEX_INITIALIZER;
+static atomic_bool has_threads; /* pxi_loop_setup_threads () has run */
 
 /* The threads do not exist in a child of fork (). */
 static void after_fork (void)
 {
     pxi_overlap_after_fork ();
+    pthread_mutex_init (&setup_lock, NULL);
     loops = NULL;
     is_running = false;
 }
@@ -40,8 +46,11 @@ static void after_fork (void)
 static pxi_loop_hosts hosts_of (px_peer *peer)
 {
     if (!peer)
-        return (pxi_loop_hosts){0};
+        return (pxi_loop_hosts){.nests = pxi_nest_is_enabled ()};
     return (pxi_loop_hosts){.slots = pxi_agent_configuration (peer->agent)->slots,
+                            .nests = pxi_nest_is_enabled (),
+                            .counts_all = peer->reports,
+                            .module = pxi_registry_builtin (pxi_agent_registry (peer->agent)),
                             .peer = peer->sends_no_snapshot ? NULL : peer,
                             .agent = peer->agent,
                             .is_forced =
@@ -51,9 +60,9 @@ static pxi_loop_hosts hosts_of (px_peer *peer)
 
 static void warn_of_libraries (const pxi_loop_hosts *hosts)
 {
-    static bool has_checked;
-    const char *blas = hosts->slots > 1 && !has_checked ? pxi_library_unlocked_blas () : NULL;
-    has_checked |= hosts->slots > 1;
+    static atomic_bool has_checked;
+    const bool checks = hosts->slots > 1 && !has_checked && !atomic_exchange (&has_checked, true);
+    const char *blas = checks ? pxi_library_unlocked_blas () : NULL;
     if (!blas)
         return;
     pxi_log (
@@ -65,19 +74,43 @@ static void warn_of_libraries (const pxi_loop_hosts *hosts)
     pxi_log_deliver (pxi_agent_log (hosts->agent), PXI_LOG_DELIVER_NS);
 }
 
+/* `loop` is NULL in a task, whose executor handles faults itself. False: out of memory. */
+static bool set_up (const px_peer *peer, const px_loop *loop)
+{
+    static bool handles_fork;
+    if (loops && (has_threads || !loop))
+        return true;
+    pthread_mutex_lock (&setup_lock);
+    handles_fork = handles_fork || pthread_atfork (NULL, NULL, after_fork) == 0;
+    if (loop && !has_threads) {
+        pxi_loop_setup_threads (peer, loop);
+        has_threads = true;
+    }
+    if (handles_fork && !loops)
+        loops = pxi_loops_new ();
+    pthread_mutex_unlock (&setup_lock);
+    return loops != NULL;
+}
+
+/* The author of a task has not agreed to send memory, so its loops use only the slots that its job leaves idle. */
+static px_err run_in_task (const px_loop *loop, void **total)
+{
+    const pxi_task_threads task = pxi_pool_task_threads ();
+    const pxi_loop_hosts hosts = {
+        .slots = task.cpus ? task.cpus : task.slots, .nests = true, .task = task};
+    if (task.stack_size > pxi_item_stack_size ()) {
+        pthread_mutex_lock (&setup_lock);
+        pxi_item_stack_raise (task.stack_size, hosts.slots);
+        pthread_mutex_unlock (&setup_lock);
+    }
+    return set_up (NULL, NULL) ? pxi_loops_run (loops, &hosts, loop, total) : PX_ENOMEM;
+}
+
 /* A program cannot go on without the results of a loop, and need not check for this error. */
 static px_err run_with_peer (const px_loop *loop, void **total)
 {
-    static bool handles_fork;
-    if (!handles_fork && pthread_atfork (NULL, NULL, after_fork) != 0)
-        return PX_ENOMEM;
     px_peer *peer = px_default_peer ();
-    if (!handles_fork)
-        pxi_loop_setup_threads (peer, loop);
-    handles_fork = true;
-    if (!loops)
-        loops = pxi_loops_new ();
-    if (!loops)
+    if (!set_up (peer, loop))
         return PX_ENOMEM;
     const pxi_loop_hosts hosts = hosts_of (peer);
     warn_of_libraries (&hosts);
@@ -118,16 +151,6 @@ static bool is_valid (const px_loop *loop, void **total)
     return true;
 }
 
-/* Run a loop while another thread's loop has the team. */
-static px_err run_beside (const px_loop *loop, void **total)
-{
-    pxi_serial_loop entry;
-    pxi_overlap_enter (&entry, loop);
-    const px_err err = pxi_loops_run_serially (loop, total);
-    pxi_overlap_leave (&entry);
-    return err;
-}
-
 px_err px_loop_run (const px_loop *loop, void **total)
 {
     PXI_KEEP_ERRNO;
@@ -137,11 +160,15 @@ px_err px_loop_run (const px_loop *loop, void **total)
         *total = NULL;
     if (loop->begin >= loop->end)
         return PX_OK;
-    if (px_call_stack_inline () || pxi_slot_is_in_item ())
-        return pxi_loops_run_serially (loop, total);
+    if (pxi_slot_is_in_sandbox ())
+        return pxi_sandbox_run_loop (loop, total);
+    if (pxi_slot_is_in_item () || (px_call_stack_inline () && !pxi_nest_is_enabled ()))
+        return pxi_loops_run_inside (loop, total);
     pxi_loop_setup_process ();
+    if (pxi_nest_is_enabled ())
+        return px_call_stack_inline () ? run_in_task (loop, total) : run_with_peer (loop, total);
     if (is_running || atomic_exchange (&is_running, true))
-        return run_beside (loop, total);
+        return pxi_loops_run_inside (loop, total);
     pxi_tsan_acquire (&is_running);
     const px_err err = run_with_peer (loop, total);
     pxi_tsan_release (&is_running);

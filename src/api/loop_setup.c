@@ -15,7 +15,13 @@
 #include "api/peer.h"
 #include "base/print.h"
 #include "base/thread.h"
+#include "snapshot/nest.h"
 #include "snapshot/slot.h"
+
+void px_nest_loops (void)
+{
+    pxi_nest_enable ();
+}
 
 /* ---- the size of stacks ----------------------------------------------------------------------- */
 
@@ -54,13 +60,15 @@ static char overflow_text[256];
  * process before the first one has printed. The handler outlives jobs, so it reports their tasks too. */
 static void on_fault (int signal, siginfo_t *info, void *context)
 {
-    static atomic_bool has_begun;
+    static atomic_bool has_begun, has_told;
     const bool is_sent = info->si_code <= 0;
     if (atomic_exchange (&has_begun, true))
         return;
-    if (!is_sent && pxi_item_stack_has_overflowed (info->si_addr, context))
+    /* A second thread may have got its signal before the first one removed this handler. */
+    const bool tells = !is_sent && !atomic_exchange (&has_told, true);
+    if (tells && pxi_item_stack_has_overflowed (info->si_addr, context))
         (void)!write (STDERR_FILENO, overflow_text, strlen (overflow_text));
-    else if (!is_sent)
+    else if (tells)
         pxi_fault_tell (info->si_addr, STACK_OPTION);
     sigaction (SIGSEGV, &replaced, NULL);
     has_begun = false;

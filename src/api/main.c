@@ -24,6 +24,7 @@
 #include "api/peer.h"
 #include "base/affinity.h"
 #include "core/limits.h"
+#include "snapshot/nest.h"
 #include "store/rendezvous.h"
 
 #define DRAIN_NS (5 * PXI_SECOND)
@@ -386,6 +387,8 @@ bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_mod
         *code = pxi_try (argv[0], argv, "--px-with");
         return false;
     }
+    if (settings->numbers[NEST_LOOPS])
+        pxi_nest_enable ();
     if (!settings->n_hosts)
         pxi_main_settings_find_key (settings);
     if (settings->numbers[SERVE]) {

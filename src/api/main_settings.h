@@ -57,6 +57,7 @@ enum {
     COMPUTE_AGAIN,
     NOT_HERE,
     NO_SNAPSHOT,
+    NEST_LOOPS,
     WITH_PARENT,
     N_OPTIONS
 };

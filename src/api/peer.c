@@ -552,6 +552,7 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
                                       .tunes = options.tune > 0 ||
                                                (!options.tune && membership.file.tunes),
                                       .reports = flags & PXI_OPEN_REPORTS};
+        (*peer_p)->reports = plan.reports;
         (*peer_p)->tuning = pxi_tuning_open ((*peer_p)->agent, &plan, &request);
     }
     pxi_tune_request_free (&request);

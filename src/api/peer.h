@@ -33,6 +33,7 @@ struct px_peer {
     bool number_rises;               /* nobody has set the default branch number */
     bool sends_no_snapshot;          /* its parallel loops run on this host */
     bool is_tried;                   /* it belongs to the run of --px-try with other peers */
+    bool reports;                    /* PXI_OPEN_REPORTS */
 };
 
 /* loop.c: log the lines of --px-report about the parallel loops of this process. */

@@ -132,21 +132,6 @@ uint64_t pxi_checksum (const void *bytes, size_t size)
     return checksum_end (&context);
 }
 
-/* Each checksum advances the nonce, which begins as zeros. */
-void pxi_checksum_each (const void *const *blocks, size_t n, size_t size, uint64_t *sums)
-{
-    static const uint8_t nonce[UMAC_MAX_NONCE_SIZE] = {0};
-    struct umac64_ctx context;
-    checksum_begin (&context);
-    for (size_t i = 0; i < n; i++) {
-        if (blocks[i]) {
-            umac64_set_nonce (&context, sizeof nonce, nonce);
-            umac64_update (&context, size, blocks[i]);
-        }
-        sums[i] = blocks[i] ? checksum_end (&context) : 0;
-    }
-}
-
 uint64_t pxi_checksum_file (int fd)
 {
     struct umac64_ctx context;

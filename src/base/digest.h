@@ -45,8 +45,6 @@ bool pxi_digest_is_nonce (const pxi_digest *digest);
 
 /* Return a checksum that is not 0, several times faster than a digest. Bytes can be made to collide on purpose. */
 uint64_t pxi_checksum (const void *bytes, size_t size);
-/* Set sums[i] to the checksum of blocks[i], or to 0 if that is NULL. All have `size` bytes. */
-void pxi_checksum_each (const void *const *blocks, size_t n, size_t size, uint64_t *sums);
 /* Return the checksum of an open file. 0 = it cannot be read. */
 uint64_t pxi_checksum_file (int fd);
 

@@ -27,6 +27,7 @@
 #include "exec/order.h"
 #include "exec/pool.h"
 #include "exec/prepare.h"
+#include "exec/proxy.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
 #include "exec/row.h"
@@ -156,17 +157,28 @@ static void tell_tunable (pxi_pool *pool, pxi_pool_run *run, const char *name, u
     }
 }
 
-uint64_t px_tunable (px_task *task, const char *name, uint64_t standard)
+static bool is_tunable (const char *name, uint64_t standard)
+{
+    size_t size = name ? strlen (name) : 0;
+    return size && size <= PX_POINT_SIZE_MAX && standard && standard <= PX_TUNABLE_MAX;
+}
+
+uint64_t pxi_away_tunable (const px_task *task, const char *name, uint64_t standard)
 {
     pxi_pool *pool = task->fiber->pool;
-    size_t size = name ? strlen (name) : 0;
-    if (!size || size > PX_POINT_SIZE_MAX || !standard || standard > PX_TUNABLE_MAX)
+    if (!is_tunable (name, standard))
         return standard;
     int32_t set = set_number (pool, name);
     uint64_t value = set > 0 ? (uint64_t)set : standard;
-    pxi_fiber_bind (task->fiber);
     tell_tunable (pool, pxi_item_run (task->item), name, value);
     return value;
+}
+
+uint64_t px_tunable (px_task *task, const char *name, uint64_t standard)
+{
+    if (is_tunable (name, standard))
+        pxi_fiber_bind (task->fiber);
+    return pxi_away_tunable (task, name, standard);
 }
 
 /* ---- handing over (with the lock) ------------------------------------------------------------ */
@@ -381,6 +393,17 @@ static void hand_over_or_keep (pxi_pool *pool, pxi_item *item, pxi_note_taken *b
         pxi_elsewhere_aside (pool, item);
 }
 
+static void take_proxied (pxi_pool *pool, uint64_t peer, pxi_note_taken *batch, uint32_t count)
+{
+    bool is_unprepared = false;
+    for (pxi_item *item; batch->n < count && (item = pxi_proxies_take (pool, peer));) {
+        if (!hand_over (pool, item, batch, &is_unprepared)) {
+            pxi_proxy_give_back (item);
+            return;
+        }
+    }
+}
+
 /* Hand over subtasks that were given back or set aside, which are the oldest. */
 static void take_side (pxi_pool *pool, pxi_note_taken *batch, uint32_t count)
 {
@@ -458,6 +481,7 @@ static pxi_item *take (pxi_pool *pool, const pxi_cmd_take *command, pxi_item *ch
     bool has_room = make_room (&batch, count);
     take_chunks (pool, command, chunks, has_room ? &batch : NULL, &left);
     if (has_room && for_slots) {
+        take_proxied (pool, command->who.peer, &batch, count);
         uint64_t most = (uint64_t)batch.n + pxi_pool_surplus (pool);
         take_side (pool, &batch, most < count ? (uint32_t)most : count);
         take_deques (pool, &batch, most < count ? (uint32_t)most : count);
@@ -468,7 +492,7 @@ static pxi_item *take (pxi_pool *pool, const pxi_cmd_take *command, pxi_item *ch
     pxi_pool_notify (pool, &notice);
     if (fewer && for_slots)
         tell_again (pool);
-    return left;
+    return left; /* NOLINT(clang-analyzer-unix.Malloc): the notice owns the batch */
 }
 
 /* Carry out a TAKE. Inputs of chunks are copied without the lock: they cannot change, as their owner waits. */
@@ -541,6 +565,11 @@ pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command)
     }
     item->attempts = command->attempts;
     item->crashes = command->crashes;
+    if (item->is_proxied) {
+        pxi_proxy_give_back (item);
+        pxi_pool_tell_surplus (pool);
+        return NULL;
+    }
     if (pxi_item_is_handed (item)) {
         item->next = NULL;
         item->code = pxi_away_hand (pool, item);
@@ -680,6 +709,10 @@ pxi_item *pxi_away_complete (pxi_pool *pool, pxi_cmd_complete *command)
     if (!command->known &&
         (command->who.peer != pool->config.peer_id || !pxi_item_is_handed (item)))
         count_point (pool, item, branch_of (pool, item), (px_job_point){.elsewhere = 1});
+    if (item->is_proxied) {
+        pxi_proxy_complete (item);
+        return NULL;
+    }
     if (pxi_item_is_chunk (item))
         pxi_chunk_ended (pool, item, &command->who);
     if (!item->typed && item->branch->calls && item->code == PX_OK && !item->result_size) {

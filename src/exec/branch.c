@@ -243,7 +243,7 @@ static void free_item (const pxi_open_branch *branch, pxi_item *item)
     pxi_item_free (branch->task->fiber->thread, item);
 }
 
-static void outcome_of (const pxi_item *item, px_outcome *outcome)
+void pxi_item_outcome (const pxi_item *item, px_outcome *outcome)
 {
     *outcome = (px_outcome){.code = item->code};
     if (item->code == PX_OK) {
@@ -274,7 +274,7 @@ static void react (pxi_open_branch *branch, pxi_item *item)
 {
     px_outcome outcome;
     bool wanted = branch->err == PX_OK && !branch->closed && !atomic_load (&branch->cancelled);
-    outcome_of (item, &outcome);
+    pxi_item_outcome (item, &outcome);
     if (wanted) {
         branch->in_reaction = true;
         branch->err = branch->react (branch->react_context, item->index, &outcome);
@@ -779,7 +779,7 @@ px_err px_branch_result (px_branch handle, uint64_t index, px_outcome *outcome)
     }
     if (!item->finished)
         return PX_EAGAIN;
-    outcome_of (item, outcome);
+    pxi_item_outcome (item, outcome);
     return PX_OK;
 }
 
@@ -829,7 +829,7 @@ px_err px_branch_next (px_branch handle, uint64_t *index, px_outcome *outcome)
     branch->given = item;
     if (index)
         *index = item->index;
-    outcome_of (item, outcome);
+    pxi_item_outcome (item, outcome);
     return PX_OK;
 }
 

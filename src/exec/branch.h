@@ -32,5 +32,7 @@ typedef enum pxi_sharing {
 
 px_err pxi_branch_open (px_task *task, const char *point, const px_branch_options *given,
                         pxi_sharing how, px_branch *branch);
+/* Describe the outcome of a subtask, for as long as its item exists. */
+void pxi_item_outcome (const pxi_item *item, px_outcome *outcome);
 
 #endif

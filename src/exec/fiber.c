@@ -289,6 +289,10 @@ uintptr_t pxi_item_push_done (_Atomic uintptr_t *done, pxi_item *item)
  * branch may be freed, so the owner's fiber is read first. */
 void pxi_item_complete (pxi_item *item)
 {
+    if (__builtin_expect (item->is_proxied, 0)) { /* it was withdrawn, and its owner may be gone */
+        pxi_item_free (NULL, item);
+        return;
+    }
     pxi_fiber *fiber = item->owner->fiber;
     pxi_pool *pool = fiber->pool;
     if (__builtin_expect (item->request != NULL, 0))

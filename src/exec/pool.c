@@ -31,6 +31,7 @@
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
+#include "exec/proxy.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
 #include "exec/row.h"
@@ -56,6 +57,29 @@ __attribute__ ((noinline)) pxi_thread *pxi_thread_self (void)
     return self;
 }
 
+uintptr_t pxi_thread_variable (void)
+{
+    return (uintptr_t)&self;
+}
+
+pxi_task_threads pxi_pool_task_threads (void)
+{
+    const pxi_thread *thread = pxi_thread_self ();
+    if (!thread || !thread->current)
+        return (pxi_task_threads){.slots = 1};
+    pxi_pool *pool = thread->pool;
+    return (pxi_task_threads){pool, thread->current->run->granted.cpus, pool->config.slots,
+                              pool->config.stack_size};
+}
+
+uint32_t pxi_pool_idle_slots (pxi_pool *pool)
+{
+    pthread_mutex_lock (&pool->lock);
+    const uint32_t n_idle = pxi_above (pool->allowed, pool->active);
+    pthread_mutex_unlock (&pool->lock);
+    return n_idle;
+}
+
 bool pxi_pool_current (uint64_t *run, uint32_t *task)
 {
     const pxi_thread *thread = self;
@@ -73,6 +97,12 @@ uint64_t pxi_pool_current_item (void)
     return thread && thread->current
                ? __atomic_load_n (&thread->current->run->loop_item, __ATOMIC_RELAXED)
                : 0;
+}
+
+bool pxi_pool_nests_loops (void)
+{
+    const pxi_thread *thread = pxi_thread_self ();
+    return thread && thread->pool->config.nests_loops;
 }
 
 uint64_t pxi_pool_current_id (void)
@@ -183,7 +213,7 @@ uint32_t pxi_pool_surplus (const pxi_pool *pool)
     uint32_t n = n_untaken (pool), kept = n ? slots_seeking (pool) : 0;
     if (n > kept)
         n = n_untaken (pool);
-    return n > kept ? n - kept : 0;
+    return (n > kept ? n - kept : 0) + pxi_proxies_waiting (pool);
 }
 
 uint32_t pxi_pool_count_surplus (pxi_executor *executor)
@@ -206,18 +236,20 @@ static bool is_none_told (pxi_pool *pool)
     return true;
 }
 
+/* Threads outside the pool cannot yield, and may wait for another job. So they hold no slot that the job has lost. */
 void pxi_pool_tell_active (pxi_pool *pool)
 {
-    if (pool->told_active == pool->active && pool->told_wanted == pool->wanted &&
+    const uint32_t active =
+        pool->active + pxi_min (pool->n_outside, pxi_above (pool->allowed, pool->active));
+    if (pool->told_active == active && pool->told_wanted == pool->wanted &&
         pool->told_started == pool->n_started)
         return;
-    bool busier = pool->active >= pool->told_active && pool->wanted <= pool->told_wanted;
-    pool->told_active = pool->active;
+    bool busier = active >= pool->told_active && pool->wanted <= pool->told_wanted;
+    pool->told_active = active;
     pool->told_wanted = pool->wanted;
     pool->told_started = pool->n_started;
-    pxi_notice notice =
-        PXI_NOTICE (ACTIVE, active, .executing = pool->active, .wanted = pool->wanted,
-                    .runs = pool->n_started, .none_waits = is_none_told (pool));
+    pxi_notice notice = PXI_NOTICE (ACTIVE, active, .executing = active, .wanted = pool->wanted,
+                                    .runs = pool->n_started, .none_waits = is_none_told (pool));
     notice.wait_ns =
         busier ? CALM_NS /* nobody does anything for it */ : pxi_watch_gather_ns (pool);
     pxi_pool_notify (pool, &notice);
@@ -757,7 +789,7 @@ static void set_slots (pxi_pool *pool, uint32_t allowed, uint64_t extra_for)
     set_over (pool);
     for (uint32_t i = 0; i < more && anything_to_do (pool, NULL); i++)
         pxi_pool_wake (pool);
-    if (more && pool->told_wanted && !anything_to_do (pool, NULL))
+    if (pool->n_outside || (more && pool->told_wanted && !anything_to_do (pool, NULL)))
         pxi_pool_tell_active (pool); /* or CPUs would stay granted for work that has left */
     set_wakeable (pool);
     pxi_pool_tell_surplus (pool);
@@ -850,6 +882,7 @@ static void pool_free (pxi_pool *pool)
     free (pool->threads);
     free (pool->range_uses);
     free (pool->nests);
+    free (pool->proxy_lanes);
     free (pool->strings);
     pxi_nesting_fini (&pool->nesting);
     free (pool);
@@ -940,6 +973,7 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     size_t threads_size = config->slots * sizeof *pool->threads;
     pool->threads = aligned_alloc (64, (threads_size + 63) / 64 * 64);
     pool->range_uses = calloc (config->module->n_tasks + 1, 1);
+    pxi_list_init (&pool->proxies);
     pool->nests = calloc (config->module->n_tasks + 1, sizeof *pool->nests);
     if (!pool->threads || !pool->range_uses || !pool->nests || !copy_config (pool, config)) {
         pool_free (pool);

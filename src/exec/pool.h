@@ -5,6 +5,7 @@
 #include "exec/state.h"
 
 pxi_thread *pxi_thread_self (void);
+uintptr_t pxi_thread_variable (void); /* the address of the thread-local variable behind it */
 void pxi_pool_alerted (pxi_pool *pool, pxi_thread *thread); /* after a push */
 int64_t pxi_pool_task_index (const pxi_pool *pool, px_task_fn *function);
 uint32_t pxi_pool_task_of (const pxi_pool *pool, const pxi_item *item);

@@ -460,6 +460,7 @@ typedef struct pxi_executor_config {
     uint64_t values_key;
     bool fixed_numbers; /* they do not adapt */
     bool default_rises; /* nobody has set branch_number: where it is too small it may rise */
+    bool nests_loops;   /* the submitter has called px_nest_loops () */
     bool devices;       /* this peer has some, or looks for them */
     bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
     bool has_questions; /* the agent knows PXI_NOTE_ASK and PXI_FILE_PUBLISH, since 0.4.0 */
@@ -504,5 +505,19 @@ bool pxi_pool_current (uint64_t *run, uint32_t *task);
 uint64_t pxi_pool_current_id (void);
 /* As px_executor_item (). */
 uint64_t pxi_pool_current_item (void);
+/* Return pxi_executor_config.nests_loops of the calling thread's pool, and false in other threads. */
+bool pxi_pool_nests_loops (void);
+
+/* The threads that a task may use: its CPUs, or else its slot and those that are idle. */
+typedef struct pxi_task_threads {
+    struct pxi_pool *pool; /* NULL = there is no task */
+    uint32_t cpus, slots;  /* of the task, or 0, and of the pool */
+    size_t stack_size;
+} pxi_task_threads;
+
+/* Return those of the calling task. */
+pxi_task_threads pxi_pool_task_threads (void);
+/* Any thread, while a task of the pool runs. */
+uint32_t pxi_pool_idle_slots (struct pxi_pool *pool);
 
 #endif

@@ -46,7 +46,7 @@ static bool has_subtasks (const pxi_pool_run *run)
            atomic_load (&run->n_remote);
 }
 
-static void tell_progress (pxi_pool *pool, pxi_pool_run *run, uint64_t now_ns)
+void pxi_run_tell_progress (pxi_pool *pool, pxi_pool_run *run, uint64_t now_ns)
 {
     uint64_t told_ns = atomic_load_explicit (&run->told_ns, memory_order_relaxed);
     if (now_ns - told_ns < PROGRESS_NS || !has_subtasks (run) ||
@@ -78,7 +78,7 @@ void pxi_run_account (pxi_thread *thread, pxi_pool_run *run, uint64_t now_ns)
     }
     thread->n_known = thread->n_done = 0;
     thread->counted_from = thread->n_until_look;
-    tell_progress (thread->pool, run, now_ns);
+    pxi_run_tell_progress (thread->pool, run, now_ns);
 }
 
 /* Read the clock, account time and report progress, about every LOOK_NS. The interval is counted in subtasks, since

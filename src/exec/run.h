@@ -6,6 +6,8 @@
 
 /* With pool->lock: count how the item got its result. 0 = it was counted before. */
 void pxi_run_answered (pxi_pool *pool, const pxi_item *item, px_answer answer);
+/* Report the counts of a run, unless they were reported a moment ago. */
+void pxi_run_tell_progress (pxi_pool *pool, pxi_pool_run *run, uint64_t now_ns);
 void pxi_run_account (pxi_thread *thread, pxi_pool_run *run, uint64_t now_ns);
 /* Read the clock, account time and report progress, after a plain call of `ended`. */
 void pxi_run_progress (pxi_fiber *fiber, const pxi_item *ended);

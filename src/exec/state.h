@@ -190,6 +190,7 @@ struct pxi_item {
     bool is_local;         /* call that cannot be packed */
     bool is_result_packed; /* call whose result comes from another peer */
     bool has_resources;
+    bool is_proxied;  /* see proxy.h */
     uint8_t binding;  /* 0, ITEM_BLANK or ITEM_BOUND */
     bool in_block;    /* lies in a large page, with others (stock.c) */
     uint8_t n_others; /* items that ended with it; their addresses replace its inline input */
@@ -302,6 +303,12 @@ typedef struct pxi_own {
     int error;
 } pxi_own;
 
+/* For snapshot/slot.c: the item of a parallel loop that runs on a stack. All 0 = none does. */
+typedef struct pxi_item_scope {
+    uint32_t state;
+    const struct pxi_loop *loop;
+} pxi_item_scope;
+
 struct pxi_fiber {
     union {
         px_task *task; /* innermost task on this stack */
@@ -331,7 +338,7 @@ struct pxi_fiber {
     uint32_t n_bound; /* calls of pxi_fiber_bind () */
     bool squeezed;    /* `low` is lower than usual, since no other stack can be had */
     pxi_own own;
-    uint32_t loop_slot; /* for snapshot/slot.c; 0 = no item of a parallel loop runs on this stack */
+    pxi_item_scope loop_scope;
     /* For wait.c, under pool->lock. */
     struct pxi_waiter *waiter; /* NULL = its task does not block */
     uint64_t n_wakes_seen;     /* pool->n_wakes at the end of its last wait */
@@ -479,7 +486,11 @@ struct pxi_pool {
     uint64_t n_file_asks;    /* so far */
     pxi_list reads;          /* of tasks that wait for data */
     pxi_list questions;      /* of tasks that wait for their application */
-    void *job_state;         /* of px_task_job_state (); NULL = none */
+    pxi_list proxies;        /* this and the next three: proxy.c */
+    struct pxi_proxy_lane *proxy_lanes;
+    uint32_t n_outside;  /* threads that run their subtasks, */
+    uint64_t outside_ns; /* since this time */
+    void *job_state;     /* of px_task_job_state (); NULL = none */
     void (*release_job_state) (void *state);
     pxi_nesting nesting; /* not under `lock`; last, away from the fields that all tasks read */
 };

@@ -74,8 +74,8 @@ typedef struct pxi_module {
     char builtin_name[PX_NAME_SIZE_MAX + 1];
     struct pxi_master *master; /* snapshot/master.h; NULL = this peer has submitted no loop */
     /* Receives the questions of its jobs instead of the application, in the loop's thread. False: it is refused.
-     * *is_fetching says whether the worker still lacks data that all its attempts need. */
-    bool (*take_question) (struct px_question *question, bool *is_fetching);
+     * It sets *is_fetching to 1 if the attempts of that peer now wait for data, and to 0 if they no longer do. */
+    bool (*take_question) (struct px_question *question, uint64_t peer, int *is_fetching);
 } pxi_module;
 
 /* Return whether there is a module, and it has a task. */

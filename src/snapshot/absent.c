@@ -1,6 +1,7 @@
-/* The master on CPUs for which there is no sandbox. Loops then run on the local host. */
+/* The master on CPUs for which there is no sandbox. No round opens, so loops run on the local host. */
 #include "base/print.h"
-#include "snapshot/master.h"
+#include "snapshot/round.h"
+#include "snapshot/sandbox/sandbox.h"
 
 px_err pxi_master_module (pxi_module **module, char *why)
 {
@@ -8,11 +9,12 @@ px_err pxi_master_module (pxi_module **module, char *why)
     return PX_OK;
 }
 
-pxi_round_end pxi_master_run (px_peer *peer, pxi_module *module, pxi_round *round)
+bool pxi_master_open (pxi_round *round)
 {
+    round->end = PXI_ROUND_FAILED;
     pxi_format (round->why, sizeof round->why,
                 "sending the program's memory to other hosts needs an x86-64 CPU");
-    return PXI_ROUND_FAILED;
+    return false;
 }
 
 void pxi_master_end (pxi_master *master)
@@ -21,4 +23,39 @@ void pxi_master_end (pxi_master *master)
 
 void pxi_master_free (pxi_master **master)
 {
+}
+
+void pxi_master_close (pxi_round *round)
+{
+}
+
+void pxi_master_finish (pxi_round *round)
+{
+}
+
+void pxi_master_note_threads (const pxi_module *module)
+{
+}
+
+void pxi_master_draw (const pxi_round *round)
+{
+}
+
+void pxi_round_work (pxi_round *round)
+{
+}
+
+bool pxi_round_has_work (pxi_round *round)
+{
+    return false;
+}
+
+bool pxi_round_is_over (pxi_round *round)
+{
+    return true;
+}
+
+px_err pxi_sandbox_run_loop (const px_loop *def, void **total)
+{
+    return PX_ESTATE;
 }

@@ -7,12 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include "agent/transfer/transfer.h"
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
@@ -29,21 +27,16 @@ typedef struct buffer {
     _Alignas(16) char bytes[];
 } buffer;
 
-enum { BUFFER_SIZE = PXI_SEGMENT + PXI_PAGE };
+enum { BUFFER_SIZE = (PXI_ANSWER_PAGES + 1) * PXI_PAGE + PXI_QUESTION_PAGES };
 
 struct pxi_capture {
-    pthread_t thread;
-    pthread_mutex_t lock; /* of the next four fields */
-    pthread_cond_t changed;
-    pxi_pieces questions; /* their addresses */
+    pthread_mutex_t lock;    /* of the next two fields */
+    pxi_snapshot *snapshots; /* also dropped ones, until their children are reaped */
     buffer *spare;
-    bool is_ended;
-    pthread_mutex_t child_lock; /* of the next three fields, also while the child answers */
-    int socket;                 /* -1 = there is no snapshot */
-    uint64_t number, changed_bytes;
-    /* Only the thread that runs the loop uses these. */
-    pid_t child; /* that has not been reaped; 0 = none */
-    int versions;
+    pthread_mutex_t asking; /* held while a child answers */
+    pxi_held *held;
+    pthread_mutex_t taking; /* of the fields below */
+    uint64_t n_taken;
     pxi_snapshot_plan plan;
 };
 
@@ -84,71 +77,55 @@ static pxi_bytes *new_answer (pxi_capture *capture, size_t size)
     return answer;
 }
 
-/* With child_lock. NULL: the child is gone, or will not be asked again. */
-static pxi_bytes *ask_child (pxi_capture *capture, const pxi_snapshot_question *question)
+static pxi_bytes *ask_child (pxi_snapshot *snapshot, const pxi_snapshot_question *question,
+                             uint64_t *cpu_ns)
 {
-    uint64_t size;
-    if (send (capture->socket, question, sizeof *question, MSG_NOSIGNAL) != sizeof *question ||
-        pxi_file_read (capture->socket, &size, sizeof size) != sizeof size || !size)
+    const size_t size = sizeof *question + question->n_pages * sizeof (pxi_page_sum);
+    pxi_scan_reply reply;
+    if (send (snapshot->socket, question, size, MSG_NOSIGNAL) != (ssize_t)size ||
+        pxi_file_read (snapshot->socket, &reply, sizeof reply) != sizeof reply)
         return NULL;
-    pxi_bytes *answer = new_answer (capture, size);
-    if (!answer ||
-        pxi_file_read (capture->socket, pxi_bytes_data (answer), size) != (ssize_t)size) {
-        shutdown (capture->socket, SHUT_RDWR);
-        pxi_bytes_release (answer);
-        return NULL;
-    }
-    if (question->address == PXI_ASK_LAYOUT)
-        capture->changed_bytes = ((const pxi_layout *)pxi_bytes_data (answer))->changed_bytes;
+    *cpu_ns = reply.cpu_ns;
+    snapshot->is_void = reply.is_void;
+    snapshot->has_read_files = reply.has_read_files;
+    pxi_bytes *answer = reply.is_void ? NULL : new_answer (snapshot->capture, reply.size);
+    if (answer && pxi_file_read (snapshot->socket, pxi_bytes_data (answer), reply.size) ==
+                      (ssize_t)reply.size)
+        return answer;
+    pxi_bytes_release (answer);
+    return NULL;
+}
+
+pxi_bytes *pxi_snapshot_ask (pxi_snapshot *snapshot, const pxi_snapshot_question *question,
+                             uint64_t *cpu_ns)
+{
+    *cpu_ns = 0;
+    pthread_mutex_lock (&snapshot->capture->asking);
+    pxi_bytes *answer = ask_child (snapshot, question, cpu_ns);
+    if (!answer)
+        shutdown (snapshot->socket, SHUT_RDWR);
+    pthread_mutex_unlock (&snapshot->capture->asking);
     return answer;
 }
 
-static void answer (pxi_capture *capture, px_question *question)
+bool pxi_snapshot_check_files (pxi_snapshot *snapshot, uint64_t *address)
 {
-    const pxi_snapshot_question *asked = question->bytes;
-    pthread_mutex_lock (&capture->child_lock);
-    const bool is_current = question->size == sizeof *asked && capture->socket >= 0 &&
-                            asked->snapshot == capture->number;
-    pxi_bytes *bytes = is_current ? ask_child (capture, asked) : NULL;
-    pthread_mutex_unlock (&capture->child_lock);
-    pxi_questions_answer_bytes (question, PX_OK, bytes);
-}
-
-static void *answer_all (void *argument)
-{
-    pxi_capture *capture = argument;
-    for (;;) {
-        pthread_mutex_lock (&capture->lock);
-        pxi_bytes *next;
-        while (!(next = pxi_pieces_take (&capture->questions)) && !capture->is_ended)
-            pthread_cond_wait (&capture->changed, &capture->lock);
-        pthread_mutex_unlock (&capture->lock);
-        if (!next)
-            return NULL;
-        answer (capture, *(px_question **)pxi_bytes_data (next));
-        pxi_bytes_release (next);
-    }
-}
-
-bool pxi_capture_ask (px_question *question, bool *is_fetching)
-{
-    *is_fetching = question->size != 0;
-    pxi_capture *capture = question->context;
-    pxi_bytes *address = pxi_bytes_copy (&question, sizeof (px_question *));
-    pthread_mutex_lock (&capture->lock);
-    const bool is_queued =
-        address && !capture->is_ended && pxi_pieces_add (&capture->questions, address);
-    pthread_mutex_unlock (&capture->lock);
-    pthread_cond_signal (&capture->changed);
-    if (!is_queued)
-        pxi_bytes_release (address);
-    return is_queued;
+    uint64_t cpu_ns;
+    if (!snapshot->has_read_files)
+        return true;
+    pxi_bytes *answer =
+        pxi_snapshot_ask (snapshot, &(pxi_snapshot_question){.kind = PXI_ASK_FILES}, &cpu_ns);
+    *address = answer ? *(const uint64_t *)pxi_bytes_data (answer) : 0;
+    const bool is_unchanged = answer && !*address;
+    pxi_bytes_release (answer);
+    return is_unchanged;
 }
 
 /* ---- snapshots -------------------------------------------------------------------------------- */
 
 typedef struct cloning {
     pxi_capture *capture;
+    pxi_snapshot *snapshot;
     const pxi_loop *loop;
     pxi_origin origin;
     pxi_scan scan;
@@ -166,76 +143,130 @@ static void *clone_process (void *argument)
     of->obstacle = pxi_snapshot_plan_init (&of->capture->plan, of->loop);
     of->origin.thread_id = syscall (SYS_gettid);
     of->capture->plan.origin = of->origin;
+    const uint64_t began_ns = pxi_clock_thread_ns ();
     const long child = of->obstacle ? -1 : syscall (SYS_clone, 0L, NULL, NULL, NULL, 0L);
     if (child == 0)
         pxi_scan_serve (&of->scan);
     of->error = child < 0 ? errno : 0;
-    of->capture->child = child < 0 ? 0 : (pid_t)child;
+    of->snapshot->child = child < 0 ? 0 : (pid_t)child;
+    of->snapshot->fork_ns = pxi_clock_thread_ns () - began_ns;
     return NULL;
-}
-
-/* The child must be gone before the next one updates the table of versions. */
-static void reap (pxi_capture *capture)
-{
-    while (capture->child && waitpid (capture->child, NULL, __WALL) < 0 && errno == EINTR)
-        continue;
-    capture->child = 0;
 }
 
 static int start_child (cloning *of)
 {
-    pxi_capture *capture = of->capture;
     pthread_t thread;
     int ends[2];
     pxi_standard_fill ();
     if (socketpair (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return errno;
-    of->scan = (pxi_scan){ends[1],   capture->versions, capture->number + 1,
-                          getpid (), &capture->plan,    NULL};
+    of->scan.socket = ends[1];
     pxi_origin_read (&of->origin);
     int error = pxi_background_start (&thread, clone_process, of);
     if (!error)
         pthread_join (thread, NULL);
-    pxi_snapshot_plan_fini (&capture->plan);
+    pxi_snapshot_plan_fini (&of->capture->plan);
     close (ends[1]);
-    pthread_mutex_lock (&capture->child_lock);
-    capture->number++;
-    capture->changed_bytes = 0;
-    capture->socket = capture->child ? ends[0] : pxi_descriptor_close (ends[0]);
-    pthread_mutex_unlock (&capture->child_lock);
+    of->snapshot->socket = of->snapshot->child ? ends[0] : pxi_descriptor_close (ends[0]);
     return error ? error : of->error;
 }
 
-uint64_t pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why)
+/* With the lock. A large child takes long to exit, so only the program's end waits for it. */
+static void reap (pxi_capture *capture, int options)
 {
-    cloning of = {.capture = capture, .loop = loop};
-    struct rlimit limit;
-    reap (capture);
-    if (getrlimit (RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        of.obstacle = "a snapshot of the program's memory needs large sparse files, but the file "
-                      "size is limited: run the program with 'ulimit -f unlimited'";
-    if (!pxi_secrets_are_known ())
-        of.obstacle = "out of memory while removing the cluster's secret keys from a snapshot of "
-                      "the program's memory";
-    const int error = of.obstacle ? 0 : start_child (&of);
+    for (pxi_snapshot **at = &capture->snapshots, *one; (one = *at);) {
+        const pid_t reaped = one->n_users ? 0 : waitpid (one->child, NULL, __WALL | options);
+        if (!reaped) {
+            at = &one->next;
+        } else if (reaped > 0 || errno != EINTR) {
+            *at = one->next;
+            free (one);
+        }
+    }
+}
+
+/* Return whether there is room for another snapshot. */
+static bool list_live (pxi_capture *capture, uint64_t live[PXI_SNAPSHOTS_MAX])
+{
+    size_t n = 0;
+    pthread_mutex_lock (&capture->lock);
+    reap (capture, WNOHANG);
+    for (const pxi_snapshot *at = capture->snapshots; at; at = at->next) {
+        if (!at->is_dropped)
+            live[n++] = at->number;
+    }
+    pthread_mutex_unlock (&capture->lock);
+    return n < PXI_SNAPSHOTS_MAX;
+}
+
+static pxi_snapshot *take (pxi_capture *capture, const pxi_loop *loop, char *why)
+{
+    cloning of = {.capture = capture,
+                  .loop = loop,
+                  .scan = {.parent = getpid (), .plan = &capture->plan, .held = capture->held}};
+    why[0] = '\0';
+    if (!list_live (capture, of.scan.live))
+        return NULL;
+    if (!pxi_secrets_are_known () || !(of.snapshot = malloc (sizeof *of.snapshot))) {
+        pxi_fail (PX_ENOMEM, why, "out of memory while taking a snapshot");
+        return NULL;
+    }
+    *of.snapshot = (pxi_snapshot){.capture = capture, .number = ++capture->n_taken, .n_users = 1};
+    const int error = start_child (&of);
     if (of.obstacle)
         pxi_fail (PX_ESTATE, why, "%s", of.obstacle);
     else if (error)
         pxi_fail (PX_ESYSTEM, why, "cannot fork to take a snapshot of the program's memory: %s",
                   strerror (error));
-    return capture->child ? capture->number : 0;
+    if (!of.snapshot->child) {
+        free (of.snapshot);
+        return NULL;
+    }
+    pthread_mutex_lock (&capture->lock);
+    of.snapshot->next = capture->snapshots;
+    capture->snapshots = of.snapshot;
+    pthread_mutex_unlock (&capture->lock);
+    return of.snapshot;
 }
 
-/* The signal comes first, because it ends a scan that holds the lock. */
-uint64_t pxi_capture_drop (pxi_capture *capture)
+pxi_snapshot *pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why)
 {
-    if (capture->child)
-        kill (capture->child, SIGKILL);
-    pthread_mutex_lock (&capture->child_lock);
-    capture->socket = pxi_descriptor_close (capture->socket);
-    const uint64_t changed_bytes = capture->changed_bytes;
-    pthread_mutex_unlock (&capture->child_lock);
-    return changed_bytes;
+    pthread_mutex_lock (&capture->taking);
+    pxi_snapshot *snapshot = take (capture, loop, why);
+    pthread_mutex_unlock (&capture->taking);
+    return snapshot;
+}
+
+void pxi_snapshot_drop (pxi_snapshot *snapshot)
+{
+    if (!snapshot)
+        return;
+    pthread_mutex_lock (&snapshot->capture->lock);
+    snapshot->is_dropped = true;
+    pthread_mutex_unlock (&snapshot->capture->lock);
+    kill (snapshot->child, SIGKILL);
+    pxi_snapshot_release (snapshot);
+}
+
+pxi_snapshot *pxi_snapshot_acquire (pxi_capture *capture, uint64_t number)
+{
+    pthread_mutex_lock (&capture->lock);
+    pxi_snapshot *found = capture->snapshots;
+    while (found && (found->number != number || found->is_dropped))
+        found = found->next;
+    if (found)
+        found->n_users++;
+    pthread_mutex_unlock (&capture->lock);
+    return found;
+}
+
+void pxi_snapshot_release (pxi_snapshot *snapshot)
+{
+    pxi_capture *capture = snapshot->capture;
+    pthread_mutex_lock (&capture->lock);
+    if (!--snapshot->n_users)
+        close (snapshot->socket);
+    pthread_mutex_unlock (&capture->lock);
 }
 
 /* ---- life ------------------------------------------------------------------------------------- */
@@ -245,28 +276,16 @@ pxi_capture *pxi_capture_new (void)
     pxi_capture *capture = calloc (1, sizeof *capture);
     if (!capture)
         return NULL;
-    pxi_wait_init (&capture->lock, &capture->changed);
-    pthread_mutex_init (&capture->child_lock, NULL);
-    capture->socket = -1;
-    capture->versions = pxi_descriptor_memory ("peerexec-versions");
-    const int error = capture->versions < 0
-                          ? errno
-                          : pxi_background_start (&capture->thread, answer_all, capture);
-    if (error) {
-        pxi_capture_free (&capture);
-        errno = error;
+    capture->held =
+        mmap (NULL, sizeof (pxi_held), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (capture->held == MAP_FAILED) {
+        free (capture);
+        return NULL;
     }
+    pthread_mutex_init (&capture->lock, NULL);
+    pthread_mutex_init (&capture->asking, NULL);
+    pthread_mutex_init (&capture->taking, NULL);
     return capture;
-}
-
-void pxi_capture_end (pxi_capture *capture)
-{
-    pthread_mutex_lock (&capture->lock);
-    capture->is_ended = true;
-    pthread_mutex_unlock (&capture->lock);
-    pthread_cond_signal (&capture->changed);
-    pthread_join (capture->thread, NULL);
-    reap (capture);
 }
 
 void pxi_capture_free (pxi_capture **capture_p)
@@ -275,13 +294,14 @@ void pxi_capture_free (pxi_capture **capture_p)
     *capture_p = NULL;
     if (!capture)
         return;
+    reap (capture, 0);
     for (buffer *spare; (spare = capture->spare);) {
         capture->spare = spare->next;
         munmap (spare, spare->size);
     }
-    pxi_descriptor_close (capture->versions);
-    pthread_mutex_destroy (&capture->child_lock);
+    munmap (capture->held, sizeof (pxi_held));
+    pthread_mutex_destroy (&capture->taking);
+    pthread_mutex_destroy (&capture->asking);
     pthread_mutex_destroy (&capture->lock);
-    pthread_cond_destroy (&capture->changed);
     free (capture);
 }

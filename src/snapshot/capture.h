@@ -1,26 +1,55 @@
-/* The snapshots of this process. Each is a child process, which the kernel keeps unchanged by copying on write. A
- * thread passes the workers' questions to that child, so nothing is read until a worker asks for it. */
+/* The snapshots of this process. Each is a child process, which the kernel keeps unchanged by copying on write, so
+ * nothing is read until a worker asks for it. Any thread may call these functions. */
 #ifndef PXI_SNAPSHOT_CAPTURE_H
 #define PXI_SNAPSHOT_CAPTURE_H
 
-#include <peerexec/ask.h>
+#include <sys/types.h>
 
+#include "base/bytes.h"
 #include "snapshot/loop.h"
 
 typedef struct pxi_capture pxi_capture;
 
+enum { PXI_READERS_MAX = 64 };
+
+typedef struct pxi_snapshot {
+    pxi_capture *capture;
+    uint64_t number;
+    uint64_t fork_ns;     /* CPU time that it took */
+    _Atomic double share; /* the answer to PXI_ASK_SHARE */
+    atomic_bool is_void;  /* see withhold.h */
+    atomic_bool has_read_files;
+    /* Workers that may want to read ahead after the loop. Only the agent's loop writes these. */
+    struct pxi_reader {
+        _Atomic uint64_t peer; /* 0 = unused */
+        atomic_bool is_stalled, wants_more;
+    } readers[PXI_READERS_MAX];
+    /* Under the capture's lock. */
+    struct pxi_snapshot *next;
+    uint32_t n_users;
+    bool is_dropped;
+    pid_t child;
+    int socket;
+} pxi_snapshot;
+
 /* NULL: errno says why there is none. */
 pxi_capture *pxi_capture_new (void);
-/* Answer the remaining questions, and refuse further ones. */
-void pxi_capture_end (pxi_capture *capture);
-/* Call it after pxi_capture_end (), when the peer is closed. */
+/* Call it when the peer is closed, and all snapshots are dropped. */
 void pxi_capture_free (pxi_capture **capture);
 
-/* Take a snapshot for a loop, and return its number. 0: `why`, of PX_WHY_SIZE bytes, says why there is none. */
-uint64_t pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why);
-/* Drop the snapshot. Return the bytes that had changed since an earlier one; 0 = they were not counted. */
-uint64_t pxi_capture_drop (pxi_capture *capture);
-/* Queue a question whose context is the capture, without blocking: pxi_module.take_question. */
-bool pxi_capture_ask (px_question *question, bool *is_fetching);
+/* Take a snapshot for a loop. NULL: `why`, of PX_WHY_SIZE bytes, says why there is none, or is empty if there are too
+ * many at the moment. */
+pxi_snapshot *pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why);
+/* End the snapshot. NULL is fine. */
+void pxi_snapshot_drop (pxi_snapshot *snapshot);
+
+/* Return a snapshot, which the caller releases. NULL = it was dropped. Neither function blocks. */
+pxi_snapshot *pxi_snapshot_acquire (pxi_capture *capture, uint64_t number);
+void pxi_snapshot_release (pxi_snapshot *snapshot);
+/* Pass a question with its pages to the child, and set the child's CPU time. NULL = there is no answer. */
+pxi_bytes *pxi_snapshot_ask (pxi_snapshot *snapshot, const pxi_snapshot_question *question,
+                             uint64_t *cpu_ns);
+/* Return whether the mapped files that workers have read are unchanged. If not, set an address in one of them. */
+bool pxi_snapshot_check_files (pxi_snapshot *snapshot, uint64_t *address);
 
 #endif

@@ -179,6 +179,8 @@ static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop
         pxi_print (to, "a variable of %s", file);
     else if (is_on_own_stack (address))
         pxi_print (to, "a local variable of the loop's caller");
+    else if (address >= PXI_SANDBOX_BEGIN && address < PXI_SANDBOX_END)
+        pxi_print (to, "a local variable or heap memory of its outer item");
     else if (library)
         pxi_print (to, "the heap memory of %s", library);
     else if (name_of (holder, name))
@@ -341,6 +343,17 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
                    ? "Let only one item change each element, or use a reduction"
                    : "Use a reduction. If items change different elements of a shared row, declare "
                      "the array with PX_WRITES_ANYWHERE () or writes_anywhere ()";
+    case PXI_STOP_BUSY:
+        pxi_print (to, "has a result that cannot be stored while items of an outer or concurrent "
+                       "loop may be writing to ");
+        print_memory (to, stop->address, &(px_loop){0});
+        return "In each loop, declare only the rows that its items write";
+    case PXI_STOP_FILE:
+        pxi_print (to,
+                   "may have read the file that is mapped at 0x%" PRIx64
+                   ", which has changed during the loop",
+                   stop->address);
+        return "Change the file only between loops";
     case PXI_STOP_ALLOCATION:
         pxi_print (to, stop->number ? "needs the program's own heap"
                                     : "requests memory with an invalid size or alignment");
@@ -387,6 +400,10 @@ void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *pe
     trace.n_frames = pxi_min (trace.n_frames, PXI_STOP_FRAMES);
     const size_t own = own_frame (&trace, loop);
     pxi_print (&to, "on %s, ", peer);
+    if (stop->kind == PXI_STOP_FAILURE) {
+        pxi_print (&to, "%.*s", PXI_STOP_PATH_SIZE - 1, stop->path);
+        return;
+    }
     if (trace.item >= trace.end)
         pxi_print (&to, "code that runs between two items of the loop ");
     else if (trace.item == trace.end - 1)

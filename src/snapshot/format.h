@@ -5,93 +5,187 @@
 
 #include <stdint.h>
 
+#include <peerexec/job.h>
 #include <peerexec/peer.h>
 
 #define PXI_LOOP_MODULE "px-loop"
 
-/* A snapshot is compared page by page, and sent in aligned segments. */
+/* A snapshot is compared and sent page by page. Tables of pages have an entry for each aligned segment. */
 enum { PXI_PAGE = 4096, PXI_SEGMENT_PAGES = 256, PXI_SEGMENT = PXI_PAGE * PXI_SEGMENT_PAGES };
+#define PXI_PAGE_OF(address) ((address) & -(uint64_t)PXI_PAGE)
+#define PXI_SEGMENT_OF(address) ((address) & -(uint64_t)PXI_SEGMENT)
+#define PXI_PAGE_INDEX(address) ((address) / PXI_PAGE % PXI_SEGMENT_PAGES)
+
+/* Bytes of the process. */
+typedef struct pxi_extent {
+    uintptr_t begin, end;
+} pxi_extent;
 
 /* The input of a subtask, which a worker passes on to a sandbox. */
 typedef struct pxi_loop_chunk {
-    uint64_t snapshot; /* counted from 1 */
-    uint64_t index;    /* among the chunks of that snapshot */
+    uint64_t snapshot; /* of the submitter, counted from 1 */
+    uint64_t index;    /* among the chunks of its branch */
     uint64_t begin, end;
     uint64_t step; /* items of one call of px_loop.run, which a stop names */
     double work_s, result_bytes;
     uint64_t is_validated; /* other items may write the same rows or elements */
+    uint64_t site;         /* equal for all calls of one loop in the code */
+    double share; /* slots of the cluster for each unfinished chunk of the submitter's branch */
+    double n_siblings; /* chunks into which the branches of workers have divided one of those */
 } pxi_loop_chunk;
 
 /* ---- questions of a worker; the answer is empty if the snapshot is gone ----------------------- */
 
-/* An empty question says that the worker has the whole snapshot. */
-#define PXI_ASK_LAYOUT UINT64_MAX
+typedef enum pxi_question_kind {
+    PXI_ASK_LAYOUT,  /* for a pxi_layout */
+    PXI_ASK_PAGES,   /* for a pxi_page_state byte of each page, then the sent ones (page_pack.h) */
+    PXI_ASK_SHARE,   /* for a pxi_share */
+    PXI_ASK_STALLED, /* only reports that the worker's chunks mostly wait for pages */
+    PXI_ASK_RUNNING, /* only reports that they no longer do */
+    PXI_ASK_MORE,    /* only reports that the worker wants to read ahead after the loop */
+    PXI_ASK_FILES,   /* by the submitter, for the address of a mapped file that has changed, or 0 */
+} pxi_question_kind;
 
+typedef struct pxi_share {
+    double share;           /* the current value of pxi_loop_chunk.share */
+    uint64_t has_idle_slot; /* on the submitter, which would take any chunk that is waiting */
+} pxi_share;
+
+typedef struct pxi_page_sum {
+    uint64_t address, sum; /* snapshot/page_sum.h; 0 = the worker has no copy */
+} pxi_page_sum;
+
+/* Most compared pages are equal, so a question names more pages than its answer may contain. */
+enum { PXI_QUESTION_PAGES = 16 * PXI_SEGMENT_PAGES, PXI_ANSWER_PAGES = PXI_SEGMENT_PAGES };
+
+/* A pxi_page_sum for each page follows it. */
 typedef struct pxi_snapshot_question {
     uint64_t snapshot;
-    uint64_t address; /* of a segment, or PXI_ASK_LAYOUT */
-    uint64_t version; /* of the segment that the worker has; 0 = none */
+    uint32_t kind, n_pages;
 } pxi_snapshot_question;
 
-enum { PXI_REGION_EXCLUDED = 8, PXI_REGION_SHARED = 16, PXI_REGION_WITHHELD = 32 };
+enum { PXI_COMPARE_ONLY = 1 }; /* is added to an address in a question */
+
+typedef enum pxi_page_state {
+    PXI_PAGE_SAME,
+    PXI_PAGE_ZERO,
+    PXI_PAGE_SENT,
+    PXI_PAGE_CHANGED, /* but the answer is full, or the page was only to be compared */
+    PXI_PAGE_UNREADABLE,
+} pxi_page_state;
+
+enum {
+    PXI_REGION_FILE =
+        8, /* beside PROT_READ: a shared mapping, of which only touched pages are sent */
+    PXI_REGION_EXCLUDED = 16,
+    PXI_REGION_SHARED = 32,
+    PXI_REGION_WITHHELD = 64
+};
 
 typedef struct pxi_region {
     uint64_t begin, end;
     uint64_t flags; /* PROT_ bits, or the reason why the snapshot does not contain the region */
 } pxi_region;
 
-/* A segment that is not all zeros. Its version is the last snapshot in which it changed. */
-typedef struct pxi_segment {
-    uint64_t address, version;
-} pxi_segment;
+/* Return the one of `n` ascending regions that contains an address; NULL = none does. */
+static inline const pxi_region *pxi_region_find (const pxi_region *first, size_t n,
+                                                 uint64_t address)
+{
+    for (const pxi_region *end = first + n; first < end;) {
+        const pxi_region *middle = first + (end - first) / 2;
+        if (address < middle->begin)
+            end = middle;
+        else if (address >= middle->end)
+            first = middle + 1;
+        else
+            return middle;
+    }
+    return NULL;
+}
 
-enum { PXI_CPU_WORDS = 6 };
+enum { PXI_CPU_WORDS = 6, PXI_BASE_EXTENTS = 6 };
+enum { PXI_SNAPSHOTS_MAX = 64 }; /* that the submitter has at once; each is a process */
 
-/* The regions follow this struct, and then the segments, both in ascending order. */
+/* The regions follow this struct, in ascending order. */
 typedef struct pxi_layout {
     uint64_t entry, plan, thread_pointer;
-    uint64_t clock_ns; /* the submitter's monotonic clock */
-    uint64_t size_bytes, changed_bytes;
-    uint64_t n_regions, n_segments;
+    uint64_t clock_ns;                 /* the submitter's monotonic clock */
+    pxi_extent base[PXI_BASE_EXTENTS]; /* pages without which a sandbox cannot fetch others */
+    uint64_t live[PXI_SNAPSHOTS_MAX];  /* the earlier snapshots that are still in use, and zeros */
+    uint64_t n_regions;
     uint32_t cpu[PXI_CPU_WORDS]; /* snapshot/cpu.h */
 } pxi_layout;
-
-typedef enum pxi_page_state { PXI_PAGE_SAME, PXI_PAGE_ZERO, PXI_PAGE_SENT } pxi_page_state;
-
-/* The answer for a segment. The pages that are sent follow it. */
-typedef struct pxi_segment_pages {
-    uint8_t states[PXI_SEGMENT_PAGES];
-} pxi_segment_pages;
 
 /* ---- the sandbox ------------------------------------------------------------------------------ */
 
 /* Addresses that programs do not use. The loader is at the beginning. */
 #define PXI_SANDBOX_BEGIN UINT64_C (0x2a5b00000000)
 #define PXI_SANDBOX_STACK (PXI_SANDBOX_BEGIN + 0x10000000)
-#define PXI_SANDBOX_STACK_END (PXI_SANDBOX_BEGIN + 0x20000000)
+#define PXI_SANDBOX_STACK_END (PXI_SANDBOX_BEGIN + 0x10800000)
 #define PXI_SANDBOX_END (PXI_SANDBOX_BEGIN + (UINT64_C (1) << 40))
 
+enum { PXI_REQUEST_BYTES_MAX = 16 * PXI_SEGMENT }; /* of PXI_SANDBOX_NEEDS_PAGES */
 enum { PXI_SANDBOX_FD_SOCKET = 3, PXI_SANDBOX_FD_IMAGE = 4 };
+
+/* A worker stores pages in one sparse file. Each layer of that file can hold one version of every page. */
+enum { PXI_LAYER_NONE = 0, PXI_LAYERS_MAX = 1024, PXI_LAYER_UNREADABLE };
+
+static inline int64_t pxi_layer_offset (unsigned layer, uint64_t address)
+{
+    return (int64_t)(((uint64_t)(layer - 1) << 47) + address);
+}
+
+/* The memory of a sandbox that the sandboxes of its inner loop inherit. All 0 = the loop is the submitter's. */
+typedef struct pxi_inherited {
+    uint64_t loop; /* address of the pxi_loop */
+    pxi_region heap, stack;
+    /* The inner stack ends here. The gap stays unmapped, since it has live frames if a coroutine called the loop. */
+    uint64_t stack_floor;
+} pxi_inherited;
 
 /* The second argument of pxi_layout.entry, after the plan. */
 typedef struct pxi_sandbox_start {
     int64_t clock_offset_ns; /* of the submitter's monotonic clock */
+    pxi_extent base[PXI_BASE_EXTENTS];
+    pxi_inherited inherited;
     uint64_t n_regions;
     pxi_region regions[];
 } pxi_sandbox_start;
 
+/* An inner loop that becomes a branch. The worker replies with its tuned grain, or with 0 if it has no memory. The
+ * sandbox then sends the pages that it may have changed, as ascending extents, each with its bytes. Its chunks follow a
+ * PXI_SANDBOX_CONTINUES, whose index is their number. */
+typedef struct pxi_inner_loop {
+    pxi_inherited inherited;
+    uint64_t depth, grain, n_pages;
+    char point[PX_POINT_SIZE_MAX + 1];
+} pxi_inner_loop;
+
 /* ---- results ---------------------------------------------------------------------------------- */
 
-/* The result of a subtask. Notes follow it. A sandbox exits after any outcome but PXI_CHUNK_DONE. */
+typedef enum pxi_chunk_outcome {
+    /* A sandbox exits after any of these but the first. */
+    PXI_CHUNK_DONE,
+    PXI_CHUNK_ENDS_LOOP,
+    PXI_CHUNK_STOPPED,
+    PXI_CHUNK_LACKS_INSTRUCTION,
+    /* Requests of a running sandbox. */
+    PXI_SANDBOX_NEEDS_PAGES, /* the reply has the layer of each page of their first segment, in 2 bytes */
+    PXI_SANDBOX_NEEDS_SHARE, /* the reply is a pxi_share */
+    PXI_SANDBOX_BRANCHES, /* a pxi_inner_loop follows; the replies are results, until one has size 0 */
+    PXI_SANDBOX_CONTINUES, /* it has taken such a result, and wants more */
+    PXI_SANDBOX_CANCELS,   /* the same, and it wants no more */
+} pxi_chunk_outcome;
+
+/* The result of a subtask, or a request. Notes follow it. */
 typedef struct pxi_chunk_result {
-    uint64_t size; /* in bytes, with this struct */
-    uint64_t run_ns;
-    enum {
-        PXI_CHUNK_DONE,
-        PXI_CHUNK_ENDS_LOOP,
-        PXI_CHUNK_STOPPED,
-        PXI_CHUNK_LACKS_INSTRUCTION
-    } outcome;
+    uint64_t size;      /* in bytes, with this struct */
+    uint64_t index;     /* of the chunk */
+    uint64_t run_ns;    /* without waiting for pages, and with the work of inner branches */
+    uint64_t inner_ns;  /* of long inner loops that were not allowed to run in parallel */
+    uint64_t new_bytes; /* that the worker has fetched for the first time */
+    pxi_extent pages;   /* of PXI_SANDBOX_NEEDS_PAGES */
+    uint32_t outcome;
     char peer[PX_NAME_SIZE_MAX + 1 + 4];
 } pxi_chunk_result;
 
@@ -110,7 +204,9 @@ typedef enum pxi_chunk_note_kind {
     PXI_CHUNK_ELEMENTS, /* a pxi_element_run for each run of changed elements on the page at `where` */
     PXI_CHUNK_READ,     /* `size` bytes at `where` must not have changed; the note has no bytes */
     PXI_CHUNK_CHECKSUM, /* of the old rows and elements since the previous one, in the output at `where` */
-    PXI_CHUNK_STOP, /* a pxi_stop */
+    PXI_CHUNK_STOP,       /* a pxi_stop */
+    PXI_CHUNK_LEVEL,      /* a pxi_level_note */
+    PXI_CHUNK_INNER_STOP, /* a pxi_inner_stop */
 } pxi_chunk_note_kind;
 
 /* `size` new bytes follow it. */
@@ -143,6 +239,9 @@ typedef enum pxi_stop_kind {
     PXI_STOP_CALL,  /* system call `number`, with the first argument `address`, and maybe a path */
     PXI_STOP_CRASH, /* signal `number` at `address` */
     PXI_STOP_ALLOCATION, /* the function at `address` has invalid arguments, or is refused if `number` is 1 */
+    PXI_STOP_BUSY, /* items of another loop may be writing `address`; only the submitter finds it */
+    PXI_STOP_FILE, /* mapped at `address` has changed; only the submitter finds it */
+    PXI_STOP_FAILURE, /* of an inner branch, for the reason in `path` */
 } pxi_stop_kind;
 
 enum { PXI_STOP_FRAMES = 24, PXI_STOP_PATH_SIZE = 256 };
@@ -159,5 +258,19 @@ typedef struct pxi_stop {
     pxi_item_trace trace;
     char path[PXI_STOP_PATH_SIZE];
 } pxi_stop;
+
+/* Why an inner loop has continued in the sandbox of its outer item. */
+typedef struct pxi_inner_stop {
+    pxi_stop stop;
+    void (*code) (void);
+    char point[PX_POINT_SIZE_MAX + 1], peer[PX_NAME_SIZE_MAX + 1];
+} pxi_inner_stop;
+
+/* The work of one host for an inner loop. */
+typedef struct pxi_level_note {
+    uint64_t depth, n_calls, n_items;
+    char point[PX_POINT_SIZE_MAX + 1], parent[PX_POINT_SIZE_MAX + 1];
+    char peer[PX_NAME_SIZE_MAX + 1]; /* "" = that of the result */
+} pxi_level_note;
 
 #endif

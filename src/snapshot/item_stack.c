@@ -1,5 +1,5 @@
-/* A thread or fiber can switch to a separate stack while it runs items. The size of that stack does not depend on how
- * the thread was created, and snapshots leave it out. Its large guard catches frames that would jump over a single
+/* A thread can switch to a separate stack while it runs items. The size of that stack does not depend on how
+ * the thread was created. Its large guard catches frames that would jump over a single
  * page. Stacks are reused, and never unmapped. There is no lock, so a child of fork () can go on using them. */
 #include "snapshot/item_stack.h"
 
@@ -264,21 +264,11 @@ static void call_on (const stack *of, pxi_items_fn *function, void *context)
     __sanitizer_finish_switch_fiber (fake, NULL, NULL);
 }
 
-/* Never inlined: a fiber may continue in another thread. */
-static __attribute__ ((noinline)) void note_end (void)
+void pxi_item_stack_call (pxi_items_fn *function, void *context)
 {
-    thread.item_low = 0;
-}
-
-void pxi_item_stack_call (pxi_stack_choice choice, pxi_items_fn *function, void *context)
-{
-    if (choice == PXI_STACK_OF_TASK) {
-        function (context);
-        return;
-    }
     if (!thread.is_prepared)
         prepare_thread ();
-    stack *used = choice == PXI_STACK_OF_THREAD && is_own_stack_enough () ? NULL : find_stack ();
+    stack *used = is_own_stack_enough () ? NULL : find_stack ();
     thread.item_low = used ? (uintptr_t)used->low : thread.low;
     if (used) {
         pxi_tsan_acquire (used);
@@ -288,7 +278,7 @@ void pxi_item_stack_call (pxi_stack_choice choice, pxi_items_fn *function, void 
     } else {
         function (context);
     }
-    note_end ();
+    thread.item_low = 0;
 }
 
 /* A large frame may end far below the guard, but it lies above the stack pointer. */
@@ -299,32 +289,7 @@ bool pxi_item_stack_has_overflowed (const void *address, const void *signal_cont
            (uintptr_t)address + GRAIN >= pointer;
 }
 
-/* ---- snapshots -------------------------------------------------------------------------------- */
-
-void pxi_item_stacks_hide (bool hides)
+pxi_extent pxi_item_stack_variable (void)
 {
-    for (const stack *at = stacks; at; at = at->next)
-        madvise (at->low, at->size, hides ? MADV_DONTDUMP : MADV_DODUMP);
-}
-
-/* A stack fills from the top, so the search ends at the first step without any page. */
-uint64_t pxi_item_stacks_resident_bytes (void)
-{
-    enum { STEP_PAGES = 4096 };
-    const size_t page = (size_t)sysconf (_SC_PAGESIZE);
-    unsigned char states[STEP_PAGES];
-    uint64_t n_resident = 0;
-    for (const stack *at = stacks; at; at = at->next) {
-        uint64_t n_before = UINT64_MAX;
-        for (size_t left = at->size / page; left && n_resident != n_before;) {
-            const size_t n = pxi_min (left, STEP_PAGES);
-            left -= n;
-            n_before = n_resident;
-            if (mincore (at->low + left * page, n * page, states) != 0)
-                break;
-            for (size_t i = 0; i < n; i++)
-                n_resident += states[i] & 1;
-        }
-    }
-    return n_resident * page;
+    return (pxi_extent){(uintptr_t)&thread, (uintptr_t)(&thread + 1)};
 }

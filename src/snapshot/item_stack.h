@@ -6,16 +6,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "snapshot/format.h"
+
 #define PXI_ITEM_STACK_MIN ((size_t)8 << 20)
 #define PXI_ITEM_STACK_MAX ((size_t)64 << 30)
 
 typedef void pxi_items_fn (void *context);
-
-typedef enum pxi_stack_choice {
-    PXI_STACK_OF_TASK,   /* a loop within a task uses the task's stack */
-    PXI_STACK_OF_THREAD, /* the thread keeps its stack if that is large enough */
-    PXI_STACK_SEPARATE,
-} pxi_stack_choice;
 
 /* Read a value of OMP_STACKSIZE, such as "64M". False: it is malformed, 0, or above PXI_ITEM_STACK_MAX. */
 bool pxi_item_stack_parse (const char *text, size_t *size_bytes);
@@ -31,16 +27,14 @@ size_t pxi_item_stack_guard (void);
 /* Return the protection of the stacks for mmap (). */
 int pxi_item_stack_protection (void);
 
-/* Call a function on the chosen stack, or on the current one if no other can be mapped. */
-void pxi_item_stack_call (pxi_stack_choice choice, pxi_items_fn *function, void *context);
+/* Call a function on the thread's stack if that is large enough or no other can be mapped, else on a separate one. */
+void pxi_item_stack_call (pxi_items_fn *function, void *context);
 /* Call a function with this stack pointer. Debuggers and unwinders continue at the caller. */
 void pxi_item_stack_switch (void *context, pxi_items_fn *function, void *top);
 /* Return whether a fault at `address` is the overflow of an item's stack. A signal handler may call this. */
 bool pxi_item_stack_has_overflowed (const void *address, const void *signal_context);
 
-/* Keep the separate stacks out of snapshots and core dumps, or stop doing so. */
-void pxi_item_stacks_hide (bool hides);
-/* Return the physical memory of the separate stacks. */
-uint64_t pxi_item_stacks_resident_bytes (void);
+/* Return the thread-local variable of this file. */
+pxi_extent pxi_item_stack_variable (void);
 
 #endif

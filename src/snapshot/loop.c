@@ -8,6 +8,8 @@
 
 #include "base/file.h"
 #include "base/number.h"
+#include "base/print.h"
+#include "base/prng.h"
 #include "base/sized.h"
 #include "base/tsan.h"
 
@@ -35,26 +37,46 @@ int64_t pxi_loop_item (const pxi_loop *loop, uint64_t unit)
     return (int64_t)((uint64_t)loop->def.begin + offset);
 }
 
+uint64_t pxi_loop_items (const pxi_loop *loop, uint64_t begin, uint64_t end)
+{
+    return (uint64_t)pxi_loop_item (loop, end) - (uint64_t)pxi_loop_item (loop, begin);
+}
+
+/* Replace the work by ranges of the units from `first` on. False: out of memory. */
+static bool divide_from (pxi_loop *loop, uint64_t first, size_t n_ranges)
+{
+    const uint64_t n = loop->n_units - first;
+    pxi_units *work = aligned_alloc (_Alignof(pxi_units), n_ranges * sizeof *work);
+    if (!work)
+        return false;
+    for (size_t i = 0; i < n_ranges; i++)
+        work[i] = (pxi_units){.next = first + part_begin (n, n_ranges, i),
+                              .end = first + part_begin (n, n_ranges, i + 1)};
+    free (loop->work);
+    loop->work = work;
+    loop->n_work = n_ranges;
+    loop->is_ordered = n_ranges == 1;
+    return true;
+}
+
+void pxi_loop_divide (pxi_loop *loop, size_t n_ranges)
+{
+    if (n_ranges != loop->n_work)
+        divide_from (loop, loop->work->next, n_ranges);
+}
+
 bool pxi_loop_begin (pxi_loop *loop, const px_loop *def, size_t n_ranges)
 {
     const uint64_t n = (uint64_t)def->end - (uint64_t)def->begin;
     const uint64_t n_totals = pxi_min (pxi_max (n / ITEMS_PER_TOTAL, TOTALS_FEW), TOTALS_MAX);
     const uint64_t n_units = def->make_total ? pxi_min (n, n_totals) : n;
-    *loop =
-        (pxi_loop){.n_items = n, .n_units = n_units, .limit = n_units, .is_ordered = n_ranges == 1};
+    *loop = (pxi_loop){.n_items = n, .n_units = n_units, .limit = n_units};
     pxi_sized_copy (&loop->def, sizeof loop->def, def, def->size);
     fegetenv (&loop->modes);
-    loop->work = aligned_alloc (_Alignof(pxi_units), n_ranges * sizeof *loop->work);
     loop->parked = def->make_total ? calloc (n_units, sizeof *loop->parked) : NULL;
-    if (!loop->work || (def->make_total && !loop->parked)) {
+    if ((def->make_total && !loop->parked) || !divide_from (loop, 0, n_ranges))
         loop->err = PX_ENOMEM;
-        return false;
-    }
-    loop->n_work = n_ranges;
-    for (size_t i = 0; i < n_ranges; i++)
-        loop->work[i] = (pxi_units){.next = part_begin (n_units, n_ranges, i),
-                                    .end = part_begin (n_units, n_ranges, i + 1)};
-    return true;
+    return loop->err == PX_OK;
 }
 
 uint64_t pxi_loop_left (const pxi_loop *loop)
@@ -71,6 +93,57 @@ static void fail (pxi_loop *loop, uint64_t unit, px_err err)
     loop->err = err;
     while (unit < limit && !atomic_compare_exchange_weak (&loop->limit, &limit, unit))
         continue;
+}
+
+/* ---- nests ------------------------------------------------------------------------------------ */
+
+void pxi_loop_nest (pxi_loop *loop, const pxi_loop *outer)
+{
+    loop->outer = outer;
+    loop->depth = outer ? (uint32_t)pxi_min (outer->depth + 1, PXI_DEPTHS_MAX - 1) : 0;
+    const px_loop *def = &loop->def;
+    const pxi_loop *same = loop->next_distinct = outer ? outer->distinct : NULL;
+    while (same && same->def.code != def->code)
+        same = same->next_distinct;
+    loop->distinct = same ? loop->next_distinct : loop;
+    uint64_t hash = pxi_mix64 ((uintptr_t)def->code) + (outer ? (uintptr_t)outer->def.code : 0);
+    for (const char *at = def->name; *at && !(def->line && def->code);
+         at++) /* else it is a long path */
+        hash = 131 * hash + (uint8_t)*at;
+    loop->site = pxi_mix64 (pxi_mix64 (hash + loop->depth) + (uint64_t)def->line);
+}
+
+bool pxi_loop_encloses (const pxi_loop *outer, const pxi_loop *inner)
+{
+    while (inner && inner->outer != outer)
+        inner = inner->outer;
+    return inner != NULL;
+}
+
+bool pxi_loop_is_recursive (const pxi_loop *loop)
+{
+    return loop->distinct != loop;
+}
+
+/* The name leaves room for ".grain". */
+void pxi_loop_point (const pxi_loop *loop, char point[PX_POINT_SIZE_MAX + 1])
+{
+    enum { NAME_LENGTH = 56, FILE_LENGTH = 46, NUMBER_LENGTH = 3 };
+    pxi_printer to = {point, PX_POINT_SIZE_MAX + 1, 0};
+    unsigned n = 0;
+    point[0] = '\0';
+    if (!loop)
+        return;
+    const px_loop *def = &loop->def;
+    for (const pxi_loop *at = loop; at && n < PXI_DEPTHS_MAX; at = at->outer)
+        n += at->def.line == def->line && !strcmp (at->def.name, def->name);
+    const char *slash = strrchr (def->name, '/');
+    pxi_print (&to, "%.*s", (def->line ? FILE_LENGTH : NAME_LENGTH) - (n > 1 ? NUMBER_LENGTH : 0),
+               slash ? slash + 1 : def->name);
+    if (def->line)
+        pxi_print (&to, ":%d", (int)def->line);
+    if (n > 1)
+        pxi_print (&to, "/%u", n);
 }
 
 /* ---- text ------------------------------------------------------------------------------------- */
@@ -200,13 +273,16 @@ px_err pxi_loop_end (pxi_loop *loop, void **total)
 
 double pxi_loop_unit_bytes (const pxi_loop *loop)
 {
+    enum { ANYWHERE_BYTES_MAX = 16 << 20 }; /* a mere guess must not exceed the limit for results */
     double bytes = 0;
     PXI_EACH_MEMORY (at, &loop->def) {
         const double n =
             at->kind == PX_MEMORY_ANYWHERE
                 ? (double)at->last
                 : (double)pxi_min (loop->n_items, (uint64_t)at->last - (uint64_t)at->first);
-        bytes += at->kind == PX_MEMORY_SCRATCH ? 0 : n * (double)at->size;
+        const double all = at->kind == PX_MEMORY_SCRATCH ? 0 : n * (double)at->size;
+        const double most = (double)loop->n_units * ANYWHERE_BYTES_MAX;
+        bytes += at->kind == PX_MEMORY_ANYWHERE && all > most ? most : all;
     }
     return bytes / (double)loop->n_units;
 }

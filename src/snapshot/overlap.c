@@ -6,7 +6,9 @@
 #include "base/number.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static pxi_serial_loop *serial_loops;
+static pxi_listed_loop *listed;
+static _Alignas(64) atomic_int n_threads;
+static atomic_bool is_closed; /* no thread may start to run items; written under the lock */
 
 /* Return the smallest extent around an output. Clear *ascends unless each row lies after that of the previous item. */
 static pxi_extent hull_of (const px_loop *def, const px_memory *memory, bool *ascends)
@@ -61,23 +63,30 @@ pxi_overlap pxi_overlap_of (const px_loop *def)
 
 /* ---- other loops of the process --------------------------------------------------------------- */
 
-void pxi_overlap_enter (pxi_serial_loop *entry, const px_loop *def)
+static bool is_shareable (const px_memory *memory)
 {
-    *entry = (pxi_serial_loop){0};
-    if (!pxi_loop_declares (def, PX_MEMORY_ANYWHERE) &&
-        !pxi_loop_declares (def, PX_MEMORY_INDIRECT))
+    return memory->kind == PX_MEMORY_ANYWHERE || memory->kind == PX_MEMORY_INDIRECT;
+}
+
+void pxi_overlap_enter (pxi_listed_loop *entry, const pxi_loop *loop, bool has_rows)
+{
+    bool is_listed = false;
+    PXI_EACH_MEMORY (at, &loop->def)
+        is_listed |= has_rows || is_shareable (at);
+    *entry = (pxi_listed_loop){0};
+    if (!is_listed)
         return;
     pthread_mutex_lock (&lock);
-    *entry = (pxi_serial_loop){serial_loops, def};
-    serial_loops = entry;
+    *entry = (pxi_listed_loop){listed, loop};
+    listed = entry;
     pthread_mutex_unlock (&lock);
 }
 
 /* The entry is missing in a child of fork (). */
-void pxi_overlap_leave (pxi_serial_loop *entry)
+void pxi_overlap_leave (pxi_listed_loop *entry)
 {
-    pxi_serial_loop **at = &serial_loops;
-    if (!entry->def)
+    pxi_listed_loop **at = &listed;
+    if (!entry->loop)
         return;
     pthread_mutex_lock (&lock);
     while (*at && *at != entry)
@@ -87,28 +96,69 @@ void pxi_overlap_leave (pxi_serial_loop *entry)
     pthread_mutex_unlock (&lock);
 }
 
-uintptr_t pxi_overlap_lock (const px_loop *def)
+/* Either the thread sees that the gate is closed, or the one that closes it sees the thread. */
+void pxi_overlap_count_thread (bool is_busy)
+{
+    n_threads += is_busy ? 1 : -1;
+    if (is_busy && is_closed) {
+        pthread_mutex_lock (&lock);
+        pthread_mutex_unlock (&lock);
+    }
+}
+
+uint32_t pxi_overlap_n_threads (void)
+{
+    const int n = n_threads;
+    return n > 0 ? (uint32_t)n : 0;
+}
+
+static bool may_share_rows (const px_loop *def)
+{
+    bool ascends = true;
+    PXI_EACH_MEMORY (at, def)
+        hull_of (def, at, &ascends);
+    return !ascends;
+}
+
+/* An inner loop's outputs usually lie in its outer item's own rows, which no other item of that loop writes. */
+static uintptr_t find_shared (const pxi_loop *loop, const pxi_loop *other)
 {
     bool unused = false;
     uintptr_t shared = 0;
-    pthread_mutex_lock (&lock);
-    for (const pxi_serial_loop *other = serial_loops; other; other = other->next) {
-        PXI_EACH_MEMORY (a, def) {
-            const pxi_extent hull = hull_of (def, a, &unused);
-            for (const px_memory *b = other->def->memory; b->kind != PX_MEMORY_END && !shared; b++)
-                shared = first_in_both (hull, hull_of (other->def, b, &unused));
-        }
+    if (other == loop || pxi_loop_encloses (loop, other) ||
+        (pxi_loop_encloses (other, loop) && !may_share_rows (&other->def)))
+        return 0;
+    PXI_EACH_MEMORY (a, &loop->def) {
+        const pxi_extent hull = hull_of (&loop->def, a, &unused);
+        for (const px_memory *b = other->def.memory; b->kind != PX_MEMORY_END && !shared; b++)
+            shared = first_in_both (hull, hull_of (&other->def, b, &unused));
     }
+    return shared;
+}
+
+uintptr_t pxi_overlap_lock (const pxi_loop *loop)
+{
+    uintptr_t shared = 0;
+    pthread_mutex_lock (&lock);
+    for (const pxi_listed_loop *other = listed; other && !shared; other = other->next)
+        shared = find_shared (loop, other->loop);
+    is_closed = shared != 0;
+    if (!shared || n_threads <= 1)
+        return 0;
+    pxi_overlap_unlock ();
     return shared;
 }
 
 void pxi_overlap_unlock (void)
 {
+    is_closed = false;
     pthread_mutex_unlock (&lock);
 }
 
 void pxi_overlap_after_fork (void)
 {
     pthread_mutex_init (&lock, NULL);
-    serial_loops = NULL;
+    listed = NULL;
+    n_threads = 0;
+    is_closed = false;
 }

@@ -10,21 +10,26 @@ typedef enum pxi_overlap {
     PXI_OVERLAP_OBJECTS,  /* an object that owns memory is in two outputs */
 } pxi_overlap;
 
+#define PXI_OVERLAP_OBJECTS_TEXT                                                                   \
+    "two of its outputs contain the same objects, which own memory. Declare each object only once"
+
 pxi_overlap pxi_overlap_of (const px_loop *def);
 
-/* A loop that runs in its caller, because another loop has the process's threads. Its items may write the same elements
- * as those of that loop, and cannot be paused. */
-typedef struct pxi_serial_loop {
-    struct pxi_serial_loop *next;
-    const px_loop *def; /* NULL = it is not listed */
-} pxi_serial_loop;
+/* A running loop whose items may write the same elements as those of another loop. */
+typedef struct pxi_listed_loop {
+    struct pxi_listed_loop *next;
+    const pxi_loop *loop; /* NULL = it is not listed */
+} pxi_listed_loop;
 
-/* List a loop if its outputs are of a kind that items can share. Leaving restores all memory, as a sandbox requires. */
-void pxi_overlap_enter (pxi_serial_loop *entry, const px_loop *def);
-void pxi_overlap_leave (pxi_serial_loop *entry);
-/* Keep further loops from entering, until pxi_overlap_unlock (). Return an address of the outputs of `def` that a
- * listed loop may be writing; 0 = there is none. */
-uintptr_t pxi_overlap_lock (const px_loop *def);
+/* List a loop if its outputs are of a kind that items can share, or with `has_rows` if it has any. */
+void pxi_overlap_enter (pxi_listed_loop *entry, const pxi_loop *loop, bool has_rows);
+void pxi_overlap_leave (pxi_listed_loop *entry);
+/* Count the calling thread among those that run items, or no longer. One that waits for a loop does not count. */
+void pxi_overlap_count_thread (bool is_busy);
+uint32_t pxi_overlap_n_threads (void);
+/* In a counted thread: keep the items of other loops away from this loop's outputs, until pxi_overlap_unlock (). If one
+ * may be writing there, do nothing and return the address. */
+uintptr_t pxi_overlap_lock (const pxi_loop *loop);
 void pxi_overlap_unlock (void);
 void pxi_overlap_after_fork (void);
 

@@ -1,16 +1,42 @@
-/* A snapshot costs the submitter CPU time whether or not a remote host then helps. The rules keep that cost a small
- * part of the loop. The first transfer is paid for by all loops together, as in the ski rental problem. */
+/* A snapshot costs the submitter CPU time whether or not a remote host then helps, and so do the pages that workers
+ * fetch. The first cost is measured, and the second has a budget, so that both stay a small part of the loop. A loop
+ * that is slower with the cluster all the same stays local for longer and longer times. */
 #include "snapshot/payoff.h"
 
-/* CPU time of the submitter, rounded up from measurements on one core of an EPYC. */
-#define FIXED_NS 2e6
-#define SCAN_NS_PER_BYTE 0.3
-#define SEND_NS_PER_BYTE 1.0
+#define FIXED_NS 5e5
+#define FORK_NS_PER_BYTE 0.015 /* until it is measured */
+#define INNER_FIXED_NS 2e6     /* to start a sandbox */
+#define INNER_NS_PER_BYTE 0.8
+#define LOSS_RATIO 1.07
+#define GAIN_RATIO 0.85
+#define SLOWED_RATIO_MAX 2.5 /* by which serving workers can slow down local items */
+#define PLAIN_NS 2e4         /* sharing a loop costs a few microseconds */
+#define BUSY_PLAIN_NS 1e6
+#define UNEVEN_NS 5e8 /* a branch of this length costs about 1 % if it finds no slot */
+/* Parts of the CPU time that sending may take: of all time, of a branch's expected work, and of workers' work. */
+#define STEADY_PART 0.01
+#define ADVANCE_PART 0.03
+#define EARNED_PART 0.75
+/* A worker earns nothing before it has the pages of a whole chunk, so a short branch may risk a larger part. */
+#define SHORT_ADVANCE_PART 0.3
+#define SHORT_ADVANCE_NS 5e7
+#define EARLIER_PART 0.25 /* of what workers have done in the loop's previous branch */
+#define SAVED_MAX_NS 5e7  /* of the budget from idle times, which say nothing about the next loop */
 
 enum {
-    EACH_FACTOR = 5,     /* loop time for each unit of a snapshot's recurring cost */
-    FIRST_FACTOR = 3,    /* and of the first transfer, */
-    SLOTS_AT_FACTOR = 5, /* which matters less with more local slots than this */
+    FORK_FACTOR = 3, /* page tables are copied, listed and freed */
+    /* Loop time for each unit of a snapshot's cost. They differ, so that noise does not change the decision. */
+    START_FACTOR = 20,
+    KEEP_FACTOR = 10,
+    GAINED_FACTOR = 3,
+    COPY_FACTOR = 10, /* the same for copying thread-local variables */
+    FADING_FACTOR = 2000,
+    LOSSES_MIN = 3, /* the first branches fill the caches of workers */
+    REST_FACTOR = 16,
+    DOUBLINGS_MAX = 6,
+    RECURSION_SLACK = 4, /* chunks for each slot, since subtrees differ */
+    UNTIMED_DEPTHS = 4,
+    LOST_SNAPSHOTS_MAX = 4,
     FEW_PER_SLOT = 16,
     ALIKE_FACTOR = 4,
     CHUNKS_PER_SLOT = 32,    /* the last chunk then delays the loop by under 2 % on average */
@@ -33,28 +59,98 @@ static double most (double a, double b)
     return a > b ? a : b;
 }
 
-static bool pays_each_time (const pxi_payoff *payoff, double loop_ns, double state_bytes)
+/* ---- costs ------------------------------------------------------------------------------------ */
+
+double pxi_payoff_first_snapshot_ns (double resident_bytes)
 {
-    return loop_ns >= EACH_FACTOR * (FIXED_NS + state_bytes * SCAN_NS_PER_BYTE +
-                                     payoff->changed_bytes * SEND_NS_PER_BYTE);
+    return pxi_payoff_snapshot_ns (0, resident_bytes * FORK_NS_PER_BYTE);
 }
 
-bool pxi_payoff_pays (const pxi_payoff *payoff, double left_ns, uint32_t slots, double state_bytes)
+double pxi_payoff_snapshot_ns (double before_ns, double fork_ns)
 {
-    const double earned_ns =
-        (left_ns + payoff->missed_ns) * most (1, (double)slots / SLOTS_AT_FACTOR);
-    return pays_each_time (payoff, left_ns, state_bytes) &&
-           (payoff->has_sent || earned_ns >= FIRST_FACTOR * state_bytes * SEND_NS_PER_BYTE);
+    const double now_ns = FIXED_NS + FORK_FACTOR * fork_ns;
+    return before_ns > 0 ? least (now_ns, (3 * before_ns + now_ns) / 4) : now_ns;
 }
 
-/* Only a snapshot measures the changes, so an old measurement fades. */
-void pxi_payoff_missed (pxi_payoff *payoff, double loop_ns, double state_bytes)
+/* Only the fork stops all threads. The snapshot's child does the rest on one CPU. */
+double pxi_payoff_delay_ns (double snapshot_ns, uint32_t n_processors)
 {
-    if (pays_each_time (payoff, loop_ns, state_bytes))
-        payoff->missed_ns += loop_ns;
-    else
-        payoff->changed_bytes -= payoff->changed_bytes / 16;
+    return snapshot_ns * (1 + (FORK_FACTOR - 1) / most (n_processors, 1)) / FORK_FACTOR;
 }
+
+/* Only a snapshot measures the cost, which falls if the program frees memory. */
+double pxi_payoff_faded_ns (double before_ns, double loop_ns)
+{
+    return most (before_ns - loop_ns / FADING_FACTOR, 0);
+}
+
+double pxi_payoff_inner_snapshot_ns (double changed_bytes)
+{
+    return INNER_FIXED_NS + changed_bytes * INNER_NS_PER_BYTE;
+}
+
+bool pxi_payoff_pays (const pxi_payoff *payoff, double left_ns, double snapshot_ns)
+{
+    const int factor = payoff->has_gained   ? GAINED_FACTOR
+                       : payoff->is_sending ? KEEP_FACTOR
+                                            : START_FACTOR;
+    return left_ns >= PXI_PAYOFF_MIN_NS && left_ns >= payoff->rest_ns &&
+           left_ns >= factor * snapshot_ns;
+}
+
+void pxi_payoff_sent (pxi_payoff *payoff, double alone_ns, double took_ns)
+{
+    const unsigned n_losses = took_ns > LOSS_RATIO * alone_ns ? payoff->n_losses + 1 : 0;
+    *payoff = (pxi_payoff){.is_sending = true,
+                           .has_gained = took_ns < GAIN_RATIO * alone_ns ||
+                                         (payoff->has_gained && n_losses < LOSSES_MIN),
+                           .n_losses = n_losses};
+    if (payoff->n_losses >= LOSSES_MIN)
+        payoff->rest_ns =
+            took_ns * (REST_FACTOR << pxi_min (payoff->n_losses - LOSSES_MIN, DOUBLINGS_MAX));
+}
+
+void pxi_payoff_stayed (pxi_payoff *payoff, double loop_ns)
+{
+    payoff->is_sending = false;
+    payoff->rest_ns = most (payoff->rest_ns - loop_ns, 0);
+}
+
+/* If the items have really become slower, the loop stays local for a while, and is measured again. */
+double pxi_payoff_alone_ns (double branch_ns, double earlier_ns)
+{
+    return branch_ns < SLOWED_RATIO_MAX * earlier_ns ? least (branch_ns, earlier_ns) : branch_ns;
+}
+
+/* The budget pays for all sending. So the process's idle CPU time counts twice, to return what sending has used of
+ * it. */
+double pxi_payoff_refill (double budget_ns, uint32_t n_processors, double passed_ns, double used_ns)
+{
+    const double all_ns = passed_ns * n_processors;
+    const double idle_ns = all_ns - used_ns > passed_ns / 2 ? all_ns - used_ns : 0;
+    return most (budget_ns, least (budget_ns + STEADY_PART * all_ns + 2 * idle_ns, SAVED_MAX_NS));
+}
+
+double pxi_payoff_advance_ns (double work_ns, double snapshot_ns, double earlier_remote_ns)
+{
+    const double risked_ns =
+        most (ADVANCE_PART * work_ns, least (SHORT_ADVANCE_PART * work_ns, SHORT_ADVANCE_NS));
+    return most (risked_ns - snapshot_ns, 0) + EARLIER_PART * least (earlier_remote_ns, work_ns);
+}
+
+/* A debt could keep pages from workers for ever, and the earnings of one loop could slow down another. */
+double pxi_payoff_opening_ns (double budget_ns, double advance_ns, bool is_only_branch)
+{
+    return most (is_only_branch ? least (budget_ns, PXI_PAYOFF_FIRST_BUDGET_NS) : budget_ns,
+                 advance_ns);
+}
+
+double pxi_payoff_earned_ns (double work_ns)
+{
+    return EARNED_PART * work_ns;
+}
+
+/* ---- calls ------------------------------------------------------------------------------------ */
 
 static double estimated_ns (const pxi_outlook *of)
 {
@@ -80,10 +176,10 @@ bool pxi_payoff_may_leave (const pxi_outlook *of)
 
 /* Timing the first of few units would waste much of the cluster. */
 bool pxi_payoff_leaves (const pxi_payoff *payoff, const pxi_outlook *of, uint64_t cluster_slots,
-                        double state_bytes)
+                        double snapshot_ns)
 {
     return is_unknown (of) ? of->n_left < FEW_PER_SLOT * cluster_slots
-                           : pxi_payoff_pays (payoff, left_ns (of), of->slots, state_bytes);
+                           : pxi_payoff_pays (payoff, left_ns (of), snapshot_ns);
 }
 
 double pxi_payoff_unit_ns (const pxi_outlook *of)
@@ -99,12 +195,60 @@ bool pxi_payoff_is_new_size (uint64_t *sizes, uint64_t n_items)
     return *sizes != before;
 }
 
+/* A plain loop measures nothing, so one interrupted measurement must not make a loop plain. */
+uint64_t pxi_payoff_locals_ns (uint64_t before_ns, uint64_t took_ns, uint64_t size_bytes)
+{
+    return pxi_min (took_ns, 2 * before_ns + size_bytes);
+}
+
+bool pxi_payoff_is_plain (double loop_ns, double locals_ns, bool has_idle_threads)
+{
+    return loop_ns > 0 &&
+           loop_ns < (has_idle_threads ? PLAIN_NS : BUSY_PLAIN_NS) + COPY_FACTOR * locals_ns;
+}
+
+/* Without any estimate, a deep recursion of tiny items would take a snapshot at each level. */
+bool pxi_payoff_may_nest (const pxi_outlook *of, double outer_ns, uint32_t depth)
+{
+    return !is_unknown (of) ||
+           (outer_ns > 0 ? outer_ns >= START_FACTOR * INNER_FIXED_NS : depth < UNTIMED_DEPTHS);
+}
+
+/* One long item makes all enclosing loops of a recursion seem long, so a loss bars them all. A larger loss than a few
+ * snapshots has other causes, such as waiting for a slot. */
+double pxi_payoff_barred_ns (double alone_ns, double took_ns, double snapshot_ns)
+{
+    return START_FACTOR * least (most (took_ns - alone_ns, 0), LOST_SNAPSHOTS_MAX * snapshot_ns);
+}
+
+/* Nobody knows how many siblings have ended, so a long loop lets its probes find out. */
+bool pxi_payoff_has_idle_slots (const pxi_outlook *of, double share, double n_siblings,
+                                bool is_recursive)
+{
+    return share > 1 &&
+           (share * (is_recursive ? RECURSION_SLACK : 1) > n_siblings || left_ns (of) >= UNEVEN_NS);
+}
+
+bool pxi_payoff_is_brief (double work_ns)
+{
+    return work_ns >= PLAIN_NS && work_ns < START_FACTOR * INNER_FIXED_NS;
+}
+
+/* A worker needs the time of a whole chunk. The running chunks are half done on average. */
+bool pxi_payoff_keeps_tail (uint64_t n_waiting, uint32_t n_running, uint32_t slots, double brief_ns,
+                            double elapsed_ns)
+{
+    return 2 * brief_ns > elapsed_ns * slots && 2 * n_waiting + n_running < 2 * (uint64_t)slots;
+}
+
 pxi_stay_cause pxi_payoff_stay_cause (const pxi_payoff *payoff, uint64_t n_units, uint32_t slots,
-                                      double loop_ns, double state_bytes)
+                                      double loop_ns, double snapshot_ns)
 {
     if (n_units <= slots)
         return PXI_STAY_FEW;
-    return pxi_payoff_pays (payoff, loop_ns, slots, state_bytes) ? PXI_STAY_LATE : PXI_STAY_SHORT;
+    if (payoff->rest_ns > 0)
+        return PXI_STAY_SLOWER;
+    return pxi_payoff_pays (payoff, loop_ns, snapshot_ns) ? PXI_STAY_LATE : PXI_STAY_SHORT;
 }
 
 uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
@@ -123,8 +267,8 @@ uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
 }
 
 /* Only a guess or an option leads to subtasks below CHUNK_MIN_NS, so their estimate is worth little. */
-bool pxi_payoff_is_like_last (const pxi_payoff *payoff, double chunk_ns)
+bool pxi_payoff_is_like_last (double last_ns, double chunk_ns)
 {
-    return 2 * chunk_ns >= CHUNK_MIN_NS && chunk_ns < ALIKE_FACTOR * payoff->chunk_ns &&
-           payoff->chunk_ns < ALIKE_FACTOR * chunk_ns;
+    return 2 * chunk_ns >= CHUNK_MIN_NS && chunk_ns < ALIKE_FACTOR * last_ns &&
+           last_ns < ALIKE_FACTOR * chunk_ns;
 }

@@ -102,6 +102,30 @@ static void ignore_thread (planning *to)
     ignore (to, (uintptr_t)table, (table[0] + 2) * ENTRY_WORDS * sizeof *table);
 }
 
+static pxi_extent pages_around (uintptr_t begin, size_t size)
+{
+    return (pxi_extent){PXI_PAGE_OF (begin), PXI_PAGE_OF (begin + size + PXI_PAGE - 1)};
+}
+
+/* The code that fetches pages needs its own file's code and constants, and the thread's stack canary. */
+static int find_base (struct dl_phdr_info *object, size_t size, void *context)
+{
+    enum { CANARY_END = 0x30 };
+    pxi_extent found[PXI_BASE_EXTENTS] = {pages_around (pthread_self (), CANARY_END)};
+    size_t n = 1;
+    bool is_own = false;
+    for (size_t i = 0; i < object->dlpi_phnum && n < PXI_BASE_EXTENTS; i++) {
+        const Elf64_Phdr *at = &object->dlpi_phdr[i];
+        const uintptr_t begin = object->dlpi_addr + at->p_vaddr;
+        if (at->p_type != PT_LOAD || (at->p_flags & PF_W))
+            continue;
+        found[n++] = pages_around (begin, at->p_filesz);
+        is_own |= (uintptr_t)find_base - begin < at->p_filesz;
+    }
+    memcpy (((pxi_snapshot_plan *)context)->base, found, sizeof found);
+    return is_own;
+}
+
 static void patch (pxi_snapshot_plan *plan, void *library, const char *name,
                    void (*replacement) (void), uint32_t number)
 {
@@ -153,10 +177,7 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
     ignore_thread (&to);
     ignore (&to, (uintptr_t)stdout, sizeof (FILE));
     ignore (&to, (uintptr_t)stderr, sizeof (FILE));
-    for (const px_memory *at = loop->def.memory; at && at->kind != PX_MEMORY_END; at++) {
-        if (at->kind == PX_MEMORY_SCRATCH)
-            ignore (&to, (uintptr_t)at->address, at->size);
-    }
+    dl_iterate_phdr (find_base, plan);
     return to.lacks_memory ? "out of memory while taking a snapshot" : NULL;
 }
 

@@ -11,10 +11,11 @@ enum { PXI_PATCHES_MAX = 20 };
 
 typedef struct pxi_snapshot_plan {
     const pxi_loop *loop;
-    pxi_extent *ignored; /* memory whose changes do not matter */
+    pxi_extent *ignored; /* memory whose changes matter in no loop */
     size_t n_ignored;
     bool has_owned_memory; /* libraries that are scratch may have blocks and mappings, too */
     pxi_extent own_stack;  /* on which the snapshot is taken and scanned; no part of it */
+    pxi_extent base[PXI_BASE_EXTENTS]; /* as in pxi_layout */
     pxi_patch patches[PXI_PATCHES_MAX];
     size_t n_patches;
     pxi_dispatch dispatch;

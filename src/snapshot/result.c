@@ -5,18 +5,6 @@
 
 #include "base/number.h"
 
-const pxi_chunk_note *pxi_result_next (const pxi_chunk_result *result, const pxi_chunk_note *note)
-{
-    const uint64_t at = note ? (uint64_t)((const char *)note - (const char *)result) +
-                                   pxi_chunk_note_size (note->kind, note->size)
-                             : sizeof *result;
-    note = (const pxi_chunk_note *)(const void *)((const char *)result + at);
-    return at + sizeof *note <= result->size &&
-                   at + pxi_chunk_note_size (note->kind, note->size) <= result->size
-               ? note
-               : NULL;
-}
-
 /* Return the bytes of the run at *at in a PXI_CHUNK_ELEMENTS, and advance *at. NULL: no whole run is left. */
 static const uint8_t *next_run (const pxi_chunk_note *note, size_t *at, pxi_extent *elements)
 {
@@ -73,7 +61,7 @@ bool pxi_result_is_valid (const pxi_chunk_result *result, const pxi_loop *loop, 
         pxi_rows_of (def->memory, pxi_loop_item (loop, begin), pxi_loop_item (loop, end));
     pxi_extent row = {0, 0};
     uint64_t unit = pxi_loop_packs_units (def) ? begin : end;
-    bool is_valid = true;
+    bool is_valid = result->outcome == PXI_CHUNK_DONE;
     for (const pxi_chunk_note *note = NULL; is_valid && (note = pxi_result_next (result, note));) {
         if (note->kind == PXI_CHUNK_PACKED) {
             is_valid = unit < end && note->where == unit;
@@ -82,6 +70,10 @@ bool pxi_result_is_valid (const pxi_chunk_result *result, const pxi_loop *loop, 
             is_valid = find_row (&rows, &row, note);
         } else if (note->kind == PXI_CHUNK_STORAGE || note->kind == PXI_CHUNK_OBJECTS) {
             is_valid = has_owners;
+        } else if (note->kind == PXI_CHUNK_LEVEL) {
+            is_valid = note->size == sizeof (pxi_level_note);
+        } else if (note->kind == PXI_CHUNK_INNER_STOP) {
+            is_valid = note->size == sizeof (pxi_inner_stop);
         } else if (note->kind == PXI_CHUNK_CHECKSUM) {
             is_valid = note->size == sizeof (uint64_t);
         } else {
@@ -89,6 +81,20 @@ bool pxi_result_is_valid (const pxi_chunk_result *result, const pxi_loop *loop, 
         }
     }
     return is_valid && unit == end;
+}
+
+pxi_stop pxi_result_stop (const pxi_chunk_result *result)
+{
+    const pxi_chunk_note *first = pxi_result_next (result, NULL);
+    if (result->outcome == PXI_CHUNK_STOPPED && first && first->size == sizeof (pxi_stop))
+        return *(const pxi_stop *)(const void *)(first + 1);
+    if (result->outcome == PXI_CHUNK_ENDS_LOOP)
+        return (pxi_stop){.kind = PXI_STOP_FAILURE,
+                          .path = "an item, or the serialization of its result, throws an "
+                                  "exception that it does not throw on this host"};
+    return (pxi_stop){
+        .kind = PXI_STOP_FAILURE,
+        .path = "items return a malformed result. Check the loop's body for writes out of bounds"};
 }
 
 /* ---- validation ------------------------------------------------------------------------------- */

@@ -2,14 +2,14 @@
 #ifndef PXI_SNAPSHOT_RESULT_H
 #define PXI_SNAPSHOT_RESULT_H
 
-#include "snapshot/format.h"
 #include "snapshot/loop.h"
+#include "snapshot/notes.h"
 
-/* Return the note after `note`, or the first one if that is NULL. NULL: there is none, or it is cut short. */
-const pxi_chunk_note *pxi_result_next (const pxi_chunk_result *result, const pxi_chunk_note *note);
 /* Return whether the result of the units from `begin` to `end` changes only their outputs, and has each total once. */
 bool pxi_result_is_valid (const pxi_chunk_result *result, const pxi_loop *loop, uint64_t begin,
                           uint64_t end);
+/* Return why a result that is not valid cannot be used. */
+pxi_stop pxi_result_stop (const pxi_chunk_result *result);
 
 /* Return the next PXI_CHUNK_CHECKSUM after `note`, or NULL. Set *sum from this process's memory, at the rows and
  * elements that the notes between the two name. */

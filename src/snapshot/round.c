@@ -1,382 +1,377 @@
 /* A local chunk writes to the program's memory, so it must run at most once, although the core may start a subtask
- * several times. The first to take a chunk wins: a local attempt when it starts, a remote one when its result arrives.
+ * several times. The first to take a chunk wins: a local thread when it starts, a remote attempt when its result
+ * arrives.
  *
- * Chunks are added in descending order. So the root, which takes the newest subtask, works from the front of the loop,
- * and other peers from its end. With one local slot, all effects of items then happen in the order of a serial loop.
- *
- * If outputs may overlap, a remote result counts only if what it relies on still has its value from the snapshot. It
- * is then the same as if the chunk ran at that moment, so no local item may be running. Pausing the local slots for
- * each result would leave them idle, so results are held until those slots pause anyway, or until too many wait. */
+ * An ordered loop always runs its lowest chunk that is not taken, even if that is away. With one local slot, all
+ * effects of items then happen in the order of a serial loop. */
 #include "snapshot/round.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <peerexec/typed.h>
-
 #include "base/clock.h"
-#include "base/number.h"
 #include "base/print.h"
-#include "base/thread.h"
+#include "exec/state.h"
 #include "snapshot/explain.h"
 #include "snapshot/result.h"
-#include "snapshot/slot.h"
+#include "snapshot/worker/worker.h"
 
-enum { CHUNKS_MAX = 1 << 16, HELD_BYTES_MAX = 64 << 20 };
-/* Chunks that each local slot may start while results are held. A pause costs it about half a chunk. */
-enum { PASSES_MAX = 32 };
-#define STEP_NS 1000.0 /* least time of one call in a sandbox */
+#define RECHECK_NS (100 * PXI_MS)
 
-typedef struct pxi_round_chunk {
-    uint64_t begin, end;
-    atomic_bool is_taken;
-} chunk;
+typedef struct pxi_chunk_state {
+    uint64_t peer, sent_ns; /* peer 0 = it is not away */
+    bool is_wanted;         /* it is to run locally */
+    bool is_finished;
+} chunk_state;
 
-typedef struct pxi_held_result {
-    struct pxi_held_result *next;
-    chunk *from;
-    _Alignas(pxi_chunk_result) char result[];
-} held_result;
+/* ---- the states of chunks; with the lock ------------------------------------------------------ */
 
-void pxi_branching_init (pxi_branching *of, pxi_round *round, uint64_t snapshot)
+static bool has_ended_early (const pxi_round *round)
 {
-    *of = (pxi_branching){.round = round, .snapshot = snapshot, .limit = round->loop->limit};
-    of->overlap = pxi_overlap_of (&round->loop->def);
-    pthread_mutex_init (&of->order, NULL);
-    pxi_wait_init (&of->gate, &of->is_idle);
+    return round->end != PXI_ROUND_DONE || round->call->loop->limit != round->limit;
 }
 
-static void count_time (pxi_branching *of, const chunk *done, uint64_t ns)
+static void set_waiting (pxi_round *round, size_t index, bool is_waiting)
 {
-    of->ns += ns;
-    of->n_timed += done->end - done->begin;
+    round->proxy.n_waiting += (uint32_t)(is_waiting - round->is_waiting[index]);
+    round->is_waiting[index] = is_waiting;
 }
 
-/* ---- the gate: all functions but the last two are called with its lock ------------------------ */
-
-static bool is_open (const pxi_branching *of)
+static void take (pxi_round *round, size_t index)
 {
-    pxi_stragglers *stragglers = of->overlap == PXI_OVERLAP_NONE ? NULL : of->round->stragglers;
-    return !of->n_running && (!stragglers || pxi_stragglers_wait_until (stragglers, 0));
+    set_waiting (round, index, false);
+    round->n_wanted -= round->states[index].is_wanted;
+    round->states[index].is_wanted = false;
+    round->chunks.all[index].is_taken = true;
+    round->n_untaken--;
+    while (round->first_untaken < round->chunks.n &&
+           round->chunks.all[round->first_untaken].is_taken)
+        round->first_untaken++;
 }
 
-/* The chunk runs again locally, with the rest of the loop. */
-static void discard (pxi_branching *of, chunk *from, const pxi_chunk_result *result,
-                     uintptr_t conflict)
+static void set_width (pxi_round *round)
 {
-    const pxi_loop *loop = of->round->loop;
-    from->is_taken = false;
-    of->end = PXI_ROUND_FAILED;
-    of->has_stop = true;
-    of->stop = (pxi_stop){.kind = PXI_STOP_CONFLICT,
-                          .address = conflict,
-                          .trace = {.item = pxi_loop_item (loop, from->begin),
-                                    .end = pxi_loop_item (loop, from->end)}};
-    pxi_format (of->peer, sizeof of->peer, "%.*s", PX_NAME_SIZE_MAX, result->peer);
+    const size_t width = pxi_max (pxi_min (round->n_unfinished, round->width_max), 1);
+    round->call->width = width;
+    round->snapshot->share = round->share / (double)width;
 }
 
-/* Change the outputs, or return an address in the one that another item has changed. */
-static uintptr_t write_outputs (const pxi_branching *of, const pxi_chunk_result *result)
+static void finish (pxi_round *round, size_t index, uint64_t peer, uint64_t took_ns)
 {
-    if (of->overlap == PXI_OVERLAP_NONE) {
-        pxi_result_write (result);
-        return 0;
-    }
-    uintptr_t conflict = pxi_overlap_lock (&of->round->loop->def);
-    if (!conflict && !(conflict = pxi_result_find_conflict (result)))
-        pxi_result_write (result);
-    pxi_overlap_unlock ();
-    return conflict;
+    chunk_state *state = &round->states[index];
+    round->n_unfinished -= !state->is_finished;
+    round->longest_ns = pxi_max (round->longest_ns, took_ns);
+    state->is_finished = true;
+    pxi_homes_count (&round->homes, peer);
+    set_width (round);
 }
 
-static void apply (pxi_branching *of, chunk *taken, const pxi_chunk_result *result)
+static void stop (pxi_round *round, pxi_round_end end, const char *peer, const pxi_stop *why)
 {
-    pxi_loop *loop = of->round->loop;
-    fenv_t before;
-    if (taken->begin >= loop->limit)
+    if (end <= round->end)
         return;
-    const uintptr_t conflict = write_outputs (of, result);
-    if (conflict) {
-        discard (of, taken, result, conflict);
+    round->end = end;
+    round->stop = *why;
+    pxi_format (round->peer, sizeof round->peer, "%s", peer);
+}
+
+/* ---- the proxy: in the agent's loop ----------------------------------------------------------- */
+
+static pxi_round *lock_round (pxi_proxy *proxy)
+{
+    pxi_round *round = PXI_LIST_ENTRY (proxy, pxi_round, proxy);
+    pthread_mutex_lock (&round->lock);
+    return round;
+}
+
+static void unlock_and_wake (pxi_round *round)
+{
+    pthread_mutex_unlock (&round->lock);
+    pxi_team_wake (round->call->loops->team);
+}
+
+/* With the lock. Leave the last chunks to the local threads, if these can share their inner loops. */
+static void keep_tail (pxi_round *round)
+{
+    const pxi_call *call = round->call;
+    if (!round->may_run_here || !round->longest_ns || call->slots < 2 ||
+        !pxi_payoff_keeps_tail (round->proxy.n_waiting, call->n_running, call->slots,
+                                (double)call->brief_ns, (double)(pxi_clock_ns () - call->first_ns)))
         return;
+    for (size_t i = round->first_untaken; i < round->chunks.n; i++) {
+        round->n_wanted += round->is_waiting[i] && !round->states[i].is_wanted;
+        round->states[i].is_wanted |= round->is_waiting[i];
+        set_waiting (round, i, false);
     }
-    fegetenv (&before);
-    fesetenv (&loop->modes);
-    pxi_result_unpack (result, loop, taken->begin, taken->end);
-    fesetenv (&before);
-    of->round->n_remote += taken->end - taken->begin;
-    count_time (of, taken, result->run_ns);
 }
 
-static void apply_held (pxi_branching *of)
+static bool pick (pxi_proxy *proxy, uint64_t peer, size_t *index, void *input)
 {
-    for (held_result *held; (held = of->held); free (held)) {
-        of->held = held->next;
-        apply (of, held->from, (const pxi_chunk_result *)(const void *)held->result);
+    pxi_round *round = lock_round (proxy);
+    keep_tail (round);
+    const bool has_chunk =
+        !has_ended_early (round) && pxi_homes_pick (&round->homes, peer, round->is_waiting, index);
+    if (has_chunk) {
+        pxi_loop_chunk chunk = pxi_loop_chunk_input (round->unit, &round->chunks, *index);
+        chunk.share = round->snapshot->share;
+        memcpy (input, &chunk, sizeof chunk);
+        set_waiting (round, *index, false);
+        round->states[*index].peer = peer;
+        round->states[*index].sent_ns = pxi_clock_ns ();
+    } else {
+        proxy->n_waiting = 0; /* and after an early end, nothing takes a chunk any more */
     }
-    of->held_bytes = of->n_passed = 0;
+    pthread_mutex_unlock (&round->lock);
+    return has_chunk;
 }
 
-static void enter_gate (pxi_branching *of)
+static void give_back (pxi_proxy *proxy, size_t index)
 {
-    pthread_mutex_lock (&of->gate);
-    while (of->n_running &&
-           (of->held_bytes > HELD_BYTES_MAX || of->n_passed > (uint64_t)PASSES_MAX * of->n_running))
-        pthread_cond_wait (&of->is_idle, &of->gate);
-    of->n_passed += of->held != NULL;
-    of->n_running++;
-    pthread_mutex_unlock (&of->gate);
+    pxi_round *round = lock_round (proxy);
+    round->states[index].peer = 0;
+    if (!round->chunks.all[index].is_taken) {
+        set_waiting (round, index, true);
+        pxi_homes_give_back (&round->homes, index);
+    }
+    unlock_and_wake (round);
 }
 
-static void leave_gate (pxi_branching *of)
+/* A stop ends the branch at once, although all local threads may be busy. */
+static void arrive (pxi_proxy *proxy, size_t index, const px_outcome *outcome, pxi_bytes *value)
 {
-    pthread_mutex_lock (&of->gate);
-    if (!--of->n_running)
-        pthread_cond_broadcast (&of->is_idle);
-    if (is_open (of))
-        apply_held (of);
-    pthread_mutex_unlock (&of->gate);
-}
-
-/* ---- local chunks ----------------------------------------------------------------------------- */
-
-static void run_chunk (pxi_branching *of, chunk *taken)
-{
-    pxi_loop *loop = of->round->loop;
-    const bool is_gated = of->overlap != PXI_OVERLAP_NONE;
-    fenv_t before;
-    if (taken->begin >= loop->limit)
+    pxi_failure_result failure;
+    if (outcome->code == PX_OK && !outcome->bytes_size) /* of a local attempt */
         return;
-    if (is_gated)
-        enter_gate (of);
+    const pxi_chunk_result *result = pxi_result_of_outcome (outcome, index, &failure);
+    pxi_arrival *arrival = result->outcome <= PXI_CHUNK_ENDS_LOOP ? malloc (sizeof *arrival) : NULL;
+    if (!arrival && result->outcome <= PXI_CHUNK_ENDS_LOOP)
+        result = pxi_result_of_failure (&failure, index, "this host", px_err_text (PX_ENOMEM));
+    pxi_round *round = lock_round (proxy);
+    const chunk_state *state = &round->states[index];
+    if (!arrival) {
+        const pxi_stop why = pxi_result_stop (result);
+        stop (round, PXI_ROUND_STOPPED, result->peer, &why);
+    } else if (round->chunks.all[index].is_taken || has_ended_early (round)) {
+        free (arrival);
+    } else {
+        *arrival = (pxi_arrival){round->arrivals, pxi_bytes_acquire (value)};
+        round->arrivals = arrival;
+        round->new_bytes += result->new_bytes;
+        take (round, index);
+        finish (round, index, state->peer, pxi_clock_ns () - state->sent_ns);
+        pxi_answerer_grant (round->answerer, pxi_payoff_earned_ns ((double)result->run_ns));
+    }
+    unlock_and_wake (round);
+}
+
+bool pxi_round_cut (pxi_round *round)
+{
+    static const pxi_proxy_ops ops = {pick, give_back, arrive};
+    static_assert (sizeof (pxi_loop_chunk) <= ITEM_INPUT_INLINE, "an input fits into an item");
+    static_assert (sizeof (pxi_chunk_result) > ITEM_RESULT_INLINE, "a result has bytes of its own");
+    pxi_loop *loop = round->call->loop;
+    const size_t n_max = pxi_loop_chunks_max (loop, &round->grain);
+    round->limit = loop->limit;
+    round->is_waiting = calloc (n_max, sizeof *round->is_waiting);
+    round->states = calloc (n_max, sizeof *round->states);
+    if (!round->is_waiting || !round->states ||
+        !pxi_loop_cut (loop, round->grain, &round->chunks)) {
+        free (round->is_waiting);
+        free (round->states);
+        return false;
+    }
+    const size_t n = round->n_untaken = round->n_unfinished = round->chunks.n;
+    round->n_kept = round->may_run_here ? pxi_min (round->n_free, n) : 0;
+    round->proxy = (pxi_proxy){&ops, round->call->site->point, pxi_loop_task_at (loop->depth), n,
+                               .input_size = sizeof (pxi_loop_chunk)};
+    for (size_t i = round->n_kept; i < n; i++)
+        set_waiting (round, i, true);
+    pxi_homes_divide (&round->homes, n, round->n_kept, round->may_run_here);
+    set_width (round);
+    round->unit = pxi_loop_unit_input (loop, round->unit_ns);
+    round->unit.snapshot = round->snapshot->number;
+    round->unit.step = round->has_crashed ? 1 : round->unit.step;
+    round->unit.is_validated = round->overlap != PXI_OVERLAP_NONE || round->call->nests;
+    pthread_mutex_init (&round->lock, NULL);
+    pthread_mutex_init (&round->gate, NULL);
+    return true;
+}
+
+/* ---- local threads ---------------------------------------------------------------------------- */
+
+/* With the lock. */
+static bool has_chunk (const pxi_round *round)
+{
+    return round->n_untaken && !has_ended_early (round) &&
+           (round->first_untaken < round->n_kept || round->n_wanted ||
+            (round->may_run_here && round->proxy.n_waiting));
+}
+
+static size_t choose_chunk (pxi_round *round)
+{
+    size_t index = round->first_untaken;
+    if (index < round->n_kept || round->call->loop->is_ordered ||
+        (round->may_run_here &&
+         pxi_homes_pick (&round->homes, PXI_HOME_LOCAL, round->is_waiting, &index)))
+        return index;
+    while (!round->states[index].is_wanted)
+        index++;
+    return index;
+}
+
+/* A result that has just arrived may precede the chunk in an ordered loop, and so must be taken first. */
+static bool claim (pxi_round *round, size_t *index, bool *was_away)
+{
+    pthread_mutex_lock (&round->lock);
+    const bool is_claimed =
+        has_chunk (round) && !(round->call->loop->is_ordered && round->arrivals);
+    if (is_claimed) {
+        take (round, *index = choose_chunk (round));
+        *was_away = round->states[*index].peer != 0;
+        round->n_threads = (uint32_t)pxi_max (round->n_threads, round->call->n_running);
+    }
+    const bool is_last = is_claimed && !round->n_untaken;
+    pthread_mutex_unlock (&round->lock);
+    if (is_last)
+        pxi_team_wake (round->call->loops->team);
+    return is_claimed;
+}
+
+void pxi_round_run_chunk (pxi_round *round, size_t index, bool was_away)
+{
+    pxi_loop *loop = round->call->loop;
+    const pxi_loop_chunk input = pxi_loop_chunk_input (round->unit, &round->chunks, index);
+    pxi_proxy_stint stint = {.input = &input, .was_away = was_away};
+    pxi_master_note_chunk (round, &stint, false);
     const uint64_t began_ns = pxi_clock_ns ();
-    fegetenv (&before);
-    fesetenv (&loop->modes);
-    pxi_slot_run_chunk (loop, taken->begin, taken->end);
-    fesetenv (&before);
-    count_time (of, taken, pxi_clock_ns () - began_ns);
-    if (is_gated)
-        leave_gate (of);
+    pxi_slot_run (loop, input.begin, input.end);
+    const uint64_t took_ns = pxi_clock_ns () - began_ns;
+    round->n_local += input.end - input.begin;
+    round->local_ns += took_ns;
+    const uint64_t n_items = pxi_loop_items (loop, input.begin, input.end);
+    round->call->n_counted += n_items;
+    pxi_level_count (round->call->site->level, NULL, 0, n_items);
+    pthread_mutex_lock (&round->lock);
+    finish (round, index, PXI_HOME_LOCAL, took_ns);
+    pthread_mutex_unlock (&round->lock);
+    pxi_master_note_chunk (round, &stint, true);
 }
 
-/* An ordered loop runs its lowest chunk instead of the given one, which is then left for the next round. */
-void pxi_branching_run_here (pxi_branching *of, const pxi_loop_chunk *given)
+static pxi_arrival *next_arrival (pxi_round *round)
 {
-    chunk *wanted = &of->chunks[given->index];
-    if (!of->round->loop->is_ordered) {
-        if (!atomic_exchange (&wanted->is_taken, true))
-            run_chunk (of, wanted);
-        return;
-    }
-    pthread_mutex_lock (&of->order);
-    while (!wanted->is_taken && of->chunks[of->n_taken].is_taken)
-        of->n_taken++;
-    if (!wanted->is_taken) {
-        of->chunks[of->n_taken].is_taken = true;
-        run_chunk (of, &of->chunks[of->n_taken]);
-    }
-    pthread_mutex_unlock (&of->order);
+    pthread_mutex_lock (&round->lock);
+    pxi_arrival *next = round->arrivals;
+    round->arrivals = next ? next->next : NULL;
+    pthread_mutex_unlock (&round->lock);
+    return next;
 }
 
-/* ---- remote results --------------------------------------------------------------------------- */
-
-/* Without memory, the chunk is left for the next round. The first check races with local items. It only saves the
- * workers from running the whole loop in vain, and a value that an item is changing is a conflict anyway. */
-static void take_done (pxi_branching *of, chunk *from, const pxi_chunk_result *result)
+void pxi_round_work (pxi_round *round)
 {
-    if (is_open (of)) {
-        apply_held (of);
-        apply (of, from, result);
-        return;
+    for (bool goes_on = true; goes_on;) {
+        size_t index;
+        bool was_away;
+        for (pxi_arrival *next; (next = next_arrival (round));)
+            pxi_round_take (round, next);
+        if (!pxi_round_enter_gate (round))
+            break;
+        if ((goes_on = claim (round, &index, &was_away)))
+            pxi_round_run_chunk (round, index, was_away);
+        pxi_round_leave_gate (round);
     }
-    const uintptr_t conflict = pxi_result_find_conflict (result);
-    held_result *held = conflict ? NULL : malloc (sizeof *held + result->size);
-    if (conflict)
-        discard (of, from, result, conflict);
-    from->is_taken = held != NULL;
-    if (!held)
-        return;
-    *held = (held_result){of->held, from};
-    memcpy (held->result, result, result->size);
-    of->held = held;
-    of->held_bytes += result->size;
+    if (round->call->loop->limit != round->limit)
+        pxi_team_wake (round->call->loops->team);
 }
 
-/* The first reason stands. */
-static void stop (pxi_branching *of, const char *peer, const char *what)
+bool pxi_round_has_work (pxi_round *round)
 {
-    if (of->end != PXI_ROUND_DONE)
-        return;
-    of->end = PXI_ROUND_STOPPED;
-    pxi_format (of->peer, sizeof of->peer, "%.*s", PX_NAME_SIZE_MAX, peer);
-    pxi_format (of->round->why, sizeof of->round->why, "on %s, %s", of->peer, what);
+    pthread_mutex_lock (&round->lock);
+    const bool has_work = round->arrivals || has_chunk (round);
+    pthread_mutex_unlock (&round->lock);
+    return has_work;
 }
 
-/* A chunk that has ended the loop remotely runs again here, where its exception belongs. */
-static void take_result (pxi_branching *of, chunk *from, const pxi_chunk_result *result)
+bool pxi_round_is_over (pxi_round *round)
 {
-    pxi_loop *loop = of->round->loop;
-    const pxi_chunk_note *first = pxi_result_next (result, NULL);
-    if (result->outcome == PXI_CHUNK_STOPPED && first && first->size == sizeof of->stop) {
-        if (of->end == PXI_ROUND_DONE) {
-            memcpy (&of->stop, first + 1, sizeof of->stop);
-            of->has_stop = true;
-        }
-        stop (of, result->peer, "an item stops");
-    } else if (result->outcome == PXI_CHUNK_ENDS_LOOP) {
-        if (atomic_exchange (&from->is_taken, true))
-            return;
-        pthread_mutex_unlock (&of->gate);
-        run_chunk (of, from);
-        pthread_mutex_lock (&of->gate);
-        if (loop->limit >= from->end)
-            stop (of, result->peer,
-                  "an item, or the serialization of its result, throws an exception that it "
-                  "does not throw on this host");
-    } else if (result->outcome != PXI_CHUNK_DONE ||
-               !pxi_result_is_valid (result, loop, from->begin, from->end)) {
-        stop (of, result->peer,
-              "items return a malformed result. Check the loop's body for writes out of bounds");
-    } else if (!atomic_exchange (&from->is_taken, true)) {
-        take_done (of, from, result);
-    }
+    pthread_mutex_lock (&round->lock);
+    const bool is_over = !round->n_untaken || has_ended_early (round);
+    pthread_mutex_unlock (&round->lock);
+    return is_over;
 }
 
-/* A local attempt has an empty result. An error cancels the rest of the branch. */
-static px_err react (void *context, uint64_t index, const px_outcome *outcome)
+void pxi_round_stop (pxi_round *round, pxi_round_end end, const char *peer, pxi_stop why)
 {
-    pxi_branching *of = context;
-    const pxi_chunk_result *result = outcome->bytes;
-    const px_failure *failure = outcome->n_failures ? outcome->failures : NULL;
-    const bool is_remote = outcome->code == PX_OK && outcome->bytes_size >= sizeof *result &&
-                           outcome->bytes_size == result->size;
-    if (is_remote)
-        pthread_mutex_lock (&of->order);
-    pthread_mutex_lock (&of->gate);
-    if (is_remote)
-        take_result (of, &of->chunks[of->n_chunks - 1 - index], result);
-    else if (outcome->code != PX_OK)
-        stop (of, failure && failure->peer ? failure->peer : "a worker",
-              failure && failure->message ? failure->message : px_err_text (outcome->code));
-    const bool goes_on = of->end == PXI_ROUND_DONE && of->round->loop->limit == of->limit;
-    pthread_mutex_unlock (&of->gate);
-    if (is_remote)
-        pthread_mutex_unlock (&of->order);
-    return goes_on ? PX_OK : PX_ECANCELLED;
+    pthread_mutex_lock (&round->lock);
+    stop (round, end, peer, &why);
+    unlock_and_wake (round);
 }
 
-/* ---- the branch ------------------------------------------------------------------------------- */
-
-static bool cut (pxi_branching *of, uint64_t grain)
+void pxi_round_untake (pxi_round *round, size_t index)
 {
-    const pxi_loop *loop = of->round->loop;
-    const uint64_t n_left = pxi_loop_left (loop);
-    grain = pxi_max (grain, n_left / CHUNKS_MAX + 1);
-    of->chunks = calloc (n_left / grain + loop->n_work, sizeof *of->chunks);
-    for (const pxi_units *range = loop->work; of->chunks && range < loop->work + loop->n_work;
-         range++) {
-        const uint64_t end = pxi_min (range->end, loop->limit);
-        for (uint64_t at = range->next, n; at < end; at += n) {
-            n = pxi_min (grain, end - at);
-            of->chunks[of->n_chunks++] = (chunk){.begin = at, .end = at + n};
-        }
-    }
-    return of->chunks != NULL;
+    pthread_mutex_lock (&round->lock);
+    round->chunks.all[index].is_taken = false;
+    pthread_mutex_unlock (&round->lock);
 }
 
-/* The root of an ordered loop keeps the first chunk. If the core sent all chunks away and then repeated the last one
- * here, the first would run instead, and both remote attempts would be in vain. */
-static px_err add_chunks (pxi_branching *of, px_branch branch, px_task_fn *function)
+/* ---- speculation ------------------------------------------------------------------------------ */
+
+static bool is_working (const pxi_round *round, uint64_t peer, const pxi_remotes *others)
 {
-    const pxi_round *round = of->round;
-    const double item_ns =
-        round->unit_ns * (double)round->loop->n_units / (double)round->loop->n_items;
-    const double unit_bytes = pxi_loop_unit_bytes (round->loop);
-    pxi_loop_chunk input = {
-        .snapshot = of->snapshot,
-        .is_validated = of->overlap != PXI_OVERLAP_NONE,
-        .step = item_ns > 0 && !round->has_crashed ? (uint64_t)(STEP_NS / item_ns) + 1 : 1};
-    const size_t n_kept = round->loop->is_ordered && round->may_run_here && of->n_chunks;
-    for (input.index = of->n_chunks; input.index-- > n_kept;) {
-        input.begin = of->chunks[input.index].begin;
-        input.end = of->chunks[input.index].end;
-        input.work_s = round->unit_ns * (double)(input.end - input.begin) / 1e9;
-        input.result_bytes = unit_bytes * (double)(input.end - input.begin);
-        PX_TRY (px_branch_add (branch, function, &input, sizeof input));
-    }
-    pxi_stragglers_await_slot (round->stragglers);
-    if (n_kept)
-        pxi_branching_run_here (of, &(pxi_loop_chunk){.index = 0});
-    return round->loop->limit == of->limit ? px_branch_join (branch) : PX_ECANCELLED;
+    bool responds = false;
+    for (size_t i = 0; i < others->n; i++)
+        responds |= others->all[i].id == peer;
+    for (size_t i = 0; i < PXI_READERS_MAX; i++)
+        responds &=
+            round->snapshot->readers[i].peer != peer || !round->snapshot->readers[i].is_stalled;
+    return responds;
 }
 
-void pxi_branching_run (pxi_branching *of, px_task *root, px_task_fn *function)
+/* A local attempt discards the remote one. In a nest, the core takes an outer chunk for stuck during its serial phases,
+ * because it compares them with inner chunks. So the chunk must also be late among those of its own loop. */
+static bool is_late (const pxi_round *round, const chunk_state *state, const pxi_remotes *others)
 {
-    char name[PX_POINT_SIZE_MAX + 1];
-    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
-    px_branch branch;
-    if (of->overlap == PXI_OVERLAP_OBJECTS) {
-        of->end = PXI_ROUND_FAILED;
-        pxi_format (of->round->why, sizeof of->round->why,
-                    "two of its outputs contain the same objects, which own memory. Declare each "
-                    "object only once");
-        return;
-    }
-    options.react = react;
-    options.react_context = of;
-    options.subtasks_max = UINT32_MAX;
-    pxi_format (name, sizeof name, "%s.grain", of->round->point);
-    px_err err = cut (of, px_tunable (root, name, of->round->grain))
-                     ? px_branch_open (root, of->round->point, &options, &branch)
-                     : PX_ENOMEM;
-    if (err == PX_OK) {
-        err = add_chunks (of, branch, function);
-        px_branch_close (branch);
-    }
-    pthread_mutex_lock (&of->gate);
-    if (err != PX_OK && of->end == PXI_ROUND_DONE && of->round->loop->limit == of->limit) {
-        of->end = PXI_ROUND_FAILED;
-        pxi_format (of->round->why, sizeof of->round->why,
-                    "running the loop's items as subtasks failed: %s", px_err_text (err));
-    }
-    pthread_mutex_unlock (&of->gate);
+    if (!round->call->nests || !is_working (round, state->peer, others))
+        return true;
+    return round->longest_ns ? pxi_clock_ns () - state->sent_ns > 2 * round->longest_ns
+                             : !round->call->n_running;
 }
 
-/* Replace the loop's work by the chunks that nobody has taken. */
-static void keep_rest (const pxi_branching *of)
+uint64_t pxi_round_repeat (pxi_round *round, size_t index, const pxi_remotes *others)
 {
-    pxi_loop *loop = of->round->loop;
-    free (loop->work);
-    loop->work = aligned_alloc (_Alignof(pxi_units), (of->n_chunks + 1) * sizeof *loop->work);
-    loop->n_work = 0;
-    for (const chunk *at = of->chunks; at < of->chunks + of->n_chunks; at++) {
-        if (at->is_taken)
-            continue;
-        if (!loop->work)
-            loop->err = PX_ENOMEM;
-        else if (loop->n_work && loop->work[loop->n_work - 1].end == at->begin)
-            loop->work[loop->n_work - 1].end = at->end;
-        else
-            loop->work[loop->n_work++] = (pxi_units){.next = at->begin, .end = at->end};
+    if (index >= round->chunks.n)
+        return 0;
+    pthread_mutex_lock (&round->lock);
+    chunk_state *state = &round->states[index];
+    const bool is_open = !round->chunks.all[index].is_taken && !state->is_wanted;
+    if (is_open && is_late (round, state, others)) {
+        state->is_wanted = true;
+        round->n_wanted++;
     }
+    const uint64_t wait_ns =
+        state->is_finished ? 0
+        : is_open && !state->is_wanted
+            ? pxi_min (RECHECK_NS, pxi_max (round->longest_ns / 4, RECHECK_NS / 20))
+            : PX_FOREVER;
+    unlock_and_wake (round);
+    return wait_ns;
 }
 
-pxi_round_end pxi_branching_end (pxi_branching *of)
+void pxi_round_finish (pxi_round *round)
 {
-    pxi_round *round = of->round;
-    if (of->held)
-        pxi_stragglers_await (round->stragglers, 0);
-    apply_held (of);
-    if (of->chunks)
-        keep_rest (of);
-    if (of->n_timed)
-        round->unit_ns = (double)(of->ns + 1) / (double)of->n_timed;
-    round->has_crashed = of->has_stop && of->stop.kind == PXI_STOP_CRASH;
-    if (of->has_stop)
-        pxi_stop_explain (&of->stop, &round->loop->def, of->peer, round->why, sizeof round->why);
-    free (of->chunks);
-    pthread_mutex_destroy (&of->order);
-    pthread_mutex_destroy (&of->gate);
-    pthread_cond_destroy (&of->is_idle);
-    return of->end;
+    pxi_loop *loop = round->call->loop;
+    for (pxi_arrival *next; (next = next_arrival (round));)
+        pxi_round_take (round, next);
+    pxi_round_settle (round);
+    pxi_loop_keep_rest (loop, &round->chunks);
+    round->call->width = 0;
+    if (round->end == PXI_ROUND_STOPPED && round->snapshot->is_void)
+        round->end = PXI_ROUND_DONE;
+    round->has_crashed = round->end != PXI_ROUND_DONE && round->stop.kind == PXI_STOP_CRASH;
+    if (round->end != PXI_ROUND_DONE)
+        pxi_stop_explain (&round->stop, &loop->def, round->peer, round->why, sizeof round->why);
+    free (round->is_waiting);
+    free (round->states);
+    pthread_mutex_destroy (&round->lock);
+    pthread_mutex_destroy (&round->gate);
 }

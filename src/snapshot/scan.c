@@ -1,54 +1,51 @@
-/* Changes are found by a checksum of each page. The table of versions has that checksum and the last snapshot in which
- * it changed. So the submitter needs no state for a worker: a worker names the version of a segment that it has, and
- * gets the pages that are newer. */
+/* A worker names the checksum of each page that it has, and gets the pages that differ. So the submitter keeps no state
+ * for a worker or between snapshots, and reads only what is asked for, once. No checksum is sent to a worker, since it
+ * would reveal something about the secrets in its page. */
 #include "snapshot/scan.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdlib.h>
-#include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/compat.h"
-#include "base/digest.h"
 #include "base/file.h"
-#include "base/number.h"
 #include "base/secrets.h"
 #include "snapshot/cpu.h"
+#include "snapshot/mappings.h"
+#include "snapshot/page_pack.h"
+#include "snapshot/page_sum.h"
 #include "snapshot/probe.h"
 #include "snapshot/sandbox/sandbox.h"
 
-enum { FD_SOCKET, FD_VERSIONS, FD_FIRST_CLOSED };
-enum { MAPPINGS_MAX = 1 << 18, LAYOUT_SIZE_MAX = 32 << 20, LINE_SIZE = 2 * PXI_PAGE };
-enum { ANONYMOUS = 256 }; /* among the flags of a mapping: pages that are absent are zeros */
-#define HELD_PLACE ((off_t)1 << 39) /* of the pxi_held in the table, after all segments */
+enum { FD_SOCKET, FD_FIRST_CLOSED };
 enum { ORPHAN_CHECK_MS = 1000 };
-
-/* The entry of a segment in the table, which has a page to itself so that a write is atomic. */
-typedef struct versions {
-    uint64_t sums[PXI_SEGMENT_PAGES]; /* 0 = zeros, or not in the snapshot */
-    uint32_t changed_in[PXI_SEGMENT_PAGES];
-} versions;
+/* Up to this many pages of mapped files are compared for each result, and more in a twentieth of the time. */
+enum { FILE_PAGES_FEW = 1024, FILE_CHECK_RATIO = 20 };
 
 /* The child's own memory, which is no part of the snapshot. */
 typedef struct scanner {
     pxi_scan scan;
     pxi_withheld withheld;
-    pxi_held held;
-    int page_map;
-    size_t n_mappings;
-    pxi_region mappings[MAPPINGS_MAX];
-    uint64_t sums[PXI_SEGMENT_PAGES]; /* of the segment that is being scanned */
-    pxi_segment_pages answer;
-    uint8_t pages[PXI_SEGMENT];
-    pxi_segment segments[LAYOUT_SIZE_MAX / sizeof (pxi_segment)];
-    pxi_layout layout; /* its answer is sent from here, with the segments after the regions */
-    pxi_region regions[LAYOUT_SIZE_MAX / sizeof (pxi_region)];
+    pxi_page_key key;
+    uint64_t began_cpu_ns;
+    uint64_t n_file_pages, file_check_ns;
+    uintptr_t changed_file; /* 0 = none */
+    pxi_page_sum asked[PXI_QUESTION_PAGES];
+    uint8_t states[PXI_QUESTION_PAGES];
+    _Alignas(uint64_t) uint8_t file_page[PXI_PAGE], copy[PXI_PAGE];
+    uint8_t packed[PXI_ANSWER_PAGES * PXI_PACKED_PAGE_MAX];
+    struct file_page {
+        uintptr_t address;
+        uint64_t *sum;
+    } * file_pages;                    /* that were read */
+    uint64_t *sums;                    /* of all readable pages; 0 = not computed */
+    size_t first_sum[PXI_REGIONS_MAX]; /* of each region */
+    pxi_mappings mappings;
 } scanner;
 
 static void need (bool is_done)
@@ -57,70 +54,12 @@ static void need (bool is_done)
         _exit (1);
 }
 
-static bool is_within (uintptr_t address, pxi_extent extent)
+static void *allocate (size_t size)
 {
-    return address >= extent.begin && address < extent.end;
-}
-
-/* ---- mappings --------------------------------------------------------------------------------- */
-
-/* A line such as "7f01-7f02 rw-p 00000000 00:00 0  [heap]" begins a mapping, and a list of flags ends it. Each thread
- * has its own rights to memory with a protection key, and a sandbox could not enforce them. */
-static void read_line (scanner *self, char *line)
-{
-    pxi_region *mapping = &self->mappings[self->n_mappings];
-    if (!strncmp (line, "VmFlags:", strlen ("VmFlags:"))) {
-        if (strstr (line, " dd") || strstr (line, " wf") || strstr (line, " io"))
-            mapping->flags = is_within (mapping->begin, self->withheld.traps) ? PXI_REGION_WITHHELD
-                                                                              : PXI_REGION_EXCLUDED;
-        self->n_mappings += mapping->flags && (int64_t)mapping->begin > 0;
-        need (self->n_mappings < MAPPINGS_MAX);
-    } else if (!strncmp (line, "ProtectionKey:", strlen ("ProtectionKey:"))) {
-        if (strtoul (line + strlen ("ProtectionKey:"), NULL, 10))
-            mapping->flags = PXI_REGION_EXCLUDED;
-    } else if (!(*line >= 'A' && *line <= 'Z')) {
-        mapping->begin = strtoull (line, &line, 16);
-        mapping->end = strtoull (line + 1, &line, 16);
-        const bool is_anonymous =
-            !strncmp (strchr (line + 6, ' '), " 00:00 0", 8) && !strstr (line, "[vdso]");
-        mapping->flags = line[1] != 'r'   ? 0
-                         : line[4] != 'p' ? PXI_REGION_SHARED
-                                          : PROT_READ | (line[2] == 'w' ? PROT_WRITE : 0) |
-                                                (line[3] == 'x' ? PROT_EXEC : 0) |
-                                                (is_anonymous ? ANONYMOUS : 0);
-    }
-}
-
-static void read_mappings (scanner *self)
-{
-    char text[LINE_SIZE];
-    size_t held = 0;
-    const int fd = open ("/proc/self/smaps", O_RDONLY);
-    for (ssize_t n; (n = read (fd, text + held, sizeof text - held)) != 0;) {
-        need (n > 0);
-        held += (size_t)n;
-        char *line = text;
-        for (char *end; (end = memchr (line, '\n', held - (size_t)(line - text))); line = end + 1) {
-            *end = '\0';
-            read_line (self, line);
-        }
-        held -= (size_t)(line - text);
-        memmove (text, line, held);
-    }
-    close (fd);
-}
-
-/* Regions are added in ascending order. */
-static void add_region (scanner *self, uint64_t begin, uint64_t end, uint64_t flags)
-{
-    pxi_region *next = self->regions + self->layout.n_regions;
-    flags &= ~(uint64_t)ANONYMOUS;
-    if (next > self->regions && next[-1].end == begin && next[-1].flags == flags) {
-        next[-1].end = end;
-        return;
-    }
-    need (++self->layout.n_regions <= sizeof self->regions / sizeof *next);
-    *next = (pxi_region){begin, end, flags};
+    void *memory = mmap (NULL, size, PROT_READ | PROT_WRITE,
+                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    need (memory != MAP_FAILED && madvise (memory, size, MADV_DONTDUMP) == 0);
+    return memory;
 }
 
 static void on_fault (int signal, siginfo_t *info, void *context)
@@ -140,204 +79,189 @@ static void set_signals (void)
           sigprocmask (SIG_SETMASK, &blocked, NULL) == 0);
 }
 
-/* ---- changes ---------------------------------------------------------------------------------- */
-
-static off_t place_of (uint64_t segment)
+static void read_regions (scanner *self)
 {
-    return (off_t)(segment / PXI_SEGMENT * PXI_PAGE);
-}
-
-static void read_versions (uint64_t segment, versions *entry)
-{
-    memset (entry, 0, sizeof *entry);
-    need (pxi_file_read_at (FD_VERSIONS, entry, sizeof *entry, place_of (segment)) >= 0);
-}
-
-/* Sum the pages of a mapping within one segment, and add those that can be read to the regions. An item that uses
- * another one stops. Reading an absent page would make the kernel map it. False: the mapping's file has ended. */
-static bool sum_pages (scanner *self, uint64_t begin, uint64_t end, uint64_t flags)
-{
-    const uint64_t present_or_swapped = UINT64_C (3) << 62; /* a guard page counts as swapped */
-    const size_t n = (end - begin) / PXI_PAGE;
-    const void *pages[PXI_SEGMENT_PAGES] = {0};
-    uint64_t states[PXI_SEGMENT_PAGES];
-    const bool has_states =
-        (flags & ANONYMOUS) &&
-        pread (self->page_map, states, n * sizeof *states,
-               (off_t)(begin / PXI_PAGE * sizeof *states)) == (ssize_t)(n * sizeof *states);
-    int fault = 0;
-    for (size_t i = 0; i < n && fault != SIGBUS; i++) {
-        const uintptr_t address = begin + i * PXI_PAGE;
-        const uint8_t *page = (const uint8_t *)address;
-        const bool is_skipped = is_within (address, self->scan.plan->own_stack) ||
-                                (has_states && !(states[i] & present_or_swapped));
-        fault = is_skipped ? 0 : pxi_probe_read (address);
-        if (!fault)
-            add_region (self, address, address + PXI_PAGE, flags);
-        if (!fault && !is_skipped && (page[0] || memcmp (page, page + 1, PXI_PAGE - 1) != 0))
-            pages[i] = page;
-    }
-    pxi_checksum_each (pages, n, PXI_PAGE, self->sums + begin % PXI_SEGMENT / PXI_PAGE);
-    return fault != SIGBUS;
-}
-
-/* The table records a hold before it records the page as searched. */
-static void save_held (const scanner *self)
-{
-    need (!self->held.values[0] ||
-          pxi_file_write_at (FD_VERSIONS, &self->held, sizeof self->held, HELD_PLACE));
-}
-
-static void end_segment (scanner *self, uint64_t segment)
-{
-    pxi_layout *layout = &self->layout;
-    versions entry;
-    uint64_t version = 0, n_filled = 0, n_changed = 0;
-    read_versions (segment, &entry);
-    for (size_t i = 0; i < PXI_SEGMENT_PAGES; i++) {
-        if (entry.sums[i] != self->sums[i]) {
-            layout->changed_bytes += entry.changed_in[i] ? PXI_PAGE : 0;
-            entry.sums[i] = self->sums[i];
-            entry.changed_in[i] = (uint32_t)self->scan.number;
-            n_changed++;
-            if (entry.sums[i])
-                pxi_withhold_search (&self->withheld, (const void *)(segment + i * PXI_PAGE),
-                                     &self->held);
-        }
-        n_filled += entry.sums[i] != 0;
-        version = pxi_max (version, entry.changed_in[i]);
-    }
-    memset (self->sums, 0, sizeof self->sums);
-    if (n_changed)
-        save_held (self);
-    need (!n_changed || pxi_file_write_at (FD_VERSIONS, &entry, sizeof entry, place_of (segment)));
-    need (layout->n_segments < sizeof self->segments / sizeof *self->segments);
-    self->segments[layout->n_segments] = (pxi_segment){segment, version};
-    layout->n_segments += n_filled > 0;
-    layout->size_bytes += n_filled * PXI_PAGE;
-}
-
-/* All earlier segments have been searched. The main stack has to be searched before its pages are summed. */
-static void erase_variables (scanner *self, const pxi_region *stack)
-{
-    for (uintptr_t page = stack->begin; page < stack->end; page += PXI_PAGE) {
-        if (!pxi_probe_read (page))
-            pxi_withhold_search (&self->withheld, (const void *)page, &self->held);
-    }
-    save_held (self);
-    pxi_withhold_erase (&self->withheld, &self->held);
-}
-
-static void scan_all (scanner *self)
-{
-    uint64_t segment = 0;
-    self->withheld = *self->scan.withheld;
+    size_t n_pages = 0, n_in_files = 0;
     need (pxi_withhold_redirect (&self->withheld) &&
-          pxi_file_read_at (FD_VERSIONS, &self->held, sizeof self->held, HELD_PLACE) >= 0);
-    read_mappings (self);
-    self->page_map = open ("/proc/self/pagemap", O_RDONLY);
-    for (const pxi_region *at = self->mappings; at < self->mappings + self->n_mappings; at++) {
-        bool goes_on = at->flags & PROT_READ;
-        if (!goes_on)
-            add_region (self, at->begin, at->end, at->flags);
-        for (uint64_t begin = at->begin, end; goes_on && begin < at->end; begin = end) {
-            if (begin - segment >= PXI_SEGMENT)
-                end_segment (self, segment);
-            if (begin == at->begin &&
-                is_within (self->withheld.all_values.begin, (pxi_extent){at->begin, at->end}))
-                erase_variables (self, at);
-            segment = begin - begin % PXI_SEGMENT;
-            end = pxi_min (segment + PXI_SEGMENT, at->end);
-            goes_on = sum_pages (self, begin, end, at->flags);
-        }
+          pxi_mappings_read (&self->mappings, self->withheld.traps));
+    for (size_t i = 0; i < self->mappings.n_regions; i++) {
+        const pxi_region *region = &self->mappings.regions[i];
+        self->first_sum[i] = n_pages;
+        n_pages += region->flags & PROT_READ ? (region->end - region->begin) / PXI_PAGE : 0;
+        n_in_files += region->flags & PXI_REGION_FILE ? n_pages - self->first_sum[i] : 0;
     }
-    end_segment (self, segment);
-    self->layout.entry = (uintptr_t)pxi_sandbox_main;
-    self->layout.plan = (uintptr_t)self->scan.plan;
-    self->layout.thread_pointer = (uintptr_t)pthread_self ();
-    pxi_cpu_read (self->layout.cpu);
+    self->file_pages = allocate ((n_in_files + 1) * sizeof *self->file_pages);
+    self->sums = allocate (n_pages * sizeof *self->sums);
+}
+
+/* ---- pages ------------------------------------------------------------------------------------ */
+
+static uint64_t *sum_at (const scanner *self, const pxi_region *region, uintptr_t page)
+{
+    return self->sums + self->first_sum[region - self->mappings.regions] +
+           (page - region->begin) / PXI_PAGE;
+}
+
+/* The file can change at any time, so its page is copied, and must equal what was read of it before. */
+static const void *read_file_page (scanner *self, uintptr_t page, uint64_t *sum)
+{
+    const uint64_t before = *sum;
+    const bool is_readable = !pxi_probe_read (page);
+    if (is_readable)
+        *sum = pxi_page_sum_of (&self->key, memcpy (self->file_page, (const void *)page, PXI_PAGE));
+    if (before && (*sum != before || !is_readable))
+        self->changed_file = page;
+    if (!before)
+        pxi_mappings_note_read (&self->mappings, page);
+    if (!before && *sum)
+        self->file_pages[self->n_file_pages++] = (struct file_page){page, sum};
+    return self->file_page;
+}
+
+/* `copy` receives the page if it is sent. NULL = there is no room. */
+static pxi_page_state compare (scanner *self, const pxi_region *region, pxi_page_sum asked,
+                               uint8_t *copy)
+{
+    const pxi_extent own_stack = self->scan.plan->own_stack;
+    const pxi_extent secrets = self->withheld.all_values;
+    copy = asked.address & PXI_COMPARE_ONLY ? NULL : copy;
+    asked.address = PXI_PAGE_OF (asked.address);
+    const void *page = (const void *)asked.address;
+    if (!region || !(region->flags & PROT_READ))
+        return PXI_PAGE_UNREADABLE;
+    uint64_t *sum = sum_at (self, region, asked.address);
+    if (asked.address >= own_stack.begin && asked.address < own_stack.end)
+        return PXI_PAGE_ZERO;
+    if (region->flags & PXI_REGION_FILE)
+        page = read_file_page (self, asked.address, sum);
+    else if (!*sum && !pxi_probe_read (asked.address))
+        *sum = pxi_page_sum_of (&self->key, page);
+    if (!*sum)
+        return PXI_PAGE_UNREADABLE;
+    /* A comparison would let a worker test guesses at a secret. */
+    if (*sum == asked.sum &&
+        (asked.address >= secrets.end || asked.address + PXI_PAGE <= secrets.begin))
+        return PXI_PAGE_SAME;
+    if (*sum == self->key.zero_sum)
+        return PXI_PAGE_ZERO;
+    if (!copy)
+        return PXI_PAGE_CHANGED;
+    pxi_withhold_search (&self->withheld, page, self->scan.held);
+    pxi_secrets_omit (copy, page, PXI_PAGE);
+    pxi_withhold_erase (&self->withheld, self->scan.held, asked.address, copy);
+    return PXI_PAGE_SENT;
+}
+
+/* Writes through a mapping do not always change a file's time. */
+static void check_files (scanner *self)
+{
+    const uint64_t began_ns = pxi_clock_ns ();
+    if (self->changed_file || (self->changed_file = pxi_mappings_find_modified (&self->mappings)) ||
+        (self->n_file_pages > FILE_PAGES_FEW && began_ns < self->file_check_ns))
+        return;
+    for (size_t i = 0; i < self->n_file_pages; i++)
+        read_file_page (self, self->file_pages[i].address, self->file_pages[i].sum);
+    self->file_check_ns = began_ns + FILE_CHECK_RATIO * (pxi_clock_ns () - began_ns);
 }
 
 /* ---- answers ---------------------------------------------------------------------------------- */
 
-static void reply (const void *begin, const void *end)
+static void reply (scanner *self, const void *first, size_t first_size, const void *rest,
+                   size_t rest_size)
 {
-    const uint64_t size = (uint64_t)((const char *)end - (const char *)begin);
-    need (pxi_file_write (FD_SOCKET, &size, sizeof size) &&
-          pxi_file_write (FD_SOCKET, begin, size));
+    const bool is_void = pxi_withhold_is_void (&self->withheld, self->scan.held);
+    const pxi_scan_reply head = {is_void ? 0 : first_size + rest_size,
+                                 pxi_clock_thread_ns () - self->began_cpu_ns, is_void,
+                                 self->n_file_pages > 0};
+    self->began_cpu_ns += head.cpu_ns;
+    need (pxi_file_write (FD_SOCKET, &head, sizeof head) &&
+          (is_void || (pxi_file_write (FD_SOCKET, first, first_size) &&
+                       pxi_file_write (FD_SOCKET, rest, rest_size))));
 }
 
 static void send_layout (scanner *self)
 {
-    char *segments = (char *)(self->regions + self->layout.n_regions);
-    const size_t size = self->layout.n_segments * sizeof *self->segments;
-    need (size <= (size_t)((char *)(self + 1) - segments));
-    reply (&self->layout, mempcpy (segments, self->segments, size));
+    pxi_layout layout = {.entry = (uintptr_t)pxi_sandbox_main,
+                         .plan = (uintptr_t)self->scan.plan,
+                         .thread_pointer = (uintptr_t)pthread_self (),
+                         .clock_ns = pxi_clock_ns (),
+                         .n_regions = self->mappings.n_regions};
+    memcpy (layout.base, self->scan.plan->base, sizeof layout.base);
+    memcpy (layout.live, self->scan.live, sizeof layout.live);
+    pxi_cpu_read (layout.cpu);
+    reply (self, &layout, sizeof layout, self->mappings.regions,
+           layout.n_regions * sizeof (pxi_region));
 }
 
-static bool is_listed (scanner *self, uint64_t address)
+/* The fork has marked all pages as not accessed, and the CPU prefetches from no such page. */
+static void touch (const scanner *self, const pxi_region *region, uintptr_t page)
 {
-    const pxi_segment *first = self->segments, *end = first + self->layout.n_segments;
-    while (first < end) {
-        const pxi_segment *middle = first + (end - first) / 2;
-        if (middle->address == address)
-            return true;
-        if (middle->address < address)
-            first = middle + 1;
-        else
-            end = middle;
-    }
-    return false;
+    if (page >= region->begin && page < region->end && !*sum_at (self, region, page))
+        pxi_probe_read (page);
 }
 
-static void send_pages (scanner *self, const pxi_snapshot_question *question)
+static void send_pages (scanner *self, size_t n)
 {
-    uint8_t *next = self->pages;
-    versions entry;
-    read_versions (question->address, &entry);
-    for (size_t i = 0; i < PXI_SEGMENT_PAGES; i++) {
-        const bool is_newer = entry.changed_in[i] > question->version;
-        self->answer.states[i] = is_newer && entry.sums[i]       ? PXI_PAGE_SENT
-                                 : is_newer && question->version ? PXI_PAGE_ZERO
-                                                                 : PXI_PAGE_SAME;
-        if (self->answer.states[i] == PXI_PAGE_SENT) {
-            pxi_secrets_omit (next, (const void *)(question->address + i * PXI_PAGE), PXI_PAGE);
-            next += PXI_PAGE;
-        }
+    const pxi_region *region = NULL;
+    size_t n_sent = 0, size = 0;
+    for (size_t i = 0; i < n; i++) {
+        const uint64_t address = self->asked[i].address;
+        if (!region || address < region->begin || address >= region->end)
+            region = pxi_region_find (self->mappings.regions, self->mappings.n_regions, address);
+        if (region && (region->flags & (PROT_READ | PXI_REGION_FILE)) == PROT_READ && i + 2 < n)
+            touch (self, region, self->asked[i + 2].address);
+        self->states[i] = (uint8_t)compare (self, region, self->asked[i],
+                                            n_sent < PXI_ANSWER_PAGES ? self->copy : NULL);
+        if (self->states[i] == PXI_PAGE_SENT)
+            size += pxi_page_pack (self->packed + size, self->copy);
+        n_sent += self->states[i] == PXI_PAGE_SENT;
     }
-    reply (&self->answer, next);
+    reply (self, self->states, n, self->packed, size);
 }
 
 /* A process that the program has forked may keep the socket open after the program's end. */
-static bool read_question (const scanner *self, pxi_snapshot_question *question)
+static bool read_question (scanner *self, pxi_snapshot_question *question)
 {
     struct pollfd socket = {.fd = FD_SOCKET, .events = POLLIN};
     while (poll (&socket, 1, ORPHAN_CHECK_MS) <= 0)
         need (getppid () == self->scan.parent);
-    return pxi_file_read (FD_SOCKET, question, sizeof *question) == sizeof *question;
+    if (pxi_file_read (FD_SOCKET, question, sizeof *question) != sizeof *question)
+        return false;
+    const size_t size = question->n_pages * sizeof *self->asked;
+    return size <= sizeof self->asked &&
+           pxi_file_read (FD_SOCKET, self->asked, size) == (ssize_t)size;
 }
 
-void pxi_scan_serve (const pxi_scan *scan)
+static __attribute__ ((noinline)) void serve (const pxi_scan *scan)
 {
     set_signals ();
     setrlimit (RLIMIT_CORE, &(struct rlimit){0, 0});
     prctl (PR_SET_NAME, "px_snapshot");
-    need (dup2 (scan->socket, FD_SOCKET) >= 0 && dup2 (scan->versions, FD_VERSIONS) >= 0);
+    need (dup2 (scan->socket, FD_SOCKET) >= 0);
     pxi_close_from (FD_FIRST_CLOSED);
-    scanner *self = mmap (NULL, sizeof *self, PROT_READ | PROT_WRITE,
-                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    need (self != MAP_FAILED && madvise (self, sizeof *self, MADV_DONTDUMP) == 0);
+    scanner *self = allocate (sizeof *self);
     self->scan = *scan;
+    self->withheld = *scan->withheld;
+    pxi_page_key_init (&self->key);
+    read_regions (self);
+    self->began_cpu_ns = pxi_clock_thread_ns ();
     for (pxi_snapshot_question question; read_question (self, &question);) {
-        if (!self->layout.entry)
-            scan_all (self);
-        self->layout.clock_ns = pxi_clock_ns ();
-        if (question.address == PXI_ASK_LAYOUT)
+        if (question.kind == PXI_ASK_LAYOUT) {
             send_layout (self);
-        else if (is_listed (self, question.address))
-            send_pages (self, &question);
-        else
-            reply (self, self);
+        } else if (question.kind == PXI_ASK_FILES) {
+            check_files (self);
+            reply (self, &self->changed_file, sizeof self->changed_file, "", 0);
+        } else {
+            send_pages (self, question.n_pages);
+        }
     }
+}
+
+/* The frames that handle secrets must lie within the plan's own_stack. */
+void pxi_scan_serve (const pxi_scan *scan)
+{
+    char gap[4 * PXI_PAGE];
+    explicit_bzero (gap, sizeof gap); /* so that the compiler keeps it */
+    serve (scan);
     _exit (0);
 }

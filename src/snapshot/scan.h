@@ -1,4 +1,4 @@
-/* The child process that holds a snapshot. It finds the pages that have changed, and sends them to its parent. */
+/* The child process that holds a snapshot. It compares and sends the pages that workers ask for. */
 #ifndef PXI_SNAPSHOT_SCAN_H
 #define PXI_SNAPSHOT_SCAN_H
 
@@ -9,13 +9,19 @@
 #include "snapshot/withhold.h"
 
 typedef struct pxi_scan {
-    int socket; /* receives a pxi_snapshot_question; sends the answer's size in 8 bytes, and the answer */
-    int versions; /* a file that is empty at first, and that each child leaves to the next */
-    uint64_t number;
+    int socket; /* receives a question with its pages; sends a pxi_scan_reply, and the answer */
     pid_t parent;
     const pxi_snapshot_plan *plan;
     const pxi_withheld *withheld;
+    pxi_held *held; /* in shared memory; only one child at a time is asked */
+    uint64_t live[PXI_SNAPSHOTS_MAX];
 } pxi_scan;
+
+typedef struct pxi_scan_reply {
+    uint64_t size;   /* of the answer, in bytes */
+    uint64_t cpu_ns; /* that the answer has cost */
+    uint32_t is_void, has_read_files;
+} pxi_scan_reply;
 
 /* Answer questions until the parent is gone. Other threads may have held any lock, so this uses none. */
 _Noreturn void pxi_scan_serve (const pxi_scan *scan);

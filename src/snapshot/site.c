@@ -1,53 +1,78 @@
-/* Sites are never freed, because the job's branch points refer to their names. */
+/* Sites are never freed, because the job's branch points refer to their names. All threads may call the same short
+ * inner loop, so a call that finds nothing new writes nothing. */
 #include "snapshot/site.h"
 
-#include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/print.h"
 
-pxi_site *pxi_sites_find (pxi_sites *sites, const px_loop *def)
+typedef struct pxi_warned_point {
+    struct pxi_warned_point *next;
+    char point[PX_POINT_SIZE_MAX + 1];
+} warned_point;
+
+void pxi_sites_init (pxi_sites *sites)
 {
-    pxi_site **bucket = &sites->buckets[(uintptr_t)def->code / 16 % PXI_SITE_BUCKETS];
-    pxi_site *found = *bucket;
-    while (found && (found->code != def->code || found->line != def->line ||
-                     strcmp (found->name, def->name) != 0))
-        found = found->next;
-    if (found || !(found = malloc (sizeof *found + strlen (def->name) + 1)))
+    *sites = (pxi_sites){.levels = pxi_levels_new ()};
+    pthread_mutex_init (&sites->lock, NULL);
+}
+
+static pxi_site *find (pxi_site *first, uint64_t id)
+{
+    while (first && first->id != id)
+        first = first->next;
+    return first;
+}
+
+pxi_site *pxi_sites_find (pxi_sites *sites, const pxi_loop *loop)
+{
+    char parent[PX_POINT_SIZE_MAX + 1];
+    pxi_site *_Atomic *bucket = &sites->buckets[loop->site % PXI_SITE_BUCKETS];
+    pxi_site *found = find (*bucket, loop->site), *added = found ? NULL : calloc (1, sizeof *added);
+    if (!added)
         return found;
-    *found = (pxi_site){.next = *bucket, .code = def->code, .line = def->line};
-    memcpy (found->name, def->name, strlen (def->name) + 1);
-    const char *slash = strrchr (def->name, '/');
-    pxi_format (found->point, sizeof found->point, def->line ? "%.46s:%d" : "%.56s",
-                slash ? slash + 1 : def->name, (int)def->line);
-    *(sites->last ? &sites->last->later : &sites->first) = found;
-    return *bucket = sites->last = found;
-}
-
-/* There is only one writer, so this needs no locked instruction. */
-static void add (_Atomic uint64_t *counter, uint64_t n)
-{
-    atomic_store_explicit (counter, atomic_load_explicit (counter, memory_order_relaxed) + n,
-                           memory_order_relaxed);
-}
-
-void pxi_site_count (pxi_site *site, uint64_t n_items, uint64_t n_remote_items)
-{
-    add (&site->n_calls, 1);
-    add (&site->n_items, n_items);
-    add (&site->n_remote_items, n_remote_items);
-}
-
-void pxi_sites_report (const pxi_sites *sites, pxi_log_sink *log)
-{
-    for (const pxi_site *at = sites->first; at; at = at->later) {
-        const uint64_t n_remote = at->n_remote_items, n_items = at->n_items, n_calls = at->n_calls;
-        if (n_items)
-            pxi_log (log, PX_LOG_NOTICE, "report",
-                     "%s: %" PRIu64 " of %" PRIu64 " items (%.1f %%) ran remotely, in %" PRIu64
-                     " call%s",
-                     at->point, n_remote, n_items, 100 * (double)n_remote / (double)n_items,
-                     n_calls, n_calls == 1 ? "" : "s");
+    added->id = loop->site;
+    pxi_loop_point (loop, added->point);
+    pxi_loop_point (loop->outer, parent);
+    added->level = pxi_levels_find (sites->levels, added->point, parent, loop->depth);
+    while (!(found = find (added->next, added->id))) {
+        if (atomic_compare_exchange_weak (bucket, &added->next, added))
+            return added;
     }
+    free (added);
+    return found;
+}
+
+double pxi_site_unit_ns (pxi_site *site, const pxi_loop *loop)
+{
+    uint64_t sizes = site->sizes;
+    if (!pxi_payoff_is_new_size (&sizes, loop->n_items))
+        return site->item_ns * (double)loop->n_items / (double)loop->n_units;
+    site->sizes |= sizes;
+    return 0;
+}
+
+void pxi_site_measure (pxi_site *site, const pxi_loop *loop, double unit_ns)
+{
+    const double item_ns = unit_ns * (double)loop->n_units / (double)loop->n_items;
+    if (fabs (item_ns - site->item_ns) > item_ns / 4)
+        atomic_store_explicit (&site->item_ns, item_ns, memory_order_relaxed);
+}
+
+bool pxi_sites_should_warn (pxi_sites *sites, const char *point)
+{
+    pthread_mutex_lock (&sites->lock);
+    const warned_point *found = sites->warned;
+    while (found && strcmp (found->point, point) != 0)
+        found = found->next;
+    warned_point *added = found ? NULL : malloc (sizeof *added);
+    if (added) {
+        pxi_format (added->point, sizeof added->point, "%s", point);
+        added->next = sites->warned;
+        sites->warned = added;
+    }
+    pthread_mutex_unlock (&sites->lock);
+    return !found;
 }

@@ -1,5 +1,6 @@
-/* One word holds the number of the current call, whether threads may still join it, and how many are in it. Threads
- * spin on that word for a moment before they sleep, because the loops of a simulation follow each other closely. */
+/* One word of an offer holds whether threads may still join it, and how many are in it. Idle threads look at all
+ * offers whenever the epoch changes. They spin for a moment before they sleep, because the loops of a simulation follow
+ * each other closely, but not while the news come from the network. Offers are reused, and never freed. */
 #include "snapshot/team.h"
 
 #include <stdatomic.h>
@@ -11,17 +12,24 @@
 #include "base/tsan.h"
 
 #define SPIN_NS UINT64_C (1000000) /* a wake-up costs about a twentieth of this */
-#define ONE_CALL (UINT64_C (1) << 32)
-#define OPEN (UINT64_C (1) << 31)
+#define USED (UINT32_C (1) << 31)
+#define OPEN (UINT32_C (1) << 30)
 #define MEMBERS (OPEN - 1)
 
-struct pxi_team {
-    _Atomic uint64_t state;
+struct pxi_team_offer {
+    _Alignas(64) _Atomic uint32_t state;
+    uint32_t size;
     pxi_team_fn *function;
     void *context;
+    pxi_team_offer *_Atomic next;
+};
+
+struct pxi_team {
+    _Atomic uint64_t epoch;
+    pxi_team_offer *_Atomic offers; /* outer loops tend to come first */
     size_t guard_bytes;
-    uint32_t size, n_started, n_processors;
-    atomic_uint n_numbered, n_sleeping;
+    uint32_t n_processors;
+    atomic_uint n_started, n_numbered, n_sleeping;
     atomic_bool spins;
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -54,26 +62,29 @@ static void relax (void)
 #endif
 }
 
-/* Wait until the state differs from `seen`, and return it. */
-static uint64_t await_change (pxi_team *team, uint64_t seen)
+static bool has_changed (const pxi_team *team, uint64_t epoch, const pxi_team_offer *closed)
+{
+    return team->epoch != epoch || (closed && !(closed->state & MEMBERS));
+}
+
+/* Wait for a later epoch, or until all members have left `closed`, which may be NULL. */
+static void await_change (pxi_team *team, uint64_t epoch, const pxi_team_offer *closed,
+                          uint64_t deadline_ns)
 {
     enum { SPINS_PER_CLOCK = 64 };
     const uint64_t until_ns = team->spins ? pxi_clock_ns () + SPIN_NS : 0;
-    uint64_t state;
-    for (unsigned i = 0; (state = team->state) == seen; i++) {
-        if (i % SPINS_PER_CLOCK == 0 && pxi_clock_ns () >= until_ns)
-            break;
+    for (unsigned i = 0; i % SPINS_PER_CLOCK || pxi_clock_ns () < until_ns; i++) {
+        if (has_changed (team, epoch, closed))
+            return;
         relax ();
     }
-    if (state != seen)
-        return state;
     pthread_mutex_lock (&team->lock);
     team->n_sleeping++;
-    while ((state = team->state) == seen)
-        pthread_cond_wait (&team->changed, &team->lock);
+    while (!has_changed (team, epoch, closed) &&
+           pxi_wait (&team->lock, &team->changed, deadline_ns))
+        continue;
     team->n_sleeping--;
     pthread_mutex_unlock (&team->lock);
-    return state;
 }
 
 static void wake (pxi_team *team)
@@ -85,45 +96,120 @@ static void wake (pxi_team *team)
     pthread_cond_broadcast (&team->changed);
 }
 
+static void help (pxi_team *team, uint32_t member, const void *waiter)
+{
+    for (pxi_team_offer *offer = team->offers; offer; offer = offer->next) {
+        uint32_t state = offer->state;
+        while ((state & OPEN) && !atomic_compare_exchange_weak (&offer->state, &state, state + 1))
+            continue;
+        if (!(state & OPEN))
+            continue;
+        pxi_tsan_acquire (&offer->function);
+        if (member < offer->size)
+            offer->function (offer->context, member, waiter);
+        pxi_tsan_release (&offer->context);
+        if (--offer->state == USED)
+            wake (team);
+    }
+}
+
 static void *serve (void *argument)
 {
     pxi_team *team = argument;
     const uint32_t member = ++team->n_numbered;
-    uint64_t state = team->state, last_call = 0;
     pxi_affinity_widen ();
     for (;;) {
-        if (!(state & OPEN) || state / ONE_CALL == last_call) {
-            state = await_change (team, state);
-        } else if (atomic_compare_exchange_weak (&team->state, &state, state + 1)) {
-            last_call = state / ONE_CALL;
-            pxi_tsan_acquire (&team->function);
-            if (member < team->size)
-                team->function (team->context, member);
-            pxi_tsan_release (team);
-            state = --team->state;
-            if (!(state & (OPEN | MEMBERS)))
-                wake (team);
-        }
+        const uint64_t epoch = team->epoch;
+        help (team, member, NULL);
+        await_change (team, epoch, NULL, PX_FOREVER);
     }
     return NULL;
 }
 
-void pxi_team_run (pxi_team *team, uint32_t size, pxi_team_fn *function, void *context)
+static void start_threads (pxi_team *team, uint32_t size)
 {
     pthread_t thread;
-    while (team->n_started + 1 < size &&
-           pxi_background_start_guarded (&thread, team->guard_bytes, serve, team) == 0) {
+    pthread_mutex_lock (&team->lock);
+    for (; team->n_started + 1 < size &&
+           pxi_background_start_guarded (&thread, team->guard_bytes, serve, team) == 0;
+         team->n_started++)
         pthread_detach (thread);
-        team->spins = ++team->n_started < team->n_processors;
+    pthread_mutex_unlock (&team->lock);
+}
+
+static pxi_team_offer *take_offer (pxi_team *team)
+{
+    for (pxi_team_offer *_Atomic *at = &team->offers;; at = &(*at)->next) {
+        pxi_team_offer *offer = *at;
+        if (offer && !offer->state &&
+            atomic_compare_exchange_strong (&offer->state, &(uint32_t){0}, USED))
+            return offer;
+        if (offer)
+            continue;
+        if (!(offer = aligned_alloc (_Alignof(pxi_team_offer), sizeof *offer)))
+            return NULL;
+        *offer = (pxi_team_offer){.state = USED};
+        if (atomic_compare_exchange_strong (at, &(pxi_team_offer *){NULL}, offer))
+            return offer;
+        free (offer);
     }
-    team->function = function;
-    team->context = context;
-    team->size = size;
-    pxi_tsan_release (&team->function);
-    team->state += ONE_CALL + OPEN;
+}
+
+static void announce (pxi_team *team, bool spins)
+{
+    atomic_store_explicit (&team->spins, spins, memory_order_relaxed);
+    team->epoch++;
     wake (team);
-    function (context, 0);
-    for (uint64_t state = atomic_fetch_sub (&team->state, OPEN) - OPEN; state & MEMBERS;)
-        state = await_change (team, state);
-    pxi_tsan_acquire (team);
+}
+
+pxi_team_offer *pxi_team_open_quietly (pxi_team *team, uint32_t size, pxi_team_fn *function,
+                                       void *context)
+{
+    if (team->n_started + 1 < size)
+        start_threads (team, size);
+    pxi_team_offer *offer = take_offer (team);
+    if (!offer)
+        return NULL;
+    offer->size = size;
+    offer->function = function;
+    offer->context = context;
+    pxi_tsan_release (&offer->function);
+    atomic_store_explicit (&offer->state, USED | OPEN, memory_order_release);
+    return offer;
+}
+
+pxi_team_offer *pxi_team_open (pxi_team *team, uint32_t size, pxi_team_fn *function, void *context)
+{
+    pxi_team_offer *offer = pxi_team_open_quietly (team, size, function, context);
+    announce (team, team->n_started < team->n_processors);
+    return offer;
+}
+
+void pxi_team_close (pxi_team *team, pxi_team_offer *offer, const void *waiter)
+{
+    for (offer->state -= OPEN; offer->state & MEMBERS;) {
+        const uint64_t epoch = team->epoch;
+        if (waiter)
+            help (team, 0, waiter);
+        await_change (team, epoch, offer, PX_FOREVER);
+    }
+    pxi_tsan_acquire (&offer->context);
+    atomic_store_explicit (&offer->state, 0, memory_order_release);
+}
+
+void pxi_team_wake (pxi_team *team)
+{
+    announce (team, false);
+}
+
+uint64_t pxi_team_epoch (const pxi_team *team)
+{
+    return team->epoch;
+}
+
+void pxi_team_wait (pxi_team *team, uint64_t epoch, const void *waiter, uint64_t deadline_ns)
+{
+    if (waiter)
+        help (team, 0, waiter);
+    await_change (team, epoch, NULL, deadline_ns);
 }

@@ -11,37 +11,52 @@ void pxi_ticker_init (pxi_ticker *ticker)
 {
     *ticker = (pxi_ticker){0};
     pxi_wait_init (&ticker->lock, &ticker->changed);
+    pxi_list_init (&ticker->ticks);
 }
 
-static void *tick (void *argument)
+static void *run (void *argument)
 {
     pxi_ticker *ticker = argument;
     pxi_affinity_widen ();
     pthread_mutex_lock (&ticker->lock);
     for (;;) {
-        ticker->is_asleep = !ticker->function && !ticker->was_used;
+        ticker->is_asleep = pxi_list_is_empty (&ticker->ticks) && !ticker->was_used;
         while (ticker->is_asleep)
             pthread_cond_wait (&ticker->changed, &ticker->lock);
         ticker->was_used = false;
         pxi_wait (&ticker->lock, &ticker->changed, pxi_clock_ns () + TICK_NS);
-        if (ticker->function)
-            ticker->function (ticker->context);
+        PXI_LIST_EACH_OF (const pxi_tick, tick, in_ticker, &ticker->ticks) {
+            ticker->running = tick;
+            pthread_mutex_unlock (&ticker->lock);
+            tick->function (tick->context);
+            pthread_mutex_lock (&ticker->lock);
+            ticker->running = NULL;
+            pthread_cond_broadcast (&ticker->changed);
+        }
     }
     return NULL;
 }
 
-void pxi_ticker_set (pxi_ticker *ticker, pxi_tick_fn *function, void *context)
+void pxi_ticker_add (pxi_ticker *ticker, pxi_tick *tick)
 {
     pthread_t thread;
     pthread_mutex_lock (&ticker->lock);
-    ticker->function = function;
-    ticker->context = context;
+    pxi_list_add_last (&ticker->ticks, &tick->in_ticker);
     ticker->was_used = true;
-    if (!ticker->has_thread && pxi_background_start (&thread, tick, ticker) == 0)
+    if (!ticker->has_thread && pxi_background_start (&thread, run, ticker) == 0)
         ticker->has_thread = pthread_detach (thread) == 0;
     if (ticker->is_asleep) {
         ticker->is_asleep = false;
-        pthread_cond_signal (&ticker->changed);
+        pthread_cond_broadcast (&ticker->changed);
     }
+    pthread_mutex_unlock (&ticker->lock);
+}
+
+void pxi_ticker_remove (pxi_ticker *ticker, pxi_tick *tick)
+{
+    pthread_mutex_lock (&ticker->lock);
+    while (ticker->running == tick)
+        pthread_cond_wait (&ticker->changed, &ticker->lock);
+    pxi_list_remove (&tick->in_ticker);
     pthread_mutex_unlock (&ticker->lock);
 }

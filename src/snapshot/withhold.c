@@ -1,4 +1,4 @@
-/* The kernel has put the first environment at the top of the main stack, which is the last mapping to be scanned. */
+/* The kernel has put the first environment at the top of the main stack. */
 #include "snapshot/withhold.h"
 
 #include <string.h>
@@ -39,6 +39,7 @@ bool pxi_withhold_redirect (pxi_withheld *withheld)
         *withheld->entries[i] = memcpy (page + PXI_PAGE - name_size, entry, name_size);
         const pxi_extent value = {(uintptr_t)entry + name_size, (uintptr_t)entry + strlen (entry)};
         withheld->values[i] = value;
+        withheld->is_erased[i] = false;
         withheld->all_values.begin = pxi_min (withheld->all_values.begin, value.begin);
         withheld->all_values.end = pxi_max (withheld->all_values.end, value.end);
     }
@@ -67,10 +68,29 @@ void pxi_withhold_search (const pxi_withheld *withheld, const void *page, pxi_he
     }
 }
 
-void pxi_withhold_erase (const pxi_withheld *withheld, const pxi_held *held)
+static bool is_held (const pxi_held *held, pxi_extent value)
 {
-    for (const pxi_extent *at = withheld->values; at < withheld->values + withheld->n; at++) {
-        if (held->values[place_in (held, at->begin)] != at->begin)
-            memset ((void *)at->begin, 0, at->end - at->begin);
+    return held->values[place_in (held, value.begin)] == value.begin;
+}
+
+void pxi_withhold_erase (pxi_withheld *withheld, const pxi_held *held, uintptr_t page,
+                         uint8_t *copy)
+{
+    for (size_t i = 0; i < withheld->n; i++) {
+        const uintptr_t begin = pxi_max (withheld->values[i].begin, page);
+        const uintptr_t end = pxi_min (withheld->values[i].end, page + PXI_PAGE);
+        if (begin < end && !is_held (held, withheld->values[i])) {
+            memset (copy + (begin - page), 0, end - begin);
+            withheld->is_erased[i] = true;
+        }
     }
+}
+
+bool pxi_withhold_is_void (const pxi_withheld *withheld, const pxi_held *held)
+{
+    for (size_t i = 0; i < withheld->n; i++) {
+        if (withheld->is_erased[i] && is_held (held, withheld->values[i]))
+            return true;
+    }
+    return false;
 }

@@ -1,7 +1,10 @@
 /* Keeps the values of environment variables that look like secrets out of a snapshot, without changing any answer.
  *
  * An item that looks one up gets a pointer to a page that the snapshot does not contain, and so stops. The original
- * value is erased unless the program holds a pointer to it. It has then read the value, which is its own data. */
+ * value is erased unless the program holds a pointer to it. It has then read the value, which is its own data.
+ *
+ * Only pages that workers fetch are searched for such pointers, since items can see no others. If one is found after
+ * the erased value was sent, the snapshot is void, and the next one contains the value. */
 #ifndef PXI_SNAPSHOT_WITHHOLD_H
 #define PXI_SNAPSHOT_WITHHOLD_H
 
@@ -15,10 +18,11 @@ typedef struct pxi_withheld {
     /* The child sets these. */
     pxi_extent values[PXI_WITHHELD_MAX], all_values;
     pxi_extent traps; /* for each variable a page with its name, and an excluded page */
+    bool is_erased[PXI_WITHHELD_MAX];
 } pxi_withheld;
 
-/* The variables that a program holds, by their addresses. It outlives a snapshot, as unchanged pages are not searched
- * again. */
+/* The variables that a program holds, by their addresses. All snapshots share it, because a page is searched only when
+ * it is sent. */
 typedef struct pxi_held {
     uintptr_t values[PXI_WITHHELD_MAX]; /* 0 = unused */
 } pxi_held;
@@ -29,7 +33,10 @@ void pxi_withhold_find (pxi_withheld *withheld);
 bool pxi_withhold_redirect (pxi_withheld *withheld);
 /* Add the values to which a page points. */
 void pxi_withhold_search (const pxi_withheld *withheld, const void *page, pxi_held *held);
-/* Erase all other values. */
-void pxi_withhold_erase (const pxi_withheld *withheld, const pxi_held *held);
+/* Erase all other values in the copy of the page at an address. */
+void pxi_withhold_erase (pxi_withheld *withheld, const pxi_held *held, uintptr_t page,
+                         uint8_t *copy);
+/* Return whether a value that was erased is now held. */
+bool pxi_withhold_is_void (const pxi_withheld *withheld, const pxi_held *held);
 
 #endif

@@ -32,7 +32,7 @@ static void free_total (void *context, void *total)
     free (total);
 }
 
-static void work (void *context, uint32_t member)
+static void work (void *context, uint32_t member, const void *waiter)
 {
     pxi_loop *loop = context;
     for (uint64_t unit; (unit = loop->work->next++) < ITEMS;)
@@ -55,7 +55,10 @@ int main (void)
         if (!team || !pxi_loop_begin (&loop, &def, 1))
             return 1;
         /* The first calls have few enough threads to spin. */
-        pxi_team_run (team, input < CALLS / 2 ? 2 : 1 + (uint32_t)input % MEMBERS_MAX, work, &loop);
+        pxi_team_offer *offer = pxi_team_open (
+            team, input < CALLS / 2 ? 2 : 1 + (uint32_t)input % MEMBERS_MAX, work, &loop);
+        work (&loop, 0, NULL);
+        pxi_team_close (team, offer, NULL);
         n_wrong += pxi_loop_end (&loop, &total) != PX_OK || !total ||
                    *(int64_t *)total != ITEMS * input + ITEMS * (ITEMS - 1) / 2;
         for (int64_t i = 0; i < ITEMS; i++)

@@ -95,7 +95,8 @@ units = {
   'device': {'sources': ['device.c', 'device_launch.c', 'device_range.c'], 'needs': [device_dep],
     'define': {'TEST_FAKE_DEVICE': device_fake.full_path()}, 'depends': [device_fake], 'timeout': 120},
   'agent': {'sources': ['test_agent.c', 'agent_arena.c', 'agent_bystanders.c', 'agent_deaths.c', 'agent_frame.c',
-      'agent_description.c', 'agent_listing.c', 'agent_marks.c'], 'needs': [agent_dep, jansson_dep], 'timeout': 60},
+      'agent_description.c', 'agent_levels.c', 'agent_listing.c', 'agent_marks.c'],
+    'needs': [agent_dep, jansson_dep], 'timeout': 60},
   'agent-port': {'sources': ['agent_outcomes.c', 'agent_port.c', 'agent_starts.c', 'agent_stories.c', 'agent_rig.c',
       'agent_told.c', 'told.c'], 'needs': [agent_dep], 'define': {'TEST_STORIES': stories / 'agent'}, 'env': stored},
   'agent-process': {'sources': ['agent_process.c', 'agent_programs.c', 'process_rig.c', exec_linker_src], 'needs': [agent_dep],
@@ -104,8 +105,8 @@ units = {
   # Real devices: kernels that were compiled stay in the build directory.
   'agent-devices': {'sources': ['agent_devices.c'], 'needs': [agent_dep], 'define': {'TEST_DEVICE': px_device.full_path()},
     'depends': [px_device], 'env': {'XDG_CACHE_HOME': meson.current_build_dir()}, 'timeout': 300},
-  'snapshot': {'sources': ['snapshot_loop.c', 'snapshot_item_stack.c', 'snapshot_payoff.c', 'snapshot_team.c',
-    is_variable('snapshot_module') ? ['snapshot_worker.c'] : []],
+  'snapshot': {'sources': ['snapshot_homes.c', 'snapshot_loop.c', 'snapshot_item_stack.c', 'snapshot_payoff.c', 'snapshot_team.c',
+    is_variable('snapshot_module') ? ['snapshot_pages.c', 'snapshot_worker.c'] : []],
     'needs': [api_dep, jansson_dep, m_dep]},
   'api': {'sources': ['test_api.c', 'api_steps.c'], 'needs': [api_dep, jansson_dep, m_dep], 'timeout': 60, 'env': stored},
 }

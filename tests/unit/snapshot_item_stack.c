@@ -45,13 +45,14 @@ static void fill (void *context)
     volatile char array[40 * MIB];
     for (size_t at = 0; at < sizeof array; at += 4096)
         array[at] = 1;
+    *(uintptr_t *)context = (uintptr_t)__builtin_frame_address (0);
 }
 
-Test (item_stack, a_stack_is_reused_and_its_memory_is_known)
+Test (item_stack, a_large_stack_is_reused)
 {
+    uintptr_t first = 0, second = 1;
     cr_assert (pxi_item_stack_raise (1024 * MIB, 1));
-    pxi_item_stack_call (PXI_STACK_SEPARATE, fill, NULL);
-    pxi_item_stack_call (PXI_STACK_SEPARATE, fill, NULL);
-    const uint64_t bytes = pxi_item_stacks_resident_bytes ();
-    cr_assert (bytes >= 40 * MIB && bytes < 41 * MIB, "%zu", (size_t)bytes);
+    pxi_item_stack_call (fill, &first);
+    pxi_item_stack_call (fill, &second);
+    cr_assert_eq (first, second);
 }

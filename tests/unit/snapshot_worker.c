@@ -49,11 +49,12 @@ static void emulate_next (int signal, siginfo_t *info, void *context)
         abort ();
 }
 
-/* Like the dynamic linker, on a stack that is full of ones. In between, the register is cleared. */
+/* Like the dynamic linker, on a stack that is full of ones. In between, the register is cleared. The mask has
+ * only SSE and AVX, because a CPU that needs the emulation has no other registers. */
 #define SAVE_AND_RESTORE(move, reg, save, restore, bytes)                                          \
     __asm__ volatile("mov %%rsp, %%rbx; and $-64, %%rsp; sub $16384, %%rsp;"                       \
                      "mov %%rsp, %%rdi; mov $8192, %%ecx; mov $255, %%eax; rep stosb;" move        \
-                     " (%0), %%" reg "; mov $0xee, %%eax; xor %%edx, %%edx;" save                  \
+                     " (%0), %%" reg "; mov $0x06, %%eax; xor %%edx, %%edx;" save                  \
                      " 64(%%rsp); vzeroall;" restore " 64(%%rsp);" move " %%" reg                  \
                      ", (%0); mov %%rbx, %%rsp"                                                    \
                      :                                                                             \

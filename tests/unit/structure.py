@@ -65,6 +65,7 @@ GLOBALS_ALLOWED = {
     ('api', 'loop.c.o'),  # the threads of parallel loops
     ('api', 'loop_setup.c.o'), ('snapshot', 'slot.c.o'), ('snapshot', 'item_stack.c.o'),  # their numbers and stacks
     ('snapshot', 'libraries.c.o'),  # those that are scratch in all loops
+    ('snapshot', 'nest.c.o'),  # whether the program has opted in to nested loops
     ('snapshot', 'overlap.c.o'),  # the loops of other threads, whose outputs may overlap
     ('base', 'secrets.c.o'),  # what no snapshot of the process may contain
     ('api', 'start.c.o'),  # the default peer

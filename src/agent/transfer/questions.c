@@ -190,14 +190,15 @@ static px_err add (pxi_agent *agent, pxi_root *root, const pxi_dialog_message *m
     pxi_list_init (&question->in_queue);
     pxi_list_add_last (&questions->all, &question->in_all);
     questions->n++;
-    bool is_fetching = false;
-    if (root->module->take_question ? !root->module->take_question (&question->shown, &is_fetching)
-                                    : !enqueue (questions, question)) {
+    int is_fetching = -1;
+    if (root->module->take_question
+            ? !root->module->take_question (&question->shown, message->peer, &is_fetching)
+            : !enqueue (questions, question)) {
         question_free (question);
         return PX_ESTATE;
     }
     sweep_after (agent, PXI_DIALOG_CHECK_NS);
-    if (root->module->take_question)
+    if (is_fetching >= 0)
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_FETCHING,
                                             .job = root->id,
                                             .peer = message->peer,

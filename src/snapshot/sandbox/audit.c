@@ -3,7 +3,6 @@
  * to their values. */
 #include "snapshot/sandbox/state.h"
 
-#include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
 
@@ -11,25 +10,10 @@
 
 enum { AHEAD_MAX = 256, FAULTS_PER_STEP = 4096, KEPT_MAX = 8192 };
 
-const pxi_region *pxi_audit_region (uintptr_t address)
-{
-    const pxi_region *first = SANDBOX->start->regions, *end = first + SANDBOX->start->n_regions;
-    while (first < end) {
-        const pxi_region *middle = first + (end - first) / 2;
-        if (address < middle->begin)
-            end = middle;
-        else if (address >= middle->end)
-            first = middle + 1;
-        else
-            return middle;
-    }
-    return NULL;
-}
-
 /* Return the protection that the program has for all of an extent, if that lets it write. Else return 0. */
 static uint64_t writable (pxi_extent extent)
 {
-    const pxi_region *region = pxi_audit_region (extent.begin);
+    const pxi_region *region = pxi_pager_region (extent.begin);
     return region && extent.begin < extent.end && extent.end <= region->end &&
                    (region->flags & PROT_WRITE)
                ? region->flags
@@ -38,39 +22,79 @@ static uint64_t writable (pxi_extent extent)
 
 static pxi_extent whole_pages (pxi_extent of)
 {
-    return (pxi_extent){PAGE_OF (of.begin + PXI_PAGE - 1), PAGE_OF (of.end)};
+    return (pxi_extent){PXI_PAGE_OF (of.begin + PXI_PAGE - 1), PXI_PAGE_OF (of.end)};
 }
 
 /* Open or close pages. False: the program cannot write to them. */
 static bool protect (pxi_extent pages, bool is_open)
 {
     const uint64_t protection = writable (pages);
-    if (protection)
-        NEED (SYS_mprotect, pages.begin, pages.end - pages.begin,
-              is_open ? protection : protection & ~(uint64_t)PROT_WRITE);
-    return protection != 0;
+    if (!protection || !pxi_pager_map (pages))
+        return false;
+    NEED (SYS_mprotect, pages.begin, pages.end - pages.begin,
+          is_open ? protection : protection & ~(uint64_t)PROT_WRITE);
+    if (is_open)
+        pxi_pager_mark (pages, PXI_PAGES_OPENED);
+    return true;
+}
+
+/* The scratch memory of an enclosing loop does not count, because its item may read that afterwards. */
+static pxi_extent find_scratch (uintptr_t address)
+{
+    const pxi_snapshot_plan *plan = SANDBOX->plan;
+    for (const pxi_extent *at = plan->ignored; at < plan->ignored + plan->n_ignored; at++) {
+        if (address >= at->begin && address < at->end)
+            return *at;
+    }
+    PXI_EACH_MEMORY (at, &SANDBOX->loop->def) {
+        if (at->kind == PX_MEMORY_SCRATCH && address - (uintptr_t)at->address < at->size)
+            return (pxi_extent){(uintptr_t)at->address, (uintptr_t)at->address + at->size};
+    }
+    return (pxi_extent){0, 0};
+}
+
+/* Return the scratch memory around an address, or zeros. It contains no output whose changes are found by faults. */
+static pxi_extent ignored_around (uintptr_t address)
+{
+    const px_loop *def = &SANDBOX->loop->def;
+    pxi_extent found = find_scratch (address), output;
+    PXI_EACH_MEMORY (at, def) {
+        pxi_rows rows = pxi_rows_of (at, def->begin, def->end);
+        if (at->kind == PX_MEMORY_ANYWHERE)
+            output = pxi_memory_array (at);
+        else if (at->kind != PX_MEMORY_OWNERS || !pxi_rows_next (&rows, &output))
+            continue;
+        if (output.end <= address)
+            found.begin = pxi_max (found.begin, output.end);
+        else
+            found.end = pxi_min (found.end, output.begin);
+    }
+    return found.end > address ? found : (pxi_extent){0, 0};
 }
 
 /* Return the end of the ignored memory that contains an address; 0 = it is not ignored. */
 static uintptr_t ignored_until (uintptr_t address)
 {
-    const pxi_snapshot_plan *plan = SANDBOX->plan;
-    for (const pxi_extent *at = plan->ignored; at < plan->ignored + plan->n_ignored; at++) {
-        if (address >= at->begin && address < at->end)
-            return at->end;
-    }
-    return pxi_owned_find (address).end;
+    const uintptr_t end = ignored_around (address).end;
+    return end ? end : pxi_owned_find (address).end;
 }
 
-void pxi_audit_open_ignored (void)
+/* Open ignored pages for good. Large blocks keep the number of mappings low. False: the page has other memory too. */
+static bool open_ignored (uintptr_t address)
 {
-    for (size_t i = 0; i < SANDBOX->plan->n_ignored; i++)
-        protect (whole_pages (SANDBOX->plan->ignored[i]), true);
+    enum { SMALL_BLOCK = 8 * PXI_PAGE, BLOCKS_MAX = 1024 };
+    const pxi_extent all = whole_pages (ignored_around (address));
+    const uintptr_t block =
+        all.end - all.begin > (size_t)BLOCKS_MAX * SMALL_BLOCK ? PXI_SEGMENT : SMALL_BLOCK;
+    return address >= all.begin && address < all.end &&
+           protect ((pxi_extent){pxi_max (address & -block, all.begin),
+                                 pxi_min ((address & -block) + block, all.end)},
+                    true);
 }
 
 bool pxi_audit_is_writable (pxi_extent bytes)
 {
-    return writable (bytes) != 0;
+    return writable (bytes) && pxi_pager_map (bytes);
 }
 
 void pxi_audit_open (pxi_extent row)
@@ -81,17 +105,10 @@ void pxi_audit_open (pxi_extent row)
 void pxi_audit_close (pxi_extent row)
 {
     const pxi_extent pages = whole_pages (row);
-    if (protect (pages, false))
-        NEED (SYS_madvise, pages.begin, pages.end - pages.begin, MADV_DONTNEED);
-}
-
-void pxi_audit_watch (pxi_extent array)
-{
-    const pxi_region *region = SANDBOX->start->regions;
-    for (size_t i = 0; i < SANDBOX->start->n_regions; i++)
-        protect ((pxi_extent){pxi_max (PAGE_OF (array.begin), region[i].begin),
-                              pxi_min (PAGE_OF (array.end + PXI_PAGE - 1), region[i].end)},
-                 false);
+    if (!protect (pages, false))
+        return;
+    NEED (SYS_madvise, pages.begin, pages.end - pages.begin, MADV_DONTNEED);
+    pxi_pager_mark (pages, PXI_PAGES_RESTORED);
 }
 
 /* ---- faults ----------------------------------------------------------------------------------- */
@@ -115,9 +132,13 @@ static pxi_extent pages_for (uintptr_t page, const pxi_region *region)
 bool pxi_audit_fault (uintptr_t address, const ucontext_t *context)
 {
     sandbox *self = SANDBOX;
-    const pxi_region *region = pxi_audit_region (address);
+    const pxi_region *region = pxi_pager_region (address);
     const size_t index = self->n_faults;
-    if (!region || !protect (self->opened = pages_for (PAGE_OF (address), region), true))
+    const pxi_extent own = {PXI_PAGE_OF (address), PXI_PAGE_OF (address) + PXI_PAGE};
+    if (!region || open_ignored (address))
+        return region != NULL;
+    if (!protect (self->opened = pages_for (own.begin, region), true) &&
+        !protect (self->opened = own, true))
         return false;
     self->n_faults++;
     pxi_item_trace *trace =
@@ -126,7 +147,7 @@ bool pxi_audit_fault (uintptr_t address, const ucontext_t *context)
             : NULL;
     for (uintptr_t page = self->opened.begin; page < self->opened.end; page += PXI_PAGE)
         *(dirty_page *)pxi_sandbox_grow (&self->dirty, sizeof (dirty_page)) =
-            (dirty_page){.written = page == PAGE_OF (address) ? address : page, .trace = trace};
+            (dirty_page){.written = page == PXI_PAGE_OF (address) ? address : page, .trace = trace};
     if (trace)
         pxi_sandbox_trace (trace, context);
     return true;
@@ -134,18 +155,12 @@ bool pxi_audit_fault (uintptr_t address, const ucontext_t *context)
 
 /* ---- changes ---------------------------------------------------------------------------------- */
 
-void pxi_audit_read (void *to, uintptr_t address, size_t size)
-{
-    if (NEED (SYS_pread64, PXI_SANDBOX_FD_IMAGE, to, size, address) != (long)size)
-        pxi_sandbox_need (-EIO);
-}
-
 const uint8_t *pxi_audit_before (uintptr_t address)
 {
     sandbox *self = SANDBOX;
-    const uintptr_t page = PAGE_OF (address);
+    const uintptr_t page = PXI_PAGE_OF (address);
     if (page != self->old_page)
-        pxi_audit_read (self->old_bytes, page, PXI_PAGE);
+        pxi_pager_read (self->old_bytes, page, PXI_PAGE);
     self->old_page = page;
     return self->old_bytes + (address - page);
 }
@@ -182,8 +197,8 @@ void pxi_audit_each_change (pxi_change_fn *visit)
 {
     enum { NEAR = 256 };
     EACH_IN (dirty_page, at, &SANDBOX->dirty) {
-        pxi_extent rest = {PAGE_OF (at->written),
-                           PAGE_OF (at->written) + (at->is_restored ? 0 : PXI_PAGE)};
+        pxi_extent rest = {PXI_PAGE_OF (at->written),
+                           PXI_PAGE_OF (at->written) + (at->is_restored ? 0 : PXI_PAGE)};
         at->is_restored = false;
         while ((rest.begin = pxi_audit_find_change (rest)) < rest.end) {
             const uintptr_t end = ignored_until (rest.begin);
@@ -200,7 +215,7 @@ void pxi_audit_reset (void)
     dirty_page *const first = (dirty_page *)self->dirty.begin, *kept = first;
     pxi_extent equal = {0, 0};
     EACH_IN (const dirty_page, at, &self->dirty) {
-        const pxi_extent page = {PAGE_OF (at->written), PAGE_OF (at->written) + PXI_PAGE};
+        const pxi_extent page = {PXI_PAGE_OF (at->written), PXI_PAGE_OF (at->written) + PXI_PAGE};
         if (at->is_kept && kept < first + KEPT_MAX) {
             *kept++ = (dirty_page){.written = page.begin};
         } else if (pxi_audit_find_change (page) < page.end) {
@@ -233,7 +248,7 @@ const void *pxi_audit_find_pointer (const void *bytes, size_t size)
 
 void pxi_audit_stop (pxi_stop_kind kind, uintptr_t address, const pxi_item_trace *trace)
 {
-    const pxi_loop *loop = SANDBOX->plan->loop;
+    const pxi_loop *loop = SANDBOX->loop;
     pxi_stop stop = {.kind = kind,
                      .address = address,
                      .trace = {.item = pxi_loop_item (loop, SANDBOX->chunk.begin),

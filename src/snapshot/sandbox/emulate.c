@@ -48,7 +48,8 @@ static struct timeval timeval_of (int64_t ns)
 
 int64_t pxi_sandbox_clock_ns (clockid_t clock)
 {
-    struct timespec now = {0};
+    struct timespec now; /* an initializer could call memset () for pager.c */
+    now.tv_sec = now.tv_nsec = 0;
     CALL (SYS_clock_gettime, clock, &now);
     return ns_of (now);
 }
@@ -130,10 +131,12 @@ static long on_getrusage (const long *a)
     return store (a[1], &usage, sizeof usage);
 }
 
-/* No signal interrupts a sleep, so the remaining time is never stored. */
+/* No signal interrupts a sleep, so the remaining time is never stored. The kernel would not fetch a page. */
 static long on_nanosleep (const long *a)
 {
-    return CALL (SYS_nanosleep, a[0]);
+    struct timespec duration;
+    return CALL (SYS_nanosleep,
+                 a[0] ? memcpy (&duration, (const void *)a[0], sizeof duration) : NULL);
 }
 
 /* Only other threads could advance a CPU-time clock during a sleep. */
@@ -146,7 +149,7 @@ static long on_clock_nanosleep (const long *a)
     const struct timespec *given = (const struct timespec *)a[2];
     if (!(a[1] & TIMER_ABSTIME) || !given || (uint64_t)given->tv_nsec >= SECOND ||
         (uint64_t)given->tv_sec >= INT64_MAX / SECOND) /* relative, invalid or endless */
-        return CALL (SYS_nanosleep, given);
+        return on_nanosleep (a + 2);
     const int64_t left_ns = ns_of (*given) - now_ns (clock);
     const struct timespec left = timespec_of (left_ns);
     return left_ns > 0 ? CALL (SYS_nanosleep, &left) : 0;

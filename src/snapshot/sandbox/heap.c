@@ -51,12 +51,17 @@ void *pxi_heap_allocate (size_t alignment, size_t size)
     return head + 1;
 }
 
-size_t pxi_heap_room (const void *memory)
+size_t pxi_heap_any_room (const void *memory)
 {
     const uintptr_t address = (uintptr_t)memory;
-    return address > SANDBOX->heap.begin && address < SANDBOX->heap.end
+    return address > HEAP_ADDRESS && address < SANDBOX->heap.end
                ? ((const header *)memory - 1)->room
                : 0;
+}
+
+size_t pxi_heap_room (const void *memory)
+{
+    return (uintptr_t)memory > SANDBOX->heap.begin ? pxi_heap_any_room (memory) : 0;
 }
 
 void *pxi_heap_allocate_zeros (size_t alignment, size_t size)
@@ -69,7 +74,8 @@ void *pxi_heap_allocate_zeros (size_t alignment, size_t size)
 size_t pxi_heap_old_size (const void *memory)
 {
     const uintptr_t measure = SANDBOX->called ? SANDBOX->called->measure : 0;
-    return measure ? ((size_t (*) (const void *))measure) (memory) : 0;
+    const size_t room = pxi_heap_any_room (memory);
+    return room || !measure ? room : ((size_t (*) (const void *))measure) (memory);
 }
 
 /* An item frees or resizes a block of the snapshot. Stop, or return the number of bytes that a resize must copy. The
@@ -83,6 +89,12 @@ static size_t give_up_old (const void *memory)
     if (!pxi_objects_may_free ((uintptr_t)memory))
         pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_FREE, .address = (uintptr_t)memory}, NULL);
     return pxi_objects_free (memory);
+}
+
+static pxi_extent returned_pages (const void *block, size_t room)
+{
+    const uintptr_t begin = PXI_PAGE_OF ((uintptr_t)block + sizeof block + PXI_PAGE - 1);
+    return (pxi_extent){begin, begin + room - 2 * (size_t)PXI_PAGE};
 }
 
 void pxi_heap_release (void *memory)
@@ -100,12 +112,36 @@ void pxi_heap_release (void *memory)
     void **block = (void **)((uintptr_t)head - head->offset);
     room += head->offset;
     void **list = &SANDBOX->free_blocks[classify (&room)];
-    if (room >= RETURNED_MIN)
-        CALL (SYS_madvise, ((uintptr_t)block + PXI_PAGE) & -(uintptr_t)PXI_PAGE,
-              room - 2 * (size_t)PXI_PAGE, MADV_DONTNEED);
+    if (room >= RETURNED_MIN) {
+        const pxi_extent pages = returned_pages (block, room);
+        CALL (SYS_madvise, pages.begin, pages.end - pages.begin, MADV_DONTNEED);
+    }
     *block = *list;
     *list = block;
     SANDBOX->n_blocks--;
+}
+
+/* Return the pages that were given back of the lowest free block from an address on, or an empty extent at `end`. */
+static pxi_extent first_returned (uintptr_t address, uintptr_t end)
+{
+    pxi_extent first = {end, end};
+    for (size_t room = RETURNED_MIN; room < end - address; room++) {
+        for (void **block = SANDBOX->free_blocks[classify (&room)]; block; block = *block) {
+            const pxi_extent pages = returned_pages (block, room);
+            first = pages.begin >= address && pages.begin < first.begin ? pages : first;
+        }
+    }
+    return first;
+}
+
+void pxi_heap_each_used (void (*visit) (void *context, pxi_extent pages), void *context)
+{
+    const uintptr_t end = PXI_PAGE_OF (SANDBOX->heap.end + PXI_PAGE - 1);
+    for (uintptr_t at = SANDBOX->heap.begin; at < end;) {
+        const pxi_extent unused = first_returned (at, end);
+        visit (context, (pxi_extent){at, unused.begin});
+        at = unused.end;
+    }
 }
 
 void *pxi_heap_resize (void *memory, size_t alignment, size_t size, bool adds_zeros)

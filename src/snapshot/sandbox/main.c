@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "base/number.h"
+#include "snapshot/locals.h"
 #include "snapshot/probe.h"
 #include "snapshot/slot.h"
 
@@ -70,8 +71,8 @@ static void send_result (uint32_t outcome, uint64_t run_ns)
     result->size = bytes->end - bytes->begin;
     result->run_ns = run_ns;
     result->outcome = outcome;
-    for (uintptr_t at = bytes->begin; at < bytes->end;)
-        at += (uintptr_t)NEED (SYS_write, PXI_SANDBOX_FD_SOCKET, at, bytes->end - at);
+    result->inner_ns = SANDBOX->inner_ns;
+    pxi_sandbox_write (result, result->size);
     if (outcome != PXI_CHUNK_DONE)
         CALL (SYS_exit_group, 0);
 }
@@ -126,7 +127,7 @@ static bool is_trap (const uint8_t *instruction)
 
 static __attribute__ ((noinline)) void crash (int signal, uintptr_t address, void *context)
 {
-    const pxi_region *region = signal == SIGSEGV ? pxi_audit_region (address) : NULL;
+    const pxi_region *region = signal == SIGSEGV ? pxi_pager_region (address) : NULL;
     pxi_stop stop = {.kind = PXI_STOP_CRASH, .number = (uint32_t)signal, .address = address};
     if (region && region->flags >= PXI_REGION_EXCLUDED) {
         stop.kind = PXI_STOP_EXCLUDED;
@@ -143,23 +144,28 @@ static void on_fault (int signal, siginfo_t *info, void *context)
     const greg_t *registers = ((const ucontext_t *)context)->uc_mcontext.gregs;
     if (pxi_probe_recover (signal, context))
         return;
-    if (signal == SIGSEGV && (registers[REG_ERR] & IS_WRITE) && info->si_code == SEGV_ACCERR &&
-        pxi_audit_fault ((uintptr_t)info->si_addr, context))
+    const uintptr_t address = (uintptr_t)info->si_addr;
+    const bool is_missing = signal == SIGSEGV && info->si_code == SEGV_MAPERR;
+    const bool is_write = (is_missing || (signal == SIGSEGV && info->si_code == SEGV_ACCERR)) &&
+                          (registers[REG_ERR] & IS_WRITE);
+    if (is_write ? pxi_audit_fault (address, context)
+                 : is_missing && pxi_pager_map ((pxi_extent){address, address + 1}))
         return;
     if (signal == SIGILL && pxi_cpu_emulate (&SANDBOX->plan->dispatch, context))
         return;
     if (signal == SIGTRAP && pxi_patch_breakpoint (context))
         return;
     if (signal == SIGILL && !is_trap (info->si_addr))
-        pxi_cpu_refuse (&SANDBOX->plan->dispatch, (uintptr_t)info->si_addr);
-    crash (signal, (uintptr_t)info->si_addr, context);
+        pxi_cpu_refuse (&SANDBOX->plan->dispatch, address);
+    crash (signal, address, context);
 }
 
 /* ---- set-up ----------------------------------------------------------------------------------- */
 
-/* The submitter prints what the stream had buffered. */
+/* The submitter prints what the stream had buffered. Another of its threads may have held the lock. */
 static void unbuffer (FILE *stream)
 {
+    __fsetlocking (stream, FSETLOCKING_BYCALLER);
     __fpurge (stream);
     setvbuf (stream, NULL, _IONBF, 0);
 }
@@ -186,27 +192,31 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     static const int signals[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP};
     sandbox *self = SANDBOX;
     map (STATE_ADDRESS, sizeof *self);
+    pxi_sandbox_read (&self->chunk, sizeof self->chunk); /* it precedes the replies to requests */
     self->plan = plan;
     self->start = start;
     self->dirty = (area){DIRTY_ADDRESS, DIRTY_ADDRESS, DIRTY_ADDRESS, RESULT_ADDRESS};
     self->result = (area){RESULT_ADDRESS, RESULT_ADDRESS, RESULT_ADDRESS, HEAP_ADDRESS};
-    self->heap = (area){HEAP_ADDRESS, HEAP_ADDRESS, HEAP_ADDRESS, HEAP_LIMIT};
+    const uintptr_t heap = pxi_max (start->inherited.heap.end, HEAP_ADDRESS);
+    self->heap = (area){heap, heap, heap, HEAP_LIMIT};
     self->rows = list_area (0);
     self->objects.blocks = list_area (1);
     self->objects.parts = list_area (2);
     self->objects.pointees = list_area (3);
+    self->segments = list_area (4);
+    self->sites = list_area (5);
+    self->levels = list_area (6);
+    self->received = list_area (7);
+    pxi_inner_start_clock ();
     const stack_t stack = {.ss_sp = self->signal_stack, .ss_size = sizeof self->signal_stack};
     NEED (SYS_sigaltstack, &stack);
     for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
         pxi_sandbox_handle (signals[i], on_fault);
+    self->loop = self->innermost =
+        start->inherited.loop ? (const pxi_loop *)start->inherited.loop : plan->loop;
     pxi_cpu_adapt (&plan->dispatch);
     pxi_patch_all ();
     prefer_being_killed ();
-    pxi_audit_open_ignored ();
-    PXI_EACH_MEMORY (memory, &plan->loop->def) {
-        if (memory->kind == PX_MEMORY_ANYWHERE)
-            pxi_audit_watch (pxi_memory_array (memory));
-    }
     pxi_sandbox_filter_calls ();
     pxi_sandbox_inherit ();
     pxi_watch_start ();
@@ -214,6 +224,10 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     pxi_owned_search ();
     unbuffer (stdout);
     unbuffer (stderr);
+    if (!start->inherited.loop) {
+        pxi_slot_enter_sandbox (plan->loop);
+        pxi_locals_write (plan->loop->locals);
+    }
     self->is_ready = true;
 }
 
@@ -237,7 +251,7 @@ static void *reserve (px_packing *base, int is_broadcast, size_t size)
 bool pxi_sandbox_pack (pxi_chunk_note_kind kind, uint64_t where, int64_t begin, int64_t end,
                        void *total, pxi_extent *packed)
 {
-    const px_loop *def = &SANDBOX->plan->loop->def;
+    const px_loop *def = &SANDBOX->loop->def;
     packing to = {.base.reserve = reserve, .kind = kind, .where = where};
     const bool is_packed = !def->pack (def->context, begin, end, total, &to.base);
     *packed = to.bytes;
@@ -280,10 +294,18 @@ static bool run_units (const pxi_loop *loop, uint64_t unit, uint64_t end_unit)
     return true;
 }
 
+static int64_t work_ns (void)
+{
+    return pxi_sandbox_clock_ns (CLOCK_MONOTONIC) + SANDBOX->work_offset_ns;
+}
+
 static void run_chunk (const pxi_loop *loop, const pxi_loop_chunk *chunk)
 {
     const uint64_t step = loop->def.make_total ? 1 : chunk->end - chunk->begin;
-    const int64_t began_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC);
+    const int64_t began_ns = work_ns ();
+    SANDBOX->share_ns = began_ns - SANDBOX->work_offset_ns;
+    SANDBOX->inner_ns = 0;
+    SANDBOX->n_first_siblings = chunk->n_siblings;
     pxi_watch_reset ();
     begin_result ();
     const int64_t begin = pxi_loop_item (loop, chunk->begin),
@@ -299,37 +321,38 @@ static void run_chunk (const pxi_loop *loop, const pxi_loop_chunk *chunk)
         send_result (PXI_CHUNK_ENDS_LOOP, 0);
     }
     pxi_audit_reset ();
+    pxi_tally_flush ();
     pxi_outputs_add_checksums ();
-    send_result (PXI_CHUNK_DONE, (uint64_t)(pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - began_ns));
+    send_result (PXI_CHUNK_DONE, (uint64_t)(work_ns () - began_ns));
 }
 
 static void run_chunks (void *unused)
 {
-    pxi_loop_chunk *chunk = &SANDBOX->chunk;
-    pxi_slot_enter_sandbox ();
-    while (NEED (SYS_read, PXI_SANDBOX_FD_SOCKET, chunk, sizeof *chunk) == sizeof *chunk)
-        run_chunk (SANDBOX->plan->loop, chunk);
+    for (;;) {
+        run_chunk (SANDBOX->loop, &SANDBOX->chunk);
+        pxi_sandbox_read (&SANDBOX->chunk, sizeof SANDBOX->chunk);
+    }
 }
 
-/* Return whether items get a stack like the submitter's, because the loader's is smaller or not executable. If there is
- * no memory for it, an item that needs it crashes, and runs on the submitter. */
-static bool map_item_stack (void)
+/* If there is no memory for a stack like the submitter's, an item that needs it crashes, and runs on the submitter. */
+static void map_item_stack (void)
 {
-    const size_t usual = PXI_SANDBOX_STACK_END - PXI_SANDBOX_STACK;
-    const size_t size = pxi_max (pxi_item_stack_size (), usual);
-    const int protection = pxi_item_stack_protection ();
-    return (size > usual || (protection & PROT_EXEC)) &&
-           CALL (SYS_mmap, ITEM_STACK_END - size, size, protection,
-                 MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE, -1) > 0;
+    enum { USUAL_SIZE = 256 << 20 };
+    const pxi_inherited *inherited = &SANDBOX->start->inherited;
+    const uintptr_t end = inherited->loop ? inherited->stack_floor : ITEM_STACK_END;
+    const int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
+    size_t size = pxi_max (pxi_item_stack_size (), USUAL_SIZE);
+    if (CALL (SYS_mmap, end - size, size, pxi_item_stack_protection (), flags, -1) < 0) {
+        size = USUAL_SIZE;
+        NEED (SYS_mmap, end - size, size, PROT_READ | PROT_WRITE, flags, -1);
+    }
+    SANDBOX->stack = (pxi_extent){end - size, end};
 }
 
 void pxi_sandbox_main (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start)
 {
     set_up (plan, start);
-    if (map_item_stack ())
-        pxi_item_stack_switch (NULL, run_chunks, (void *)ITEM_STACK_END);
-    else
-        run_chunks (NULL);
-    CALL (SYS_exit_group, 0);
+    map_item_stack ();
+    pxi_item_stack_switch (NULL, run_chunks, (void *)SANDBOX->stack.end);
     __builtin_unreachable ();
 }

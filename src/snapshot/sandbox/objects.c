@@ -72,7 +72,8 @@ static record *block_at (uintptr_t address)
 
 static bool is_old (uintptr_t address)
 {
-    return address && (address < PXI_SANDBOX_BEGIN || address >= PXI_SANDBOX_END);
+    return address && (address < PXI_SANDBOX_BEGIN || address >= PXI_SANDBOX_END ||
+                       pxi_pager_region (address));
 }
 
 /* ---- the blocks of the objects ---------------------------------------------------------------- */
@@ -319,7 +320,7 @@ bool pxi_objects_check_total (const px_loop *def, int64_t begin, int64_t end, vo
 static const record *surveyed_part_at (uintptr_t address)
 {
     objects *self = &SANDBOX->objects;
-    const pxi_loop *loop = SANDBOX->plan->loop;
+    const pxi_loop *loop = SANDBOX->loop;
     if (self->is_rebuilt || self->blocks.end == self->blocks.begin)
         return NULL;
     if (self->parts.end == self->parts.begin) {

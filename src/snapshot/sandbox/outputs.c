@@ -34,14 +34,13 @@ void pxi_outputs_begin (int64_t begin, int64_t end)
     area *list = &SANDBOX->rows;
     pxi_extent row;
     list->end = list->begin;
-    PXI_EACH_MEMORY (memory, &SANDBOX->plan->loop->def) {
+    PXI_EACH_MEMORY (memory, &SANDBOX->loop->def) {
         for (pxi_rows rows = pxi_rows_of (memory, begin, end); pxi_rows_next (&rows, &row);) {
             if (!pxi_audit_is_writable (row))
                 continue;
             *(declared_row *)pxi_sandbox_grow (list, sizeof (declared_row)) =
                 (declared_row){row, memory};
-            if (memory->kind != PX_MEMORY_OWNERS &&
-                !has_elements (SANDBOX->plan->loop->def.memory, row))
+            if (memory->kind != PX_MEMORY_OWNERS && !has_elements (SANDBOX->loop->def.memory, row))
                 pxi_audit_open (row);
         }
     }
@@ -51,7 +50,7 @@ void pxi_outputs_begin (int64_t begin, int64_t end)
  * objects to the heap, and px_loop.pack then frees them. */
 void pxi_outputs_check_pointers (const void *bytes, size_t size, bool is_output)
 {
-    const px_loop *def = &SANDBOX->plan->loop->def;
+    const px_loop *def = &SANDBOX->loop->def;
     const bool may_point =
         SANDBOX->n_blocks || (is_output && pxi_loop_declares (def, PX_MEMORY_OBJECTS));
     const void *pointer = may_point ? pxi_audit_find_pointer (bytes, size) : NULL;
@@ -89,7 +88,7 @@ void pxi_outputs_note_change (pxi_chunk_note_kind kind, pxi_extent bytes)
 /* Return the part of an extent from `begin` to the end of that page. */
 static pxi_extent piece_of (pxi_extent all, uintptr_t begin)
 {
-    return (pxi_extent){begin, pxi_min (PAGE_OF (begin) + PXI_PAGE, all.end)};
+    return (pxi_extent){begin, pxi_min (PXI_PAGE_OF (begin) + PXI_PAGE, all.end)};
 }
 
 static bool has_changed (pxi_extent piece)
@@ -98,6 +97,30 @@ static bool has_changed (pxi_extent piece)
 }
 
 /* ---- rows ------------------------------------------------------------------------------------- */
+
+/* A page that has mostly changed is noted whole, so that the worker can cache it. */
+static void note_changed_blocks (pxi_extent piece)
+{
+    enum { BLOCK = 128, BLOCKS = PXI_PAGE / BLOCK };
+    const bool is_page = piece.end - piece.begin == PXI_PAGE;
+    const uint8_t *now = (const uint8_t *)piece.begin,
+                  *before = is_page ? pxi_audit_before (piece.begin) : NULL;
+    bool differs[BLOCKS + 1] = {false};
+    size_t n = 0;
+    for (size_t i = 0; is_page && i < BLOCKS; i++)
+        n += differs[i] = memcmp (now + i * BLOCK, before + i * BLOCK, BLOCK) != 0;
+    if (!is_page || 2 * n > BLOCKS) {
+        pxi_outputs_note_change (PXI_CHUNK_CHANGE, piece);
+        return;
+    }
+    for (size_t first = 0, end; first < BLOCKS; first = end + 1) {
+        for (end = first; differs[end];)
+            end++;
+        if (end > first)
+            pxi_outputs_note_change (PXI_CHUNK_CHANGE, (pxi_extent){piece.begin + first * BLOCK,
+                                                                    piece.begin + end * BLOCK});
+    }
+}
 
 /* Closing the row restores its whole pages. */
 static void collect_row (pxi_extent row, int64_t kind)
@@ -113,7 +136,7 @@ static void collect_row (pxi_extent row, int64_t kind)
             continue;
         if (kind != PX_MEMORY_OBJECTS) {
             pxi_outputs_check_pointers ((const void *)piece.begin, size, true);
-            pxi_outputs_note_change (PXI_CHUNK_CHANGE, piece);
+            note_changed_blocks (piece);
         }
         if (size < PXI_PAGE)
             pxi_audit_restore (piece);
@@ -127,8 +150,8 @@ static void collect_row (pxi_extent row, int64_t kind)
 static pxi_extent part_of (const px_memory *memory, const dirty_page *page)
 {
     const pxi_extent array = pxi_memory_array (memory);
-    return (pxi_extent){pxi_max (PAGE_OF (page->written), array.begin),
-                        pxi_min (PAGE_OF (page->written) + PXI_PAGE, array.end)};
+    return (pxi_extent){pxi_max (PXI_PAGE_OF (page->written), array.begin),
+                        pxi_min (PXI_PAGE_OF (page->written) + PXI_PAGE, array.end)};
 }
 
 /* An element that reaches beyond the page is validated as a whole. *last is the previous such element. */
@@ -152,7 +175,7 @@ static bool collect_page (const px_memory *memory, pxi_extent page, uintptr_t *l
             end += size;
         at = pxi_max (first, page.begin);
         const pxi_element_run run = {at % PXI_PAGE, (uint16_t)(pxi_min (end, page.end) - at)};
-        void *note = pxi_sandbox_note (PXI_CHUNK_ELEMENTS, PAGE_OF (at), sizeof run + run.size);
+        void *note = pxi_sandbox_note (PXI_CHUNK_ELEMENTS, PXI_PAGE_OF (at), sizeof run + run.size);
         memcpy (mempcpy (note, &run, sizeof run), (const void *)at, run.size);
         pxi_outputs_check_pointers ((const void *)at, run.size, true);
         note_crossing (first, size, page, last);
@@ -195,7 +218,7 @@ void pxi_outputs_note_checksum (uintptr_t output)
 
 void pxi_outputs_collect (void)
 {
-    const px_loop *def = &SANDBOX->plan->loop->def;
+    const px_loop *def = &SANDBOX->loop->def;
     uintptr_t output = 0;
     PXI_EACH_MEMORY (memory, def) {
         if (memory->kind == PX_MEMORY_ANYWHERE)

@@ -87,10 +87,10 @@ static bool is_heap_or_stack (uintptr_t address, const pxi_region *in)
     const uintptr_t arena = address & -(uintptr_t)ARENA_SIZE;
     uintptr_t words[4] = {0};
     if (arena >= in->begin)
-        pxi_audit_read (words, arena, sizeof words);
+        pxi_pager_read (words, arena, sizeof words);
     return (words[3] <= ARENA_SIZE && words[3] % PXI_PAGE == 0 && address - arena < words[3]) ||
-           in == pxi_audit_region ((uintptr_t)sbrk (0) - 1) ||
-           in == pxi_audit_region (SANDBOX->plan->loop->callers);
+           in == pxi_pager_region ((uintptr_t)sbrk (0) - 1) ||
+           in == pxi_pager_region (SANDBOX->plan->loop->callers);
 }
 
 /* The kernel merges adjacent mappings, so this one ends where something else is known to begin. */
@@ -101,7 +101,7 @@ static uintptr_t end_of_mapping (const walk *of, uintptr_t address, const pxi_re
     uintptr_t end = address, words[2];
     for (; end < pxi_min (in->end, address + MAPPING_SIZE_MAX) && !find (&of->found, end);
          end += PXI_PAGE) {
-        pxi_audit_read (words, end, sizeof words);
+        pxi_pager_read (words, end, sizeof words);
         if (end_of_mapped_block (end + HEADER, words, in))
             break;
     }
@@ -131,10 +131,11 @@ static uintptr_t first_shared (const block *of, uintptr_t address)
 
 static void follow (walk *of, uintptr_t address)
 {
-    const pxi_region *in = pxi_audit_region (address);
+    const pxi_region *in = pxi_pager_region (address);
     const char *path;
     uint64_t in_file;
-    if (!in || !(in->flags & PROT_WRITE))
+    if (!in || !(in->flags & PROT_WRITE) ||
+        (address >= PXI_SANDBOX_BEGIN && address < PXI_SANDBOX_END))
         return;
     block *shared = of->is_of_program ? find (&SANDBOX->owned, address) : NULL;
     if (shared)
@@ -159,7 +160,7 @@ static void search_words (walk *of, pxi_extent extent)
         if (n * sizeof *words < sizeof words)
             memcpy (words, (const void *)at, n * sizeof *words);
         else
-            pxi_audit_read (words, at, sizeof words);
+            pxi_pager_read (words, at, sizeof words);
         for (size_t i = 0; i < n; i++) {
             if (words[i] >= PXI_PAGE && words[i] >> 47 == 0)
                 follow (of, words[i]);
@@ -192,6 +193,17 @@ static int search_object (struct dl_phdr_info *object, size_t size, void *contex
     return 0;
 }
 
+/* Return the stack of the enclosing sandbox that has called a loop. Unmapped gaps separate these stacks. */
+static pxi_extent inherited_stack_of (const pxi_loop *loop)
+{
+    pxi_extent stack = {PXI_PAGE_OF ((uintptr_t)loop), PXI_PAGE_OF ((uintptr_t)loop)};
+    while (pxi_pager_map ((pxi_extent){stack.begin - PXI_PAGE, stack.begin}))
+        stack.begin -= PXI_PAGE;
+    while (pxi_pager_map ((pxi_extent){stack.end, stack.end + PXI_PAGE}))
+        stack.end += PXI_PAGE;
+    return stack;
+}
+
 void pxi_owned_search (void)
 {
     sandbox *self = SANDBOX;
@@ -202,9 +214,15 @@ void pxi_owned_search (void)
     self->owned = libraries.found;
     if (!self->owned)
         return;
-    const uintptr_t callers = self->plan->loop->callers;
+    const pxi_inherited *inherited = &self->start->inherited;
     dl_iterate_phdr (search_object, &program);
-    search_from (&program, (pxi_extent){callers, pxi_audit_region (callers)->end});
+    for (const pxi_loop *at = self->plan->loop; at; at = at->outer) {
+        if (at->callers)
+            search_from (&program, (pxi_extent){at->callers, pxi_pager_region (at->callers)->end});
+    }
+    for (const pxi_loop *at = self->loop; at && at != self->plan->loop; at = at->outer)
+        search_from (&program, inherited_stack_of (at));
+    search_from (&program, (pxi_extent){inherited->heap.begin, inherited->heap.end});
     tdestroy (program.found, pxi_heap_release);
 }
 

@@ -11,10 +11,12 @@ enum { THUNK_SIZE = 32, BREAKPOINT = 0xcc };
  * unless the host forbids that. */
 void pxi_sandbox_overwrite (uintptr_t address, const void *bytes, size_t size)
 {
-    const pxi_region *region = pxi_audit_region (address);
+    const pxi_region *region = pxi_pager_region (address);
     const uintptr_t page = address & -(uintptr_t)PXI_PAGE;
-    if (!region || region->flags >= PXI_REGION_EXCLUDED)
+    const pxi_extent changed = {address, address + size};
+    if (!pxi_pager_map (changed) || (region->flags & PXI_REGION_FILE))
         return;
+    pxi_pager_mark (changed, PXI_PAGES_PATCHED);
     if (CALL (SYS_mprotect, page, address + size - page, region->flags | PROT_WRITE) < 0)
         NEED (SYS_mprotect, page, address + size - page, PROT_READ | PROT_WRITE);
     for (size_t i = 0; i < size; i++)
@@ -104,7 +106,7 @@ static void swap_code (const pxi_patch *patch, saved_code *saved)
     const uintptr_t page = patch->address & -(uintptr_t)PXI_PAGE;
     uint8_t code[JUMP_SIZE];
     if (!saved->is_read) {
-        pxi_audit_read (saved->bytes, patch->address, size);
+        pxi_pager_read (saved->bytes, patch->address, size);
         saved->is_read = true;
         saved->is_writable = CALL (SYS_mprotect, page, patch->address + size - page,
                                    PROT_READ | PROT_WRITE | PROT_EXEC) == 0;

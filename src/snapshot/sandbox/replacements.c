@@ -88,7 +88,7 @@ static void *allocate_pages (size_t size)
 /* Only the program's allocator knows the size of a block of the snapshot. */
 static size_t usable_size (const void *memory, uintptr_t second)
 {
-    const size_t room = pxi_heap_room (memory);
+    const size_t room = pxi_heap_any_room (memory);
     return room || !memory ? room : pxi_patch_call_original (memory, second);
 }
 

@@ -7,6 +7,7 @@
 #include <ucontext.h>
 
 #include "snapshot/item_stack.h"
+#include "snapshot/payoff.h"
 #include "snapshot/sandbox/sandbox.h"
 
 #define STATE_ADDRESS (PXI_SANDBOX_BEGIN + 0x30000000)
@@ -17,8 +18,8 @@
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
 #define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
 #define LIST_SIZE (UINT64_C (1) << 34)
-#define LISTS_ADDRESS (POOL_ADDRESS - 4 * LIST_SIZE) /* of rows, and of objects */
-#define ITEM_STACK_END LISTS_ADDRESS                 /* of a large or executable stack */
+#define LISTS_ADDRESS (POOL_ADDRESS - 8 * LIST_SIZE) /* of the other areas */
+#define ITEM_STACK_END LISTS_ADDRESS                 /* the stacks of inner sandboxes continue it */
 #define HEAP_LIMIT (ITEM_STACK_END - 2 * PXI_ITEM_STACK_MAX)
 
 enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
@@ -32,7 +33,6 @@ typedef struct area {
 #define EACH_IN(type, at, list)                                                                    \
     for (type *at = (type *)(list)->begin; (uintptr_t)at < *(volatile uintptr_t *)&(list)->end;    \
          at++)
-#define PAGE_OF(address) ((address) & -(uintptr_t)PXI_PAGE)
 
 /* A page that items can write to without a further fault. */
 typedef struct dirty_page {
@@ -45,8 +45,8 @@ typedef struct dirty_page {
 typedef struct objects {
     area blocks; /* of old memory that the chunk's objects own, in ascending order */
     area parts;  /* that the last survey has reported */
-    area
-        pointees; /* the parts that serialize () has reached through a pointer, in ascending order */
+    /* the parts that serialize () has reached through a pointer, in ascending order */
+    area pointees;
     size_t n_seen, seen_bytes; /* the position of the rehearsal in these parts */
     bool is_listing;           /* the objects are being destroyed, to find their blocks */
     bool is_checking;          /* they are being destroyed after they were serialized */
@@ -58,8 +58,8 @@ enum { WATCHED_STATES = 1 << 14 }; /* a loop with a long back-off has many state
 typedef struct watch {
     uint64_t epoch; /* a part of each hash, so that states repeat only within one epoch */
     int64_t item;   /* of the last sample */
-    int64_t
-        repeats_since_ns; /* time of the first repetition of registers in this epoch; 0 = none */
+    /* time of the first repetition of registers in this epoch; 0 = none */
+    int64_t repeats_since_ns;
     int64_t next_hash_ns;
     uint32_t n_paused; /* samples of this epoch at the instruction PAUSE */
     struct watched_state {
@@ -75,10 +75,44 @@ typedef struct saved_code {
     bool is_read, is_writable;
 } saved_code;
 
+/* An inner loop in the program's code. */
+typedef struct inner_site {
+    struct inner_site *next; /* in its bucket */
+    uint64_t id;
+    pxi_level_note *tally;
+    double item_ns; /* in the last call; 0 = unknown */
+    uint64_t sizes; /* for pxi_payoff_is_new_size () */
+    pxi_payoff payoff;
+    bool is_recursive, has_given_up;
+} inner_site;
+
+enum { SEGMENT_BUCKETS = 1024, SITE_BUCKETS = 64 };
+
 typedef struct sandbox {
     const pxi_snapshot_plan *plan;
     const pxi_sandbox_start *start;
+    const pxi_loop *loop;      /* of its chunks */
+    const pxi_loop *innermost; /* whose items are running */
+    pxi_extent stack;          /* of its items */
     pxi_loop_chunk chunk;
+    pxi_chunk_result request;
+    area segments; /* the table of pager.c */
+    struct pxi_sandbox_segment *buckets[SEGMENT_BUCKETS];
+    uint64_t n_mappings; /* made since the clean pages were last unmapped */
+    /* the work of inner branches, less the time of waiting for them and for pages */
+    int64_t work_offset_ns;
+    /* Inner loops. */
+    area sites, levels, received;
+    inner_site *site_buckets[SITE_BUCKETS];
+    int64_t began_ns, share_ns,
+        share_trip_ns; /* its start; when it got chunk.share, and how long that took */
+    uint64_t began_ticks, inner_ns, n_warnings;
+    double tick_ns;
+    double barred_ns;        /* time of work until which inner loops are plain */
+    pxi_share share;         /* the last reply */
+    double n_first_siblings; /* chunk.n_siblings at the start of the chunk */
+    bool is_branching;
+    /* The running chunk. */
     int64_t item, item_end; /* those that are running; equal between items */
     int outer_frames;       /* frames of a backtrace that belong to the sandbox */
     bool is_ready, is_tracing;
@@ -100,8 +134,8 @@ typedef struct sandbox {
     area heap;
     void *free_blocks[SIZE_CLASSES];
     uint64_t n_blocks; /* in use */
-    uint32_t n_buffers,
-        used_buffers;     /* of the pool: the number mapped, and a bit for each in use */
+    /* of the pool: the number mapped, and a bit for each in use */
+    uint32_t n_buffers, used_buffers;
     uint64_t signal_mask; /* as items see it */
     watch watch;
     char signal_stack[SIGNAL_STACK_SIZE];
@@ -122,6 +156,53 @@ long pxi_sandbox_need (long result);
 void pxi_sandbox_handle (int signal, void (*handler) (int, siginfo_t *, void *));
 /* Have all other system calls raise SIGSYS, and emulate or stop them. */
 void pxi_sandbox_filter_calls (void);
+
+/* ---- pager.c ---- */
+/* Exchange bytes with the worker, which must be in the sandbox's own memory or mapped. */
+void pxi_sandbox_write (const void *bytes, size_t size);
+void pxi_sandbox_read (void *to, size_t size);
+void pxi_sandbox_request (pxi_chunk_outcome kind);
+/* Return the region of the snapshot that contains an address; NULL = none does. */
+const pxi_region *pxi_pager_region (uintptr_t address);
+/* Map the missing pages of these bytes read-only. They stay until the next call, or for as long as they are marked.
+ * False: they are not all in one region and readable. */
+bool pxi_pager_map (pxi_extent bytes);
+typedef enum pxi_page_use {
+    PXI_PAGES_OPENED,   /* items may change them, and inner sandboxes inherit that */
+    PXI_PAGES_RESTORED, /* they equal the snapshot again */
+    PXI_PAGES_PATCHED,
+} pxi_page_use;
+void pxi_pager_mark (pxi_extent bytes, pxi_page_use use);
+void pxi_pager_each_opened (void (*visit) (void *context, pxi_extent pages), void *context);
+/* Copy bytes of the snapshot from the worker's file, and zeros for pages that cannot be read. */
+void pxi_pager_read (void *to, uintptr_t address, size_t size);
+
+/* ---- inner.c and branch.c ---- */
+typedef struct pxi_inner_round {
+    uint64_t grain;
+    double unit_ns; /* estimate; 0 = none */
+    /* Results. */
+    uint64_t n_units, work_ns, elapsed_ns;
+    bool has_stopped;
+    pxi_inner_stop stop;
+} pxi_inner_round;
+
+void pxi_inner_start_clock (void);
+/* Return false while a result is applied, and on a stack that an item has made. */
+bool pxi_inner_can_branch (void);
+/* Return the size of the pages that an inner snapshot would add. */
+uint64_t pxi_inner_changed_bytes (void);
+/* Run the loop's work as a branch of this worker. What is left remains in loop->work. */
+void pxi_inner_branch (pxi_loop *loop, pxi_inner_round *round);
+
+/* ---- tally.c ---- */
+/* Return the counters of a host for an inner loop; "" = this host. */
+pxi_level_note *pxi_tally_of (const pxi_loop *loop, const char *peer);
+void pxi_tally_warn (const pxi_inner_stop *stop);
+/* Count a result of the loop, with the loops inside it. */
+void pxi_tally_merge (const pxi_chunk_result *result, const pxi_loop *loop, uint64_t n_items);
+/* Add the counts to the result, and reset them. */
+void pxi_tally_flush (void);
 
 /* ---- emulate.c ---- */
 /* Give the sandbox the signal mask and GS base of the loop's caller. */
@@ -177,9 +258,13 @@ void *pxi_heap_allocate (size_t alignment, size_t size);
 void *pxi_heap_allocate_zeros (size_t alignment, size_t size);
 /* Return the usable size of a block; 0 = the block is not from this heap. */
 size_t pxi_heap_room (const void *memory);
+/* The same, also for a block of an enclosing sandbox. */
+size_t pxi_heap_any_room (const void *memory);
 /* Return the usable size of a block of the snapshot that an item is freeing or resizing, according to the allocator
  * whose function the item has called; 0 = unknown. */
 size_t pxi_heap_old_size (const void *memory);
+/* Visit the pages of the heap in ascending order, except those of large free blocks. */
+void pxi_heap_each_used (void (*visit) (void *context, pxi_extent pages), void *context);
 /* These two accept NULL, and stop at a block of the snapshot. */
 void pxi_heap_release (void *memory);
 void *pxi_heap_resize (void *memory, size_t alignment, size_t size, bool adds_zeros);
@@ -191,19 +276,12 @@ void pxi_owned_search (void);
 pxi_extent pxi_owned_find (uintptr_t address);
 
 /* ---- audit.c ---- */
-/* Return the region that contains an address; NULL = none does. */
-const pxi_region *pxi_audit_region (uintptr_t address);
 /* Let the running items write to a page, and record that they did. False: the program could not write there. */
 bool pxi_audit_fault (uintptr_t address, const ucontext_t *context);
-void pxi_audit_open_ignored (void);
 bool pxi_audit_is_writable (pxi_extent bytes);
 /* Let items write to the whole pages of a row without faults, or restore and protect these pages. */
 void pxi_audit_open (pxi_extent row);
 void pxi_audit_close (pxi_extent row);
-/* Record the writes to an array, even where it is also scratch memory. */
-void pxi_audit_watch (pxi_extent array);
-/* Copy bytes from the snapshot's file. Unlike reading its mapping, this does not fill holes with pages. */
-void pxi_audit_read (void *to, uintptr_t address, size_t size);
 /* Return the snapshot's bytes from an address to the end of its page. They are valid until the next call below. */
 const uint8_t *pxi_audit_before (uintptr_t address);
 /* These two take a part of one page. The first returns the first byte that differs from the snapshot, or the end. */

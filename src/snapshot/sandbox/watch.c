@@ -63,19 +63,19 @@ static uint64_t mix_resident (uint64_t hash, uintptr_t begin, uintptr_t end)
     return hash;
 }
 
-/* Items run on the loader's stack, or on a larger one below ITEM_STACK_END. */
+static void mix_opened (void *hash, pxi_extent pages)
+{
+    *(uint64_t *)hash = mix_resident (*(uint64_t *)hash, pages.begin, pages.end);
+}
+
 static uint64_t mix_memory (uint64_t hash, const mcontext_t *context)
 {
-    const uintptr_t stack = stack_page (context);
-    const pxi_sandbox_start *start = SANDBOX->start;
-    for (const pxi_region *at = start->regions; at < start->regions + start->n_regions; at++) {
-        if (at->flags & PROT_WRITE)
-            hash = mix_resident (hash, at->begin, at->end);
-    }
+    const pxi_extent stack = SANDBOX->stack;
+    const uintptr_t page = stack_page (context);
+    pxi_pager_each_opened (mix_opened, &hash);
     hash = mix_resident (hash, SANDBOX->heap.begin, SANDBOX->heap.mapped_end);
-    if (stack > HEAP_LIMIT)
-        hash = mix_resident (hash, stack, ITEM_STACK_END);
-    return mix_resident (hash, PXI_SANDBOX_STACK, PXI_SANDBOX_STACK_END);
+    return mix_resident (hash, page > stack.begin && page < stack.end ? page : stack.begin,
+                         stack.end);
 }
 
 /* The kernel saves the vector registers in the format of XSAVE, and notes its size in an unused part. */

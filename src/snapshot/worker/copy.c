@@ -1,231 +1,243 @@
-/* Keeps a worker's copy of the snapshot up to date, by questions to the submitter (peerexec/ask.h). */
+/* The copies of a worker. Nobody tells it when a loop ends. It learns that from the layout of a later snapshot, or from
+ * a later branch of the same sandbox. The master has then cancelled all tasks of the old copy, so it does not matter
+ * what their sandboxes see meanwhile. */
 #include "snapshot/worker/state.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
 
-#pragma weak px_task_ask
+enum { SEGMENTS_MAX = 1 << 24, IDLE_INNER_COPIES_MAX = 8 };
 
-enum { QUESTIONS_AHEAD = 8, CHECKED_BYTES = 4 * PXI_SEGMENT };
-#define ADDRESSES_END (INT64_C (1) << 47)
+typedef struct pxi_worker_waiter {
+    struct pxi_worker_waiter *next;
+    px_task *task;
+} waiter;
 
-typedef struct fetch {
-    pxi_copy *copy;
-    const pxi_segment *wanted;
-    size_t asked, answered; /* indices of segments */
-    pxi_snapshot_question question;
-    int error;                           /* ESTALE: the snapshot is gone */
-    uint64_t unchecked_bytes;            /* received since the last check for room */
-    char no_room[PX_BYSTANDER_WHY_SIZE]; /* why the rest does not fit; "" = it does */
-} fetch;
-
-static const pxi_segment *segments_of (const pxi_layout *layout)
+px_err pxi_worker_await (pxi_visit *visit)
 {
-    return (const pxi_segment *)(const void *)((const pxi_region *)(layout + 1) +
-                                               layout->n_regions);
+    pxi_worker *worker = visit->worker;
+    waiter own = {worker->waiters, visit->task}, **at = &worker->waiters;
+    worker->waiters = &own;
+    pthread_mutex_unlock (&worker->lock);
+    const px_err err = px_task_poll (visit->task, NULL, 0, PX_FOREVER);
+    pthread_mutex_lock (&worker->lock);
+    while (*at != &own)
+        at = &(*at)->next;
+    *at = own.next;
+    return err == PX_OK ? pxi_copy_check (visit) : err;
 }
 
-static bool erase (const pxi_copy *copy, uint64_t address, uint64_t size)
+void pxi_worker_notify (const pxi_worker *worker)
 {
-    return fallocate (copy->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)address,
-                      (off_t)size) == 0;
+    for (const waiter *at = worker->waiters; at; at = at->next)
+        px_task_wake (at->task);
 }
 
-/* ---- the layout ------------------------------------------------------------------------------- */
+/* ---- pages ------------------------------------------------------------------------------------ */
 
-static px_err fetch_layout (pxi_copy *copy, px_task *task, uint64_t snapshot)
+const pxi_region *pxi_copy_region (const pxi_copy *copy, uint64_t address)
 {
-    const pxi_snapshot_question question = {snapshot, PXI_ASK_LAYOUT, 0};
+    const pxi_layout *layout = copy->base->layout;
+    const pxi_region *region =
+        pxi_region_find ((const pxi_region *)(layout + 1), layout->n_regions, address);
+    return region && (region->flags & PROT_READ) ? region : NULL;
+}
+
+pxi_copy_segment *pxi_copy_segment_at (pxi_worker *worker, pxi_copy *copy, uint64_t address)
+{
+    pxi_copy_segment *segment = pxi_map_pointer (&copy->by_address, PXI_SEGMENT_OF (address));
+    if (segment || !(segment = malloc (sizeof *segment)))
+        return segment;
+    *segment = (pxi_copy_segment){.next = copy->segments,
+                                  .cached = pxi_page_cache_segment_at (&worker->cache, address)};
+    if (segment->cached &&
+        pxi_map_put_pointer (&copy->by_address, PXI_SEGMENT_OF (address), segment))
+        return copy->segments = segment;
+    free (segment);
+    return NULL;
+}
+
+void pxi_copy_layers (const pxi_copy *copy, uint64_t address, uint16_t layers[PXI_SEGMENT_PAGES])
+{
+    const pxi_copy_segment *own = pxi_map_pointer (&copy->by_address, PXI_SEGMENT_OF (address));
+    const pxi_copy_segment *base =
+        pxi_map_pointer (&copy->base->by_address, PXI_SEGMENT_OF (address));
+    for (size_t i = 0; i < PXI_SEGMENT_PAGES; i++) {
+        const uint16_t layer = own && own->layers[i] ? own->layers[i]
+                               : base                ? base->layers[i]
+                                                     : PXI_LAYER_NONE;
+        layers[i] = layer == PXI_LAYER_CLAIMED ? PXI_LAYER_NONE : layer;
+    }
+}
+
+static bool is_stored (unsigned layer)
+{
+    return layer != PXI_LAYER_NONE && layer <= PXI_LAYERS_MAX;
+}
+
+void pxi_copy_pin (pxi_copy_segment *segment, uint64_t address, unsigned layer)
+{
+    segment->layers[PXI_PAGE_INDEX (address)] = (uint16_t)layer;
+    if (is_stored (layer))
+        segment->cached->layers[layer - 1].n_pins[PXI_PAGE_INDEX (address)]++;
+}
+
+/* ---- the end ---------------------------------------------------------------------------------- */
+
+static void end (pxi_worker *worker, pxi_copy *copy)
+{
+    if (copy->is_ended)
+        return;
+    copy->is_ended = true;
+    pxi_sandboxes_kill (worker, &copy->idle);
+    for (pxi_copy_segment *segment; (segment = copy->segments); free (segment)) {
+        copy->segments = segment->next;
+        for (size_t i = 0; i < PXI_SEGMENT_PAGES; i++) {
+            if (is_stored (segment->layers[i]))
+                segment->cached->layers[segment->layers[i] - 1].n_pins[i]--;
+        }
+    }
+    pxi_map_fini (&copy->by_address);
+    pxi_worker_notify (worker);
+}
+
+/* Free the copies that have ended. A base may be left for the next call. */
+static void sweep (pxi_worker *worker)
+{
+    size_t n_idle = 0;
+    for (pxi_copy **at = &worker->copies, *copy; (copy = *at);) {
+        if (!copy->n_users &&
+            (copy->base == copy ? !copy->layout : ++n_idle > IDLE_INNER_COPIES_MAX))
+            end (worker, copy);
+        if (!copy->is_ended || copy->n_users) {
+            at = &copy->next;
+            continue;
+        }
+        *at = copy->next;
+        copy->base->n_users -= copy->base != copy;
+        free (copy->layout);
+        free (copy);
+    }
+}
+
+void pxi_copies_clear (pxi_worker *worker)
+{
+    for (pxi_copy *copy = worker->copies; copy; copy = copy->next) {
+        copy->lacks_room |= !copy->is_ended;
+        end (worker, copy);
+    }
+    sweep (worker);
+    sweep (worker);
+    pxi_page_cache_clear (&worker->cache);
+    worker->ahead.n_wishes = worker->checked_bytes = worker->spare_until_bytes = 0;
+}
+
+px_err pxi_copy_check (const pxi_visit *visit)
+{
+    if (!visit->copy->is_ended)
+        return PX_OK;
+    if (visit->copy->lacks_room)
+        return px_task_cannot (visit->task, "%s", visit->worker->no_room);
+    return px_task_fail (visit->task, "the loop has ended");
+}
+
+/* ---- the beginning ---------------------------------------------------------------------------- */
+
+static bool is_live (const pxi_layout *layout, uint64_t snapshot)
+{
+    size_t at = 0;
+    while (at < PXI_SNAPSHOTS_MAX && layout->live[at] != snapshot)
+        at++;
+    return at < PXI_SNAPSHOTS_MAX;
+}
+
+static px_err fetch_layout (pxi_visit *visit)
+{
+    pxi_copy *copy = visit->copy;
     const void *answer;
-    struct timespec now;
     size_t size;
-    const px_err err = px_task_ask (task, &question, sizeof question, &answer, &size);
-    if (err == PX_ESTATE) /* the peer kept this module from a loop of its own user */
-        return px_task_cannot (task, "it accepts loops from other hosts and users only with a key");
+    px_err err = pxi_fetch_ask (visit, PXI_ASK_LAYOUT, &answer, &size);
     if (err != PX_OK)
-        return err == PX_ECANCELLED
-                   ? err
-                   : px_task_cannot (task, "cannot fetch the snapshot of the program's memory: %s",
-                                     px_err_text (err));
+        return err;
     const pxi_layout *layout = answer;
-    if (size < sizeof *layout || layout->n_regions > size || layout->n_segments > size ||
-        (const char *)(segments_of (layout) + layout->n_segments) != (const char *)answer + size)
-        return px_task_fail (task, "the submitting host did not provide the snapshot of the "
-                                   "program's memory, perhaps because the loop has ended");
-    pxi_layout *kept = malloc (size);
-    if (!kept)
-        return px_task_cannot (task, "out of memory");
-    free (copy->layout);
-    memcpy (kept, layout, size);
-    copy->layout = kept;
-    clock_gettime (CLOCK_MONOTONIC, &now);
-    copy->clock_offset_ns = (int64_t)layout->clock_ns - (now.tv_sec * 1000000000 + now.tv_nsec);
+    if (size < sizeof *layout || (size - sizeof *layout) / sizeof (pxi_region) != layout->n_regions)
+        return px_task_fail (visit->task, PXI_SNAPSHOT_GONE);
+    if ((err = pxi_host_check (visit->task, layout)) != PX_OK)
+        return err;
+    if (!(copy->layout = malloc (size)))
+        return px_task_cannot (visit->task, "out of memory");
+    memcpy (copy->layout, layout, size);
+    copy->clock_offset_ns = (int64_t)(layout->clock_ns - pxi_worker_clock_ns ());
+    for (pxi_copy *other = visit->worker->copies; other; other = other->next) {
+        if (other->snapshot < copy->snapshot && !is_live (layout, other->snapshot))
+            end (visit->worker, other);
+    }
+    pxi_page_cache_trim (&visit->worker->cache, (const pxi_region *)(layout + 1),
+                         layout->n_regions);
     return PX_OK;
 }
 
-/* Give `held` the segments of the layout, and erase all others. */
-static bool match_segments (pxi_copy *copy)
+/* Return the copy with a further user; NULL = out of memory. Without a `base`, the delta is all 0. */
+static pxi_copy *acquire (pxi_worker *worker, uint64_t snapshot, pxi_copy *base,
+                          const pxi_delta *delta)
 {
-    const pxi_segment *wanted = segments_of (copy->layout);
-    const size_t n = copy->layout->n_segments;
-    pxi_segment *held = calloc (n + 1, sizeof *held);
-    size_t old = 0;
-    bool is_done = held != NULL;
-    for (size_t i = 0; is_done && i <= n; i++) {
-        held[i].address = i < n ? wanted[i].address : UINT64_MAX;
-        for (; is_done && old < copy->n_held && copy->held[old].address <= held[i].address; old++) {
-            if (copy->held[old].address == held[i].address) {
-                held[i].version = copy->held[old].version;
-            } else {
-                copy->held[old].version = 0;
-                is_done = erase (copy, copy->held[old].address, PXI_SEGMENT);
-            }
-        }
+    pxi_copy **at = &worker->copies, *copy;
+    while ((copy = *at) && (copy->is_ended || copy->snapshot != snapshot ||
+                            copy->delta.pages.id != delta->pages.id))
+        at = &copy->next;
+    if (copy) {
+        *at = copy->next;
+    } else if ((copy = malloc (sizeof *copy))) {
+        *copy = (pxi_copy){.base = base ? base : copy, .snapshot = snapshot, .delta = *delta};
+        copy->base->n_users += base != NULL;
+        pxi_map_init (&copy->by_address, SEGMENTS_MAX, 1);
+    } else {
+        return NULL;
     }
-    free (is_done ? copy->held : held);
-    if (is_done) {
-        copy->held = held;
-        copy->n_held = n;
+    copy->n_users++;
+    copy->next = worker->copies;
+    return worker->copies = copy;
+}
+
+static px_err enter_inner (pxi_visit *visit)
+{
+    const pxi_delta *delta = pxi_deltas_last (visit);
+    if (!delta)
+        return px_task_fail (visit->task, "the broadcast data is not that of an inner loop");
+    pxi_copy *base = visit->copy, *inner = acquire (visit->worker, base->snapshot, base, delta);
+    if (!inner)
+        return px_task_cannot (visit->task, "out of memory");
+    base->n_users--;
+    visit->copy = inner;
+    for (pxi_copy *other = inner->next; other; other = other->next) {
+        if (other->delta.sandbox == delta->sandbox && other->delta.number < delta->number)
+            end (visit->worker, other);
     }
-    return is_done;
+    return PX_OK;
 }
 
-/* ---- the pages -------------------------------------------------------------------------------- */
-
-/* Other programs take memory while this one fetches, so the check is repeated. glibc 2.28 has no function fstat (). */
-static void check_room (fetch *of)
+px_err pxi_copy_enter (pxi_visit *visit)
 {
-    const uint64_t size = of->copy->layout->size_bytes;
-    struct stat file;
-    const uint64_t stored =
-        syscall (SYS_fstat, of->copy->fd, &file) == 0 ? (uint64_t)file.st_blocks * 512 : 0;
-    of->unchecked_bytes = 0;
-    if (stored < size && !pxi_host_has_room (size - stored, "a snapshot", size, of->no_room))
-        of->error = ENOMEM;
-}
-
-static size_t next_outdated (const fetch *of, size_t at)
-{
-    while (at < of->copy->n_held && of->copy->held[at].version == of->wanted[at].version)
-        at++;
-    return at;
-}
-
-static int next_question (void *context, const void **bytes, size_t *size)
-{
-    fetch *of = context;
-    of->asked = next_outdated (of, of->asked);
-    if (of->error || of->asked == of->copy->n_held)
-        return 0;
-    of->question.address = of->copy->held[of->asked].address;
-    of->question.version = of->copy->held[of->asked++].version;
-    *bytes = &of->question;
-    *size = sizeof of->question;
-    return 1;
-}
-
-/* Return 0 or an errno. */
-static int store_pages (const pxi_copy *copy, uint64_t address, const uint8_t *answer, size_t size)
-{
-    const uint8_t *states = answer, *pages = answer + sizeof (pxi_segment_pages);
-    if (size < sizeof (pxi_segment_pages))
-        return ESTALE;
-    for (size_t first = 0, end; first < PXI_SEGMENT_PAGES; first = end) {
-        for (end = first; end < PXI_SEGMENT_PAGES && states[end] == states[first];)
-            end++;
-        const uint64_t at = address + first * PXI_PAGE, n = (end - first) * PXI_PAGE;
-        if (states[first] == PXI_PAGE_ZERO && !erase (copy, at, n))
-            return errno;
-        if (states[first] != PXI_PAGE_SENT)
-            continue;
-        if (n > (size_t)(answer + size - pages))
-            return ESTALE;
-        if (pwrite (copy->fd, pages, n, (off_t)at) != (ssize_t)n)
-            return ENOMEM;
-        pages += n;
+    pxi_copy *base = visit->copy =
+        acquire (visit->worker, visit->chunk->snapshot, NULL, &(pxi_delta){0});
+    if (!base)
+        return px_task_cannot (visit->task, "out of memory");
+    px_err err = pxi_fetch_check_room (visit);
+    while (err == PX_OK && base->is_claimed)
+        err = pxi_worker_await (visit);
+    if (err == PX_OK && !base->layout) {
+        base->is_claimed = true;
+        err = fetch_layout (visit);
+        base->is_claimed = false;
+        pxi_worker_notify (visit->worker);
     }
-    return 0;
+    return err == PX_OK && visit->deltas_size ? enter_inner (visit) : err;
 }
 
-/* A segment that is stored in part keeps its old version, so all its newer pages are sent again. Without a version, it
- * must be all zeros. */
-static void take_answer (void *context, const void *answer, size_t size)
+void pxi_copy_leave (pxi_visit *visit)
 {
-    fetch *of = context;
-    if (of->error)
-        return;
-    of->answered = next_outdated (of, of->answered);
-    pxi_segment *held = &of->copy->held[of->answered];
-    of->error = store_pages (of->copy, held->address, answer, size);
-    if (!of->error)
-        held->version = of->wanted[of->answered].version;
-    else if (!held->version)
-        erase (of->copy, held->address, PXI_SEGMENT);
-    if (!of->error && (of->unchecked_bytes += size) >= CHECKED_BYTES)
-        check_room (of);
-}
-
-static bool open_file (pxi_copy *copy)
-{
-    if (copy->fd >= 0)
-        return true;
-    copy->fd = memfd_create ("peerexec-snapshot", MFD_CLOEXEC);
-    if (copy->fd >= 0 && ftruncate (copy->fd, ADDRESSES_END) == 0)
-        return true;
-    if (copy->fd >= 0)
-        close (copy->fd);
-    copy->fd = -1;
-    return false;
-}
-
-px_err pxi_copy_update (pxi_copy *copy, px_task *task, uint64_t snapshot)
-{
-    copy->snapshot = 0;
-    px_err err = fetch_layout (copy, task, snapshot);
-    if (err != PX_OK)
-        return err;
-    const pxi_layout *layout = copy->layout;
-    if (!match_segments (copy))
-        return px_task_cannot (task, "out of memory");
-    err = pxi_host_check (task, layout);
-    if (err != PX_OK)
-        return err;
-    fetch of = {copy, segments_of (layout), .question.snapshot = snapshot};
-    of.error = open_file (copy) ? 0 : errno;
-    if (!of.error)
-        check_room (&of);
-    err = px_task_ask_shared (task, QUESTIONS_AHEAD, next_question, take_answer, &of);
-    if (of.no_room[0]) { /* a part of a snapshot is of no use, and other programs need the memory */
-        erase (copy, 0, ADDRESSES_END);
-        copy->n_held = 0;
-    }
-    if (err == PX_ECANCELLED)
-        return err;
-    if (of.no_room[0])
-        return px_task_cannot (task, "%s", of.no_room);
-    if (of.error == ESTALE)
-        return px_task_fail (task, "the submitting host did not provide the snapshot of the "
-                                   "program's memory, perhaps because the loop has ended");
-    if (err != PX_OK || of.error)
-        return px_task_cannot (task, "cannot fetch the snapshot of the program's memory: %s",
-                               of.error ? strerror (of.error) : px_err_text (err));
-    copy->snapshot = snapshot;
-    const void *answer;
-    size_t size;
-    return px_task_ask (task, "", 0, &answer, &size) == PX_ECANCELLED ? PX_ECANCELLED : PX_OK;
-}
-
-void pxi_copy_fini (pxi_copy *copy)
-{
-    if (copy->fd >= 0)
-        close (copy->fd);
-    free (copy->layout);
-    free (copy->held);
+    if (visit->copy)
+        visit->copy->n_users--;
+    visit->copy = NULL;
+    sweep (visit->worker);
 }

@@ -4,6 +4,8 @@
  * sandbox/cpu.c can replace it. The exceptions are TZCNT and LZCNT, which older CPUs execute as BSF and BSR. */
 #include "snapshot/worker/state.h"
 
+#if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
+
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/cgroup.h"
+#include "base/number.h"
 #include "snapshot/cpu.h"
 
 /* Memory that stays free: for what arrives until the next check, and for the first pages of sandboxes. */
@@ -84,6 +87,11 @@ static uint64_t available_bytes (void)
     return kib << 10;
 }
 
+uint64_t pxi_host_room (void)
+{
+    return pxi_min (available_bytes (), pxi_cgroup_memory_left (&pxi_cgroup_own));
+}
+
 bool pxi_host_has_room (uint64_t size_bytes, const char *what, uint64_t total_bytes,
                         char why[PX_BYSTANDER_WHY_SIZE])
 {
@@ -121,3 +129,5 @@ px_err pxi_host_check (px_task *task, const pxi_layout *layout)
     }
     return PX_OK;
 }
+
+#endif

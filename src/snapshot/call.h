@@ -1,0 +1,103 @@
+/* One call of a loop that other threads or hosts may help with, in the program's own process. */
+#ifndef PXI_SNAPSHOT_CALL_H
+#define PXI_SNAPSHOT_CALL_H
+
+#include "core/limits.h"
+#include "snapshot/locals.h"
+#include "snapshot/overlap.h"
+#include "snapshot/run.h"
+#include "snapshot/site.h"
+#include "snapshot/slot.h"
+#include "snapshot/team.h"
+#include "snapshot/ticker.h"
+
+#define PXI_REPORTED_NS PXI_SECOND /* a loop that stays local for longer is worth an explanation */
+
+struct pxi_loops {
+    pxi_team *team;
+    pxi_ticker ticker;
+    pxi_sites sites;
+    pthread_mutex_t starting;   /* held while the job is submitted */
+    _Atomic double snapshot_ns; /* measured cost of a snapshot; 0 = none was taken */
+    _Atomic double chunk_ns;    /* mean time of the last outermost branch's subtasks */
+    _Atomic uint64_t barred_ns; /* time until which inner loops stay local */
+    atomic_uint n_task_helpers; /* threads that use the idle slots of tasks */
+    atomic_uint explained;      /* a bit for each pxi_stay_cause */
+};
+
+/* The other hosts that could run chunks. */
+typedef struct pxi_remotes {
+    px_peer_other *all; /* the caller frees it */
+    size_t n;
+    uint64_t slots;
+} pxi_remotes;
+
+/* While members claim units, the ticker owns the fields that are not atomic, and otherwise the caller does. */
+typedef struct pxi_call {
+    pxi_loop *loop;
+    pxi_loops *loops;
+    pxi_loop_hosts hosts;
+    pxi_site *site;
+    struct pxi_call *outer; /* the nearest enclosing one; NULL = none */
+    bool nests;             /* its items' loops may run in parallel */
+    uint32_t slots;         /* local threads that may run its items */
+    double unit_ns;
+    atomic_uint n_granted_helpers; /* in the outermost loop of a task with CPUs of its own */
+    bool may_leave;
+    /* why other threads cannot have its caller's thread-local variables; NULL = none */
+    const char *locals_obstacle;
+    const pxi_local_pieces *locals; /* NULL = its items inherit none */
+    /* For its inner loops, in any thread. */
+    atomic_bool will_leave; /* its unclaimed units can go to other hosts while its items run */
+    _Atomic double expected_unit_ns; /* 0 = unknown */
+    uint64_t first_ns;               /* when it began */
+    pxi_listed_loop listing;
+    pxi_tick tick;
+    _Atomic uint32_t n_running, n_members; /* threads in its items, now and at most */
+    /* unfinished chunks of its round that can run at once; 0 = there is no round */
+    _Atomic size_t width;
+    _Atomic uint64_t inner_ns;    /* of long inner loops */
+    _Atomic uint64_t brief_ns;    /* work of inner loops that only local threads could share */
+    _Atomic uint64_t stayed_ns;   /* of long inner loops that could have left, but have not */
+    atomic_bool has_remote_inner; /* inner items have run on other hosts */
+    /* The rounds so far. */
+    struct pxi_round *_Atomic round; /* that is open; NULL = none is */
+    struct pxi_round *last; /* the same, or the one that has ended; NULL = there was none */
+    uint32_t n_rounds, n_stopped;
+    uint64_t n_remote_items;
+    _Atomic uint64_t n_counted; /* items that monitors know of */
+    /* The team's work since the last round. */
+    uint64_t began_ns, elapsed_ns, check_ns, n_before;
+    /* The current run of the team. */
+    uint64_t first_batch;
+    bool has_others, is_brief, has_tried;
+    atomic_bool is_paused;
+    _Atomic uint64_t batch_ns; /* time of a long batch that has ended a run; 0 = none */
+} pxi_call;
+
+/* ---- call.c ---- */
+/* Run the rest of the loop. */
+void pxi_call_run (pxi_call *call);
+/* In the caller's thread: as pxi_team_wait (), and count the thread as idle meanwhile. */
+void pxi_call_wait (const pxi_call *call, uint64_t epoch, uint64_t deadline_ns);
+
+/* ---- leave.c ---- */
+pxi_remotes pxi_remotes_find (pxi_agent *agent);
+/* Return the time by which a snapshot is expected to delay a loop. */
+double pxi_loops_snapshot_ns (const pxi_loops *loops);
+/* Return whether the rest should become a branch. With `is_free`, none of its items is running. */
+bool pxi_call_should_leave (pxi_call *call, bool is_free);
+/* Start a round, and set call->round unless that fails. */
+void pxi_call_leave (pxi_call *call, bool is_free);
+/* End that round, when no other thread works for it. */
+void pxi_call_return (pxi_call *call);
+/* Keep the loop local, and warn with the reason of its last round. */
+void pxi_call_give_up (pxi_call *call);
+
+/* ---- review.c ---- */
+void pxi_call_warn (const pxi_call *call, const char *format, ...)
+    __attribute__ ((format (printf, 2, 3)));
+/* Account for a call that has ended, and explain why slots have done little or nothing for it. */
+void pxi_call_review (pxi_call *call);
+
+#endif

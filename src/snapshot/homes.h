@@ -1,0 +1,44 @@
+/* Which host runs which chunks of a loop. Each host has a contiguous range, so that it needs the same pages in each
+ * call. A host that has finished its range helps with the longest rest, and gets a larger range next time. No I/O. */
+#ifndef PXI_SNAPSHOT_HOMES_H
+#define PXI_SNAPSHOT_HOMES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <peerexec/peer.h>
+
+enum { PXI_HOMES_MAX = 128 };       /* further hosts only help */
+#define PXI_HOME_LOCAL UINT64_C (0) /* in place of a peer's id */
+
+typedef struct pxi_home {
+    uint64_t peer;
+    uint32_t slots;
+    double weight;    /* its part of the loop */
+    size_t end;       /* of its range, which follows that of the previous host */
+    size_t low, high; /* the chunks of that range that may be waiting */
+    size_t n_done;
+} pxi_home;
+
+/* All 0 = the loop has not been a branch yet. The local host comes first. */
+typedef struct pxi_homes {
+    size_t n;
+    pxi_home all[PXI_HOMES_MAX];
+} pxi_homes;
+
+/* Replace the hosts by the local one and by `others`. Those that remain keep their order and their weights. */
+void pxi_homes_update (pxi_homes *homes, uint32_t local_slots, const px_peer_other *others,
+                       size_t n_others);
+/* Begin a call, in which the local host gets at least the first `n_kept` chunks, or else none. */
+void pxi_homes_divide (pxi_homes *homes, size_t n_chunks, size_t n_kept, bool has_local);
+/* Choose one of the chunks that are waiting. False: there is none. */
+bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, size_t *index);
+/* Note that a chunk is waiting again. */
+void pxi_homes_give_back (pxi_homes *homes, size_t index);
+/* Note that a host has finished a chunk. */
+void pxi_homes_count (pxi_homes *homes, uint64_t peer);
+/* End a call, and adapt the ranges if they were clearly wrong. */
+void pxi_homes_learn (pxi_homes *homes);
+
+#endif
