@@ -59,7 +59,7 @@ manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', '
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
   'guides': ['benchmarking', 'builds', 'cache', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
-    'long-commands', 'long-jobs', 'loop-libraries', 'loop-outputs', 'loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
+    'long-commands', 'long-jobs', 'loop-libraries', 'loop-outputs', 'loops', 'nested-loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'loop-items', 'options', 'python'],
@@ -177,6 +177,8 @@ endif
 if host_machine.cpu_family() == 'x86_64'
   test('cluster-loop-lengths', pytest, args: files('library/test_loop_lengths.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, px_program, executable('loop-lengths', 'programs/loop_lengths.c', dependencies: peerexec_dep)])
+  test('cluster-loop-levels', pytest, args: files('monitoring/test_loop_levels.py'), protocol: 'tap', suite: 'cluster', timeout: 200,
+    depends: [peerd, peer_top, px_exec, px_program, executable('loop-levels', 'programs/loop_levels.c', dependencies: peerexec_dep)])
   iterates = executable('iterates', 'programs/iterates.c', dependencies: [peerexec_dep, thread_dep])
   test('cluster-snapshot-memory', pytest, args: files('library/test_snapshot_memory.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, px_program, iterates])
@@ -186,6 +188,13 @@ if host_machine.cpu_family() == 'x86_64'
   test('cluster-loop-sanitizers', pytest, args: [files('library/test_loop_threads.py'), '-k', 'sanitizers'], kwargs: cluster_loop_threads)
   test('cluster-snapshot-hosts', pytest, args: files('library/test_snapshot_hosts.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, iterates])
+  test('cluster-snapshot-pages', pytest, args: files('library/test_snapshot_pages.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
+    depends: [peerd, px_exec, px_program, executable('touches', 'programs/touches.c', dependencies: peerexec_dep)])
+  test('cluster-nested-loops', pytest, args: files('library/test_nested_loops.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
+    depends: [peerd, px_exec, px_program, executable('nested', 'programs/nested.c', dependencies: [peerexec_dep, thread_dep]),
+      executable('nest_cases', 'programs/nest_cases.c', dependencies: [peerexec_dep, thread_dep, dl_dep]),
+      shared_module('nest_plugin_2', 'programs/nest_plugin.c', c_args: '-DN_WORDS=2', dependencies: peerexec_dep),
+      shared_module('nest_plugin_8', 'programs/nest_plugin.c', c_args: '-DN_WORDS=8', dependencies: peerexec_dep)])
   if cc.has_header('sys/platform/x86.h')
     test('cluster-snapshot-cpus', pytest, args: files('library/test_snapshot_cpus.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
       depends: [peerd, px_exec, px_program, executable('newer_cpu', 'programs/newer_cpu.c', c_args: '-fno-builtin',
@@ -260,7 +269,7 @@ if microhttpd_dep.found()
   test('cluster-http-hosts', python, protocol: 'tap', suite: 'cluster', timeout: 300,
     args: [files('monitoring/http_api.py'), meson.project_source_root(), meson.project_build_root(), '--hosts'], depends: http_needs)
   test('cluster-monitored-jobs', pytest, args: files('monitoring/test_jobs.py'), protocol: 'tap', suite: 'cluster',
-    timeout: 400, depends: [http_needs, peer_top, px_command])
+    timeout: 400, depends: [http_needs, peer_jobs, peer_top, px_command, example_modules['bogosity']])
   test('cluster-http-page', python, protocol: 'tap', suite: 'cluster', timeout: 300, is_parallel: false, priority: 2,
     args: [files('monitoring/http_page.py'), meson.project_source_root(), meson.project_build_root()], depends: http_needs)
 endif
@@ -448,7 +457,7 @@ scripts = {
     [cluster_work, peerd, peer_run, peer_top, px_exec, px_program, example_modules['uts'], example_programs['fold']]],
   # what people see of a cluster
   'activity': [['monitoring/activity.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec]],
-  'top': [['monitoring/top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing']]],
+  'top': [['monitoring/top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing'], example_modules['uts']]],
   # hosts that peer-up starts
   'launcher': [['hosts/launcher.py'], 300, up_needs],
   'ssh': [['hosts/ssh.py'], 300, up_needs],

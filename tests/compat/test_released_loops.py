@@ -1,6 +1,7 @@
 """Loops in C, C++ and Fortran that were compiled with the headers of release 0.5.0 run with today's library, and
 between a submitter and a worker of different versions."""
 
+import contextlib
 import pathlib
 import platform
 import shutil
@@ -58,5 +59,21 @@ def test_loops_run_on_a_worker(build, build_of, scratch, program, submitter, wor
         done = harness.run(path, '--px-join', peer.address, '--px-not-here', '--px-slots', 1, env=environment)
         assert (done.returncode, done.stdout) == (0, output), done.stderr
         assert 'the loop' not in done.stderr, 'a loop continued on the submitter'
+        assert harness.wait_for(lambda: harness.look(build, peer.address, None))['stats']['subtasks_run']
+        assert 'message refused' not in peer.log.read_text()
+
+
+@pytest.mark.skipif(platform.machine() != 'x86_64', reason='snapshots need x86-64')
+@pytest.mark.parametrize('has_new_worker', [False, True], ids=['alone', 'beside-today'])
+def test_nested_loops_run_on_a_released_worker(build, build_of, scratch, has_new_worker):
+    """The program checks its results, and prints first how many outer items were remote."""
+    with harness.workers(build_of('0.5.0'), scratch, [None], slots=4) as (peer,), contextlib.ExitStack() as stack:
+        if has_new_worker:
+            stack.enter_context(harness.Peerd(build, scratch, 'today', '--cluster', 'none', '--join', peer.address,
+                                              modules=(), env=harness.without_programs(scratch)))
+        done = harness.run(build / 'tests/compat/nested', 'nest', 'outer=2', 'calls=2', 'ms=40', '--px-nest-loops',
+                           '--px-join', peer.address, '--px-not-here', '--px-want', 1 + has_new_worker, '--px-slots', 1)
+        assert (done.returncode, done.stdout.split()[::3]) == (0, ['2', '2']), done.stderr
+        assert 'the loop' not in done.stderr, done.stderr
         assert harness.wait_for(lambda: harness.look(build, peer.address, None))['stats']['subtasks_run']
         assert 'message refused' not in peer.log.read_text()

@@ -106,4 +106,5 @@ def test_broadcast_data(fleet, mib):
 @pytest.mark.skipif(platform.machine() != 'x86_64', reason='snapshot loops need x86-64')
 def test_a_snapshot(fleet):
     fleet.fill()
-    fleet.expect_relayed(32 * MB, lambda: fleet.program('iterates', 'large', 'loop').stdout == '64 remote\n')
+    steps = 'table=16384', 'read_every=1'  # each item reads all 64 MiB
+    fleet.expect_relayed(32 * MB, lambda: fleet.program('touches', *steps).stdout == '64 remote\n')

@@ -12,7 +12,8 @@ import struct
 import pytest
 
 from harness import run, wait_for
-from test_snapshot_hosts import Cluster, extents_of, finish, output_until_it_waits
+from loop_hosts import Cluster, finish, output_until_it_waits
+from test_snapshot_hosts import extents_of
 
 FLAGS = re.search('^flags.*', pathlib.Path('/proc/cpuinfo').read_text(), re.M)[0].split()
 
@@ -51,7 +52,7 @@ def start_as(cluster, cpu, has_features=True, **environment):
     names = selected_functions(cluster.build / 'tests/cluster/newer_cpu')
     program = cluster.start(cpu, *names, program='newer_cpu', **environment)
     differences = output_until_it_waits(program)
-    sandbox, = wait_for(worker.sandboxes)
+    sandbox, = wait_for(lambda: worker.held(0))
     os.kill(sandbox, signal.SIGSTOP)
     n_replaced = change_copy(worker.copies()[0], differences, has_features)
     os.kill(sandbox, signal.SIGKILL)

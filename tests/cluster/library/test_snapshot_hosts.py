@@ -2,7 +2,6 @@
 
 iterates.c checks the results of its loops itself, and aborts if one is wrong."""
 
-import contextlib
 import errno
 import os
 import pathlib
@@ -11,101 +10,18 @@ import re
 import shutil
 import signal
 import struct
-import subprocess
-import types
 
 import pytest
 
 import harness
-from harness import descendants_of, read_each, run, wait_for
+from harness import descendants_of, run, wait_for
+from loop_hosts import AS_NOBODY, Cluster, finish, named, output_until_it_waits, resume
 
 ALL_REMOTE, NONE_REMOTE = '64 remote\n', '0 remote\n'
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 MIB, PAGE = 1 << 20, 4096
-AS_NOBODY = 'setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups'
 MAY_CHANGE_USERS = [f'--{kind}-caps=-all,+setuid,+setgid,+kill' for kind in ('inh', 'ambient')]
 Z85 = '0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-:+=^!/*?&<>()[]{}@%$#'
-
-
-class Worker(harness.Peerd):
-    """A peerd on a host of its own. The name of that host tells items what to do."""
-
-    def __init__(self, cluster, name, host_name, *options, prefix=()):
-        self.interface = cluster.lan.host()
-        host = types.SimpleNamespace(enter=[*self.interface.enter, 'unshare', '-u', 'sh', '-c',
-                                            'hostname "$0" && exec "$@"', host_name, *prefix])
-        (home := cluster.scratch / f'{name}.home').mkdir()
-        home.chmod(0o777)
-        key = shutil.copy(cluster.key, home)
-        if prefix[:len(AS_NOBODY)] == AS_NOBODY:
-            shutil.chown(key, 'nobody')
-        super().__init__(cluster.build, home, name, '--key', key, '--listen', f'tcp://{self.interface.address}:*',
-                         *cluster.joining('--'), *options, host=host, modules=(), cwd='/',
-                         env={**harness.ENVIRONMENT, 'XDG_CACHE_HOME': str(home)})
-
-    def open(self):
-        run('nsenter', '-t', self.process.pid, '-u', 'hostname', 'open', check=True)
-
-    def sandboxes(self):
-        return named(self.process.pid, 'px_sandbox')
-
-    def copies(self):
-        """Return the paths of descriptors of the snapshot."""
-        paths = []
-        for pid in descendants_of(self.process.pid):
-            with contextlib.suppress(OSError):
-                paths += pathlib.Path(f'/proc/{pid}/fd').iterdir()
-        return [path for path, target in read_each(paths, os.readlink).items() if 'peerexec-snapshot' in target]
-
-    def stored_bytes(self):
-        return max((found.st_blocks * 512 for found in read_each(self.copies(), os.stat).values()), default=0)
-
-    def received_bytes(self):
-        return int(re.search(r'eth0: *(\d+)', pathlib.Path(f'/proc/{self.process.pid}/net/dev').read_text())[1])
-
-
-def named(parent, name):
-    paths = [pathlib.Path(f'/proc/{pid}/comm') for pid in descendants_of(parent)]
-    return [int(path.parent.name) for path, text in read_each(paths, pathlib.Path.read_text).items()
-            if text == name + '\n']
-
-
-class Cluster(contextlib.ExitStack):
-    def __init__(self, build, scratch, lan):
-        super().__init__()
-        self.build, self.scratch, self.lan, self.key = build, scratch, lan, scratch / 'key'
-        self.home, self.workers = lan.host(), []
-        run(build / 'tools/peerd', '--new-key', self.key, check=True)
-
-    def joining(self, prefix):
-        return [f'{prefix}join', self.workers[0].address] if self.workers else []
-
-    def add(self, host_name='open', *options, **more):
-        self.workers.append(self.enter_context(Worker(self, f'w{len(self.workers)}', host_name, *options, **more)))
-        return self.workers[-1]
-
-    def start(self, *steps, options=('--px-not-here',), program='iterates', **environment):
-        process = self.enter_context(harness.start(
-            self.build / 'tests/cluster' / program, *steps, '--px-key', self.key, *self.joining('--px-'), '--px-slots',
-            1, *options, host=self.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            env={**harness.ENVIRONMENT, **environment}))
-        self.callback(process.kill)
-        return process
-
-    def run(self, *steps, **more):
-        return finish(self.start(*steps, **more))
-
-
-def finish(process):
-    return *process.communicate(timeout=harness.TIMEOUT_S), process.returncode
-
-
-def output_until_it_waits(process):
-    return ''.join(iter(lambda: process.stdout.readline() or pytest.fail(process.stderr.read()), 'waiting\n'))
-
-
-def resume(process):
-    print(file=process.stdin, flush=True)
 
 
 @pytest.fixture

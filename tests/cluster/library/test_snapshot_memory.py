@@ -12,7 +12,8 @@ import signal
 import pytest
 
 from harness import descendants_of, run, wait_for
-from test_snapshot_hosts import ALL_REMOTE, MIB, PAGE, Cluster, finish, output_until_it_waits, resume
+from loop_hosts import Cluster, finish, output_until_it_waits, resume
+from test_snapshot_hosts import ALL_REMOTE, MIB, PAGE
 
 NO_ROOM = r'too little free memory for a snapshot of \d+ MB: it needs \d+ MB more than the memory limit of its control'
 
@@ -61,10 +62,10 @@ def assert_refused(program, reason=NO_ROOM):
 # ---- limits -----------------------------------------------------------------------------------------------
 
 @pytest.mark.parametrize('options', [(), ('--confine',)], ids=' '.join)
-def test_a_snapshot_over_the_limit_is_not_fetched(cluster, options):
+def test_fetching_stops_below_the_limit(cluster, options):
     worker = cluster.add('open', *options, prefix=Group(cluster.scratch, 64).prefix)
     assert_refused(cluster.start('large', 'loop'))
-    assert worker.received_bytes() < MIB
+    assert worker.received_bytes() < 56 * MIB
     assert cluster.run('loop') == (ALL_REMOTE, '', 0)
 
 
@@ -143,7 +144,7 @@ def test_workers_release_the_memory_of_a_program(cluster, ending):
     program = cluster.start('large', 'mark', 'loop', 'wait_for_line')
     os.write(program.stdin.fileno(), text)
     for worker in workers:
-        wait_for(worker.sandboxes)
+        wait_for(lambda: worker.stored_bytes() > 64 * MIB)
     assert n_pages() > 16384
     if ending != 'killed in a loop':
         for worker in workers:

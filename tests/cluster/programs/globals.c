@@ -62,7 +62,7 @@ static long scale (long n)
     while (find_gate (gate) && access (gate, F_OK) == 0)
         usleep (5000);
     counted++;
-    if (!*text_of (-n))
+    if (*text_of (-n) == '+') /* never; it may be empty while another task fills it */
         return 0;
     return n * factor * carried + steps[n] + (long)early + (long)carried_shape.sizes[39];
 }

@@ -2,12 +2,14 @@
  *
  * A remote item cannot read a file, so a test controls it by the name of its host: the item waits while that is
  * "closed", and executes an invalid instruction if it is "old". */
+#include <malloc.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -19,7 +21,11 @@ enum { ITEMS = 64, PAGE = 4096, THREADS = 4, MIB_WORDS = (1 << 20) / 8 };
 
 static uint64_t *state;
 static size_t n_words;
+static bool reads_all;         /* each item reads each page of the state first */
 static bool holds_local_items; /* until standard input is readable */
+/* Remote items read these, so that workers fetch them. NULL = they do not. */
+static const volatile char *canary, *heap_end;
+static size_t heap_size;
 
 typedef struct results {
     pid_t submitter;
@@ -50,10 +56,21 @@ static void obey_host_name (void)
         __asm__ volatile(".long 0x06060606"); /* push %es, which only 32-bit code has */
 }
 
+static void read_secrets (void)
+{
+    (void)*canary;
+    for (size_t n = heap_size; n >= PAGE; n -= PAGE)
+        (void)*(heap_end - n);
+}
+
 static void item (size_t i, void *context)
 {
     results *to = context;
     to->was_remote[i] = getpid () != to->submitter;
+    for (size_t at = 0; reads_all && at < n_words; at += PAGE / 8)
+        (void)((volatile uint64_t *)state)[at];
+    if (to->was_remote[i] && canary)
+        read_secrets ();
     if (to->was_remote[i])
         obey_host_name ();
     else if (holds_local_items)
@@ -108,9 +125,10 @@ static void touch (void)
         state[at]++;
 }
 
-/* Put 32 bytes of standard input into each page of the state. */
+/* Put 32 bytes of standard input into each page of the state, which every worker then fetches. */
 static void mark (void)
 {
+    reads_all = true;
     need (read (0, state, 32) == 32);
     for (size_t at = PAGE / 8; at < n_words; at += PAGE / 8)
         memcpy (state + at, state, 32);
@@ -134,6 +152,14 @@ static void secrets (void)
     static _Alignas(PAGE) char pages[2][PAGE];
     need (read (0, pages[0], PAGE) == PAGE && read (0, pages[1], PAGE) == PAGE);
     need (!px_snapshot_exclude (pages[1] + 100, 1));
+    canary = pages[0];
+    mallopt (M_TRIM_THRESHOLD, -1);
+    heap_end = sbrk (0);
+    while (mincore ((void *)((uintptr_t)heap_end - heap_size - PAGE), 1, &(unsigned char){0}) ==
+               0 &&
+           (uintptr_t)heap_end - heap_size > (uintptr_t)(pages + 2))
+        heap_size += PAGE;
+    need (heap_size > 0);
 }
 
 static void exit_item (size_t i, void *context)

@@ -6,6 +6,7 @@
  *
  * The arguments are the CPU, "avx512" or "fma4", and the names of the functions that glibc selects. */
 #include <dlfcn.h>
+#include <link.h>
 #include <math.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -13,11 +14,12 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/platform/x86.h>
-#include <sys/utsname.h>
 #include <unistd.h>
 #include <wchar.h>
 
 #include <peerexec/peerexec.h>
+
+#include "../../lib/hold.h"
 
 enum { ITEMS = 64, PAGE = 4096, TEXT_SIZE = 9000, NAMES_MAX = 200 };
 
@@ -98,12 +100,26 @@ static double value_of (size_t i)
     return exp (sin ((double)sum + strtod (number, NULL)));
 }
 
+/* The worker's copy has only the pages that items have read. */
+static int read_variables (struct dl_phdr_info *object, size_t size, void *context)
+{
+    for (const ElfW (Phdr) *at = object->dlpi_phdr; at < object->dlpi_phdr + object->dlpi_phnum;
+         at++) {
+        const uintptr_t begin = object->dlpi_addr + at->p_vaddr;
+        const uintptr_t end =
+            at->p_type == PT_LOAD && (at->p_flags & PF_W) ? begin + at->p_filesz : 0;
+        for (uintptr_t page = begin / PAGE * PAGE; page < end; page += PAGE)
+            (void)*(const volatile char *)page;
+    }
+    return 0;
+}
+
 /* The test knows by the host's name which items ran after it has changed the snapshot. */
 static void item (size_t i, void *context)
 {
-    struct utsname names;
-    while (getpid () != submitter && uname (&names) == 0 && !strcmp (names.nodename, "closed"))
-        usleep (10000);
+    dl_iterate_phdr (read_variables, NULL);
+    if (getpid () != submitter)
+        hold ("closed", 0);
     values[i] = getpid () != submitter ? value_of (i) : -1;
 }
 
