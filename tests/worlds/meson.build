@@ -24,6 +24,12 @@ if host_machine.cpu_family() == 'x86_64'
       has_cpp ? executable('objects', 'objects.cpp', dependencies: peerexec_dep, override_options: 'optimization=1',
         implicit_include_directories: false) : []])
 endif
+if has_cpp and host_machine.cpu_family() == 'x86_64'
+  test('worlds-nests', pytest, args: files('test_generated_nests.py'), protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600,
+    depends: [peerd, px_exec, px_program, executable('nests', 'nests.c', dependencies: peerexec_dep),
+      executable('nested-objects', 'nested_objects.cpp', dependencies: peerexec_dep, override_options: 'optimization=1',
+        implicit_include_directories: false)])
+endif
 
 # ---- launches of OpenCL kernels ----
 if cl_headers
