@@ -38,7 +38,7 @@ endforeach
 
 # Short programs, by typed calls
 example_programs = {}
-foreach name : ['clock', 'first', 'fold', 'heat', 'kmeans', 'loop', 'matmul', 'pictures', 'records', 'recurrence', 'scan', 'sweep', 'sum', 'tree', 'words']
+foreach name : ['clock', 'epidemic', 'first', 'fold', 'heat', 'kmeans', 'loop', 'matmul', 'pictures', 'records', 'recurrence', 'scan', 'sweep', 'sum', 'tree', 'words']
   example_sources += files(name + '.c')
   example_programs += {name: executable(name, name + '.c', dependencies: [peerexec_dep, m_dep, thread_dep])}
 endforeach
