@@ -20,6 +20,9 @@ if openmp_cpp_dep.found() and get_option('b_sanitize') == 'none'
   bench_snapshots = executable('snapshots', 'snapshots.cpp', dependencies: [peerexec_dep, openmp_cpp_dep])
 endif
 
+# ---- bench/scripts/loop_trees.py: nested loops, and loops in a large process ----
+bench_loop_trees = executable('loop-trees', 'loop_trees.c', dependencies: peerexec_dep)
+
 # ---- px_kernel_launch () beside plain OpenCL ----
 if cl_headers
   bench_kernels = executable('kernels', 'kernels.c', 'plain_launch.c', dependencies: [peerexec_dep, device_helper_dep])

@@ -81,6 +81,19 @@ def measure(part: str, repeats: int, run: Run, join: tuple[Any, ...], limit: Cal
                     ('px', *workload, *ALONE, '--px-slots', 1))
 
 
+def limit_rate(host: Any, rate: Any) -> None:
+    if rate:
+        harness.run('tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', 'rate', rate, 'burst', '256kb',
+                    'latency', '50ms', host=host, check=True)
+
+
+def start_worker(build: pathlib.Path, scratch: pathlib.Path, host: Any, slots: int, *options: Any) -> Any:
+    """Start a peerd that has the file `key` of the scratch directory, and cannot see the directory `home`."""
+    return harness.Peerd(build, scratch, f'far{host.number}', '--key', scratch / 'key', '--listen',
+                         f'tcp://{host.address}:*', *options, host=harness.Masked(host, scratch / 'home'),
+                         slots=slots, modules=(), env=harness.without_programs(scratch))
+
+
 @contextlib.contextmanager
 def two_hosts(build: pathlib.Path, scratch: pathlib.Path, lan: Any) -> Iterator[tuple[Run, tuple[Any, ...], Any]]:
     """Yield a function that runs a workload, the options that join the worker, and a function that limits its link."""
@@ -91,15 +104,8 @@ def two_hosts(build: pathlib.Path, scratch: pathlib.Path, lan: Any) -> Iterator[
     def run(*words: Any) -> Any:
         return harness.run(build / 'bench/snapshots', *words, check=True, timeout_s=300, **user)
 
-    def limit(rate: Any) -> None:
-        if rate:
-            harness.run('tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', 'rate', rate, 'burst', '256kb',
-                        'latency', '50ms', host=near, check=True)
-
-    with harness.Peerd(build, scratch, 'far', '--key', key, '--listen', f'tcp://{far.address}:*',
-                       host=harness.Masked(far, scratch / 'home'), slots=1, modules=(),
-                       env=harness.without_programs(scratch)) as peer:
-        yield run, ('--px-key', key, '--px-join', peer.address), limit
+    with start_worker(build, scratch, far, 1) as peer:
+        yield run, ('--px-key', key, '--px-join', peer.address), lambda rate: limit_rate(near, rate)
 
 
 def main() -> None:
