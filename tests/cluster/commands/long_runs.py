@@ -216,7 +216,7 @@ def main():
     harness.need_virtual_root()
     tap = Tap()
     with Lan() as lan:
-        here = lan.host()
+        here = Masked(lan.host())  # its own mount namespace, so that usage() counts no mounts of other programs
         for part in (gzip, failures, full_disk, detached, no_descriptors, keeps_root, keeps_copy_mode):
             if part.__name__ in sys.argv or not sys.argv[2:]:
                 with contextlib.ExitStack() as stack:
