@@ -416,7 +416,7 @@ pxi_item *pxi_run_next (pxi_pool *pool)
     if (item) {
         pool->n_started++;
         if (pool->config.effects)
-            atomic_fetch_add (&pool->n_running, 1);
+            atomic_fetch_add (&pool->effects.n_running, 1);
         if (atomic_load (&pool->queued.n) <
             pool->config.slots) /* else all slots are taken anyway */
             pxi_pool_tell_active (pool);
@@ -478,14 +478,9 @@ static uint64_t delay_of_result (pxi_pool *pool, uint64_t run_ns, size_t size)
 }
 
 /* Send what the program has done besides computing results. The report precedes the run's result on its way. */
-static void report_effects (pxi_pool *pool)
+static void send_effects (void *context, pxi_bytes *report)
 {
-    pxi_pool_check_process (pool);
-    const bool is_idle = atomic_fetch_sub (&pool->n_running, 1) == 1;
-    pxi_bytes *report = pxi_effects_report (pool->config.effects, is_idle, pool->config.used_file,
-                                            &pool->effects_told);
-    if (!report)
-        return;
+    pxi_pool *pool = context;
     pxi_notice notice = PXI_NOTICE (TOLD, told, .bytes = report);
     pthread_mutex_lock (&pool->lock);
     pxi_pool_notify (pool, &notice);
@@ -498,8 +493,11 @@ void pxi_run_finished (pxi_pool *pool, pxi_item *item)
     pxi_note_finished stayed = {0};
     if (run->stays)
         pxi_data_finish (item, &stayed);
-    if (pool->config.effects)
-        report_effects (pool);
+    if (pool->config.effects) {
+        pxi_pool_check_process (pool);
+        pxi_effects_end_run (pool->config.effects, &pool->effects, pool->config.used_file,
+                             send_effects, pool);
+    }
     pthread_mutex_lock (&pool->lock);
     if (run->failed.n)
         tell_failed (pool, item);

@@ -474,12 +474,11 @@ struct pxi_pool {
     pxi_stage_history checked;      /* launches whose C version has run here */
     _Atomic bool had_device;        /* a launch without a C version has succeeded */
     uint8_t *range_uses;            /* by task: a pxi_rank_use */
-    atomic_uint n_running; /* runs that have started and not ended; only with config.effects */
-    pxi_item *preparing;   /* subtask that exec/prepare.c holds; NULL = none. Under lock */
-    pxi_bytes *broadcast;  /* large broadcast data that was fetched last; NULL = none. Under lock */
-    pxi_effects_told effects_told; /* under the lock of config.effects */
-    pxi_map requests;              /* shared results that are computed or known, by name */
-    pxi_list known;                /* those that are known, last used last */
+    pxi_item *preparing;            /* subtask that exec/prepare.c holds; NULL = none. Under lock */
+    pxi_bytes *broadcast; /* large broadcast data that was fetched last; NULL = none. Under lock */
+    pxi_effects_job effects; /* only with config.effects */
+    pxi_map requests;        /* shared results that are computed or known, by name */
+    pxi_list known;          /* those that are known, last used last */
     uint64_t known_bytes;
     uint64_t told_chunk_ns;
     pxi_file_ask *file_asks; /* of tasks that wait for files */

@@ -190,11 +190,22 @@ static void record (pxi_effects *effects)
     }
 }
 
-/* Return whether there is news of the variable. */
-static bool check_one (const pxi_variable *variable, watched *one, bool is_idle)
+/* Runs end only under the lock, but start at any time. So true means that no task has run since the lock was taken. */
+static bool was_idle (const pxi_effects_job *job)
 {
+    return atomic_load (&job->n_running) == 0;
+}
+
+/* Return whether there is news of the variable. */
+static bool check_one (const pxi_variable *variable, watched *one, const pxi_effects_job *job)
+{
+    if (one->is_settled || (one->is_transient && !was_idle (job)))
+        return false;
     const uint64_t now = checksum_exact (variable, one->has_block);
+    const bool is_idle = was_idle (job);
     const uint32_t before = one->score;
+    if (one->is_transient && !is_idle)
+        return false;
     if (now == one->first) {
         one->is_transient |= before != 0;
         one->score = 0;
@@ -208,19 +219,18 @@ static bool check_one (const pxi_variable *variable, watched *one, bool is_idle)
     return !before != !one->score || (before < SCORE_REPEATED && one->score >= SCORE_REPEATED);
 }
 
-static void check (pxi_effects *effects, bool is_large, bool is_idle)
+static void check (pxi_effects *effects, bool is_large, const pxi_effects_job *job)
 {
     const uint64_t began_ns = pxi_clock_ns ();
     uint64_t *due_ns = &effects->due_ns[is_large];
-    if (began_ns < *due_ns && !(is_idle && effects->is_unsure))
+    if (began_ns < *due_ns && !(effects->is_unsure && was_idle (job)))
         return;
     for (size_t i = 0; effects->all && i < effects->reads.n; i++) {
         watched *one = &effects->all[i];
-        if (one->is_large != is_large || one->is_settled || (one->is_transient && !is_idle) ||
-            !check_one (&effects->reads.variables[i], one, is_idle))
+        if (one->is_large != is_large || !check_one (&effects->reads.variables[i], one, job))
             continue;
         one->version = ++effects->version;
-        effects->is_unsure |= !is_idle;
+        effects->is_unsure |= !was_idle (job);
     }
     *due_ns = pxi_max (*due_ns, pxi_above (began_ns, CREDIT_NS)) +
               TIME_PARTS * (pxi_clock_ns () - began_ns);
@@ -255,10 +265,10 @@ static void print_initial (const pxi_effects *effects, pxi_printer *to)
     }
 }
 
-static void print_files (px_used_file_fn *used_file, pxi_effects_told *told, pxi_printer *to)
+static void print_files (px_used_file_fn *used_file, pxi_effects_job *job, pxi_printer *to)
 {
     px_used_file file;
-    for (; used_file && has_room (to) && used_file (told->n_files, &file); told->n_files++) {
+    for (; used_file && has_room (to) && used_file (job->n_files, &file); job->n_files++) {
         if (file.path && !strchr (file.path, '\n'))
             pxi_print (to, "f %x %" PRIx64 " %d %.1024s\n", (unsigned)file.use,
                        pxi_effects_identity (file.path, file.use == PX_FILE_WRITTEN),
@@ -299,28 +309,30 @@ void pxi_effects_begin (pxi_effects *effects)
     pthread_mutex_unlock (&effects->lock);
 }
 
-pxi_bytes *pxi_effects_report (pxi_effects *effects, bool is_idle, px_used_file_fn *used_file,
-                               pxi_effects_told *told)
+void pxi_effects_end_run (pxi_effects *effects, pxi_effects_job *job, px_used_file_fn *used_file,
+                          pxi_effects_send_fn *send, void *context)
 {
     px_used_file file;
     pthread_mutex_lock (&effects->lock);
-    check (effects, false, is_idle);
-    check (effects, true, is_idle);
-    effects->is_unsure &= !is_idle;
+    atomic_fetch_sub (&job->n_running, 1);
+    check (effects, false, job);
+    check (effects, true, job);
+    effects->is_unsure &= !was_idle (job);
     const bool has_news =
-        told->version != effects->version || (used_file && used_file (told->n_files, &file));
+        job->version != effects->version || (used_file && used_file (job->n_files, &file));
     pxi_printer to = {has_news ? malloc (REPORT_SIZE_MAX) : NULL, REPORT_SIZE_MAX, 0};
     if (to.text) {
-        print_changes (effects, told->version, &to);
-        print_files (used_file, told, &to);
-        if (!told->version)
+        print_changes (effects, job->version, &to);
+        print_files (used_file, job, &to);
+        if (!job->version)
             print_initial (effects, &to);
-        told->version = effects->version;
+        job->version = effects->version;
     }
-    pthread_mutex_unlock (&effects->lock);
     pxi_bytes *report = to.needed ? pxi_bytes_copy (to.text, to.needed) : NULL;
+    if (report)
+        send (context, report);
+    pthread_mutex_unlock (&effects->lock);
     free (to.text);
-    return report;
 }
 
 /* Initial values come last in a report. */

@@ -13,17 +13,22 @@
 #define PXI_MODULE_EFFECTS_H
 
 #include <peerexec/executor.h>
+#include <stdatomic.h>
 
 #include "base/bytes.h"
 #include "module/reads.h"
 
 typedef struct pxi_effects pxi_effects;
 
-/* The effects that were reported to one job. All 0 = none. */
-typedef struct pxi_effects_told {
-    uint64_t version;
-    uint32_t n_files;
-} pxi_effects_told;
+/* The state of one job. All 0 = it has run nothing. */
+typedef struct pxi_effects_job {
+    atomic_uint n_running; /* the caller adds 1 before a run starts */
+    uint64_t version;      /* of the variables that were reported */
+    uint32_t n_files;      /* that were reported */
+} pxi_effects_job;
+
+/* Takes ownership of the report. */
+typedef void pxi_effects_send_fn (void *context, pxi_bytes *report);
 
 enum { PXI_IDENTITY_MISSING = 0, PXI_IDENTITY_DIRECTORY = 1 /* a bit */ };
 
@@ -32,10 +37,10 @@ pxi_effects *pxi_effects_new (const pxi_module *module);
 void pxi_effects_free (pxi_effects **effects_p);
 /* Record the values of the variables. Only the first call does, and no task may have run before it returns. */
 void pxi_effects_begin (pxi_effects *effects);
-/* Check the variables, if that is cheap enough now, and return a report of what `told` is missing; NULL = nothing.
- * `is_idle`: no task is running. `used_file` is that of px_executor_host, or NULL. */
-pxi_bytes *pxi_effects_report (pxi_effects *effects, bool is_idle, px_used_file_fn *used_file,
-                               pxi_effects_told *told);
+/* End a run: check the variables, if that is cheap enough now, and send the job a report of any news.
+ * `send` is called under a lock, so reports keep their order. `used_file` is that of px_executor_host, or NULL. */
+void pxi_effects_end_run (pxi_effects *effects, pxi_effects_job *job, px_used_file_fn *used_file,
+                          pxi_effects_send_fn *send, void *context);
 /* Return whether a report has more than initial values, so that later jobs of its process would hear of it, too. */
 bool pxi_effects_are_lasting (const pxi_bytes *report);
 
