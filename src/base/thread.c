@@ -39,13 +39,18 @@ int pxi_background_start_guarded (pthread_t *thread, size_t guard_bytes, void *(
     static const int own[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS};
     sigset_t others, before;
     pthread_attr_t attributes;
+    pthread_t detached;
     pthread_attr_init (&attributes);
-    pthread_attr_setguardsize (&attributes, guard_bytes);
+    if (guard_bytes)
+        pthread_attr_setguardsize (&attributes, guard_bytes);
+    if (!thread)
+        pthread_attr_setdetachstate (&attributes, PTHREAD_CREATE_DETACHED);
     sigfillset (&others);
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         sigdelset (&others, own[i]);
     pthread_sigmask (SIG_BLOCK, &others, &before);
-    int result = pthread_create (thread, guard_bytes ? &attributes : NULL, run, argument);
+    int result = pthread_create (thread ? thread : &detached,
+                                 guard_bytes || !thread ? &attributes : NULL, run, argument);
     pthread_sigmask (SIG_SETMASK, &before, NULL);
     pthread_attr_destroy (&attributes);
     return result;

@@ -15,7 +15,8 @@
 void pxi_threads_fit_locals (void);
 
 /* Start a thread that takes no signal but those that it causes itself: all others are for the host program's
- * threads. Returns 0, or the error of pthread_create (). */
+ * threads. Returns 0, or the error of pthread_create (). If `thread` is NULL, the thread starts detached. Do not use
+ * pthread_detach () instead: in glibc, it can crash if the thread ends during the call. */
 int pxi_background_start (pthread_t *thread, void *(*run) (void *), void *argument);
 /* The same with this many inaccessible bytes below its stack; 0 = as usual. */
 int pxi_background_start_guarded (pthread_t *thread, size_t guard_bytes, void *(*run) (void *),

@@ -55,14 +55,12 @@ static void *prepare_and_return (void *context)
 
 bool pxi_prepare_later (pxi_pool *pool, pxi_item *item)
 {
-    pthread_t thread;
     if (pool->preparing)
         return false;
-    if (pxi_background_start (&thread, prepare_and_return, pool) != 0) {
+    if (pxi_background_start (NULL, prepare_and_return, pool) != 0) {
         pxi_call_keep_here (pool, item, "cannot start a thread to copy its broadcast data", false);
         return false;
     }
-    pthread_detach (thread);
     pool->preparing = item;
     return true;
 }

@@ -43,18 +43,16 @@ pxi_lookup *pxi_lookup_new (const char *text, void (*done) (void *context), void
 {
     const size_t size = strlen (text) + 1;
     pxi_lookup *lookup = calloc (1, sizeof *lookup + size);
-    pthread_t thread;
     if (!lookup)
         return NULL;
     pthread_mutex_init (&lookup->lock, NULL);
     lookup->done = done;
     lookup->context = context;
     memcpy (lookup->text, text, size);
-    if (pxi_background_start (&thread, resolve, lookup) != 0) {
+    if (pxi_background_start (NULL, resolve, lookup) != 0) {
         destroy (lookup);
         return NULL;
     }
-    pthread_detach (thread);
     return lookup;
 }
 

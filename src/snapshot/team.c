@@ -128,12 +128,10 @@ static void *serve (void *argument)
 
 static void start_threads (pxi_team *team, uint32_t size)
 {
-    pthread_t thread;
     pthread_mutex_lock (&team->lock);
-    for (; team->n_started + 1 < size &&
-           pxi_background_start_guarded (&thread, team->guard_bytes, serve, team) == 0;
-         team->n_started++)
-        pthread_detach (thread);
+    while (team->n_started + 1 < size &&
+           pxi_background_start_guarded (NULL, team->guard_bytes, serve, team) == 0)
+        team->n_started++;
     pthread_mutex_unlock (&team->lock);
 }
 

@@ -39,12 +39,11 @@ static void *run (void *argument)
 
 void pxi_ticker_add (pxi_ticker *ticker, pxi_tick *tick)
 {
-    pthread_t thread;
     pthread_mutex_lock (&ticker->lock);
     pxi_list_add_last (&ticker->ticks, &tick->in_ticker);
     ticker->was_used = true;
-    if (!ticker->has_thread && pxi_background_start (&thread, run, ticker) == 0)
-        ticker->has_thread = pthread_detach (thread) == 0;
+    if (!ticker->has_thread)
+        ticker->has_thread = pxi_background_start (NULL, run, ticker) == 0;
     if (ticker->is_asleep) {
         ticker->is_asleep = false;
         pthread_cond_broadcast (&ticker->changed);

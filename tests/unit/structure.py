@@ -431,6 +431,17 @@ def files_are_locked_by_one_function(project):
                 yield '%s does not use pxi_file_lock ()' % project.where(path)
 
 
+DETACH_ALLOWED = {'src/commands/client/queue.c'}  # it holds a lock that the thread needs before it can end
+
+
+def threads_start_detached(project):
+    """glibc's pthread_detach () can crash if the thread ends during the call."""
+    for folder in ('src', 'tools'):
+        for path in sources(project.source / folder, '.c', '.h'):
+            if re.search(r'\bpthread_detach \([^)]', read(path)) and project.where(path) not in DETACH_ALLOWED:
+                yield '%s detaches a running thread: pass NULL to pxi_background_start ()' % project.where(path)
+
+
 POLLING = re.compile(r'\b(poll(_until)? \(NULL|(u|nano)?sleep \([^)]|pxi_backoff_ns|\w*(LOOK|POLL|TICK)_\w*[MN]S\b)')
 
 
@@ -446,7 +457,7 @@ def polling_has_a_documented_reason(project):
 
 CHECKS = [
     layers_include_downwards, layers_of_programs_include_downwards, the_client_of_commands_has_no_cycle,
-    polling_has_a_documented_reason,
+    polling_has_a_documented_reason, threads_start_detached,
     rivals_know_nothing_of_the_core, core_includes_only_what_computes,
     public_headers_include_only_each_other, examples_use_the_public_interface_only,
     public_functions_say_who_may_call_them, public_headers_are_short, the_version_is_the_same_everywhere,

@@ -144,12 +144,12 @@ static bool end_thread (queue *of)
     pthread_mutex_lock (&of->lock);
     of->is_over = true;
     bool is_busy = of->is_busy;
+    if (is_busy)
+        pthread_detach (of->thread); /* the lock keeps the thread from ending during this call */
     pthread_cond_signal (&of->taken);
     pthread_mutex_unlock (&of->lock);
-    if (is_busy) {
-        pthread_detach (of->thread);
+    if (is_busy)
         return false;
-    }
     pthread_join (of->thread, NULL);
     for (; of->n; of->n--, of->first = (of->first + 1) % of->room)
         inputs_free (&of->answers[of->first].inputs);
