@@ -436,8 +436,8 @@ DETACH_ALLOWED = {'src/commands/client/queue.c'}  # it holds a lock that the thr
 
 def threads_start_detached(project):
     """glibc's pthread_detach () can crash if the thread ends during the call."""
-    for folder in ('src', 'tools'):
-        for path in sources(project.source / folder, '.c', '.h'):
+    for directory in ('src', 'tools'):
+        for path in sources(project.source / directory, '.c', '.h'):
             if re.search(r'\bpthread_detach \([^)]', read(path)) and project.where(path) not in DETACH_ALLOWED:
                 yield '%s detaches a running thread: pass NULL to pxi_background_start ()' % project.where(path)
 
