@@ -539,6 +539,7 @@ void pxi_jobs_take (pxi_agent *agent, const pxi_action *action)
                                         .who = {action->peer, action->device},
                                         .fixed_ns = action->fixed_ns,
                                         .item_cost = action->item_cost,
+                                        .wave = action->wave,
                                         .queue_ns = action->queue_ns,
                                         .memory_bytes = action->memory_bytes}};
     pxi_list_add_last (&executor->takes, &take->in_executor);

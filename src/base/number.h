@@ -14,6 +14,12 @@ static inline uint64_t pxi_max (uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+/* Return a / b, rounded up. */
+static inline uint64_t pxi_ceil (uint64_t a, uint64_t b)
+{
+    return a / b + (a % b != 0);
+}
+
 /* Return by how much `a` is above `b`; 0 = it is not. */
 static inline uint64_t pxi_above (uint64_t a, uint64_t b)
 {

@@ -24,7 +24,7 @@ typedef enum pxi_action_kind {
     PXI_DO_STOP,
     /* job, token, count: hand over up to count of the oldest takeable subtasks, none of a capped branch. Answered by
      * PXI_EV_TAKEN exactly once. peer: who takes; device: for that device of his, only chunks of ranges (of task), cut
-     * for it; fixed_ns and item_cost: what is told of its speed; queue_ns: until it has done what it has; memory_bytes:
+     * for it; fixed_ns, item_cost and wave: its reported speed; queue_ns: until it has done what it has; memory_bytes:
      * what fits it, 0 = not known */
     PXI_DO_TAKE,
     /* job, task, count: a pxi_rank_use, of the slots here: whether they take chunks of ranges of this task. With
@@ -120,7 +120,7 @@ typedef struct pxi_action {
     uint32_t culprit;
     uint32_t task, device; /* COMPLETE: its task; the device that did it, 0 = a slot */
     bool first;            /* COMPLETE: something was compiled in it, its time says nothing */
-    uint64_t fixed_ns, item_cost, queue_ns, memory_bytes;
+    uint64_t fixed_ns, item_cost, wave, queue_ns, memory_bytes;
     uint64_t offset, file_bytes, here_bytes;
     uint32_t size_bytes;
     uint32_t err;      /* px_err */

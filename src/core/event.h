@@ -180,6 +180,7 @@ typedef struct pxi_device_look {
     uint32_t processor; /* as in pxi_rank_choice: 0 = the one that the peer's slots are on */
     uint32_t class;     /* pxi_device_class */
     uint64_t memory_bytes;
+    uint32_t units; /* compute units, if it computes in waves as a GPU does; otherwise 0 */
 } pxi_device_look;
 
 /* One subtask handed over by an executor. */

@@ -7,6 +7,7 @@ core_src = core_need_src + files(
   'data/data.c', 'data/hold.c', 'data/lineage.c', 'data/near.c', 'data/read.c', 'data/recipe.c',
   'data/relay.c', 'data/tracker.c',
   'devices/ask.c', 'devices/chunk.c', 'devices/cut.c', 'devices/device.c', 'devices/launches.c', 'devices/rank.c',
+  'devices/repeat.c', 'devices/timings.c',
   'failover/cancelled.c',
   'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/periodic.c', 'failover/start.c',
   'members/detection.c', 'members/gossip.c', 'members/handshake.c', 'members/news.c', 'members/patience.c', 'members/view.c',

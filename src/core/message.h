@@ -533,8 +533,8 @@ typedef struct pxi_message {
     uint64_t checksum;
     uint32_t task, device, device_class;
     uint64_t n_items, memory_bytes;
-    uint64_t fixed_ns, item_cost; /* as in pxi_speed; item_cost 0 = not known */
-    uint64_t queue_ns;            /* until it has done what it has, as estimated */
+    uint64_t fixed_ns, item_cost, wave; /* as in pxi_speed; item_cost 0 = not known */
+    uint64_t queue_ns;                  /* until it has done what it has, as estimated */
 
     pxi_verified verified;
     uint64_t offset, file_bytes; /* of a part of a program, and of the whole */

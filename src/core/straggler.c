@@ -44,8 +44,6 @@ enum {
     CLOSE = 2,            /* the same, if the next run time is to be predicted */
     STUCK_HANDSHAKES = 3, /* least time without progress: a subtask below may just be long */
     OVERDUE_LOOKS = 256,  /* attempts checked each time that a slot here is idle */
-    STALLED_MULTIPLE = 8, /* times its expected time, until the chunk of a launch is sent again */
-    STALLED_FIRST = 4,    /* times detect_ns, for a device that is not measured */
     HURRY_MAX = 16,       /* attempts in flight of a job that is about to end */
 };
 /* Intervals between two checks: WATCH_NS, or half the shortest run time, up to the others. */
@@ -284,8 +282,7 @@ static uint64_t runs_until_ns (const pxi_core *core, const pxi_attempt_state *at
     return attempt->returns ? 0 : attempt->runs_ns;
 }
 
-/* Return how long the attempt has run, as far as is known. An input that is on its way does not run yet. */
-static uint64_t age_ns (const pxi_core *core, const pxi_attempt_state *attempt)
+uint64_t pxi_straggler_age_ns (const pxi_core *core, const pxi_attempt_state *attempt)
 {
     uint64_t from_ns =
         attempt->travels_ns > attempt->sent_ns ? attempt->travels_ns : attempt->sent_ns;
@@ -316,7 +313,7 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
     if (!only || subtask->spec.once || (!only->peer && !only->device) ||
         (only->peer == target && !only->device))
         return false;
-    /* The chunk of a launch is sent again only after a fault, so that a launch moves its data once. */
+    /* A remote slot repeats the chunk of a launch only after a fault. For devices see core/devices/repeat.c. */
     if (subtask->range_flags & PXI_RANGE_NEEDS_DEVICE ||
         (subtask->range_flags && target && !silent (subtask)))
         return false;
@@ -328,7 +325,7 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
         return true;
     if (subtask->is_anchored)
         return false;
-    uint64_t ran_ns = age_ns (core, only);
+    uint64_t ran_ns = pxi_straggler_age_ns (core, only);
     /* Before most of a job is done, its finished subtasks are the short ones, and most others look late beside them. */
     const pxi_job *job = subtask->job;
     bool mostly_done = job->straggler->n_samples >= (uint64_t)DONE_PART * job->away.n_attempts;
@@ -494,49 +491,6 @@ void pxi_straggler_fetching (pxi_core *core, const pxi_event *event)
     pxi_straggler_idle (core, job);
 }
 
-/* True if a chunk that needs a device is so late that the device has probably stopped, although its peer answers. A
- * device that is not measured may be compiling, so it gets more time. Its chunk is judged by the last one that has
- * ended, because the slowest one includes a compiler's time. */
-static bool is_stalled (const pxi_core *core, const pxi_subtask *subtask)
-{
-    const pxi_attempt_state *only = only_of (subtask);
-    if (!(subtask->range_flags & PXI_RANGE_NEEDS_DEVICE) || !only || !only->peer ||
-        pxi_branch_full (subtask->branch))
-        return false;
-    const pxi_speed last = {.item_cost = subtask->job->range->last_cost};
-    uint64_t ran_ns = age_ns (core, only);
-    uint64_t expect_ns =
-        subtask->expect_ns ? subtask->expect_ns : pxi_speed_ns (&last, subtask->spec.n_items);
-    return ran_ns / STALLED_MULTIPLE > expect_ns &&
-           ran_ns > (subtask->expect_ns ? 1 : STALLED_FIRST) * core->config.detect_ns;
-}
-
-pxi_subtask *pxi_straggler_stalled (const pxi_core *core, const pxi_job *job, const pxi_peer *peer,
-                                    uint64_t key)
-{
-    return PXI_LIST_FIND (pxi_subtask, subtask, in_job, &job->away.subtasks,
-                          core->config.speculation && is_stalled (core, subtask) &&
-                              first_of (subtask)->peer != peer &&
-                              pxi_device_key (job->module, subtask->spec.task) == key);
-}
-
-/* Only a device can repeat a chunk that needs one. One of this peer does so without a transfer, and so comes first. */
-static void redo_on_device (pxi_core *core, pxi_job *job)
-{
-    PXI_LIST_EACH_OF (pxi_subtask, subtask, in_job, &job->away.subtasks) {
-        const pxi_attempt_state *only = only_of (subtask);
-        if (core->devices && subtask->range_flags & PXI_RANGE_NEEDS_DEVICE && only && only->peer &&
-            (silent (subtask) || age_ns (core, only) > chunk_late_ns (subtask))) {
-            pxi_device_repeat (core, subtask);
-            break;
-        }
-    }
-    PXI_LIST_EACH_OF (const pxi_subtask, subtask, in_job, &job->away.subtasks) {
-        if (is_stalled (core, subtask))
-            pxi_ask_repeat (core, subtask, first_of (subtask)->peer);
-    }
-}
-
 void pxi_straggler_timer (pxi_core *core, void *owner)
 {
     pxi_job *job = owner;
@@ -549,7 +503,7 @@ void pxi_straggler_timer (pxi_core *core, void *owner)
     if (late)
         redo_here (core, late);
     if (core->config.speculation && job->range->id)
-        redo_on_device (core, job);
+        pxi_repeat_look (core, job);
     if (!pxi_list_is_empty (&job->away.subtasks))
         watch (core, job, pause_ns (job, hurried));
     if (!late)

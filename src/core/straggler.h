@@ -30,9 +30,8 @@ void pxi_straggler_fetching (pxi_core *core, const pxi_event *event);
 void pxi_straggler_timer (pxi_core *core, void *job);
 /* Return a late subtask that is worth another attempt at `peer` (NULL = here); NULL = none. */
 pxi_subtask *pxi_straggler_pick (pxi_core *core, pxi_job *job, const pxi_peer *peer);
-/* Return a chunk whose device seems to have stopped, at another peer than `peer`; NULL = none. `key` names its task. */
-pxi_subtask *pxi_straggler_stalled (const pxi_core *core, const pxi_job *job, const pxi_peer *peer,
-                                    uint64_t key);
+/* Return how long the attempt has run, as far as is known. An input that is on its way does not run yet. */
+uint64_t pxi_straggler_age_ns (const pxi_core *core, const pxi_attempt_state *attempt);
 uint64_t pxi_straggler_median_ns (const pxi_job *job, uint32_t task); /* 0 = not known */
 /* Return the median run time of the job's last subtasks; 0 = too few are known, or they vary widely. */
 uint64_t pxi_straggler_alike_ns (pxi_job *job);

@@ -54,6 +54,12 @@ typedef struct pxi_device_info {
     char name[PXI_DEVICE_NAME_SIZE], platform[PXI_DEVICE_NAME_SIZE];
 } pxi_device_info;
 
+/* Return the compute units of a device that computes in waves, and 0 for a CPU. */
+static inline uint32_t pxi_device_wave_units (const pxi_device_info *info)
+{
+    return info->class == PXI_DEVICE_CPU ? 0 : info->compute_units;
+}
+
 typedef enum pxi_device_arg_kind {
     PXI_DEVICE_ARG_IN,    /* a part of the slot that the kernel reads */
     PXI_DEVICE_ARG_OUT,   /* a part of the slot that it writes */

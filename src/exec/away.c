@@ -344,9 +344,11 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
     taken->attempt.size_bytes =
         (uint32_t)(item->packed ? pxi_bytes_size (input) : item->input_size);
     taken->attempt.blob = batch->n;
-    if (branch->range)
-        taken->attempt.n_items = branch->range->cut.chunks[item->index].end -
-                                 branch->range->cut.chunks[item->index].begin;
+    if (branch->range) {
+        const pxi_cut_chunk *chunk = &branch->range->cut.chunks[item->index];
+        taken->attempt.n_items = chunk->end - chunk->begin;
+        taken->expect_ns = branch->range->id ? chunk->expect_ns : 0;
+    }
     hand_over_shared (pool, branch, taken, &batch->shared[batch->n]);
     batch->inputs[batch->n++] = input;
     return true;

@@ -385,10 +385,11 @@ static pxi_item *cut_away (pxi_pool *pool, pxi_range *range, const pxi_cmd_take 
 {
     uint64_t now_ns = pxi_clock_ns ();
     uint32_t index;
-    pxi_who_look look = {.who = take->who,
-                         .speed = {.fixed_ns = take->fixed_ns, .item_cost = take->item_cost},
-                         .queue_ns = take->queue_ns,
-                         .most = range->ops->most (range, take)};
+    pxi_who_look look = {
+        .who = take->who,
+        .speed = {.fixed_ns = take->fixed_ns, .item_cost = take->item_cost, .wave = take->wave},
+        .queue_ns = take->queue_ns,
+        .most = range->ops->most (range, take)};
     if (!take->who.device && !take->item_cost)
         look.speed = guess (pool, range);
     if (!take->who.device && look.speed.item_cost)

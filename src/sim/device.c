@@ -28,7 +28,8 @@ void pxi_sim_device_tell (pxi_sim_peer *peer)
     for (uint32_t i = 0; i < peer->config->n_devices; i++)
         looks[i] = (pxi_device_look){.usable = true,
                                      .slots = peer->config->devices[i].slots,
-                                     .processor = peer->config->devices[i].processor};
+                                     .processor = peer->config->devices[i].processor,
+                                     .units = peer->config->devices[i].units};
     if (peer->config->n_devices)
         pxi_sim_peer_event (peer, &(pxi_event){.kind = PXI_EV_DEVICES,
                                                .devices = looks,
@@ -83,7 +84,11 @@ void pxi_sim_device_run (pxi_sim_peer *peer, const pxi_action *action, const pxi
     uint64_t now_ns = peer->world->time.now_ns;
     uint64_t *free_ns = &peer->device_free_ns[action->attempt.device - 1];
     uint64_t way_ns = node->n_items * config->way_ps / 1000;
-    uint64_t compute_ns = node->n_items * config->item_ps / 1000;
+    uint64_t wave = pxi_max (config->wave, 1);
+    uint64_t compute_ns = pxi_ceil (node->n_items, wave) * wave * config->item_ps / 1000;
+    if (config->stalls_ns && now_ns >= config->stalls_ns &&
+        *free_ns < config->stalls_ns + PXI_SECOND)
+        compute_ns += PXI_SECOND;
     if (config->disturbed_ppm && pxi_prng_chance (&peer->world->prng, config->disturbed_ppm))
         compute_ns += pxi_prng_below (&peer->world->prng, 3 * compute_ns + 1);
     if (config->hangs_ns && now_ns >= config->hangs_ns)

@@ -364,6 +364,19 @@ static void draw_launches (pxi_swarm *swarm, pxi_prng *prng)
             PXI_RANGE_LAUNCH | (one_in (prng, 4) ? 0 : PXI_RANGE_NEEDS_DEVICE);
 }
 
+/* Make most devices that have a processor of their own GPUs, of different sizes. */
+static void draw_waves (pxi_swarm *swarm, pxi_prng *prng)
+{
+    for (uint32_t i = 0; i < swarm->config.n_peers; i++) {
+        for (uint32_t d = 0; d < swarm->peers[i].n_devices; d++) {
+            pxi_world_device *device = &swarm->peers[i].devices[d];
+            device->units =
+                device->processor && !one_in (prng, 4) ? (uint32_t)between (prng, 1, 80) : 0;
+            device->wave = device->units * (uint32_t)between (prng, 32, 2560);
+        }
+    }
+}
+
 /* The faults and the limits of a world, on ranges and devices. */
 static void draw_ranges (pxi_swarm *swarm, uint64_t seed)
 {
@@ -384,8 +397,10 @@ static void draw_ranges (pxi_swarm *swarm, uint64_t seed)
         tree->item_ns = between (&prng, 1000, 100000);
         tree->n_items = between (&prng, 1, n_slots * 2 * PXI_SECOND / tree->item_ns);
     }
-    if (seed >= PXI_SWARM_LAUNCHES_FROM)
+    if (seed >= PXI_SWARM_LAUNCHES_FROM) {
         draw_launches (swarm, &prng);
+        draw_waves (swarm, &prng);
+    }
 }
 
 /* ---- large payloads --------------------------------------------------------------------------- */

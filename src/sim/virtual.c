@@ -688,7 +688,8 @@ static void range_open (pxi_virtual *executor, struct frame *frame)
     branch->range = range;
     PXI_LISTS_INIT (&range->chunks, &range->in_ranges);
     range->owner = branch;
-    pxi_cut_init (&range->cut, 0, executor->config.tree->n_items, 1);
+    pxi_cut_init (&range->cut, 0, executor->config.tree->n_items, executor->config.tree->granule);
+    range->cut.plan.trial_unit = 1;
     pxi_list_add_last (&executor->ranges, &range->in_ranges);
     executor->use = executor->config.devices ? PXI_RANK_NO : PXI_RANK_YES;
 }
@@ -1353,7 +1354,7 @@ static uint32_t take_chunks (pxi_virtual *executor, const pxi_action *take, pxi_
 {
     const pxi_who_look look = {
         .who = {take->peer, take->device},
-        .speed = {.fixed_ns = take->fixed_ns, .item_cost = take->item_cost},
+        .speed = {.fixed_ns = take->fixed_ns, .item_cost = take->item_cost, .wave = take->wave},
         .queue_ns = take->queue_ns,
     };
     vbranch *branch = oldest_range (executor);

@@ -62,6 +62,7 @@ typedef struct pxi_tree {
     uint64_t work_ns, leaf_ns; /* SPLIT */
     const uint64_t *times_ns;  /* LIST: fan_max of them, the caller's */
     uint64_t n_items, item_ns; /* RANGE: and what one takes in C */
+    uint32_t granule;          /* RANGE: items of a work group; 0 = 1 */
     uint8_t range_flags;       /* RANGE: of a launch, as in PXI_EV_SURPLUS */
     uint32_t numbers[PXI_TREE_NUMBERS_MAX], n_numbers; /* branch numbers, drawn per task */
     uint32_t number_most;  /* that a number in force may rise to; 0 = as it is */

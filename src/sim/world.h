@@ -34,12 +34,14 @@ typedef struct pxi_world_device {
     uint32_t slots, processor;     /* as in pxi_device_look */
     uint64_t fixed_ns, compile_ns; /* of each chunk; of the first one besides */
     uint64_t item_ps, way_ps;      /* 10^-12 s: an item computed; on its way there and back */
-    uint64_t hangs_ns;             /* time from which it begins no chunk for a minute; 0 = never */
-    uint32_t fails_ppm;            /* chunks that it does not do, until all is calm */
-    uint32_t disturbed_ppm;        /* chunks that take it up to four times as long */
-    bool bans;                     /* and will never do then */
-    bool refuses;                  /* fails every chunk, as a device too small for a launch does */
-    bool wrong;                    /* computes what C does not */
+    uint32_t units, wave; /* of a GPU: compute units, and items that take as long as one; else 0 */
+    uint64_t stalls_ns;   /* time after which it takes a second longer for one chunk; 0 = never */
+    uint64_t hangs_ns;    /* time from which it begins no chunk for a minute; 0 = never */
+    uint32_t fails_ppm;   /* chunks that it does not do, until all is calm */
+    uint32_t disturbed_ppm; /* chunks that take it up to four times as long */
+    bool bans;              /* and will never do then */
+    bool refuses;           /* fails every chunk, as a device too small for a launch does */
+    bool wrong;             /* computes what C does not */
 } pxi_world_device;
 
 enum { PXI_WORLD_DEVICES_MAX = 2 };

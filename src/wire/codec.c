@@ -193,6 +193,7 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
     FIELD (F_LOOKS, device_class, device_class)                                                    \
     FIELD (F_LOOKS, memory_bytes, memory_bytes)                                                    \
     FIELD (F_LOOKS, fixed_ns, fixed_ns)                                                            \
+    FIELD (F_LOOKS, wave, wave)                                                                    \
     FIELD (F_LOOKS, item_cost, item_cost)                                                          \
     FIELD (F_LOOKS, queue_ns, queue_ns)                                                            \
     FIELD (F_LEVEL, level, level)                                                                  \
@@ -593,7 +594,7 @@ static px_err check_device_offer (const pxi_message *message, char *why)
 {
     if (!message->device) {
         CHECK (message->device_class == 0 && message->memory_bytes == 0 && message->fixed_ns == 0 &&
-                   message->item_cost == 0 && message->queue_ns == 0,
+                   message->item_cost == 0 && message->wave == 0 && message->queue_ns == 0,
                "an offer of CPU slots has fields for an OpenCL device");
         return PX_OK;
     }

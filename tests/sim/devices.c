@@ -376,8 +376,8 @@ Test (launches, find_the_second_device_of_a_peer_whose_first_refuses)
     }
 }
 
-/* The chunk of a device that compiles is repeated on the master's own device, and not soon on a remote one. */
-Test (launches, repeat_a_late_chunk_only_without_a_transfer)
+/* The chunk of a device that compiles is repeated when another device has nothing else to do. */
+Test (launches, repeat_a_late_chunk_on_an_idle_device)
 {
     struct rig rig;
     launch_init (&rig, 1, 1 | 2);
@@ -387,8 +387,8 @@ Test (launches, repeat_a_late_chunk_only_without_a_transfer)
     launch_init (&rig, 1, 2 | 4);
     rig.peers[1].devices[0].compile_ns = 6 * PXI_SECOND;
     seen = launch (&rig);
-    cr_assert (!seen.n_repeated && !seen.n_sent_again && !seen.n_failed &&
-               seen.took_ns > 6 * PXI_SECOND);
+    cr_assert (!seen.n_repeated && seen.n_sent_again == 1 && !seen.n_failed &&
+               seen.took_ns < 5 * PXI_SECOND);
 }
 
 /* The peer of the device still answers, so only the age of its chunks shows the fault. */

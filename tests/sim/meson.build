@@ -66,7 +66,7 @@ shown = {
   'requests': ['requests.c', 120], 'verify': ['verify.c', 120], 'heirs': ['heirs.c', 120], 'outcomes': ['outcomes.c', 120],
   'timed': ['timed.c', 120], 'searches': ['search.c', 120], 'devices': ['devices.c', 120],
   'users': ['users.c', 30], 'pauses': ['pauses.c', 60], 'shares': ['shares.c', 480], 'resources': ['resources.c', 480],
-  'relay': ['relay.c', 480], 'detection': ['detection.c', 60],
+  'relay': ['relay.c', 480], 'detection': ['detection.c', 60], 'gpus': ['gpus.c', 120],
   'rivals': ['rivals.c', 120], # the schedulers that experts know, beside ours
   'adapt': ['adapt.c', 480], 'matrix': ['matrix.c', 240], 'members': ['members.c', 240], 'data': ['data.c', 120],
 }

@@ -245,7 +245,8 @@ static bool tell_core (pxi_agent *agent)
                                      .processor =
                                          device->info.class == PXI_DEVICE_CPU ? 0 : device->number,
                                      .class = device->info.class,
-                                     .memory_bytes = memory_of (device)};
+                                     .memory_bytes = memory_of (device),
+                                     .units = pxi_device_wave_units (&device->info)};
     }
     if (!changed)
         return false;

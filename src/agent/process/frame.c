@@ -70,6 +70,7 @@ static const frame_layout commands[] = {
                        {CMD (take.who.device, device)},
                        {CMD (take.fixed_ns, fixed_ns)},
                        {CMD (take.item_cost, item_cost)},
+                       {CMD (take.wave, n_items)},
                        {CMD (take.queue_ns, queue_ns)},
                        {CMD (take.memory_bytes, memory_bytes)}},
                       {{0}}},

@@ -14,7 +14,6 @@
 #include "core/pick.h"
 #include "core/place.h"
 #include "core/state.h"
-#include "core/straggler.h"
 
 enum {
     ASKED_MAX = 16, /* questions for devices in flight for one job: enough for a large cluster */
@@ -65,6 +64,8 @@ static bool may_ask (const pxi_core *core, const pxi_job *job, const pxi_peer *p
     const pxi_device_peer *known = peer->devices;
     bool wasted = known && known->wasted_moves == job->range->moves &&
                   pxi_same_job (known->wasted_job, job->id);
+    wasted |=
+        known && core->now_ns < known->wasted_until_ns && known->wasted_launch == job->range->id;
     return !wasted && may_offer (core, job, peer, key);
 }
 
@@ -102,14 +103,27 @@ void pxi_ask_others (pxi_core *core, pxi_job *job)
     }
 }
 
-void pxi_ask_repeat (pxi_core *core, const pxi_subtask *subtask, const pxi_peer *except)
+/* Return the fastest device of the peer. Its speed is left out while it has a chunk of ours. */
+static pxi_repeater repeater_of (const pxi_peer *peer, uint64_t key)
 {
-    pxi_job *job = subtask->job;
-    uint64_t key = pxi_device_key (job->module, subtask->spec.task);
+    const pxi_device_peer *known = peer->devices;
+    if (!known || known->fastest_key != key ||
+        PXI_LIST_FIND (const pxi_attempt_state, attempt, at_peer, &peer->away,
+                       attempt->device == known->fastest.device))
+        return (pxi_repeater){.peer = peer};
+    return known->fastest;
+}
+
+void pxi_ask_repeat (pxi_core *core, pxi_job *job, uint64_t key)
+{
     for (uint32_t i = 0; i < core->n_view && job->range->n_asked < ASKED_MAX; i++) {
         pxi_peer *peer = core->view[i];
-        if (peer != except && pxi_branch_room (core) && may_offer (core, job, peer, key))
-            ask (core, job, peer, subtask->spec.task, subtask->spec.n_items, subtask->range_flags);
+        if (!pxi_branch_room (core) || !may_offer (core, job, peer, key))
+            continue;
+        const pxi_repeater repeater = repeater_of (peer, key);
+        const pxi_subtask *late = pxi_repeat_find (core, job, key, &repeater);
+        if (late)
+            ask (core, job, peer, late->spec.task, late->spec.n_items, late->range_flags);
     }
 }
 
@@ -117,6 +131,8 @@ void pxi_ask_count (pxi_peer *peer, int32_t change)
 {
     PXI_ASSERT (change > 0 || peer->devices->n_chunks > 0);
     peer->devices->n_chunks += (uint32_t)change;
+    if (change < 0) /* the device may be idle now */
+        peer->devices->wasted_until_ns = peer->devices->fastest.free_ns = 0;
 }
 
 void pxi_ask_undone (pxi_core *core, pxi_peer *peer, const pxi_attempt *spec)
@@ -155,12 +171,31 @@ static pxi_attempt_state *attempt_at (pxi_core *core, pxi_subtask *subtask, pxi_
     return attempt;
 }
 
-/* Use an offer for a chunk that is stalled at another peer. False = there is none. */
-static bool repeat_stalled (pxi_core *core, pxi_job *job, pxi_peer *from, uint64_t key,
-                            const pxi_message *offer)
+/* Remember the offered device if it is the peer's fastest, and return it. */
+static pxi_repeater note_offer (const pxi_core *core, pxi_peer *from, uint64_t key,
+                                const pxi_message *offer)
 {
+    pxi_device_peer *known = from->devices;
+    const pxi_repeater offered = {
+        .peer = from,
+        .device = offer->device,
+        .speed = {.fixed_ns = offer->fixed_ns, .item_cost = offer->item_cost, .wave = offer->wave},
+        .free_ns = core->now_ns + pxi_min (offer->queue_ns, UINT64_MAX / 4)};
+    if (offer->item_cost && (known->fastest_key != key || known->fastest.device == offer->device ||
+                             offer->item_cost < known->fastest.speed.item_cost)) {
+        known->fastest = offered;
+        known->fastest_key = key;
+    }
+    return offered;
+}
+
+/* Use an offer for a chunk that is late on another device. False = there is none. */
+static bool repeat_late (pxi_core *core, pxi_job *job, pxi_peer *from, uint64_t key,
+                         const pxi_message *offer)
+{
+    const pxi_repeater offered = note_offer (core, from, key, offer);
     pxi_subtask *subtask = job && !from->leaving && !from->unresponsive
-                               ? pxi_straggler_stalled (core, job, from, key)
+                               ? pxi_repeat_find (core, job, key, &offered)
                                : NULL;
     pxi_attempt *spec = subtask ? pxi_core_scratch (core, sizeof *spec) : NULL;
     if (!spec || !attempt_at (core, subtask, from, offer->device, true, spec))
@@ -200,6 +235,7 @@ static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_m
     if (known->n_chunks + offer->n_slots > known->room)
         known->room = 0;
     action->task = job->range->task;
+    action->wave = offer->wave;
     action->fixed_ns = offer->fixed_ns;
     action->item_cost = offer->item_cost;
     action->queue_ns = offer->queue_ns;
@@ -237,7 +273,7 @@ void pxi_ask_answered (pxi_core *core, pxi_peer *from, pxi_probe *probe, const p
     core->seek_pending = true;
     note_answer (core, job, from, key, message);
     if (message && message->kind == PXI_OFFER && message->device) {
-        if (!repeat_stalled (core, job, from, key, message))
+        if (!repeat_late (core, job, from, key, message))
             use_lease (core, job, from, message);
         return;
     }
@@ -260,8 +296,9 @@ static void found_nothing (pxi_core *core, const pxi_job *job, const pxi_take *t
     pxi_device_peer *known = take->peer->devices;
     known->wasted_job = job->id;
     known->wasted_moves = job->range->moves - pxi_launch_is_newer (job, take);
-    refuse_until (core, take->peer, pxi_device_key (job->module, job->range->task),
-                  core->now_ns + (WASTED_NS << known->n_wasted));
+    known->wasted_launch = job->range->id;
+    known->wasted_until_ns = core->now_ns + (WASTED_NS << known->n_wasted);
+    pxi_device_wake_at (core, known->wasted_until_ns);
     known->n_wasted += known->n_wasted < WASTED_DOUBLINGS;
     if (pxi_place_still_there (take))
         pxi_place_decline (core, take->peer, job->id, take->lease, 0);

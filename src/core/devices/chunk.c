@@ -53,11 +53,23 @@ static uint64_t plus (uint64_t a, uint64_t b)
     return b > UINT64_MAX - a ? UINT64_MAX : a + b;
 }
 
+uint64_t pxi_speed_padded (const pxi_speed *speed, uint64_t n)
+{
+    return speed->wave ? narrow ((wide)pxi_ceil (n, speed->wave) * speed->wave) : n;
+}
+
+uint64_t pxi_speed_items (const pxi_speed *speed, uint64_t ns)
+{
+    const uint64_t n =
+        narrow (((wide)pxi_above (ns, speed->fixed_ns) << PXI_COST_SHIFT) / speed->item_cost);
+    return speed->wave ? n - n % speed->wave : n;
+}
+
 uint64_t pxi_speed_ns (const pxi_speed *speed, uint64_t n)
 {
     if (!speed->item_cost)
         return UINT64_MAX;
-    return plus (speed->fixed_ns, items_ns (n, speed->item_cost));
+    return plus (speed->fixed_ns, items_ns (pxi_speed_padded (speed, n), speed->item_cost));
 }
 
 /* Two sizes that are far apart tell the fixed part from the cost per item. If a larger chunk took no longer, nearly all
@@ -99,9 +111,21 @@ static void correct (pxi_speed *speed, uint64_t n, uint64_t took_ns)
     speed->item_cost = speed->item_cost ? speed->item_cost : 1;
 }
 
+/* The peer of a GPU has measured its fixed cost and its waves. A plan only adds the transfer to the cost of an item. */
+static void learn_waves (pxi_speed *speed, uint64_t n, uint64_t took_ns)
+{
+    const uint64_t ns = pxi_max (pxi_above (took_ns, speed->fixed_ns), took_ns / 2);
+    const uint64_t cost = pxi_speed_cost (pxi_speed_padded (speed, n), ns);
+    speed->item_cost = speed->item_cost ? pxi_mean (speed->item_cost, cost) : cost;
+}
+
 void pxi_speed_learn (pxi_speed *speed, uint64_t n, uint64_t took_ns)
 {
     PXI_ASSERT (n > 0);
+    if (speed->wave) {
+        learn_waves (speed, n, took_ns);
+        return;
+    }
     bool is_first = !speed->least_n;
     if (is_first && !speed->item_cost)
         speed->item_cost = pxi_speed_cost (n, took_ns);
@@ -227,9 +251,9 @@ static bool any_is_known (const pxi_plan *plan)
 }
 
 /* Return the size of a first chunk for a taker that was not measured yet; 0 = too little is left to try it. */
-static uint64_t trial_size (const pxi_plan *plan, uint64_t n_left)
+static uint64_t trial_size (const pxi_plan *plan, const pxi_taker *taker, uint64_t n_left)
 {
-    uint64_t n = n_left / TRIAL_PARTS;
+    uint64_t n = taker->speed.wave ? taker->speed.wave : n_left / TRIAL_PARTS;
     if (n_left / plan->trial_unit < TRIAL_MIN && any_is_known (plan))
         return 0;
     return n > plan->granule ? n / plan->granule * plan->granule : plan->granule;
@@ -241,7 +265,7 @@ static uint64_t most_now (const pxi_plan *plan, const pxi_speed *speed, uint64_t
     uint64_t ns = now_ns - plan->begun_ns;
     uint64_t worth_ns =
         speed->fixed_ns > UINT64_MAX / MIN_FIXED ? UINT64_MAX : speed->fixed_ns * MIN_FIXED;
-    ns = pxi_max (ns, OPEN_LEAST_NS);
+    ns = pxi_max (ns, speed->wave ? OPEN_LEAST_NS / 4 : OPEN_LEAST_NS);
     ns = pxi_max (ns, worth_ns);
     return narrow (((wide)ns << PXI_COST_SHIFT) / speed->item_cost);
 }
@@ -272,16 +296,44 @@ static bool is_first_with (const pxi_plan *plan, const pxi_taker *taker, uint64_
     for (uint32_t i = 0; i < plan->n_takers; i++) {
         const pxi_taker *other = &plan->takers[i];
         if (may_be_left_to (other) &&
-            plus (begins_ns (other, now_ns), items_ns (n, other->speed.item_cost)) < own_ns)
+            plus (pxi_max (other->busy_until_ns, now_ns), pxi_speed_ns (&other->speed, n)) < own_ns)
             return false;
     }
     return true;
+}
+
+/* Return whether the others would end all items clearly before this taker ends n of them. */
+static bool is_needless (const pxi_plan *plan, const pxi_taker *taker, uint64_t n, uint64_t n_left,
+                         uint64_t now_ns)
+{
+    const uint64_t own_ns = pxi_speed_ns (&taker->speed, n);
+    const uint64_t end_ns = plus (pxi_max (taker->busy_until_ns, now_ns), own_ns - own_ns / 8);
+    uint64_t n_others = 0;
+    for (uint32_t i = 0; i < plan->n_takers; i++) {
+        const pxi_taker *other = &plan->takers[i];
+        const uint64_t ns = pxi_above (end_ns, pxi_max (other->busy_until_ns, now_ns));
+        if (other != taker && may_be_left_to (other))
+            n_others = plus (n_others, pxi_speed_items (&other->speed, ns));
+    }
+    return n_others >= n_left;
+}
+
+/* Return the whole granules that fill the whole waves of n items. */
+static uint64_t waves (const pxi_plan *plan, const pxi_taker *taker, uint64_t n, uint64_t n_left,
+                       uint64_t now_ns)
+{
+    const uint64_t least = pxi_speed_padded (&taker->speed, plan->granule);
+    if (n < least && is_needless (plan, taker, pxi_min (least, n_left), n_left, now_ns))
+        return 0;
+    return pxi_max (n - n % taker->speed.wave, least) / plan->granule * plan->granule;
 }
 
 /* Return n as whole granules, rounded to the nearest number. */
 static uint64_t granules (const pxi_plan *plan, const pxi_taker *taker, uint64_t n, uint64_t n_left,
                           uint64_t now_ns)
 {
+    if (taker->speed.wave)
+        return waves (plan, taker, n, n_left, now_ns);
     uint64_t rest = n % plan->granule, whole = n - rest;
     if (rest > plan->granule / 2)
         whole += plan->granule;
@@ -403,12 +455,14 @@ bool pxi_plan_next (pxi_plan *plan, uint32_t index, uint64_t now_ns, pxi_chunk *
     bool is_known = taker->speed.item_cost != 0;
     if (n_given && !is_known)
         return false; /* one trial at a time */
+    if (n_given && taker->speed.wave && !taker->took_ns)
+        return false; /* the other devices have not asked yet, and there may be only one wave for each */
     uint64_t n_left = pxi_plan_left (plan);
     if (!n_left)
         return give_again (plan, index, now_ns, chunk);
     uint64_t n =
         is_known ? granules (plan, taker, known_size (plan, taker, n_left, now_ns), n_left, now_ns)
-                 : trial_size (plan, n_left);
+                 : trial_size (plan, taker, n_left);
     if (taker->most && n > taker->most)
         n = taker->most / plan->granule * plan->granule;
     if (!n)

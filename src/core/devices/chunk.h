@@ -6,6 +6,9 @@
  * times the fixed cost is not halved further. No chunk takes longer than the range has been open, because further
  * takers may come. A taker gets none if it would need longer for one item than the others for all.
  *
+ * A GPU gets whole waves (core/devices/timings.h), and a single one only if the others would not finish everything
+ * sooner without it.
+ *
  * (Guided self-scheduling: Polychronopoulos and Kuck, 1987; weighted by speed, as in weighted factoring: Flynn Hummel,
  * Schmidt, Uma and Wein, 1996.)
  *
@@ -29,6 +32,7 @@ typedef struct pxi_speed {
     uint64_t item_cost;         /* in 2^-16 ns; 0 = nothing is known */
     uint64_t least_n, least_ns; /* the smallest chunk measured: what the fixed part is told from */
     uint64_t most_n;            /* the largest */
+    uint64_t wave; /* items that take no longer than one; 0 = each item adds its cost */
 } pxi_speed;
 
 /* Return the mean of two numbers, without overflow. */
@@ -41,6 +45,10 @@ static inline uint64_t pxi_mean (uint64_t a, uint64_t b)
 void pxi_speed_learn (pxi_speed *speed, uint64_t n, uint64_t took_ns);
 /* Return the cost of an item if n items took took_ns: at least 1. */
 uint64_t pxi_speed_cost (uint64_t n, uint64_t took_ns);
+/* Return n, rounded up to whole waves. */
+uint64_t pxi_speed_padded (const pxi_speed *speed, uint64_t n);
+/* Return how many items a chunk may have to end within this time. The speed must be known. */
+uint64_t pxi_speed_items (const pxi_speed *speed, uint64_t ns);
 /* Return how long n items take; UINT64_MAX = unknown. */
 uint64_t pxi_speed_ns (const pxi_speed *speed, uint64_t n);
 

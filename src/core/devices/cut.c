@@ -91,7 +91,8 @@ static uint32_t find_or_add (pxi_cut *cut, const pxi_who_look *look, uint64_t no
     in_plan->reported = look->speed;
     if (in_plan->busy_until_ns < now_ns + look->queue_ns)
         in_plan->busy_until_ns = now_ns + look->queue_ns;
-    if (!in_plan->speed.item_cost)
+    if (!in_plan->speed.item_cost || in_plan->speed.wave != look->speed.wave ||
+        (look->speed.wave && !look->speed.item_cost))
         in_plan->speed = look->speed;
     return taker;
 }

@@ -123,6 +123,7 @@ void pxi_device_all (pxi_core *core, const pxi_event *event)
     for (uint32_t i = 0; i < n; i++) {
         pxi_device_look *look = &devices->all[i].look;
         *look = event->devices[i];
+        devices->rank.units[i + 1] = look->units;
         if (look->slots > PXI_DEVICE_SLOTS_MAX)
             look->slots = PXI_DEVICE_SLOTS_MAX;
     }
@@ -202,16 +203,6 @@ static uint32_t n_useful (const pxi_device *device, uint64_t key, uint8_t use)
     uint32_t held = n_held_for (device, key), most = use == PXI_RANK_TRIAL ? 1 : PXI_DEVICE_CHUNKS;
     uint32_t n = use == PXI_RANK_NO || held >= most ? 0 : most - held;
     return pxi_min (n, n_free (device));
-}
-
-static void tell_speed (const pxi_core *core, uint64_t key, uint32_t device, uint64_t *fixed_ns,
-                        uint64_t *item_cost)
-{
-    const pxi_speed *speed = pxi_rank_speed (&core->devices->rank, key, device);
-    if (!speed || !speed->item_cost)
-        return;
-    *fixed_ns = speed->fixed_ns;
-    *item_cost = speed->item_cost;
 }
 
 /* Return whether a device on the slots' own processor has a chunk. */
@@ -410,7 +401,10 @@ static bool take_for (pxi_core *core, pxi_job *job, uint64_t key, uint32_t index
     action->task = job->range->task;
     action->memory_bytes = find (core, index)->look.memory_bytes;
     action->queue_ns = queue_ns (core, index);
-    tell_speed (core, key, index, &action->fixed_ns, &action->item_cost);
+    const pxi_speed speed = pxi_rank_offer (&core->devices->rank, key, index, job->range->n_items);
+    action->fixed_ns = speed.fixed_ns;
+    action->item_cost = speed.item_cost;
+    action->wave = speed.wave;
     if (job->range->use[index] == PXI_RANK_TRIAL)
         action->item_cost = (action->item_cost + TRIAL_HOPE - 1) / TRIAL_HOPE;
     return true;
@@ -457,20 +451,22 @@ static bool run_here (pxi_core *core, pxi_subtask *subtask, uint32_t device)
     return true;
 }
 
-void pxi_device_repeat (pxi_core *core, pxi_subtask *subtask)
+void pxi_device_repeat (pxi_core *core, pxi_job *job, uint64_t key)
 {
-    uint64_t key = pxi_device_key (subtask->spec.module, subtask->spec.task);
-    uint8_t use[1 + PXI_DEVICES_MAX];
-    if (subtask->job->unfit_here || core->host_busy)
+    if (job->unfit_here || core->host_busy)
         return;
-    choose (core, subtask->job, key, subtask->spec.n_items, true, use);
     for (uint32_t i = 1; core->devices && i <= core->devices->n; i++) {
-        if (use[i] != PXI_RANK_YES || find (core, i)->n_held ||
-            !pxi_worker_redo (core, subtask, i, true))
+        const pxi_device *device = find (core, i);
+        if (device->n_held || !may_run (core, job, key, i) ||
+            pxi_refusals_hold (&device->failed, key, core->now_ns))
             continue;
-        pxi_launch_tried (core, subtask->job, NULL, i);
-        SAY (core, "s%llu late and device %u free here -> redone here", SAY_ID (subtask->id), i);
-        return;
+        const pxi_speed *speed = pxi_rank_speed (&core->devices->rank, key, i);
+        const pxi_repeater repeater = {.device = i, .speed = speed ? *speed : (pxi_speed){0}};
+        pxi_subtask *late = pxi_repeat_find (core, job, key, &repeater);
+        if (!late || !pxi_worker_redo (core, late, i, true))
+            continue;
+        pxi_launch_tried (core, job, NULL, i);
+        SAY (core, "s%llu late and device %u free here -> redone here", SAY_ID (late->id), i);
     }
 }
 
@@ -558,11 +554,10 @@ void pxi_device_finished (pxi_core *core, const pxi_run *run, const pxi_event *e
         failed (core, run, event);
         return;
     }
-    if (run->stopped)
-        return;
     if (device->n_held == 1)
         device->busy_until_ns = core->now_ns;
-    if (event->result != PXI_RESULT_OK)
+    /* A kernel cannot be interrupted, so a chunk that has lost a race is a measure, too. */
+    if (run->stopped ? !event->run_ns : event->result != PXI_RESULT_OK)
         return;
     device->n_failed = 0;
     if (event->first)
@@ -627,8 +622,12 @@ static void offer (pxi_core *core, pxi_peer *from, const pxi_message *probe, uin
               .n_slots = n_slots, .duration_ns = pxi_lease_ttl_ns (from), .device = index,
               .device_class = device->look.class, .memory_bytes = device->look.memory_bytes,
               .queue_ns = queue_ns (core, index));
-    if (use == PXI_RANK_YES) /* of a trial the master expects nothing */
-        tell_speed (core, key, index, &message->fixed_ns, &message->item_cost);
+    const pxi_speed speed = pxi_rank_offer (&core->devices->rank, key, index, probe->n_items);
+    message->wave = speed.wave;
+    if (use == PXI_RANK_YES) { /* of a trial the master expects nothing */
+        message->fixed_ns = speed.fixed_ns;
+        message->item_cost = speed.item_cost;
+    }
     SAY (core, "probe from %s for a device -> device %u, %u slots leased", pxi_core_name (from),
          index, n_slots);
 }
@@ -651,23 +650,32 @@ static uint64_t not_better_ns (const pxi_core *core, uint64_t key, uint64_t n_it
                                                        : NOT_BETTER_NS;
 }
 
-/* Offer the first device with a free slot that suits the task. If all are busy, say for how long. */
+/* Return whether device `a` is to be offered before `b`: it has fewer chunks, or has waited longer for an offer. */
+static bool comes_first (const pxi_device *a, const pxi_device *b)
+{
+    return !b || (a->n_held != b->n_held ? a->n_held < b->n_held : a->held_ns < b->held_ns);
+}
+
+/* Offer a device with a free slot that suits the task. If all are busy, say for how long. */
 static void answer (pxi_core *core, pxi_peer *from, const pxi_message *probe)
 {
     uint64_t key = pxi_device_key (probe->module, probe->task), busy_ns = UINT64_MAX;
     uint8_t use[1 + PXI_DEVICES_MAX];
+    uint32_t best = 0;
     choose (core, NULL, key, probe->n_items, probe->needs_device, use);
     for (uint32_t i = 1; i <= core->devices->n; i++) {
         const pxi_device *device = find (core, i);
         if (use[i] == PXI_RANK_NO ||
             pxi_refusals_hold (&device->declined, from->record.id, core->now_ns))
             continue;
-        if (n_useful (device, key, use[i])) {
-            offer (core, from, probe, i, use[i], key);
-            return;
-        }
+        if (n_useful (device, key, use[i]) && comes_first (device, find (core, best)))
+            best = i;
         uint64_t ns = busy_for_ns (core, device);
         busy_ns = pxi_min (ns, busy_ns);
+    }
+    if (best) {
+        offer (core, from, probe, best, use[best], key);
+        return;
     }
     if (busy_ns == UINT64_MAX && probe->needs_device && pxi_device_is_candidate (core, NULL, key))
         busy_ns = REFUSED_NS; /* a device pauses, or is too slow beside one that does */

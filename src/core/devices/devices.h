@@ -6,6 +6,14 @@
 #include "core/members/view.h"
 #include "core/state.h"
 
+/* A device that could repeat a chunk (core/devices/repeat.c). */
+typedef struct pxi_repeater {
+    const pxi_peer *peer; /* NULL = this one */
+    uint32_t device;      /* 0 = not known */
+    pxi_speed speed;
+    uint64_t free_ns; /* time when it has done what it has */
+} pxi_repeater;
+
 /* Devices of another peer. Allocated when the peer is first asked for one (core/devices/ask.c). */
 typedef struct pxi_device_peer {
     uint32_t n_questions; /* probes and takes in flight; they keep the peer from being freed */
@@ -19,6 +27,9 @@ typedef struct pxi_device_peer {
     pxi_job_id wasted_job; /* job whose last offer from here found nothing to take, */
     uint64_t wasted_moves; /* and range.moves of that job then: not asked again before it changes */
     uint32_t n_wasted;     /* such offers in a row */
+    uint64_t wasted_until_ns, wasted_launch; /* pause after that offer, which another launch ends */
+    pxi_repeater fastest; /* of the devices that it has offered for the task `fastest_key` */
+    uint64_t fastest_key;
 } pxi_device_peer;
 
 /* A device of this peer. */
@@ -96,16 +107,16 @@ void pxi_device_finished (pxi_core *core, const pxi_run *run, const pxi_event *e
 bool pxi_device_is_in_the_way (const pxi_core *core, pxi_job_id job);
 /* Return whether a device of this peer may still take chunks of the job's launch. */
 bool pxi_device_is_candidate (const pxi_core *core, const pxi_job *job, uint64_t key);
-/* Repeat a late chunk on a device of this peer, if one is idle and suits the task. */
-void pxi_device_repeat (pxi_core *core, pxi_subtask *subtask);
+/* Repeat late chunks of a task on the idle devices of this peer. */
+void pxi_device_repeat (pxi_core *core, pxi_job *job, uint64_t key);
 /* Look at all devices again at `at_ns` or sooner. */
 void pxi_device_wake_at (pxi_core *core, uint64_t at_ns);
 
 void pxi_ask_forget_peer (pxi_core *core, pxi_peer *peer);
 /* Send probes to peers that may have a free device for the range of the job. */
 void pxi_ask_others (pxi_core *core, pxi_job *job);
-/* Ask the peers other than `except` for a device that repeats a stalled chunk. */
-void pxi_ask_repeat (pxi_core *core, const pxi_subtask *subtask, const pxi_peer *except);
+/* Ask the peers whose devices could repeat a late chunk of a task. */
+void pxi_ask_repeat (pxi_core *core, pxi_job *job, uint64_t key);
 /* Add `change` (1 or -1) to the number of our chunks at the peer. */
 void pxi_ask_count (pxi_peer *peer, int32_t change);
 /* The peer handed back a chunk undone: do not ask it for this task for a while. */
@@ -118,10 +129,15 @@ void pxi_ask_taken (pxi_core *core, pxi_job *job, const pxi_take *take, const px
  * more chunks of that task. */
 void pxi_ask_wrong (pxi_core *core, const pxi_event *event);
 
+/* Return a chunk of a task that this device should repeat; NULL = none. */
+pxi_subtask *pxi_repeat_find (const pxi_core *core, const pxi_job *job, uint64_t key,
+                              const pxi_repeater *repeater);
+void pxi_repeat_look (pxi_core *core, pxi_job *job);
+
 /* In these functions, `peer` stands for all its devices, and NULL for this peer's `device`. */
 bool pxi_launch_may_try (const pxi_job *job, const pxi_peer *peer, uint32_t device);
 void pxi_launch_tried (pxi_core *core, pxi_job *job, const pxi_peer *peer, uint32_t device);
-void pxi_launch_served (const pxi_core *core, pxi_job *job, const pxi_peer *peer, uint32_t device);
+void pxi_launch_served (pxi_core *core, pxi_job *job, const pxi_peer *peer, uint32_t device);
 void pxi_launch_reported (pxi_core *core, pxi_job *job, const pxi_event *event);
 void pxi_launch_forget (pxi_core *core, pxi_job *job);
 void pxi_launch_cut (pxi_subtask *subtask, const pxi_take *take); /* a chunk for a device */

@@ -13,6 +13,7 @@
 #include "core/members/handshake.h"
 #include "core/pick.h"
 #include "core/programs/programs.h"
+#include "core/straggler.h"
 
 enum { TRIES_MAX = 5, TRIED_MAX = 4 * PXI_VIEW_MAX };
 #define LOOK_NS (250 * PXI_MS)
@@ -49,10 +50,13 @@ void pxi_launch_tried (pxi_core *core, pxi_job *job, const pxi_peer *peer, uint3
     job->range->choose = true;
 }
 
-void pxi_launch_served (const pxi_core *core, pxi_job *job, const pxi_peer *peer, uint32_t device)
+void pxi_launch_served (pxi_core *core, pxi_job *job, const pxi_peer *peer, uint32_t device)
 {
     if (job->range->tries)
         pxi_map_remove (job->range->tries, key_of (peer, device), NULL);
+    if (job->range->id && !job->range->n_items &&
+        job->away.n_attempts > 1) /* it could repeat a chunk */
+        pxi_timer_set (core, &job->straggler->timer, pxi_straggler_timer, job, core->now_ns + 1);
     job->range->served_ns = core->now_ns;
 }
 

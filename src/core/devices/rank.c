@@ -3,7 +3,7 @@
  *
  * Takers on the same processor (the slots of a peer, and an OpenCL device that is the same CPU) only take time from
  * each other, so the fastest works alone. On different processors, each one that is not far behind takes part, and the
- * plan gives it its share. */
+ * plan gives it its share. If slots cannot do the task, the plan alone decides which processors are too slow. */
 #include "core/devices/rank.h"
 
 #include <string.h>
@@ -19,6 +19,8 @@ enum {
     TRIAL_LAST = 32,   /* until one was so large a part of the range */
     PARTS = 16,        /* in which times are compared */
     TRIALS = 4,        /* that may follow each other */
+    OUTLIER = 4,       /* times its expected time, from which on one chunk is not believed */
+    OFFERS_MAX = 32,   /* without a chunk, after which a device is measured anew */
 };
 #define TRIED_LEAST_NS UINT64_C (5000000)
 #define TRIED_NS UINT64_C (40000000) /* of a trial at most, if its device is as slow as it seemed */
@@ -40,6 +42,11 @@ static pxi_rank_entry *find (const pxi_rank *rank, uint64_t task, uint64_t devic
     return NULL;
 }
 
+static uint32_t units_of (const pxi_rank *rank, uint64_t device)
+{
+    return device <= PXI_DEVICES_MAX ? rank->units[device] : 0;
+}
+
 static pxi_rank_entry *find_or_make (pxi_rank *rank, uint64_t task, uint64_t device)
 {
     pxi_rank_entry *entry = find (rank, task, device), *oldest = &rank->entries[0];
@@ -50,6 +57,7 @@ static pxi_rank_entry *find_or_make (pxi_rank *rank, uint64_t task, uint64_t dev
     if (!entry) {
         entry = oldest;
         *entry = (pxi_rank_entry){.task = task, .device = device};
+        pxi_timings_init (&entry->timings, units_of (rank, device));
     }
     entry->used = ++rank->uses;
     return entry;
@@ -129,6 +137,18 @@ static uint64_t believed_ns (const pxi_rank_entry *entry, uint64_t n, uint64_t a
     return before_ns < alone_ns ? pxi_mean (before_ns, alone_ns) : before_ns;
 }
 
+/* Forget the measurements of a device that has long been idle, or that a chunk has proved far too slow. */
+static void forget_outdated (pxi_rank_entry *entry, uint64_t n, uint64_t took_ns)
+{
+    if (entry->n_offers > OFFERS_MAX || (entry->is_doubted && n >= entry->speed.least_n &&
+                                         took_ns < entry->speed.least_ns / OUTLIER)) {
+        entry->speed = (pxi_speed){0};
+        entry->timings.n_chunks = 0;
+        memset (entry->item_costs, 0, sizeof entry->item_costs);
+    }
+    entry->n_offers = 0;
+}
+
 void pxi_rank_learn (pxi_rank *rank, uint64_t task, uint64_t device, uint64_t n, uint64_t alone_ns,
                      uint64_t took_ns)
 {
@@ -137,9 +157,19 @@ void pxi_rank_learn (pxi_rank *rank, uint64_t task, uint64_t device, uint64_t n,
     PXI_ASSERT (alone_ns <= took_ns);
     pxi_rank_entry *entry = find_or_make (rank, task, device);
     bool is_larger = n > entry->speed.most_n;
-    uint64_t ns = believed_ns (entry, n, alone_ns, took_ns);
-    pxi_speed_learn (&entry->speed, n, ns);
-    entry->item_costs[size_of (n)] = pxi_speed_cost (n, ns);
+    forget_outdated (entry, n, took_ns);
+    const bool is_first = !entry->speed.item_cost;
+    const bool is_outlier =
+        device && !entry->is_doubted && alone_ns / OUTLIER > expected_ns (entry, n);
+    entry->is_doubted = is_outlier || (device && is_first && took_ns > TRIED_NS);
+    if (entry->timings.units) {
+        pxi_timings_add (&entry->timings, n, took_ns, is_first);
+        entry->speed = pxi_timings_speed (&entry->timings);
+    } else if (!is_outlier) {
+        uint64_t ns = believed_ns (entry, n, alone_ns, took_ns);
+        pxi_speed_learn (&entry->speed, n, ns);
+        entry->item_costs[size_of (n)] = pxi_speed_cost (n, ns);
+    }
     pay (rank, entry, took_ns, is_larger);
 }
 
@@ -153,6 +183,19 @@ const pxi_speed *pxi_rank_speed (const pxi_rank *rank, uint64_t task, uint64_t d
 {
     const pxi_rank_entry *entry = find (rank, task, device);
     return entry ? &entry->speed : NULL;
+}
+
+pxi_speed pxi_rank_offer (pxi_rank *rank, uint64_t task, uint64_t device, uint64_t n)
+{
+    pxi_rank_entry *entry = find (rank, task, device);
+    if (!entry)
+        return (pxi_speed){.wave = pxi_timings_first_wave (units_of (rank, device))};
+    entry->n_offers += entry->n_offers <= OFFERS_MAX;
+    if (!entry->speed.item_cost ||
+        (entry->timings.units && !entry->timings.is_fitted && n > entry->timings.wave) ||
+        entry->n_offers > (entry->is_doubted ? 2 : OFFERS_MAX))
+        return (pxi_speed){.wave = entry->timings.wave};
+    return entry->speed;
 }
 
 /* Return the time of n items if the slots of the choice do a part each. */
@@ -209,7 +252,9 @@ static bool wants_trial (pxi_rank *rank, uint64_t task, uint64_t n, uint64_t bes
     pxi_rank_entry *entry = find (rank, task, choice->device);
     if (n < TRIAL_ITEMS)
         return false;
-    return !entry || !entry->speed.item_cost || is_too_small (entry, n, best_ns, choice) ||
+    return !entry || !entry->speed.item_cost ||
+           (entry->is_doubted && entry->credit_ns > TRIED_NS) ||
+           is_too_small (entry, n, best_ns, choice) ||
            is_paid (entry, choice_ns (rank, task, n, choice), best_ns);
 }
 
@@ -222,7 +267,8 @@ void pxi_rank_choose (pxi_rank *rank, uint64_t task, uint64_t n, pxi_rank_choice
     for (uint32_t i = 0; i < n_choices; i++) {
         uint32_t first = fastest (rank, task, n, choices, n_choices, &choices[i]);
         uint64_t least = choices[i].device ? PXI_RANK_LEAST : PXI_RANK_LEAST_SLOTS;
-        uint64_t most_ns = best_ns > UINT64_MAX / least ? UINT64_MAX : best_ns * least;
+        bool is_any_good = choices[0].device || best_ns > UINT64_MAX / least;
+        uint64_t most_ns = is_any_good ? UINT64_MAX : best_ns * least;
         bool is_known = choice_ns (rank, task, n, &choices[i]) != UINT64_MAX;
         if (is_known && first == i && choice_ns (rank, task, n, &choices[i]) <= most_ns)
             choices[i].use = PXI_RANK_YES;

@@ -3,7 +3,7 @@
 #ifndef PXI_CORE_DEVICES_RANK_H
 #define PXI_CORE_DEVICES_RANK_H
 
-#include "core/devices/chunk.h"
+#include "core/devices/timings.h"
 #include "core/event.h"
 
 enum {
@@ -26,11 +26,16 @@ typedef struct pxi_rank_entry {
         [PXI_RANK_SIZES]; /* of chunks of this size, their fixed part included; 0 = none yet */
     uint64_t credit_ns;   /* time of chunks that others did, less what its own have used up of it */
     uint32_t n_worse;     /* chunks since it was last chosen, without small ones of its beginning */
+    uint32_t n_offers;    /* of the device since its last chunk */
+    bool
+        is_doubted; /* its last chunk was its first, or far slower than expected: the next one decides */
+    pxi_timings timings; /* of a device with waves, in place of item_costs */
 } pxi_rank_entry;
 
 typedef struct pxi_rank {
     uint64_t uses;
     uint32_t n_slots;
+    uint32_t units[1 + PXI_DEVICES_MAX]; /* by device, as in pxi_device_look */
     pxi_rank_entry entries[PXI_RANKS_MAX];
 } pxi_rank;
 
@@ -46,6 +51,10 @@ uint64_t pxi_rank_ns (const pxi_rank *rank, uint64_t task, uint64_t device, uint
 /* Return the measured speed, with which a plan begins; NULL = the task was never on this device. item_cost 0 = its
  * kernel is compiled, and nothing was measured yet. */
 const pxi_speed *pxi_rank_speed (const pxi_rank *rank, uint64_t task, uint64_t device);
+
+/* Return the speed with which a device is offered for n items. Its item_cost is 0, so that the device gets a trial, while
+ * the size of its waves is a guess, or if many offers have brought it no chunk. */
+pxi_speed pxi_rank_offer (pxi_rank *rank, uint64_t task, uint64_t device, uint64_t n);
 
 typedef struct pxi_rank_choice {
     uint64_t device;
