@@ -250,7 +250,7 @@ void pxi_branch_attempt_free (pxi_core *core, pxi_attempt_state *attempt)
     core->n_attempts--;
     if (subtask->job->sized->n_queued)
         subtask->job->sized->has_changed = core->seek_pending = true;
-    if (attempt->peer && attempt->device)
+    if (attempt->peer && attempt->device && !pxi_attempt_is_step (&subtask->spec))
         pxi_ask_count (attempt->peer, -1);
     if (attempt->peer) {
         pxi_list_remove (&attempt->at_peer);
@@ -538,12 +538,12 @@ static void won (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned 
     core->stats.work_ns += run_ns;
     core->stats.results_received += where != NULL;
     job->away.work_ns += run_ns;
-    if (subtask->spec.n_items) {
+    if (subtask->spec.n_items && !pxi_attempt_is_step (&subtask->spec)) {
         pxi_straggler_chunk (job, subtask->spec.n_items, run_ns);
         pxi_device_moved (core, job);
         if (attempt->device)
             pxi_launch_served (core, job, where, attempt->device);
-    } else {
+    } else if (!subtask->spec.n_items) {
         pxi_straggler_sample (job, subtask->spec.task, run_ns);
         pxi_estimate_result (core, attempt, run_ns, returned->size_bytes);
     }

@@ -784,7 +784,7 @@ pxi_overhead pxi_core_overhead (const pxi_core *core, pxi_job_id id)
 static void read_device_slots (const pxi_core *core, pxi_core_sizes *sizes)
 {
     PXI_LIST_EACH_OF (const pxi_run, run, in_core, &core->all_runs)
-        sizes->device_runs += run->spec.device != 0;
+        sizes->device_runs += run->spec.device && !pxi_attempt_is_step (&run->spec);
     PXI_LIST_EACH_OF (const pxi_lease, lease, in_core, &core->leases)
         sizes->device_slots_leased += lease->device ? lease->n_slots : 0;
     PXI_LIST_EACH_OF (const pxi_take, take, in_core, &core->all_takes)

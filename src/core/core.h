@@ -120,6 +120,9 @@ bool pxi_core_remembers (const pxi_core *core, pxi_job_id job);
 bool pxi_core_asks_again (const pxi_core *core, uint64_t module);
 /* Has this peer said that it understands this level of messages? */
 bool pxi_core_understands (const pxi_core *core, uint64_t peer, uint32_t level);
+/* List the peers whose devices could run steps of the job, this one first, and return their number. */
+uint32_t pxi_core_device_peers (pxi_core *core, pxi_job_id id, pxi_device_host *hosts,
+                                uint32_t n_max);
 /* Return whether the peer is known to have this PXI_FEATURE. */
 bool pxi_core_has_feature (const pxi_core *core, uint64_t peer, uint32_t feature);
 /* True if the peer has said that it leaves, until it is gone. Then it may have been started again. */

@@ -183,7 +183,7 @@ bool pxi_estimate_fits (pxi_core *core, pxi_peer *peer, const pxi_subtask *subta
              SAY_ID (subtask->id));
         return not_sent (core, peer, subtask, PX_EVERSION);
     }
-    if (subtask->spec.wants & ~peer->record.flags) {
+    if (!pxi_attempt_suits (&subtask->spec, &peer->record)) {
         SAY (core, "%s is too old for s%llu -> not sent", pxi_core_name (peer),
              SAY_ID (subtask->id));
         return not_sent (core, peer, subtask, PX_EVERSION);

@@ -10,6 +10,7 @@ enum {
     PXI_RANGE_LAUNCH = 1,       /* it is the launch of a kernel (peerexec/kernel.h) */
     PXI_RANGE_NEEDS_DEVICE = 2, /* no slot can compute it */
     PXI_RANGE_LOCAL = 4,        /* its branch number is 0 */
+    PXI_RANGE_EXTENDED = 8,     /* only peers with PXI_FEATURE_KERNELS can compute it */
 };
 /* The verify_ppm of a chunk of a launch that its device has to check. */
 enum { PXI_CHUNK_VERIFIED = 1000000 };
@@ -182,6 +183,11 @@ typedef struct pxi_device_look {
     uint64_t memory_bytes;
     uint32_t units; /* compute units, if it computes in waves as a GPU does; otherwise 0 */
 } pxi_device_look;
+
+/* A peer whose devices could run the steps of a job. */
+typedef struct pxi_device_host {
+    uint64_t peer, rtt_ns;
+} pxi_device_host;
 
 /* One subtask handed over by an executor. */
 typedef struct pxi_taken {

@@ -79,7 +79,8 @@ enum {
     PXI_FEATURE_JOURNAL = 4,      /* it writes the roots that it keeps to a journal */
     PXI_FEATURE_BROADCASTS = 8, /* it fetches large broadcast data as a file, up to its input_max */
     PXI_FEATURE_ANY_BROADCAST = 16, /* and also beyond that */
-    PXI_FEATURES = PXI_FEATURE_RESOURCES | PXI_FEATURE_DESCRIPTIONS,
+    PXI_FEATURE_KERNELS = 32,       /* it runs steps on its devices, and chunks that name data */
+    PXI_FEATURES = PXI_FEATURE_RESOURCES | PXI_FEATURE_DESCRIPTIONS | PXI_FEATURE_KERNELS,
 };
 
 /* The level of messages that a peer understands. Release 0.1.0 does not state one. Each new kind of message raises the
@@ -317,6 +318,21 @@ typedef struct pxi_attempt {
     /* size of the large broadcast data that `shared` refers to; 0 = `shared` is the data. Not on the wire */
     uint64_t broadcast_bytes;
 } pxi_attempt;
+
+#define PXI_NO_LEASE UINT64_MAX /* in the dispatch of a step */
+
+/* Return whether it is a step (core/data/pinned.c). No chunk of a range starts at most once. */
+static inline bool pxi_attempt_is_step (const pxi_attempt *attempt)
+{
+    return attempt->once && attempt->n_items;
+}
+
+/* Return whether the peer's release can run the attempt. */
+static inline bool pxi_attempt_suits (const pxi_attempt *attempt, const pxi_peer_record *peer)
+{
+    return !(attempt->wants & ~peer->flags) &&
+           (!attempt->n_items || !attempt->n_data || peer->features & PXI_FEATURE_KERNELS);
+}
 
 /* The end of an attempt, as its worker reports it. Values are on the wire. */
 typedef enum pxi_result {

@@ -360,7 +360,7 @@ static pxi_subtask *retry_for (const pxi_job *job, const pxi_peer *peer)
 {
     PXI_LIST_EACH_OF (pxi_subtask, subtask, in_retry, &job->away.retry) {
         if (pxi_retry_avoids (subtask) != peer->record.id && !pxi_branch_full (subtask->branch) &&
-            !(subtask->spec.wants & ~peer->record.flags))
+            pxi_attempt_suits (&subtask->spec, &peer->record))
             return subtask;
     }
     return NULL;
@@ -509,6 +509,8 @@ void pxi_place_seek_all (pxi_core *core)
     PXI_LIST_EACH_OF_SAFE (pxi_job, job, in_core, &core->all_jobs) {
         if (has_work (job))
             seek (core, job);
+        if (!pxi_list_is_empty (&job->data->pinned))
+            pxi_pinned_seek (core, job);
         if (job->data->n_queued)
             pxi_near_seek (core, job);
         if (job->sized->n_queued || job->sized->has_changed)

@@ -105,7 +105,7 @@ static bool waits_for_slot (const pxi_core *core, const pxi_subtask *subtask)
     for (uint32_t i = 0; i < core->n_view && subtask->job->unfit_here; i++) {
         const pxi_peer *peer = core->view[i];
         if (pxi_view_responsive (peer) && pxi_pick_is_able (core, peer, subtask->job) &&
-            !(subtask->spec.wants & ~peer->record.flags))
+            pxi_attempt_suits (&subtask->spec, &peer->record))
             return true;
     }
     return false;

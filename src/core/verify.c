@@ -314,7 +314,7 @@ static bool is_like (const pxi_core *core, const pxi_subtask *subtask, const pxi
         return false;
     return record->id != subtask->first->peer &&
            (!peer ||
-            (!(subtask->spec.wants & ~record->flags) && pxi_demand_fits (subtask, peer))) &&
+            (pxi_attempt_suits (&subtask->spec, record) && pxi_demand_fits (subtask, peer))) &&
            (record->processor == subtask->first->processor || PXI_MUTANT (PROCESSOR_IGNORED));
 }
 

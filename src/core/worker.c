@@ -47,6 +47,12 @@ bool pxi_worker_can (const pxi_core *core, uint64_t module)
 
 /* ---- runs ----------------------------------------------------------------------------------- */
 
+/* A step waits in the queue of its device, without a slot. */
+static bool holds_device (const pxi_attempt *spec)
+{
+    return spec->device && !pxi_attempt_is_step (spec);
+}
+
 static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const pxi_attempt *spec,
                          const pxi_lease *lease)
 {
@@ -63,16 +69,16 @@ static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const p
     run->owns_input = master || run->id == job->runs.root;
     pxi_list_init (&run->at_master);
     pxi_list_init (&run->in_shared);
-    bool held = !spec->device ||
+    bool held = !holds_device (spec) ||
                 pxi_device_hold (core, spec->device, pxi_device_key (spec->module, spec->task));
     if (!held || !pxi_shared_need (core, run)) {
-        if (held && spec->device)
+        if (held && holds_device (spec))
             pxi_device_release (core, spec->device, pxi_device_key (spec->module, spec->task));
         pxi_map_remove (&core->runs, run->id, NULL);
         pxi_core_release (core, run, sizeof *run);
         return NULL;
     }
-    if (spec->device)
+    if (holds_device (spec))
         pxi_device_begins (core, run);
     pxi_list_add_last (&core->all_runs, &run->in_core);
     job->runs.n++;
@@ -179,7 +185,7 @@ static void run_free (pxi_core *core, pxi_run *run)
     core->slots_pending = true;
     if (run->shared)
         pxi_shared_leave (core, run->shared);
-    if (run->spec.device)
+    if (holds_device (&run->spec))
         pxi_device_release (core, run->spec.device,
                             pxi_device_key (run->spec.module, run->spec.task));
     pxi_core_release (core, run, sizeof *run);
@@ -438,7 +444,7 @@ static void finished_for_master (pxi_core *core, pxi_run *run, const pxi_event *
                                   .result = pxi_once_unless (&run->spec, PXI_RESULT_CANNOT)};
     }
     gather (core, run->master, &returned);
-    if (!run->spec.resources.cpus)
+    if (!run->spec.resources.cpus && !pxi_attempt_is_step (&run->spec))
         pxi_slots_anticipate (core, run->master, run->job);
     core->returning_slots = pxi_slots_free_soon (core, run->job);
     if (core->n_returning == PXI_RESULTS_MAX || returned.size_bytes > PXI_INLINE_SIZE_MAX)
@@ -522,9 +528,10 @@ void pxi_worker_finished (pxi_core *core, const pxi_event *event)
         run->spec.digest = event->digest;
         pxi_crashers_note (core, &run->spec, event->task);
     }
-    if (run->spec.device)
+    if (holds_device (&run->spec))
         pxi_device_finished (core, run, event);
-    else if (run->spec.n_items && !run->stopped && event->result == PXI_RESULT_OK)
+    else if (!run->spec.device && run->spec.n_items && !run->stopped &&
+             event->result == PXI_RESULT_OK)
         pxi_device_slot_did (core, job, run->spec.task, run->spec.n_items, event->run_ns);
     if (run->id == job->runs.root) {
         finished_root (core, run, event);
@@ -786,8 +793,11 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *mes
     pxi_lease *sized =
         is_sized ? pxi_claims_lease (core, from, message->lease, message->attempts) : NULL;
     pxi_lease *lease = sized ? sized : pxi_lease_find (core, from, message->lease);
-    uint32_t n_slots = lease ? lease->n_slots : slots_without_lease (core, from, message);
-    uint32_t device = lease ? lease->device : 0;
+    const bool is_step = message->n_attempts == 1 && pxi_attempt_is_step (message->attempts);
+    uint32_t device = is_step ? message->attempts[0].device : lease ? lease->device : 0;
+    uint32_t n_slots = is_step ? pxi_device_takes_steps (core, device)
+                       : lease ? lease->n_slots
+                               : slots_without_lease (core, from, message);
     uint32_t n_most = device ? n_slots : n_slots * PXI_BATCH_MAX;
     if (lease && !sized)
         pxi_lease_end (core, lease);

@@ -45,6 +45,7 @@ typedef struct pxi_queue {
 typedef struct pxi_job_data {
     pxi_list queues;    /* one for each peer that is nearest to some */
     pxi_list closed;    /* recipes of closed branches that later results need */
+    pxi_list pinned;    /* recipes of steps that wait for their devices */
     pxi_queue anywhere; /* for those with few bytes to read */
     pxi_queue here;     /* for those that may not leave */
     uint32_t n_queued;
@@ -90,6 +91,8 @@ uint64_t pxi_near_moves_ns (pxi_core *core, const pxi_queue *queue, const pxi_su
                             const pxi_peer *peer);
 /* If a subtask that has left its queue names a lost result, let it wait for that and return true. */
 bool pxi_near_blocks (pxi_core *core, const pxi_subtask *subtask);
+/* Send the waiting steps of the job to their devices. */
+void pxi_pinned_seek (pxi_core *core, pxi_job *job);
 /* Start subtasks in free slots of this peer. */
 void pxi_near_start_here (pxi_core *core);
 /* Ask peers for slots. */

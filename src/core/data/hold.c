@@ -210,9 +210,11 @@ bool pxi_hold_own (pxi_core *core, pxi_key key, const pxi_stayed *bytes)
 }
 
 /* A small result costs no more than its receipt, and cannot be lost at its owner. Nor may one of a subtask that starts
- * at most once. */
+ * at most once. That of a step is meant for other devices, or stands for memory of its own. */
 static bool should_stay (const pxi_core *core, const pxi_run *run, const pxi_stayed *bytes)
 {
+    if (pxi_attempt_is_step (&run->spec))
+        return true;
     if (run->master && pxi_map_size (&core->data->held) >= PXI_DATA_MAX)
         return false; /* the rest of the table is for our own results */
     return bytes->is_file ||

@@ -9,6 +9,8 @@
  * The owner replicates a remote result of an iteration when its lineage takes much longer to compute than the bytes
  * take to copy. A replica that does not arrive costs nothing but a longer lineage.
  *
+ * The result of a step (pinned.c) is never computed again, so it needs nothing, and is not replicated.
+ *
  * Changes are settled at the end of a step, because they may drop subtasks.
  * Invariant: n_needs counts the names in needy recipes, and n_users those in recipes that have a subtask. */
 #include "core/branch.h"
@@ -83,7 +85,8 @@ static void settle (pxi_core *core, pxi_recipe *recipe)
 {
     const bool is_wanted = !recipe->is_released || recipe->n_needs;
     pxi_lineage_set_needy (core, recipe,
-                           recipe->is_done && !recipe->err && is_wanted && !is_safe (recipe));
+                           recipe->is_done && !recipe->err && !recipe->is_step && is_wanted &&
+                               !is_safe (recipe));
     if (!recipe->is_released || recipe->n_users)
         return;
     if (recipe->is_closed && !recipe->n_needs)
@@ -163,7 +166,7 @@ void pxi_lineage_done (pxi_core *core, pxi_recipe *recipe, uint64_t run_ns)
     recipe->lineage_ns += pxi_min (run_ns, UINT64_MAX / 2 - recipe->lineage_ns);
     recipe->depth++;
     pxi_lineage_changed (core, recipe);
-    if (!recipe->iterates || !recipe->holder || recipe->is_released)
+    if (recipe->is_step || !recipe->iterates || !recipe->holder || recipe->is_released)
         return;
     const uint64_t rate = pxi_cost_link_rate (recipe->holder->link, core->now_ns);
     const uint64_t copy_ns =

@@ -129,6 +129,10 @@ void pxi_near_queue (pxi_core *core, pxi_subtask *subtask)
     pxi_job *job = subtask->job;
     PXI_ASSERT (!pxi_list_holds (&recipe->in_queue));
     uint64_t anchor = anchor_of (recipe);
+    if (anchor && subtask->spec.once && pxi_recipe_anchor (recipe)->spare) {
+        pxi_pinned_queue (core, subtask);
+        return;
+    }
     if (subtask->spec.resources.cpus) {
         pxi_sized_queue (core, subtask, anchor ? anchor : find_nearest (core, recipe));
         return;

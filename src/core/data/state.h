@@ -15,7 +15,8 @@ typedef struct pxi_recipe {
     pxi_list in_branch;        /* in no list = it is freed with its subtask */
     pxi_subtask *subtask;      /* that computes it, or repeats it to compare; NULL = none */
     bool is_done;              /* the executor has an outcome */
-    uint32_t err;              /* why the result is gone for good, px_err; 0 = it is not */
+    bool is_step;
+    uint32_t err; /* why the result is gone for good, px_err; 0 = it is not */
     /* The result. */
     uint32_t attempt; /* that made it; 0 = there is none now */
     uint64_t size_bytes, sum;
@@ -30,10 +31,11 @@ typedef struct pxi_recipe {
     uint64_t lineage_ns; /* and their run time */
     pxi_list in_changed;
     /* While its subtask waits. */
-    pxi_queue *queue;    /* NULL = it waits for a lost result, or not at all */
-    pxi_list in_queue;   /* or among the `blocked` of that result */
-    uint64_t near_bytes; /* that the queue's peer has of what it names */
-    pxi_list blocked;    /* recipes that wait until this result is computed again */
+    pxi_queue *queue;             /* NULL = it waits for a lost result, or not at all */
+    pxi_list in_queue;            /* or among the `blocked` of that result */
+    uint64_t near_bytes;          /* that the queue's peer has of what it names */
+    pxi_list blocked;             /* recipes that wait until this result is computed again */
+    uint64_t queued_ns, retry_ns; /* of a step: since when it waits, and when it is tried next */
     uint32_t n_named;
     px_data named[];
 } pxi_recipe;
@@ -117,6 +119,9 @@ void pxi_read_again (pxi_core *core, uint64_t id);
 /* Drop copies until results that are held have their room. */
 void pxi_read_trim (pxi_core *core);
 void pxi_read_free_all (pxi_core *core);
+
+/* ---- pinned.c ---- */
+void pxi_pinned_queue (pxi_core *core, pxi_subtask *subtask);
 
 /* ---- near.c ---- */
 /* Take a recipe out of its queue, or out of the list in which it waits for a lost result. */

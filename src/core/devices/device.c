@@ -17,6 +17,7 @@
 #include "core/branch.h"
 #include "core/devices/devices.h"
 #include "core/lease.h"
+#include "core/members/news.h"
 #include "core/place.h"
 #include "core/state.h"
 #include "core/straggler.h"
@@ -62,6 +63,12 @@ static uint32_t n_free (const pxi_device *device)
     return has ? device->look.slots - device->n_held : 0;
 }
 
+bool pxi_device_takes_steps (const pxi_core *core, uint32_t index)
+{
+    const pxi_device *device = find (core, index);
+    return device && device->look.usable && !core->draining && !core->host_busy;
+}
+
 bool pxi_device_hold (pxi_core *core, uint32_t index, uint64_t key)
 {
     pxi_device *device = find (core, index);
@@ -105,6 +112,8 @@ static void set_flag (pxi_core *core)
     bool any = false;
     for (uint32_t i = 0; core->devices && i < core->devices->n; i++)
         any |= core->devices->all[i].look.usable;
+    if (core->n_view && any != ((core->self.flags & PXI_PEER_DEVICES) != 0))
+        pxi_news_changed (core);
     core->self.flags &= (uint16_t)~PXI_PEER_DEVICES;
     core->self.flags |= any ? PXI_PEER_DEVICES : 0;
 }

@@ -97,6 +97,7 @@ void pxi_device_slot_did (pxi_core *core, pxi_job *job, uint32_t task, uint64_t 
 void pxi_device_seek (pxi_core *core, pxi_job *job);
 void pxi_device_taken (pxi_core *core, pxi_job *job, const pxi_take *take, const pxi_event *event);
 void pxi_device_asked (pxi_core *core, pxi_peer *from, const pxi_message *probe);
+bool pxi_device_takes_steps (const pxi_core *core, uint32_t device);
 /* Hold a slot of the device for this task. False = none is free. */
 bool pxi_device_hold (pxi_core *core, uint32_t device, uint64_t key);
 void pxi_device_release (pxi_core *core, uint32_t device, uint64_t key);

@@ -223,6 +223,13 @@ void pxi_news_death (pxi_core *core, pxi_peer *peer, const pxi_peer_record *reco
     doom (core, peer);
 }
 
+void pxi_news_changed (pxi_core *core)
+{
+    core->self.beat += core->self.beat < UINT32_MAX;
+    news_of (core)->is_own_untold = true;
+    tell_soon (core, 0);
+}
+
 void pxi_news_of_self (pxi_core *core, const pxi_peer_record *record)
 {
     bool objects =

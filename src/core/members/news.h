@@ -6,7 +6,7 @@
 
 typedef struct pxi_news {
     pxi_list untold;    /* peers whose change has not been passed on: pxi_peer.watch.in_news */
-    bool is_own_untold; /* this peer objects to its death */
+    bool is_own_untold; /* this peer objects to its death, or has changed */
     uint64_t teller;    /* peer that all of that came from; 0 = several, or none */
     uint64_t changed_ns, joined_ns;
     uint64_t checksum; /* of all other peers that count as alive */
@@ -33,6 +33,8 @@ void pxi_news_vouch (pxi_core *core, pxi_peer *peer);
 /* Take the word of `teller` that the peer is dead. */
 void pxi_news_death (pxi_core *core, pxi_peer *peer, const pxi_peer_record *record,
                      uint64_t teller);
+/* Tell all that this peer's record has changed. */
+void pxi_news_changed (pxi_core *core);
 /* Take what another peer believes of this one. */
 void pxi_news_of_self (pxi_core *core, const pxi_peer_record *record);
 /* Compare the views after the records of a message have been taken, and answer a question for the whole view. */
