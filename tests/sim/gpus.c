@@ -103,6 +103,18 @@ Test (gpus, share_a_launch_of_one_wave_for_each)
     cr_assert_leq (waves, 1.1, "%.2f waves", waves);
 }
 
+Test (gpus, share_a_launch_whose_smallest_chunk_has_several_waves)
+{
+    struct rig rig;
+    rig_init (&rig, UINT64_C (96) * WAVE);
+    for (uint32_t d = 0; d < 8; d++)
+        add (&rig, d, UNITS, WAVE, WAVE_NS);
+    for (uint32_t i = 0; i < LAUNCHES; i++)
+        rig.jobs[i].tree.granule = 4 * WAVE;
+    const double waves = slowest (&rig, LEARNING);
+    cr_assert_leq (waves, 12 / 0.8, "%.2f waves", waves);
+}
+
 Test (gpus, of_different_sizes_and_a_cpu_share_by_their_speeds)
 {
     struct rig rig;

@@ -236,6 +236,14 @@ uint64_t pxi_plan_left (const pxi_plan *plan)
     return n;
 }
 
+static uint32_t n_given_to (const pxi_plan *plan, uint32_t taker)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < PXI_CHUNKS_MAX; i++)
+        n += plan->given[i].here && plan->given[i].taker == taker;
+    return n;
+}
+
 static bool may_be_left_to (const pxi_taker *taker)
 {
     return taker->here && !taker->rests && taker->speed.item_cost;
@@ -308,11 +316,13 @@ static bool is_needless (const pxi_plan *plan, const pxi_taker *taker, uint64_t 
 {
     const uint64_t own_ns = pxi_speed_ns (&taker->speed, n);
     const uint64_t end_ns = plus (pxi_max (taker->busy_until_ns, now_ns), own_ns - own_ns / 8);
+    const bool is_busy =
+        n_given_to (plan, (uint32_t)(taker - plan->takers)) != 0; /* so it will ask again */
     uint64_t n_others = 0;
     for (uint32_t i = 0; i < plan->n_takers; i++) {
         const pxi_taker *other = &plan->takers[i];
         const uint64_t ns = pxi_above (end_ns, pxi_max (other->busy_until_ns, now_ns));
-        if (other != taker && may_be_left_to (other))
+        if (other != taker && (may_be_left_to (other) || (is_busy && takes_part (other, now_ns))))
             n_others = plus (n_others, pxi_speed_items (&other->speed, ns));
     }
     return n_others >= n_left;
@@ -351,14 +361,6 @@ static void adopt (pxi_plan *plan, pxi_taker *taker)
 }
 
 /* ---- giving --------------------------------------------------------------------------------- */
-
-static uint32_t n_given_to (const pxi_plan *plan, uint32_t taker)
-{
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < PXI_CHUNKS_MAX; i++)
-        n += plan->given[i].here && plan->given[i].taker == taker;
-    return n;
-}
 
 static void give (pxi_plan *plan, uint32_t index, uint64_t now_ns, pxi_chunk *chunk)
 {

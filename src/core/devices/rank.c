@@ -143,7 +143,8 @@ static void forget_outdated (pxi_rank_entry *entry, uint64_t n, uint64_t took_ns
     if (entry->n_offers > OFFERS_MAX || (entry->is_doubted && n >= entry->speed.least_n &&
                                          took_ns < entry->speed.least_ns / OUTLIER)) {
         entry->speed = (pxi_speed){0};
-        entry->timings.n_chunks = 0;
+        /* Until a wave is fitted, the next chunk would count as one, whatever its size. */
+        entry->timings.n_chunks *= !entry->timings.is_fitted;
         memset (entry->item_costs, 0, sizeof entry->item_costs);
     }
     entry->n_offers = 0;
@@ -163,7 +164,7 @@ void pxi_rank_learn (pxi_rank *rank, uint64_t task, uint64_t device, uint64_t n,
         device && !entry->is_doubted && alone_ns / OUTLIER > expected_ns (entry, n);
     entry->is_doubted = is_outlier || (device && is_first && took_ns > TRIED_NS);
     if (entry->timings.units) {
-        pxi_timings_add (&entry->timings, n, took_ns, is_first);
+        pxi_timings_add (&entry->timings, n, took_ns, !entry->timings.n_chunks);
         entry->speed = pxi_timings_speed (&entry->timings);
     } else if (!is_outlier) {
         uint64_t ns = believed_ns (entry, n, alone_ns, took_ns);

@@ -14,6 +14,7 @@
 
 enum {
     STALLED_MULTIPLE = 8, /* of a chunk's expected time */
+    RESEND_MULTIPLE = 32, /* of the time to send a chunk again, which that has to save */
     STALLED_FIRST =
         4, /* times detect_ns, for a device that is not measured, and may be compiling */
 };
@@ -66,9 +67,12 @@ static bool pays (const pxi_core *core, const pxi_subtask *subtask, const pxi_re
         return false;
     if (is_stalled (core, only) || (!peer && only->peer && pxi_handshake_silent (only->peer)))
         return true;
-    if (subtask->job->range->n_items)
+    if (subtask->job->range->n_items || subtask->spec.verify_ppm == PXI_CHUNK_VERIFIED)
         return false;
-    const uint64_t need_ns = needed_ns (core, subtask, repeater);
+    const uint64_t need_ns =
+        needed_ns (core, subtask, repeater) +
+        (peer ? RESEND_MULTIPLE * pxi_cost_move_ns (subtask->spec.size_bytes, LINK_BYTES_PER_S)
+              : 0);
     const uint64_t age_ns = core->now_ns - only->sent_ns, expect_ns = subtask->expect_ns;
     if (age_ns < expect_ns)
         return expect_ns - age_ns > need_ns + need_ns / 4 + (peer ? JITTER_NS / 4 : 0);

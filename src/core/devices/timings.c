@@ -100,7 +100,9 @@ static void fit_wave (pxi_timings *timings)
         newest->n_items == largest (timings)) {
         const uint64_t usual = (uint64_t)timings->units * USUAL_UNIT_ITEMS;
         const uint64_t next = (4 * newest->n_items <= usual ? 4 : 3) * newest->n_items;
-        timings->wave = pxi_max (timings->wave, next);
+        if (timings->n_chunks > 1 ||
+            next <= usual) /* a first chunk is often slow for other reasons */
+            timings->wave = pxi_max (timings->wave, next);
         return;
     }
     if (!timings->is_fitted && error_of (timings, timings->wave, wave_ns) < ERROR_MAX)
