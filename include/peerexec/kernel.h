@@ -20,7 +20,12 @@
  *
  * The library splits the range along one dimension, the last by default, into chunks of whole work groups. One index of
  * that dimension is called a row. The kernel sees the indices and sizes of the whole range, and indexes whole buffers.
- * Each argument says which part of its buffer belongs to a row, so that only this part is transferred. */
+ * Each argument says which part of its buffer belongs to a row, so that only this part is transferred. Data that
+ * many launches work on belongs in resident buffers (buffer.h).
+ *
+ * In a program with px_start () or px_main (), `task` may be NULL in this header and in buffer.h. Within a task, that
+ * stands for the task. Outside of tasks, any thread may call: the calls run one at a time in one job of the default
+ * peer, and print the reason of a failure to standard error. */
 #ifndef PEEREXEC_KERNEL_H
 #define PEEREXEC_KERNEL_H
 
@@ -32,6 +37,13 @@ extern "C" {
 
 #define PX_KERNEL_ARGS_MAX 32   /* largest number of arguments of a kernel */
 #define PX_SCALAR_SIZE_MAX 1024 /* largest scalar argument in bytes */
+#define PX_PLANES_MAX 65536     /* largest number of planes of a buffer */
+
+/* In place of a kernel's source: a file, which is found like a header in the current directory or with -I. */
+#define PX_SOURCE_FILE(path) PX_KERNEL_FILE_MARK "\n#include \"" path "\"\n"
+#define PX_KERNEL_FILE_MARK "/* PX_SOURCE_FILE */"
+/* In place of a kernel's source: px_kernel_from_source () or px_kernel_from_file () will give it. */
+#define PX_SOURCE_AT_RUN_TIME "#error PX_SOURCE_AT_RUN_TIME"
 
 /** Register the kernel `cl_kernel` of the OpenCL source `cl_source`, with the compiler options `cl_options`. Its
  *  launches need a device. PX_RANGE (task_name) names it in px_kernel_launch (). */
@@ -103,6 +115,9 @@ typedef enum px_kernel_arg_kind {
     PX_KERNEL_IN,         /* buffer that the kernel only reads */
     PX_KERNEL_OUT,        /* buffer that the kernel only writes; other elements keep their values */
     PX_KERNEL_INOUT,      /* buffer that the kernel reads and writes */
+    PX_KERNEL_RESIDENT = 0x100, /* flag of buffer.h: `count` is the handle */
+    PX_KERNEL_PLANES =
+        0x200, /* flag of PX_PLANES (): `per_group` has their number above its lowest bit */
 } px_kernel_arg_kind;
 
 typedef enum px_element {
@@ -152,8 +167,8 @@ typedef struct px_kernel_arg {
     PX_KERNEL_BUFFER (PX_KERNEL_IN, data, data, NULL, count, stride, halo, 1)
 #define PX_GROUPS_OUT(data, count, stride)                                                         \
     PX_KERNEL_BUFFER (PX_KERNEL_OUT, data, NULL, data, count, stride, 0, 1)
-/* A buffer that any work item may read. Each host gets it once. Declare the parameter `const` or `constant`: the buffer
- * then stays on the device, and need not be checked for writes. */
+/* A buffer that any work item may read. Each host gets it once, and again only after a change. Declare the parameter
+ * `const` or `constant`: the buffer then stays on the device, and need not be checked for writes. */
 #define PX_WHOLE_IN(data, count) PX_KERNEL_BUFFER (PX_KERNEL_IN, data, data, NULL, count, 0, 0, 0)
 /* A buffer that any work item may write, also with atomics. The launch is then not split, and runs on one device. */
 #define PX_WHOLE_INOUT(data, count)                                                                \
@@ -169,15 +184,55 @@ typedef struct px_kernel_arg {
         PX_KERNEL_LOCAL, PX_ELEMENT_OTHER, NULL, NULL, 1, (uint64_t)(size), 0, 0, 0, 0             \
     }
 
+static inline px_kernel_arg px_kernel_arg_planes (uint64_t n, px_kernel_arg arg)
+{
+    arg.kind = (px_kernel_arg_kind)(arg.kind | PX_KERNEL_PLANES);
+    arg.per_group = n << 1 | (arg.per_group & 1);
+    return arg;
+}
+
+/* A buffer that consists of `n` equal planes, each of which is split with the range. The count includes all planes. For
+ * a[k * w + i] with 3 values of k, write PX_PLANES (3, PX_ROWS_OUT (a, 3 * w, 1)). */
+#ifdef __cplusplus
+#define PX_PLANES(n, ...) px_kernel_arg_planes ((uint64_t)(n), __VA_ARGS__)
+#else
+#define PX_PLANES(n, ...) px_kernel_arg_planes ((uint64_t)(n), ((px_kernel_arg[]){__VA_ARGS__})[0])
+#endif
+
+/** Make a variant of a registered kernel with another source, name of the kernel function, or compiler options. Those
+ *  that are NULL stay as registered, and so does the version in C. Included headers are read now, and devices compile
+ *  the variant at its first launch.
+ *  Ownership: The strings are copied. The caller frees *variant with px_kernel_free ().
+ *  Errors:    PX_EINVAL if `kernel` is not a registered kernel, or if a file cannot be read. Also PX_ENOMEM.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.6 */
+PX_API px_err px_kernel_from_source (px_task *task, const px_range_def *kernel, const char *source,
+                                     const char *name, const char *options,
+                                     const px_range_def **variant);
+
+/** Make a variant as px_kernel_from_source () does, and read its source from the file `path` on the calling host.
+ *  Ownership: The caller frees *variant with px_kernel_free ().
+ *  Errors:    The same as for px_kernel_from_source ().
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.6 */
+PX_API px_err px_kernel_from_file (px_task *task, const px_range_def *kernel, const char *path,
+                                   const char *name, const char *options,
+                                   const px_range_def **variant);
+
+/** Free a variant, and set *variant to NULL. Registered kernels and NULL are ignored.
+ *  Threads:   Any, while no launch uses the variant.
+ *  Since:     0.6 */
+PX_API void px_kernel_free (const px_range_def **variant);
+
 /** Run a kernel over a range on the devices of the cluster, and wait for it. `point` names the branch point, and `args`
  *  has the arguments in the order of the kernel's parameters. An input may share memory with an output: the kernel then
  *  reads the values from before the launch. If the call fails, the outputs are undefined.
  *  Ownership: The caller keeps the memory of the arguments, which the library uses until the call returns.
  *  Errors:    PX_EINVAL if the range or an argument is not valid or does not match the kernel, if no argument is an
  *             output, or if the kernel was found to write an input or to use more of a buffer than its argument
- *             declares. PX_ETOOBIG if the data of one row of work groups, or of the whole inputs, exceeds the message
- *             size limit. PX_ENOBODY if the kernel has no version in C, and no device can run it. Also the errors of
- *             px_branch_join (). The task's failure has the reason.
+ *             declares. PX_ETOOBIG if the data of one row of work groups exceeds the message size limit. PX_ENOBODY if
+ *             the kernel has no version in C, and no device can run it. PX_ESTALE for a resident buffer that the task
+ *             does not have. Also the errors of px_branch_join (). The task's failure has the reason.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
 PX_API px_err px_kernel_launch (px_task *task, const char *point, const px_range_def *kernel,

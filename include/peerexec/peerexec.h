@@ -45,6 +45,7 @@
  *
  *     device.h     loops over arrays, in C and on OpenCL devices
  *     kernel.h     unchanged OpenCL kernels, with ranges of up to three dimensions
+ *     buffer.h     data that stays on the devices between launches
  *     resources.h  CPUs, memory and GPUs of subtasks
  *     cost.h       what a task can declare about its work
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run ()
@@ -68,6 +69,7 @@
 #include <peerexec/ask.h>
 #include <peerexec/attach.h>
 #include <peerexec/branch.h>
+#include <peerexec/buffer.h>
 #include <peerexec/call.h>
 #include <peerexec/call_control.h>
 #include <peerexec/cost.h>

@@ -533,15 +533,19 @@ void pxi_jobs_take (pxi_agent *agent, const pxi_action *action)
         pxi_agent_step (agent, &event);
         return;
     }
-    *take = (pxi_agent_take){.wanted = {.token = action->token,
-                                        .count = action->count,
-                                        .task = action->task,
-                                        .who = {action->peer, action->device},
-                                        .fixed_ns = action->fixed_ns,
-                                        .item_cost = action->item_cost,
-                                        .wave = action->wave,
-                                        .queue_ns = action->queue_ns,
-                                        .memory_bytes = action->memory_bytes}};
+    *take =
+        (pxi_agent_take){.wanted = {.token = action->token,
+                                    .count = action->count,
+                                    .task = action->task,
+                                    .who = {action->peer, action->device},
+                                    .fixed_ns = action->fixed_ns,
+                                    .item_cost = action->item_cost,
+                                    .wave = action->wave,
+                                    .is_released = action->peer != agent->id &&
+                                                   !pxi_core_has_feature (agent->core, action->peer,
+                                                                          PXI_FEATURE_KERNELS),
+                                    .queue_ns = action->queue_ns,
+                                    .memory_bytes = action->memory_bytes}};
     pxi_list_add_last (&executor->takes, &take->in_executor);
     pxi_notices_want (executor, take);
 }

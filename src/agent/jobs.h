@@ -19,6 +19,11 @@ typedef struct pxi_agent_run {
     pxi_agent_executor *executor; /* NULL: it runs on a device */
     pxi_agent_device *device;
     void *slot_data; /* its slot in the device's memory; NULL = none yet */
+    uint32_t slot;
+    bool has_own_source;             /* it names the source of its kernel */
+    uint64_t result_at, result_size; /* in that slot */
+    uint64_t n_items, kernel_ns;     /* that its kernel computes, and its measured time */
+    struct pxi_device_fetch *fetch;  /* of the data that it names; NULL = none */
     pxi_attempt attempt;
     uint64_t master; /* 0 = a root or redo of this peer */
     uint64_t begun_ns;

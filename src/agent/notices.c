@@ -32,6 +32,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "module/range.h"
 
 /* Return a chain with one failure of a task at this peer. */
 static pxi_bytes *failure_at (const char *peer, const pxi_module *module, uint32_t task,
@@ -484,6 +485,12 @@ static void on_handed (pxi_agent *agent, pxi_agent_executor *executor, const pxi
     }
 }
 
+static bool is_kernel (const pxi_module *module, uint32_t task)
+{
+    return task < module->n_tasks && module->range_of[task] &&
+           pxi_range_def_is_kernel (module->range_of[task]);
+}
+
 static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_taken *batch)
 {
     pxi_agent_take *take = PXI_LIST_FIND (pxi_agent_take, at, in_executor, &executor->takes,
@@ -493,7 +500,9 @@ static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_
     uint32_t n = 0;
     for (uint32_t i = 0; i < batch->n; i++) {
         pxi_attempt *attempt = &batch->items[i].attempt;
-        attempt->n_data = attempt->stays = 0; /* padding, in programs of 0.1.0 and 0.2.0 */
+        /* Both are padding in programs of 0.1.0 and 0.2.0, which launch no kernels. */
+        attempt->n_data = is_kernel (executor->module, attempt->task) ? attempt->n_data : 0;
+        attempt->stays = 0;
         if (take_item (agent, executor, batch, i))
             batch->items[n++] = batch->items[i];
     }

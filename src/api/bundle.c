@@ -12,6 +12,7 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/print.h"
+#include "device/source.h"
 #include "module/bundle.h"
 #include "module/elf_file.h"
 #include "module/files.h"
@@ -172,6 +173,32 @@ static px_err load_planned (const px_peer_options *options, const pxi_bundle_pla
     return err;
 }
 
+/* Add the headers of the module's kernels to the plan. Return their file, which the caller closes; -1 = there is none. */
+static int add_kernels (pxi_bundle_plan *plan, const pxi_module *module,
+                        char path[PXI_KEPT_NAME_SIZE])
+{
+    const int fd = pxi_source_ship (module);
+    snprintf (path, PXI_KEPT_NAME_SIZE, "/proc/self/fd/%d", fd);
+    plan->extra = fd >= 0 ? path : NULL;
+    plan->extra_name = PXI_SOURCE_SHIPPED;
+    return fd;
+}
+
+/* Only a loaded module tells its kernels, so one whose kernels have headers is loaded twice. */
+static px_err load_with_kernels (const px_peer_options *options, pxi_bundle_plan plan,
+                                 pxi_module **module_p, char *why)
+{
+    char path[PXI_KEPT_NAME_SIZE];
+    px_err err = load_planned (options, &plan, module_p, why);
+    const int kernels = err == PX_OK ? add_kernels (&plan, *module_p, path) : -1;
+    if (kernels >= 0) {
+        pxi_module_free (module_p);
+        err = load_planned (options, &plan, module_p, why);
+    }
+    pxi_descriptor_close (kernels);
+    return err;
+}
+
 px_err pxi_bundle_load (const px_peer_options *options, const char *path, pxi_module **module_p,
                         char *why)
 {
@@ -182,7 +209,7 @@ px_err pxi_bundle_load (const px_peer_options *options, const char *path, pxi_mo
     pxi_bundle_plan plan = plan_of (options, path, path);
     px_err err = find_libraries (&plan, false, why);
     if (err == PX_OK)
-        err = load_planned (options, &plan, module_p, why);
+        err = load_with_kernels (options, plan, module_p, why);
     if (err == PX_OK)
         name_libraries (&plan.libraries, *module_p);
     pxi_libraries_fini (&plan.libraries);
@@ -219,13 +246,15 @@ static px_err add_planned (const px_peer_options *options, pxi_bundle_plan *plan
 
 px_err pxi_bundle_add (const px_peer_options *options, pxi_module *module, char *why)
 {
-    char program[PXI_KEPT_NAME_SIZE];
+    char program[PXI_KEPT_NAME_SIZE], path[PXI_KEPT_NAME_SIZE];
     snprintf (program, sizeof program, "/proc/self/fd/%d", module->file.fd);
     pxi_bundle_plan plan =
         plan_of (options, module->is_told ? module->path : program, module->path);
     px_err err = find_libraries (&plan, !module->is_told, why);
-    if (err == PX_OK && (plan.libraries.n || is_wanted (options)))
+    const int kernels = add_kernels (&plan, module, path);
+    if (err == PX_OK && (plan.libraries.n || plan.extra || is_wanted (options)))
         err = add_planned (options, &plan, module, why);
+    pxi_descriptor_close (kernels);
     pxi_libraries_fini (&plan.libraries);
     return err;
 }

@@ -20,6 +20,7 @@
 #include "api/bundle.h"
 #include "api/cluster.h"
 #include "api/keep.h"
+#include "api/launcher.h"
 #include "api/presence.h"
 #include "api/tuning/tuning.h"
 #include "base/affinity.h"
@@ -506,6 +507,7 @@ static px_err open_peer (const px_peer_options *options, const pxi_membership *m
     if (!peer)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     pthread_mutex_init (&peer->async_lock, NULL);
+    pthread_mutex_init (&peer->launcher_lock, NULL);
     pxi_standard_fill ();
     /* For the pools to come: at once while the program has one thread, 6 to 14 ms (a grace period of the
      * kernel) in the middle of the first job otherwise. */
@@ -581,6 +583,7 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
     pxi_tsan_ignore_begin ();
     if (pxi_agent_is_here (peer->agent)) {
         pxi_async_close (peer);
+        pxi_launcher_close (peer);
         const pxi_module *builtin = pxi_registry_builtin (pxi_agent_registry (peer->agent));
         pxi_master *master = builtin ? builtin->master : NULL;
         pxi_master_end (master);

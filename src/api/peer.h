@@ -29,11 +29,13 @@ struct px_peer {
     struct pxi_presence *presence; /* NULL = its cluster has no rendezvous directory */
     pthread_mutex_t async_lock;
     struct pxi_async_job *async_job; /* under async_lock; NULL = none */
-    bool stays_free;                 /* subtasks of its jobs run only on other peers */
-    bool number_rises;               /* nobody has set the default branch number */
-    bool sends_no_snapshot;          /* its parallel loops run on this host */
-    bool is_tried;                   /* it belongs to the run of --px-try with other peers */
-    bool reports;                    /* PXI_OPEN_REPORTS */
+    pthread_mutex_t launcher_lock;
+    struct pxi_launcher *launcher; /* under launcher_lock; NULL = none */
+    bool stays_free;               /* subtasks of its jobs run only on other peers */
+    bool number_rises;             /* nobody has set the default branch number */
+    bool sends_no_snapshot;        /* its parallel loops run on this host */
+    bool is_tried;                 /* it belongs to the run of --px-try with other peers */
+    bool reports;                  /* PXI_OPEN_REPORTS */
 };
 
 /* loop.c: log the lines of --px-report about the parallel loops of this process. */

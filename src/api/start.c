@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "api/keep.h"
+#include "api/launcher.h"
 #include "api/main.h"
 #include "api/peer.h"
 #include "module/load.h"
@@ -69,6 +70,8 @@ static void end (int status, void *context)
     int code = status & 0xff;
     const bool is_locked = pthread_mutex_trylock (&lock) == 0;
     const bool is_open = started.running.process == getpid ();
+    if (is_locked && is_open && !is_in_use (NULL))
+        pxi_launcher_close (started.running.peer);
     const bool closes = is_locked && !(is_open && is_in_use (started.running.peer));
     if (closes)
         current = NULL;

@@ -12,6 +12,7 @@
 #include "base/backoff.h"
 #include "base/assert.h"
 #include "base/descriptor.h"
+#include "base/number.h"
 #include "device/state.h"
 
 #define SECOND UINT64_C (1000000000)
@@ -207,6 +208,7 @@ static bool send_program (pxi_device_client *client, pxi_device_code *code, uint
     pxi_device_message_init (&message, PXI_DEVICE_MSG_BUILD, code->id);
     message.size = code->source_size;
     message.line = code->line;
+    message.is_open = code->is_open;
     for (uint32_t i = 0; i < PXI_DEVICE_WORDS; i++)
         pxi_device_message_add (&message, code->words[i]);
     if (!pxi_device_request (client, &message, code->source.fd))
@@ -251,6 +253,8 @@ static bool send_run (pxi_device_client *client, pxi_device_place *place, uint64
     message.size = memory_is_new ? place->memory.size : 0;
     message.n_items = run->n_items;
     message.verifies = run->verifies;
+    message.is_step = run->is_step;
+    message.job = run->job;
     message.n_args = run->n_args;
     memcpy (message.args, run->args, run->n_args * sizeof *run->args);
     if (!pxi_device_request (client, &message, memory_is_new ? place->memory.fd : -1))
@@ -277,23 +281,47 @@ static bool has_other (pxi_device_client *client, const pxi_device_code *code, b
 {
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {
         const pxi_device_place *place = &client->places[i];
-        if (place->state == PXI_DEVICE_SLOT_SENT && place->run.program != code->id &&
+        if (place->state == PXI_DEVICE_SLOT_SENT && place->run.program &&
+            place->run.program != code->id &&
             (!only_suspects || pxi_device_code_find (client, place->run.program)->is_suspect))
             return true;
     }
     return false;
 }
 
+/* Send the keys of released storages, one message at a time: a busy helper reads none, and its socket is small. */
+static void send_released (pxi_device_client *client, uint64_t now_ns)
+{
+    const size_t n = pxi_min (client->n_released, PXI_DEVICE_TEXT_SIZE / sizeof (uint64_t) - 1);
+    pxi_device_message message;
+    for (uint32_t i = 0; i < client->n_expected; i++) {
+        if (client->expected[i].kind == PXI_DEVICE_MSG_RELEASE)
+            return;
+    }
+    client->n_released -= n;
+    pxi_device_message_init (&message, PXI_DEVICE_MSG_RELEASE, ++client->ids);
+    message.text_size = (uint32_t)(n * sizeof (uint64_t));
+    memcpy (message.text, client->released + client->n_released, message.text_size);
+    pxi_device_message_add (&message, "");
+    if (pxi_device_request (client, &message, -1))
+        expect (client, PXI_DEVICE_MSG_RELEASE, message.id, client->config.start_ns, now_ns);
+}
+
+/* Chunks wait for the release of storages, whose memory they may need. */
 static void send_waiting (pxi_device_client *client, uint64_t now_ns)
 {
     pxi_device_place *place;
-    while (client->state == PXI_DEVICE_READY && (place = oldest_waiting (client))) {
-        pxi_device_code *code = pxi_device_code_find (client, place->run.program);
-        PXI_ASSERT (code != NULL);
-        if (has_other (client, code, !code->is_suspect))
+    if (client->state == PXI_DEVICE_READY && client->n_released)
+        send_released (client, now_ns);
+    while (client->state == PXI_DEVICE_READY && !client->n_released &&
+           (place = oldest_waiting (client))) {
+        pxi_device_code *code =
+            place->run.program ? pxi_device_code_find (client, place->run.program) : NULL;
+        PXI_ASSERT (code != NULL || place->run.is_step);
+        if (code &&
+            (has_other (client, code, !code->is_suspect) || !send_program (client, code, now_ns)))
             return;
-        if (!send_program (client, code, now_ns) || !send_kept (client, &place->run, now_ns) ||
-            !send_run (client, place, now_ns))
+        if (!send_kept (client, &place->run, now_ns) || !send_run (client, place, now_ns))
             return;
     }
 }
@@ -323,8 +351,8 @@ px_err pxi_device_run (pxi_device_client *client, uint32_t slot, const pxi_devic
     PXI_ASSERT (slot < PXI_DEVICE_SLOTS);
     pxi_device_place *place = &client->places[slot];
     PXI_ASSERT (place->state == PXI_DEVICE_SLOT_FILLING);
-    if (run->n_args > PXI_DEVICE_ARGS_MAX || !run->n_items || !run->program ||
-        !pxi_device_code_find (client, run->program))
+    if (run->n_args > PXI_DEVICE_ARGS_MAX || !run->n_items ||
+        (run->program ? !pxi_device_code_find (client, run->program) : !run->is_step))
         return PX_EINVAL;
     for (uint32_t i = 0; i < run->n_args; i++) {
         if (!arg_is_valid (client, place, &run->args[i]))
@@ -426,6 +454,9 @@ static void end_ran (pxi_device_client *client, pxi_device_place *place,
     place->completion.first = message->first;
     place->completion.total_ns = message->total_ns;
     place->completion.kernel_ns = message->kernel_ns;
+    place->completion.check_ns = message->check_ns;
+    place->completion.printed = place->printed;
+    place->completion.printed_size = place->printed_size;
     if (message->err == PX_OK) {
         client->failures = 0;
         client->quarantine_ns = client->config.quarantine_ns;
@@ -446,15 +477,37 @@ static bool on_ran (pxi_device_client *client, pxi_device_message *message, uint
     return false;
 }
 
+static bool on_released (pxi_device_client *client, pxi_device_message *message, uint64_t now_ns)
+{
+    return answered (client, PXI_DEVICE_MSG_RELEASE, message->id, now_ns);
+}
+
+static bool on_printed (pxi_device_client *client, pxi_device_message *message, uint64_t now_ns)
+{
+    for (uint32_t i = 0; i < PXI_DEVICE_SLOTS && message->text_size; i++) {
+        pxi_device_place *place = &client->places[i];
+        if (place->state != PXI_DEVICE_SLOT_SENT || place->id != message->id ||
+            place->printed_size > PXI_DEVICE_PRINTED_MAX)
+            continue;
+        char *printed = realloc (place->printed, place->printed_size + message->text_size);
+        if (printed) {
+            place->printed = printed;
+            memcpy (printed + place->printed_size, message->text, message->text_size);
+            place->printed_size += message->text_size - 1;
+        }
+        return true;
+    }
+    return false;
+}
+
 /* False: no helper of this build says such a thing now. */
 static bool on_message (pxi_device_client *client, pxi_device_message *message, uint64_t now_ns)
 {
-    static bool (*const handlers[]) (pxi_device_client *, pxi_device_message *,
-                                     uint64_t) = {[PXI_DEVICE_MSG_READY] = on_ready,
-                                                  [PXI_DEVICE_MSG_REFUSED] = on_refused,
-                                                  [PXI_DEVICE_MSG_BUILT] = on_built,
-                                                  [PXI_DEVICE_MSG_KEPT] = on_kept,
-                                                  [PXI_DEVICE_MSG_RAN] = on_ran};
+    static bool (*const handlers[]) (pxi_device_client *, pxi_device_message *, uint64_t) = {
+        [PXI_DEVICE_MSG_READY] = on_ready,    [PXI_DEVICE_MSG_REFUSED] = on_refused,
+        [PXI_DEVICE_MSG_BUILT] = on_built,    [PXI_DEVICE_MSG_KEPT] = on_kept,
+        [PXI_DEVICE_MSG_RAN] = on_ran,        [PXI_DEVICE_MSG_RELEASED] = on_released,
+        [PXI_DEVICE_MSG_PRINTED] = on_printed};
     bool is_answer = message->kind < sizeof handlers / sizeof *handlers && handlers[message->kind];
     return is_answer && handlers[message->kind](client, message, now_ns);
 }
@@ -521,6 +574,10 @@ static bool settle (pxi_device_client *client, int code)
         pxi_device_place *place = &client->places[i];
         if (place->state != PXI_DEVICE_SLOT_SENT)
             continue;
+        if (!place->run.program) {
+            pxi_device_end (client, place, PX_ELOST, client->reason);
+            continue;
+        }
         pxi_device_code *kernel = pxi_device_code_find (client, place->run.program);
         had_chunks = true;
         is_mixed |= has_other (client, kernel, false);

@@ -53,11 +53,16 @@ typedef struct pxi_device_program_spec {
     const char *options; /* of the compiler; NULL = none */
     const char *file; /* where the source stands, for the compiler's messages; NULL = not known */
     uint32_t line;
-    const char *prelude; /* of pxi_launch_prelude (); NULL = the kernel of a PX_RANGE_TASK () */
+    const char *prelude; /* of pxi_prelude_write (); NULL = the kernel of a PX_RANGE_TASK () */
+    size_t source_size;  /* with its headers, as in pxi_source; 0 = it is a string */
+    /* Not 0 if the source may include files of this host. It is then compiled again for each value. */
+    uint64_t scope;
 } pxi_device_program_spec;
 
 typedef struct pxi_device_run_spec {
-    uint64_t program;
+    uint64_t program;  /* 0 = none, for a step without a kernel */
+    uint64_t job;      /* a hash of its id */
+    bool is_step;      /* of device/step.h */
     uint64_t n_items;  /* work items, not 0 */
     uint64_t limit_ns; /* from when it is the oldest that the helper has */
     uint64_t context;  /* the caller's */
@@ -80,7 +85,10 @@ typedef struct pxi_device_completion {
     /* In the helper: copies and kernel, from when no chunk was before it any more; the kernel alone, 0 = the
        device does not tell. */
     uint64_t total_ns, kernel_ns;
-    const char *text; /* why, or the compiler's log; until the slot is released */
+    uint64_t check_ns;   /* the part of total_ns in which declarations were checked */
+    const char *printed; /* by the kernel, until the slot is released */
+    size_t printed_size; /* more than PXI_DEVICE_PRINTED_MAX = some text is missing */
+    const char *text;    /* why, or the compiler's log; until the slot is released */
 } pxi_device_completion;
 
 /* NULL when out of memory or descriptors. No helper is started before the first step. */
@@ -111,6 +119,9 @@ px_err pxi_device_program (pxi_device_client *client, const pxi_device_program_s
 px_err pxi_device_keep (pxi_device_client *client, const void *data, size_t size, uint64_t *kept);
 /* PX_ESTATE: a chunk uses it; PX_ESTALE. */
 px_err pxi_device_drop (pxi_device_client *client, uint64_t kept);
+
+/* Have the next step free a storage, by its pxi_device_storage_key (). */
+void pxi_device_release_storage (pxi_device_client *client, uint64_t key);
 
 /* A free slot of at least `size` bytes, the caller's until it is run or released. PX_EFULL none is
  * free: wait for a completion; PX_ESYSTEM; and why the device takes none: PX_ESTATE, PX_ENOMODULE. */

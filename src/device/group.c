@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "device/tokens.h"
+
 #define ATTRIBUTE "reqd_work_group_size"
 
 enum {
@@ -18,151 +20,45 @@ enum {
     VALUE_MAX = 1 << 20, /* of any operand or result, so that nothing overflows */
 };
 
-/* ---- tokens ---------------------------------------------------------------------------------- */
-
-/* A word, a number, a string or one other character. A directive or option ends with a token ";". */
-typedef struct group_token {
-    const char *text;
-    size_t size;
-    bool in_directive;
-    bool is_defined; /* it is the name in a definition, and the value follows */
-} group_token;
-
-typedef struct group_tokens {
-    group_token *at;
-    size_t n, capacity;
-    bool failed; /* out of memory */
-} group_tokens;
-
-static bool is (const group_token *token, const char *text)
-{
-    return token->size == strlen (text) && memcmp (token->text, text, token->size) == 0;
-}
-
-static bool is_any (const group_token *token, const char *characters)
-{
-    return token->size == 1 && strchr (characters, *token->text);
-}
-
-static void add (group_tokens *all, const char *text, size_t size, bool in_directive)
-{
-    if (all->n == all->capacity) {
-        size_t capacity = 2 * all->capacity + 256;
-        group_token *at = realloc (all->at, capacity * sizeof *at);
-        all->failed |= !at;
-        if (!at)
-            return;
-        all->at = at;
-        all->capacity = capacity;
-    }
-    all->at[all->n++] = (group_token){text, size, in_directive, false};
-}
-
-static bool is_in_word (char c)
-{
-    return isalnum ((unsigned char)c) || c == '_';
-}
-
-/* Return the end of the token, comment or line continuation at `at`. */
-static const char *token_end (const char *at, const char *end)
-{
-    const char *next = at + 1;
-    if (next < end && *at == '/' && *next == '*') {
-        next = memmem (at + 2, (size_t)(end - at - 2), "*/", 2);
-        return next ? next + 2 : end;
-    }
-    if (next < end && (*at == '\\' || (*at == '/' && *next == '/'))) {
-        next = memchr (at, '\n', (size_t)(end - at));
-        return next ? next + (*at == '\\') : end;
-    }
-    if (*at == '"' || *at == '\'') {
-        while (next < end && *next != *at && *next != '\n')
-            next += *next == '\\' && next + 1 < end ? 2 : 1;
-        return next + (next < end && *next == *at);
-    }
-    while (next < end && is_in_word (*at) && is_in_word (*next))
-        next++;
-    return next + (next < end && (*at == '<' || *at == '>') && *next == *at);
-}
-
-static void add_text (group_tokens *all, const char *at, const char *end, bool in_directive)
-{
-    for (const char *next; at < end; at = next) {
-        next = token_end (at, end);
-        if (*at == '\n' && in_directive)
-            add (all, ";", 1, true);
-        in_directive = *at == '#' || (in_directive && *at != '\n');
-        bool is_comment = *at == '/' && next > at + 1;
-        if (!is_comment && *at != '\\' && !isspace ((unsigned char)*at))
-            add (all, at, (size_t)(next - at), in_directive);
-    }
-    add (all, ";", 1, in_directive);
-}
-
-/* Add each -DNAME=VALUE as a directive. */
-static void add_options (group_tokens *all, const char *options)
-{
-    for (const char *at = options; (at = strstr (at, "-D"));) {
-        const char *name = at + 2 + strspn (at + 2, " \t");
-        const char *value = name + strcspn (name, "= \t");
-        at = value + strcspn (value, " \t");
-        add (all, "define", strlen ("define"), true);
-        add (all, name, (size_t)(value - name), true);
-        add_text (all, value + (*value == '='), at, true);
-    }
-}
-
-static void mark_definitions (group_tokens *all)
-{
-    bool in_enum = false;
-    for (size_t i = 1; i + 1 < all->n; i++) {
-        group_token *token = &all->at[i];
-        in_enum = is (token - 1, "enum") || (in_enum && !is (token, "}"));
-        token->is_defined =
-            !is (token, ";") &&
-            (token->in_directive ? is (token - 1, "define") : in_enum && is (token + 1, "="));
-    }
-}
-
 /* ---- expressions ----------------------------------------------------------------------------- */
 
 typedef struct group_expression {
-    const group_tokens *all;
+    const pxi_tokens *all;
     uint64_t choice;    /* the definition to use for each name, as digits of a mixed radix */
     uint64_t n_choices; /* product of these radices */
-    const group_token *tokens[2 * STEPS_MAX + 1]; /* after expansion; a step adds at most two */
+    const pxi_token *tokens[2 * STEPS_MAX + 1]; /* after expansion; a step adds at most two */
     uint32_t n_tokens, n_steps, next;
     bool failed;
 } group_expression;
 
 /* Return the chosen definition of a name; NULL = there is none. */
-static const group_token *choose (group_expression *of, const group_token *name)
+static const pxi_token *choose (group_expression *of, const pxi_token *name)
 {
-    const group_token *found[CHOICES_MAX];
+    const pxi_token *found[CHOICES_MAX];
     uint32_t n = 0;
     for (size_t i = 0; i < of->all->n && n < CHOICES_MAX; i++) {
-        const group_token *token = &of->all->at[i];
+        const pxi_token *token = &of->all->at[i];
         if (token->is_defined && token->size == name->size &&
             memcmp (token->text, name->text, name->size) == 0)
             found[n++] = token;
     }
     if (!n || of->n_choices * n > CHOICES_MAX)
         return NULL;
-    const group_token *chosen = found[of->choice / of->n_choices % n];
+    const pxi_token *chosen = found[of->choice / of->n_choices % n];
     of->n_choices *= n;
     return chosen;
 }
 
 /* Append the expression at `token`, with each name replaced by its definition. */
-static void expand (group_expression *to, const group_token *token)
+static void expand (group_expression *to, const pxi_token *token)
 {
-    static const group_token left = {.text = "(", .size = 1}, right = {.text = ")", .size = 1};
-    for (int depth = 0; !is_any (token, depth ? ";" : ",;})"); token++) {
+    static const pxi_token left = {.text = "(", .size = 1}, right = {.text = ")", .size = 1};
+    for (int depth = 0; !pxi_token_is_any (token, depth ? ";" : ",;})"); token++) {
         to->failed |= ++to->n_steps > STEPS_MAX;
         if (to->failed)
             return;
-        depth += is (token, "(") - is (token, ")");
-        const group_token *name = choose (to, token);
+        depth += pxi_token_is (token, "(") - pxi_token_is (token, ")");
+        const pxi_token *name = choose (to, token);
         if (!name) {
             to->tokens[to->n_tokens++] = token;
         } else if (name->in_directive) {
@@ -175,7 +71,7 @@ static void expand (group_expression *to, const group_token *token)
     }
 }
 
-static uint64_t literal (const group_token *token)
+static uint64_t literal (const pxi_token *token)
 {
     char text[24] = "";
     if (token->size >= sizeof text || !isdigit ((unsigned char)*token->text))
@@ -185,13 +81,14 @@ static uint64_t literal (const group_token *token)
 }
 
 /* Return the precedence of a binary operator; 0 = the token is none. */
-static int precedence (const group_token *token)
+static int precedence (const pxi_token *token)
 {
     if (!token)
         return 0;
-    return is_any (token, "*/%")  ? 3
-           : is_any (token, "+-") ? 2
-                                  : is (token, "<<") || is (token, ">>");
+    return pxi_token_is_any (token, "*/%") ? 3
+           : pxi_token_is_any (token, "+-")
+               ? 2
+               : pxi_token_is (token, "<<") || pxi_token_is (token, ">>");
 }
 
 static uint64_t apply (char operation, uint64_t a, uint64_t b)
@@ -215,11 +112,13 @@ static uint64_t apply (char operation, uint64_t a, uint64_t b)
 /* Evaluate by precedence climbing, as far as operators bind tighter than `above`. */
 static uint64_t evaluate (group_expression *of, int above)
 {
-    const group_token *token = of->tokens[of->next];
+    const pxi_token *token = of->tokens[of->next];
     of->next += token != NULL;
-    uint64_t value = !token ? UINT64_MAX : is (token, "(") ? evaluate (of, 0) : literal (token);
-    if (token && is (token, "(")) {
-        of->failed |= !of->tokens[of->next] || !is (of->tokens[of->next], ")");
+    uint64_t value = !token                      ? UINT64_MAX
+                     : pxi_token_is (token, "(") ? evaluate (of, 0)
+                                                 : literal (token);
+    if (token && pxi_token_is (token, "(")) {
+        of->failed |= !of->tokens[of->next] || !pxi_token_is (of->tokens[of->next], ")");
         of->next += !of->failed;
     }
     while (value <= VALUE_MAX && precedence (token = of->tokens[of->next]) > above) {
@@ -241,7 +140,7 @@ static uint64_t common_multiple (uint64_t a, uint64_t b)
 }
 
 /* Return a common multiple of all values that the expression at `token` may have. */
-static uint64_t items_of (const group_tokens *all, const group_token *token)
+static uint64_t items_of (const pxi_tokens *all, const pxi_token *token)
 {
     uint64_t n_items = 1;
     for (uint64_t choice = 0, n_choices = 1; choice < n_choices; choice++) {
@@ -255,18 +154,19 @@ static uint64_t items_of (const group_tokens *all, const group_token *token)
     return n_items;
 }
 
-static bool ends_declaration (const group_token *token)
+static bool ends_declaration (const pxi_token *token)
 {
-    return !token->in_directive && is_any (token, ";{}");
+    return !token->in_directive && pxi_token_is_any (token, ";{}");
 }
 
-static bool declares (const group_tokens *all, size_t at, const char *kernel)
+static bool declares (const pxi_tokens *all, size_t at, const char *kernel)
 {
-    return !all->at[at].in_directive && is (&all->at[at], kernel) && is (&all->at[at + 1], "(");
+    return !all->at[at].in_directive && pxi_token_is (&all->at[at], kernel) &&
+           pxi_token_is (&all->at[at + 1], "(");
 }
 
 /* Return whether the attribute at `at` may be the kernel's. Macros can hide the declaration that it belongs to. */
-static bool may_apply (const group_tokens *all, size_t at, const char *kernel)
+static bool may_apply (const pxi_tokens *all, size_t at, const char *kernel)
 {
     size_t first = at, last = at;
     bool is_elsewhere = false;
@@ -287,19 +187,18 @@ static bool may_apply (const group_tokens *all, size_t at, const char *kernel)
 uint64_t pxi_group_items (const char *source, size_t source_size, const char *options,
                           const char *kernel)
 {
-    group_tokens all = {0};
+    pxi_tokens all = {0};
     uint64_t n_items = 1;
     options = options ? options : "";
     if (!memmem (source, source_size, ATTRIBUTE, strlen (ATTRIBUTE)) &&
         !strstr (options, ATTRIBUTE))
         return 1;
-    add_options (&all, options);
-    add_text (&all, source, source + source_size, false);
-    mark_definitions (&all);
+    pxi_tokens_add_options (&all, options);
+    pxi_tokens_add_source (&all, source, source_size);
     for (size_t i = 0; i + 2 < all.n && !all.failed; i++) {
-        const group_token *token = &all.at[i];
-        if ((is (token, ATTRIBUTE) || is (token, "__" ATTRIBUTE "__")) && is (token + 1, "(") &&
-            may_apply (&all, i, kernel))
+        const pxi_token *token = &all.at[i];
+        if ((pxi_token_is (token, ATTRIBUTE) || pxi_token_is (token, "__" ATTRIBUTE "__")) &&
+            pxi_token_is (token + 1, "(") && may_apply (&all, i, kernel))
             /* NOLINTNEXTLINE(*.Malloc): the tokens are freed below */
             n_items = common_multiple (items_of (&all, token + 2), n_items);
     }

@@ -27,6 +27,13 @@ void pxi_span_pieces (pxi_span span, uint64_t total, pxi_span pieces[2])
     pieces[1] = (pxi_span){0, span.size - pieces[0].size};
 }
 
+void pxi_planes_copy (void *to, uint64_t to_pitch, const void *from, uint64_t from_pitch,
+                      uint64_t size, uint64_t n)
+{
+    for (uint64_t i = 0; i < n && size; i++)
+        memcpy ((char *)to + i * to_pitch, (const char *)from + i * from_pitch, size);
+}
+
 /* ---- checking -------------------------------------------------------------------------------- */
 
 static px_err check_range (const pxi_launch *launch, char *why)
@@ -86,6 +93,11 @@ bool pxi_launch_is_valid (const pxi_launch *launch, char *why)
         return false;
     for (uint32_t i = 0; i < launch->n_args; i++) {
         const char *fault = arg_fault (&launch->args[i]);
+        const uint64_t planes = pxi_launch_planes (launch, i);
+        if (!fault &&
+            (planes > PX_PLANES_MAX || pxi_launch_size (launch, i) > PXI_LAUNCH_SIZE_MAX ||
+             (planes > 1 && !pxi_launch_is_sliced (&launch->args[i]))))
+            fault = "has too many planes";
         if (fault) {
             pxi_fail (PX_EINVAL, why, "argument %u %s", i + 1, fault);
             return false;
@@ -97,6 +109,15 @@ bool pxi_launch_is_valid (const pxi_launch *launch, char *why)
 uint64_t pxi_launch_row_items (const pxi_launch *launch)
 {
     return launch->global[(launch->split + 1) % 3] * launch->global[(launch->split + 2) % 3];
+}
+
+bool pxi_launch_is_splittable (const pxi_launch *launch)
+{
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (pxi_launch_is_written (&launch->args[i]) && !launch->args[i].stride)
+            return false;
+    }
+    return true;
 }
 
 /* ---- layouts --------------------------------------------------------------------------------- */
@@ -140,27 +161,38 @@ static size_t head_size (const pxi_launch *launch)
     return offsetof (pxi_launch, args) + launch->n_args * sizeof *launch->args;
 }
 
-static bool is_in_input (const pxi_launch_arg *arg)
+static size_t extension_size (const pxi_launch *launch)
 {
-    return arg->kind == PXI_LAUNCH_SCALAR || arg->kind == PXI_LAUNCH_IN ||
-           arg->kind == PXI_LAUNCH_INOUT;
+    return launch->extension.mark ? sizeof launch->extension : 0;
+}
+
+bool pxi_launch_is_in_input (const pxi_launch *launch, uint32_t index)
+{
+    const pxi_launch_extension *extension = &launch->extension;
+    const uint32_t kind = launch->args[index].kind;
+    if (kind == PXI_LAUNCH_SCALAR || extension->is_resident)
+        return kind == PXI_LAUNCH_SCALAR;
+    if (kind == PXI_LAUNCH_WHOLE)
+        return extension->mark && !(extension->named >> index & 1);
+    return kind == PXI_LAUNCH_IN || kind == PXI_LAUNCH_INOUT;
 }
 
 void pxi_launch_lay_out (const pxi_launch *launch, uint64_t begin, uint64_t end,
                          pxi_launch_layout *layout)
 {
-    *layout = (pxi_launch_layout){.input_size = head_size (launch),
+    *layout = (pxi_launch_layout){.input_size = extension_size (launch) + head_size (launch),
                                   .result_size = sizeof (pxi_launch_marks)};
     for (uint32_t i = 0; i < launch->n_args; i++) {
         const pxi_launch_arg *arg = &launch->args[i];
+        const uint64_t planes = pxi_launch_planes (launch, i);
         layout->own[i] = own_of (launch, arg, begin, end);
         layout->window[i] = window_of (arg, layout->own[i]);
-        if (arg->kind == PXI_LAUNCH_WHOLE)
+        if (arg->kind == PXI_LAUNCH_WHOLE && !launch->extension.mark)
             layout->in_at[i] = append (&layout->shared_size, arg->size);
-        if (is_in_input (arg))
-            layout->in_at[i] = append (&layout->input_size, layout->window[i].size);
+        if (pxi_launch_is_in_input (launch, i))
+            layout->in_at[i] = append (&layout->input_size, planes * layout->window[i].size);
         if (pxi_launch_is_written (arg))
-            layout->out_at[i] = append (&layout->result_size, layout->own[i].size);
+            layout->out_at[i] = append (&layout->result_size, planes * layout->own[i].size);
     }
 }
 
@@ -172,21 +204,23 @@ void pxi_launch_put_input (const pxi_launch *launch, uint64_t begin, uint64_t en
     pxi_launch_layout layout;
     char *to = input;
     const uint64_t rows[] = {begin, end};
-    uint64_t filled = head_size (launch);
+    uint64_t filled = extension_size (launch);
     pxi_launch_lay_out (launch, begin, end, &layout);
-    memcpy (to, launch, filled);
-    memcpy (to, rows, sizeof rows);
+    memcpy (to, &launch->extension, filled);
+    memcpy (to + filled, launch, head_size (launch));
+    memcpy (to + filled, rows, sizeof rows);
+    filled += head_size (launch);
     for (uint32_t i = 0; i < launch->n_args; i++) {
+        const uint64_t planes = pxi_launch_planes (launch, i), size = launch->args[i].size;
         pxi_span pieces[2];
-        if (!is_in_input (&launch->args[i]))
+        if (!pxi_launch_is_in_input (launch, i))
             continue;
         memset (to + filled, 0, layout.in_at[i] - filled);
-        filled = layout.in_at[i];
-        pxi_span_pieces (layout.window[i], launch->args[i].size, pieces);
-        for (uint32_t k = 0; k < 2 && pieces[k].size; k++) {
-            memcpy (to + filled, (const char *)data[i] + pieces[k].at, pieces[k].size);
-            filled += pieces[k].size;
-        }
+        pxi_span_pieces (layout.window[i], size, pieces);
+        for (uint32_t k = 0; k < 2 && pieces[k].size; k++)
+            pxi_planes_copy (to + layout.in_at[i] + k * pieces[0].size, layout.window[i].size,
+                             (const char *)data[i] + pieces[k].at, size, pieces[k].size, planes);
+        filled = layout.in_at[i] + planes * layout.window[i].size;
     }
 }
 
@@ -200,11 +234,15 @@ static bool has_whole_groups (const pxi_launch *launch)
 bool pxi_launch_parse (const void *input, size_t size, pxi_launch *launch,
                        pxi_launch_layout *layout, char *why)
 {
+    const uint64_t mark = PXI_LAUNCH_EXTENDED;
     memset (launch, 0, sizeof *launch);
-    if (size >= head_size (launch))
-        memcpy (launch, input, head_size (launch));
-    if (launch->n_args <= PX_KERNEL_ARGS_MAX && size >= head_size (launch)) {
-        memcpy (launch, input, head_size (launch));
+    if (size >= sizeof launch->extension && memcmp (input, &mark, sizeof mark) == 0)
+        memcpy (&launch->extension, input, sizeof launch->extension);
+    const size_t at = extension_size (launch);
+    if (size - at >= head_size (launch))
+        memcpy (launch, (const char *)input + at, head_size (launch));
+    if (launch->n_args <= PX_KERNEL_ARGS_MAX && size - at >= head_size (launch)) {
+        memcpy (launch, (const char *)input + at, head_size (launch));
         if (pxi_launch_is_valid (launch, NULL) && has_whole_groups (launch)) {
             pxi_launch_lay_out (launch, launch->begin, launch->end, layout);
             if (layout->input_size == size)
@@ -226,20 +264,12 @@ bool pxi_launch_is_mark (const pxi_launch_arg *arg, const void *element, uint32_
     return arg->kind == PXI_LAUNCH_OUT && first == mark && last == mark;
 }
 
-void pxi_launch_take_output (const pxi_launch *launch, const pxi_launch_layout *layout,
-                             uint32_t index, const void *result, void *buffer)
+static void copy_written (const pxi_launch_arg *arg, uint32_t mark, char *to, const char *from,
+                          uint64_t size)
 {
-    pxi_launch_marks marks;
-    const pxi_launch_arg *arg = &launch->args[index];
-    const char *from = (const char *)result + layout->out_at[index];
-    uint64_t size = layout->own[index].size, copied = 0;
-    if (!size)
-        return;
-    char *to = (char *)buffer + layout->own[index].at;
-    memcpy (&marks, result, sizeof marks);
-    bool has_gaps = arg->kind == PXI_LAUNCH_OUT && marks.unwritten >> index & 1;
-    for (uint64_t at = 0; has_gaps && at < size; at += arg->element_size) {
-        if (!pxi_launch_is_mark (arg, from + at, marks.mark))
+    uint64_t copied = 0;
+    for (uint64_t at = 0; at < size; at += arg->element_size) {
+        if (!pxi_launch_is_mark (arg, from + at, mark))
             continue;
         memcpy (to + copied, from + copied, at - copied);
         copied = at + arg->element_size;
@@ -247,62 +277,19 @@ void pxi_launch_take_output (const pxi_launch *launch, const pxi_launch_layout *
     memcpy (to + copied, from + copied, size - copied);
 }
 
-/* ---- the whole range, as a chunk's work items see it ----------------------------------------- */
-
-/* Return whether the preprocessor could produce the name: an included file or a pasted token may hide it. */
-static bool may_use (const char *source, const char *options, const char *name)
+void pxi_launch_take_output (const pxi_launch *launch, const pxi_launch_layout *layout,
+                             uint32_t index, const void *result, void *buffer)
 {
-    const char *const signs[] = {name, "include", "##", "\\\n", "\\\r"};
-    for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
-        if (strstr (source, signs[i]) || (options && strstr (options, signs[i])))
-            return true;
+    pxi_launch_marks marks;
+    const pxi_launch_arg *arg = &launch->args[index];
+    const pxi_span own = layout->own[index];
+    memcpy (&marks, result, sizeof marks);
+    for (uint64_t plane = 0; plane < pxi_launch_planes (launch, index) && own.size; plane++) {
+        const char *from = (const char *)result + layout->out_at[index] + plane * own.size;
+        char *to = (char *)buffer + plane * arg->size + own.at;
+        if (arg->kind == PXI_LAUNCH_OUT && marks.unwritten >> index & 1)
+            copy_written (arg, marks.mark, to, from, own.size);
+        else
+            memcpy (to, from, own.size);
     }
-    return false;
-}
-
-/* Write a macro that selects one of three numbers by the dimension, and `other` beyond them. Return its length. */
-static size_t define_by_dimension (char *text, size_t size, const char *name,
-                                   const uint64_t *values, int other)
-{
-    return (size_t)snprintf (text, size,
-                             "#define %s(d) (size_t) (d == 0 ? %" PRIu64 " : d == 1 ? %" PRIu64
-                             " : d == 2 ? %" PRIu64 " : %d)\n",
-                             name, values[0], values[1], values[2], other);
-}
-
-/* A part of the range is launched with a global offset, so get_global_id () and the local functions are right already.
- * The others need the offsets O and the sizes N of the whole range, as constants of the program. A kernel that asks for
- * N is therefore compiled for each size. No other kernel gets it. */
-void pxi_launch_prelude (const pxi_launch *launch, const char *source, const char *options,
-                         char text[PXI_LAUNCH_PRELUDE_SIZE])
-{
-    static const struct {
-        const char *name, *value;
-    } functions[] = {
-        {"get_global_size", "PX_CL_N (px_d)"},
-        {"get_num_groups", "PX_CL_N (px_d) / get_local_size (px_d)"},
-        {"get_group_id", "get_group_id (px_d) + (get_global_offset (px_d) - PX_CL_O (px_d)) / "
-                         "get_local_size (px_d)"},
-        {"get_global_offset", "PX_CL_O (px_d)"},
-    };
-    static const uint64_t unused[3] = {0};
-    bool is_linear = may_use (source, options, "get_global_linear_id");
-    bool is_sized = is_linear || may_use (source, options, "get_global_size") ||
-                    may_use (source, options, "get_num_groups");
-    size_t size = PXI_LAUNCH_PRELUDE_SIZE;
-    size_t at = define_by_dimension (text, size, "PX_CL_O", launch->offset, 0);
-    at += define_by_dimension (text + at, size - at, "PX_CL_N", is_sized ? launch->global : unused,
-                               1);
-    for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
-        const char *name = functions[i].name;
-        at += (size_t)snprintf (
-            text + at, size - at,
-            "size_t px_%s (uint px_d) { return %s; }\n#undef %s\n#define %s px_%s\n", name,
-            functions[i].value, name, name, name);
-    }
-    if (is_linear)
-        snprintf (text + at, size - at,
-                  "#define PX_CL_I(d) (get_global_id (d) - get_global_offset (d))\n"
-                  "#undef get_global_linear_id\n#define get_global_linear_id() ((PX_CL_I (2) * "
-                  "get_global_size (1) + PX_CL_I (1)) * get_global_size (0) + PX_CL_I (0))\n");
 }

@@ -6,7 +6,15 @@
  *     result:       pxi_launch_marks              | the own parts of the buffers that are written
  *
  * A chunk is a number of rows: indices of the split dimension, counted from the start of the range. Its own part of a
- * buffer is what these rows may write. Its window is the own part with the halo. Parts start at multiples of 16. */
+ * buffer is what these rows may write. Its window is the own part with the halo. Parts start at multiples of 16.
+ *
+ * That is the format of release 0.5.0. Later peers get an extended one, which has no shared input:
+ *
+ *     input:        data references | pxi_launch_extension | as above, with the whole inputs that have no reference
+ *     result:       as above | the text that the kernel has printed
+ *
+ * The first reference names the kernel's source (device/source.h), or is empty. The others name whole inputs. A buffer
+ * may consist of planes. Spans then refer to one plane, and a part has the bytes of all planes, one after the other. */
 #ifndef PXI_DEVICE_LAUNCH_H
 #define PXI_DEVICE_LAUNCH_H
 
@@ -16,7 +24,7 @@
 
 #define PXI_LAUNCH_SIZE_MAX (UINT64_C (1) << 40) /* of a buffer in bytes, and of a dimension */
 
-enum { PXI_LAUNCH_PRELUDE_SIZE = 2048 };
+#define PXI_LAUNCH_EXTENDED UINT64_C (0xff32646e65747865) /* larger than any row */
 
 typedef enum pxi_launch_kind {
     PXI_LAUNCH_SCALAR,
@@ -36,11 +44,20 @@ typedef struct pxi_launch_arg {
     uint64_t size, stride, first, halo; /* in bytes; stride 0 = the own part is the whole buffer */
 } pxi_launch_arg;
 
+typedef struct pxi_launch_extension {
+    uint64_t mark;  /* PXI_LAUNCH_EXTENDED; 0 = the launch has the format of 0.5.0 */
+    uint32_t named; /* a bit for each whole input that has a reference */
+    uint32_t
+        is_resident; /* all buffers are on the device (device/step.h), so the input has only scalars */
+    uint32_t planes[PX_KERNEL_ARGS_MAX]; /* 0 = one. The size of an argument is that of one plane */
+} pxi_launch_extension;
+
 typedef struct pxi_launch {
     uint64_t begin, end; /* rows of the chunk */
     uint32_t dims, split, n_args, limit_s;
     uint64_t global[3], local[3], offset[3]; /* 1, 1 and 0 beyond `dims` */
     pxi_launch_arg args[PX_KERNEL_ARGS_MAX];
+    pxi_launch_extension extension;
 } pxi_launch;
 
 typedef struct pxi_launch_marks {
@@ -55,7 +72,7 @@ typedef struct pxi_span {
 
 typedef struct pxi_launch_layout {
     pxi_span own[PX_KERNEL_ARGS_MAX], window[PX_KERNEL_ARGS_MAX];
-    uint64_t in_at[PX_KERNEL_ARGS_MAX];  /* in the input; of a whole input, in the shared input */
+    uint64_t in_at[PX_KERNEL_ARGS_MAX];  /* in the input, or in the shared input */
     uint64_t out_at[PX_KERNEL_ARGS_MAX]; /* in the result */
     uint64_t shared_size, input_size, result_size;
 } pxi_launch_layout;
@@ -70,6 +87,21 @@ static inline bool pxi_launch_is_written (const pxi_launch_arg *arg)
     return arg->kind >= PXI_LAUNCH_OUT;
 }
 
+static inline uint64_t pxi_launch_planes (const pxi_launch *launch, uint32_t index)
+{
+    return launch->extension.planes[index] ? launch->extension.planes[index] : 1;
+}
+
+/* Return the size of an argument with all its planes. */
+static inline uint64_t pxi_launch_size (const pxi_launch *launch, uint32_t index)
+{
+    return launch->args[index].size * pxi_launch_planes (launch, index);
+}
+
+/* Copy `size` bytes of each of `n` planes, which are a pitch apart. */
+void pxi_planes_copy (void *to, uint64_t to_pitch, const void *from, uint64_t from_pitch,
+                      uint64_t size, uint64_t n);
+
 /* Write the spans of up to `by` bytes before and after `inner`, without overlap, in a buffer of `total` bytes. */
 void pxi_span_flanks (pxi_span inner, uint64_t by, uint64_t total, pxi_span flanks[2]);
 /* Write the two pieces of a span that do not wrap. The second may be empty. */
@@ -79,6 +111,10 @@ void pxi_span_pieces (pxi_span span, uint64_t total, pxi_span pieces[2]);
 bool pxi_launch_is_valid (const pxi_launch *launch, char *why);
 /* Return the number of work items in a row. */
 uint64_t pxi_launch_row_items (const pxi_launch *launch);
+/* Return whether some rows of the launch can be computed without the others. */
+bool pxi_launch_is_splittable (const pxi_launch *launch);
+/* Return whether the input of a chunk has bytes of this argument. */
+bool pxi_launch_is_in_input (const pxi_launch *launch, uint32_t index);
 /* Lay out the rows from `begin` to `end` of a valid launch. */
 void pxi_launch_lay_out (const pxi_launch *launch, uint64_t begin, uint64_t end,
                          pxi_launch_layout *layout);
@@ -94,10 +130,5 @@ bool pxi_launch_is_mark (const pxi_launch_arg *arg, const void *element, uint32_
 /* Copy the written elements of an argument from a result into the whole buffer. */
 void pxi_launch_take_output (const pxi_launch *launch, const pxi_launch_layout *layout,
                              uint32_t index, const void *result, void *buffer);
-
-/* Write the OpenCL C that precedes a kernel's source, so that a chunk's work items see the whole range. `options` may
- * be NULL. */
-void pxi_launch_prelude (const pxi_launch *launch, const char *source, const char *options,
-                         char text[PXI_LAUNCH_PRELUDE_SIZE]);
 
 #endif

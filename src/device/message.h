@@ -7,13 +7,15 @@
  *                                        <- READY | REFUSED        (started for one device)
  *     BUILD + source                     -> BUILT                  log, from the cache or not
  *     KEEP + bytes                       -> KEPT                   a shared input, until DROP
- *     RUN (+ the slot's memory, if new)  -> RAN                    in any order
+ *     RUN (+ the slot's memory, if new)  -> PRINTED ... RAN        in any order
+ *     RELEASE                            -> RELEASED               storages of resident buffers
  *
  * Each request that has an answer gets exactly one, with its id. The helper takes requests in order: a
  * RUN may follow its BUILD at once, and fails with it.
  *
  * A program with a prelude runs chunks of launches (device/launch.h). The arguments of such a RUN are the chunk's
- * input, its result, and then one for each argument of the kernel, which names the shared input of a whole one. */
+ * input, its result, and then one for each argument of the kernel, which names the shared input of a whole one. A step
+ * (device/step.h) has only its input and its result. */
 #ifndef PXI_DEVICE_MESSAGE_H
 #define PXI_DEVICE_MESSAGE_H
 
@@ -22,6 +24,8 @@
 #include <stdint.h>
 
 #include <peerexec/error.h>
+
+#include "base/prng.h"
 
 enum {
     PXI_DEVICE_VERSION = 1,
@@ -33,10 +37,12 @@ enum {
     PXI_DEVICE_ARGS_MAX = 34,     /* of a RUN: those of a launch, its input and its result */
     PXI_DEVICE_VALUE_SIZE = 64,   /* of a scalar: float16 is the largest */
     PXI_DEVICE_SLOTS = 3, /* of a device: one computes, one is copied, one is filled by the peer */
-    PXI_HOST_DEVICES_MAX = 16,    /* of a host */
-    PXI_DEVICE_PROGRAMS_MAX = 64, /* built and kept at once, for all jobs of a peer */
-    PXI_DEVICE_BUFFERS_MAX = 64,  /* shared inputs kept at once */
-    PXI_DEVICE_ALIGNMENT = 4096,  /* of each part of a slot: what any device maps without a copy */
+    PXI_HOST_DEVICES_MAX = 16,         /* of a host */
+    PXI_DEVICE_PROGRAMS_MAX = 64,      /* built and kept at once, for all jobs of a peer */
+    PXI_DEVICE_BUFFERS_MAX = 64,       /* shared inputs kept at once */
+    PXI_DEVICE_STORAGES_MAX = 1 << 16, /* of resident buffers, for all jobs of a peer */
+    PXI_DEVICE_PRINTED_MAX = 4 << 20,  /* bytes that the kernel of one chunk may print */
+    PXI_DEVICE_ALIGNMENT = 4096, /* of each part of a slot: what any device maps without a copy */
 };
 
 typedef enum pxi_device_class {
@@ -82,13 +88,16 @@ typedef enum pxi_device_kind {
     PXI_DEVICE_MSG_REFUSED,    /* err, text */
     /* id, memory = source; line; text = options, kernel, file, prelude, each with a NUL */
     PXI_DEVICE_MSG_BUILD,
-    PXI_DEVICE_MSG_BUILT,  /* id, err, cached, text = log */
-    PXI_DEVICE_MSG_FORGET, /* id of a program; no answer */
-    PXI_DEVICE_MSG_KEEP,   /* id, memory, size */
-    PXI_DEVICE_MSG_KEPT,   /* id, err, text */
-    PXI_DEVICE_MSG_DROP,   /* id; no answer */
-    PXI_DEVICE_MSG_RUN,    /* id, program, slot, n_items, args; memory where the slot's is new */
-    PXI_DEVICE_MSG_RAN,    /* id, err, text, first, total_ns, kernel_ns */
+    PXI_DEVICE_MSG_BUILT,    /* id, err, cached, text = log */
+    PXI_DEVICE_MSG_FORGET,   /* id of a program; no answer */
+    PXI_DEVICE_MSG_KEEP,     /* id, memory, size */
+    PXI_DEVICE_MSG_KEPT,     /* id, err, text */
+    PXI_DEVICE_MSG_DROP,     /* id; no answer */
+    PXI_DEVICE_MSG_RELEASE,  /* id, text = keys of storages */
+    PXI_DEVICE_MSG_RUN,      /* id, program, slot, n_items, args; memory where the slot's is new */
+    PXI_DEVICE_MSG_RAN,      /* id, err, text, first, total_ns, kernel_ns, check_ns */
+    PXI_DEVICE_MSG_RELEASED, /* id */
+    PXI_DEVICE_MSG_PRINTED,  /* id of a RUN, text */
 } pxi_device_kind;
 
 typedef struct pxi_device_message {
@@ -96,7 +105,9 @@ typedef struct pxi_device_message {
     uint64_t id;
     uint32_t err; /* px_err */
     uint32_t line, cached, first, slot, n_args;
-    uint32_t verifies; /* RUN: as in pxi_device_run_spec */
+    uint32_t is_open;           /* BUILD: the source may include files of this host */
+    uint32_t verifies, is_step; /* RUN: these and `job` as in pxi_device_run_spec */
+    uint64_t job, check_ns;
     uint64_t program, size, n_items;
     uint64_t total_ns, kernel_ns; /* with copies; the kernel alone, 0 = the device does not tell */
     pxi_device_info info;
@@ -104,6 +115,11 @@ typedef struct pxi_device_message {
     uint32_t text_size; /* with its NULs */
     char text[PXI_DEVICE_TEXT_SIZE];
 } pxi_device_message;
+
+static inline uint64_t pxi_device_storage_key (uint64_t job, uint64_t storage)
+{
+    return pxi_mix64 (job ^ pxi_mix64 (storage));
+}
 
 typedef enum pxi_device_receipt {
     PXI_DEVICE_RECEIVED,

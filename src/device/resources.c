@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "device/source.h"
 #include "device/state.h"
 
 bool pxi_device_uses (const pxi_device_place *place, uint64_t id)
@@ -51,23 +52,29 @@ static const char *word (const char *text)
     return text ? text : "";
 }
 
+static size_t source_size (const pxi_device_program_spec *spec)
+{
+    return spec->source_size ? spec->source_size : strlen (spec->source);
+}
+
 static void digest_of (const pxi_device_program_spec *spec, pxi_digest *digest)
 {
     const char *texts[] = {spec->source, spec->kernel, word (spec->options), word (spec->file),
                            word (spec->prelude)};
+    const uint64_t numbers[] = {spec->line, spec->scope};
     pxi_digest parts[6];
     for (uint32_t i = 0; i < 5; i++)
-        pxi_digest_bytes (texts[i], strlen (texts[i]), &parts[i]);
-    pxi_digest_bytes (&spec->line, sizeof spec->line, &parts[5]);
+        pxi_digest_bytes (texts[i], i ? strlen (texts[i]) : source_size (spec), &parts[i]);
+    pxi_digest_bytes (numbers, sizeof numbers, &parts[5]);
     pxi_digest_bytes (parts, sizeof parts, digest);
 }
 
 static bool spec_is_valid (const pxi_device_program_spec *spec)
 {
-    enum { WORD_MAX = 1000 };
     return spec->source && spec->source[0] && spec->kernel && spec->kernel[0] &&
-           strlen (spec->kernel) <= WORD_MAX && strlen (word (spec->options)) <= WORD_MAX &&
-           strlen (word (spec->file)) <= WORD_MAX;
+           strlen (spec->kernel) <= PXI_SOURCE_NAME_MAX &&
+           strlen (word (spec->options)) <= PXI_SOURCE_OPTIONS_MAX &&
+           strlen (word (spec->file)) <= PXI_SOURCE_NAME_MAX;
 }
 
 static void code_free (pxi_device_code *code)
@@ -100,7 +107,7 @@ static px_err code_fill (pxi_device_code *code, const pxi_device_program_spec *s
 {
     const char *words[] = {word (spec->options), spec->kernel, word (spec->file),
                            word (spec->prelude)};
-    size_t size = strlen (spec->source);
+    size_t size = source_size (spec);
     px_err err = pxi_device_memory_new (&code->source, size);
     for (uint32_t i = 0; i < PXI_DEVICE_WORDS && err == PX_OK; i++)
         err = (code->words[i] = strdup (words[i])) ? PX_OK : PX_ENOMEM;
@@ -111,6 +118,7 @@ static px_err code_fill (pxi_device_code *code, const pxi_device_program_spec *s
     memcpy (code->source.data, spec->source, size);
     code->source_size = size;
     code->line = spec->line;
+    code->is_open = spec->scope != 0;
     return PX_OK;
 }
 
@@ -180,6 +188,16 @@ px_err pxi_device_drop (pxi_device_client *client, uint64_t kept_id)
     return PX_OK;
 }
 
+/* Without memory, the storage stays until the helper ends. */
+void pxi_device_release_storage (pxi_device_client *client, uint64_t key)
+{
+    uint64_t *released = reallocarray (client->released, client->n_released + 1, sizeof key);
+    if (!released)
+        return;
+    client->released = released;
+    released[client->n_released++] = key;
+}
+
 /* ---- slots ----------------------------------------------------------------------------------- */
 
 /* A slot that grows doubles, so that chunks of growing sizes do not each bring new pages. */
@@ -225,6 +243,9 @@ void pxi_device_slot_release (pxi_device_client *client, uint32_t slot)
     pxi_device_place *place = &client->places[slot];
     PXI_ASSERT (place->state == PXI_DEVICE_SLOT_FILLING || place->state == PXI_DEVICE_SLOT_READ);
     place->state = PXI_DEVICE_SLOT_FREE;
+    free (place->printed);
+    place->printed = NULL;
+    place->printed_size = 0;
 }
 
 void pxi_device_resources_free (pxi_device_client *client)
@@ -233,6 +254,9 @@ void pxi_device_resources_free (pxi_device_client *client)
         code_free (&client->codes[i]);
     for (uint32_t i = 0; i < PXI_DEVICE_BUFFERS_MAX; i++)
         pxi_device_memory_free (&client->kept[i].memory);
-    for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++)
+    for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {
         pxi_device_memory_free (&client->places[i].memory);
+        free (client->places[i].printed);
+    }
+    free (client->released);
 }

@@ -1,8 +1,7 @@
 /* A buffer has the chunk's window, and on both sides a guard, which is filled with a pattern. A write outside the own
  * part is noticed because it changes a guard or the halo. A read outside the window is noticed by running the same rows
  * with other patterns: a correct kernel computes the same each time. That costs six more runs, so it is done for one
- * row of work groups in the first chunk of each shape of launch, in every 64th chunk after it, and when a scalar has
- * changed. Kernels treat the edges of a range specially, so its first and last rows count as shapes of their own. The
+ * row of work groups, when device/history.c asks for it. The guards then usually cover the whole buffer. The
  * window always has its real values: with others, a correct kernel could index out of bounds, or never end.
  *
  * An input that the kernel is able to write is compared with its original after each chunk.
@@ -23,7 +22,6 @@
 #include "base/prng.h"
 
 enum {
-    CHECK_EVERY = 64,
     GUARD = 64,           /* bytes beside one stride */
     GUARD_WIDE = 1 << 18, /* bytes beside GUARD_STRIDES */
     GUARD_STRIDES = 16,
@@ -32,9 +30,7 @@ enum {
     VERIFIED_PARTS = 64, /* of a chunk, which are checked one by one */
     PART_PATTERNS = 3,   /* with which such a part is checked */
     VARIED_UNITS = 251,  /* after which the pattern VARIED repeats: a prime, so rows differ */
-    BUDGET_PART = 32,    /* of the time may go into the checks that one scalar causes, */
 };
-#define BUDGET_NS UINT64_C (100000000) /* and so much more */
 
 /* As floats and as doubles: a NaN, a large positive number, a large negative one, and zero. A minimum or a maximum
  * ignores some of them, but not all. In a buffer that is read, two words stand for small numbers of its own type: ONES
@@ -53,7 +49,7 @@ typedef struct stage_pass {
     uint64_t begin, end; /* rows, within those of the chunk */
     pxi_launch_layout layout;
     stage_guard guard;
-    bool is_sample;
+    bool is_sample, has_written;
     uint32_t fills[PX_KERNEL_ARGS_MAX];
     char *block; /* 2 * BLOCK bytes */
     char *why;
@@ -71,16 +67,31 @@ static void set_fills (stage_pass *pass, uint32_t pattern)
         set_fill (pass, i, pattern);
 }
 
-static uint64_t guard_of (const stage_pass *pass, const pxi_launch_arg *arg)
+/* Return the size of an argument's guards. To save time, a sample looks for distant writes with only two patterns: a
+ * NaN, which an assignment changes, and small numbers, which any arithmetic changes. */
+static uint64_t guard_of (const stage_pass *pass, uint32_t index, bool is_compared)
 {
-    switch (pass->guard) {
-    case NARROW:
+    const pxi_launch_arg *arg = &pass->stage->launch->args[index];
+    const uint32_t pattern = pass->fills[index] ^ (arg->kind == PXI_LAUNCH_OUT ? OUTPUT_BITS : 0);
+    const bool finds_writes =
+        (pattern == patterns[0] || pattern == VARIED) && !(pass->stage->read_only >> index & 1);
+    const bool finds_reads = !is_compared && arg->kind != PXI_LAUNCH_OUT;
+    if (pass->guard == NARROW)
         return arg->stride + GUARD;
-    case WIDE:
-        return GUARD_STRIDES * (arg->stride + arg->halo) + GUARD_WIDE;
-    default:
+    if (pass->guard == WHOLE && (!pass->is_sample || finds_writes || finds_reads))
         return arg->size;
-    }
+    return GUARD_STRIDES * (arg->stride + arg->halo) + GUARD_WIDE;
+}
+
+static uint64_t planes_of (const stage_pass *pass, uint32_t index)
+{
+    return pxi_launch_planes (pass->stage->launch, index);
+}
+
+/* Return the bytes of an argument in the result. */
+static uint64_t output_size (const stage_pass *pass, uint32_t index)
+{
+    return planes_of (pass, index) * pass->layout.own[index].size;
 }
 
 /* ---- one run --------------------------------------------------------------------------------- */
@@ -150,13 +161,14 @@ typedef px_err piece_fn (stage_pass *pass, uint32_t index, pxi_span piece);
 static px_err for_pieces (stage_pass *pass, uint32_t index, const pxi_span *spans, uint32_t n_spans,
                           piece_fn *function)
 {
+    const uint64_t most = BLOCK / planes_of (pass, index);
     for (uint32_t i = 0; i < 2 * n_spans; i++) {
         pxi_span pieces[2];
         pxi_span_pieces (spans[i / 2], pass->stage->launch->args[index].size, pieces);
         const pxi_span piece = pieces[i % 2];
-        for (uint64_t done = 0; done < piece.size; done += BLOCK)
+        for (uint64_t done = 0; done < piece.size; done += most)
             PX_TRY (function (pass, index,
-                              (pxi_span){piece.at + done, pxi_min (BLOCK, piece.size - done)}));
+                              (pxi_span){piece.at + done, pxi_min (most, piece.size - done)}));
     }
     return PX_OK;
 }
@@ -164,51 +176,68 @@ static px_err for_pieces (stage_pass *pass, uint32_t index, const pxi_span *span
 static px_err write_fill (stage_pass *pass, uint32_t index, pxi_span piece)
 {
     fill (pass->block, pass, index, piece);
-    return pass->stage->ops->write (pass->stage->context, index, piece, pass->block);
+    pxi_planes_copy (pass->block + piece.size, piece.size, pass->block, 0, piece.size,
+                     planes_of (pass, index) - 1);
+    return pass->stage->ops->write (pass->stage->context, index, piece, pass->block, piece.size);
 }
 
 static px_err write_input (stage_pass *pass, uint32_t index, pxi_span piece)
 {
     const pxi_stage *stage = pass->stage;
-    return stage->ops->write (stage->context, index, piece, input_of (stage, index, piece));
+    return stage->ops->write (stage->context, index, piece, input_of (stage, index, piece),
+                              stage->layout->window[index].size);
 }
 
-static px_err expect (stage_pass *pass, uint32_t index, pxi_span piece, const char *expected)
+px_err pxi_stage_blame_write (const pxi_launch *launch, pxi_span rows, uint32_t index, pxi_span own,
+                              uint64_t at, char *why)
 {
-    const pxi_stage *stage = pass->stage;
-    const pxi_launch_arg *arg = &stage->launch->args[index];
-    const pxi_span own = pass->layout.own[index];
-    uint64_t at = 0, each = arg->element_size, offset = stage->launch->offset[stage->launch->split];
-    PX_TRY (stage->ops->read (stage->context, index, piece, pass->block));
-    if (memcmp (pass->block, expected, piece.size) == 0)
-        return PX_OK;
+    const pxi_launch_arg *arg = &launch->args[index];
+    const uint64_t each = arg->element_size, first = launch->offset[launch->split] + rows.at;
     if (!pxi_launch_is_written (arg))
-        return pxi_fail (PX_EINVAL, pass->why,
+        return pxi_fail (PX_EINVAL, why,
                          "argument %u is declared as an input, but the kernel writes it: pass it "
                          "with PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT (), or check "
                          "whether an argument's element count is too small",
                          index + 1);
-    while (pass->block[at] == expected[at])
-        at++;
     return pxi_fail (
-        PX_EINVAL, pass->why,
+        PX_EINVAL, why,
         "the work items of rows %" PRIu64 " to %" PRIu64 " write element %" PRIu64
         " of argument %u, outside their part of that buffer (%" PRIu64 " elements from %" PRIu64
-        " on): correct the stride or the split dimension, or pass the buffer with PX_GROUPS_OUT () "
-        "if get_group_id () indexes it, and otherwise with PX_WHOLE_INOUT ()",
-        offset + pass->begin, offset + pass->end - 1, (piece.at + at) / each, index + 1,
-        own.size / each, own.at / each);
+        " on): correct the stride or the split dimension. Use PX_PLANES () for an index such as k "
+        "* n + i, PX_GROUPS_OUT () for get_group_id (), and otherwise PX_WHOLE_INOUT ()",
+        first, first + rows.size - 1, at / each, index + 1, own.size / each, own.at / each);
+}
+
+static px_err expect (stage_pass *pass, uint32_t index, pxi_span piece, const char *expected,
+                      uint64_t pitch)
+{
+    const pxi_stage *stage = pass->stage;
+    PX_TRY (stage->ops->read (stage->context, index, piece, pass->block, piece.size));
+    for (uint64_t plane = 0; plane < planes_of (pass, index); plane++) {
+        const char *found = pass->block + plane * piece.size, *right = expected + plane * pitch;
+        uint64_t at = 0;
+        if (memcmp (found, right, piece.size) == 0)
+            continue;
+        while (found[at] == right[at])
+            at++;
+        return pxi_stage_blame_write (
+            stage->launch, (pxi_span){pass->begin, pass->end - pass->begin}, index,
+            pass->layout.own[index], plane * stage->launch->args[index].size + piece.at + at,
+            pass->why);
+    }
+    return PX_OK;
 }
 
 static px_err expect_fill (stage_pass *pass, uint32_t index, pxi_span piece)
 {
     fill (pass->block + BLOCK, pass, index, piece);
-    return expect (pass, index, piece, pass->block + BLOCK);
+    return expect (pass, index, piece, pass->block + BLOCK, 0);
 }
 
 static px_err expect_input (stage_pass *pass, uint32_t index, pxi_span piece)
 {
-    return expect (pass, index, piece, input_of (pass->stage, index, piece));
+    return expect (pass, index, piece, input_of (pass->stage, index, piece),
+                   pass->stage->layout->window[index].size);
 }
 
 static px_err upload (stage_pass *pass, uint32_t index)
@@ -216,7 +245,7 @@ static px_err upload (stage_pass *pass, uint32_t index)
     const pxi_launch_arg *arg = &pass->stage->launch->args[index];
     const pxi_span *window = &pass->layout.window[index];
     pxi_span guards[2];
-    pxi_span_flanks (*window, guard_of (pass, arg), arg->size, guards);
+    pxi_span_flanks (*window, guard_of (pass, index, false), arg->size, guards);
     PX_TRY (for_pieces (pass, index, guards, 2, write_fill));
     return for_pieces (pass, index, window, 1,
                        arg->kind == PXI_LAUNCH_OUT ? write_fill : write_input);
@@ -229,13 +258,13 @@ static px_err download (stage_pass *pass, uint32_t index, char *result)
     const pxi_span own = pass->layout.own[index];
     pxi_span halos[2], guards[2];
     pxi_span_flanks (own, arg->halo, arg->size, halos);
-    pxi_span_flanks (pass->layout.window[index], guard_of (pass, arg), arg->size, guards);
+    pxi_span_flanks (pass->layout.window[index], guard_of (pass, index, true), arg->size, guards);
     PX_TRY (for_pieces (pass, index, halos, 2,
                         arg->kind == PXI_LAUNCH_OUT ? expect_fill : expect_input));
     PX_TRY (for_pieces (pass, index, guards, 2, expect_fill));
-    return own.size
-               ? stage->ops->read (stage->context, index, own, result + pass->layout.out_at[index])
-               : PX_OK;
+    return own.size ? stage->ops->read (stage->context, index, own,
+                                        result + pass->layout.out_at[index], own.size)
+                    : PX_OK;
 }
 
 /* The bytes of a whole input are not compared after the runs of a check, of which there are many. */
@@ -248,7 +277,7 @@ static px_err expect_unwritten (stage_pass *pass, uint32_t index)
         pass->guard == NARROW ? !(pass->stage->read_only >> index & 1) : arg->kind == PXI_LAUNCH_IN;
     if (!may_write)
         return PX_OK;
-    pxi_span_flanks (*window, guard_of (pass, arg), arg->size, guards);
+    pxi_span_flanks (*window, guard_of (pass, index, true), arg->size, guards);
     PX_TRY (for_pieces (pass, index, window, 1, expect_input));
     return for_pieces (pass, index, guards, 2, expect_fill);
 }
@@ -271,7 +300,7 @@ static px_err run_once (stage_pass *pass, char *result)
         if (!pxi_launch_is_written (&launch->args[i]))
             continue;
         memset (result + filled, 0, pass->layout.out_at[i] - filled);
-        filled = pass->layout.out_at[i] + pass->layout.own[i].size;
+        filled = pass->layout.out_at[i] + output_size (pass, i);
         PX_TRY (download (pass, i, result));
     }
     return PX_OK;
@@ -285,7 +314,7 @@ static bool are_same (const stage_pass *pass, const char *first, const char *oth
     const pxi_launch *launch = pass->stage->launch;
     for (uint32_t i = 0; i < launch->n_args; i++) {
         const pxi_launch_arg *arg = &launch->args[i];
-        uint64_t at = pass->layout.out_at[i], size = pass->layout.own[i].size;
+        uint64_t at = pass->layout.out_at[i], size = output_size (pass, i);
         if (!pxi_launch_is_written (arg) || memcmp (first + at, other + at, size) == 0)
             continue;
         if (arg->kind != PXI_LAUNCH_OUT)
@@ -315,8 +344,8 @@ static px_err blame (const stage_pass *pass, uint32_t index)
         PX_EINVAL, pass->why,
         "the work items of rows %" PRIu64 " to %" PRIu64
         " read argument %u beyond its halo of %" PRIu64
-        ": declare a larger halo, correct the count, the stride or the split dimension, or pass "
-        "the whole buffer",
+        ": declare a larger halo, correct the count, the stride or the split dimension, use "
+        "PX_PLANES () for an index such as k * n + i, or pass the whole buffer",
         offset + pass->begin, offset + pass->end - 1, index + 1,
         arg->halo / pxi_max (arg->stride, 1));
 }
@@ -341,10 +370,31 @@ static px_err find_culprit (stage_pass *pass, uint32_t pattern, const char *firs
     return PX_OK;
 }
 
+/* Return whether a run with the first pattern has changed any element of the first planes. */
+static bool has_written (const stage_pass *pass, const char *result)
+{
+    const pxi_launch *launch = pass->stage->launch;
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        const pxi_launch_arg *arg = &launch->args[i];
+        const pxi_span own = pass->layout.own[i];
+        const char *bytes = result + pass->layout.out_at[i];
+        if (arg->kind == PXI_LAUNCH_INOUT && own.size &&
+            memcmp (bytes, input_of (pass->stage, i, own), own.size) != 0)
+            return true;
+        for (uint64_t at = 0; arg->kind == PXI_LAUNCH_OUT && at < own.size;
+             at += arg->element_size) {
+            if (!pxi_launch_is_mark (arg, bytes + at, pass->fills[i]))
+                return true;
+        }
+    }
+    return false;
+}
+
 static px_err compare_patterns (stage_pass *pass, uint32_t n_patterns, char *first, char *other)
 {
     set_fills (pass, patterns[0]);
     PX_TRY (run_once (pass, first));
+    pass->has_written = has_written (pass, first);
     for (uint32_t i = 1; i < n_patterns; i++) {
         set_fills (pass, patterns[i]);
         PX_TRY (run_once (pass, other));
@@ -369,14 +419,6 @@ static px_err check_rows (stage_pass *pass, uint64_t begin, uint64_t end, stage_
     return err;
 }
 
-static bool is_split (const pxi_launch *launch)
-{
-    bool any = false;
-    for (uint32_t i = 0; i < launch->n_args; i++)
-        any |= pxi_launch_is_sliced (&launch->args[i]) && launch->args[i].stride;
-    return any;
-}
-
 static px_err verify (stage_pass *pass)
 {
     const pxi_launch *launch = pass->stage->launch;
@@ -385,95 +427,6 @@ static px_err verify (stage_pass *pass)
     for (uint64_t row = launch->begin; n_groups > 1 && row < launch->end; row += step)
         PX_TRY (check_rows (pass, row, pxi_min (row + step, launch->end), WIDE, PART_PATTERNS));
     return check_rows (pass, launch->begin, launch->end, WHOLE, N_PATTERNS);
-}
-
-static uint64_t shape_of (const pxi_stage *stage, uint64_t row)
-{
-    const pxi_launch *launch = stage->launch;
-    bool is_last = row + launch->local[launch->split] == launch->global[launch->split];
-    uint64_t hash = pxi_mix64 (stage->kernel) + (row == 0 ? 1 : is_last ? 2 : 0);
-    size_t size = offsetof (pxi_launch, args) + launch->n_args * sizeof *launch->args;
-    for (size_t at = offsetof (pxi_launch, dims); at < size; at += sizeof hash) {
-        uint64_t word;
-        memcpy (&word, (const char *)launch + at, sizeof word);
-        hash = pxi_mix64 (pxi_mix64 (hash) ^ word);
-    }
-    return hash;
-}
-
-/* Return a hash of a scalar, or of a whole input as small as one, which often holds parameters. 0 = it is neither. */
-static uint64_t scalar_hash (const pxi_stage *stage, uint64_t shape, uint32_t index)
-{
-    const pxi_launch_arg *arg = &stage->launch->args[index];
-    if ((arg->kind != PXI_LAUNCH_SCALAR && arg->kind != PXI_LAUNCH_WHOLE) || !arg->size ||
-        arg->size > PX_SCALAR_SIZE_MAX)
-        return 0;
-    const char *bytes = input_of (stage, index, (pxi_span){0, arg->size});
-    uint64_t hash = shape;
-    for (uint64_t at = 0; at < arg->size; at++)
-        hash = pxi_mix64 (hash + 1 + (uint8_t)bytes[at]);
-    return hash | 1;
-}
-
-/* The scalars of one shape have different places. */
-static pxi_stage_scalar *scalar_of (const pxi_stage *stage, uint64_t shape, uint32_t index)
-{
-    pxi_stage_history *history = stage->history;
-    return &history
-                ->scalars[(shape + index) % (sizeof history->scalars / sizeof *history->scalars)];
-}
-
-/* Return a bit for each scalar that has changed since the last check, and may cause another. Each has its own budget,
- * so a step counter does not use up that of a radius. */
-static uint32_t changed_scalars (const pxi_stage *stage, uint64_t shape, uint64_t now_ns)
-{
-    uint32_t changed = 0;
-    for (uint32_t i = 0; i < stage->launch->n_args; i++) {
-        const pxi_stage_scalar *scalar = scalar_of (stage, shape, i);
-        uint64_t hash = scalar_hash (stage, shape, i);
-        if (hash && hash != atomic_load (&scalar->hash) &&
-            atomic_load (&scalar->paid_ns) <= now_ns + BUDGET_PART * BUDGET_NS)
-            changed |= UINT32_C (1) << i;
-    }
-    return changed;
-}
-
-/* Record the scalars of a check that has passed, and charge its time to those that caused it. */
-static void record_scalars (const pxi_stage *stage, uint64_t shape, uint32_t causes,
-                            uint64_t began_ns)
-{
-    uint64_t cost_ns = BUDGET_PART * (stage->ops->now_ns () - began_ns);
-    for (uint32_t i = 0; i < stage->launch->n_args; i++) {
-        pxi_stage_scalar *scalar = scalar_of (stage, shape, i);
-        uint64_t hash = scalar_hash (stage, shape, i), paid_ns = atomic_load (&scalar->paid_ns);
-        if (hash)
-            atomic_store (&scalar->hash, hash);
-        if (causes >> i & 1)
-            atomic_store (&scalar->paid_ns, pxi_max (paid_ns, began_ns) + cost_ns);
-    }
-}
-
-/* Check the chunk's middle row of work groups if it is due. An entry of the history has the hash of a shape, and in its
- * low bits the chunks since the last check. A check that fails is not recorded, so the next launch fails, too. */
-static px_err sample (stage_pass *pass)
-{
-    const pxi_launch *launch = pass->stage->launch;
-    pxi_stage_history *history = pass->stage->history;
-    uint64_t local = launch->local[launch->split];
-    uint64_t row = launch->begin + (launch->end - launch->begin) / local / 2 * local;
-    uint64_t shape = shape_of (pass->stage, row) / CHECK_EVERY;
-    _Atomic uint64_t *entry = &history->shapes[shape % (sizeof history->shapes / sizeof shape)];
-    uint64_t before = atomic_load (entry);
-    uint64_t n = before / CHECK_EVERY == shape ? before % CHECK_EVERY : 0;
-    pass->is_sample = true;
-    uint64_t now_ns = pass->stage->ops->now_ns ();
-    uint32_t causes = n ? changed_scalars (pass->stage, shape, now_ns) : 0;
-    if (!n || causes) {
-        PX_TRY (check_rows (pass, row, row + local, WIDE, N_PATTERNS));
-        record_scalars (pass->stage, shape, causes, now_ns);
-    }
-    atomic_store (entry, shape * CHECK_EVERY + (n + 1) % CHECK_EVERY);
-    return PX_OK;
 }
 
 /* ---- unwritten elements ---------------------------------------------------------------------- */
@@ -486,7 +439,7 @@ static uint64_t find_marks (const stage_pass *pass, uint32_t mark, char *result)
     uint64_t hash = 0;
     for (uint32_t i = 0; i < launch->n_args; i++) {
         const pxi_launch_arg *arg = &launch->args[i];
-        uint64_t at = pass->layout.out_at[i], end = at + pass->layout.own[i].size;
+        uint64_t at = pass->layout.out_at[i], end = at + output_size (pass, i);
         for (; arg->kind == PXI_LAUNCH_OUT && at < end; at += arg->element_size) {
             if (memcmp (result + at, &mark, sizeof mark) != 0 ||
                 !pxi_launch_is_mark (arg, result + at, mark))
@@ -521,16 +474,59 @@ static px_err compute (stage_pass *pass, char *result)
     return PX_OK;
 }
 
-px_err pxi_stage_run (const pxi_stage *stage, void *result, char *why)
+/* ---- entry points ---------------------------------------------------------------------------- */
+
+static px_err begin_pass (stage_pass *pass, const pxi_stage *stage, char *why)
 {
-    const pxi_launch *launch = stage->launch;
-    stage_pass pass = {.stage = stage, .block = malloc (2 * BLOCK), .why = why};
-    if (!pass.block)
-        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    px_err err =
-        compute (&pass, result); /* first: it brings the whole inputs, and finds writes to them */
-    if (err == PX_OK && stage->history && is_split (launch))
-        err = stage->verifies ? verify (&pass) : sample (&pass);
+    *pass = (stage_pass){.stage = stage, .block = malloc ((size_t)2 * BLOCK), .why = why};
+    if (pass->block)
+        return PX_OK;
+    pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    return PX_ENOMEM;
+}
+
+px_err pxi_stage_compute (const pxi_stage *stage, void *result, char *why)
+{
+    stage_pass pass;
+    px_err err = begin_pass (&pass, stage, why);
+    err = err == PX_OK ? compute (&pass, result) : err;
     free (pass.block);
     return err;
+}
+
+px_err pxi_stage_sample (const pxi_stage *stage, pxi_check *check, char *why)
+{
+    const uint64_t end = check->row + stage->launch->local[stage->launch->split];
+    stage_pass pass;
+    px_err err = begin_pass (&pass, stage, why);
+    pass.is_sample = true;
+    if (err == PX_OK)
+        err = check_rows (&pass, check->row, end, check->is_whole ? WHOLE : WIDE, N_PATTERNS);
+    check->has_written = pass.has_written;
+    free (pass.block);
+    return err;
+}
+
+px_err pxi_stage_check (const pxi_stage *stage, char *why)
+{
+    const pxi_launch *launch = stage->launch;
+    pxi_check check = {
+        .history = stage->history, .launch = launch, .kernel = stage->kernel, .job = stage->job};
+    if (!stage->history || !pxi_launch_is_splittable (launch))
+        return PX_OK;
+    if (stage->verifies) {
+        stage_pass pass;
+        px_err err = begin_pass (&pass, stage, why);
+        err = err == PX_OK ? verify (&pass) : err;
+        free (pass.block);
+        return err;
+    }
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (pxi_history_is_parameter (&launch->args[i]))
+            pxi_history_add_parameter (&check, i, input_of (stage, i, (pxi_span){0, 0}));
+    }
+    for (bool is_due = pxi_history_plan (&check, stage->ops->now_ns ()); is_due;
+         is_due = pxi_history_passed (&check, stage->ops->now_ns ()))
+        PX_TRY (pxi_stage_sample (stage, &check, why));
+    return PX_OK;
 }

@@ -10,9 +10,10 @@
 #include "base/digest.h"
 #include "device/client.h"
 
-/* Programs, shared inputs and chunks, each once. */
+/* Programs, shared inputs and chunks, each once, and one release of storages. */
 enum {
-    PXI_DEVICE_EXPECTED_MAX = PXI_DEVICE_PROGRAMS_MAX + PXI_DEVICE_BUFFERS_MAX + PXI_DEVICE_SLOTS
+    PXI_DEVICE_EXPECTED_MAX =
+        PXI_DEVICE_PROGRAMS_MAX + PXI_DEVICE_BUFFERS_MAX + PXI_DEVICE_SLOTS + 1
 };
 
 typedef struct pxi_device_expected {
@@ -26,6 +27,7 @@ typedef struct pxi_device_code {
     pxi_digest digest;
     char *words[PXI_DEVICE_WORDS]; /* options, kernel, file, prelude */
     uint32_t line;
+    bool is_open;
     size_t source_size;
     pxi_device_memory source;
     uint64_t helper;     /* which of them has it; 0 = none */
@@ -62,6 +64,8 @@ typedef struct pxi_device_place {
     pxi_device_run_spec run;
     pxi_device_completion completion;
     uint64_t ended; /* order of completions */
+    char *printed;
+    size_t printed_size;
     char text[PXI_DEVICE_TEXT_SIZE];
 } pxi_device_place;
 
@@ -81,6 +85,8 @@ struct pxi_device_client {
     bool was_ready, reason_is_told; /* of this helper */
     char reason[PX_WHY_SIZE];
     uint64_t ids, uses, ends;
+    uint64_t *released; /* keys of storages that the helper has yet to hear of */
+    size_t n_released;
     uint32_t n_expected;
     uint64_t oldest_since_ns;
     pxi_device_expected expected[PXI_DEVICE_EXPECTED_MAX];

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/prng.h"
 #include "base/number.h"
 #include "exec/away.h"
@@ -348,8 +349,10 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
         const pxi_cut_chunk *chunk = &branch->range->cut.chunks[item->index];
         taken->attempt.n_items = chunk->end - chunk->begin;
         taken->expect_ns = branch->range->id ? chunk->expect_ns : 0;
+        taken->attempt.n_data = (uint32_t)pxi_item_n_data (item);
     }
-    hand_over_shared (pool, branch, taken, &batch->shared[batch->n]);
+    if (!taken->attempt.n_data) /* such a chunk names what others share */
+        hand_over_shared (pool, branch, taken, &batch->shared[batch->n]);
     batch->inputs[batch->n++] = input;
     return true;
 }
@@ -511,7 +514,7 @@ void pxi_away_take (pxi_pool *pool, const pxi_cmd_take *command)
         if (others < most)
             chunks = pxi_chunks_take (pool, command, most - others);
         pthread_mutex_unlock (&pool->lock);
-        pxi_chunks_fill (chunks);
+        pxi_chunks_fill (chunks, command);
     }
     pthread_mutex_lock (&pool->lock);
     pxi_item *left = take (pool, command, chunks);
@@ -707,6 +710,9 @@ pxi_item *pxi_away_complete (pxi_pool *pool, pxi_cmd_complete *command)
     pxi_list_remove (&item->in_exported);
     if (item->kept)
         item->kept->run_ns = command->run_ns;
+    if (!item->typed && item->branch->is_step)
+        memcpy (item->inline_input, &(pxi_step_times){command->run_ns, pxi_clock_ns ()},
+                sizeof (pxi_step_times));
     item->next = set_outcome (pool, item, command);
     if (!command->known &&
         (command->who.peer != pool->config.peer_id || !pxi_item_is_handed (item)))

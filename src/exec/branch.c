@@ -260,7 +260,7 @@ static void keep_causes (pxi_open_branch *branch, const pxi_item *item)
 {
     branch->n_failed++;
     bool unwanted = atomic_load (&branch->cancelled) || branch->range || branch->calls;
-    if (!unwanted || item->code != PX_ECANCELLED)
+    if (!branch->is_step && (!unwanted || item->code != PX_ECANCELLED))
         pxi_task_keep_causes (branch->task, item);
 }
 
@@ -738,6 +738,44 @@ px_err px_branch_add_data (px_branch handle, px_task_fn *function, const void *i
         err = check_size (branch->task, "an input (including data references)",
                           input_size + n * sizeof *data);
     return err != PX_OK ? err : hand (branch, input, input_size, data, n);
+}
+
+/* A task that runs again makes new buffers, so it may have steps although they start at most once. */
+px_err pxi_branch_step (px_task *task, px_task_fn *function, pxi_bytes *input, uint32_t n_names,
+                        bool stays, pxi_item **step)
+{
+    pxi_fiber *fiber = task->fiber;
+    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
+    px_branch handle = {0};
+    options.number = 1;
+    options.stay = stays;
+    px_err err = pxi_branch_open (task, "", &options, PXI_SHARE_SMALL, &handle);
+    pxi_open_branch *branch = pxi_branch_look_up (handle);
+    if (branch) {
+        branch->is_step = branch->once = true;
+        branch->keeps = false;
+    }
+    pxi_item *item =
+        branch && know_function (branch, function) ? next_item (branch, fiber->thread) : NULL;
+    if (!item) {
+        pxi_bytes_release (input);
+        px_branch_close (handle);
+        return err != PX_OK ? err : PX_ENOMEM;
+    }
+    item->input_bytes = input;
+    item->input = (const px_data *)pxi_bytes_data (input) + n_names;
+    item->input_size = pxi_bytes_size (input) - n_names * sizeof (px_data);
+    pthread_mutex_lock (&fiber->pool->lock);
+    err = pxi_away_hand (fiber->pool, item);
+    pthread_mutex_unlock (&fiber->pool->lock);
+    if (err != PX_OK) {
+        free_unused (fiber, item);
+        px_branch_close (handle);
+        return err;
+    }
+    count_added (branch, fiber->thread, item);
+    *step = item;
+    return PX_OK;
 }
 
 /* ---- join and results ------------------------------------------------------------------------ */

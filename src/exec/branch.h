@@ -32,6 +32,14 @@ typedef enum pxi_sharing {
 
 px_err pxi_branch_open (px_task *task, const char *point, const px_branch_options *given,
                         pxi_sharing how, px_branch *branch);
+/* The inline input of a step that has ended. */
+typedef struct pxi_step_times {
+    uint64_t run_ns, ended_ns;
+} pxi_step_times;
+
+/* Hand a step (device/step.h) to the core, as the only subtask of a new branch. Its failure is not added to those of the task. Takes `input`, which begins with `n_names` data references. */
+px_err pxi_branch_step (px_task *task, px_task_fn *function, pxi_bytes *input, uint32_t n_names,
+                        bool stays, pxi_item **step);
 /* Describe the outcome of a subtask, for as long as its item exists. */
 void pxi_item_outcome (const pxi_item *item, px_outcome *outcome);
 

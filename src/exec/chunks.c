@@ -55,7 +55,9 @@ static bool goes_to_devices (const pxi_pool *pool, const pxi_range *range)
 
 static bool slots_may (const pxi_pool *pool, const pxi_range *range)
 {
-    return is_open (range) && range->def->run && (!pool->elsewhere || range->branch->number <= 0) &&
+    return is_open (range) && range->def->run &&
+           (!pool->elsewhere || range->branch->number <= 0 ||
+            atomic_load (&pool->has_stale_values)) &&
            (!goes_to_devices (pool, range) || pool->range_uses[range->task] != PXI_RANK_NO);
 }
 
@@ -66,8 +68,10 @@ bool pxi_range_may_leave (const pxi_pool *pool, const pxi_range *range, const px
     bool own = take->who.device && take->who.peer == pool->config.peer_id;
     if (!is_open (range) || (!own && (branch->number <= 0 || atomic_load (&branch->capped))))
         return false;
+    if (take->is_released && (take->who.device ? range->needs_new_devices : range->needs_new_slots))
+        return false;
     return take->who.device ? range->def->source && range->task == take->task
-                            : range->def->run != NULL;
+                            : range->def->run && !atomic_load (&pool->has_stale_values);
 }
 
 bool pxi_chunks_for_slots (const pxi_pool *pool)
@@ -108,7 +112,8 @@ uint32_t pxi_range_flags (const pxi_range *range)
     if (!pxi_range_def_is_kernel (range->def))
         return 0;
     return PXI_RANGE_LAUNCH | (range->def->run ? 0 : PXI_RANGE_NEEDS_DEVICE) |
-           (range->branch->number > 0 ? 0 : PXI_RANGE_LOCAL);
+           (range->branch->number > 0 ? 0 : PXI_RANGE_LOCAL) |
+           (range->needs_new_devices ? PXI_RANGE_EXTENDED : 0);
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -432,15 +437,18 @@ pxi_item *pxi_chunks_take (pxi_pool *pool, const pxi_cmd_take *take, uint32_t co
 }
 
 /* Without the lock. Without memory the input stays where it is: such a chunk is not handed over. */
-void pxi_chunks_fill (pxi_item *chunks)
+void pxi_chunks_fill (pxi_item *chunks, const pxi_cmd_take *take)
 {
     for (pxi_item *item = chunks; item; item = item->next) {
         uint64_t ends[2];
         const pxi_range *range = item->branch->range;
         memcpy (ends, item->inline_input, sizeof ends);
-        item->input_bytes = range->ops->input (range, ends[0], ends[1]);
-        item->input = pxi_bytes_data (item->input_bytes);
-        item->input_size = pxi_bytes_size (item->input_bytes);
+        uint32_t n_names = 0;
+        item->input_bytes = range->ops->input (range, take, ends[0], ends[1], &n_names);
+        if (!item->input_bytes)
+            continue;
+        item->input = (const px_data *)pxi_bytes_data (item->input_bytes) + n_names;
+        item->input_size = pxi_bytes_size (item->input_bytes) - n_names * sizeof (px_data);
     }
 }
 
@@ -543,8 +551,8 @@ bool pxi_range_is_sampled (pxi_range *range, const pxi_who *who)
 }
 
 /* Look up the peer's name in the run's account, which lists all peers that have worked for the run. */
-static void name_of (pxi_pool *pool, const pxi_pool_run *run, uint64_t peer, char *name,
-                     size_t size)
+void pxi_range_name_peer (pxi_pool *pool, const pxi_pool_run *run, uint64_t peer, char *name,
+                          size_t size)
 {
     snprintf (name, size, "%s", peer == pool->config.peer_id ? pool->config.peer_name : "?");
     pthread_mutex_lock (&pool->lock);
@@ -559,7 +567,7 @@ void pxi_range_tell_wrong (pxi_range *range, const pxi_who *who, const char *why
 {
     pxi_pool *pool = range->branch->task->fiber->pool;
     char name[PXI_NAME_SIZE];
-    name_of (pool, range->branch->task->fiber->run, who->peer, name, sizeof name);
+    pxi_range_name_peer (pool, range->branch->task->fiber->run, who->peer, name, sizeof name);
     const px_failure note = {.code = PX_EFAILED,
                              .attempt = 1,
                              .task = range->def->name,

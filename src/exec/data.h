@@ -19,8 +19,8 @@ static inline const px_data *pxi_item_data (const pxi_item *item)
 /* Return whether the core places this subtask. It is then never in a deque. */
 static inline bool pxi_item_is_handed (const pxi_item *item)
 {
-    return item->has_resources ||
-           (!item->typed && item->branch && (item->branch->stays || pxi_item_n_data (item)));
+    return item->has_resources || (!item->typed && item->branch && !item->branch->range &&
+                                   (item->branch->stays || pxi_item_n_data (item)));
 }
 
 /* Return PX_EINVAL, and say why in the task's failure, if one of them names nothing. */
@@ -39,6 +39,8 @@ void pxi_read_wake (pxi_pool *pool, const pxi_pool_run *run);
 /* Let the task hold these bytes until px_data_release (), or until it returns. Takes the reference. False = out of
  * memory. */
 bool pxi_data_lend (px_task *task, pxi_bytes *bytes);
+/* Ask for the peers whose devices could run steps, as an array of pxi_device_host. NULL = there is no answer. */
+pxi_bytes *pxi_data_device_hosts (px_task *task);
 void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice);
 
 #endif

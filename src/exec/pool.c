@@ -29,6 +29,7 @@
 #include "exec/branch.h"
 #include "exec/data.h"
 #include "exec/fiber.h"
+#include "exec/kernel/kernel.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
 #include "exec/proxy.h"
@@ -876,6 +877,8 @@ static void pool_free (pxi_pool *pool)
     pxi_map_fini (&pool->exported);
     pxi_map_fini (&pool->away);
     pxi_reuse_end (pool);
+    pxi_kernel_free_sources (pool);
+    pxi_published_free_all (pool);
     pxi_bytes_release (pool->broadcast);
     pthread_cond_destroy (&pool->wake);
     pthread_mutex_destroy (&pool->lock);
@@ -960,6 +963,7 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     pxi_list_init (&pool->reads);
     pxi_list_init (&pool->questions);
     pxi_list_init (&pool->ranges);
+    pxi_list_init (&pool->published);
     pxi_reuse_begin (pool, config->id_base);
     atomic_store (&pool->next_sleep_ns, UINT64_MAX);
     atomic_store (&pool->alerts, ALERT_SURPLUS);

@@ -98,6 +98,7 @@ typedef struct pxi_cmd_take {
     uint32_t task;  /* a device takes chunks of this task only */
     pxi_who who;
     uint64_t fixed_ns, item_cost, wave, queue_ns, memory_bytes;
+    bool is_released; /* its peer lacks PXI_FEATURE_KERNELS */
 } pxi_cmd_take;
 
 /* The subtask may be taken again: by its branch's joiner, by any thread of the pool, or by a later TAKE, in each case
@@ -349,6 +350,9 @@ typedef struct pxi_note_file {
     px_file file;
 } pxi_note_file;
 
+/* In place of an advice, only with pxi_executor_config.has_kernels: the answer is an array of pxi_device_host. */
+enum { PXI_ASK_DEVICE_HOSTS = 0x100, PXI_DEVICE_HOSTS_MAX = 64 };
+
 typedef struct pxi_note_read {
     uint64_t run;
     uint64_t token;  /* names the question; an id as those of subtasks */
@@ -465,6 +469,7 @@ typedef struct pxi_executor_config {
     bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
     bool has_questions; /* the agent knows PXI_NOTE_ASK and PXI_FILE_PUBLISH, since 0.4.0 */
     bool has_resources; /* the agent admits subtasks by their resources, since 0.5.0 */
+    bool has_kernels;   /* the agent has PXI_FEATURE_KERNELS, since 0.6.0 */
     /* broadcast data may exceed input_size_max: that is the default, and the agent knows PXI_FILE_BROADCAST */
     bool has_broadcasts;
     /* subtasks in one PXI_NOTE_TAKEN, if an agent asks for more; 0 = any number */

@@ -1,4 +1,4 @@
-/* Ranges: chunks.c cuts them. range.c handles the bytes of a PX_RANGE_TASK (), and launch.c those of a PX_KERNEL (). */
+/* Ranges: chunks.c cuts them. range.c handles the bytes of a PX_RANGE_TASK (), and kernel/staged.c those of a PX_KERNEL (). */
 #ifndef PXI_EXEC_RANGE_H
 #define PXI_EXEC_RANGE_H
 
@@ -13,8 +13,9 @@ enum {
 /* The operations of a kind of range. */
 typedef struct pxi_range_ops {
     px_task_fn *here; /* runs a chunk in place; its input is the chunk's begin and end */
-    /* Returns the input of a chunk that leaves; NULL = out of memory. Any thread, without the lock. */
-    pxi_bytes *(*input) (const pxi_range *range, uint64_t begin, uint64_t end);
+    /* Returns the input of a chunk that leaves, after *n_names data references; NULL = out of memory. Any thread, without the lock. */
+    pxi_bytes *(*input) (const pxi_range *range, const pxi_cmd_take *take, uint64_t begin,
+                         uint64_t end, uint32_t *n_names);
     /* Returns the indices that a chunk may have, so that its bytes fit a message and the taker. */
     uint64_t (*most) (const pxi_range *range, const pxi_cmd_take *take);
     /* Takes over the results of a chunk. On the owner's stack, without the lock. */
@@ -30,6 +31,7 @@ struct pxi_range {
     const px_range_def *def;
     pxi_open_branch *branch;
     uint32_t task;
+    bool needs_new_slots, needs_new_devices; /* of peers with PXI_FEATURE_KERNELS */
     uint64_t most_here; /* indices that a chunk in a slot here may have, however slow they are */
     uint64_t part;      /* most indices of such a chunk otherwise, however fast they are */
     struct {
@@ -67,11 +69,14 @@ void pxi_chunk_read (pxi_pool *pool, const pxi_range *range, uint64_t index, pxi
  * it is the device's first or one of many, and so is compared. */
 bool pxi_range_can_compare (const pxi_range *range, const pxi_who *who);
 bool pxi_range_is_sampled (pxi_range *range, const pxi_who *who);
+/* Write the name of a peer that has worked for the run. */
+void pxi_range_name_peer (pxi_pool *pool, const pxi_pool_run *run, uint64_t peer, char *name,
+                          size_t size);
 /* Have all chunks of this device done again: its results differ from C's. */
 void pxi_range_tell_wrong (pxi_range *range, const pxi_who *who, const char *why);
 /* Serve a TAKE, in two steps: the second copies the inputs, without the lock. */
 pxi_item *pxi_chunks_take (pxi_pool *pool, const pxi_cmd_take *take, uint32_t count);
-void pxi_chunks_fill (pxi_item *chunks);
+void pxi_chunks_fill (pxi_item *chunks, const pxi_cmd_take *take);
 /* With the lock. */
 void pxi_chunk_ended (pxi_pool *pool, pxi_item *item, const pxi_who *who);
 void pxi_chunk_back (pxi_pool *pool, pxi_item *item);

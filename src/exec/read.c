@@ -25,6 +25,7 @@ typedef struct ask {
     pxi_list in_pool;
     pxi_fiber *fiber;
     px_data data;
+    uint32_t advice;
     pxi_cmd_read answer;
     bool is_answered;
     _Atomic uintptr_t word; /* 0, WAITING or NEWS */
@@ -67,14 +68,14 @@ static void tell (pxi_pool *pool, const ask *one, bool forget)
 {
     pxi_notice notice =
         PXI_NOTICE (READ, read, .run = one->fiber->run->id, .token = one->answer.token,
-                    .forget = forget, .data = one->data);
+                    .forget = forget, .advice = forget ? 0 : one->advice, .data = one->data);
     pxi_pool_notify (pool, &notice);
 }
 
-static void begin (const px_task *task, ask *one, px_data data)
+static void begin (const px_task *task, ask *one, px_data data, uint32_t advice)
 {
     pxi_pool *pool = task->fiber->pool;
-    *one = (ask){.fiber = task->fiber, .data = data};
+    *one = (ask){.fiber = task->fiber, .data = data, .advice = advice};
     pxi_wait_init_condition (&one->news);
     pthread_mutex_lock (&pool->lock);
     one->answer.token = pool->config.id_base + ++pool->next_id;
@@ -156,6 +157,16 @@ void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice)
     pthread_mutex_unlock (&pool->lock);
 }
 
+pxi_bytes *pxi_data_device_hosts (px_task *task)
+{
+    ask one;
+    if (!task->fiber->pool->config.has_kernels)
+        return NULL;
+    begin (task, &one, (px_data){0}, PXI_ASK_DEVICE_HOSTS);
+    await (task, &one);
+    return end (&one);
+}
+
 /* ---- bytes that a task has -------------------------------------------------------------------- */
 
 bool pxi_data_lend (px_task *task, pxi_bytes *bytes)
@@ -178,7 +189,7 @@ px_err px_data_read (px_task *task, const px_data *data, const void **bytes, siz
     px_err err = bytes ? check (task, data, 1) : PX_EINVAL;
     if (err != PX_OK)
         return err;
-    begin (task, &one, *data);
+    begin (task, &one, *data, 0);
     err = await (task, &one);
     pxi_bytes *came = end (&one);
     pxi_bytes *aligned = err == PX_OK ? pxi_bytes_aligned (came) : NULL;
@@ -251,7 +262,7 @@ static px_err copy_all (px_task *task, copying *copy)
     px_data piece;
     for (uint64_t n_begun = 0, n_ended = 0;;) {
         while (err == PX_OK && n_begun - n_ended < PIECES_MAX && next_piece (task, copy, &piece))
-            begin (task, &asks[n_begun++ % PIECES_MAX], piece);
+            begin (task, &asks[n_begun++ % PIECES_MAX], piece, 0);
         if (n_ended == n_begun)
             return err;
         ask *oldest = &asks[n_ended++ % PIECES_MAX];

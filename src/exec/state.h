@@ -224,10 +224,11 @@ struct pxi_trouble {
     px_task_fn *stranger; /* last function that the task gave to a branch and that is no task */
     pxi_bytes **read;     /* by px_data_read () */
     uint32_t n_read;
-    pxi_bytes *answer;       /* of its last px_task_ask (); NULL = none */
-    pxi_resources required;  /* by its next subtasks */
-    bool has_asyncs;         /* this and the next two: async.c */
-    pxi_open_branch *asyncs; /* under pool->lock */
+    pxi_bytes *answer;             /* of its last px_task_ask (); NULL = none */
+    pxi_resources required;        /* by its next subtasks */
+    struct pxi_resident *resident; /* its resident buffers; NULL = it has made none */
+    bool has_asyncs;               /* this and the next two: async.c */
+    pxi_open_branch *asyncs;       /* under pool->lock */
     _Atomic uintptr_t asyncs_done;
 };
 
@@ -245,6 +246,7 @@ struct pxi_open_branch {
     /* it is one of the root, whose subtasks get names; task_name is set */
     bool keeps;
     bool is_async;                /* its subtasks are those of async.c */
+    bool is_step;                 /* see pxi_branch_step () */
     bool memoizes;                /* it is one of px_call_memoize () */
     struct pxi_open_branch *next; /* next branch of its task, or in a cache */
     struct pxi_open_branch *all;  /* next of all branches of the pool */
@@ -471,10 +473,15 @@ struct pxi_pool {
     uint64_t next_id;
     pxi_open_branch *free_branches; /* reserve for spawned subtasks that leave */
     pxi_list ranges;                /* oldest first */
-    pxi_stage_history checked;      /* launches whose C version has run here */
+    pxi_history checked;            /* launches whose C version has run here */
     _Atomic bool had_device;        /* a launch without a C version has succeeded */
-    uint8_t *range_uses;            /* by task: a pxi_rank_use */
-    pxi_item *preparing;            /* subtask that exec/prepare.c holds; NULL = none. Under lock */
+    _Atomic bool
+        has_stale_values; /* PX_GLOBAL () variables have changed since the job shipped them */
+    _Atomic bool has_old_devices; /* only peers of 0.5.0 have some */
+    pxi_bytes **sources;  /* by task: kernels with their headers (kernel/code.c); NULL = none */
+    pxi_list published;   /* kernel/published.c */
+    uint8_t *range_uses;  /* by task: a pxi_rank_use */
+    pxi_item *preparing;  /* subtask that exec/prepare.c holds; NULL = none. Under lock */
     pxi_bytes *broadcast; /* large broadcast data that was fetched last; NULL = none. Under lock */
     pxi_effects_job effects; /* only with config.effects */
     pxi_map requests;        /* shared results that are computed or known, by name */

@@ -15,6 +15,7 @@
 #include "exec/lanes.h"
 #include "exec/order.h"
 #include "exec/pool.h"
+#include "exec/resident/buffers.h"
 #include "exec/reuse.h"
 #include "exec/run.h"
 #include "exec/task.h"
@@ -222,6 +223,8 @@ void pxi_task_end (px_task *task, px_err code)
     pxi_item *item = task->item;
     if (pxi_task_spawned (task))
         pxi_spawn_finish (task);
+    if ((item->busy & BUSY_SET) && task->trouble && task->trouble->resident)
+        pxi_buffers_end (task);
     while ((item->busy & BUSY_SET) && task->branches)
         pxi_branch_finish (task, task->branches);
     if ((item->busy & BUSY_SET) && task->trouble && task->trouble->has_asyncs)

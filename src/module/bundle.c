@@ -114,10 +114,10 @@ static px_err add_build (sources *to, const char *path, const char *shown, const
     return PX_OK;
 }
 
-static px_err add_file (sources *to, const char *path, char *why)
+static px_err add_file (sources *to, const char *path, const char *named, char *why)
 {
     source *added = &to->all[to->n];
-    const char *slash = strrchr (path, '/'), *name = slash ? slash + 1 : path;
+    const char *slash = strrchr (named, '/'), *name = slash ? slash + 1 : named;
     added->path = added->shown = path;
     px_err err = look_at (added, name, 0, why);
     for (uint32_t i = 0; i < to->n && err == PX_OK; i++) {
@@ -217,7 +217,7 @@ static uint32_t count (const char *const *paths)
 static px_err gather (const pxi_bundle_plan *plan, sources *to, char *why)
 {
     uint32_t n_also = count (plan->also), n_with = count (plan->with);
-    uint32_t n_max = 1 + n_also + n_with + plan->libraries.n;
+    uint32_t n_max = 1 + n_also + n_with + plan->libraries.n + (plan->extra != NULL);
     if (n_max > PXI_BUNDLED_MAX)
         return pxi_fail (
             PX_ETOOBIG, why,
@@ -230,7 +230,9 @@ static px_err gather (const pxi_bundle_plan *plan, sources *to, char *why)
     for (uint32_t i = 0; i < n_also && err == PX_OK; i++)
         err = add_build (to, plan->also[i], plan->also[i], plan->name, why);
     for (uint32_t i = 0; i < n_with && err == PX_OK; i++)
-        err = add_file (to, plan->with[i], why);
+        err = add_file (to, plan->with[i], plan->with[i], why);
+    if (err == PX_OK && plan->extra)
+        err = add_file (to, plan->extra, plan->extra_name, why);
     if (err == PX_OK)
         err = add_libraries (to, 1 + n_also, &plan->libraries, why);
     if (err == PX_OK) /* the same files are the same bundle */

@@ -51,6 +51,7 @@ typedef struct pxi_bundle_plan {
     const char *const *with; /* paths of other files, likewise */
     pxi_libraries libraries; /* of the program; a file of `with` replaces the one of its name */
     uint64_t size_max;
+    const char *extra, *extra_name; /* path of a generated file, and its name; NULL = none */
 } pxi_bundle_plan;
 
 /* Write a bundle to a file that was opened for it; fd -1 = only its digest is wanted. `why` as for pxi_fail ().

@@ -1,7 +1,7 @@
 /* The promises of a device, on each OpenCL device of this host (PoCL makes one of its CPU). Without one
  * the tests that need it are skipped, and say why there is none. */
 #include "device.h"
-#include "device/launch.h"
+#include "device/prelude.h"
 #include "leak.h"
 #include "opencl.h"
 
@@ -620,14 +620,15 @@ static px_err run_shifted (struct device_rig *rig, uint64_t begin, uint64_t end,
                  {PXI_LAUNCH_OUT, .element_size = 4, .size = 4 * CELLS, .stride = 4 * WIDTH},
                  {PXI_LAUNCH_LOCAL, .element_size = 1, .size = local_size},
                  {PXI_LAUNCH_SCALAR, .element_size = 4, .size = 4}}};
-    char prelude[PXI_LAUNCH_PRELUDE_SIZE];
+    char prelude[PXI_PRELUDE_SIZE];
     int in[CELLS];
     pxi_launch_layout layout;
     uint32_t slot;
     void *data;
     for (int i = 0; i < CELLS; i++)
         in[i] = i;
-    pxi_launch_prelude (&launch, shifted, NULL, prelude);
+    pxi_prelude_write (
+        &launch, &(pxi_source){.options = "", .text = shifted, .size = strlen (shifted)}, prelude);
     pxi_launch_lay_out (&launch, begin, end, &layout);
     const pxi_device_program_spec spec = {
         .source = shifted, .kernel = "shifted", .prelude = prelude};

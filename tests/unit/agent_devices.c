@@ -361,7 +361,7 @@ static void count_shared (pxi_agent *agent, void *argument)
 static void make_old (pxi_agent *agent, void *argument)
 {
     (void)argument;
-    agent->devices->all[0]->shared[0].used_ns = 1;
+    agent->devices->all[0]->shared[0].until_ns = 1;
 }
 
 Test (devices, take_more_chunks_than_they_have_slots)

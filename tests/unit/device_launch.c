@@ -28,13 +28,14 @@ static uint64_t fake_now_ns (void)
     return clock_ns;
 }
 
-static px_err fake_write (void *context, uint32_t arg, pxi_span span, const void *bytes)
+static px_err fake_write (void *context, uint32_t arg, pxi_span span, const void *bytes,
+                          uint64_t pitch)
 {
     memcpy ((char *)((fake *)context)->buffers[arg] + span.at, bytes, span.size);
     return PX_OK;
 }
 
-static px_err fake_read (void *context, uint32_t arg, pxi_span span, void *bytes)
+static px_err fake_read (void *context, uint32_t arg, pxi_span span, void *bytes, uint64_t pitch)
 {
     memcpy (bytes, (char *)((fake *)context)->buffers[arg] + span.at, span.size);
     return PX_OK;
@@ -75,7 +76,7 @@ static pxi_launch launch_of (uint64_t rows, uint64_t count, uint64_t stride, uin
 }
 
 /* Take a chunk all the way from `in` to `out`. Each buffer has its exact size, for the sanitizers. */
-static px_err run_chunk (fake *device, pxi_stage_history *history, uint64_t begin, uint64_t end,
+static px_err run_chunk (fake *device, pxi_history *history, uint64_t begin, uint64_t end,
                          const uint32_t *in, uint32_t *out)
 {
     static const pxi_stage_ops ops = {fake_write, fake_read, fake_run, fake_now_ns};
@@ -100,7 +101,8 @@ static px_err run_chunk (fake *device, pxi_stage_history *history, uint64_t begi
                              .verifies = begin % 3 == 1,
                              .ops = &ops,
                              .context = device};
-    px_err err = pxi_stage_run (&stage, result, why);
+    px_err err = pxi_stage_compute (&stage, result, why);
+    err = err == PX_OK ? pxi_stage_check (&stage, why) : err;
     if (err == PX_OK)
         pxi_launch_take_output (&parsed, &layout, 1, result, out);
     free (input);
@@ -125,7 +127,7 @@ Test (launch, chunks_compute_what_one_launch_does)
             out[i] = right[i] = i;
         }
         fake device = {.launch = &launch, .reach = halo, .buffers = {in, right}};
-        pxi_stage_history history = {0};
+        pxi_history history = {0};
         fake_run (&device, 0, rows, false);
         for (uint64_t begin = 0, end; begin < rows; begin = end) {
             end = begin + 2 + 2 * pxi_prng_below (&prng, (rows - begin) / 2);
@@ -139,7 +141,7 @@ Test (launch, checks_are_sampled_and_a_failed_one_is_repeated)
 {
     const pxi_launch launch = launch_of (100, 1000, 10, 0, 1);
     uint32_t in[COUNT_MAX] = {0}, out[COUNT_MAX];
-    pxi_stage_history history = {0};
+    pxi_history history = {0};
     fake device = {.launch = &launch, .reach = 2};
     for (int i = 0; i < 2; i++)
         cr_assert_eq (run_chunk (&device, &history, 30, 60, in, out), PX_EINVAL);
@@ -183,7 +185,7 @@ Test (launch, a_missing_halo_is_found_in_empty_data)
     const pxi_launch launch = launch_of (50, 1500, 30, 0, 0);
     uint32_t in[COUNT_MAX] = {0}, out[COUNT_MAX];
     for (size_t i = 0; i < 2; i++) {
-        pxi_stage_history history = {0};
+        pxi_history history = {0};
         fake device = {.launch = &launch, .reach = 1, .combine = kernels[i]};
         cr_assert_eq (run_chunk (&device, &history, 12, 30, in, out), PX_EINVAL);
     }
@@ -196,7 +198,7 @@ Test (launch, a_changed_scalar_is_checked_even_beside_a_step_counter)
     launch.args[2] = launch.args[3] =
         (pxi_launch_arg){.kind = PXI_LAUNCH_SCALAR, .element_size = 4, .size = 4};
     uint32_t in[COUNT_MAX] = {0}, out[COUNT_MAX];
-    pxi_stage_history history = {0};
+    pxi_history history = {0};
     fake device = {.launch = &launch, .reach = 1};
     for (; device.scalars[0] < 1000; device.scalars[0]++)
         cr_assert_eq (run_chunk (&device, &history, 30, 60, in, out), PX_OK);

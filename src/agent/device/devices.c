@@ -94,6 +94,7 @@ static pxi_device_program_config helper_config (const pxi_agent *agent)
 
 static void device_free (pxi_agent_device *device)
 {
+    pxi_device_forget_storages (device);
     pxi_device_client_free (&device->client);
     free (device);
 }
@@ -113,6 +114,7 @@ static bool add_device (pxi_agent *agent, const pxi_device_info *info)
     device->client = pxi_device_client_new (&config);
     pxi_list_init (&device->waiting);
     pxi_list_init (&device->running);
+    pxi_list_init (&device->storages);
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = &device->watch};
     if (!device->client || epoll_ctl (agent->loop->turn.epoll, EPOLL_CTL_ADD,
                                       pxi_device_fd (device->client), &event) != 0) {

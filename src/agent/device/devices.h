@@ -28,7 +28,7 @@ typedef struct pxi_device_task {
     char why[PX_WHY_SIZE];          /* of the last one */
 } pxi_device_task;
 
-/* A part of a branch's shared input that is on the device: `size` bytes from `offset`. A faulty kernel may write it, so
+/* A part of a shared or whole input that is on the device: `size` bytes from `offset`. A faulty kernel may write it, so
  * it serves only one task of one job. */
 typedef struct pxi_device_shared {
     uint64_t kept; /* 0 = free */
@@ -36,7 +36,7 @@ typedef struct pxi_device_shared {
     uint32_t task;
     pxi_shared_name name;
     uint64_t offset, size;
-    uint64_t used_ns;
+    uint64_t used_ns, until_ns;
 } pxi_device_shared;
 
 typedef struct pxi_agent_device {
@@ -51,6 +51,8 @@ typedef struct pxi_agent_device {
     pxi_device_client *client;
     pxi_list waiting, running; /* pxi_agent_run: for a slot; in one */
     uint32_t n_waiting, n_running;
+    pxi_list storages; /* of resident buffers */
+    uint32_t n_storages;
     uint64_t n_failed; /* chunks, each of which is in the log */
     pxi_device_task tasks[PXI_DEVICE_TASKS_MAX];
     pxi_device_shared shared[PXI_DEVICE_BUFFERS_MAX];
@@ -69,6 +71,7 @@ typedef struct pxi_agent_devices {
     pxi_device_finder finder;
     pxi_watch finder_watch;
     uint32_t n;
+    uint64_t n_reads; /* of data, so far */
     pxi_agent_device *all[PXI_HOST_DEVICES_MAX];
     char why[PX_WHY_SIZE]; /* why there is none, or some are missing; "" = no such cause is known */
 } pxi_agent_devices;
@@ -77,6 +80,11 @@ static inline bool pxi_device_is_usable (const pxi_agent_device *device)
 {
     pxi_device_state state = pxi_device_client_state (device->client);
     return state != PXI_DEVICE_QUARANTINED && state != PXI_DEVICE_ABSENT;
+}
+
+static inline uint64_t pxi_device_job_key (pxi_job_id job)
+{
+    return pxi_mix64 (job.origin ^ pxi_mix64 (job.number));
 }
 
 /* Before there is a thread. If particular devices are wanted, wait for the answer of a search. PX_EINVAL: there is no
@@ -94,6 +102,10 @@ void pxi_devices_free (pxi_agent *agent);
 
 /* Run a chunk on a device: from within an action, as pxi_jobs_run (). Return false if out of memory. */
 bool pxi_device_runs_begin (pxi_agent *agent, const pxi_module *module, const pxi_action *action);
+/* Carry out a PXI_DO_READ whose token is of no executor. */
+void pxi_device_runs_read (pxi_agent *agent, const pxi_action *action);
+/* Let the storages of a device outlive it, until the core drops them. */
+void pxi_device_forget_storages (pxi_agent_device *device);
 /* Carry out PXI_DO_BAN: record that a task's results on a device are wrong. */
 void pxi_device_runs_ban (pxi_agent *agent, const pxi_action *action);
 /* Tell the core which runs have ended, and begin others where there is room. Return true if something was done. */

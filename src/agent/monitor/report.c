@@ -321,6 +321,7 @@ static json_t *make_device (const pxi_agent *agent, const pxi_agent_device *devi
         {"state", json_string (device_state (device))},
         {"pid", number ((uint64_t)pxi_device_pid (device->client))},
         {"running", number (device->n_running)}, {"waiting", number (device->n_waiting)},
+        {"buffers", number (device->n_storages)},
         {"reason", json_string (pxi_device_reason (device->client))},
         {"tasks", make_device_tasks (agent, device)});
 }

@@ -71,7 +71,13 @@ enum { PXI_READY_ARENA = 1, PXI_READY_RETURNS = 2 /* knows STOP with `returns` *
 /* The agent calls pxi_executors_wake (). Released executors ignore the bit beside PXI_OPEN_DATA. */
 enum { PXI_OPEN_WAKES = 16 };
 /* Features of the agent. Executors of 0.3.0 take any bit for PXI_OPEN_DATA. */
-enum { PXI_OPEN_DATA = 1, PXI_OPEN_QUESTIONS = 2, PXI_OPEN_RESOURCES = 4, PXI_OPEN_BROADCASTS = 8 };
+enum {
+    PXI_OPEN_DATA = 1,
+    PXI_OPEN_QUESTIONS = 2,
+    PXI_OPEN_RESOURCES = 4,
+    PXI_OPEN_BROADCASTS = 8,
+    PXI_OPEN_KERNELS = 32
+};
 
 /* The part of the peer's and job's configuration that is not in the specification. */
 typedef struct pxi_open {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/device/devices.h"
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/process/executors.h"
@@ -141,6 +142,7 @@ bool pxi_data_finished (pxi_agent *agent, const pxi_agent_run *run, pxi_outcome 
         !pxi_data_keep (agent, &outcome->value, run->sum, &event->stayed))
         return false;
     event->stayed.is_file = run->is_file;
+    event->stayed.fits_disk &= !run->device; /* its bytes may stand for memory of the device */
     uint64_t size = event->stayed.size_bytes;
     if (run->is_file && size < OWN_MAPPING_BYTES && fits_disk (agent, size))
         pxi_data_spill (agent, &(pxi_action){.blob = event->stayed.blob});
@@ -183,6 +185,16 @@ pxi_bytes *pxi_data_part (const pxi_agent *agent, uint64_t blob, uint64_t offset
     return pxi_bytes_part (pxi_blobs_get (&agent->blobs, blob).first, offset, size);
 }
 
+static void list_device_hosts (pxi_agent *agent, pxi_agent_executor *executor, uint64_t token)
+{
+    pxi_device_host hosts[PXI_DEVICE_HOSTS_MAX];
+    const uint32_t n =
+        pxi_core_device_peers (agent->core, executor->job_id, hosts, PXI_DEVICE_HOSTS_MAX);
+    pxi_executors_submit (executor,
+                          PXI_COMMAND (READ, read, .token = token,
+                                       .bytes = pxi_bytes_copy (hosts, n * sizeof *hosts)));
+}
+
 void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const pxi_note_read *read)
 {
     const pxi_agent_run *run = pxi_map_pointer (&agent->runs, read->run);
@@ -190,6 +202,10 @@ void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const p
     if (!run || run->executor != executor || read->token >> PXI_ID_BITS != executor->number ||
         !pxi_data_is_within_result (data))
         return;
+    if (read->advice == PXI_ASK_DEVICE_HOSTS) {
+        list_device_hosts (agent, run->executor, read->token);
+        return;
+    }
     pxi_agent_step (agent, &(pxi_event){.kind = read->advice ? PXI_EV_ADVICE : PXI_EV_READ,
                                         .count = read->advice,
                                         .job = executor->job_id,
@@ -202,6 +218,8 @@ void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const p
 void pxi_data_answer (pxi_agent *agent, const pxi_action *action)
 {
     pxi_agent_executor *executor = pxi_executors_of (agent, action->token);
+    if (!(action->token >> PXI_ID_BITS))
+        pxi_device_runs_read (agent, action);
     if (!executor)
         return;
     pxi_bytes *bytes = pxi_data_part (agent, action->blob, action->offset, action->data.size);

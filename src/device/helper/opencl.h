@@ -20,8 +20,10 @@
     X (EnqueueMarkerWithWaitList)                                                                  \
     X (EnqueueNDRangeKernel)                                                                       \
     X (EnqueueReadBuffer)                                                                          \
+    X (EnqueueReadBufferRect)                                                                      \
     X (EnqueueUnmapMemObject)                                                                      \
     X (EnqueueWriteBuffer)                                                                         \
+    X (EnqueueWriteBufferRect)                                                                     \
     X (Finish)                                                                                     \
     X (Flush)                                                                                      \
     X (GetDeviceIDs)                                                                               \

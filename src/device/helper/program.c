@@ -1,6 +1,7 @@
 /* Programs: from the cache where it has them, else from their source. A binary that the driver does
  * not take any more is as good as none. While one process builds a program, others that want the same
  * wait for its result: compilers of kernels are neither quick nor happy to be many. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,9 +9,12 @@
 #include "base/descriptor.h"
 #include "device/group.h"
 #include "device/helper/state.h"
+#include "device/prelude.h"
 
 typedef struct build_words {
     const char *options, *kernel, *file, *prelude;
+    uint32_t line;
+    bool is_open; /* PXI_SOURCE_IS_OPEN */
 } build_words;
 
 /* Return a word of the request's text by its place; "" = there is none. */
@@ -26,8 +30,8 @@ static const char *word_at (const pxi_device_message *request, uint32_t place)
 static pxi_bytes *make_text (const pxi_device_message *request, const build_words *words,
                              const pxi_device_memory *source)
 {
-    char head[PXI_LAUNCH_PRELUDE_SIZE + 512];
-    int n = snprintf (head, sizeof head, "%.*s", PXI_LAUNCH_PRELUDE_SIZE, words->prelude);
+    char head[PXI_PRELUDE_SIZE + 512];
+    int n = snprintf (head, sizeof head, "%.*s", PXI_PRELUDE_SIZE, words->prelude);
     if (words->file[0])
         n += snprintf (head + n, sizeof head - (size_t)n, "#line %u \"%.400s\"\n", request->line,
                        words->file);
@@ -39,7 +43,7 @@ static pxi_bytes *make_text (const pxi_device_message *request, const build_word
     return text;
 }
 
-/* The text holds options, version and source, so each change of any is another name. */
+/* The name covers version, options, source and headers, so each change of any is another name. */
 static void name_of (const pxi_helper *helper, const char *options, const pxi_bytes *text,
                      pxi_digest *digest)
 {
@@ -52,9 +56,10 @@ static void name_of (const pxi_helper *helper, const char *options, const pxi_by
 
 /* ---- building -------------------------------------------------------------------------------- */
 
-static bool from_binary (pxi_helper *helper, pxi_helper_program *program, const char *options)
+static bool from_binary (pxi_helper *helper, pxi_helper_program *program, const char *options,
+                         bool may_load)
 {
-    pxi_bytes *binary = pxi_cache_load (helper->config->cache, &program->digest);
+    pxi_bytes *binary = may_load ? pxi_cache_load (helper->config->cache, &program->digest) : NULL;
     pxi_pocl_remove_damaged (helper->config->cache, binary);
     if (!binary)
         return false;
@@ -100,10 +105,10 @@ static void keep_log (pxi_helper *helper, pxi_helper_program *program)
 
 /* Oclgrind ignores the #line of make_text (), and calls every source input.cl. Put the right places into its log. */
 static void correct_places (pxi_helper_program *program, const build_words *words,
-                            uint32_t first_line)
+                            uint32_t n_headers)
 {
     const char *file = words->file;
-    unsigned long n_before = 2;
+    unsigned long n_before = 2 + n_headers;
     for (const char *at = words->prelude; *at; at++)
         n_before += *at == '\n';
     char *log = NULL;
@@ -116,7 +121,7 @@ static void correct_places (pxi_helper_program *program, const build_words *word
     for (char *at; (at = strstr (rest, name));) {
         fprintf (to, "%.*s", (int)(at - rest), rest);
         unsigned long line = strtoul (at + sizeof name - 1, &rest, 10);
-        fprintf (to, "%s:%lu", file, line + first_line - n_before);
+        fprintf (to, "%s:%lu", file, line + words->line - n_before);
     }
     fputs (rest, to);
     bool is_written = fclose (to) == 0;
@@ -124,31 +129,74 @@ static void correct_places (pxi_helper_program *program, const build_words *word
     program->log = is_written ? log : program->log;
 }
 
-static void from_source (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
-                         const char *options)
+static void reject (pxi_helper_program *program, const char *name, const char *why)
 {
-    const char *data = pxi_bytes_data (text);
-    size_t size = pxi_bytes_size (text);
+    char text[512];
+    snprintf (text, sizeof text, "kernel '%.64s': %s", name ? name : "", why);
+    free (program->log);
+    program->log = strdup (name ? text : why);
+    program->err = PX_EFAILED;
+}
+
+static void compile (pxi_helper *helper, pxi_helper_program *program, const char *macros,
+                     const char *source, size_t size, const char *options)
+{
+    const char *texts[] = {macros, source};
+    const size_t sizes[] = {macros ? strlen (macros) : 0, size};
+    const cl_uint first = macros ? 0 : 1;
     cl_int code;
-    program->program =
-        helper->cl->CreateProgramWithSource (helper->context, 1, &data, &size, &code);
+    program->program = helper->cl->CreateProgramWithSource (helper->context, 2 - first,
+                                                            texts + first, sizes + first, &code);
     if (code == CL_SUCCESS)
         code = helper->cl->BuildProgram (program->program, 1, &helper->device, options, NULL, NULL);
     if (program->program)
         keep_log (helper, program);
-    if (code == CL_SUCCESS)
-        store_binary (helper, program);
-    else
-        program->err = PX_EFAILED;
+    program->err = code == CL_SUCCESS ? PX_OK : PX_EFAILED;
 }
 
-static void reject (pxi_helper_program *program, const char *name, const char *why)
+static void from_source (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
+                         const build_words *words, const char *options)
 {
-    char text[512];
-    snprintf (text, sizeof text, "kernel '%.64s': %s", name, why);
-    free (program->log);
-    program->log = strdup (text);
-    program->err = PX_EFAILED;
+    const char *data = pxi_bytes_data (text);
+    const size_t size = strnlen (data, pxi_bytes_size (text)),
+                 skipped = size + (size < pxi_bytes_size (text));
+    pxi_helper_headers headers;
+    char why[400];
+    if (pxi_helper_write_headers (&headers, helper->config->cache, data + skipped,
+                                  pxi_bytes_size (text) - skipped)) {
+        compile (helper, program, headers.macros, data, size, options);
+    } else {
+        snprintf (why, sizeof why, "cannot write its headers to %.200s: %s", helper->config->cache,
+                  strerror (errno));
+        reject (program, words->kernel, why);
+    }
+    if (strcmp (helper->info.platform, "Oclgrind") == 0)
+        correct_places (program, words, headers.n);
+    pxi_helper_remove_headers (&headers);
+}
+
+/* A driver would take a buffer for an image, and crash. Only images and pipes have an access qualifier. */
+static void check_parameters (pxi_helper *helper, pxi_helper_program *program, const char *name)
+{
+    const pxi_opencl *cl = helper->cl;
+    cl_uint n = 0;
+    cl->GetKernelInfo (program->kernel, CL_KERNEL_NUM_ARGS, sizeof n, &n, NULL);
+    for (cl_uint i = 0; i < n && program->err == PX_OK; i++) {
+        cl_kernel_arg_access_qualifier access = CL_KERNEL_ARG_ACCESS_NONE;
+        char type[128] = "", why[300];
+        cl->GetKernelArgInfo (program->kernel, i, CL_KERNEL_ARG_ACCESS_QUALIFIER, sizeof access,
+                              &access, NULL);
+        cl->GetKernelArgInfo (program->kernel, i, CL_KERNEL_ARG_TYPE_NAME, sizeof type, type, NULL);
+        if (strchr (type, '*') ||
+            (access == CL_KERNEL_ARG_ACCESS_NONE && strcmp (type, "sampler_t") != 0))
+            continue;
+        snprintf (why, sizeof why,
+                  "parameter %u has the type %s, but images, samplers and pipes cannot be "
+                  "arguments: pass the data as a buffer",
+                  i + 1, type);
+        reject (program, program->is_launched ? NULL : name, why);
+        program->err = program->is_launched ? PX_EINVAL : PX_EFAILED;
+    }
 }
 
 /* Choose the size of the kernel's work groups. `required` is all 0 unless the kernel has reqd_work_group_size. */
@@ -197,7 +245,8 @@ static void check_alignment (pxi_helper_program *program, const pxi_bytes *text,
                              const build_words *words)
 {
     char why[256];
-    uint64_t n_items = pxi_group_items (pxi_bytes_data (text), pxi_bytes_size (text),
+    uint64_t n_items = pxi_group_items (pxi_bytes_data (text),
+                                        strnlen (pxi_bytes_data (text), pxi_bytes_size (text)),
                                         words->options, words->kernel);
     if (n_items && n_items % program->local_size == 0)
         return;
@@ -209,22 +258,38 @@ static void check_alignment (pxi_helper_program *program, const pxi_bytes *text,
     reject (program, words->kernel, n_items ? why : px_err_text (PX_ENOMEM));
 }
 
+/* The name of a binary cannot cover the files that the compiler finds by itself. And some drivers forget the types of a
+ * binary's parameters, by which images are refused. */
+static bool may_cache (const pxi_bytes *text, const build_words *words)
+{
+    static const char *const types[] = {"image1d_", "image2d_", "image3d_", "sampler_t"};
+    bool may = !words->is_open;
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+        may &= !memmem (pxi_bytes_data (text), pxi_bytes_size (text), types[i], strlen (types[i]));
+    return may;
+}
+
 static bool build (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
                    const build_words *words)
 {
-    char options[1100];
+    char options[PXI_SOURCE_OPTIONS_MAX + 100];
     program->is_launched = words->prelude[0] != '\0';
+    program->reads_offset = pxi_prelude_reads_offset (words->prelude);
     bool has_version = program->is_launched && strstr (words->options, "-cl-std=");
-    snprintf (options, sizeof options, "%s%s%.1000s", has_version ? "" : "-cl-std=CL1.2 ",
-              program->is_launched ? "-cl-kernel-arg-info " : "", words->options);
+    snprintf (options, sizeof options, "%s-cl-kernel-arg-info %.*s",
+              has_version ? "" : "-cl-std=CL1.2 ", PXI_SOURCE_OPTIONS_MAX, words->options);
     name_of (helper, options, text, &program->digest);
     int lock = pxi_cache_lock (helper->config->cache, &program->digest);
-    bool cached = from_binary (helper, program, options);
+    bool cached = from_binary (helper, program, options, may_cache (text, words));
     if (!cached)
-        from_source (helper, program, text, options);
+        from_source (helper, program, text, words, options);
+    if (!cached && program->err == PX_OK && may_cache (text, words))
+        store_binary (helper, program);
     pxi_descriptor_close (lock);
     if (program->err == PX_OK)
         take_kernel (helper, program, words->kernel);
+    if (program->err == PX_OK)
+        check_parameters (helper, program, words->kernel);
     if (program->err == PX_OK && program->has_required_size)
         check_alignment (program, text, words);
     return cached;
@@ -235,7 +300,7 @@ void pxi_helper_build (pxi_helper *helper, const pxi_device_message *request,
 {
     pxi_helper_program *program = pxi_helper_program_find (helper, 0);
     const build_words words = {word_at (request, 0), word_at (request, 1), word_at (request, 2),
-                               word_at (request, 3)};
+                               word_at (request, 3), request->line,        request->is_open};
     if (!program || !request->id || !words.kernel[0] || request->size > source->size) {
         pxi_helper_refuse (answer, program ? PX_EMALFORMED : PX_EFULL,
                            "the OpenCL helper process has too many kernels, or the request to "
@@ -252,8 +317,6 @@ void pxi_helper_build (pxi_helper *helper, const pxi_device_message *request,
     program->id = request->id;
     answer->cached = build (helper, program, text, &words);
     pxi_bytes_release (text);
-    if (strcmp (helper->info.platform, "Oclgrind") == 0)
-        correct_places (program, &words, request->line);
     answer->err = program->err;
     if (program->log && program->log[0])
         pxi_device_message_add (answer, program->log);

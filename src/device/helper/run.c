@@ -137,7 +137,7 @@ static bool parts_fit (pxi_helper *helper, const pxi_device_message *request,
         size += more;
         largest = more > largest ? more : largest;
     }
-    return fits (helper, size, largest, answer);
+    return request->is_step || fits (helper, size, largest, answer);
 }
 
 /* Return the bytes of a part that belong to one work item. */
@@ -373,16 +373,16 @@ void pxi_helper_ran (pxi_helper *helper, pxi_helper_slot *slot, int32_t status,
 static bool may_run (pxi_helper *helper, const pxi_device_message *request,
                      const pxi_helper_program *program, pxi_device_message *answer)
 {
-    if (!program || request->slot >= PXI_DEVICE_SLOTS || helper->slots[request->slot].busy ||
-        !helper->slots[request->slot].memory.data || request->n_items == 0 ||
-        request->n_items > SIZE_MAX / 2) {
+    if ((!program && !request->is_step) || request->slot >= PXI_DEVICE_SLOTS ||
+        helper->slots[request->slot].busy || !helper->slots[request->slot].memory.data ||
+        request->n_items == 0 || request->n_items > SIZE_MAX / 2) {
         pxi_helper_refuse (
             answer, PX_EMALFORMED,
             "request %llu to run the kernel is malformed: please report this as a bug",
             (unsigned long long)request->id);
         return false;
     }
-    if (program->err != PX_OK) {
+    if (program && program->err != PX_OK) {
         answer->err = program->err; /* the whole log, not a sentence of it */
         pxi_device_message_add (answer,
                                 program->log ? program->log : "the kernel does not compile");
@@ -399,6 +399,10 @@ bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,
     answer->slot = request->slot;
     if (!may_run (helper, request, program, answer))
         return false;
+    if (request->is_step) {
+        pxi_helper_step (helper, program, request, answer);
+        return false;
+    }
     if (program->is_launched) {
         pxi_helper_launch (helper, program, request, answer);
         return false;

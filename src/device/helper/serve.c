@@ -86,6 +86,7 @@ static int on_end (pxi_helper *helper)
     pxi_helper_slot *slot = &helper->slots[end.slot];
     pxi_device_message answer;
     pxi_device_message_init (&answer, PXI_DEVICE_MSG_RAN, slot->id);
+    pxi_helper_pass_output (helper, slot->id);
     pxi_helper_ran (helper, slot, end.status, &answer);
     if (!pxi_device_send (helper->config->fd, &answer, -1))
         return 1;
@@ -108,7 +109,7 @@ static int wait_before (pxi_helper *helper, const pxi_device_message *request)
                                             ? pxi_helper_program_find (helper, request->program)
                                             : NULL;
     int code = 0;
-    while (!code && program && program->is_launched && n_busy (helper))
+    while (!code && (request->is_step || (program && program->is_launched)) && n_busy (helper))
         code = on_end (helper);
     return code;
 }
@@ -139,6 +140,8 @@ static bool serve_request (pxi_helper *helper, const pxi_device_message *request
     case PXI_DEVICE_MSG_BUILD:
         pxi_device_message_init (answer, PXI_DEVICE_MSG_BUILT, request->id);
         pxi_helper_build (helper, request, memory, answer);
+        if (!n_busy (helper))
+            pxi_helper_pass_output (helper, 0); /* the compiler's */
         return true;
     case PXI_DEVICE_MSG_FORGET:
         pxi_helper_forget (helper, request->id);
@@ -146,6 +149,10 @@ static bool serve_request (pxi_helper *helper, const pxi_device_message *request
     case PXI_DEVICE_MSG_KEEP:
         pxi_device_message_init (answer, PXI_DEVICE_MSG_KEPT, request->id);
         pxi_helper_keep (helper, request, memory, answer);
+        return true;
+    case PXI_DEVICE_MSG_RELEASE:
+        pxi_device_message_init (answer, PXI_DEVICE_MSG_RELEASED, request->id);
+        pxi_helper_release_storages (helper, request);
         return true;
     case PXI_DEVICE_MSG_DROP:
         pxi_helper_drop (helper, request->id);
@@ -224,6 +231,8 @@ int pxi_helper_serve (const pxi_helper_config *config)
     }
     char why[PX_WHY_SIZE] = "";
     bool opened = open_device (helper, why);
+    pxi_map_init (&helper->storages, PXI_DEVICE_STORAGES_MAX, 0);
+    pxi_helper_capture_output (helper);
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++)
         helper->slots[i].queue = helper->queues[i % PXI_HELPER_QUEUES];
     /* The process ends with it: nothing is torn down under a driver whose threads still run. */

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/digest.h"
+#include "base/map.h"
 #include "device/helper/helper.h"
 #include "device/helper/opencl.h"
 #include "device/stage.h"
@@ -24,6 +25,7 @@ typedef struct pxi_helper_program {
     char *log;
     bool launched[2];            /* with local_size; with 1 */
     bool is_launched;            /* it runs chunks of launches (launch.c), which use the rest */
+    bool reads_offset;           /* as of pxi_prelude_reads_offset () */
     size_t largest, required[3]; /* work items of a group; reqd_work_group_size, or all 0 */
     cl_ulong local_memory;       /* bytes that the kernel declares itself */
     uint64_t variants[2];        /* work-group size of the last launch without and with an offset */
@@ -66,7 +68,7 @@ struct pxi_helper {
     pxi_opencl *cl;
     cl_device_id device;
     pxi_device_info info;
-    uint64_t memory_used; /* by shared inputs */
+    uint64_t memory_used; /* by shared inputs and storages */
     cl_context context;
     cl_command_queue queues[PXI_HELPER_QUEUES];
     int done[2]; /* a pipe: slots whose chunk has ended */
@@ -78,7 +80,9 @@ struct pxi_helper {
     pxi_helper_part launch_buffers[PX_KERNEL_ARGS_MAX]; /* of the last launch, by argument */
     bool has_launch_buffers;
     bool has_failed; /* the kernel of a launch has: the helper ends */
-    pxi_stage_history checked;
+    bool captures;   /* the standard output is a file in memory */
+    pxi_history checked;
+    pxi_map storages; /* by pxi_device_storage_key () */
 };
 
 /* A command that has ended, as the pipe `done` carries it. */
@@ -105,6 +109,26 @@ pxi_helper_buffer *pxi_helper_buffer_find (pxi_helper *helper, uint64_t id);
 void pxi_helper_launch (pxi_helper *helper, pxi_helper_program *program,
                         const pxi_device_message *request, pxi_device_message *answer);
 void pxi_helper_release_launch (pxi_helper *helper); /* free the buffers of the last launch */
+
+/* Carry out a step (device/step.h). `program` may be NULL. */
+void pxi_helper_step (pxi_helper *helper, pxi_helper_program *program,
+                      const pxi_device_message *request, pxi_device_message *answer);
+void pxi_helper_release_storages (pxi_helper *helper, const pxi_device_message *request);
+
+void pxi_helper_capture_output (pxi_helper *helper);
+/* Send what was printed since the last call to the peer, as the text of a chunk. 0 = drop it. */
+void pxi_helper_pass_output (pxi_helper *helper, uint64_t chunk);
+
+typedef struct pxi_helper_headers {
+    char directory[PATH_MAX];
+    char *macros; /* a line for each header, which defines its name; NULL = none */
+    uint32_t n;
+} pxi_helper_headers;
+
+/* Write texts that NULs separate to files. False: errno says why. Remove them in any case. */
+bool pxi_helper_write_headers (pxi_helper_headers *headers, const char *cache, const char *texts,
+                               size_t size);
+void pxi_helper_remove_headers (pxi_helper_headers *headers);
 
 /* Starts a chunk in its slot. False: it has ended at once, and `answer` says how. */
 bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,

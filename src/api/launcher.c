@@ -1,0 +1,222 @@
+/* The first call starts the job, which lasts until the peer closes. Its root waits for calls without a slot. A thread
+ * of its own waits for the job, and so passes on what remote tasks print. */
+#include "api/launcher.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/main.h>
+#include <peerexec/wait.h>
+
+#include "api/keep.h"
+#include "base/print.h"
+#include "base/thread.h"
+#include "exec/call.h"
+#include "exec/task.h"
+#include "module/range.h"
+#include "module/registry.h"
+#include "module/values.h"
+
+typedef struct pxi_launcher {
+    px_peer *peer;
+    const pxi_module *module;
+    char task[PX_TASK_NAME_SIZE];
+    pxi_bytes *values; /* of the PX_GLOBAL () variables that the job has shipped */
+    pthread_t thread;
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    /* All under `lock`. */
+    px_task *root;        /* NULL = it does not run */
+    px_root_fn *function; /* of the call; NULL = none is waiting or running */
+    void *context;
+    const char *name;
+    px_err err; /* of the call */
+    px_err end; /* why the job has ended; PX_OK = it has not */
+    bool closes;
+} launcher;
+
+static void print_lines (const char *place, const char *message)
+{
+    char text[2 * PXI_TEXT_MAX], *rest = text;
+    pxi_format (text, sizeof text, "%s: %s%s%s", program_invocation_name, place, *place ? ": " : "",
+                message);
+    for (char *line; (line = strsep (&rest, "\n"));) {
+        pxi_print_plain (line);
+        fprintf (stderr, "%s\n", line);
+    }
+}
+
+static pxi_bytes *copy_values (const pxi_module *module)
+{
+    pxi_bytes *values = pxi_bytes_new (module->values_size);
+    if (values)
+        pxi_values_get (module, pxi_bytes_data (values));
+    return values;
+}
+
+/* ---- the root -------------------------------------------------------------------------------- */
+
+/* Chunks of one launch fail for the same reason, so the first cause is enough. */
+static px_err run_call (px_task *task, const launcher *job)
+{
+    pxi_trouble *trouble = pxi_task_trouble (task);
+    if (!trouble)
+        return PX_ENOMEM;
+    pxi_bytes *values = job->values ? copy_values (job->module) : NULL;
+    atomic_store (&task->fiber->pool->has_stale_values,
+                  job->values && !pxi_bytes_are_same (values, job->values));
+    pxi_bytes_release (values);
+    const px_err err = job->function (task, job->context);
+    if (err != PX_OK && trouble->causes.n)
+        print_lines (trouble->causes.items[0].peer, trouble->causes.items[0].message);
+    else if (err != PX_OK)
+        print_lines (trouble->message ? "" : job->name,
+                     trouble->message ? trouble->message : px_err_text (err));
+    pxi_failures_fini (&trouble->causes);
+    free (trouble->message);
+    trouble->message = NULL;
+    return err;
+}
+
+static px_err serve (px_task *task, void *context)
+{
+    launcher *job = context;
+    pthread_mutex_lock (&job->lock);
+    job->root = task;
+    while (!job->closes && !px_task_cancelled (task)) {
+        const bool has_call = job->function != NULL;
+        pthread_mutex_unlock (&job->lock);
+        const px_err err = has_call ? run_call (task, job) : px_task_park (task, PX_FOREVER);
+        pthread_mutex_lock (&job->lock);
+        if (!has_call)
+            continue;
+        job->err = err;
+        job->function = NULL;
+        pthread_mutex_unlock (&job->lock);
+        pthread_cond_signal (&job->changed);
+        pthread_mutex_lock (&job->lock);
+    }
+    job->root = NULL;
+    pthread_mutex_unlock (&job->lock);
+    return PX_OK;
+}
+
+static void *run_job (void *context)
+{
+    launcher *job = context;
+    pxi_local_root root = {.function = serve, .context = job};
+    const uintptr_t address = (uintptr_t)&root;
+    pxi_local_root_offer (job->module, &root);
+    const px_err err = px_job_run (job->peer, job->task, &address, sizeof address, NULL, 0, NULL);
+    pxi_local_root_withdraw (job->module, &root);
+    pthread_mutex_lock (&job->lock);
+    job->end = err == PX_OK ? PX_ECANCELLED : err;
+    pthread_cond_signal (&job->changed);
+    pthread_mutex_unlock (&job->lock);
+    return NULL;
+}
+
+/* ---- callers (with peer->launcher_lock) ------------------------------------------------------ */
+
+/* The task of any kernel can be the root. */
+static bool find_task (launcher *job)
+{
+    const pxi_registry *registry = pxi_agent_registry (job->peer->agent);
+    job->module = pxi_registry_size (registry) ? pxi_registry_at (registry, 0) : NULL;
+    for (uint32_t i = 0; job->module && job->module->roots && i < job->module->n_tasks; i++) {
+        if (job->module->range_of[i] && pxi_range_def_is_kernel (job->module->range_of[i])) {
+            pxi_format (job->task, sizeof job->task, "%s.%s", job->module->name,
+                        job->module->task_names[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void free_job (px_peer *peer)
+{
+    pthread_cond_destroy (&peer->launcher->changed);
+    pthread_mutex_destroy (&peer->launcher->lock);
+    pxi_bytes_release (peer->launcher->values);
+    free (peer->launcher);
+    peer->launcher = NULL;
+}
+
+static px_err start_job (px_peer *peer, const char *name)
+{
+    launcher *job = peer->launcher = calloc (1, sizeof *job);
+    if (!job)
+        return PX_ENOMEM;
+    job->peer = peer;
+    pxi_wait_init (&job->lock, &job->changed);
+    const bool has_task = find_task (job);
+    job->values = has_task && job->module->n_globals ? copy_values (job->module) : NULL;
+    if (has_task && pxi_background_start (&job->thread, run_job, job) == 0)
+        return PX_OK;
+    print_lines (name, has_task ? "cannot start a thread"
+                                : "the program has no kernel: register one with PX_KERNEL (), in "
+                                  "the executable itself");
+    free_job (peer);
+    return has_task ? PX_ENOMEM : PX_ENOTASK;
+}
+
+static px_err call_outside (launcher *job, const char *name, px_root_fn *function, void *context)
+{
+    pthread_mutex_lock (&job->lock);
+    job->function = function;
+    job->context = context;
+    job->name = name;
+    px_task_wake (job->root);
+    while (job->function && !job->end)
+        pxi_wait (&job->lock, &job->changed, PX_FOREVER);
+    const px_err err = job->function ? job->end : job->err;
+    pthread_mutex_unlock (&job->lock);
+    return err;
+}
+
+/* The body of a parallel loop runs in a task of the library, which has no kernels. */
+static px_task *calling_task (void)
+{
+    const pxi_thread *thread = pxi_thread_self ();
+    return thread && thread->current && !thread->pool->config.module->is_builtin
+               ? thread->current->task
+               : NULL;
+}
+
+px_err pxi_launcher_call (px_task *task, const char *name, px_root_fn *function, void *context)
+{
+    task = task ? task : calling_task ();
+    if (task)
+        return function (task, context);
+    PXI_KEEP_ERRNO;
+    px_peer *peer = px_default_peer ();
+    if (!peer) {
+        if (name)
+            print_lines (name, "the task is NULL, and the program has no default peer: call "
+                               "px_start () at the start of main ()");
+        return PX_EINVAL;
+    }
+    pthread_mutex_lock (&peer->launcher_lock);
+    px_err err = peer->launcher ? PX_OK : name ? start_job (peer, name) : PX_ESTALE;
+    err = err == PX_OK ? call_outside (peer->launcher, name, function, context) : err;
+    pthread_mutex_unlock (&peer->launcher_lock);
+    return err;
+}
+
+void pxi_launcher_close (px_peer *peer)
+{
+    if (!peer || pthread_mutex_trylock (&peer->launcher_lock) != 0)
+        return;
+    launcher *job = peer->launcher;
+    if (job) {
+        pthread_mutex_lock (&job->lock);
+        job->closes = true;
+        px_task_wake (job->root);
+        pthread_mutex_unlock (&job->lock);
+        pthread_join (job->thread, NULL);
+        free_job (peer);
+    }
+    pthread_mutex_unlock (&peer->launcher_lock);
+}

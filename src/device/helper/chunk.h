@@ -1,0 +1,44 @@
+/* A chunk of a launch in the helper. kernel.c checks and runs its kernel, launch.c stages it, and resident.c runs it on
+ * storages.
+ *
+ * PX_EINVAL says that the launch is wrong on every device, and PX_ETOOBIG that only this device cannot run it. */
+#ifndef PXI_DEVICE_HELPER_CHUNK_H
+#define PXI_DEVICE_HELPER_CHUNK_H
+
+#include <peerexec/peer.h>
+
+#include "device/helper/state.h"
+
+typedef struct pxi_helper_chunk {
+    pxi_helper *helper;
+    pxi_helper_program *program;
+    const pxi_device_message *request;
+    pxi_launch launch;
+    pxi_launch_layout layout;
+    const char *input;
+    const void *wholes[PX_KERNEL_ARGS_MAX];
+    cl_mem mems[PX_KERNEL_ARGS_MAX]; /* the kernel's buffers */
+    uint32_t read_only;              /* as in pxi_stage */
+    bool prints;                     /* the text of the kernel's next run goes to the user */
+    bool compiled;                   /* the driver may have compiled the kernel for a run */
+    uint64_t kernel_ns;              /* duration of the last run */
+    char *why;
+} pxi_helper_chunk;
+
+/* Turn the code of an OpenCL call into an error. */
+px_err pxi_helper_check (pxi_helper_chunk *run, cl_int code, const char *what);
+/* Check the launch against the kernel and the device, and set read_only. */
+px_err pxi_helper_admit (pxi_helper_chunk *run);
+/* Pass `mems` and the scalars to the kernel. */
+px_err pxi_helper_bind (pxi_helper_chunk *run);
+/* The operations of pxi_stage_ops, on `mems`. */
+px_err pxi_helper_run_rows (void *run, uint64_t begin, uint64_t end, bool is_sample);
+px_err pxi_helper_write (void *run, uint32_t arg, pxi_span span, const void *bytes, uint64_t pitch);
+px_err pxi_helper_read (void *run, uint32_t arg, pxi_span span, void *bytes, uint64_t pitch);
+
+/* Give each argument that has no buffer yet a temporary one, bind all, and describe the chunk for device/stage.h. */
+px_err pxi_helper_stage (pxi_helper_chunk *run, pxi_stage *stage);
+/* Run a chunk whose `mems` are storages, and set kernel_ns. A trial leaves the storages unchanged. */
+px_err pxi_helper_run_resident (pxi_helper_chunk *run, bool is_trial);
+
+#endif

@@ -1,0 +1,265 @@
+/* A chunk that runs in place, on the storages of resident buffers. Nothing is copied, except the few bytes beside the
+ * rows that it writes, which must not change.
+ *
+ * Checks and trials must leave the storages as they are. They copy the windows of some rows, and stage them as an
+ * ordinary chunk. If the device has no room for a second set of buffers, the storages are saved and lent to it. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/typed.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/number.h"
+#include "device/helper/chunk.h"
+
+enum { FLANK_BYTES = 64, FLANKS_MAX = 1 << 18, TRIAL_RUNS = 5 };
+#define TRIAL_NS UINT64_C (10000000) /* after which a trial is not repeated */
+
+typedef struct staged_copy {
+    pxi_helper_chunk run;
+    pxi_stage stage;
+    char *input, *result;
+    void *saved[PX_KERNEL_ARGS_MAX]; /* contents of lent storages, and of whole inputs */
+    uint32_t lent;
+    bool has_copied_whole;
+} staged_copy;
+
+static px_err lack_memory (const pxi_helper_chunk *run)
+{
+    pxi_fail (PX_ENOMEM, run->why, "%s", px_err_text (PX_ENOMEM));
+    return PX_ENOMEM;
+}
+
+/* Read a span that may wrap, of all planes. */
+static px_err read_span (pxi_helper_chunk *run, uint32_t index, pxi_span span, char *to)
+{
+    pxi_span pieces[2];
+    pxi_span_pieces (span, run->launch.args[index].size, pieces);
+    for (uint32_t i = 0; i < 2; i++) {
+        if (pieces[i].size)
+            PX_TRY (pxi_helper_read (run, index, pieces[i], to + i * pieces[0].size, span.size));
+    }
+    return PX_OK;
+}
+
+/* ---- copies ---------------------------------------------------------------------------------- */
+
+static bool is_lent (const staged_copy *copy, cl_mem mem)
+{
+    bool any = false;
+    for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++)
+        any |= copy->run.mems[i] == mem;
+    return any;
+}
+
+static px_err copy_buffer (staged_copy *copy, pxi_helper_chunk *from, uint32_t index,
+                           uint64_t *room)
+{
+    pxi_helper_chunk *run = &copy->run;
+    const pxi_launch_arg *arg = &run->launch.args[index];
+    const uint64_t size = pxi_launch_size (&run->launch, index);
+    const bool is_whole = arg->kind == PXI_LAUNCH_WHOLE;
+    if (is_whole && run->mems[index])
+        return PX_OK;
+    if (pxi_launch_is_in_input (&run->launch, index))
+        PX_TRY (read_span (from, index, run->layout.window[index],
+                           copy->input + run->layout.in_at[index]));
+    const bool lends = size > *room && !is_lent (copy, from->mems[index]);
+    *room = pxi_above (*room, lends ? 0 : size);
+    if (!lends && !is_whole)
+        return PX_OK;
+    run->wholes[index] = copy->saved[index] = malloc (size);
+    if (!copy->saved[index])
+        return lack_memory (run);
+    PX_TRY (read_span (from, index, (pxi_span){0, arg->size}, copy->saved[index]));
+    run->mems[index] = lends ? from->mems[index] : NULL;
+    copy->lent |= (uint32_t)lends << index;
+    copy->has_copied_whole |= is_whole;
+    return PX_OK;
+}
+
+/* Stage some rows of a chunk. end_copy () must follow in any case. */
+static px_err begin_copy (staged_copy *copy, pxi_helper_chunk *from, uint64_t begin, uint64_t end)
+{
+    pxi_helper_chunk *run = &copy->run;
+    pxi_launch *launch = &run->launch;
+    uint64_t room = pxi_above (from->helper->info.memory_size / 4 * 3, from->helper->memory_used);
+    *copy = (staged_copy){.run = *from};
+    launch->begin = begin;
+    launch->end = end;
+    launch->extension.is_resident = false;
+    launch->extension.named = UINT32_MAX;
+    pxi_launch_lay_out (launch, begin, end, &run->layout);
+    run->input = copy->input = malloc (run->layout.input_size);
+    copy->result = malloc (run->layout.result_size);
+    if (!copy->input || !copy->result)
+        return lack_memory (run);
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (launch->args[i].kind != PXI_LAUNCH_WHOLE || !(run->read_only >> i & 1))
+            run->mems[i] = NULL;
+    }
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (launch->args[i].kind == PXI_LAUNCH_SCALAR)
+            memcpy (copy->input + run->layout.in_at[i], from->input + from->layout.in_at[i],
+                    launch->args[i].size);
+        else if (from->mems[i])
+            PX_TRY (copy_buffer (copy, from, i, &room));
+    }
+    return pxi_helper_stage (run, &copy->stage);
+}
+
+/* If a lent storage cannot be restored, the helper ends, so that its rows count as lost. */
+static px_err end_copy (staged_copy *copy, px_err err)
+{
+    pxi_helper_chunk *run = &copy->run;
+    for (uint32_t i = 0; i < run->launch.n_args; i++) {
+        const pxi_span all = {0, run->launch.args[i].size};
+        if (copy->lent >> i & 1 &&
+            pxi_helper_write (run, i, all, copy->saved[i], all.size) != PX_OK) {
+            run->helper->has_failed = true;
+            err = PX_EFAILED;
+        }
+        free (copy->saved[i]);
+    }
+    free (copy->input);
+    free (copy->result);
+    pxi_helper_release_launch (run->helper);
+    return err;
+}
+
+/* ---- checks and trials ----------------------------------------------------------------------- */
+
+static px_err verify (pxi_helper_chunk *run)
+{
+    staged_copy copy;
+    px_err err = begin_copy (&copy, run, run->launch.begin, run->launch.end);
+    err = err == PX_OK ? pxi_stage_compute (&copy.stage, copy.result, run->why) : err;
+    return end_copy (&copy, err == PX_OK ? pxi_stage_check (&copy.stage, run->why) : err);
+}
+
+static bool may_write_input (const pxi_helper_chunk *run)
+{
+    bool may = false;
+    for (uint32_t i = 0; i < run->launch.n_args; i++)
+        may |= run->mems[i] && !pxi_launch_is_written (&run->launch.args[i]) &&
+               !(run->read_only >> i & 1);
+    return may;
+}
+
+/* The work groups of a launch that is not split may wait for each other, so they run only all together. */
+static px_err sample (pxi_helper_chunk *run, pxi_check *check)
+{
+    staged_copy copy;
+    check->has_written = true;
+    if (!pxi_launch_is_splittable (&run->launch))
+        return may_write_input (run) ? verify (run) : PX_OK;
+    px_err err =
+        begin_copy (&copy, run, check->row, check->row + run->launch.local[run->launch.split]);
+    if (err == PX_OK && copy.has_copied_whole)
+        err = pxi_stage_compute (&copy.stage, copy.result, run->why);
+    return end_copy (&copy, err == PX_OK ? pxi_stage_sample (&copy.stage, check, run->why) : err);
+}
+
+static px_err check_if_due (pxi_helper_chunk *run)
+{
+    pxi_check check = {.history = &run->helper->checked,
+                       .launch = &run->launch,
+                       .kernel = run->program->id,
+                       .job = run->request->job};
+    if (run->request->verifies)
+        return verify (run);
+    for (uint32_t i = 0; i < run->launch.n_args; i++) {
+        char value[PX_SCALAR_SIZE_MAX];
+        if (!pxi_history_is_parameter (&run->launch.args[i]))
+            continue;
+        if (run->mems[i])
+            PX_TRY (read_span (run, i, run->layout.window[i], value));
+        pxi_history_add_parameter (&check, i,
+                                   run->mems[i] ? value : run->input + run->layout.in_at[i]);
+    }
+    for (bool is_due = pxi_history_plan (&check, pxi_clock_ns ()); is_due;
+         is_due = pxi_history_passed (&check, pxi_clock_ns ()))
+        PX_TRY (sample (run, &check));
+    return PX_OK;
+}
+
+/* Measure the fastest of a few runs. */
+static px_err try_chunk (pxi_helper_chunk *run)
+{
+    staged_copy copy;
+    uint64_t spent_ns = 0;
+    px_err err = begin_copy (&copy, run, run->launch.begin, run->launch.end);
+    run->kernel_ns = UINT64_MAX;
+    for (uint32_t i = 0; err == PX_OK && i < TRIAL_RUNS && spent_ns < TRIAL_NS; i++) {
+        copy.run.compiled = false;
+        err = pxi_stage_compute (&copy.stage, copy.result, run->why);
+        run->kernel_ns = pxi_min (run->kernel_ns, copy.run.kernel_ns);
+        spent_ns += copy.run.compiled ? 0 : copy.run.kernel_ns;
+    }
+    return end_copy (&copy, err);
+}
+
+/* ---- in place -------------------------------------------------------------------------------- */
+
+/* The bytes on one side of the rows that a chunk writes in an argument: before its run, and after it. */
+typedef struct flank {
+    pxi_span span;
+    size_t size;
+    char *bytes;
+} flank;
+
+static px_err save_flank (pxi_helper_chunk *run, uint32_t index, uint32_t side, flank *saved)
+{
+    const pxi_launch_arg *arg = &run->launch.args[index];
+    const uint64_t planes = pxi_launch_planes (&run->launch, index);
+    pxi_span spans[2];
+    pxi_span_flanks (run->layout.own[index],
+                     pxi_min (arg->stride + FLANK_BYTES, FLANKS_MAX / planes), arg->size, spans);
+    if (!pxi_launch_is_written (arg) || !spans[side].size)
+        return PX_OK;
+    *saved = (flank){.span = spans[side], .size = planes * spans[side].size};
+    saved->bytes = malloc (2 * saved->size);
+    return saved->bytes ? read_span (run, index, saved->span, saved->bytes) : lack_memory (run);
+}
+
+static px_err compare_flank (pxi_helper_chunk *run, uint32_t index, const flank *saved)
+{
+    const pxi_launch *launch = &run->launch;
+    const uint64_t size = launch->args[index].size;
+    char *after = saved->bytes + saved->size;
+    size_t at = 0;
+    PX_TRY (read_span (run, index, saved->span, after));
+    if (memcmp (saved->bytes, after, saved->size) == 0)
+        return PX_OK;
+    while (saved->bytes[at] == after[at])
+        at++;
+    return pxi_stage_blame_write (
+        launch, (pxi_span){launch->begin, launch->end - launch->begin}, index,
+        run->layout.own[index],
+        at / saved->span.size * size + (saved->span.at + at % saved->span.size) % size, run->why);
+}
+
+static px_err run_in_place (pxi_helper_chunk *run)
+{
+    flank flanks[2 * PX_KERNEL_ARGS_MAX] = {0};
+    px_err err = pxi_helper_bind (run);
+    for (uint32_t i = 0; i < 2 * run->launch.n_args && err == PX_OK; i++)
+        err = save_flank (run, i / 2, i % 2, &flanks[i]);
+    run->prints = true;
+    if (err == PX_OK)
+        err = pxi_helper_run_rows (run, run->launch.begin, run->launch.end, false);
+    for (uint32_t i = 0; i < 2 * PX_KERNEL_ARGS_MAX; i++) {
+        if (err == PX_OK && flanks[i].bytes)
+            err = compare_flank (run, i / 2, &flanks[i]);
+        free (flanks[i].bytes);
+    }
+    return err;
+}
+
+px_err pxi_helper_run_resident (pxi_helper_chunk *run, bool is_trial)
+{
+    PX_TRY (pxi_helper_admit (run));
+    PX_TRY (check_if_due (run));
+    return is_trial ? try_chunk (run) : run_in_place (run);
+}

@@ -1,0 +1,142 @@
+/* A check is due in the first chunk of each shape of launch, in every 64th chunk after it, and when a parameter has
+ * changed. Kernels treat the edges of a range specially, and a reversal maps the middle onto itself, so these three rows
+ * count as shapes of their own. A check that fails is not recorded, so the next launch fails, too.
+ *
+ * Each cause has a budget in each job, so a step counter does not use up that of a radius. A new shape is always
+ * checked, except in those three rows after another one. Otherwise its budget only narrows the guards, for launches
+ * that differ in nothing but their ranges. */
+#include "device/history.h"
+
+#include <string.h>
+
+#include "base/number.h"
+#include "base/prng.h"
+
+enum {
+    CHECK_EVERY = 64,
+    BUDGET_PART = 32, /* of the time may go into the checks of one cause, */
+};
+#define BUDGET_NS UINT64_C (100000000) /* and so much more */
+
+/* Causes besides the parameters. */
+enum { NEW_SHAPE = PX_KERNEL_ARGS_MAX, PERIOD, CAUSES };
+
+#define ENTRY(table, key) (&(table)[(key) % (sizeof (table) / sizeof *(table))])
+
+static uint64_t hash_of (uint64_t hash, const void *bytes, size_t size)
+{
+    for (size_t at = 0; at < size; at += sizeof hash) {
+        uint64_t word = 0;
+        memcpy (&word, (const char *)bytes + at, pxi_min (sizeof word, size - at));
+        hash = pxi_mix64 (pxi_mix64 (hash + 1) ^ word);
+    }
+    return hash;
+}
+
+bool pxi_history_is_parameter (const pxi_launch_arg *arg)
+{
+    return (arg->kind == PXI_LAUNCH_SCALAR || arg->kind == PXI_LAUNCH_WHOLE) && arg->size &&
+           arg->size <= PX_SCALAR_SIZE_MAX;
+}
+
+void pxi_history_add_parameter (pxi_check *check, uint32_t index, const void *value)
+{
+    check->parameters[index] = hash_of (index, value, check->launch->args[index].size) | 1;
+}
+
+static uint64_t shape_at (const pxi_check *check, uint64_t place)
+{
+    return hash_of (check->declarations + place,
+                    (const char *)check->launch + offsetof (pxi_launch, dims),
+                    offsetof (pxi_launch, args) - offsetof (pxi_launch, dims)) /
+           CHECK_EVERY;
+}
+
+static bool is_known (const pxi_check *check, uint64_t shape)
+{
+    return atomic_load (ENTRY (check->history->shapes, shape)) / CHECK_EVERY == shape;
+}
+
+static void name_shape (pxi_check *check)
+{
+    const pxi_launch *launch = check->launch;
+    const uint64_t local = launch->local[launch->split],
+                   last = launch->global[launch->split] - local;
+    const uint64_t n_groups = (launch->end - launch->begin) / local;
+    check->row = launch->begin + n_groups / 2 * local;
+    check->row -= 2 * check->row == last && n_groups > 3 ? local : 0;
+    const uint64_t place = !check->row              ? 1
+                           : check->row == last     ? 2
+                           : 2 * check->row == last ? 3
+                                                    : 0;
+    check->declarations =
+        hash_of (hash_of (check->kernel, launch->args, launch->n_args * sizeof *launch->args),
+                 launch->extension.planes, sizeof launch->extension.planes);
+    check->shape = shape_at (check, place);
+}
+
+static uint64_t budget_key (const pxi_check *check, uint32_t cause)
+{
+    return pxi_mix64 (check->declarations ^ (cause == PERIOD ? 0 : check->job)) + cause;
+}
+
+static uint64_t paid_ns (const pxi_check *check, uint32_t cause)
+{
+    const struct pxi_budget *budget = ENTRY (check->history->budgets, budget_key (check, cause));
+    return atomic_load (&budget->key) == budget_key (check, cause) ? atomic_load (&budget->paid_ns)
+                                                                   : 0;
+}
+
+static void add_cause (pxi_check *check, uint32_t cause)
+{
+    if (paid_ns (check, cause) <= check->began_ns + BUDGET_PART * BUDGET_NS)
+        check->causes |= UINT64_C (1) << cause;
+}
+
+bool pxi_history_plan (pxi_check *check, uint64_t now_ns)
+{
+    name_shape (check);
+    _Atomic uint64_t *entry = ENTRY (check->history->shapes, check->shape);
+    const uint64_t before = atomic_load (entry);
+    const bool is_new = before / CHECK_EVERY != check->shape;
+    check->began_ns = now_ns;
+    if (is_new)
+        add_cause (check, NEW_SHAPE);
+    if (is_new && !check->causes && is_known (check, shape_at (check, 0)))
+        return false;
+    for (uint32_t i = 0; i < check->launch->n_args && !is_new; i++) {
+        if (check->parameters[i] &&
+            check->parameters[i] !=
+                atomic_load (ENTRY (check->history->parameters, check->shape + i)))
+            add_cause (check, i);
+    }
+    check->is_whole = check->causes != 0;
+    if (is_new || before % CHECK_EVERY == 0)
+        add_cause (check, PERIOD);
+    if (!is_new && !check->causes && before % CHECK_EVERY)
+        atomic_store (entry, check->shape * CHECK_EVERY + (before + 1) % CHECK_EVERY);
+    return is_new || check->causes;
+}
+
+/* A range may be far larger than its data, so that only its first rows work. */
+bool pxi_history_passed (pxi_check *check, uint64_t now_ns)
+{
+    pxi_history *history = check->history;
+    if (!check->has_written && check->is_whole && check->row != check->launch->begin) {
+        check->row = check->launch->begin;
+        return true;
+    }
+    for (uint32_t cause = 0; cause < CAUSES; cause++) {
+        struct pxi_budget *budget = ENTRY (history->budgets, budget_key (check, cause));
+        if (cause < PX_KERNEL_ARGS_MAX && check->parameters[cause])
+            atomic_store (ENTRY (history->parameters, check->shape + cause),
+                          check->parameters[cause]);
+        if (!(check->causes >> cause & 1))
+            continue;
+        atomic_store (&budget->paid_ns, pxi_max (paid_ns (check, cause), check->began_ns) +
+                                            BUDGET_PART * (now_ns - check->began_ns));
+        atomic_store (&budget->key, budget_key (check, cause));
+    }
+    atomic_store (ENTRY (history->shapes, check->shape), check->shape * CHECK_EVERY + 1);
+    return false;
+}

@@ -1,0 +1,40 @@
+/* When the declarations of a launch are checked (device/stage.h), and in which row. Any thread. */
+#ifndef PXI_DEVICE_HISTORY_H
+#define PXI_DEVICE_HISTORY_H
+
+#include <stdatomic.h>
+
+#include "device/launch.h"
+
+/* The launches that were checked lately. All 0 at first. Threads may share it. A collision costs a further check. */
+typedef struct pxi_history {
+    _Atomic uint64_t shapes[256]; /* a hash, and in its low bits the chunks since the last check */
+    _Atomic uint64_t parameters[512]; /* hashes of the values in the last check */
+    struct pxi_budget {
+        _Atomic uint64_t key;
+        _Atomic uint64_t
+            paid_ns; /* time when the checks of one cause are within their share again */
+    } budgets[256];
+} pxi_history;
+
+typedef struct pxi_check {
+    /* Set by the caller. */
+    pxi_history *history;
+    const pxi_launch *launch; /* with the rows of the chunk */
+    uint64_t kernel, job;
+    bool has_written; /* the checked row has changed an output */
+    /* Set by pxi_history_plan (). */
+    uint64_t row;  /* first of one row of work groups */
+    bool is_whole; /* the guards cover the whole buffers */
+    uint64_t parameters[PX_KERNEL_ARGS_MAX], declarations, shape, causes, began_ns;
+} pxi_check;
+
+/* Return whether an argument is a scalar, or a whole input as small as one, which often holds parameters. */
+bool pxi_history_is_parameter (const pxi_launch_arg *arg);
+void pxi_history_add_parameter (pxi_check *check, uint32_t index, const void *value);
+/* Count a chunk, and return whether it has to be checked. */
+bool pxi_history_plan (pxi_check *check, uint64_t now_ns);
+/* Record a check that has passed. True: its row has done nothing, so check the one that check->row is now. */
+bool pxi_history_passed (pxi_check *check, uint64_t now_ns);
+
+#endif

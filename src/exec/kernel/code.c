@@ -1,0 +1,139 @@
+/* The source that a launch compiles. A registered kernel reads its headers once for each job, unless they were shipped
+ * with the program. A variant reads them when it is made. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <peerexec/typed.h>
+
+#include "base/error.h"
+#include "exec/kernel/kernel.h"
+#include "exec/pool.h"
+#include "exec/task.h"
+#include "module/range.h"
+
+static const char variant_mark[] = "variant";
+
+typedef struct variant {
+    px_range_def def; /* first; its `file` is variant_mark */
+    const px_range_def *registered;
+    pxi_bytes *source;
+} variant;
+
+static const variant *variant_of (const px_range_def *kernel)
+{
+    return kernel && kernel->file == variant_mark ? (const variant *)kernel : NULL;
+}
+
+static px_err check_kernel (const px_range_def *kernel, char *why)
+{
+    return pxi_range_def_is_valid (kernel, NULL) && pxi_range_def_is_kernel (kernel)
+               ? PX_OK
+               : pxi_fail (PX_EINVAL, why, "it was not registered with PX_KERNEL ()");
+}
+
+static px_err check_text (const char *text, char *why)
+{
+    if (text && strcmp (text, PX_SOURCE_AT_RUN_TIME) == 0)
+        return pxi_fail (PX_EINVAL, why,
+                         "it has no source yet: pass one to px_kernel_from_source () or "
+                         "px_kernel_from_file (), and launch the kernel that this returns");
+    return PX_OK;
+}
+
+px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given,
+                        const px_range_def **variant_p, char *why)
+{
+    pxi_bytes *packed;
+    PX_TRY (check_kernel (kernel, why));
+    if (variant_of (kernel))
+        return pxi_fail (PX_EINVAL, why, "a variant cannot be varied again: pass PX_RANGE (%s)",
+                         kernel->name);
+    pxi_source source = pxi_source_of (kernel);
+    source.kernel = given.kernel ? given.kernel : source.kernel;
+    source.options = given.options ? given.options : source.options;
+    source.file = given.file ? given.file : source.file;
+    source.text = given.file || given.text ? given.text : source.text;
+    source.size = source.text ? strlen (source.text) : 0;
+    PX_TRY (check_text (source.text, why));
+    PX_TRY (pxi_source_pack (&source, &packed, why));
+    variant *made = malloc (sizeof *made);
+    if (!made) {
+        pxi_bytes_release (packed);
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    }
+    *made = (variant){*kernel, kernel, packed};
+    made->def.file = variant_mark;
+    *variant_p = &made->def;
+    return PX_OK;
+}
+
+void px_kernel_free (const px_range_def **kernel_p)
+{
+    const variant *made = kernel_p ? variant_of (*kernel_p) : NULL;
+    if (!made)
+        return;
+    pxi_bytes_release (made->source);
+    free ((void *)(uintptr_t)made);
+    *kernel_p = NULL;
+}
+
+/* Return the pool's source of a task. If it has none yet, `fresh` becomes that. Takes `fresh`, which may be NULL. */
+static pxi_bytes *cached (pxi_pool *pool, uint32_t task, pxi_bytes *fresh)
+{
+    pthread_mutex_lock (&pool->lock);
+    if (!pool->sources)
+        pool->sources = calloc (pool->config.module->n_tasks, sizeof (pxi_bytes *));
+    if (pool->sources && !pool->sources[task] && fresh)
+        pool->sources[task] = pxi_bytes_acquire (fresh);
+    pxi_bytes *packed = pool->sources ? pool->sources[task] : NULL;
+    pthread_mutex_unlock (&pool->lock);
+    pxi_bytes_release (fresh);
+    return packed;
+}
+
+static px_err find_headers (pxi_kernel_call *call, uint32_t task, char *why)
+{
+    pxi_pool *pool = call->task->fiber->pool;
+    const pxi_source source = pxi_source_of (call->def);
+    call->source = source.flags ? cached (pool, task, NULL) : NULL;
+    if (source.flags && !call->source) {
+        pxi_bytes *packed = pxi_source_shipped (pool->config.module, call->def->name);
+        if (!packed)
+            PX_TRY (pxi_source_pack (&source, &packed, why));
+        call->source = cached (pool, task, packed);
+        if (!call->source)
+            return PX_ENOMEM;
+    }
+    if (call->source &&
+        !(pxi_kernel_source (call).flags & (PXI_SOURCE_HAS_HEADERS | PXI_SOURCE_IS_COMPUTED)))
+        call->source = NULL;
+    return PX_OK;
+}
+
+px_err pxi_kernel_find_code (pxi_kernel_call *call, const px_range_def *kernel, char *why)
+{
+    PX_TRY (check_kernel (kernel, why));
+    const variant *made = variant_of (kernel);
+    const int64_t task = pxi_pool_task_index (call->task->fiber->pool, kernel->function);
+    if (task < 0)
+        return pxi_task_refuse_function (call->task, kernel->function);
+    call->def = made ? made->registered : kernel;
+    call->source = made ? made->source : NULL;
+    call->is_variant = made != NULL;
+    if (made)
+        return PX_OK;
+    PX_TRY (check_text (kernel->source, why));
+    return find_headers (call, (uint32_t)task, why);
+}
+
+pxi_source pxi_kernel_source (const pxi_kernel_call *call)
+{
+    pxi_source source;
+    return pxi_source_parse (call->source, &source) ? source : pxi_source_of (call->def);
+}
+
+void pxi_kernel_free_sources (pxi_pool *pool)
+{
+    pxi_bytes_release_all (pool->sources, pool->sources ? pool->config.module->n_tasks : 0);
+    free (pool->sources);
+}

@@ -1,0 +1,79 @@
+/* Launches of kernels (peerexec/kernel.h), on the side of the launching task. A launch over the program's own arrays is
+ * staged chunk by chunk (staged.c). One with resident buffers goes to exec/resident. */
+#ifndef PXI_EXEC_KERNEL_KERNEL_H
+#define PXI_EXEC_KERNEL_KERNEL_H
+
+#include "device/launch.h"
+#include "device/source.h"
+#include "exec/state.h"
+
+/* A checked call of px_kernel_launch (). */
+typedef struct pxi_kernel_call {
+    px_task *task;
+    const char *point;
+    const px_range_def *def; /* as registered */
+    pxi_bytes *source;       /* packed; NULL = that of `def` is complete */
+    bool is_variant;         /* the source or the options differ from those of `def` */
+    bool is_quiet;           /* the kernel's text has been printed before */
+    int32_t number;
+    double tolerance;
+    uint32_t compounds; /* a bit for each argument whose elements are vectors or structs */
+    pxi_launch launch;
+    const void *data[PX_KERNEL_ARGS_MAX]; /* memory that is read */
+    void *outputs[PX_KERNEL_ARGS_MAX];
+    struct pxi_buffer *buffers[PX_KERNEL_ARGS_MAX]; /* in place of both */
+} pxi_kernel_call;
+
+/* ---- call.c ---- */
+px_err pxi_kernel_launch (px_task *task, const char *point, const px_range_def *kernel,
+                          const px_ndrange *range, const px_kernel_arg *args, uint32_t n_args);
+
+/* Return an output other than the argument itself that shares `memory` with it; n_args = none. */
+uint32_t pxi_kernel_find_overlap (const pxi_kernel_call *call, uint32_t index, const void *memory);
+
+/* ---- staged.c ---- */
+/* Run a launch that has memory for all its arguments. */
+px_err pxi_kernel_stage (const pxi_kernel_call *call);
+
+/* ---- messages.c ---- */
+void pxi_kernel_print (const pxi_kernel_call *call, const void *text, size_t size);
+/* Add a note to the job's outcome. `peer` NULL = this one. */
+void pxi_kernel_note (px_task *task, const px_range_def *def, const char *peer, px_err code,
+                      const char *text);
+/* Warn if the compiler of another host has to find a header of the kernel by itself. */
+void pxi_kernel_ran_on (const pxi_kernel_call *call, pxi_who who);
+/* Fail with PX_ENOBODY. `refusal` is the last reason that a device has given, or empty. */
+px_err pxi_kernel_lacks_device (const pxi_kernel_call *call, const char *refusal, bool had_device);
+
+/* ---- c_version.c ---- */
+/* The result of a chunk. */
+typedef struct pxi_kernel_result {
+    pxi_launch_layout layout;
+    const char *bytes;
+} pxi_kernel_result;
+
+/* Compute these rows in the call's own memory. */
+px_err pxi_kernel_run_in_place (px_task *task, const pxi_kernel_call *call, uint64_t begin,
+                                uint64_t end);
+/* Compute the row of work groups that begins at `row`, and compare it with the result of the device `number`. If C
+ * fails, the device is believed. False: `why` gets the difference. */
+bool pxi_kernel_agrees (const pxi_kernel_call *call, uint64_t row, const pxi_kernel_result *device,
+                        uint32_t number, char *why);
+
+/* ---- code.c ---- */
+/* Make a variant of a kernel. Fields of `given` that are NULL stay as registered. Any thread. */
+px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given, const px_range_def **variant,
+                        char *why);
+/* Set the definition and the source of a call. The source lives as long as the kernel and the pool. */
+px_err pxi_kernel_find_code (pxi_kernel_call *call, const px_range_def *kernel, char *why);
+pxi_source pxi_kernel_source (const pxi_kernel_call *call);
+void pxi_kernel_free_sources (pxi_pool *pool);
+
+/* ---- published.c ---- */
+/* Return a reference to a published copy of some bytes. Equal bytes get the same one as long as it is cached, so hosts
+ * need not fetch them again. NULL = they cannot be published. */
+const px_data *pxi_published_acquire (px_task *task, const void *bytes, size_t size);
+void pxi_published_release (px_task *task, const px_data *data); /* NULL is ignored */
+void pxi_published_free_all (pxi_pool *pool);
+
+#endif
