@@ -3,7 +3,7 @@
  *     build/bench/kernels --px-cluster none --px-devices 0 [MATRIX_SIZE [GRID_SIZE [RUNS]]]
  *
  * The two ways take turns, and the first run of each, which compiles, does not count. A time includes the copies from
- * and to the program's memory. The results of both ways must be equal. */
+ * and to the program's memory. The last case makes 100 steps on resident buffers. The results of both ways must be equal. */
 #include <peerexec/peerexec.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,18 +13,51 @@
 #include "../examples/matmul_cl.h"
 #include "plain_launch.h"
 
-enum { RUNS_MAX = 99, MATRIX_MAX = 4000 };
+enum { RUNS_MAX = 99, MATRIX_MAX = 4000, STEPS = 100 };
 
 PX_KERNEL (matmul, matmul_cl, "matmul", "")
 PX_KERNEL (heat, heat_cl, "heat", "")
 
 typedef struct bench_case {
-    int is_matmul, n, runs;
+    int is_matmul, n, runs, is_resident;
 } bench_case;
 
 typedef struct bench_times {
     double plain_ms, peerexec_ms; /* medians */
 } bench_times;
+
+static px_err iterate (px_task *task, const px_ndrange *range, int n, const float *in, float *out)
+{
+    const size_t cells = (size_t)n * (size_t)n;
+    const float alpha = 0.25f;
+    px_buffer grids[2];
+    for (int i = 0; i < 2; i++) {
+        if (task)
+            PX_TRY (PX_BUFFER_NEW (task, float, cells, in, &grids[i]));
+        else
+            grids[i] = plain_buffer_new ((void *)(uintptr_t)in, cells * sizeof *in);
+    }
+    for (int i = 0; i < STEPS; i++) {
+        const px_kernel_arg args[] = {PX_BUFFER_IN (grids[i % 2], n, 1),
+                                      PX_BUFFER_OUT (grids[1 - i % 2], n), PX_SCALAR (n),
+                                      PX_SCALAR (n), PX_SCALAR (alpha)};
+        if (task)
+            PX_TRY (px_kernel_launch (task, "kernels.step", PX_RANGE (heat), range, args, 5));
+        else
+            plain_launch (PX_RANGE (heat), range, args, 5);
+    }
+    if (task)
+        PX_TRY (px_buffer_read (task, grids[STEPS % 2], 0, cells, out));
+    else
+        plain_buffer_read (grids[STEPS % 2], out, cells * sizeof *out);
+    for (int i = 0; i < 2; i++) {
+        if (task)
+            px_buffer_free (task, &grids[i]);
+        else
+            plain_buffer_free (grids[i]);
+    }
+    return PX_OK;
+}
 
 /* Launch in plain OpenCL if `task` is NULL. */
 static px_err launch (px_task *task, const bench_case *which, const float *in, float *out,
@@ -45,7 +78,9 @@ static px_err launch (px_task *task, const bench_case *which, const float *in, f
     const px_kernel_arg *args = which->is_matmul ? product : step;
     const uint32_t n_args = which->is_matmul ? 6 : 5;
     const uint64_t began_ns = px_now_ns ();
-    if (task)
+    if (which->is_resident)
+        PX_TRY (iterate (task, &range, n, in, out));
+    else if (task)
         PX_TRY (px_kernel_launch (task, "kernels.launch", kernel, &range, args, n_args));
     else
         plain_launch (kernel, &range, args, n_args);
@@ -97,18 +132,20 @@ static int number (int argc, char **argv, int index, long standard, long most)
 static int run (px_peer *peer, int argc, char **argv)
 {
     const int runs = number (argc, argv, 3, 9, RUNS_MAX);
-    const bench_case cases[] = {{1, number (argc, argv, 1, 1024, MATRIX_MAX), runs},
-                                {0, number (argc, argv, 2, 2048, 4L * MATRIX_MAX), runs}};
+    const int grid = number (argc, argv, 2, 2048, 4L * MATRIX_MAX);
+    const char *const names[] = {"matrix product", "stencil step", "resident steps"};
+    const bench_case cases[] = {{1, number (argc, argv, 1, 1024, MATRIX_MAX), runs, 0},
+                                {0, grid, runs, 0},
+                                {0, grid, runs, 1}};
     if (!runs || !cases[0].n || !cases[1].n) {
         fprintf (stderr, "usage: %s [MATRIX_SIZE [GRID_SIZE [RUNS]]]\n", argv[0]);
         return 2;
     }
     printf ("%-16s %6s %14s %12s %6s\n", "kernel", "size", "plain OpenCL", "peerexec", "ratio");
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < 3; i++) {
         bench_times times;
         PX_TRY (PX_RUN (peer, compare, cases[i], &times));
-        printf ("%-16s %6d %11.1f ms %9.1f ms %6.2f\n",
-                cases[i].is_matmul ? "matrix product" : "heat stencil", cases[i].n, times.plain_ms,
+        printf ("%-16s %6d %11.1f ms %9.1f ms %6.2f\n", names[i], cases[i].n, times.plain_ms,
                 times.peerexec_ms, times.peerexec_ms / times.plain_ms);
     }
     return 0;

@@ -26,4 +26,6 @@ bench_loop_trees = executable('loop-trees', 'loop_trees.c', dependencies: peerex
 # ---- px_kernel_launch () beside plain OpenCL ----
 if cl_headers
   bench_kernels = executable('kernels', 'kernels.c', 'plain_launch.c', dependencies: [peerexec_dep, device_helper_dep])
+  bench_stencil = executable('stencil', 'stencil.c', 'plain_launch.c', dependencies: [peerexec_dep, device_helper_dep])
+  bench_mock_gpu = cc.has_header('CL/cl_layer.h') ? [shared_module('mock_gpu', 'mock_gpu.c', name_prefix: '')] : []
 endif

@@ -61,6 +61,12 @@ static cl_mem set_arg (cl_kernel kernel, cl_uint index, const px_kernel_arg *arg
         check (cl.SetKernelArg (kernel, index, size, arg->in), "argument");
         return NULL;
     }
+    if (arg->kind & PX_KERNEL_RESIDENT) {
+        check (cl.SetKernelArg (kernel, index, sizeof (cl_mem),
+                                &(cl_mem){(cl_mem)(uintptr_t)arg->count}),
+               "argument");
+        return NULL;
+    }
     void *data = arg->out ? arg->out : (void *)(uintptr_t)arg->in;
     cl_mem buffer = size ? cl.CreateBuffer (context, CL_MEM_READ_WRITE | CL_MEM_COPY_HOST_PTR, size,
                                             data, &code)
@@ -95,4 +101,27 @@ void plain_launch (const px_range_def *kernel, const px_ndrange *range, const px
         if (buffers[i])
             cl.ReleaseMemObject (buffers[i]);
     }
+}
+
+px_buffer plain_buffer_new (void *data, size_t size)
+{
+    cl_int code;
+    if (!context)
+        open_device ();
+    cl_mem buffer =
+        cl.CreateBuffer (context, CL_MEM_READ_WRITE | CL_MEM_COPY_HOST_PTR, size, data, &code);
+    check (code, "buffer");
+    return (px_buffer){(uintptr_t)buffer};
+}
+
+void plain_buffer_read (px_buffer buffer, void *to, size_t size)
+{
+    check (cl.EnqueueReadBuffer (queue, (cl_mem)(uintptr_t)buffer.id, CL_TRUE, 0, size, to, 0, NULL,
+                                 NULL),
+           "read");
+}
+
+void plain_buffer_free (px_buffer buffer)
+{
+    cl.ReleaseMemObject ((cl_mem)(uintptr_t)buffer.id);
 }

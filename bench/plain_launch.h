@@ -3,10 +3,14 @@
 #ifndef BENCH_PLAIN_LAUNCH_H
 #define BENCH_PLAIN_LAUNCH_H
 
-#include <peerexec/kernel.h>
+#include <peerexec/buffer.h>
 
 /* The last kernel stays built. Any error ends the process with a message. */
 void plain_launch (const px_range_def *kernel, const px_ndrange *range, const px_kernel_arg *args,
                    uint32_t n_args);
+/* A buffer that stays on the device. A launch whose outputs are all of this kind does not wait for its kernel. */
+px_buffer plain_buffer_new (void *data, size_t size);
+void plain_buffer_read (px_buffer buffer, void *to, size_t size);
+void plain_buffer_free (px_buffer buffer);
 
 #endif
