@@ -106,6 +106,30 @@ static void fill (void *memory, size_t count, uint32_t type, uint64_t *state)
     }
 }
 
+/* Launch with resident buffers in place of the arrays that have a bit in `mask`. */
+static px_err launch (px_task *task, const px_range_def *kernel, const px_ndrange *range,
+                      const px_kernel_arg given[7], uint32_t mask)
+{
+    px_kernel_arg args[7];
+    px_buffer buffers[7] = {{0}};
+    for (uint32_t i = 0; i < 7; i++) {
+        const px_kernel_arg arg = args[i] = given[i];
+        if (arg.kind < PX_KERNEL_IN || !(mask >> i & 1))
+            continue;
+        PX_TRY (px_buffer_new (task, arg.element, arg.element_size, arg.count,
+                               arg.out ? arg.out : arg.in, &buffers[i]));
+        args[i] = (px_kernel_arg)PX_BUFFER_ARG (arg.kind, buffers[i], arg.stride, arg.halo,
+                                                arg.per_group);
+        args[i].first = arg.first;
+    }
+    PX_TRY (px_kernel_launch (task, "kernels.drawn", kernel, range, args, 7));
+    for (uint32_t i = 0; i < 7; i++) {
+        if (buffers[i].id && given[i].out)
+            PX_TRY (px_buffer_read (task, buffers[i], 0, given[i].count, given[i].out));
+    }
+    return PX_OK;
+}
+
 /* Launch in plain OpenCL if `task` is NULL. */
 PX_TYPED_TASK (play, uint64_t, uint64_t)
 static px_err play (px_task *task, const uint64_t *seed, uint64_t *hash)
@@ -141,7 +165,7 @@ static px_err play (px_task *task, const uint64_t *seed, uint64_t *hash)
             args[i].first = s.first;
         }
         if (task)
-            err = px_kernel_launch (task, "kernels.drawn", kernels[type], &range, args, 7);
+            err = launch (task, kernels[type], &range, args, *seed % 2 ? draw (&state, 1, 127) : 0);
         else
             plain_launch (kernels[type], &range, args, 7);
         *hash = hash_of (hash_of (0, memory, 3 * size), groups, n_groups * sizeof *groups);

@@ -35,6 +35,7 @@ endif
 if cl_headers
   test('worlds-kernels', pytest, args: files('test_generated_kernels.py'), protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600,
     depends: [peerd, px_device, px_exec, px_program,
+      peer_top, bench_mock_gpu, executable('buffers', 'buffers.c', dependencies: peerexec_dep),
       executable('kernels', 'kernels.c', '../../bench/plain_launch.c', dependencies: [peerexec_dep, device_helper_dep])])
 endif
 

@@ -1,69 +1,15 @@
 """Unchanged OpenCL kernels through px_kernel_launch (): the results are those of plain OpenCL, on PoCL and Oclgrind."""
 
-import contextlib
-import os
-import pathlib
-import signal
 import statistics
-import subprocess
 
 import pytest
 
 import harness
 import opencl
+from device_rig import LIMIT_S, NO_DEVICE, Rig
 
 CASES = ['split0', 'split1', 'split2', 'heat', 'matmul', 'sums', 'ghosts', 'strided', 'torus', 'red', 'red-c', 'marks',
          'empty', 'histogram', 'aliased', 'linear', 'tiles', 'table']
-NO_DEVICE = 12  # the exit code for PX_ENOBODY
-LIMIT_S = 400  # a cold compiler on a loaded machine
-
-
-class Rig:
-    """Runs the program `launches` and daemons with one OpenCL implementation."""
-
-    def __init__(self, build, scratch, vendor):
-        self.build, self.scratch, self.program = build, scratch, build / 'tests/cluster/launches'
-        self.environment = opencl.environment(build, vendor)
-
-    def words(self, peers):
-        return ['--px-cluster', 'none', *(word for peer in peers for word in ('--px-join', peer.address))]
-
-    def run(self, *words, peers=(), program=None):
-        return harness.run(program or self.program, *self.words(peers), *words, env=self.environment, timeout_s=LIMIT_S)
-
-    def start(self, *words, peers):
-        return harness.start(self.program, *self.words(peers), *words, env=self.environment, stdout=subprocess.PIPE,
-                             stderr=subprocess.PIPE)
-
-    def plain(self, *cases):
-        done = self.run('plain', *cases)
-        assert done.returncode == 0 and len(done.stdout.splitlines()) == len(cases), done.stderr
-        return done.stdout
-
-    def daemon(self, name, *words, devices='0', **variables):
-        return harness.Peerd(self.build, self.scratch, name, '--cluster', 'none', '--devices', devices, *words,
-                             modules=(), env=dict(self.environment, **variables))
-
-    @contextlib.contextmanager
-    def daemons(self, n):
-        with contextlib.ExitStack() as stack:
-            first = stack.enter_context(self.daemon('w0'))
-            yield [first] + [stack.enter_context(self.daemon(f'w{i}', '--join', first.address)) for i in range(1, n)]
-
-    def status(self, peer):
-        return harness.wait_for(lambda: harness.look(self.build, peer.address, None))
-
-    def chunks(self, peer):
-        return sum(task['chunks'] for device in self.status(peer)['devices'] for task in device['tasks'])
-
-    def hold_a_chunk(self, peer):
-        """Stop the peer's device helper once it works, and wait until the peer has a chunk that cannot end."""
-        harness.wait_for(lambda: self.chunks(peer), LIMIT_S)
-        for pid in harness.descendants_of(peer.process.pid):
-            with contextlib.suppress(OSError):
-                if b'--device\0' in pathlib.Path(f'/proc/{pid}/cmdline').read_bytes():
-                    os.kill(pid, signal.SIGSTOP)
-        harness.wait_for(lambda: self.status(peer)['stats']['attempts_here'])
 
 
 @pytest.fixture(name='rig', params=opencl.VENDORS)

@@ -1,4 +1,4 @@
-// The macros of peerexec/kernel.h in C++, for tests/cluster/devices/test_launches.py.
+// The macros of peerexec/kernel.h and buffer.h in C++, for tests/cluster/devices/test_launches.py.
 #include <cstdio>
 #include <numeric>
 #include <peerexec/peerexec.h>
@@ -24,7 +24,9 @@ static px_err last_scaled (px_task *task, const int *by, int *last)
     std::vector<int> in (100), out (100);
     std::iota (in.begin (), in.end (), 0);
     const px_ndrange range = PX_NDRANGE_1D (in.size (), 10);
-    const px_kernel_arg args[] = {PX_ROWS_IN (in.data (), in.size (), 1, 0),
+    px_buffer buffer;
+    PX_TRY (PX_BUFFER_NEW (task, int, in.size (), in.data (), &buffer));
+    const px_kernel_arg args[] = {PX_PLANES (1, PX_BUFFER_IN (buffer, 1, 0)),
                                   PX_ROWS_OUT (out.data (), out.size (), 1), PX_SCALAR (*by)};
     PX_TRY (px_kernel_launch (task, "launches.scale", *by ? PX_RANGE (scale) : PX_RANGE (throwing),
                               &range, args, 3));

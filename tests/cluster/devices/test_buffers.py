@@ -1,0 +1,120 @@
+"""Resident buffers: the stencil's results and bytes, while hosts join, slow down, freeze and die."""
+
+import os
+import signal
+
+import pytest
+
+import harness
+import opencl
+from device_rig import LIMIT_S, NO_DEVICE, Rig, Stencil
+
+
+@pytest.fixture(name='rig')
+def only_pocl(build, scratch):
+    return Rig(build, scratch, 'pocl', 'bench/stencil')
+
+
+def step_until(stencil, peers, condition):
+    """Make steps until the peers' shares of the work items meet a condition."""
+    def holds():
+        before = [stencil.rig.items(peer) for peer in peers]
+        stencil.step(4)
+        return condition([(stencil.rig.items(peer) - n) / 4 / stencil.size ** 2 for peer, n in zip(peers, before)])
+    harness.wait_for(holds, LIMIT_S)
+
+
+def all_have_rows(shares):
+    return min(shares) > 0.1
+
+
+@pytest.mark.parametrize('vendor', opencl.VENDORS)
+def test_a_local_device_computes_what_plain_opencl_does(build, scratch, vendor):
+    with Stencil(Rig(build, scratch, vendor, 'bench/stencil'), 'resident', 70, '--px-devices', 'all') as stencil:
+        stencil.step(21)
+        assert stencil.end() == stencil.expected() and not stencil.errors
+
+
+def test_rows_stay_and_halos_go_from_host_to_host(rig):
+    with rig.gpus(3, 16, 16384, 2000) as peers, Stencil(rig, 'resident', 1024, peers=peers) as stencil:
+        step_until(stencil, peers, all_have_rows)
+        stencil.step(100 - stencil.n_steps)
+        assert stencil.end() == stencil.expected()
+        through_submitter, in_all = stencil.grids_moved(peers)
+        assert 3 <= through_submitter <= 5 and in_all <= 20
+        harness.wait_for(lambda: not any(rig.status(peer)['devices'][0]['buffers'] for peer in peers))
+
+
+@pytest.mark.parametrize('vendor', opencl.VENDORS)
+def test_a_killed_and_a_frozen_host_do_not_change_the_result(build, scratch, vendor):
+    rig = Rig(build, scratch, vendor, 'bench/stencil')
+    with rig.gpus(3, 2, 1536, 20000) as peers, Stencil(rig, 'resident', 96, peers=peers) as stencil:
+        step_until(stencil, peers, all_have_rows)
+        peers[1].kill()
+        step_until(stencil, peers[::2], all_have_rows)
+        peers[2].signal(signal.SIGSTOP)
+        stencil.step(3)
+        peers[2].signal(signal.SIGCONT)
+        step_until(stencil, peers[::2], all_have_rows)
+        peers[0].kill()  # before the program reads
+        assert stencil.end() == stencil.expected()
+
+
+def test_rows_move_to_a_new_host_and_follow_its_speed(rig):
+    gpu = 2, 1024, 2000
+    with rig.gpu('a', *gpu) as a, Stencil(rig, 'resident', 256, peers=[a]) as stencil:
+        stencil.step(3)
+        with rig.gpu('b', *gpu, '--join', a.address) as b:
+            step_until(stencil, [a, b], all_have_rows)
+            rig.set_speed('b', 2, 1024, 60000)
+            step_until(stencil, [a], lambda shares: shares[0] >= 1)
+            rig.set_speed('b', *gpu)
+            step_until(stencil, [a, b], all_have_rows)
+            assert b.end() == 0
+        assert stencil.end() == stencil.expected()
+
+
+def test_a_crashed_driver_repeats_only_the_launches_since_the_last_replica(rig):
+    with rig.gpus(1, 2, 4096, 2000) as peers, Stencil(rig, 'resident', 64, peers=peers) as stencil:
+        stencil.step(300)
+        device = rig.status(peers[0])['devices'][0]
+        assert device['buffers'] == 2
+        os.kill(device['pid'], signal.SIGKILL)
+        assert stencil.end() == stencil.expected()
+        assert rig.chunks(peers[0]) == 300 + 300 % 128
+
+
+def test_the_branch_number_limits_the_remote_devices(rig):
+    with rig.gpus(3, 2, 1024, 2000) as peers, Stencil(rig, 'resident', 256, 2, peers=peers) as stencil:
+        def two_have_rows(shares):
+            assert not all(share > 0.3 for share in shares)
+            return sorted(shares)[1] > 0.4
+        for _ in range(3):
+            step_until(stencil, peers, two_have_rows)
+        assert stencil.end() == stencil.expected()
+
+
+def test_the_loss_of_the_last_device_is_explained(rig):
+    with rig.daemon('only') as only, Stencil(rig, 'resident', 64, peers=[only]) as stencil:
+        stencil.step(2)
+        only.kill()
+        _, errors = stencil.process.communicate(timeout=LIMIT_S)
+    assert stencil.process.returncode == NO_DEVICE and 'have failed or left' in errors, errors
+
+
+def test_devices_free_the_buffers_of_a_killed_program(rig):
+    with rig.daemon('w') as peer:
+        with Stencil(rig, 'resident', 64, peers=[peer]) as stencil:
+            stencil.step(1)
+            assert rig.status(peer)['devices'][0]['buffers'] == 2
+        harness.wait_for(lambda: not rig.status(peer)['devices'][0]['buffers'], LIMIT_S)
+
+
+def test_wrong_calls_are_explained(rig):
+    expected = [('EINVAL', 'count is negative'), ('EINVAL', 'not within the buffer'), ('EINVAL', 'null pointer'),
+                ('ESTALE', 'was freed'), ('ESTALE', 'argument 1: the resident buffer was freed'),
+                ('EINVAL', 'do not form 3 equal planes'), ('EINVAL', '1 to 65536 planes'),
+                ('EINVAL', 'use two buffers'), ('EINVAL', 'has no source yet')]
+    done = rig.run('resident', 'mistakes', program=rig.build / 'tests/cluster/sources')
+    for (code, words), name, line in zip(expected, done.stdout.split(), done.stderr.splitlines(), strict=True):
+        assert name == f'PX_{code}' and words in line
