@@ -3,7 +3,8 @@
  *     build/bench/kernels --px-cluster none --px-devices 0 [MATRIX_SIZE [GRID_SIZE [RUNS]]]
  *
  * The two ways take turns, and the first run of each, which compiles, does not count. A time includes the copies from
- * and to the program's memory. The last case makes 100 steps on resident buffers. The results of both ways must be equal. */
+ * and to the program's memory. The last case makes 100 steps on resident buffers. The results of both ways must be
+ * equal. */
 #include <peerexec/peerexec.h>
 #include <stdio.h>
 #include <stdlib.h>

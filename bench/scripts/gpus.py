@@ -48,8 +48,8 @@ def speed(rig: Rig) -> None:
 
 
 def traffic(rig: Rig, size: int, n_workers: int, has_faults: bool) -> None:
-    devices = 'all' if n_workers == 2 else 'none'
-    with rig.daemons(n_workers) as peers, Stencil(rig, 'resident', size, '--px-devices', devices, peers=peers) as stencil:
+    own = 'all' if n_workers == 2 else 'none'
+    with rig.daemons(n_workers) as peers, Stencil(rig, 'resident', size, '--px-devices', own, peers=peers) as stencil:
         stencil.step(30)
         lost_bytes = rig.status(peers[0])['stats']['bytes_sent'] if has_faults else 0
         chunks = [rig.chunks(peer) for peer in peers]

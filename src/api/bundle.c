@@ -173,7 +173,8 @@ static px_err load_planned (const px_peer_options *options, const pxi_bundle_pla
     return err;
 }
 
-/* Add the headers of the module's kernels to the plan. Return their file, which the caller closes; -1 = there is none. */
+/* Add the headers of the module's kernels to the plan. Return their file, which the caller closes; -1 = there is
+ * none. */
 static int add_kernels (pxi_bundle_plan *plan, const pxi_module *module,
                         char path[PXI_KEPT_NAME_SIZE])
 {

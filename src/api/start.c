@@ -62,16 +62,33 @@ static void after_fork (void)
 
 /* ---- px_start () ------------------------------------------------------------------------------ */
 
+static void end_launches (void)
+{
+    if (pthread_mutex_trylock (&lock) != 0)
+        return;
+    if (current && current->running.process == getpid () && !is_in_use (NULL))
+        pxi_launcher_close (current->running.peer);
+    pthread_mutex_unlock (&lock);
+}
+
+/* Tuning reports from an exit handler of its own, before which the job of launches has to end. */
+static int open_session (pxi_session *session)
+{
+    const int code = pxi_session_open (session);
+    if (!code && session == &started && session->running.peer->tuning)
+        atexit (end_launches);
+    return code;
+}
+
 /* A peer that is in use stays open: other peers see its connections close. The lock is only tried, because a signal
  * handler may call exit () while the peer opens. glibc lets an exit handler change the status by calling exit (), and
  * still runs the remaining handlers. */
 static void end (int status, void *context)
 {
     int code = status & 0xff;
+    end_launches ();
     const bool is_locked = pthread_mutex_trylock (&lock) == 0;
     const bool is_open = started.running.process == getpid ();
-    if (is_locked && is_open && !is_in_use (NULL))
-        pxi_launcher_close (started.running.peer);
     const bool closes = is_locked && !(is_open && is_in_use (started.running.peer));
     if (closes)
         current = NULL;
@@ -158,7 +175,7 @@ void px_start_module (int *argc, char ***argv, const px_module_def *module)
     if (pthread_key_create (&user_key, forget_user) || pthread_atfork (NULL, NULL, after_fork) ||
         on_exit (end, NULL))
         lack_memory ();
-    code = started.settings.has_options ? pxi_session_open (&started) : 0;
+    code = started.settings.has_options ? open_session (&started) : 0;
     if (code)
         exit (code);
     replace_current (&started);
@@ -176,7 +193,7 @@ px_peer *(px_default_peer)(void)
     pxi_session *session = current;
     if (session == &started)
         count_user ();
-    int code = session && session->running.process != getpid () ? pxi_session_open (session) : 0;
+    int code = session && session->running.process != getpid () ? open_session (session) : 0;
     px_peer *peer = session && !code ? session->running.peer : NULL;
     if (code) {
         current = NULL;

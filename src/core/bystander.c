@@ -5,7 +5,7 @@
  * the core does.
  *
  * Nothing is said of a job whose subtasks waited for less than WAITED_MIN_NS in all: it needed no help. Except if it
- * wants more peers than can run its program, or may not use this host.
+ * wants more peers than can run its program, may not use this host, or wants their devices.
  *
  * Invariants: a peer has at most one entry of a job; only jobs that were submitted here have entries. */
 #include <peerexec/job.h>
@@ -256,8 +256,9 @@ uint32_t pxi_core_bystanders (const pxi_core *core, uint64_t now_ns, pxi_job_id 
     uint32_t n = 0;
     *n_there = 0;
     uint32_t n_able;
-    if (!job || (!job->unfit_here && waited_ns (job, now_ns) < WAITED_MIN_NS &&
-                 has_wanted (core, job, &n_able)))
+    const bool needs_slots = job && (job->unfit_here || waited_ns (job, now_ns) >= WAITED_MIN_NS ||
+                                     !has_wanted (core, job, &n_able));
+    if (!job || !(needs_slots || job->bystanders->wants_devices))
         return 0;
     for (uint32_t i = 0; i < core->n_view; i++) {
         const pxi_peer *peer = core->view[i];
@@ -273,7 +274,9 @@ uint32_t pxi_core_bystanders (const pxi_core *core, uint64_t now_ns, pxi_job_id 
             (!job->unfit_here || job->away.work_ns))
             continue; /* the job itself has used its processors */
         (*n_there)++;
-        if (cause && n < max)
+        const bool is_missed = needs_slots || (peer->record.flags & PXI_PEER_DEVICES && !is_full &&
+                                               cause != PX_BYSTANDER_UNMET);
+        if (cause && is_missed && n < max)
             looks[n++] = (pxi_bystander_look){peer->record.id, cause};
     }
     return n;

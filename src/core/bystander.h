@@ -12,6 +12,7 @@ typedef struct pxi_job_bystanders {
     /* A peer that has helped is still reported if it cannot run later subtasks, and nobody waits for it. The job of a
      * program's loops is like that: a later loop may need more memory, or other instructions. */
     bool refusals_last;
+    bool wants_devices; /* peers whose devices it cannot use are reported, whatever has waited */
     uint32_t n;
     struct {
         uint64_t peer;

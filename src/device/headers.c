@@ -199,7 +199,8 @@ static void spell (const pxi_tokens *all, const pxi_token *token, const pxi_toke
 
 /* ---- directives ------------------------------------------------------------------------------ */
 
-/* Return the number of tokens, from `token + 2` on, that name a header; 0 = no #include or __has_include begins here. */
+/* Return the number of tokens, from `token + 2` on, that name a header; 0 = no #include or __has_include begins
+ * here. */
 static size_t operand_length (const pxi_token *token)
 {
     const bool is_test = pxi_token_is (token, "__has_include") && pxi_token_is (token + 1, "(");

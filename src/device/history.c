@@ -1,6 +1,6 @@
 /* A check is due in the first chunk of each shape of launch, in every 64th chunk after it, and when a parameter has
- * changed. Kernels treat the edges of a range specially, and a reversal maps the middle onto itself, so these three rows
- * count as shapes of their own. A check that fails is not recorded, so the next launch fails, too.
+ * changed. Kernels treat the edges of a range specially, and a reversal maps the middle onto itself, so these three
+ * rows count as shapes of their own. A check that fails is not recorded, so the next launch fails, too.
  *
  * Each cause has a budget in each job, so a step counter does not use up that of a radius. A new shape is always
  * checked, except in those three rows after another one. Otherwise its budget only narrows the guards, for launches

@@ -37,7 +37,8 @@ typedef struct pxi_step_times {
     uint64_t run_ns, ended_ns;
 } pxi_step_times;
 
-/* Hand a step (device/step.h) to the core, as the only subtask of a new branch. Its failure is not added to those of the task. Takes `input`, which begins with `n_names` data references. */
+/* Hand a step (device/step.h) to the core, as the only subtask of a new branch. Its failure is not added to those of
+ * the task. Takes `input`, which begins with `n_names` data references. */
 px_err pxi_branch_step (px_task *task, px_task_fn *function, pxi_bytes *input, uint32_t n_names,
                         bool stays, pxi_item **step);
 /* Describe the outcome of a subtask, for as long as its item exists. */

@@ -1,4 +1,5 @@
-/* Ranges: chunks.c cuts them. range.c handles the bytes of a PX_RANGE_TASK (), and kernel/staged.c those of a PX_KERNEL (). */
+/* Ranges: chunks.c cuts them. range.c handles the bytes of a PX_RANGE_TASK (), and kernel/staged.c those of a
+ * PX_KERNEL (). */
 #ifndef PXI_EXEC_RANGE_H
 #define PXI_EXEC_RANGE_H
 
@@ -13,7 +14,8 @@ enum {
 /* The operations of a kind of range. */
 typedef struct pxi_range_ops {
     px_task_fn *here; /* runs a chunk in place; its input is the chunk's begin and end */
-    /* Returns the input of a chunk that leaves, after *n_names data references; NULL = out of memory. Any thread, without the lock. */
+    /* Returns the input of a chunk that leaves, after *n_names data references; NULL = out of memory. Any thread,
+     * without the lock. */
     pxi_bytes *(*input) (const pxi_range *range, const pxi_cmd_take *take, uint64_t begin,
                          uint64_t end, uint32_t *n_names);
     /* Returns the indices that a chunk may have, so that its bytes fit a message and the taker. */

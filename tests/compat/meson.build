@@ -86,7 +86,8 @@ test('compat-remote', python, protocol: 'tap', suite: 'compat', timeout: 300,
 if cl_headers
   test('compat-kernels', pytest, args: files('test_kernels.py'), env: {'PX_RELEASED': released_builds}, protocol: 'tap',
     suite: 'compat', timeout: 600,
-    depends: [example_programs['heat'], executable('heat', 'released/examples/heat.c', kwargs: released_0_5_0), peerd,
+    depends: [executable('includes', 'includes.c', dependencies: peerexec_dep), example_programs['heat'],
+      example_programs['matmul'], executable('heat', 'released/examples/heat.c', kwargs: released_0_5_0), peerd,
               peer_top, px_device, px_exec, px_program])
 endif
 test('compat-loops', pytest, args: files('test_released_loops.py'), env: {'PX_RELEASED': released_builds},

@@ -6,6 +6,7 @@ import pytest
 import harness
 import opencl
 import releases
+from device_rig import Rig
 
 HEAT = f'mean temperature {(200 * 100 + 198 * 25) / 200 ** 2:.6f}\n'
 
@@ -37,3 +38,18 @@ def test_a_released_program_launches_kernels(build, build_of, scratch, submitter
                        env=environment) as peer:
         done = heat(build / 'tests/compat/heat', peer, dict(environment, LD_LIBRARY_PATH=str(library)))
     assert done.stdout == HEAT, done.stderr
+
+
+def test_new_launches_use_the_devices_of_0_5_0_where_they_can(build, build_of, scratch):
+    rig = Rig(build, scratch, 'pocl', 'tests/compat/includes')
+    (scratch / 'k.cl').write_text('kernel void k (global int *a) { a[get_global_id (0)] = 1; }\n')
+    with harness.Peerd(build_of('0.5.0'), scratch, 'old', '--cluster', 'none', '--devices', '0', modules=(),
+                       env=rig.environment, cwd=scratch) as old:
+        resident = heat(build / 'examples/heat', old, rig.environment)
+        headers, planes = (rig.run(*words, peers=[old], cwd=scratch) for words in ([], ['planes']))
+        whole = rig.run(100, program=build / 'examples/matmul', peers=[old])
+        assert 'message refused' not in old.log.read_text()
+    assert headers.stdout == '1\n' and 'read their own copies' in headers.stderr, headers
+    assert whole.stdout == 'sum of the product 5998800\n', whole
+    assert resident.returncode == 12 and 'px_buffer_' in resident.stderr, resident
+    assert planes.returncode == 12 and 'older release' in planes.stderr, planes

@@ -320,7 +320,7 @@ static void make_for_device (pxi_message *message)
     if (message->kind == PXI_OFFER) {
         message->n_slots = PXI_DEVICE_SLOTS_MAX;
         message->device_class = 2;
-        message->memory_bytes = message->item_cost = UINT64_MAX;
+        message->memory_bytes = message->item_cost = message->wave = UINT64_MAX;
         message->fixed_ns = message->queue_ns = 3600 * PXI_SECOND;
     }
     for (uint32_t i = 0; i < message->n_attempts; i++) {
@@ -567,8 +567,8 @@ bool wire_message_same (const pxi_message *a, const pxi_message *b)
            a->task == b->task && a->device == b->device && a->device_class == b->device_class &&
            a->n_items == b->n_items && a->memory_bytes == b->memory_bytes &&
            a->fixed_ns == b->fixed_ns && a->item_cost == b->item_cost &&
-           a->queue_ns == b->queue_ns && a->offset == b->offset && a->file_bytes == b->file_bytes &&
-           a->home == b->home && a->n_heirs == b->n_heirs &&
+           a->queue_ns == b->queue_ns && a->wave == b->wave && a->offset == b->offset &&
+           a->file_bytes == b->file_bytes && a->home == b->home && a->n_heirs == b->n_heirs &&
            memcmp (a->heirs, b->heirs, a->n_heirs * sizeof *a->heirs) == 0 &&
            pxi_same_shared (&a->shared, &b->shared) &&
            memcmp (&a->verified, &b->verified, sizeof a->verified) == 0 && arrays_same (a, b) &&

@@ -60,7 +60,8 @@ class Rig:
     def gpus(self, n, *speed):
         with contextlib.ExitStack() as stack:
             first = stack.enter_context(self.gpu('g0', *speed))
-            yield [first] + [stack.enter_context(self.gpu(f'g{i}', *speed, '--join', first.address)) for i in range(1, n)]
+            yield [first] + [stack.enter_context(self.gpu(f'g{i}', *speed, '--join', first.address))
+                             for i in range(1, n)]
 
     def items(self, peer):
         return sum(task['items'] for device in self.status(peer)['devices'] for task in device['tasks'])

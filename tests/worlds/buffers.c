@@ -1,5 +1,6 @@
-/* A series of operations on resident buffers that a seed draws: launches over some or all rows, with halos, planes, whole
- * buffers and plain arrays, between reads, writes and new buffers. The same operations in C give the expected values.
+/* A series of operations on resident buffers that a seed draws: launches over some or all rows, with halos, planes,
+ * whole buffers and plain arrays, between reads, writes and new buffers. The same operations in C give the expected
+ * values.
  *
  *     buffers device|both FIRST_SEED LAST_SEED        `both` gives the kernel its C version
  *

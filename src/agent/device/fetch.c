@@ -1,6 +1,6 @@
-/* The data that a run on a device names: the kernel's source, whole inputs, and the rows of other devices. It is read as
- * a task reads resident results (core/data/read.c), in pieces, before the run begins. The token of such a read is one
- * that no executor has. */
+/* The data that a run on a device names: the kernel's source, whole inputs, and the rows of other devices. It is read
+ * as a task reads resident results (core/data/read.c), in pieces, before the run begins. The token of such a read is
+ * one that no executor has. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* What the files share that handle runs on devices. device_runs.c has the life of a run. ranges.c, launches.c and
+/* Runs on the devices of this peer. device_runs.c has the life of a run. ranges.c, launches.c and
  * steps.c have its kinds, fetch.c reads the data that it names, and kept.c leaves inputs on the device. */
 #ifndef PXI_AGENT_DEVICE_RUNS_H
 #define PXI_AGENT_DEVICE_RUNS_H

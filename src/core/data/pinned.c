@@ -1,8 +1,8 @@
 /* Steps: subtasks that work on the state of one device, and are pinned to it (docs/protocol.md, rule 18).
  *
  * The anchor of a step names the peer and the device. No other place could run it, so it is dispatched without a probe
- * or a lease, and waits in the device's queue. It starts at most once. If its device is lost, or does not take it within
- * the detection time, it ends as lost, and its task rebuilds the state elsewhere. */
+ * or a lease, and waits in the device's queue. It starts at most once. If its device is lost, or does not take it
+ * within the detection time, it ends as lost, and its task rebuilds the state elsewhere. */
 #include "core/branch.h"
 #include "core/bystander.h"
 #include "core/data/state.h"
@@ -33,6 +33,8 @@ uint32_t pxi_core_device_peers (pxi_core *core, pxi_job_id id, pxi_device_host *
 {
     pxi_job *job = pxi_job_find (core, id);
     uint32_t n = 0;
+    if (job)
+        job->bystanders->wants_devices = true;
     if (job && n_max && may_use_own (core, job))
         hosts[n++] = (pxi_device_host){.peer = core->self.id};
     for (uint32_t i = 0; job && i < core->n_view && n < n_max; i++) {

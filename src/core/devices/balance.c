@@ -38,12 +38,32 @@ uint64_t pxi_split_devices (const pxi_split *split)
     return devices;
 }
 
+bool pxi_balance_allows (const pxi_balance_look *look, uint64_t devices)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < PXI_BALANCE_DEVICES; i++)
+        n += (devices & look->remote) >> i & 1;
+    return n <= look->remote_max;
+}
+
 /* ---- the best split -------------------------------------------------------------------------- */
 
 typedef struct planning {
     const pxi_balance_look *look;
     pxi_speed speeds[PXI_BALANCE_DEVICES];
 } planning;
+
+/* A wave that is not fitted is a guess for the next chunk to refute. Here that would move rows. */
+static pxi_speed speed_of (const pxi_timings *timings)
+{
+    const pxi_speed speed = pxi_timings_speed (timings);
+    const uint64_t likely = pxi_max (speed.most_n, 4 * pxi_timings_first_wave (timings->units));
+    if (timings->is_fitted || timings->wave <= likely)
+        return speed;
+    pxi_timings cautious = *timings;
+    cautious.wave = likely;
+    return pxi_timings_speed (&cautious);
+}
 
 static uint64_t chunk_ns (const pxi_balance_look *look, const pxi_speed *speed, uint32_t device,
                           uint64_t groups)
@@ -110,7 +130,7 @@ static void plan_shared (const planning *plan, uint64_t devices, pxi_split *spli
 {
     const pxi_balance_look *look = plan->look;
     fill_earliest (plan, devices, split);
-    while ((uint32_t)__builtin_popcountll (devices & look->remote) > look->remote_max)
+    while (!pxi_balance_allows (look, devices))
         devices ^= weakest (split, devices & look->remote);
     const uint64_t best_ns = fill_earliest (plan, devices, split);
     for (uint64_t fewer = devices;
@@ -150,7 +170,7 @@ uint64_t pxi_balance_ns (const pxi_balance *balance, const pxi_balance_look *loo
 {
     uint64_t ns = split->n ? 0 : UINT64_MAX;
     for (uint32_t i = 0; i < split->n; i++) {
-        const pxi_speed speed = pxi_timings_speed (&balance->timings[split->devices[i]]);
+        const pxi_speed speed = speed_of (&balance->timings[split->devices[i]]);
         ns = pxi_max (ns, speed.item_cost
                               ? chunk_ns (look, &speed, split->devices[i], split->groups[i])
                               : UINT64_MAX);
@@ -165,7 +185,7 @@ static uint64_t total_ns (const pxi_balance *balance, const pxi_balance_look *lo
     return ns == UINT64_MAX ? ns : ns + overhead_ns (balance, kind_of (look, split));
 }
 
-/* Of equally fast splits, this takes the simplest. */
+/* Prefer the simplest of equally fast splits. */
 static uint64_t plan_best (const pxi_balance *balance, const pxi_balance_look *look,
                            pxi_split *best)
 {
@@ -173,7 +193,7 @@ static uint64_t plan_best (const pxi_balance *balance, const pxi_balance_look *l
     uint64_t timed = 0, best_ns = UINT64_MAX;
     for (uint32_t i = 0; i < PXI_BALANCE_DEVICES; i++) {
         if (look->usable >> i & 1)
-            plan.speeds[i] = pxi_timings_speed (&balance->timings[i]);
+            plan.speeds[i] = speed_of (&balance->timings[i]);
         timed |= (uint64_t)(plan.speeds[i].item_cost != 0) << i;
     }
     for (uint32_t kind = 0; kind < 4; kind++) {

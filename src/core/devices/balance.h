@@ -28,7 +28,8 @@ typedef struct pxi_balance_look {
 /* All 0 at first. */
 typedef struct pxi_balance {
     pxi_timings timings[PXI_BALANCE_DEVICES];
-    /* Time of transfers for each launch, by the kind of split: with or without remote devices, and with one or several. */
+    /* Time of transfers for each launch, by the kind of split: with or without remote devices, and with one or
+     * several. */
     struct pxi_overhead {
         uint64_t ns[PXI_OVERHEADS_MAX];
         uint64_t n, at_ns; /* spent_ns at the last sample */
@@ -40,6 +41,8 @@ typedef struct pxi_balance {
 void pxi_split_scale (pxi_split *split, uint64_t n_groups);
 uint64_t pxi_split_devices (const pxi_split *split);
 
+/* Return whether a set of devices is within the limit on remote ones. */
+bool pxi_balance_allows (const pxi_balance_look *look, uint64_t devices);
 /* Return the time of the slowest chunk. UINT64_MAX = a device has not been timed. */
 uint64_t pxi_balance_ns (const pxi_balance *balance, const pxi_balance_look *look,
                          const pxi_split *split);

@@ -82,6 +82,7 @@ void pxi_launch_reported (pxi_core *core, pxi_job *job, const pxi_event *event)
 {
     pxi_job_range *range = job->range;
     range->id = event->token;
+    job->bystanders->wants_devices |= (range->flags & PXI_RANGE_NEEDS_DEVICE) != 0;
     if (event->token && event->token <= range->newest)
         return;
     range->newest = pxi_max (range->newest, event->token);

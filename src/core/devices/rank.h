@@ -52,8 +52,8 @@ uint64_t pxi_rank_ns (const pxi_rank *rank, uint64_t task, uint64_t device, uint
  * kernel is compiled, and nothing was measured yet. */
 const pxi_speed *pxi_rank_speed (const pxi_rank *rank, uint64_t task, uint64_t device);
 
-/* Return the speed with which a device is offered for n items. Its item_cost is 0, so that the device gets a trial, while
- * the size of its waves is a guess, or if many offers have brought it no chunk. */
+/* Return the speed with which a device is offered for n items. Its item_cost is 0, so that the device gets a trial,
+ * while the size of its waves is a guess, or if many offers have brought it no chunk. */
 pxi_speed pxi_rank_offer (pxi_rank *rank, uint64_t task, uint64_t device, uint64_t n);
 
 typedef struct pxi_rank_choice {

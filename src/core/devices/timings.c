@@ -1,5 +1,6 @@
-/* The time of one wave is that of the fastest chunk that fitted into one. The size of a wave is the candidate with which
- * that time predicts the other chunks best. Until a chunk has taken longer, the size is raised after each chunk. */
+/* The time of one wave is that of the fastest chunk that fitted into one. The size of a wave is the candidate with
+ * which that time predicts the other chunks best. Until a chunk has taken longer, the size is raised after each
+ * chunk. */
 #include "core/devices/timings.h"
 
 #include <string.h>

@@ -224,7 +224,8 @@ px_err pxi_kernel_run_in_place (px_task *task, const pxi_kernel_call *call, uint
 
 /* ---- comparing a device with C --------------------------------------------------------------- */
 
-/* Return the element at the byte `at` of a buffer: that of a result, or the caller's if the chunk has not written it. */
+/* Return the element at the byte `at` of a buffer: that of a result, or the caller's if the chunk has not written
+ * it. */
 static const char *element_of (const pxi_kernel_call *call, const pxi_kernel_result *result,
                                uint32_t index, uint64_t at)
 {

@@ -1,4 +1,4 @@
-/* What a launch tells the user: the text of its kernel, warnings, and why no device can run it. */
+/* Messages of a launch for the user: the text of its kernel, warnings, and why no device can run it. */
 #include <stdio.h>
 #include <string.h>
 

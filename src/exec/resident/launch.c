@@ -1,5 +1,6 @@
 /* A launch on the devices, with one step for each. The step writes the halos that its chunk lacks, runs the kernel, and
- * exports the edges of its own rows that other devices have read the last time. So an iteration takes one round trip. */
+ * exports the edges of its own rows that other devices have read the last time. So an iteration takes one round
+ * trip. */
 #include <stdlib.h>
 #include <string.h>
 

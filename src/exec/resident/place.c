@@ -208,8 +208,7 @@ static const pxi_buffer *follow_rows (pxi_resident_launch *launch)
             !pxi_extents_homes (&buffer->extents,
                                 pxi_region_of (layout.own[i].at, layout.own[i].size), look->usable,
                                 &split) ||
-            (uint32_t)__builtin_popcountll (pxi_split_devices (&split) & look->remote) >
-                look->remote_max)
+            !pxi_balance_allows (look, pxi_split_devices (&split)))
             continue;
         /* Rows beyond the end of the buffer count for the last device. */
         const uint64_t n_rows = look->n_groups * (arg->per_group ? 1 : launch->group_rows);
@@ -222,7 +221,7 @@ static const pxi_buffer *follow_rows (pxi_resident_launch *launch)
     return guide;
 }
 
-/* Of the kernels that share a buffer, only those that take longest may move its rows. */
+/* Kernels may share a buffer. Only those that take longest may move its rows. */
 static bool rebalance (pxi_resident_launch *launch, const pxi_buffer *guide, uint64_t idle)
 {
     pxi_balance *balance = &launch->kernel->balance;

@@ -218,7 +218,8 @@ uint64_t pxi_moves_cost_ns (const pxi_resident_launch *launch, uint32_t device, 
 uint64_t pxi_moves_copy_ns (const pxi_resident *all, uint32_t from, uint32_t to, uint64_t size);
 /* Give a set of devices storages for the buffers of a launch. */
 px_err pxi_moves_open (const pxi_resident_launch *launch, uint64_t devices);
-/* List what a device lacks for these rows. Moves that fit into the kernel's own step go to `along`, unless it is NULL. */
+/* List what a device lacks for these rows. Moves that fit into the kernel's own step go to `along`, unless it is
+ * NULL. */
 px_err pxi_moves_list (const pxi_resident_launch *launch, uint32_t device, pxi_span rows,
                        pxi_moves *ahead, pxi_moves *along);
 /* List the copies of a region to the host, where its planes are `pitch` apart. Bytes of the host are copied at once. */

@@ -1,0 +1,47 @@
+/* Sources of kernels: the stored form of their headers, and the types of their parameters. */
+#include <criterion/criterion.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "device/elements.h"
+#include "module/files.h"
+
+Test (source, is_found_in_a_stored_file_of_version_1)
+{
+    char path[PATH_MAX], *paths[] = {path};
+    pxi_source source;
+    snprintf (path, sizeof path, "%s/kernels-1/" PXI_SOURCE_SHIPPED, getenv ("TESTS_STORED"));
+    pxi_files files = {
+        .n = 1, .paths = paths, .name_at = strlen (path) - strlen (PXI_SOURCE_SHIPPED)};
+    const pxi_module module = {.files = &files};
+    pxi_bytes *packed = pxi_source_shipped (&module, "of_file");
+    cr_assert (pxi_source_parse (packed, &source));
+    cr_expect_str_eq (source.kernel, "k");
+    cr_expect_eq (source.flags, PXI_SOURCE_HAS_HEADERS);
+    cr_expect_not_null (memmem (source.text, source.size, "#define VALUE 2", 15));
+    cr_expect_null (pxi_source_shipped (&module, "of"));
+    pxi_bytes_release (packed);
+}
+
+Test (source, tells_which_elements_may_be_rounded)
+{
+    const px_range_def def = {
+        .kernel = "k",
+        .options = "-DREAL=double2",
+        .source = "typedef struct { float2 at; int id; } body;\n"
+                  "kernel void k (global body *a, global REAL *b, global int4 *c) {}"};
+    const pxi_source source = pxi_source_of (&def);
+    const struct {
+        float x, y;
+        int id;
+    } body = {1, 2, 7}, rounded = {1.000001f, 2, 7}, other = {1, 2, 8};
+    const uint32_t kinds = pxi_elements_of (&source, 0);
+    cr_expect_eq (kinds, PXI_HAS_FLOATS | PXI_HAS_INTEGERS);
+    cr_expect_eq (pxi_elements_of (&source, 1), PXI_HAS_DOUBLES);
+    cr_expect_eq (pxi_elements_of (&source, 2), PXI_HAS_INTEGERS);
+    cr_expect (pxi_elements_are_close (kinds, &body, &rounded, sizeof body, 1e-5));
+    cr_expect_not (pxi_elements_are_close (kinds, &body, &rounded, sizeof body, 1e-7));
+    cr_expect_not (pxi_elements_are_close (kinds, &body, &other, sizeof body, 1e-5));
+}
