@@ -90,7 +90,9 @@ void pxi_fit_answered (const pxi_core *core, const pxi_peer *from, const pxi_pro
 {
     const pxi_job *job = probe ? pxi_job_find ((pxi_core *)core, probe->job) : NULL;
     pxi_need *need = job ? job->need : NULL;
-    bool is_unfit = message->kind == PXI_CANNOT && message->err == PX_ENOBODY;
+    /* A peer that has no suitable device answers with the same code, but without a distance. */
+    bool is_unfit = need && message->kind == PXI_CANNOT && message->err == PX_ENOBODY &&
+                    (!probe->device_key || message->sequence);
     if (!need || (message->kind == PXI_CANNOT && !is_unfit))
         return;
     /* Out of memory, or full: the peer is asked again. */

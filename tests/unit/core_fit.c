@@ -82,6 +82,28 @@ Test (fit, a_peer_runs_only_what_it_fits)
     rig_free (&rig);
 }
 
+Test (fit, a_peer_that_offers_no_device_still_fits)
+{
+    for (uint64_t distance = 0; distance < 2; distance++) {
+        struct rig rig = rig_of ("memory=1000\n");
+        pxi_peer_record record = record_of (11);
+        pxi_message hello = from (11, PXI_HELLO);
+        record.level = PXI_LEVEL;
+        record.flags |= PXI_PEER_DEVICES;
+        hello.records = &record;
+        hello.n_records = 1;
+        hear (&rig, hello);
+        submit (&rig, "memory>=2000");
+        is_busy (&rig, 11, probe_to (&rig, 11));
+        step (&rig,
+              (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .task = 3, .n_items = 1000});
+        cr_assert (sent (&rig, PXI_PROBE) && sent (&rig, PXI_PROBE)->for_device);
+        is_unfit (&rig, 11, probe_to (&rig, 11), distance);
+        cr_assert_eq (cause_of (&rig, 11) == PX_BYSTANDER_UNFIT, distance);
+        rig_free (&rig);
+    }
+}
+
 /* The peer was started again, without its GPU. */
 Test (fit, a_dispatch_to_a_peer_that_does_not_fit_comes_back)
 {
