@@ -68,7 +68,8 @@ PX_API void px_buffer_free (px_task *task, px_buffer *buffer);
     }
 
 /* Arguments of a launch, like PX_ROWS_IN (), PX_GROUPS_IN (), PX_WHOLE_IN () and the others of kernel.h. One launch may
- * have both kinds. A buffer may be both an input and an output only with the same rows, and without a halo. */
+ * have both kinds. A buffer may be both an input and an output only with the same rows, and without a halo. As
+ * in OpenCL, the kernel then reads what it has just written. */
 #define PX_BUFFER_IN(buffer, stride, halo) PX_BUFFER_ARG (PX_KERNEL_IN, buffer, stride, halo, 0)
 #define PX_BUFFER_OUT(buffer, stride) PX_BUFFER_ARG (PX_KERNEL_OUT, buffer, stride, 0, 0)
 #define PX_BUFFER_INOUT(buffer, stride, halo)                                                      \

@@ -225,8 +225,8 @@ PX_API px_err px_kernel_from_file (px_task *task, const px_range_def *kernel, co
 PX_API void px_kernel_free (const px_range_def **variant);
 
 /** Run a kernel over a range on the devices of the cluster, and wait for it. `point` names the branch point, and `args`
- *  has the arguments in the order of the kernel's parameters. An input may share memory with an output: the kernel then
- *  reads the values from before the launch. If the call fails, the outputs are undefined.
+ *  has the arguments in the order of the kernel's parameters. An input array may share memory with an output: the
+ *  kernel then reads the values from before the launch. If the call fails, the outputs are undefined.
  *  Ownership: The caller keeps the memory of the arguments, which the library uses until the call returns.
  *  Errors:    PX_EINVAL if the range or an argument is not valid or does not match the kernel, if no argument is an
  *             output, or if the kernel was found to write an input or to use more of a buffer than its argument

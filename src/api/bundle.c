@@ -175,11 +175,11 @@ static px_err load_planned (const px_peer_options *options, const pxi_bundle_pla
 
 /* Add the headers of the module's kernels to the plan. Return their file, which the caller closes; -1 = there is
  * none. */
-static int add_kernels (pxi_bundle_plan *plan, const pxi_module *module,
-                        char path[PXI_KEPT_NAME_SIZE])
+static int add_kernels (pxi_bundle_plan *plan, pxi_module *module, char path[PXI_KEPT_NAME_SIZE])
 {
     const int fd = pxi_source_ship (module);
     snprintf (path, PXI_KEPT_NAME_SIZE, "/proc/self/fd/%d", fd);
+    module->is_origin = true;
     plan->extra = fd >= 0 ? path : NULL;
     plan->extra_name = PXI_SOURCE_SHIPPED;
     return fd;

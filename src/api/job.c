@@ -20,6 +20,7 @@
 #include "base/schedule.h"
 #include "base/sized.h"
 #include "core/need.h"
+#include "device/source.h"
 #include "exec/port.h"
 #include "module/range.h"
 #include "module/values.h"
@@ -129,6 +130,7 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
     root->output = options->output;
     root->output_context = options->output_context;
     root->output_left = options->output_size_max ? options->output_size_max : OUTPUT_SIZE_MAX;
+    pxi_source_look (root->module);
     root->input = pxi_bytes_copy (input, input_size);
     if (!root->input)
         return PX_ENOMEM;

@@ -12,6 +12,7 @@
 
 #include "api/keep.h"
 #include "base/print.h"
+#include "base/prng.h"
 #include "base/thread.h"
 #include "exec/call.h"
 #include "exec/task.h"
@@ -19,11 +20,14 @@
 #include "module/registry.h"
 #include "module/values.h"
 
+enum { NOTES_MAX = 100 };
+
 typedef struct pxi_launcher {
     px_peer *peer;
     const pxi_module *module;
     char task[PX_TASK_NAME_SIZE];
     pxi_bytes *values; /* of the PX_GLOBAL () variables that the job has shipped */
+    pxi_map printed;   /* hashes of notes */
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -58,8 +62,31 @@ static pxi_bytes *copy_values (const pxi_module *module)
 
 /* ---- the root -------------------------------------------------------------------------------- */
 
+/* The job ends only with the program, so each call prints its own notes. Those of a failed call repeat its reason. */
+static void print_notes (px_task *task, launcher *job, bool has_failed)
+{
+    pthread_mutex_lock (&task->fiber->pool->lock);
+    pxi_failures notes = task->fiber->run->notes;
+    task->fiber->run->notes = (pxi_failures){0};
+    pthread_mutex_unlock (&task->fiber->pool->lock);
+    for (size_t i = 0; i < notes.n; i++) {
+        const px_failure *note = &notes.items[i];
+        char place[PX_WHY_SIZE];
+        const bool warns = strncmp (note->message, PXI_NOTE_WARNS, strlen (PXI_NOTE_WARNS)) == 0;
+        const bool is_fault =
+            note->code == PX_EFAILED || note->code == PX_ECRASH || note->code == PX_ETIMEOUT;
+        pxi_format (place, sizeof place, warns ? "%s" : "%s: recovered from a failure on %s",
+                    note->task, note->peer);
+        const uint64_t key = pxi_mix_text (pxi_mix_text (1, place), note->message);
+        if ((warns || (is_fault && !has_failed)) && !pxi_map_get (&job->printed, key, NULL) &&
+            pxi_map_put (&job->printed, key, 1))
+            print_lines (place, note->message);
+    }
+    pxi_failures_fini (&notes);
+}
+
 /* Chunks of one launch fail for the same reason, so the first cause is enough. */
-static px_err run_call (px_task *task, const launcher *job)
+static px_err run_call (px_task *task, launcher *job)
 {
     pxi_trouble *trouble = pxi_task_trouble (task);
     if (!trouble)
@@ -69,6 +96,7 @@ static px_err run_call (px_task *task, const launcher *job)
                   job->values && !pxi_bytes_are_same (values, job->values));
     pxi_bytes_release (values);
     const px_err err = job->function (task, job->context);
+    print_notes (task, job, err != PX_OK);
     if (err != PX_OK && trouble->causes.n)
         print_lines (trouble->causes.items[0].peer, trouble->causes.items[0].message);
     else if (err != PX_OK)
@@ -140,6 +168,7 @@ static void free_job (px_peer *peer)
     pthread_cond_destroy (&peer->launcher->changed);
     pthread_mutex_destroy (&peer->launcher->lock);
     pxi_bytes_release (peer->launcher->values);
+    pxi_map_fini (&peer->launcher->printed);
     free (peer->launcher);
     peer->launcher = NULL;
 }
@@ -150,6 +179,7 @@ static px_err start_job (px_peer *peer, const char *name)
     if (!job)
         return PX_ENOMEM;
     job->peer = peer;
+    pxi_map_init (&job->printed, NOTES_MAX, 0);
     pxi_wait_init (&job->lock, &job->changed);
     const bool has_task = find_task (job);
     job->values = has_task && job->module->n_globals ? copy_values (job->module) : NULL;
@@ -171,6 +201,9 @@ static px_err call_outside (launcher *job, const char *name, px_root_fn *functio
     px_task_wake (job->root);
     while (job->function && !job->end)
         pxi_wait (&job->lock, &job->changed, PX_FOREVER);
+    if (job->function && name)
+        print_lines (name,
+                     "the job that runs the launches of this program has failed or was cancelled");
     const px_err err = job->function ? job->end : job->err;
     pthread_mutex_unlock (&job->lock);
     return err;

@@ -62,7 +62,7 @@ static void after_fork (void)
 
 /* ---- px_start () ------------------------------------------------------------------------------ */
 
-static void end_launches (void)
+static void end_launches (int status, void *context)
 {
     if (pthread_mutex_trylock (&lock) != 0)
         return;
@@ -76,7 +76,7 @@ static int open_session (pxi_session *session)
 {
     const int code = pxi_session_open (session);
     if (!code && session == &started && session->running.peer->tuning)
-        atexit (end_launches);
+        on_exit (end_launches, NULL);
     return code;
 }
 
@@ -86,7 +86,7 @@ static int open_session (pxi_session *session)
 static void end (int status, void *context)
 {
     int code = status & 0xff;
-    end_launches ();
+    end_launches (status, context);
     const bool is_locked = pthread_mutex_trylock (&lock) == 0;
     const bool is_open = started.running.process == getpid ();
     const bool closes = is_locked && !(is_open && is_in_use (started.running.peer));

@@ -500,14 +500,25 @@ static bool on_printed (pxi_device_client *client, pxi_device_message *message, 
     return false;
 }
 
+static bool on_running (pxi_device_client *client, pxi_device_message *message, uint64_t now_ns)
+{
+    pxi_device_expected *oldest = &client->expected[0];
+    if (client->n_expected && oldest->kind == PXI_DEVICE_MSG_RUN && oldest->id == message->id) {
+        client->oldest_since_ns = now_ns;
+        oldest->limit_ns =
+            oldest->limit_ns < message->total_ns ? message->total_ns : oldest->limit_ns;
+    }
+    return true;
+}
+
 /* False: no helper of this build says such a thing now. */
 static bool on_message (pxi_device_client *client, pxi_device_message *message, uint64_t now_ns)
 {
     static bool (*const handlers[]) (pxi_device_client *, pxi_device_message *, uint64_t) = {
-        [PXI_DEVICE_MSG_READY] = on_ready,    [PXI_DEVICE_MSG_REFUSED] = on_refused,
-        [PXI_DEVICE_MSG_BUILT] = on_built,    [PXI_DEVICE_MSG_KEPT] = on_kept,
-        [PXI_DEVICE_MSG_RAN] = on_ran,        [PXI_DEVICE_MSG_RELEASED] = on_released,
-        [PXI_DEVICE_MSG_PRINTED] = on_printed};
+        [PXI_DEVICE_MSG_READY] = on_ready,     [PXI_DEVICE_MSG_REFUSED] = on_refused,
+        [PXI_DEVICE_MSG_BUILT] = on_built,     [PXI_DEVICE_MSG_KEPT] = on_kept,
+        [PXI_DEVICE_MSG_RAN] = on_ran,         [PXI_DEVICE_MSG_RELEASED] = on_released,
+        [PXI_DEVICE_MSG_PRINTED] = on_printed, [PXI_DEVICE_MSG_RUNNING] = on_running};
     bool is_answer = message->kind < sizeof handlers / sizeof *handlers && handlers[message->kind];
     return is_answer && handlers[message->kind](client, message, now_ns);
 }

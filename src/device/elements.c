@@ -126,14 +126,29 @@ static bool is_normal (const char *bytes, size_t size)
     return size == sizeof (float) ? isnormal (number.f) : isnormal (number.d);
 }
 
+double pxi_elements_scale (uint32_t kinds, const void *elements, size_t size)
+{
+    const uint32_t type = kinds & ~(uint32_t)PXI_HAS_TRIPLES;
+    const size_t each = type == PXI_HAS_FLOATS ? sizeof (float) : sizeof (double);
+    double scale = 0;
+    for (size_t i = 0; (type == PXI_HAS_FLOATS || type == PXI_HAS_DOUBLES) && i < size / each;
+         i++) {
+        const double value = fabs (type == PXI_HAS_FLOATS ? (double)((const float *)elements)[i]
+                                                          : ((const double *)elements)[i]);
+        if (isfinite (value) && value > scale && (kinds == type || i % 4 != 3))
+            scale = value;
+    }
+    return scale;
+}
+
 /* Compare the numbers of `size` bytes that contain the byte `at`. */
 static bool are_close (uint32_t kinds, const char *device, const char *c, size_t at, size_t size,
-                       double tolerance)
+                       double tolerance, double scale)
 {
     const bool is_float = size == sizeof (float), is_mixed = kinds & PXI_HAS_INTEGERS;
     const px_arg rule = {.element_size = (uint32_t)size,
                          .number = is_float ? PX_NUMBER_FLOAT : PX_NUMBER_DOUBLE,
-                         .absolute = is_float ? 1e-30 : 1e-300,
+                         .absolute = (is_float ? 1e-30 : 1e-300) + tolerance * scale,
                          .relative = tolerance};
     if (!(kinds & (is_float ? PXI_HAS_FLOATS : PXI_HAS_DOUBLES)))
         return false;
@@ -145,15 +160,15 @@ static bool are_close (uint32_t kinds, const char *device, const char *c, size_t
 }
 
 bool pxi_elements_are_close (uint32_t kinds, const void *device, const void *c, size_t size,
-                             double tolerance)
+                             double tolerance, double scale)
 {
     if (size % sizeof (float))
         return memcmp (device, c, size) == 0;
     for (size_t at = 0; at < size; at += sizeof (float)) {
         if (memcmp ((const char *)device + at, (const char *)c + at, sizeof (float)) != 0 &&
-            !are_close (kinds, device, c, at, sizeof (float), tolerance) &&
+            !are_close (kinds, device, c, at, sizeof (float), tolerance, scale) &&
             (size % sizeof (double) ||
-             !are_close (kinds, device, c, at, sizeof (double), tolerance)))
+             !are_close (kinds, device, c, at, sizeof (double), tolerance, scale)))
             return false;
     }
     return true;

@@ -14,8 +14,10 @@ enum {
 
 /* Return the PXI_HAS_ bits for the type of a parameter of the kernel. */
 uint32_t pxi_elements_of (const pxi_source *source, uint32_t parameter);
-/* Return whether two elements with these bits differ only by rounding. */
+/* Return the largest finite magnitude in some elements; 0 unless they consist of one floating-point type. */
+double pxi_elements_scale (uint32_t kinds, const void *elements, size_t size);
+/* Return whether two elements with these bits differ only by rounding. Terms of the size `scale` may have cancelled. */
 bool pxi_elements_are_close (uint32_t kinds, const void *device, const void *c, size_t size,
-                             double tolerance);
+                             double tolerance, double scale);
 
 #endif

@@ -87,6 +87,16 @@ static px_err add_file (packing *all, const char *path, const struct stat *statu
                                         .inode = status->st_ino});
 }
 
+/* A header that is linked into two directories has different neighbours in each. */
+static ino_t directory_of (const char *path)
+{
+    char directory[PATH_MAX];
+    struct stat status;
+    const char *slash = strrchr (path, '/');
+    snprintf (directory, sizeof directory, "%.*s.", slash ? (int)(slash + 1 - path) : 0, path);
+    return stat (directory, &status) == 0 ? status.st_ino : 0;
+}
+
 /* Look for a header in a directory, unless *number is set. Set it if the header is there. */
 static px_err look_in (packing *all, const char *directory, size_t length, const char *name,
                        uint32_t *number)
@@ -101,7 +111,8 @@ static px_err look_in (packing *all, const char *directory, size_t length, const
         return PX_OK;
     for (*number = 1; *number < all->n_files; ++*number) {
         if (all->files[*number].device == status.st_dev &&
-            all->files[*number].inode == status.st_ino)
+            all->files[*number].inode == status.st_ino &&
+            directory_of (all->files[*number].path) == directory_of (path))
             return PX_OK;
     }
     return add_file (all, path, &status);
@@ -269,7 +280,8 @@ static px_err write_all (packing *all, pxi_bytes **packed)
     FILE *to = open_memstream (&bytes, &size);
     if (!to)
         return PX_ENOMEM;
-    all->flags = 0;
+    all->flags =
+        strstr (source->options, "-include ") ? PXI_SOURCE_IS_OPEN | PXI_SOURCE_IS_COMPUTED : 0;
     fprintf (to, " %s%c%s%c%.400s%c", source->kernel, '\0', source->options, '\0',
              strpbrk (source->file, "\"\\\n") ? "" : source->file, '\0');
     for (uint32_t i = 0; i < all->n_files && err == PX_OK; i++)

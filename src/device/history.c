@@ -2,9 +2,12 @@
  * changed. Kernels treat the edges of a range specially, and a reversal maps the middle onto itself, so these three
  * rows count as shapes of their own. A check that fails is not recorded, so the next launch fails, too.
  *
- * Each cause has a budget in each job, so a step counter does not use up that of a radius. A new shape is always
- * checked, except in those three rows after another one. Otherwise its budget only narrows the guards, for launches
- * that differ in nothing but their ranges. */
+ * A range that leaves much of a buffer uncovered suggests undeclared planes. Their accesses may have no effect at
+ * first, as with particles at rest. So each such launch is a cause, and the first four, the 8th, the 16th and so on
+ * are checked even beyond the budget.
+ *
+ * Each cause has a budget in each job, so a step counter does not use up that of a radius. The first shapes with the
+ * same declarations are always checked, except in those three rows after another one. */
 #include "device/history.h"
 
 #include <string.h>
@@ -14,12 +17,13 @@
 
 enum {
     CHECK_EVERY = 64,
+    SHAPES_CHECKED = 16,
     BUDGET_PART = 32, /* of the time may go into the checks of one cause, */
 };
 #define BUDGET_NS UINT64_C (100000000) /* and so much more */
 
 /* Causes besides the parameters. */
-enum { NEW_SHAPE = PX_KERNEL_ARGS_MAX, PERIOD, CAUSES };
+enum { NEW_SHAPE = PX_KERNEL_ARGS_MAX, UNCOVERED, PERIOD, CAUSES };
 
 #define ENTRY(table, key) (&(table)[(key) % (sizeof (table) / sizeof *(table))])
 
@@ -80,17 +84,44 @@ static uint64_t budget_key (const pxi_check *check, uint32_t cause)
     return pxi_mix64 (check->declarations ^ (cause == PERIOD ? 0 : check->job)) + cause;
 }
 
-static uint64_t paid_ns (const pxi_check *check, uint32_t cause)
+static struct pxi_budget *budget_of (const pxi_check *check, uint32_t cause)
 {
-    const struct pxi_budget *budget = ENTRY (check->history->budgets, budget_key (check, cause));
-    return atomic_load (&budget->key) == budget_key (check, cause) ? atomic_load (&budget->paid_ns)
-                                                                   : 0;
+    const uint64_t key = budget_key (check, cause);
+    struct pxi_budget *budget = ENTRY (check->history->budgets, key);
+    if (atomic_exchange (&budget->key, key) != key) {
+        atomic_store (&budget->n_occasions, 0);
+        atomic_store (&budget->paid_ns, 0);
+    }
+    return budget;
 }
 
 static void add_cause (pxi_check *check, uint32_t cause)
 {
-    if (paid_ns (check, cause) <= check->began_ns + BUDGET_PART * BUDGET_NS)
+    if (budget_of (check, cause)->paid_ns <= check->began_ns + BUDGET_PART * BUDGET_NS)
         check->causes |= UINT64_C (1) << cause;
+}
+
+static bool leaves_uncovered (const pxi_launch *launch)
+{
+    pxi_launch_layout layout;
+    bool leaves = false;
+    pxi_launch_lay_out (launch, 0, launch->global[launch->split], &layout);
+    for (uint32_t i = 0; i < launch->n_args; i++)
+        leaves |= layout.own[i].at <= layout.own[i].size &&
+                  3 * layout.window[i].size < 2 * launch->args[i].size;
+    return leaves;
+}
+
+static void add_uncovered (pxi_check *check)
+{
+    struct pxi_budget *budget = budget_of (check, UNCOVERED);
+    if (atomic_exchange (&budget->last_row, check->launch->end - 1) < check->launch->begin &&
+        budget->n_occasions)
+        return;
+    const uint64_t n = ++budget->n_occasions;
+    check->suspects_planes = true;
+    add_cause (check, UNCOVERED);
+    check->causes |= (uint64_t)(n == 3 || (n & (n - 1)) == 0) << UNCOVERED;
 }
 
 bool pxi_history_plan (pxi_check *check, uint64_t now_ns)
@@ -102,7 +133,11 @@ bool pxi_history_plan (pxi_check *check, uint64_t now_ns)
     check->began_ns = now_ns;
     if (is_new)
         add_cause (check, NEW_SHAPE);
-    if (is_new && !check->causes && is_known (check, shape_at (check, 0)))
+    if (leaves_uncovered (check->launch))
+        add_uncovered (check);
+    if (is_new && !check->causes &&
+        (is_known (check, shape_at (check, 0)) ||
+         budget_of (check, NEW_SHAPE)->n_occasions++ >= SHAPES_CHECKED))
         return false;
     for (uint32_t i = 0; i < check->launch->n_args && !is_new; i++) {
         if (check->parameters[i] &&
@@ -118,24 +153,42 @@ bool pxi_history_plan (pxi_check *check, uint64_t now_ns)
     return is_new || check->causes;
 }
 
-/* A range may be far larger than its data, so that only its first rows work. */
+/* A range may be far larger than its data, so that only its first rows or columns work. If checks are quick, they
+ * also cover the last row of the range, which often handles a remainder. */
+static bool tries_again (pxi_check *check, uint64_t now_ns)
+{
+    const pxi_launch *launch = check->launch;
+    const uint64_t local = launch->local[launch->split];
+    const bool is_narrow = !check->is_wide && launch->dims > 1;
+    if (!check->is_whole || !pxi_launch_is_splittable (launch))
+        return false;
+    check->is_wide = true;
+    if (!check->has_written && (is_narrow || check->row != launch->begin)) {
+        check->row = is_narrow ? check->row : launch->begin;
+        return true;
+    }
+    if (launch->end < launch->global[launch->split] || check->row == launch->end - local ||
+        now_ns - check->began_ns > BUDGET_NS)
+        return false;
+    check->row = launch->end - local;
+    check->is_whole = false;
+    return true;
+}
+
 bool pxi_history_passed (pxi_check *check, uint64_t now_ns)
 {
     pxi_history *history = check->history;
-    if (!check->has_written && check->is_whole && check->row != check->launch->begin) {
-        check->row = check->launch->begin;
+    if (tries_again (check, now_ns))
         return true;
-    }
     for (uint32_t cause = 0; cause < CAUSES; cause++) {
-        struct pxi_budget *budget = ENTRY (history->budgets, budget_key (check, cause));
         if (cause < PX_KERNEL_ARGS_MAX && check->parameters[cause])
             atomic_store (ENTRY (history->parameters, check->shape + cause),
                           check->parameters[cause]);
         if (!(check->causes >> cause & 1))
             continue;
-        atomic_store (&budget->paid_ns, pxi_max (paid_ns (check, cause), check->began_ns) +
-                                            BUDGET_PART * (now_ns - check->began_ns));
-        atomic_store (&budget->key, budget_key (check, cause));
+        struct pxi_budget *budget = budget_of (check, cause);
+        budget->paid_ns =
+            pxi_max (budget->paid_ns, check->began_ns) + BUDGET_PART * (now_ns - check->began_ns);
     }
     atomic_store (ENTRY (history->shapes, check->shape), check->shape * CHECK_EVERY + 1);
     return false;

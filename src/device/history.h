@@ -11,7 +11,9 @@ typedef struct pxi_history {
     _Atomic uint64_t shapes[256]; /* a hash, and in its low bits the chunks since the last check */
     _Atomic uint64_t parameters[512]; /* hashes of the values in the last check */
     struct pxi_budget {
-        _Atomic uint64_t key;
+        _Atomic uint64_t key, n_occasions;
+        _Atomic uint64_t
+            last_row; /* of the last chunk; one that is not beyond it begins a launch */
         _Atomic uint64_t
             paid_ns; /* time when the checks of one cause are within their share again */
     } budgets[256];
@@ -26,6 +28,8 @@ typedef struct pxi_check {
     /* Set by pxi_history_plan (). */
     uint64_t row;  /* first of one row of work groups */
     bool is_whole; /* the guards cover the whole buffers */
+    bool suspects_planes;
+    bool is_wide; /* all work groups of the row run, not only some */
     uint64_t parameters[PX_KERNEL_ARGS_MAX], declarations, shape, causes, began_ns;
 } pxi_check;
 
@@ -34,7 +38,7 @@ bool pxi_history_is_parameter (const pxi_launch_arg *arg);
 void pxi_history_add_parameter (pxi_check *check, uint32_t index, const void *value);
 /* Count a chunk, and return whether it has to be checked. */
 bool pxi_history_plan (pxi_check *check, uint64_t now_ns);
-/* Record a check that has passed. True: its row has done nothing, so check the one that check->row is now. */
+/* Record a check that has passed. True: check again, with the fields as they are now. */
 bool pxi_history_passed (pxi_check *check, uint64_t now_ns);
 
 #endif

@@ -98,6 +98,7 @@ typedef enum pxi_device_kind {
     PXI_DEVICE_MSG_RAN,      /* id, err, text, first, total_ns, kernel_ns, check_ns */
     PXI_DEVICE_MSG_RELEASED, /* id */
     PXI_DEVICE_MSG_PRINTED,  /* id of a RUN, text */
+    PXI_DEVICE_MSG_RUNNING, /* id of a RUN, whose time limit starts again; total_ns = its least length */
 } pxi_device_kind;
 
 typedef struct pxi_device_message {

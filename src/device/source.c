@@ -7,6 +7,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include <peerexec/kernel.h>
+
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "module/files.h"
@@ -20,10 +22,15 @@ typedef struct shipped_head {
 
 pxi_source pxi_source_of (const px_range_def *def)
 {
-    return (pxi_source){.flags = strstr (def->source, "include") ? PXI_SOURCE_IS_OPEN : 0,
+    /* The kernels of one file then have the same text, and share its binary. */
+    const bool is_file =
+        strncmp (def->source, PX_KERNEL_FILE_MARK, strlen (PX_KERNEL_FILE_MARK)) == 0;
+    const bool includes =
+        strstr (def->source, "include") || (def->options && strstr (def->options, "-include"));
+    return (pxi_source){.flags = includes ? PXI_SOURCE_IS_OPEN : 0,
                         .kernel = def->kernel,
                         .options = def->options ? def->options : "",
-                        .file = def->file ? def->file : "",
+                        .file = def->file && !is_file ? def->file : "",
                         .text = def->source,
                         .size = strlen (def->source)};
 }
@@ -98,4 +105,44 @@ pxi_bytes *pxi_source_shipped (const pxi_module *module, const char *task)
     pxi_bytes_release (all);
     pxi_descriptor_close (fd);
     return packed;
+}
+
+static bool has_headers (const pxi_bytes *packed)
+{
+    pxi_source source;
+    return pxi_source_parse (packed, &source) && source.flags & PXI_SOURCE_HAS_HEADERS;
+}
+
+/* A program that has left its directory still has the files that it started with. */
+px_err pxi_source_find (const pxi_module *module, const px_range_def *def, pxi_bytes **packed,
+                        char *why)
+{
+    const pxi_source source = pxi_source_of (def);
+    pxi_bytes *shipped = pxi_source_shipped (module, def->name), *own = NULL;
+    const px_err err = !shipped || module->is_origin
+                           ? pxi_source_pack (&source, &own, shipped ? NULL : why)
+                           : PX_OK;
+    const bool is_own = !shipped || has_headers (own);
+    *packed = is_own ? own : shipped;
+    pxi_bytes_release (is_own ? shipped : own);
+    return is_own ? err : PX_OK;
+}
+
+void pxi_source_look (const pxi_module *module)
+{
+    bool differs = false;
+    for (uint32_t i = 0;
+         module->is_origin && !module->withheld[0] && i < module->n_tasks && !differs; i++) {
+        const px_range_def *def = module->range_of[i];
+        pxi_bytes *now = NULL;
+        if (!def || !def->source || !pxi_source_of (def).flags ||
+            pxi_source_find (module, def, &now, NULL) != PX_OK)
+            continue;
+        pxi_bytes *shipped = pxi_source_shipped (module, def->name);
+        differs = has_headers (now) && !pxi_bytes_are_same (now, shipped);
+        pxi_bytes_release (shipped);
+        pxi_bytes_release (now);
+    }
+    if (differs != module->has_new_sources)
+        ((pxi_module *)(uintptr_t)module)->has_new_sources = differs;
 }

@@ -44,5 +44,11 @@ bool pxi_source_parse (const pxi_bytes *packed, pxi_source *source);
 int pxi_source_ship (const pxi_module *module);
 /* Return the packed source of a task from the module's bundle; NULL = it has none. */
 pxi_bytes *pxi_source_shipped (const pxi_module *module, const char *task);
+/* Pack the source of a definition as the user has it: from this host in the module's origin, and otherwise from the
+ * bundle. Errors as of pxi_source_pack (). */
+px_err pxi_source_find (const pxi_module *module, const px_range_def *def, pxi_bytes **packed,
+                        char *why);
+/* Update module->has_new_sources, before a job starts. */
+void pxi_source_look (const pxi_module *module);
 
 #endif

@@ -34,9 +34,10 @@ enum {
 
 /* As floats and as doubles: a NaN, a large positive number, a large negative one, and zero. A minimum or a maximum
  * ignores some of them, but not all. In a buffer that is read, two words stand for small numbers of its own type: ONES
- * for kernels that count or compare, and VARIED for those in which equal neighbours cancel. */
-enum { ONES = 0x01010101, VARIED = 0x02030507 };
-static const uint32_t patterns[] = {0x7ff9c35a, 0x4e6e6b28, ONES, 0xce6e6b28, 0, VARIED};
+ * for kernels that count or compare, and VARIED for those in which equal neighbours cancel. ECHO repeats the
+ * values of the rows themselves, for kernels that react only to plausible ones. It is used if planes are suspected. */
+enum { ONES = 0x01010101, VARIED = 0x02030507, ECHO = 0x04040404 };
+static const uint32_t patterns[] = {0x7ff9c35a, 0x4e6e6b28, ONES, 0xce6e6b28, 0, VARIED, ECHO};
 enum { N_PATTERNS = sizeof patterns / sizeof *patterns };
 /* Outputs get other patterns than inputs, so that a copy of an input's guard counts as written. */
 #define OUTPUT_BITS UINT32_C (0x00035aa5)
@@ -49,7 +50,7 @@ typedef struct stage_pass {
     uint64_t begin, end; /* rows, within those of the chunk */
     pxi_launch_layout layout;
     stage_guard guard;
-    bool is_sample, has_written;
+    bool is_sample, is_narrow, has_written;
     uint32_t fills[PX_KERNEL_ARGS_MAX];
     char *block; /* 2 * BLOCK bytes */
     char *why;
@@ -129,6 +130,16 @@ static size_t put_numbers (char *to, const pxi_launch_arg *arg, uint32_t word)
     return n * unit;
 }
 
+/* Return the bytes of the chunk's input for a piece that lies within its window. */
+static const char *input_of (const pxi_stage *stage, uint32_t index, pxi_span piece)
+{
+    uint64_t total = stage->launch->args[index].size;
+    if (stage->launch->args[index].kind == PXI_LAUNCH_WHOLE)
+        return (const char *)stage->wholes[index] + piece.at;
+    return (const char *)stage->input + stage->layout->in_at[index] +
+           (piece.at + total - stage->layout->window[index].at) % total;
+}
+
 /* Write what a piece of an argument's buffer has if the buffer is filled with its pattern. */
 static void fill (char *to, const stage_pass *pass, uint32_t index, pxi_span piece)
 {
@@ -139,20 +150,13 @@ static void fill (char *to, const stage_pass *pass, uint32_t index, pxi_span pie
         period = put_numbers (bytes, &pass->stage->launch->args[index], word);
     else
         memcpy (bytes, &word, sizeof word);
+    const pxi_span own = pass->layout.own[index];
+    const char *from = word == ECHO && own.size ? input_of (pass->stage, index, own) : bytes;
+    period = from == bytes ? period : own.size;
     for (; filled < period && filled < piece.size; filled++)
-        to[filled] = bytes[(piece.at + filled) % period];
+        to[filled] = from[(piece.at + filled) % period];
     for (; filled < piece.size; filled *= 2)
         memcpy (to + filled, to, pxi_min (filled, piece.size - filled));
-}
-
-/* Return the bytes of the chunk's input for a piece that lies within its window. */
-static const char *input_of (const pxi_stage *stage, uint32_t index, pxi_span piece)
-{
-    uint64_t total = stage->launch->args[index].size;
-    if (stage->launch->args[index].kind == PXI_LAUNCH_WHOLE)
-        return (const char *)stage->wholes[index] + piece.at;
-    return (const char *)stage->input + stage->layout->in_at[index] +
-           (piece.at + total - stage->layout->window[index].at) % total;
 }
 
 typedef px_err piece_fn (stage_pass *pass, uint32_t index, pxi_span piece);
@@ -196,15 +200,16 @@ px_err pxi_stage_blame_write (const pxi_launch *launch, pxi_span rows, uint32_t 
     if (!pxi_launch_is_written (arg))
         return pxi_fail (PX_EINVAL, why,
                          "argument %u is declared as an input, but the kernel writes it: pass it "
-                         "with PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT (), or check "
+                         "with one of the INOUT or OUT macros, or check "
                          "whether an argument's element count is too small",
                          index + 1);
     return pxi_fail (
         PX_EINVAL, why,
         "the work items of rows %" PRIu64 " to %" PRIu64 " write element %" PRIu64
         " of argument %u, outside their part of that buffer (%" PRIu64 " elements from %" PRIu64
-        " on): correct the stride or the split dimension. Use PX_PLANES () for an index such as k "
-        "* n + i, PX_GROUPS_OUT () for get_group_id (), and otherwise PX_WHOLE_INOUT ()",
+        " on): correct the count, the element type, the stride or the split dimension. Use "
+        "PX_PLANES () for an index such as k * n + i, a GROUPS_OUT argument for get_group_id (), "
+        "and otherwise WHOLE_INOUT",
         first, first + rows.size - 1, at / each, index + 1, own.size / each, own.at / each);
 }
 
@@ -293,7 +298,7 @@ static px_err run_once (stage_pass *pass, char *result)
         if (is_copied || pxi_launch_is_sliced (&launch->args[i]))
             PX_TRY (upload (pass, i));
     }
-    PX_TRY (stage->ops->run (stage->context, pass->begin, pass->end, pass->is_sample));
+    PX_TRY (stage->ops->run (stage->context, pass->begin, pass->end, pass->is_narrow));
     for (uint32_t i = 0; i < launch->n_args; i++) {
         if (launch->args[i].kind == PXI_LAUNCH_IN || launch->args[i].kind == PXI_LAUNCH_WHOLE)
             PX_TRY (expect_unwritten (pass, i));
@@ -337,7 +342,8 @@ static px_err blame (const stage_pass *pass, uint32_t index)
     if (arg->kind == PXI_LAUNCH_OUT)
         return pxi_fail (PX_EINVAL, pass->why,
                          "argument %u is declared as an output, but the kernel reads it, or writes "
-                         "only a part of an element: pass it with PX_ROWS_INOUT (), or check "
+                         "only a part of an element: pass it with PX_ROWS_INOUT () or "
+                         "PX_BUFFER_INOUT (), or check "
                          "whether an argument's element count is too small",
                          index + 1);
     return pxi_fail (
@@ -500,8 +506,10 @@ px_err pxi_stage_sample (const pxi_stage *stage, pxi_check *check, char *why)
     stage_pass pass;
     px_err err = begin_pass (&pass, stage, why);
     pass.is_sample = true;
+    pass.is_narrow = !check->is_wide;
     if (err == PX_OK)
-        err = check_rows (&pass, check->row, end, check->is_whole ? WHOLE : WIDE, N_PATTERNS);
+        err = check_rows (&pass, check->row, end, check->is_whole ? WHOLE : WIDE,
+                          N_PATTERNS - !check->suspects_planes);
     check->has_written = pass.has_written;
     free (pass.block);
     return err;

@@ -46,7 +46,7 @@ typedef struct pxi_step_copy {
 typedef struct pxi_step_greeting {
     uint32_t n_devices; /* of the peer */
     uint32_t units;     /* pxi_device_wave_units () */
-    char name[PXI_DEVICE_NAME_SIZE];
+    uint64_t memory_size, alloc_size_max;
 } pxi_step_greeting;
 
 typedef struct pxi_step_view {

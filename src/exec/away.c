@@ -190,6 +190,13 @@ static bool branch_allows (const pxi_open_branch *branch)
            !atomic_load (&branch->cancelled);
 }
 
+/* Launches send their sources along. Any other subtask would find the outdated ones in the bundle. */
+static bool lacks_sources (const pxi_pool *pool, const pxi_item *item)
+{
+    return pool->config.module->has_new_sources &&
+           (item->typed || !(item->branch->range || item->branch->is_step));
+}
+
 /* Return whether other peers may take the subtask. One that crashed elsewhere comes back only if no third peer can try
  * it. It then stays here: the peer where it crashed is free again, and would take it until it has crashed too often. */
 static bool may_leave (const pxi_pool *pool, const pxi_item *item)
@@ -197,6 +204,17 @@ static bool may_leave (const pxi_pool *pool, const pxi_item *item)
     if (atomic_load (&pxi_item_run (item)->stopped) || atomic_load (&item->cancelled) ||
         item->crashes || item->is_local)
         return false;
+    if (lacks_sources (pool, item)) {
+        const px_failure note = {
+            .code = PX_ESTATE,
+            .task = pool->config.module->name,
+            .peer = pool->config.peer_name,
+            .message = PXI_NOTE_WARNS
+            "a kernel's file has changed since the program started, so tasks run only on this "
+            "host: write the file earlier, or launch from main ()"};
+        pxi_run_note (pxi_item_run (item), &note);
+        return false;
+    }
     if (!item->typed)
         return branch_allows (item->branch);
     const pxi_open_branch *away = atomic_load (&item->owner->item->away);
@@ -207,7 +225,8 @@ static bool may_leave (const pxi_pool *pool, const pxi_item *item)
 bool pxi_away_must_stay (const pxi_pool *pool, const pxi_item *item)
 {
     int32_t number = item->typed ? number_of_spawned (pool, item, NULL) : item->branch->number;
-    return number <= 0 || item->is_local || pxi_item_is_unwanted (item);
+    return number <= 0 || item->is_local || lacks_sources (pool, item) ||
+           pxi_item_is_unwanted (item);
 }
 
 pxi_open_branch *pxi_away_new_branch (px_task *task)
@@ -327,7 +346,7 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
     *taken = (pxi_taken){.subtask = item->subtask,
                          .branch = atomic_load (&branch->id),
                          .point = id_of_point (pool, item, branch),
-                         .number = (uint32_t)branch->number,
+                         .number = lacks_sources (pool, item) ? 0 : (uint32_t)branch->number,
                          .most = branch->rises ? PXI_NUMBER_MAX : 0,
                          .run = pxi_item_run (item)->id,
                          .attempts = item->attempts,

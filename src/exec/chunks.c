@@ -68,6 +68,8 @@ bool pxi_range_may_leave (const pxi_pool *pool, const pxi_range *range, const px
     bool own = take->who.device && take->who.peer == pool->config.peer_id;
     if (!is_open (range) || (!own && (branch->number <= 0 || atomic_load (&branch->capped))))
         return false;
+    if (take->who.device && !own && !range->id && pool->config.module->has_new_sources)
+        return false;
     if (take->is_released && (take->who.device ? range->needs_new_devices : range->needs_new_slots))
         return false;
     return take->who.device ? range->def->source && range->task == take->task
@@ -578,7 +580,10 @@ void pxi_range_tell_wrong (pxi_range *range, const pxi_who *who, const char *why
     pthread_mutex_lock (&pool->lock);
     pxi_cut_wrong (&range->cut, who, pxi_clock_ns ());
     pxi_run_note (range->branch->task->fiber->run, &note);
-    pxi_pool_notify (pool, &notice);
+    if (range->is_variant)
+        use_slots (pool, range->task, PXI_RANK_YES);
+    else
+        pxi_pool_notify (pool, &notice);
     happened (pool, range);
     pthread_mutex_unlock (&pool->lock);
 }

@@ -31,6 +31,11 @@ bool pxi_data_set_input (pxi_item *item, const px_data *data, size_t n, const vo
 /* Add to the notice of a run whose result stays what the agent needs to keep it. Takes the run's file. */
 void pxi_data_finish (const pxi_item *root, pxi_note_finished *finished);
 
+/* ---- file.c, on any thread without the lock ---- */
+/* Publish a file without waiting. The agent has it before any subtask that is handed over later. */
+px_err pxi_file_publish_later (pxi_pool *pool, int fd, px_data *data);
+void pxi_file_unpublish (pxi_pool *pool, const px_data *data);
+
 /* ---- read.c, with the lock ---- */
 /* Takes the bytes of the answer. */
 void pxi_read_answer (pxi_pool *pool, pxi_cmd_read *answer);

@@ -18,6 +18,7 @@
 #include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/thread.h"
+#include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
 #include "exec/talk.h"
@@ -193,14 +194,13 @@ static pxi_note_file note_of (pxi_file_word word, const px_data *data)
 }
 
 /* Nothing can recompute the bytes, so a random number serves as their checksum. */
-px_err px_task_publish (px_task *task, int fd, px_data *data)
+static px_err name_file (const pxi_executor_config *config, int fd, px_data *data,
+                         pxi_note_file *note)
 {
     struct stat status;
     uint64_t random[2];
-    pxi_cmd_file answer;
-    if (!task || !data || fstat (fd, &status) != 0 || !S_ISREG (status.st_mode) || !status.st_size)
+    if (fstat (fd, &status) != 0 || !S_ISREG (status.st_mode) || !status.st_size)
         return PX_EINVAL;
-    const pxi_executor_config *config = &task->fiber->pool->config;
     if (!config->has_questions)
         return PX_ESTATE;
     if (getrandom (random, sizeof random, 0) != sizeof random)
@@ -211,11 +211,36 @@ px_err px_task_publish (px_task *task, int fd, px_data *data)
                            .result_size = (uint64_t)status.st_size,
                            .sum = random[1] | 1,
                            .holder = config->peer_id};
-    pxi_note_file note = note_of (PXI_FILE_PUBLISH, &named);
-    if ((note.fd = fcntl (fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)) < 0)
-        return PX_ESYSTEM;
+    *data = named;
+    *note = note_of (PXI_FILE_PUBLISH, &named);
+    note->fd = fcntl (fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    return note->fd < 0 ? PX_ESYSTEM : PX_OK;
+}
+
+px_err pxi_file_publish_later (pxi_pool *pool, int fd, px_data *data)
+{
+    pxi_notice notice = {.kind = PXI_NOTE_FILE};
+    const px_err err = name_file (&pool->config, fd, data, &notice.file);
+    if (err != PX_OK)
+        return err;
+    pthread_mutex_lock (&pool->lock);
+    notice.file.token = ++pool->n_file_asks;
+    pxi_pool_notify (pool, &notice);
+    pthread_mutex_unlock (&pool->lock);
+    return PX_OK;
+}
+
+px_err px_task_publish (px_task *task, int fd, px_data *data)
+{
+    px_data named;
+    pxi_note_file note;
+    pxi_cmd_file answer;
+    px_err err =
+        task && data ? name_file (&task->fiber->pool->config, fd, &named, &note) : PX_EINVAL;
+    if (err != PX_OK)
+        return err;
     pxi_fiber_bind (task->fiber); /* another job could not rely on the reference */
-    px_err err = question (task, note, &answer);
+    err = question (task, note, &answer);
     pxi_bytes_release (answer.text);
     if (err == PX_OK)
         *data = named;
@@ -226,9 +251,12 @@ px_err px_task_publish (px_task *task, int fd, px_data *data)
 
 void px_task_unpublish (px_task *task, const px_data *data)
 {
-    pxi_pool *pool = task ? task->fiber->pool : NULL;
-    if (!pool || !data || !pool->config.has_questions)
-        return;
+    if (task && data && task->fiber->pool->config.has_questions)
+        pxi_file_unpublish (task->fiber->pool, data);
+}
+
+void pxi_file_unpublish (pxi_pool *pool, const px_data *data)
+{
     pthread_mutex_lock (&pool->lock);
     pxi_pool_notify (
         pool, &(pxi_notice){.kind = PXI_NOTE_FILE, .file = note_of (PXI_FILE_UNPUBLISH, data)});

@@ -879,6 +879,7 @@ static void pool_free (pxi_pool *pool)
     pxi_reuse_end (pool);
     pxi_kernel_free_sources (pool);
     pxi_published_free_all (pool);
+    pxi_map_fini (&pool->wrong_variants);
     pxi_bytes_release (pool->broadcast);
     pthread_cond_destroy (&pool->wake);
     pthread_mutex_destroy (&pool->lock);
@@ -964,6 +965,7 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     pxi_list_init (&pool->questions);
     pxi_list_init (&pool->ranges);
     pxi_list_init (&pool->published);
+    pxi_map_init (&pool->wrong_variants, EXPORTED_MAX, 0);
     pxi_reuse_begin (pool, config->id_base);
     atomic_store (&pool->next_sleep_ns, UINT64_MAX);
     atomic_store (&pool->alerts, ALERT_SURPLUS);

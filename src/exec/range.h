@@ -33,6 +33,7 @@ struct pxi_range {
     const px_range_def *def;
     pxi_open_branch *branch;
     uint32_t task;
+    bool is_variant;                         /* a wrong result is no reason to ban its task */
     bool needs_new_slots, needs_new_devices; /* of peers with PXI_FEATURE_KERNELS */
     uint64_t most_here; /* indices that a chunk in a slot here may have, however slow they are */
     uint64_t part;      /* most indices of such a chunk otherwise, however fast they are */

@@ -478,10 +478,11 @@ struct pxi_pool {
     _Atomic bool
         has_stale_values; /* PX_GLOBAL () variables have changed since the job shipped them */
     _Atomic bool has_old_devices; /* only peers of 0.5.0 have some */
-    pxi_bytes **sources;  /* by task: kernels with their headers (kernel/code.c); NULL = none */
-    pxi_list published;   /* kernel/published.c */
-    uint8_t *range_uses;  /* by task: a pxi_rank_use */
-    pxi_item *preparing;  /* subtask that exec/prepare.c holds; NULL = none. Under lock */
+    pxi_bytes **sources;    /* by task: kernels with their headers (kernel/code.c); NULL = none */
+    pxi_map wrong_variants; /* kernel/staged.c */
+    pxi_list published;     /* kernel/published.c */
+    uint8_t *range_uses;    /* by task: a pxi_rank_use */
+    pxi_item *preparing;    /* subtask that exec/prepare.c holds; NULL = none. Under lock */
     pxi_bytes *broadcast; /* large broadcast data that was fetched last; NULL = none. Under lock */
     pxi_effects_job effects; /* only with config.effects */
     pxi_map requests;        /* shared results that are computed or known, by name */

@@ -64,6 +64,8 @@ typedef struct pxi_module {
     uint32_t n_shared;             /* tasks whose results are */
     const px_call_def **call_of;   /* of each task; NULL = it is no call (peerexec/call.h) */
     uint32_t n_calls;
+    bool is_origin; /* this process has read the files of its kernels for the bundle, */
+    _Atomic bool has_new_sources;        /* and they have changed since (device/source.h) */
     pxi_local_roots *roots;              /* NULL = it is not loaded in this process */
     pxi_map by_function;                 /* address -> index */
     const px_global_def *const *globals; /* variables whose values travel: module/values.h */

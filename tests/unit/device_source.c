@@ -41,7 +41,17 @@ Test (source, tells_which_elements_may_be_rounded)
     cr_expect_eq (kinds, PXI_HAS_FLOATS | PXI_HAS_INTEGERS);
     cr_expect_eq (pxi_elements_of (&source, 1), PXI_HAS_DOUBLES);
     cr_expect_eq (pxi_elements_of (&source, 2), PXI_HAS_INTEGERS);
-    cr_expect (pxi_elements_are_close (kinds, &body, &rounded, sizeof body, 1e-5));
-    cr_expect_not (pxi_elements_are_close (kinds, &body, &rounded, sizeof body, 1e-7));
-    cr_expect_not (pxi_elements_are_close (kinds, &body, &other, sizeof body, 1e-5));
+    cr_expect (pxi_elements_are_close (kinds, &body, &rounded, sizeof body, 1e-5, 0));
+    cr_expect_not (pxi_elements_are_close (kinds, &body, &rounded, sizeof body, 1e-7, 0));
+    cr_expect_not (pxi_elements_are_close (kinds, &body, &other, sizeof body, 1e-5, 0));
+}
+
+Test (source, allows_a_member_of_a_vector_to_cancel)
+{
+    const float c[] = {3, -8, 1e-7f, 0}, rounded[] = {3, -8, -2e-7f, 0},
+                wrong[] = {3, -8, 0.01f, 0};
+    const double scale = pxi_elements_scale (PXI_HAS_FLOATS, c, sizeof c);
+    cr_expect_eq (scale, 8);
+    cr_expect (pxi_elements_are_close (PXI_HAS_FLOATS, rounded, c, sizeof c, 1e-5, scale));
+    cr_expect_not (pxi_elements_are_close (PXI_HAS_FLOATS, wrong, c, sizeof c, 1e-5, scale));
 }

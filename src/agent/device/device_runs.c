@@ -376,8 +376,18 @@ static void fail (pxi_agent *agent, pxi_agent_device *device, pxi_agent_run *run
                                                 (!is_launch (run) || err == PX_ETIMEOUT));
         banned &= !run->has_own_source;
     }
+    char advised[PX_WHY_SIZE];
+    if (is_launch (run) && err == PX_ETIMEOUT && !completion->program_failed) {
+        pxi_fail (err, advised, "%s: if the kernel needs more time, raise limit_s in its range",
+                  text);
+        text = advised;
+    }
     /* Programs print this code, so the user learns why a launch does not use the device. */
-    give_up (agent, run, is_launch (run) && err == PX_ETOOBIG ? PX_EFAILED : err, banned, text);
+    give_up (agent, run,
+             is_launch (run) && !pxi_attempt_is_step (&run->attempt) && err == PX_ETOOBIG
+                 ? PX_EFAILED
+                 : err,
+             banned, text);
 }
 
 static void complete (pxi_agent *agent, pxi_agent_device *device,

@@ -3,6 +3,7 @@
 #include "agent/device/runs.h"
 #include "base/number.h"
 
+enum { SUPERSEDED_BYTES_MAX = 64 << 20 };
 #define KEPT_NS (30 * PXI_SECOND) /* after their last use */
 
 static bool drop_shared (pxi_agent_device *device, pxi_device_shared *shared)
@@ -84,6 +85,20 @@ static pxi_device_shared *make_room (pxi_agent_device *device, uint64_t size, ui
     return place;
 }
 
+/* An input that changes in each launch leaves copies that nobody will use again. */
+static void drop_superseded (const pxi_agent_run *run, uint64_t now_ns)
+{
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < PXI_DEVICE_BUFFERS_MAX; i++) {
+        pxi_device_shared *shared = &run->device->shared[i];
+        if (!shared->kept || shared->used_ns >= now_ns || shared->task != run->attempt.task ||
+            !pxi_same_job (shared->job, run->attempt.job))
+            continue;
+        const bool is_dropped = size > SUPERSEDED_BYTES_MAX && drop_shared (run->device, shared);
+        size += is_dropped ? 0 : shared->size;
+    }
+}
+
 px_err pxi_device_add_kept (const pxi_agent_run *run, pxi_shared_name name, const char *whole,
                             pxi_span part, uint64_t now_ns, pxi_device_arg *arg)
 {
@@ -93,6 +108,8 @@ px_err pxi_device_add_kept (const pxi_agent_run *run, pxi_shared_name name, cons
                             .kept = shared ? shared->kept : 0};
     if (shared || !part.size)
         return PX_OK;
+    if (run->attempt.n_data)
+        drop_superseded (run, now_ns);
     shared = whole ? make_room (run->device, part.size, now_ns) : NULL;
     const px_err err =
         shared ? pxi_device_keep (run->device->client, whole + part.at, part.size, &arg->kept)

@@ -53,8 +53,11 @@ px_err pxi_device_run_program (pxi_agent_run *run, const pxi_launch *launch,
     const px_range_def *def = run->module->range_of[run->attempt.task];
     char prelude[PXI_PRELUDE_SIZE] = "";
     pxi_source source = pxi_source_of (def);
-    pxi_bytes *shipped =
-        !packed && source.flags ? pxi_source_shipped (run->module, def->name) : NULL;
+    pxi_bytes *shipped = NULL;
+    if (!packed && source.flags && run->module->has_new_sources)
+        pxi_source_find (run->module, def, &shipped, NULL);
+    else if (!packed && source.flags)
+        shipped = pxi_source_shipped (run->module, def->name);
     px_err err = !(packed || shipped) || pxi_source_parse (packed ? packed : shipped, &source)
                      ? PX_OK
                      : PX_EMALFORMED;

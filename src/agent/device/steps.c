@@ -99,7 +99,9 @@ static pxi_bytes *result (pxi_agent *agent, pxi_agent_run *run,
 {
     const pxi_device_info *info = &run->device->info;
     pxi_step_greeting greeting = {.n_devices = agent->devices->n,
-                                  .units = pxi_device_wave_units (info)};
+                                  .units = pxi_device_wave_units (info),
+                                  .memory_size = info->memory_size,
+                                  .alloc_size_max = info->alloc_size_max};
     pxi_step step;
     memcpy (&step, run->slot_data, sizeof step); /* the input of a stopped run may be gone */
     if (step.kind == PXI_STEP_OPEN)
@@ -108,7 +110,6 @@ static pxi_bytes *result (pxi_agent *agent, pxi_agent_run *run,
             pxi_device_storage_key (pxi_device_job_key (run->attempt.job), step.storages[0]));
     if (step.kind != PXI_STEP_GREET)
         return pxi_device_run_result (agent, run, completion);
-    memcpy (greeting.name, info->name, sizeof greeting.name);
     return pxi_bytes_copy (&greeting, sizeof greeting);
 }
 

@@ -9,7 +9,8 @@
 enum {
     NOISE_PART = 20,    /* of a launch's time: a smaller gain is none */
     NEEDLESS_PART = 32, /* the same for a further device */
-    FORGET_FACTOR = 128,
+    FORGET_FACTOR = 16, /* doubles each time, */
+    DOUBLINGS_MAX = 4,
 };
 #define TIME_MAX_NS (UINT64_C (1) << 50)
 
@@ -148,19 +149,31 @@ static uint32_t kind_of (const pxi_balance_look *look, const pxi_split *split)
     return 2U * ((pxi_split_devices (split) & look->remote) != 0) + (split->n > 1);
 }
 
+/* The first launches with a split also compile and check, so the fastest counts until there are enough samples. */
 static uint64_t overhead_ns (const pxi_balance *balance, uint32_t kind)
 {
     struct pxi_overhead copy = balance->overheads[kind];
-    const uint64_t ns =
-        copy.n > 1 ? pxi_timings_median (copy.ns, (uint32_t)pxi_min (copy.n, PXI_OVERHEADS_MAX))
-                   : 0;
-    return (balance->spent_ns - copy.at_ns) / FORGET_FACTOR > ns + balance->move_ns ? 0 : ns;
+    if (copy.n < 2)
+        return 0;
+    const uint64_t median_ns =
+        pxi_timings_median (copy.ns, (uint32_t)pxi_min (copy.n, PXI_OVERHEADS_MAX));
+    const uint64_t ns = copy.n < PXI_OVERHEADS_MAX ? copy.ns[0] : median_ns;
+    return (balance->spent_ns - copy.at_ns) / FORGET_FACTOR >> copy.n_forgotten >
+                   ns + balance->move_ns
+               ? 0
+               : ns;
 }
 
 void pxi_balance_add_overhead (pxi_balance *balance, const pxi_balance_look *look,
                                const pxi_split *split, uint64_t ns)
 {
-    struct pxi_overhead *overhead = &balance->overheads[kind_of (look, split)];
+    const uint32_t kind = kind_of (look, split);
+    struct pxi_overhead *overhead = &balance->overheads[kind];
+    if (kind != balance->last_kind && overhead->n > 1 && !overhead_ns (balance, kind)) {
+        overhead->n_forgotten += overhead->n_forgotten < DOUBLINGS_MAX;
+        overhead->n = 0;
+    }
+    balance->last_kind = kind;
     overhead->ns[overhead->n++ % PXI_OVERHEADS_MAX] = pxi_min (ns, TIME_MAX_NS);
     overhead->at_ns = balance->spent_ns;
 }

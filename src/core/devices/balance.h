@@ -33,7 +33,9 @@ typedef struct pxi_balance {
     struct pxi_overhead {
         uint64_t ns[PXI_OVERHEADS_MAX];
         uint64_t n, at_ns; /* spent_ns at the last sample */
+        uint32_t n_forgotten;
     } overheads[4];
+    uint32_t last_kind;
     uint64_t spent_ns, regret_ns, move_ns;
 } pxi_balance;
 

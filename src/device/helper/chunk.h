@@ -20,6 +20,8 @@ typedef struct pxi_helper_chunk {
     cl_mem mems[PX_KERNEL_ARGS_MAX]; /* the kernel's buffers */
     uint32_t read_only;              /* as in pxi_stage */
     bool prints;                     /* the text of the kernel's next run goes to the user */
+    bool is_checked;                 /* a sample of it has been */
+    bool has_run;                    /* on storages, so a failure is no refusal any more */
     bool compiled;                   /* the driver may have compiled the kernel for a run */
     uint64_t kernel_ns;              /* duration of the last run */
     char *why;
@@ -31,6 +33,8 @@ px_err pxi_helper_check (pxi_helper_chunk *run, cl_int code, const char *what);
 px_err pxi_helper_admit (pxi_helper_chunk *run);
 /* Pass `mems` and the scalars to the kernel. */
 px_err pxi_helper_bind (pxi_helper_chunk *run);
+/* Start the time limit of the chunk again, and raise it to `ns`. Short times are ignored. */
+void pxi_helper_renew_limit (const pxi_helper_chunk *run, double ns);
 /* The operations of pxi_stage_ops, on `mems`. */
 px_err pxi_helper_run_rows (void *run, uint64_t begin, uint64_t end, bool is_sample);
 px_err pxi_helper_write (void *run, uint32_t arg, pxi_span span, const void *bytes, uint64_t pitch);

@@ -9,9 +9,14 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/number.h"
 #include "base/prng.h"
 #include "device/helper/chunk.h"
 #include "device/prelude.h"
+
+enum { UNIT_ITEMS = 256 }; /* that a compute unit of a GPU runs at once, at least */
+#define RENEWED_MIN_NS 1e8
+#define RENEWED_MAX_NS 1e14
 
 px_err pxi_helper_check (pxi_helper_chunk *run, cl_int code, const char *what)
 {
@@ -188,6 +193,16 @@ px_err pxi_helper_bind (pxi_helper_chunk *run)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
+void pxi_helper_renew_limit (const pxi_helper_chunk *run, double ns)
+{
+    pxi_device_message message;
+    if (ns < RENEWED_MIN_NS)
+        return;
+    pxi_device_message_init (&message, PXI_DEVICE_MSG_RUNNING, run->request->id);
+    message.total_ns = (uint64_t)(ns < RENEWED_MAX_NS ? ns : RENEWED_MAX_NS);
+    pxi_device_send (run->helper->config->fd, &message, -1);
+}
+
 static px_err launch_part (pxi_helper_chunk *run, const pxi_ndrange_part *part)
 {
     const pxi_opencl *cl = run->helper->cl;
@@ -199,6 +214,11 @@ static px_err launch_part (pxi_helper_chunk *run, const pxi_ndrange_part *part)
     PX_TRY (pxi_helper_check (run, started, "the kernel cannot be started"));
     cl_int code = cl->WaitForEvents (1, &event);
     run->kernel_ns = pxi_clock_ns () - began_ns;
+    run->program->item_ns =
+        (double)run->kernel_ns /
+        (double)pxi_max (part->global[0] * part->global[1] * part->global[2],
+                         (uint64_t)UNIT_ITEMS * pxi_device_wave_units (&run->helper->info));
+    pxi_helper_renew_limit (run, (double)run->kernel_ns);
     cl->ReleaseEvent (event);
     cl->Finish (run->helper->queues[0]); /* some drivers print only now */
     pxi_helper_pass_output (run->helper, run->prints ? run->request->id : 0);

@@ -13,7 +13,13 @@
 #include "base/number.h"
 #include "device/helper/chunk.h"
 
-enum { FLANK_BYTES = 64, FLANKS_MAX = 1 << 18, TRIAL_RUNS = 5 };
+enum {
+    FLANK_BYTES = 64,
+    FLANKS_MAX = 1 << 18,
+    SMALL_INPUT = 1 << 16,
+    TRIAL_RUNS = 5,
+    LIMIT_FACTOR = 4
+};
 #define TRIAL_NS UINT64_C (10000000) /* after which a trial is not repeated */
 
 typedef struct staged_copy {
@@ -151,7 +157,7 @@ static bool may_write_input (const pxi_helper_chunk *run)
 static px_err sample (pxi_helper_chunk *run, pxi_check *check)
 {
     staged_copy copy;
-    check->has_written = true;
+    check->has_written = run->is_checked = true;
     if (!pxi_launch_is_splittable (&run->launch))
         return may_write_input (run) ? verify (run) : PX_OK;
     px_err err =
@@ -209,6 +215,18 @@ typedef struct flank {
     char *bytes;
 } flank;
 
+/* An input that the kernel could write is compared, too: always if it is small, and otherwise after a check. */
+static bool is_watched (const pxi_helper_chunk *run, uint32_t index)
+{
+    bool is =
+        run->mems[index] && !(run->read_only >> index & 1) &&
+        (run->is_checked ||
+         run->layout.window[index].size * pxi_launch_planes (&run->launch, index) <= SMALL_INPUT);
+    for (uint32_t i = 0; i < run->launch.n_args; i++)
+        is &= run->mems[i] != run->mems[index] || !pxi_launch_is_written (&run->launch.args[i]);
+    return is;
+}
+
 static px_err save_flank (pxi_helper_chunk *run, uint32_t index, uint32_t side, flank *saved)
 {
     const pxi_launch_arg *arg = &run->launch.args[index];
@@ -216,7 +234,9 @@ static px_err save_flank (pxi_helper_chunk *run, uint32_t index, uint32_t side, 
     pxi_span spans[2];
     pxi_span_flanks (run->layout.own[index],
                      pxi_min (arg->stride + FLANK_BYTES, FLANKS_MAX / planes), arg->size, spans);
-    if (!pxi_launch_is_written (arg) || !spans[side].size)
+    if (!pxi_launch_is_written (arg))
+        spans[side] = !side && is_watched (run, index) ? run->layout.window[index] : (pxi_span){0};
+    if (!spans[side].size)
         return PX_OK;
     *saved = (flank){.span = spans[side], .size = planes * spans[side].size};
     saved->bytes = malloc (2 * saved->size);
@@ -249,6 +269,7 @@ static px_err run_in_place (pxi_helper_chunk *run)
     run->prints = true;
     if (err == PX_OK)
         err = pxi_helper_run_rows (run, run->launch.begin, run->launch.end, false);
+    run->has_run = err == PX_OK;
     for (uint32_t i = 0; i < 2 * PX_KERNEL_ARGS_MAX; i++) {
         if (err == PX_OK && flanks[i].bytes)
             err = compare_flank (run, i / 2, &flanks[i]);
@@ -261,5 +282,9 @@ px_err pxi_helper_run_resident (pxi_helper_chunk *run, bool is_trial)
 {
     PX_TRY (pxi_helper_admit (run));
     PX_TRY (check_if_due (run));
+    /* The chunk may be the whole launch. The sample of a check, or the last chunk, tells how long it may take. */
+    const uint64_t n_items =
+        (run->launch.end - run->launch.begin) * pxi_launch_row_items (&run->launch);
+    pxi_helper_renew_limit (run, LIMIT_FACTOR * run->program->item_ns * (double)n_items);
     return is_trial ? try_chunk (run) : run_in_place (run);
 }

@@ -29,6 +29,7 @@ typedef struct pxi_helper_program {
     size_t largest, required[3]; /* work items of a group; reqd_work_group_size, or all 0 */
     cl_ulong local_memory;       /* bytes that the kernel declares itself */
     uint64_t variants[2];        /* work-group size of the last launch without and with an offset */
+    double item_ns;              /* time for each work item in its last run */
 } pxi_helper_program;
 
 typedef struct pxi_helper_buffer {

@@ -167,7 +167,7 @@ void pxi_helper_step (pxi_helper *helper, pxi_helper_program *program,
     pxi_helper_chunk run = {.helper = helper, .program = program, .request = request, .why = why};
     const px_err err = run_step (&run, helper->slots[request->slot].memory.data);
     if (err != PX_OK)
-        pxi_helper_refuse (answer, err, "%s", why);
+        pxi_helper_refuse (answer, run.has_run && err != PX_EINVAL ? PX_ELOST : err, "%s", why);
     helper->ended_ns = pxi_clock_ns ();
     answer->kernel_ns = run.kernel_ns;
     answer->first = run.compiled;

@@ -250,6 +250,7 @@ static uint64_t find_difference (const pxi_kernel_call *call, const pxi_kernel_r
                          .number = (px_number)arg->number,
                          .absolute = arg->number == PX_NUMBER_FLOAT ? 1e-30 : 1e-300,
                          .relative = call->tolerance};
+    double scale = 0;
     uint32_t kinds = UINT32_MAX; /* not looked up yet */
     for (uint64_t done = 0; done < own.size * pxi_launch_planes (&call->launch, index);
          done += arg->element_size) {
@@ -260,9 +261,10 @@ static uint64_t find_difference (const pxi_kernel_call *call, const pxi_kernel_r
         if (kinds == UINT32_MAX) {
             const pxi_source source = pxi_kernel_source (call);
             kinds = pxi_elements_of (&source, index);
+            scale = pxi_elements_scale (kinds, c->bytes + c->layout.out_at[index], own.size);
         }
         if (!(call->compounds >> index & 1) ||
-            !pxi_elements_are_close (kinds, a, b, arg->element_size, call->tolerance))
+            !pxi_elements_are_close (kinds, a, b, arg->element_size, call->tolerance, scale))
             return at / arg->element_size;
     }
     return UINT64_MAX;

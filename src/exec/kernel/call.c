@@ -241,7 +241,7 @@ static px_err run_call (const pxi_kernel_call *call)
         if (call->buffers[i])
             return pxi_buffers_launch (call);
     }
-    return pxi_kernel_stage (call);
+    return pxi_kernel_stage (call, &(bool){false});
 }
 
 px_err pxi_kernel_launch (px_task *task, const char *point, const px_range_def *kernel,

@@ -1,5 +1,5 @@
-/* The source that a launch compiles. A registered kernel reads its headers once for each job, unless they were shipped
- * with the program. A variant reads them when it is made. */
+/* The source that a launch compiles. A registered kernel reads its headers once for each job. A variant
+ * reads them when it is made. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -97,9 +97,8 @@ static px_err find_headers (pxi_kernel_call *call, uint32_t task, char *why)
     const pxi_source source = pxi_source_of (call->def);
     call->source = source.flags ? cached (pool, task, NULL) : NULL;
     if (source.flags && !call->source) {
-        pxi_bytes *packed = pxi_source_shipped (pool->config.module, call->def->name);
-        if (!packed)
-            PX_TRY (pxi_source_pack (&source, &packed, why));
+        pxi_bytes *packed;
+        PX_TRY (pxi_source_find (pool->config.module, call->def, &packed, why));
         call->source = cached (pool, task, packed);
         if (!call->source)
             return PX_ENOMEM;

@@ -14,7 +14,8 @@ typedef struct pxi_kernel_call {
     const px_range_def *def; /* as registered */
     pxi_bytes *source;       /* packed; NULL = that of `def` is complete */
     bool is_variant;         /* the source or the options differ from those of `def` */
-    bool is_quiet;           /* the kernel's text has been printed before */
+    bool avoids_devices;
+    bool is_quiet; /* the kernel's text has been printed before */
     int32_t number;
     double tolerance;
     uint32_t compounds; /* a bit for each argument whose elements are vectors or structs */
@@ -32,8 +33,8 @@ px_err pxi_kernel_launch (px_task *task, const char *point, const px_range_def *
 uint32_t pxi_kernel_find_overlap (const pxi_kernel_call *call, uint32_t index, const void *memory);
 
 /* ---- staged.c ---- */
-/* Run a launch that has memory for all its arguments. */
-px_err pxi_kernel_stage (const pxi_kernel_call *call);
+/* Run a launch that has memory for all its arguments. Set *has_written if outputs may have changed. */
+px_err pxi_kernel_stage (const pxi_kernel_call *call, bool *has_written);
 
 /* ---- messages.c ---- */
 void pxi_kernel_print (const pxi_kernel_call *call, const void *text, size_t size);
@@ -72,8 +73,8 @@ void pxi_kernel_free_sources (pxi_pool *pool);
 /* ---- published.c ---- */
 /* Return a reference to a published copy of some bytes. Equal bytes get the same one as long as it is cached, so hosts
  * need not fetch them again. NULL = they cannot be published. */
-const px_data *pxi_published_acquire (px_task *task, const void *bytes, size_t size);
-void pxi_published_release (px_task *task, const px_data *data); /* NULL is ignored */
+const px_data *pxi_published_acquire (pxi_pool *pool, const void *bytes, size_t size);
+void pxi_published_release (pxi_pool *pool, const px_data *data); /* NULL is ignored */
 void pxi_published_free_all (pxi_pool *pool);
 
 #endif

@@ -30,10 +30,11 @@ void pxi_kernel_ran_on (const pxi_kernel_call *call, pxi_who who)
 {
     if (call->source && who.device && who.peer != call->task->fiber->pool->config.peer_id &&
         pxi_kernel_source (call).flags & PXI_SOURCE_IS_COMPUTED)
-        pxi_kernel_note (call->task, call->def, NULL, PX_ESTATE,
-                         PXI_NOTE_WARNS
-                         "macros hide the file name in an #include of the kernel, so that header "
-                         "is not sent, and each host reads its own copy: name the file directly");
+        pxi_kernel_note (
+            call->task, call->def, NULL, PX_ESTATE,
+            PXI_NOTE_WARNS
+            "the kernel includes a header with -include or through macros, so that header is not "
+            "sent, and each host reads its own copy: name the file in a plain #include");
 }
 
 /* Return the length of the whole lines of a build log that fit into a message, after the words that introduce them. */
@@ -46,6 +47,8 @@ static int fitting_length (const char *log)
 
 px_err pxi_kernel_lacks_device (const pxi_kernel_call *call, const char *refusal, bool had_device)
 {
+    if (refusal[0]) /* which may be that of a missing header */
+        pxi_kernel_ran_on (call, (pxi_who){.device = 1});
     if (refusal[0])
         px_task_fail_at (call->task, "", 0, "no OpenCL device can run kernel '%s': %.*s",
                          call->def->name, fitting_length (refusal), refusal);

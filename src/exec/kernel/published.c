@@ -4,13 +4,12 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include <peerexec/publish.h>
-
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "exec/data.h"
 #include "exec/kernel/kernel.h"
 
-enum { UNUSED_MAX = 64, UNUSED_BYTES_MAX = 1 << 30 };
+enum { UNUSED_MAX = 64, UNUSED_BYTES_MAX = 256 << 20 };
 
 typedef struct published {
     px_data data; /* first: users have its address */
@@ -27,9 +26,8 @@ static void free_copy (published *copy)
     free (copy);
 }
 
-static published *find (px_task *task, const void *bytes, size_t size)
+static published *find (pxi_pool *pool, const void *bytes, size_t size)
 {
-    pxi_pool *pool = task->fiber->pool;
     published *alike[UNUSED_MAX], *found = NULL;
     uint32_t n = 0;
     pthread_mutex_lock (&pool->lock);
@@ -44,15 +42,14 @@ static published *find (px_task *task, const void *bytes, size_t size)
         if (!found && memcmp (pxi_bytes_data (alike[i]->bytes), bytes, size) == 0)
             found = alike[i];
         else
-            pxi_published_release (task, &alike[i]->data);
+            pxi_published_release (pool, &alike[i]->data);
     }
     return found;
 }
 
 /* Drop the earlier contents of an array, and the oldest copies beyond the limits. */
-static void make_room (px_task *task, uintptr_t origin)
+static void make_room (pxi_pool *pool, uintptr_t origin)
 {
-    pxi_pool *pool = task->fiber->pool;
     pxi_list dropped;
     uint64_t n = 0, size = 0;
     pxi_list_init (&dropped);
@@ -69,37 +66,33 @@ static void make_room (px_task *task, uintptr_t origin)
     }
     pthread_mutex_unlock (&pool->lock);
     PXI_LIST_EACH_OF_SAFE (published, copy, in_pool, &dropped) {
-        px_task_unpublish (task, &copy->data);
+        pxi_file_unpublish (pool, &copy->data);
         free_copy (copy);
     }
 }
 
-/* The task never sees the reference, so its result stays valid for other jobs. */
-static published *publish (px_task *task, const void *bytes, size_t size)
+static published *publish (pxi_pool *pool, const void *bytes, size_t size)
 {
-    const uint32_t n_bound = task->fiber->n_bound;
     published *copy = calloc (1, sizeof *copy);
     if (!copy)
         return NULL;
-    make_room (task, (uintptr_t)bytes);
+    make_room (pool, (uintptr_t)bytes);
     pxi_list_init (&copy->in_pool);
     copy->n_users = 1;
     const int fd = pxi_standard_avoid (memfd_create ("px_whole", MFD_CLOEXEC));
     copy->bytes = fd >= 0 && pxi_file_write (fd, bytes, size) ? pxi_bytes_map (fd) : NULL;
-    if (!copy->bytes || px_task_publish (task, fd, &copy->data) != PX_OK) {
+    if (!copy->bytes || pxi_file_publish_later (pool, fd, &copy->data) != PX_OK) {
         free_copy (copy);
         copy = NULL;
     }
     pxi_descriptor_close (fd);
-    task->fiber->n_bound = n_bound;
     return copy;
 }
 
-const px_data *pxi_published_acquire (px_task *task, const void *bytes, size_t size)
+const px_data *pxi_published_acquire (pxi_pool *pool, const void *bytes, size_t size)
 {
-    pxi_pool *pool = task->fiber->pool;
-    published *copy = find (task, bytes, size);
-    copy = copy ? copy : publish (task, bytes, size);
+    published *copy = find (pool, bytes, size);
+    copy = copy ? copy : publish (pool, bytes, size);
     if (!copy)
         return NULL;
     pthread_mutex_lock (&pool->lock);
@@ -110,13 +103,13 @@ const px_data *pxi_published_acquire (px_task *task, const void *bytes, size_t s
     return &copy->data;
 }
 
-void pxi_published_release (px_task *task, const px_data *data)
+void pxi_published_release (pxi_pool *pool, const px_data *data)
 {
     if (!data)
         return;
-    pthread_mutex_lock (&task->fiber->pool->lock);
+    pthread_mutex_lock (&pool->lock);
     PXI_LIST_ENTRY (data, published, data)->n_users--;
-    pthread_mutex_unlock (&task->fiber->pool->lock);
+    pthread_mutex_unlock (&pool->lock);
 }
 
 void pxi_published_free_all (pxi_pool *pool)

@@ -10,9 +10,11 @@
 #include <peerexec/publish.h>
 #include <peerexec/typed.h>
 
+#include "base/digest.h"
 #include "base/error.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "base/prng.h"
 #include "exec/branch.h"
 #include "exec/data.h"
 #include "exec/kernel/kernel.h"
@@ -34,6 +36,9 @@ typedef struct launch_run {
     const px_data *names[NAMES_MAX]; /* the source or NULL, and whole inputs */
     uint32_t n_names;                /* 0 = all chunks have the format of 0.5.0 */
     uint32_t named;                  /* as in pxi_launch_extension */
+    bool names_later;                /* when the first chunk leaves */
+    bool has_written;
+    uint64_t variant; /* checksum of its source, if it is one */
 } launch_run;
 
 static px_err run_here (px_task *task, const void *input, size_t input_size)
@@ -68,10 +73,36 @@ static bool share_wholes (const launch_run *run, const pxi_launch_layout *layout
     return is_shared;
 }
 
+/* Publish the source and the large whole inputs. False: only the format of 0.5.0 is possible. */
+static bool name_inputs (launch_run *run)
+{
+    const pxi_kernel_call *call = &run->call;
+    uint32_t n = 1;
+    bool is_named = call->task->fiber->pool->config.has_kernels;
+    if (is_named && call->source) {
+        run->names[0] = pxi_published_acquire (
+            call->task->fiber->pool, pxi_bytes_data (call->source), pxi_bytes_size (call->source));
+        is_named = run->names[0] != NULL;
+    }
+    for (uint32_t i = 0; i < call->launch.n_args && is_named; i++) {
+        const pxi_launch_arg *arg = &call->launch.args[i];
+        if (arg->kind != PXI_LAUNCH_WHOLE || arg->size <= INLINE_MAX)
+            continue;
+        run->names[n] = pxi_published_acquire (call->task->fiber->pool, call->data[i], arg->size);
+        run->named |= UINT32_C (1) << i;
+        is_named = run->names[n++] != NULL;
+    }
+    run->n_names = is_named ? n : 0;
+    return is_named;
+}
+
 static pxi_bytes *make_input (const pxi_range *range, const pxi_cmd_take *take, uint64_t begin,
                               uint64_t end, uint32_t *n_names)
 {
-    const launch_run *run = (const launch_run *)range;
+    launch_run *run = (launch_run *)range->branch->range;
+    if (run->names_later)
+        name_inputs (run);
+    run->names_later = false;
     pxi_launch launch = run->call.launch;
     pxi_launch_layout layout;
     begin /= run->row_items;
@@ -104,6 +135,21 @@ static bool is_believed (launch_run *run, const pxi_cut_chunk *chunk,
            pxi_kernel_agrees (&run->call, middle / run->row_items, result, chunk->who.device, why);
 }
 
+static uint64_t variant_key (const launch_run *run, pxi_who who)
+{
+    return pxi_mix64 (run->variant + pxi_mix64 (who.peer) + who.device);
+}
+
+/* A device's peer bans whole tasks. A wrong variant is kept from the device only by this job. */
+static void bar_variant (const launch_run *run, pxi_who who)
+{
+    pxi_pool *pool = run->call.task->fiber->pool;
+    pthread_mutex_lock (&pool->lock);
+    if (run->call.is_variant)
+        pxi_map_put (&pool->wrong_variants, variant_key (run, who), 1);
+    pthread_mutex_unlock (&pool->lock);
+}
+
 static px_err take_result (pxi_range *range, const pxi_item *item)
 {
     launch_run *run = (launch_run *)range;
@@ -125,12 +171,14 @@ static px_err take_result (pxi_range *range, const pxi_item *item)
             call->task, "", 0,
             "received a malformed result (%zu bytes) of kernel '%s': please report this as a bug",
             item->result_size, range->def->name);
-    pxi_kernel_print (call, result.bytes + size, item->result_size - size);
     pxi_kernel_ran_on (call, chunk.who);
     if (!is_believed (run, &chunk, &result, why)) {
+        bar_variant (run, chunk.who);
         pxi_range_tell_wrong (range, &chunk.who, why);
         return PX_OK;
     }
+    pxi_kernel_print (call, result.bytes + size, item->result_size - size);
+    run->has_written = true;
     for (uint32_t i = 0; i < call->launch.n_args; i++) {
         if (pxi_launch_is_written (&call->launch.args[i]))
             pxi_launch_take_output (&call->launch, &result.layout, i, result.bytes,
@@ -141,13 +189,19 @@ static px_err take_result (pxi_range *range, const pxi_item *item)
 
 static uint64_t most_items (const pxi_range *range, const pxi_cmd_take *take)
 {
-    return ((const launch_run *)range)->most_items;
+    const launch_run *run = (const launch_run *)range;
+    const pxi_map *wrong = &run->call.task->fiber->pool->wrong_variants;
+    return take->who.device && (run->call.avoids_devices ||
+                                pxi_map_get (wrong, variant_key (run, take->who), NULL))
+               ? 0
+               : run->most_items;
 }
 
 static bool is_same (const pxi_range *a, const pxi_range *b)
 {
     const launch_run *x = (const launch_run *)a, *y = (const launch_run *)b;
-    if (memcmp (&x->call.launch, &y->call.launch, sizeof x->call.launch) != 0)
+    if (x->variant != y->variant ||
+        memcmp (&x->call.launch, &y->call.launch, sizeof x->call.launch) != 0)
         return false;
     for (uint32_t i = 0; i < x->call.launch.n_args; i++) {
         uint64_t size = pxi_launch_size (&x->call.launch, i);
@@ -258,29 +312,6 @@ static bool must_leave (const launch_run *run)
            !run->call.task->fiber->pool->config.devices;
 }
 
-/* Publish the source and the large whole inputs. False: only the format of 0.5.0 is possible. */
-static bool name_inputs (launch_run *run)
-{
-    const pxi_kernel_call *call = &run->call;
-    uint32_t n = 1;
-    bool is_named = call->task->fiber->pool->config.has_kernels;
-    if (is_named && call->source) {
-        run->names[0] = pxi_published_acquire (call->task, pxi_bytes_data (call->source),
-                                               pxi_bytes_size (call->source));
-        is_named = run->names[0] != NULL;
-    }
-    for (uint32_t i = 0; i < call->launch.n_args && is_named; i++) {
-        const pxi_launch_arg *arg = &call->launch.args[i];
-        if (arg->kind != PXI_LAUNCH_WHOLE || arg->size <= INLINE_MAX)
-            continue;
-        run->names[n] = pxi_published_acquire (call->task, call->data[i], arg->size);
-        run->named |= UINT32_C (1) << i;
-        is_named = run->names[n++] != NULL;
-    }
-    run->n_names = is_named ? n : 0;
-    return is_named;
-}
-
 static px_err choose_format (launch_run *run, char *why)
 {
     const pxi_kernel_call *call = &run->call;
@@ -294,7 +325,8 @@ static px_err choose_format (launch_run *run, char *why)
     range->needs_new_devices =
         range->needs_new_slots || call->is_variant ||
         (call->source && !atomic_load (&call->task->fiber->pool->has_old_devices));
-    if (name_inputs (run) || !range->needs_new_devices)
+    run->names_later = call->def->run && !range->needs_new_devices;
+    if (run->names_later || name_inputs (run) || !range->needs_new_devices)
         return PX_OK;
     if (config->has_kernels)
         return px_task_cancelled (call->task)
@@ -319,6 +351,10 @@ static px_err run_launch (launch_run *run, char *why)
     run->row_items = pxi_launch_row_items (&call->launch);
     range->def = call->def;
     range->ops = &ops;
+    range->is_variant = call->is_variant;
+    run->variant = call->is_variant
+                       ? pxi_checksum (pxi_bytes_data (call->source), pxi_bytes_size (call->source))
+                       : 0;
     PX_TRY (plan_chunks (run, why));
     PX_TRY (copy_changing (run));
     PX_TRY (choose_format (run, why));
@@ -329,14 +365,14 @@ static px_err run_launch (launch_run *run, char *why)
 }
 
 /* If only peers of 0.5.0 have devices, they compile a registered kernel with their own headers. */
-static px_err do_without_device (const launch_run *run, const pxi_kernel_call *call)
+static px_err do_without_device (launch_run *run, const pxi_kernel_call *call)
 {
     _Atomic bool *has_old_devices = &call->task->fiber->pool->has_old_devices;
     if (!run->range.needs_new_devices || call->is_variant || run->range.needs_new_slots ||
         run->range.n_cut || run->range.refusal[0])
         return pxi_kernel_lacks_device (call, run->range.refusal, run->range.n_cut != 0);
     atomic_store (has_old_devices, true);
-    const px_err err = pxi_kernel_stage (call);
+    const px_err err = pxi_kernel_stage (call, &run->has_written);
     atomic_store (has_old_devices, err == PX_OK);
     PX_TRY (err);
     pxi_kernel_note (call->task, call->def, NULL, PX_EVERSION,
@@ -345,7 +381,7 @@ static px_err do_without_device (const launch_run *run, const pxi_kernel_call *c
     return PX_OK;
 }
 
-px_err pxi_kernel_stage (const pxi_kernel_call *call)
+px_err pxi_kernel_stage (const pxi_kernel_call *call, bool *has_written)
 {
     pxi_pool *pool = call->task->fiber->pool;
     char why[PX_WHY_SIZE] = "";
@@ -365,11 +401,12 @@ px_err pxi_kernel_stage (const pxi_kernel_call *call)
         atomic_store (&pool->had_device, true);
     if (why[0])
         px_task_fail_at (call->task, "", 0, "kernel '%s': %s", call->def->name, why);
+    *has_written = run->has_written || call->def->run;
     pxi_cut_fini (&run->range.cut);
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++)
         free (run->copies[i]);
     for (uint32_t i = 0; i < NAMES_MAX; i++)
-        pxi_published_release (call->task, run->names[i]);
+        pxi_published_release (call->task->fiber->pool, run->names[i]);
     free (run);
     return err;
 }

@@ -125,7 +125,10 @@ static void take_greeting (pxi_resident *all, pxi_resident_device *device, const
 {
     pxi_step_greeting greeting;
     memcpy (&greeting, pxi_sent_result (sent), sizeof greeting);
+    device->is_probed = device->is_ready;
     device->is_ready = true;
+    device->memory_size = greeting.memory_size;
+    device->alloc_size_max = greeting.alloc_size_max;
     device->units = greeting.units;
     for (uint32_t i = 1; i <= pxi_min (greeting.n_devices, PXI_BALANCE_DEVICES); i++)
         add_device (all, (pxi_who){device->who.peer, i});
@@ -145,7 +148,7 @@ px_err pxi_resident_settle (pxi_resident *all, uint32_t index)
 {
     pxi_resident_device *device = &all->devices[index];
     pxi_sent *sent = device->pending;
-    const bool is_greeting = !device->is_ready;
+    const bool is_greeting = sent->kind == PXI_STEP_GREET;
     device->pending = NULL;
     const px_err err =
         is_greeting || device->tried ? pxi_sent_wait (all, sent, device->tried) : PX_OK;
@@ -193,7 +196,8 @@ px_err pxi_resident_look (pxi_resident_launch *launch)
             now_ns >= device->retry_ns)
             PX_TRY (pxi_sent_begin (all, &(pxi_step_spec){.kind = PXI_STEP_GREET, .device = i},
                                     &device->pending));
-        look->usable |= (uint64_t)(is_wanted && device->is_ready) << i;
+        look->usable |= (uint64_t)(is_wanted && device->is_ready && now_ns >= device->full_until_ns)
+                        << i;
         look->remote |= (uint64_t)is_remote << i;
         look->lag_ns[i] = device->lag_ns;
     }

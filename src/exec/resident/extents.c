@@ -73,6 +73,14 @@ bool pxi_extents_change (pxi_extents *extents, pxi_region region, pxi_change cha
     return true;
 }
 
+void pxi_extents_forget_copies (pxi_extents *extents, uint32_t device)
+{
+    for (size_t i = 0; i < extents->n; i++) {
+        if (extents->all[i].writer != device)
+            extents->all[i].holders &= ~PXI_BIT (device);
+    }
+}
+
 bool pxi_extents_forget (pxi_extents *extents, uint32_t device)
 {
     bool is_whole = true;

@@ -56,6 +56,8 @@ void pxi_extents_replicate (pxi_extents *extents, const void *memory);
 /* Record a change at a place. `base` is needed if the host writes. False: out of memory, and nothing has changed. */
 bool pxi_extents_change (pxi_extents *extents, pxi_region region, pxi_change change, uint32_t place,
                          uintptr_t base);
+/* Forget the bytes that a device has from others. */
+void pxi_extents_forget_copies (pxi_extents *extents, uint32_t device);
 /* Remove a device. False: bytes are lost. */
 bool pxi_extents_forget (pxi_extents *extents, uint32_t device);
 /* Advance to the next piece. False: the region has ended. */

@@ -179,6 +179,21 @@ static px_err run_chunks (const pxi_resident_launch *launch, chunk *chunks)
     return err;
 }
 
+/* The rows of a device that has refused its chunk are intact, but the chunk's writes may be missing. */
+static void conclude (const pxi_resident_launch *launch, const chunk *one, px_err err)
+{
+    const pxi_kernel_call *call = launch->call;
+    if (err == PX_OK && !call->is_quiet) {
+        launch->all->devices[one->device].full_since_ns = 0;
+        launch->kernel->crashed &= ~PXI_BIT (one->device);
+    }
+    launch->all->is_broken |= err != PX_OK && !(one->step && one->step->is_refused);
+    for (uint32_t i = 0; i < call->launch.n_args && err != PX_OK; i++) {
+        if (call->buffers[i])
+            pxi_extents_forget_copies (&call->buffers[i]->extents, one->device);
+    }
+}
+
 static px_err run_split (const pxi_resident_launch *launch)
 {
     pxi_c_check *comparison = NULL;
@@ -191,12 +206,12 @@ static px_err run_split (const pxi_resident_launch *launch)
     for (chunk *one = chunks; one < chunks + launch->split.n; one++) {
         err = err == PX_OK ? pxi_sent_print (one->step, launch->call) : err;
         pxi_kernel_ran_on (launch->call, launch->all->devices[one->device].who);
+        conclude (launch, one, err);
         pxi_sent_release (&one->step);
         free (one->writes.all);
         free (one->reads.all);
     }
     free (chunks);
-    launch->all->is_broken |= err != PX_OK;
     return err;
 }
 
@@ -224,8 +239,8 @@ px_err pxi_resident_run (pxi_resident *all, const pxi_kernel_call *call)
     if (!all->task->fiber->pool->config.has_kernels)
         return PX_EEND;
     if (launch.kernel && call->source)
-        launch.source = pxi_published_acquire (all->task, pxi_bytes_data (call->source),
-                                               pxi_bytes_size (call->source));
+        launch.source = pxi_published_acquire (
+            all->task->fiber->pool, pxi_bytes_data (call->source), pxi_bytes_size (call->source));
     if (!launch.kernel || (call->source && !launch.source))
         return px_task_cancelled (all->task) ? PX_ECANCELLED : PX_ENOMEM;
     px_err err = pxi_resident_place (&launch);
@@ -233,6 +248,6 @@ px_err pxi_resident_run (pxi_resident *all, const pxi_kernel_call *call)
         err = launch.split.n ? run_split (&launch) : lack_device (&launch);
     if (err == PX_OK)
         atomic_store (&all->task->fiber->pool->had_device, true);
-    pxi_published_release (all->task, launch.source);
+    pxi_published_release (all->task->fiber->pool, launch.source);
     return err;
 }

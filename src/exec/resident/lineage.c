@@ -154,8 +154,10 @@ static px_err launch_on_replicas (pxi_resident *all, pxi_operation *entry)
         if (call.outputs[i])
             pxi_buffer_drop_storages (all, buffer);
     }
-    const px_err err = pxi_kernel_stage (&call);
-    all->ruin = entry->has_run ? err : PX_OK;
+    bool has_written = false;
+    call.avoids_devices = call.def->run != NULL;
+    const px_err err = pxi_kernel_stage (&call, &has_written);
+    all->ruin = entry->has_run && has_written ? err : PX_OK;
     entry->is_in_replicas = err == PX_OK;
     return err == PX_EAGAIN ? PX_EFAILED : err;
 }
@@ -165,6 +167,9 @@ static px_err apply_launch (pxi_resident *all, pxi_operation *entry)
     pxi_kernel_call *call = call_of (entry);
     call->is_quiet = entry->has_run;
     all->since.n_launches++;
+    all->since.bytes +=
+        call->is_variant && call->source != all->since.source ? pxi_bytes_size (call->source) : 0;
+    all->since.source = call->source;
     all->since.n_writes = 0;
     const px_err err = pxi_resident_run (all, call);
     return err == PX_EEND ? launch_on_replicas (all, entry) : err;

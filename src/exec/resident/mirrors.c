@@ -1,33 +1,65 @@
-/* From a call to entries of the log. Each array of the program in a launch is mirrored by a resident buffer, which
- * belongs to that parameter of the kernel. The bytes of the array that have changed are written before the launch, and
- * outputs are read after it. */
+/* From a call to entries of the log. Each array of the program in a launch is mirrored by a resident buffer:
+ * the one that it had before, or else the last one of that parameter. The bytes of the array that have changed are
+ * written before the launch, and outputs are read after it. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/prng.h"
 #include "exec/resident/state.h"
 
-enum { MIRRORS_MAX = 2 * PX_KERNEL_ARGS_MAX, BLOCK_BYTES = 4096, ALIGNMENT = 16 };
+enum {
+    MIRRORS_MAX = 2 * PX_KERNEL_ARGS_MAX,
+    UNUSED_BYTES_MAX = 256 << 20,
+    BLOCK_BYTES = 4096,
+    ALIGNMENT = 16
+};
+
+static bool is_used (const pxi_kernel_call *call, const pxi_buffer *mirror)
+{
+    bool is = false;
+    for (uint32_t i = 0; i < call->launch.n_args; i++)
+        is |= call->buffers[i] == mirror;
+    return is;
+}
+
+static const void *array_of (const pxi_kernel_call *call, uint32_t index)
+{
+    return call->outputs[index] ? call->outputs[index] : call->data[index];
+}
 
 static pxi_buffer *mirror_of (pxi_resident *all, const pxi_kernel_call *call, uint32_t index)
 {
-    const char *name = pxi_kernel_source (call).kernel;
-    const uint64_t id = pxi_mix_text (pxi_mix64 ((uintptr_t)call->def + index), name) << 2 |
-                        2; /* handles are odd */
+    const uint64_t parameter =
+        pxi_mix_text (pxi_mix64 ((uintptr_t)call->def + index), pxi_kernel_source (call).kernel);
     const uint64_t size = pxi_launch_size (&call->launch, index);
-    pxi_buffer *mirror = pxi_map_pointer (&all->by_id, id);
-    if (!mirror || mirror->size != size) {
-        if (mirror || all->n_mirrors == MIRRORS_MAX)
-            pxi_buffer_release (
-                all, mirror ? mirror : PXI_LIST_FIRST (pxi_buffer, in_mirrors, &all->mirrors));
-        mirror = pxi_buffer_make (all, id, size);
-        if (!mirror)
-            return NULL;
-        all->n_mirrors++;
+    pxi_buffer *mirror = NULL;
+    PXI_LIST_EACH_OF (pxi_buffer, one, in_mirrors, &all->mirrors) {
+        if (one->size == size &&
+            (one->array == array_of (call, index) || (!mirror && one->parameter == parameter)) &&
+            !is_used (call, one))
+            mirror = one;
     }
+    mirror =
+        mirror ? mirror
+               : pxi_buffer_make (all, pxi_resident_new_id (all) << 1, size); /* handles are odd */
+    if (!mirror)
+        return NULL;
+    all->n_mirrors += !pxi_list_holds (&mirror->in_mirrors);
+    mirror->array = array_of (call, index);
+    mirror->parameter = parameter;
     pxi_list_remove (&mirror->in_mirrors);
-    pxi_list_add_last (&all->mirrors, &mirror->in_mirrors);
+    pxi_list_add_first (&all->mirrors, &mirror->in_mirrors);
     return mirror;
+}
+
+static void drop_unused (pxi_resident *all, const pxi_kernel_call *call)
+{
+    uint64_t n = 0, size = 0;
+    PXI_LIST_EACH_OF_SAFE (pxi_buffer, mirror, in_mirrors, &all->mirrors) {
+        size += is_used (call, mirror) ? 0 : mirror->size;
+        if (++n > MIRRORS_MAX || size > UNUSED_BYTES_MAX)
+            pxi_buffer_release (all, mirror);
+    }
 }
 
 /* Write from the first block that has changed to the last. */
@@ -112,10 +144,9 @@ px_err pxi_buffers_launch (const pxi_kernel_call *given)
         if (call.buffers[i] || call.launch.args[i].kind < PXI_LAUNCH_WHOLE)
             continue;
         call.buffers[i] = mirror_of (all, &call, i);
-        err = call.buffers[i]
-                  ? update (all, call.buffers[i], call.outputs[i] ? call.outputs[i] : call.data[i])
-                  : PX_ENOMEM;
+        err = call.buffers[i] ? update (all, call.buffers[i], array_of (&call, i)) : PX_ENOMEM;
     }
+    drop_unused (all, &call);
     err = err == PX_OK ? log_launch (all, &call) : err;
     for (uint32_t i = 0; i < call.launch.n_args && err == PX_OK; i++)
         err = call.outputs[i] ? read_output (all, &call, i) : PX_OK;

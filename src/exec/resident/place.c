@@ -69,15 +69,17 @@ static bool is_trial_due (const pxi_resident_launch *launch, uint32_t device, px
 {
     const pxi_resident_kernel *kernel = launch->kernel;
     const struct pxi_use *use = &kernel->uses[device];
+    const uint64_t ns =
+        pxi_moves_cost_ns (launch, device, rows) + 2 * launch->all->devices[device].queue_ns;
     if (!use->n_trials && !use->n_chunks)
-        return pxi_moves_cost_ns (launch, device, rows) <=
+        return ns <=
                GRACE_MIN_NS + kernel->balance.spent_ns / TRIAL_COST_PART + alone_ns (launch) / 2;
     return kernel->n_launches - use->at_launch >=
                PXI_BIT (pxi_min (use->n_trials + 1, TRIAL_EVERY_SHIFT)) &&
-           pxi_moves_cost_ns (launch, device, rows) + 2 * launch->look.lag_ns[device] <=
-               (kernel->balance.spent_ns - use->at_ns) / TRIAL_COST_PART;
+           ns <= (kernel->balance.spent_ns - use->at_ns) / TRIAL_COST_PART;
 }
 
+/* The task waits while the inputs of a trial are copied. So a greeting first measures how busy the device is. */
 static px_err begin_trial (const pxi_resident_launch *launch, uint32_t index, bool is_forced)
 {
     pxi_resident *all = launch->all;
@@ -87,8 +89,13 @@ static px_err begin_trial (const pxi_resident_launch *launch, uint32_t index, bo
     const pxi_span rows = {(launch->look.n_groups - groups) / 2 * launch->group_rows,
                            groups * launch->group_rows};
     pxi_moves moves = {0};
+    const bool is_probed = device->is_probed;
+    device->is_probed = false;
     if (device->pending || !device->is_listed || !(is_forced || is_trial_due (launch, index, rows)))
         return PX_OK;
+    if (!is_probed && !is_forced)
+        return pxi_sent_begin (all, &(pxi_step_spec){.kind = PXI_STEP_GREET, .device = index},
+                               &device->pending);
     *use = (struct pxi_use){use->n_chunks, use->n_trials + 1, launch->kernel->n_launches,
                             launch->kernel->balance.spent_ns};
     PX_TRY (pxi_moves_open (launch, PXI_BIT (index)));
@@ -133,6 +140,18 @@ static px_err look_again (pxi_resident_launch *launch, uint64_t began_ns)
     return px_task_cancelled (launch->all->task) ? PX_ECANCELLED : pxi_resident_look (launch);
 }
 
+static bool awaits_memory (const pxi_resident_launch *launch)
+{
+    bool awaits = false;
+    for (uint32_t i = 0; i < launch->all->n_devices; i++) {
+        const pxi_resident_device *device = &launch->all->devices[i];
+        awaits |= device->is_ready && device->full_since_ns &&
+                  pxi_balance_allows (&launch->look, PXI_BIT (i)) &&
+                  !(launch->kernel->refused & PXI_BIT (i));
+    }
+    return awaits && !launch->call->def->run;
+}
+
 /* Wait for the devices of this host, and for one device at all. A kernel with a C version can do without. */
 static px_err await_device (pxi_resident_launch *launch, uint64_t began_ns)
 {
@@ -144,7 +163,8 @@ static px_err await_device (pxi_resident_launch *launch, uint64_t began_ns)
                                 ~look->usable & ~launch->kernel->refused;
         const bool searches =
             needs_one && !launch->kernel->refused && pxi_clock_ns () - began_ns < SEARCH_NS;
-        if (look->usable ? !(coming & ~look->remote) : !coming && !searches) {
+        if (look->usable ? !(coming & ~look->remote)
+                         : !coming && !searches && !awaits_memory (launch)) {
             all->lacks_devices =
                 !look->usable && (all->lacks_devices || (needs_one && !launch->kernel->refused));
             return PX_OK;

@@ -2,7 +2,7 @@
  *
  * The task directs everything by steps (device/step.h), and nobody else touches this state. Each buffer has a replica
  * in the task's memory, and a log has the operations since the replicas were made. Extents are updated before the steps
- * that make them true. So any failure breaks the state: all storages are then dropped, and the log is replayed.
+ * that make them true. So most failures break the state: all storages are then dropped, and the log is replayed.
  *
  * Functions return PX_EAGAIN after a device has failed. The caller starts over, and that device is then left out. */
 #ifndef PXI_EXEC_RESIDENT_STATE_H
@@ -20,7 +20,9 @@
 typedef struct pxi_sent {
     pxi_item *item;
     uint32_t device, n_references;
-    uint64_t sent_ns, read_size;
+    pxi_step_kind kind;
+    uint64_t sent_ns, read_size, storage_size;
+    bool is_refused; /* it has failed without running its kernel, and the storages are intact */
     uint64_t run_ns; /* of its kernel, after it has ended; 0 = not measured */
     struct pxi_sent
         *needs[PX_KERNEL_ARGS_MAX]; /* the storages of a trial, which may outlast its buffers */
@@ -54,7 +56,9 @@ typedef struct pxi_buffer {
         next_halo; /* bytes beside their rows that launches read before its last change, and since */
     uint64_t placed;              /* number of the split that its homes follow */
     uint64_t longest, longest_ns; /* the kernel of its longest recent launch, and its time */
-    pxi_bytes *shadow; /* if it mirrors an array of the program: its contents; NULL = not known */
+    pxi_bytes *shadow;  /* if it mirrors an array of the program: its contents; NULL = not known */
+    const void *array;  /* where that array was last, */
+    uint64_t parameter; /* and for which parameter of which kernel */
     pxi_list in_mirrors;
 } pxi_buffer;
 
@@ -64,6 +68,7 @@ typedef struct pxi_resident_kernel {
     pxi_list in_all;
     pxi_balance balance;
     uint64_t refused; /* devices that cannot run it */
+    uint64_t crashed; /* devices that have died while running it, since its last new launch */
     char refusal[PXI_TEXT_MAX];
     uint64_t n_launches;
     uint64_t transfers_ns, kernels_ns, n_moves; /* those of pxi_resident after its last launch */
@@ -78,7 +83,13 @@ typedef struct pxi_resident_device {
     bool is_listed; /* the agent has named its peer in the last answer */
     bool is_ready;  /* it has answered a greeting since it was last lost */
     uint32_t units, n_losses, n_stale;
+    uint64_t memory_size, alloc_size_max;
     uint64_t lag_ns, retry_ns;
+    uint64_t
+        queue_ns;   /* time of its last repeated greeting, which waits behind the work of others */
+    bool is_probed; /* no trial has been considered since that greeting */
+    uint64_t full_since_ns,
+        full_until_ns;          /* others hold the memory that it needs; 0 = they do not */
     pxi_sent *pending;          /* a greeting or a trial; NULL = none */
     pxi_resident_kernel *tried; /* of that trial; NULL = its outcome is ignored */
     uint64_t tried_items;
@@ -132,7 +143,8 @@ typedef struct pxi_resident {
     px_task *task;
     const px_range_def *def; /* of the last launch: steps are subtasks of its task */
     pxi_map by_id;
-    pxi_list buffers, mirrors, kernels; /* the last two with the last used one last */
+    pxi_list buffers, mirrors,
+        kernels; /* the last used mirror is first, and the last used kernel last */
     uint32_t n_mirrors, n_kernels;
     uint64_t live_bytes;
     pxi_resident_device devices[PXI_BALANCE_DEVICES];
@@ -142,7 +154,8 @@ typedef struct pxi_resident {
     pxi_list log, to_run;                       /* entries that have been applied, and the others */
     struct pxi_since {
         uint64_t bytes, ns, n_launches, n_writes, due_ns;
-    } since; /* the last replicas */
+        const void *source; /* of the last launch */
+    } since;                /* the last replicas */
     bool is_broken;
     bool lacks_devices; /* a launch has waited for one in vain */
     px_err ruin;        /* the contents cannot be restored; PX_OK = they can */

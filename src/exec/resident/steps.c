@@ -11,6 +11,9 @@
 #include "exec/task.h"
 
 enum { STALE_MAX = 3 };
+#define FULL_MAX_NS (600 * PXI_SECOND)
+#define FULL_PAUSE_MIN_NS (50 * PXI_MS)
+#define FULL_PAUSE_MAX_NS (4 * PXI_SECOND)
 
 const void *pxi_sent_result (const pxi_sent *sent)
 {
@@ -120,6 +123,8 @@ px_err pxi_sent_begin (pxi_resident *all, const pxi_step_spec *spec, pxi_sent **
     if (!sent)
         return PX_ENOMEM;
     *sent = (pxi_sent){.device = spec->device,
+                       .kind = spec->kind,
+                       .storage_size = spec->opens ? spec->opens->size : 0,
                        .n_references = 1,
                        .sent_ns = pxi_clock_ns (),
                        .read_size = spec->kind == PXI_STEP_GREET ? sizeof (pxi_step_greeting) : 0};
@@ -168,7 +173,35 @@ static uint64_t result_size (const pxi_sent *sent)
     return sent->item->branch->stays ? name_of (sent).size : sent->item->result_size;
 }
 
-static px_err fail (pxi_resident *all, const pxi_sent *sent, pxi_resident_kernel *kernel)
+/* Return whether a device has no room only because of other tasks. It is then tried again after a random pause, so
+ * that one of several waiting tasks gets all its buffers. */
+static bool awaits_memory (pxi_resident *all, const pxi_sent *sent)
+{
+    pxi_resident_device *device = &all->devices[sent->device];
+    const uint64_t now_ns = pxi_clock_ns (),
+                   since_ns = device->full_since_ns ? device->full_since_ns : now_ns;
+    if (sent->kind != PXI_STEP_OPEN || sent->item->code != PX_ETOOBIG ||
+        sent->storage_size > device->alloc_size_max || all->live_bytes > device->memory_size ||
+        now_ns - since_ns > FULL_MAX_NS)
+        return false;
+    const uint64_t pause_ns =
+        FULL_PAUSE_MIN_NS + pxi_min ((now_ns - since_ns) / 4, FULL_PAUSE_MAX_NS);
+    device->full_since_ns = since_ns;
+    device->full_until_ns = now_ns + pause_ns + pxi_resident_new_id (all) % pause_ns;
+    return true;
+}
+
+/* Return whether the device would fail with this kernel again. One crash may have another cause. */
+static bool is_lasting (const pxi_sent *sent, pxi_resident_kernel *kernel)
+{
+    const px_err code = sent->item->code;
+    const bool has_crashed = kernel->crashed & PXI_BIT (sent->device);
+    kernel->crashed |= (uint64_t)(code == PX_ECRASH) << sent->device;
+    return code == PX_ECRASH ? has_crashed
+                             : code == PX_EFAILED || code == PX_ETOOBIG || code == PX_ETIMEOUT;
+}
+
+static px_err fail (pxi_resident *all, pxi_sent *sent, pxi_resident_kernel *kernel)
 {
     const pxi_item *item = sent->item;
     const px_failure *cause = item->failures.n ? &item->failures.items[0] : NULL;
@@ -177,9 +210,13 @@ static px_err fail (pxi_resident *all, const pxi_sent *sent, pxi_resident_kernel
         pxi_task_keep_causes (all->task, item);
         return code;
     }
-    const bool refuses =
-        kernel && cause &&
-        (code == PX_EFAILED || code == PX_ETOOBIG || code == PX_ECRASH || code == PX_ETIMEOUT);
+    if (awaits_memory (all, sent)) {
+        pxi_resident_drop (all, sent->device, false);
+        return PX_EAGAIN;
+    }
+    const bool refuses = kernel && cause && is_lasting (sent, kernel);
+    sent->is_refused =
+        refuses && sent->kind != PXI_STEP_OPEN && (code == PX_EFAILED || code == PX_ETOOBIG);
     if (refuses) {
         kernel->refused |= PXI_BIT (sent->device);
         pxi_format (kernel->refusal, sizeof kernel->refusal, "%s: %s", cause->peer, cause->message);
@@ -189,7 +226,8 @@ static px_err fail (pxi_resident *all, const pxi_sent *sent, pxi_resident_kernel
     if (cause && !is_excused)
         pxi_kernel_note (all->task, all->def, cause->peer, code == PX_ETOOBIG ? PX_EFAILED : code,
                          cause->message);
-    pxi_resident_drop (all, sent->device, !refuses && !is_excused);
+    if (!sent->is_refused)
+        pxi_resident_drop (all, sent->device, !refuses && !is_excused);
     return PX_EAGAIN;
 }
 
@@ -205,6 +243,8 @@ px_err pxi_sent_wait (pxi_resident *all, pxi_sent *sent, pxi_resident_kernel *ke
         return fail (all, sent, kernel);
     memcpy (&times, item->inline_input, sizeof times);
     sent->run_ns = times.run_ns;
+    if (sent->kind == PXI_STEP_GREET && all->devices[sent->device].is_ready)
+        all->devices[sent->device].queue_ns = times.ended_ns - sent->sent_ns;
     uint64_t *lag_ns = &all->devices[sent->device].lag_ns;
     *lag_ns = pxi_min (*lag_ns, pxi_above (times.ended_ns - sent->sent_ns, times.run_ns));
     return PX_OK;

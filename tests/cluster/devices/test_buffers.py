@@ -1,5 +1,6 @@
 """Resident buffers: the stencil's results and bytes, while hosts join, slow down, freeze and die."""
 
+import concurrent.futures
 import os
 import signal
 
@@ -82,6 +83,18 @@ def test_a_crashed_driver_repeats_only_the_launches_since_the_last_replica(rig):
         os.kill(device['pid'], signal.SIGKILL)
         assert stencil.end() == stencil.expected()
         assert rig.chunks(peers[0]) == 300 + 300 % 128
+
+
+def test_the_only_device_may_crash_once_in_a_launch(rig):
+    with rig.gpus(1, 2, 4096, 2000) as peers, Stencil(rig, 'resident', 64, peers=peers) as stencil:
+        stencil.step(2)
+        os.kill(pid := rig.status(peers[0])['devices'][0]['pid'], signal.SIGSTOP)
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            step = threads.submit(stencil.step, 1)
+            harness.wait_for(lambda: rig.status(peers[0])['devices'][0]['running'])
+            os.kill(pid, signal.SIGKILL)
+            step.result()
+        assert stencil.end() == stencil.expected()
 
 
 def test_the_branch_number_limits_the_remote_devices(rig):

@@ -62,6 +62,13 @@ def test_a_file_with_a_byte_order_mark_and_windows_line_ends(project):
     assert done.returncode and 'k.cl' in done.stderr and 'UTF-8' in done.stderr, done.stderr
 
 
+def test_a_file_that_the_program_writes_is_used(project):
+    for value, how, n in (3, 'main', 1), (5, 'tasks', 4):
+        (project.home / 'next.cl').write_text(f'#define VALUE {value}\n{ADDS}\n')
+        done = project.run('registered', how, 'next.cl', '--px-not-here')
+        assert done.stdout == f'{n * value * N}\n', done.stderr
+
+
 def test_a_missing_file_is_named(project):
     (project.home / 'k.cl').unlink()
     for words in ['registered', 'main'], ['variants', 1, 1, 'k.cl', '']:
@@ -72,6 +79,8 @@ def test_a_missing_file_is_named(project):
 def test_a_variant_that_does_not_compile_does_not_affect_the_next(project):
     done = project.run('variants', 1, 1, ADDS, '-DVALUE=1', 'k.cl', '-Iinclude -Da=1', ADDS, '-DVALUE=5')
     assert done.stdout == f'{N}\n{5 * N}\n' and done.returncode == NO_DEVICE and 'k.cl:2:' in done.stderr, done
+    assert 'recovered' not in done.stderr and 'succeeded' not in done.stderr
+    assert project.mode == 'staged' or project.rig.chunks(project.worker) == 2, 'a launch was repeated'
 
 
 @pytest.mark.parametrize('vendor', opencl.VENDORS)
@@ -123,6 +132,7 @@ def test_vectors_have_the_tolerance(project):
 
     harness.wait_for(is_from_device, LIMIT_S)  # slots do not wait for the compiler
     harness.wait_for(is_found_wrong, LIMIT_S)
+    harness.wait_for(is_from_device, LIMIT_S)  # the wrong variant has banned nothing
 
 
 def test_a_whole_input_is_sent_again_only_after_a_change(project):
@@ -137,3 +147,31 @@ def test_a_global_that_changes_between_launches_reaches_the_c_version(project):
     with project.rig.daemon('cpu', devices='none') as project.worker:
         done = project.run('table', 'global', '--px-not-here')
     assert done.stdout.split()[0] == f'{16 * N}' and 'runs only on this host' in done.stderr, done
+
+
+def iterating(statement):
+    return ('kernel void k (global int *a, global int *b) { int x = get_global_id (0), i = get_global_id (1) * 40 + x;'
+            f' if (x < 40) {{ {statement}; }} }}')
+
+
+def test_stray_accesses_that_seldom_show(project):
+    for statement, words in [('b[4096 + i] += b[i]++', 'of argument 2, outside their part'),
+                             ('b[i] = 1 + (a[4096 + i] == a[i] && a[8192 + i] == a[i])', 'read argument 1'),
+                             ('b[i]++; if (i == 999) a[i] = 1', 'argument 1 is declared as an input')]:
+        done = project.run('iterates', iterating(statement))
+        assert done.returncode and words in done.stderr, (statement, done.stderr)
+
+
+@pytest.mark.parametrize('project', ['resident'], indirect=True)
+def test_a_chunk_of_many_waves_may_exceed_the_time_limit(project):
+    assert not project.run('iterates', iterating('b[i]++')).returncode  # compiles it
+    with project.rig.gpu('slow', 2, 512, 60000) as project.worker:
+        done = project.run('iterates', iterating('b[i]++'), 'limited')
+    assert (done.returncode, done.stderr) == (0, '')
+
+
+@pytest.mark.parametrize('project', ['resident'], indirect=True)
+def test_tasks_take_turns_on_a_full_device(project):
+    with project.rig.daemon('small', POCL_MEMORY_LIMIT='1') as project.worker:
+        done = project.run('crowds')
+    assert done.stdout == '4 6\n', done.stderr

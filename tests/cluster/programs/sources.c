@@ -26,7 +26,7 @@ static px_err quads_c (px_task *task, const px_chunk *chunk)
 {
     for (uint64_t i = chunk->begin; i < chunk->end; i++)
         ((quad *)chunk->args[0])[i] = (quad){1, 1, 1, 1};
-    return PX_OK;
+    return px_task_sleep (task, chunk->n * 50000); /* so that peers prefer their devices */
 }
 
 static px_err look_up_c (px_task *task, const px_chunk *chunk)
@@ -97,12 +97,14 @@ static void *in_thread (void *sum)
     return compute (PX_RANGE (of_file), 1, 1, sum) == PX_OK ? sum : NULL;
 }
 
-/* main|threads|tasks */
+/* main|threads|tasks [FILE]; the file first replaces k.cl */
 static px_err registered (char **words)
 {
     const int unused[THREADS] = {0};
     pthread_t threads[THREADS];
     long sums[THREADS] = {0};
+    if (words[1] && rename (words[1], "k.cl") != 0)
+        return PX_ESYSTEM;
     if (strcmp (*words, "tasks") == 0)
         PX_TRY (PX_MAP (px_default_peer (), in_task, unused, THREADS, sums));
     if (strcmp (*words, "main") == 0)
@@ -165,6 +167,53 @@ static px_err table (char **words)
     return PX_OK;
 }
 
+/* SOURCE [limited]. Three launches of `k (a, b)` over 40 columns in a range of 128, without planes. `a` is an input of
+ * 7s. */
+static px_err iterates (char **words)
+{
+    enum { W = 40, H = 96 };
+    static int a[3 * N], b[3 * N];
+    px_ndrange range = PX_NDRANGE_2D (128, H, 8, 4);
+    static const px_range_def *kernel;
+    px_buffer buffers[2];
+    for (int i = 0; i < 3 * N; i++)
+        a[i] = 7;
+    range.limit_s = words[1] ? 1 : 0;
+    PX_TRY (PX_BUFFER_NEW (NULL, int, 3 * N, a, &buffers[0]));
+    PX_TRY (PX_BUFFER_NEW (NULL, int, 3 * N, NULL, &buffers[1]));
+    PX_TRY (px_kernel_from_source (NULL, PX_RANGE (later), *words, NULL, NULL, &kernel));
+    const px_kernel_arg args[2][2] = {
+        {PX_ROWS_IN (a, 3 * N, W, 0), PX_ROWS_INOUT (b, 3 * N, W, 0)},
+        {PX_BUFFER_IN (buffers[0], W, 0), PX_BUFFER_INOUT (buffers[1], W, 0)}};
+    for (int step = 0; step < 3; step++)
+        PX_TRY (px_kernel_launch (NULL, "sources.k", kernel, &range, args[is_resident], 2));
+    return PX_OK;
+}
+
+/* The buffers of one task fit into 1 GiB, but not those of two. */
+PX_TYPED_TASK (fills, int, int)
+static px_err fills (px_task *task, const int *n_launches, int *first)
+{
+    px_ndrange range = PX_NDRANGE_1D (64, 64);
+    px_buffer buffers[3];
+    range.offset[0] = N;
+    for (int i = 0; i < *n_launches; i++) {
+        if (i < 3)
+            PX_TRY (PX_BUFFER_NEW (task, int, 45 << 20, NULL, &buffers[i]));
+        PX_TRY (px_kernel_launch (task, "sources.k", PX_RANGE (of_file), &range,
+                                  &(px_kernel_arg)PX_BUFFER_INOUT (buffers[i % 3], 1, 0), 1));
+    }
+    return px_buffer_read (task, buffers[0], N, 1, first);
+}
+
+static px_err crowds (char **words)
+{
+    int n_launches[] = {6, 9}, firsts[2];
+    PX_TRY (PX_MAP (px_default_peer (), fills, n_launches, 2, firsts));
+    printf ("%d %d\n", firsts[0], firsts[1]);
+    return PX_OK;
+}
+
 /* Prints the code of each wrong call. */
 static px_err mistakes (char **words)
 {
@@ -194,10 +243,8 @@ int main (int argc, char **argv)
     static const struct {
         const char *name;
         px_err (*run) (char **words);
-    } cases[] = {{"variants", variants},
-                 {"registered", registered},
-                 {"vectors", vectors},
-                 {"table", table},
+    } cases[] = {{"variants", variants}, {"registered", registered}, {"vectors", vectors},
+                 {"table", table},       {"iterates", iterates},     {"crowds", crowds},
                  {"mistakes", mistakes}};
     px_start (&argc, &argv);
     is_resident = argc > 2 && strcmp (argv[1], "resident") == 0;
