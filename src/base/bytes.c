@@ -25,7 +25,7 @@ _Static_assert(sizeof (pxi_bytes) % ALIGNMENT == 0, "what follows the header is 
 _Static_assert(_Alignof(max_align_t) >= ALIGNMENT, "malloc () aligns as promised");
 
 /* A new huge page costs a quarter of the small ones that it replaces. Many hosts give them only on request. */
-static void want_huge_pages (void *data, size_t size)
+void pxi_want_huge_pages (void *data, size_t size)
 {
     size_t before = -(uintptr_t)data % HUGE_PAGE_SIZE;
     if (size >= 2 * HUGE_PAGE_SIZE)
@@ -40,7 +40,7 @@ pxi_bytes *pxi_bytes_new (size_t size)
     pxi_bytes *bytes = malloc (sizeof *bytes + size);
     if (!bytes)
         return NULL;
-    want_huge_pages (bytes + 1, size);
+    pxi_want_huge_pages (bytes + 1, size);
     atomic_init (&bytes->references, 1);
     bytes->kind = OWN;
     bytes->data = bytes + 1;

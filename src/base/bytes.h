@@ -52,4 +52,7 @@ bool pxi_pieces_add (pxi_pieces *pieces, pxi_bytes *bytes);
 pxi_bytes *pxi_pieces_take (pxi_pieces *pieces);
 void pxi_pieces_fini (pxi_pieces *pieces);
 
+/* Ask for huge pages for large memory that is about to be filled. */
+void pxi_want_huge_pages (void *data, size_t size);
+
 #endif

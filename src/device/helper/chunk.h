@@ -40,6 +40,8 @@ px_err pxi_helper_run_rows (void *run, uint64_t begin, uint64_t end, bool is_sam
 px_err pxi_helper_write (void *run, uint32_t arg, pxi_span span, const void *bytes, uint64_t pitch);
 px_err pxi_helper_read (void *run, uint32_t arg, pxi_span span, void *bytes, uint64_t pitch);
 
+/* Allocate a buffer for kernels. */
+cl_mem pxi_helper_allocate (const pxi_helper *helper, uint64_t size, cl_int *code);
 /* Give each argument that has no buffer yet a temporary one, bind all, and describe the chunk for device/stage.h. */
 px_err pxi_helper_stage (pxi_helper_chunk *run, pxi_stage *stage);
 /* Run a chunk whose `mems` are storages, and set kernel_ns. A trial leaves the storages unchanged. */

@@ -8,6 +8,8 @@
 #include "base/error.h"
 #include "device/helper/chunk.h"
 
+enum { LARGE_BYTES = 4 << 20 };
+
 static void release (pxi_helper *helper, pxi_helper_part *buffer)
 {
     if (buffer->mem)
@@ -20,6 +22,22 @@ void pxi_helper_release_launch (pxi_helper *helper)
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++)
         release (helper, &helper->launch_buffers[i]);
     helper->has_launch_buffers = false;
+}
+
+/* On a CPU, page faults take most of the time of the first copy. */
+cl_mem pxi_helper_allocate (const pxi_helper *helper, uint64_t size, cl_int *code)
+{
+    const pxi_opencl *cl = helper->cl;
+    cl_mem mem = cl->CreateBuffer (helper->context, CL_MEM_READ_WRITE, size, NULL, code);
+    if (*code != CL_SUCCESS || helper->info.class != PXI_DEVICE_CPU || size < LARGE_BYTES)
+        return mem;
+    void *data = cl->EnqueueMapBuffer (helper->queues[0], mem, CL_TRUE, CL_MAP_READ, 0, size, 0,
+                                       NULL, NULL, NULL);
+    if (data) {
+        pxi_want_huge_pages (data, size);
+        cl->EnqueueUnmapMemObject (helper->queues[0], mem, data, 0, NULL, NULL);
+    }
+    return mem;
 }
 
 /* Buffers have their exact size, so that a driver which checks accesses finds the same faults as without peerexec. */
@@ -38,8 +56,7 @@ static px_err make_buffers (pxi_helper_chunk *run)
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX && code == CL_SUCCESS; i++) {
         if (helper->launch_buffers[i].capacity == sizes[i])
             continue;
-        cl_mem mem =
-            helper->cl->CreateBuffer (helper->context, CL_MEM_READ_WRITE, sizes[i], NULL, &code);
+        cl_mem mem = pxi_helper_allocate (helper, sizes[i], &code);
         if (code == CL_SUCCESS)
             helper->launch_buffers[i] = (pxi_helper_part){.mem = mem, .capacity = sizes[i]};
     }

@@ -42,8 +42,7 @@ static px_err open_storage (pxi_helper_chunk *run, const pxi_step *step)
     pxi_helper_release_launch (helper);
     storage *made = calloc (1, sizeof *made);
     if (made && pxi_map_put_pointer (&helper->storages, key, made))
-        made->mem =
-            helper->cl->CreateBuffer (helper->context, CL_MEM_READ_WRITE, size, NULL, &code);
+        made->mem = pxi_helper_allocate (helper, size, &code);
     if (code != CL_SUCCESS) {
         pxi_map_remove (&helper->storages, key, NULL);
         free (made);

@@ -158,6 +158,7 @@ px_err pxi_buffer_new (px_task *task, const px_kernel_arg *shape, px_buffer *han
     }
     buffer->element = shape->element;
     buffer->element_size = (uint32_t)each;
+    pxi_want_huge_pages (replica, replica ? size : 0);
     buffer->replica = replica ? memcpy (replica, shape->in, size) : NULL;
     pxi_extents_reset (&buffer->extents, replica);
     handle->id = buffer->id;

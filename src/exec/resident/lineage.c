@@ -87,6 +87,7 @@ static px_err replicate (pxi_resident *all)
         if (err != PX_OK || !replica_ns (all, buffer))
             continue;
         buffer->next_replica = malloc (buffer->size);
+        pxi_want_huge_pages (buffer->next_replica, buffer->next_replica ? buffer->size : 0);
         err = buffer->next_replica ? pxi_moves_gather (buffer, pxi_region_of (0, buffer->size),
                                                        buffer->next_replica, 0, &moves)
                                    : PX_ENOMEM;
