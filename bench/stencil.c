@@ -96,10 +96,10 @@ int main (int argc, char **argv)
     }
     plate p = {.mode = argv[1][0], .n = (int)n, .n_cells = (size_t)(n * n)};
     p.number = argc > 3 ? (int)strtol (argv[3], NULL, 10) : PX_NUMBER_DEFAULT;
-    p.cells = calloc (2 * p.n_cells, sizeof (float));
+    float *cells = p.cells = calloc (2 * p.n_cells, sizeof (float));
     px_err err = p.cells ? simulate (&p) : PX_ENOMEM;
     err = err == PX_OK ? report (&p) : err;
-    free (p.cells);
+    free (cells);
     if (p.mode == 'p')
         _exit ((int)err); /* drivers leak, and their threads are not waited for */
     return (int)err;

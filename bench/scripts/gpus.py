@@ -35,7 +35,8 @@ def launch_ms(rig: Rig, mode: str, size: int, others: list[Gpu]) -> float:
         peers = [stack.enter_context(rig.gpu(f'g{i}', *gpu)) for i, gpu in enumerate(others)]
         stencil = stack.enter_context(Stencil(rig, mode, size, '--px-devices', 'all', peers=peers))
         stencil.step(6)
-        return float(statistics.median(stencil.step(1) for _ in range(9)))
+        times = [stencil.step(1) for _ in range(9)]
+    return float(statistics.median(times))
 
 
 def speed(rig: Rig) -> None:

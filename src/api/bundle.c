@@ -99,7 +99,7 @@ static bool is_for_us (const char *path)
 static px_err find_libraries (pxi_bundle_plan *plan, bool is_loaded, char *why)
 {
     const char *build = plan->program;
-    for (uint32_t i = 0; i < count (plan->also) && !is_for_us (build); i++)
+    for (uint32_t i = 0; plan->also && plan->also[i] && !is_for_us (build); i++)
         build = plan->also[i];
     if (strcmp (plan->name, "px_command.so") == 0 || !is_for_us (build))
         return PX_OK;

@@ -73,7 +73,7 @@ static const char *fault_of (const struct stat *status)
 
 static px_err look_at (source *added, const char *name, uint32_t flags, char *why)
 {
-    struct stat status;
+    struct stat status = {0};
     added->record.flags = htole32 (flags);
     int fd = open (added->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     const char *fault = fd < 0 || fstat (fd, &status) != 0 ? strerror (errno) : fault_of (&status);
@@ -169,7 +169,7 @@ static px_err relink (const sources *in, source *file, char *why)
     if (!has_memory)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     ElfW (Dyn) *entries = file->dynamic.entries;
-    size_t n = file->dynamic.size / sizeof *entries;
+    size_t n = entries ? file->dynamic.size / sizeof *entries : 0;
     bool has_runpath = false;
     for (size_t i = 0; i < n; i++)
         has_runpath |= entries[i].d_tag == DT_RUNPATH;

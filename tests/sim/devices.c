@@ -302,6 +302,7 @@ static struct launch_trace launch (struct rig *rig)
     rig->config.sink = look_at_launch;
     rig->config.sink_context = &seen;
     play (rig, &seen.took_ns);
+    rig->config.sink_context = NULL;
     return seen;
 }
 

@@ -221,8 +221,11 @@ int pxi_helper_serve (const pxi_helper_config *config)
 {
     pxi_helper *helper = calloc (1, sizeof *helper);
     pxi_opencl *cl = calloc (1, sizeof *cl);
-    if (!helper || !cl)
+    if (!helper || !cl) {
+        free (helper);
+        free (cl);
         return 1;
+    }
     helper->config = config;
     helper->cl = cl;
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {

@@ -103,7 +103,8 @@ void pxi_buffer_release (pxi_resident *all, pxi_buffer *buffer)
 static void clear (pxi_resident *all)
 {
     pxi_resident_clear_log (all);
-    for (pxi_list *last; (last = pxi_list_last (&all->buffers));) {
+    for (pxi_list *last = all->buffers.previous, *before; last != &all->buffers; last = before) {
+        before = last->previous;
         pxi_buffer *buffer = PXI_LIST_ENTRY (last, pxi_buffer, in_all);
         if (buffer->is_freed)
             pxi_buffer_destroy (all, buffer);

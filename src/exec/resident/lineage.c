@@ -253,9 +253,8 @@ static px_err advance (pxi_resident *all)
     if (all->is_broken)
         roll_back (all);
     const px_err err = is_replica_due (all) ? replicate (all) : PX_OK;
-    return err == PX_OK || err == PX_ENOMEM
-               ? apply (all, PXI_LIST_FIRST (pxi_operation, in_log, &all->to_run))
-               : err;
+    pxi_operation *next = PXI_LIST_FIRST (pxi_operation, in_log, &all->to_run);
+    return next && (err == PX_OK || err == PX_ENOMEM) ? apply (all, next) : err;
 }
 
 static px_err catch_up (pxi_resident *all)

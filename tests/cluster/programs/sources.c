@@ -195,7 +195,7 @@ PX_TYPED_TASK (fills, int, int)
 static px_err fills (px_task *task, const int *n_launches, int *first)
 {
     px_ndrange range = PX_NDRANGE_1D (64, 64);
-    px_buffer buffers[3];
+    px_buffer buffers[3] = {{0}};
     range.offset[0] = N;
     for (int i = 0; i < *n_launches; i++) {
         if (i < 3)
