@@ -11,6 +11,7 @@
 #include <peerexec/wait.h>
 
 #include "api/keep.h"
+#include "base/digest.h"
 #include "base/print.h"
 #include "base/prng.h"
 #include "base/thread.h"
@@ -94,6 +95,9 @@ static px_err run_call (px_task *task, launcher *job)
     pxi_bytes *values = job->values ? copy_values (job->module) : NULL;
     atomic_store (&task->fiber->pool->has_stale_values,
                   job->values && !pxi_bytes_are_same (values, job->values));
+    if (values)
+        atomic_store (&task->fiber->pool->values_sum,
+                      pxi_checksum (pxi_bytes_data (values), pxi_bytes_size (values)));
     pxi_bytes_release (values);
     const px_err err = job->function (task, job->context);
     print_notes (task, job, err != PX_OK);

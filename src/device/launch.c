@@ -87,6 +87,13 @@ static const char *arg_fault (const pxi_launch_arg *arg)
                : NULL;
 }
 
+static bool is_valid_alias (const pxi_launch *launch, uint32_t index)
+{
+    const uint32_t output = pxi_launch_memory_of (launch, index);
+    return launch->args[index].kind == PXI_LAUNCH_WHOLE && !launch->args[index].size &&
+           output < launch->n_args && launch->args[output].kind == PXI_LAUNCH_INOUT;
+}
+
 bool pxi_launch_is_valid (const pxi_launch *launch, char *why)
 {
     if (check_range (launch, why) != PX_OK)
@@ -98,6 +105,8 @@ bool pxi_launch_is_valid (const pxi_launch *launch, char *why)
             (planes > PX_PLANES_MAX || pxi_launch_size (launch, i) > PXI_LAUNCH_SIZE_MAX ||
              (planes > 1 && !pxi_launch_is_sliced (&launch->args[i]))))
             fault = "has too many planes";
+        if (!fault && launch->extension.aliases[i] && !is_valid_alias (launch, i))
+            fault = "is not a valid alias of an output";
         if (fault) {
             pxi_fail (PX_EINVAL, why, "argument %u %s", i + 1, fault);
             return false;

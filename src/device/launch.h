@@ -50,6 +50,8 @@ typedef struct pxi_launch_extension {
     uint32_t
         is_resident; /* all buffers are on the device (device/step.h), so the input has only scalars */
     uint32_t planes[PX_KERNEL_ARGS_MAX]; /* 0 = one. The size of an argument is that of one plane */
+    /* 1 + the index of the output whose memory this input is; 0 = none. Such an alias is an empty whole input */
+    uint8_t aliases[PX_KERNEL_ARGS_MAX];
 } pxi_launch_extension;
 
 typedef struct pxi_launch {
@@ -96,6 +98,12 @@ static inline uint64_t pxi_launch_planes (const pxi_launch *launch, uint32_t ind
 static inline uint64_t pxi_launch_size (const pxi_launch *launch, uint32_t index)
 {
     return launch->args[index].size * pxi_launch_planes (launch, index);
+}
+
+/* Return the argument whose memory the kernel gets for this one. */
+static inline uint32_t pxi_launch_memory_of (const pxi_launch *launch, uint32_t index)
+{
+    return launch->extension.aliases[index] ? launch->extension.aliases[index] - 1U : index;
 }
 
 /* Copy `size` bytes of each of `n` planes, which are a pitch apart. */

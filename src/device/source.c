@@ -20,13 +20,27 @@ typedef struct shipped_head {
     uint64_t size;
 } shipped_head;
 
+/* Return whether a text may have #include or __has_include. The word alone, as in a comment, does not count. */
+static bool may_include (const char *text)
+{
+    for (const char *word = text; (word = strstr (word, "include")); word++) {
+        const char *at = word;
+        while (at > text && strchr (" \t\r\n\\", at[-1]))
+            at--;
+        if (at > text &&
+            (strchr ("#_", at[-1]) || (at > text + 1 && strncmp (at - 2, "*/", 2) == 0)))
+            return true;
+    }
+    return false;
+}
+
 pxi_source pxi_source_of (const px_range_def *def)
 {
     /* The kernels of one file then have the same text, and share its binary. */
     const bool is_file =
         strncmp (def->source, PX_KERNEL_FILE_MARK, strlen (PX_KERNEL_FILE_MARK)) == 0;
     const bool includes =
-        strstr (def->source, "include") || (def->options && strstr (def->options, "-include"));
+        may_include (def->source) || (def->options && strstr (def->options, "-include"));
     return (pxi_source){.flags = includes ? PXI_SOURCE_IS_OPEN : 0,
                         .kernel = def->kernel,
                         .options = def->options ? def->options : "",

@@ -48,7 +48,7 @@ pxi_bytes *pxi_source_shipped (const pxi_module *module, const char *task);
  * bundle. Errors as of pxi_source_pack (). */
 px_err pxi_source_find (const pxi_module *module, const px_range_def *def, pxi_bytes **packed,
                         char *why);
-/* Update module->has_new_sources, before a job starts. */
+/* Update module->has_new_sources. */
 void pxi_source_look (const pxi_module *module);
 
 #endif

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/prng.h"
 #include "base/number.h"
+#include "device/source.h"
 #include "exec/away.h"
 #include "exec/branch.h"
 #include "exec/broadcast.h"
@@ -190,11 +191,17 @@ static bool branch_allows (const pxi_open_branch *branch)
            !atomic_load (&branch->cancelled);
 }
 
-/* Launches send their sources along. Any other subtask would find the outdated ones in the bundle. */
+/* Launches send their sources along. Any other subtask would find the outdated ones in the bundle. The root task may
+ * have written them, so they are compared again before its first subtask leaves. */
 static bool lacks_sources (const pxi_pool *pool, const pxi_item *item)
 {
-    return pool->config.module->has_new_sources &&
-           (item->typed || !(item->branch->range || item->branch->is_step));
+    if (!item->typed && (item->branch->range || item->branch->is_step))
+        return false;
+    if (!atomic_load (&pxi_item_run (item)->has_looked)) {
+        pxi_source_look (pool->config.module);
+        atomic_store (&pxi_item_run (item)->has_looked, true);
+    }
+    return pool->config.module->has_new_sources;
 }
 
 /* Return whether other peers may take the subtask. One that crashed elsewhere comes back only if no third peer can try

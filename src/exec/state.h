@@ -115,14 +115,15 @@ typedef struct pxi_file_ask pxi_file_ask;
 typedef struct pxi_pool_run {
     uint64_t id;
     uint32_t attempt;
-    bool once, is_asked;    /* as in pxi_cmd_run */
-    bool cannot;            /* its task has called px_task_cannot () */
-    bool stays;             /* its result does */
-    _Atomic bool has_data;  /* it was given data, or has subtasks with data or resources */
-    _Atomic bool has_calls; /* some of its calls are packed or memoized */
-    int result_fd;          /* file that is its result; 0 = none */
-    pxi_bytes *shared;      /* shared input of its branch, at its master; NULL = none */
-    pxi_trail trail;        /* for subtasks that leave */
+    bool once, is_asked;     /* as in pxi_cmd_run */
+    bool cannot;             /* its task has called px_task_cannot () */
+    bool stays;              /* its result does */
+    _Atomic bool has_data;   /* it was given data, or has subtasks with data or resources */
+    _Atomic bool has_calls;  /* some of its calls are packed or memoized */
+    _Atomic bool has_looked; /* at the files of kernels, for its first subtask that may leave */
+    int result_fd;           /* file that is its result; 0 = none */
+    pxi_bytes *shared;       /* shared input of its branch, at its master; NULL = none */
+    pxi_trail trail;         /* for subtasks that leave */
     pxi_list in_pool;
     pxi_list away; /* branches of which subtasks have left; under pool->lock */
     _Atomic bool stopped;
@@ -477,6 +478,7 @@ struct pxi_pool {
     _Atomic bool had_device;        /* a launch without a C version has succeeded */
     _Atomic bool
         has_stale_values; /* PX_GLOBAL () variables have changed since the job shipped them */
+    _Atomic uint64_t values_sum;  /* their checksum at the last call from outside of tasks */
     _Atomic bool has_old_devices; /* only peers of 0.5.0 have some */
     pxi_bytes **sources;    /* by task: kernels with their headers (kernel/code.c); NULL = none */
     pxi_map wrong_variants; /* kernel/staged.c */

@@ -25,6 +25,20 @@ Test (source, is_found_in_a_stored_file_of_version_1)
     pxi_bytes_release (packed);
 }
 
+Test (source, is_open_only_with_a_directive_that_includes)
+{
+    static const struct {
+        const char *text;
+        uint32_t flags;
+    } rows[] = {{"#include <a.h>", PXI_SOURCE_IS_OPEN},
+                {"/* include */\n # /* a */ \\\n include A", PXI_SOURCE_IS_OPEN},
+                {"#if __has_include (<a.h>)", PXI_SOURCE_IS_OPEN},
+                {"include // include the ends, which are included", 0}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        cr_expect_eq (pxi_source_of (&(px_range_def){.source = rows[i].text}).flags, rows[i].flags,
+                      "%s", rows[i].text);
+}
+
 Test (source, tells_which_elements_may_be_rounded)
 {
     const px_range_def def = {

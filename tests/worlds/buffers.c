@@ -1,5 +1,5 @@
 /* A series of operations on resident buffers that a seed draws: launches over some or all rows, with halos, planes,
- * whole buffers and plain arrays, between reads, writes and new buffers. The same operations in C give the expected
+ * whole buffers, plain arrays and updates in place, between reads, writes and new buffers. The same operations in C give the expected
  * values.
  *
  *     buffers device|both FIRST_SEED LAST_SEED        `both` gives the kernel its C version
@@ -15,12 +15,12 @@ enum { BUFFERS = 3, GROUP = 4, CELLS_MAX = 3 * 128 * 64, OPERATIONS = 60 };
 enum { STENCIL, ADD, GATHER, SCATTER };
 
 typedef struct shape {
-    uint32_t w, h, planes, halo, how, salt;
+    uint32_t w, h, planes, halo, how, salt, passes;
 } shape;
 
 #define BODY(ADD_TO)                                                                               \
-    for (unsigned plane = 0, n = s.w * s.h; plane < s.planes && y < s.h; plane++) {                \
-        unsigned i = plane * n + y * s.w + x, value = s.salt,                                      \
+    for (unsigned turn = 0, n = s.w * s.h; turn < s.passes * s.planes && y < s.h; turn++) {        \
+        unsigned plane = turn % s.planes, i = plane * n + y * s.w + x, value = s.salt,             \
                  far = (i * 61 + s.salt) % (n * s.planes);                                         \
         for (unsigned k = 0; k <= 2 * s.halo; k++)                                                 \
             value = value * 31 +                                                                   \
@@ -35,7 +35,7 @@ typedef struct shape {
 #define PLAIN_ADD(to, value) (*(to) += (value))
 
 static const char source[] =
-    "typedef struct { uint w, h, planes, halo, how, salt; } shape;\n"
+    "typedef struct { uint w, h, planes, halo, how, salt, passes; } shape;\n"
     "kernel void mixes (global const uint *in, global uint *out, shape s)\n"
     "{ uint x = get_global_id (0), y = get_global_id (1);\n" TEXT (BODY (atomic_add)) "}\n";
 
@@ -118,10 +118,10 @@ static px_kernel_arg argument (series *all, uint32_t which, px_kernel_arg_kind k
                       PX_KERNEL_BUFFER (kind, array, array, array, all->count, stride, halo, 0));
 }
 
-/* Launch a few times, back and forth between two buffers. */
+/* Launch a few times, back and forth between two buffers, or in place. A second pass then reads what the first has written. */
 static px_err launch (series *all, uint32_t first)
 {
-    const uint32_t pair[] = {first, (first + draw (all, 1, BUFFERS + 1)) % (BUFFERS + 2)};
+    const uint32_t pair[] = {first, (first + draw (all, 0, BUFFERS + 1)) % (BUFFERS + 2)};
     const uint32_t begin = draw (all, 0, 3) ? 0 : draw (all, 0, all->s.h - 1);
     const uint32_t end = draw (all, 0, 3) ? all->s.h : draw (all, begin, all->s.h);
     px_ndrange range = PX_NDRANGE_2D (all->s.w, PX_ROUND_UP (end - begin, GROUP), GROUP, GROUP);
@@ -129,6 +129,11 @@ static px_err launch (series *all, uint32_t first)
     range.offset[1] = begin;
     s.how = draw (all, 0, 1) * draw (all, STENCIL, SCATTER);
     s.halo = draw (all, 0, 1) ? 1 : draw (all, 0, 9);
+    s.passes = 1;
+    if (pair[0] == pair[1] && first >= BUFFERS)
+        return PX_OK;
+    if (pair[0] == pair[1])
+        s = (shape){s.w, s.h, s.planes, .how = s.how % 2 ? ADD : STENCIL, .passes = 2};
     for (uint32_t i = draw (all, 1, 9); i > 0; i--) {
         const uint32_t in = pair[i % 2], out = pair[1 - i % 2];
         s.salt = draw (all, 0, 1000);

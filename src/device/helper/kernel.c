@@ -169,7 +169,7 @@ static px_err refuse_size (pxi_helper_chunk *run, uint32_t index)
 static px_err set_arg (pxi_helper_chunk *run, uint32_t index)
 {
     const pxi_launch_arg *arg = &run->launch.args[index];
-    const void *value = &run->mems[index];
+    const void *value = &run->mems[pxi_launch_memory_of (&run->launch, index)];
     if (arg->kind < PXI_LAUNCH_WHOLE)
         value = arg->kind == PXI_LAUNCH_SCALAR ? run->input + run->layout.in_at[index] : NULL;
     cl_int code = run->helper->cl->SetKernelArg (

@@ -218,13 +218,10 @@ typedef struct flank {
 /* An input that the kernel could write is compared, too: always if it is small, and otherwise after a check. */
 static bool is_watched (const pxi_helper_chunk *run, uint32_t index)
 {
-    bool is =
-        run->mems[index] && !(run->read_only >> index & 1) &&
-        (run->is_checked ||
-         run->layout.window[index].size * pxi_launch_planes (&run->launch, index) <= SMALL_INPUT);
-    for (uint32_t i = 0; i < run->launch.n_args; i++)
-        is &= run->mems[i] != run->mems[index] || !pxi_launch_is_written (&run->launch.args[i]);
-    return is;
+    return run->mems[index] && !(run->read_only >> index & 1) &&
+           (run->is_checked ||
+            run->layout.window[index].size * pxi_launch_planes (&run->launch, index) <=
+                SMALL_INPUT);
 }
 
 static px_err save_flank (pxi_helper_chunk *run, uint32_t index, uint32_t side, flank *saved)

@@ -42,7 +42,7 @@ static void c_init (c_chunk *c, px_task *task, const px_range_def *def, const px
     memcpy (c->range.local, launch->local, sizeof launch->local);
     memcpy (c->range.offset, launch->offset, sizeof launch->offset);
     for (uint32_t i = 0; i < launch->n_args; i++)
-        c->sizes[i] = pxi_launch_size (launch, i);
+        c->sizes[i] = pxi_launch_size (launch, pxi_launch_memory_of (launch, i));
 }
 
 /* Give an argument memory of its own. */
@@ -84,6 +84,8 @@ static px_err c_run (void *context, uint64_t begin, uint64_t end, bool is_sample
 {
     c_chunk *c = context;
     uint64_t offset = c->launch->offset[c->launch->split];
+    for (uint32_t i = 0; i < c->launch->n_args; i++)
+        c->args[i] = c->args[pxi_launch_memory_of (c->launch, i)];
     c->chunk = (px_chunk){offset + begin, offset + end, end - begin, c->args, c->sizes};
     c->err = c->function (c->task, &c->chunk);
     return c->err;
@@ -104,7 +106,7 @@ static px_err c_stage (px_task *task, const px_range_def *def, const pxi_stage *
     for (uint32_t i = 0; i < stage.launch->n_args && err == PX_OK; i++) {
         if (stage.launch->args[i].kind == PXI_LAUNCH_SCALAR)
             c.args[i] = (char *)(uintptr_t)stage.input + stage.layout->in_at[i];
-        else
+        else if (!stage.launch->extension.aliases[i])
             err = c_map (&c, i);
     }
     err = err == PX_OK ? pxi_stage_compute (&stage, result, why) : err;

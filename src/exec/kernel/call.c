@@ -162,10 +162,11 @@ uint32_t pxi_kernel_find_overlap (const pxi_kernel_call *call, uint32_t index, c
     return launch->n_args;
 }
 
-/* Devices write a resident buffer in place. So another argument may read only the same rows of it. */
-static px_err check_aliases (const pxi_kernel_call *call, uint32_t index, char *why)
+/* Devices write a resident buffer in place. So another argument may read only the same rows of it. That argument
+ * becomes an alias, which shares the output's memory wherever the launch runs. */
+static px_err take_aliases (pxi_kernel_call *call, uint32_t index, char *why)
 {
-    const pxi_launch_arg *out = &call->launch.args[index];
+    pxi_launch_arg *out = &call->launch.args[index];
     for (uint32_t i = 0;
          i < call->launch.n_args && call->buffers[index] && pxi_launch_is_written (out); i++) {
         const pxi_launch_arg *in = &call->launch.args[i];
@@ -178,6 +179,11 @@ static px_err check_aliases (const pxi_kernel_call *call, uint32_t index, char *
                 "argument %u writes a resident buffer that argument %u also writes, or reads in "
                 "other rows: use two buffers, and swap them after each launch",
                 index + 1, i + 1);
+        out->kind = PXI_LAUNCH_INOUT;
+        call->launch.args[i] = (pxi_launch_arg){.kind = PXI_LAUNCH_WHOLE, .element_size = 1};
+        call->launch.extension.planes[i] = 0;
+        call->launch.extension.aliases[i] = (uint8_t)(index + 1);
+        call->buffers[i] = NULL;
     }
     return PX_OK;
 }
@@ -213,7 +219,7 @@ static px_err take_args (pxi_kernel_call *call, const px_kernel_arg *args, uint3
     if (!pxi_launch_is_splittable (&call->launch))
         make_whole (call);
     for (uint32_t i = 0; i < n_args; i++)
-        PX_TRY (check_aliases (call, i, why));
+        PX_TRY (take_aliases (call, i, why));
     return PX_OK;
 }
 
@@ -257,6 +263,7 @@ px_err pxi_kernel_launch (px_task *task, const char *point, const px_range_def *
         return PX_EINVAL;
     }
     pxi_cycle_maybe_look (task);
+    call.values_sum = atomic_load (&task->fiber->pool->values_sum);
     px_err err = take_call (&call, kernel, range, why);
     err = err == PX_OK ? take_args (&call, args, n_args, why) : err;
     if (why[0])

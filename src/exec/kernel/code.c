@@ -1,10 +1,13 @@
 /* The source that a launch compiles. A registered kernel reads its headers once for each job. A variant
  * reads them when it is made. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <peerexec/typed.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "exec/kernel/kernel.h"
 #include "exec/pool.h"
@@ -40,6 +43,24 @@ static px_err check_text (const char *text, char *why)
     return PX_OK;
 }
 
+/* Devices cannot tell whether a header that macros name has changed. So each such variant differs from all others, and
+ * is compiled anew. */
+static px_err pack_variant (pxi_source source, pxi_bytes **packed, char *why)
+{
+    pxi_source found;
+    char *options;
+    PX_TRY (pxi_source_pack (&source, packed, why));
+    if (!pxi_source_parse (*packed, &found) || !(found.flags & PXI_SOURCE_IS_COMPUTED))
+        return PX_OK;
+    pxi_bytes_release (*packed);
+    if (asprintf (&options, "%s -DPX_VARIANT=%" PRIu64, source.options, pxi_clock_ns ()) < 0)
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    source.options = options;
+    const px_err err = pxi_source_pack (&source, packed, why);
+    free (options);
+    return err;
+}
+
 px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given,
                         const px_range_def **variant_p, char *why)
 {
@@ -55,7 +76,7 @@ px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given,
     source.text = given.file || given.text ? given.text : source.text;
     source.size = source.text ? strlen (source.text) : 0;
     PX_TRY (check_text (source.text, why));
-    PX_TRY (pxi_source_pack (&source, &packed, why));
+    PX_TRY (pack_variant (source, &packed, why));
     variant *made = malloc (sizeof *made);
     if (!made) {
         pxi_bytes_release (packed);
@@ -98,6 +119,7 @@ static px_err find_headers (pxi_kernel_call *call, uint32_t task, char *why)
     call->source = source.flags ? cached (pool, task, NULL) : NULL;
     if (source.flags && !call->source) {
         pxi_bytes *packed;
+        pxi_source_look (pool->config.module);
         PX_TRY (pxi_source_find (pool->config.module, call->def, &packed, why));
         call->source = cached (pool, task, packed);
         if (!call->source)

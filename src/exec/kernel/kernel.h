@@ -15,7 +15,8 @@ typedef struct pxi_kernel_call {
     pxi_bytes *source;       /* packed; NULL = that of `def` is complete */
     bool is_variant;         /* the source or the options differ from those of `def` */
     bool avoids_devices;
-    bool is_quiet; /* the kernel's text has been printed before */
+    bool is_quiet;       /* the kernel's text has been printed before */
+    uint64_t values_sum; /* that of the pool at the time of the call */
     int32_t number;
     double tolerance;
     uint32_t compounds; /* a bit for each argument whose elements are vectors or structs */
@@ -24,6 +25,12 @@ typedef struct pxi_kernel_call {
     void *outputs[PX_KERNEL_ARGS_MAX];
     struct pxi_buffer *buffers[PX_KERNEL_ARGS_MAX]; /* in place of both */
 } pxi_kernel_call;
+
+/* Return whether the C version would see the PX_GLOBAL () variables as they were at the time of the call. */
+static inline bool pxi_kernel_has_its_globals (const pxi_kernel_call *call)
+{
+    return call->values_sum == atomic_load (&call->task->fiber->pool->values_sum);
+}
 
 /* ---- call.c ---- */
 px_err pxi_kernel_launch (px_task *task, const char *point, const px_range_def *kernel,

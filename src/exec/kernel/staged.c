@@ -24,7 +24,7 @@
 enum {
     HALO_PART = 16, /* the halos of a chunk are at most this part of its rows */
     ALIGNMENT = 16,
-    INLINE_MAX = 4096, /* bytes of a whole input that travels in each chunk */
+    INLINE_MAX = 4096, /* bytes of a whole input that is sent in each chunk */
     NAMES_MAX = PX_KERNEL_ARGS_MAX + 1,
 };
 
@@ -321,7 +321,8 @@ static px_err choose_format (launch_run *run, char *why)
     pxi_launch_lay_out (&call->launch, 0, 0, &layout);
     range->needs_new_slots = layout.shared_size > config->input_size_max;
     for (uint32_t i = 0; i < call->launch.n_args; i++)
-        range->needs_new_slots |= pxi_launch_planes (&call->launch, i) > 1;
+        range->needs_new_slots |=
+            pxi_launch_planes (&call->launch, i) > 1 || call->launch.extension.aliases[i];
     range->needs_new_devices =
         range->needs_new_slots || call->is_variant ||
         (call->source && !atomic_load (&call->task->fiber->pool->has_old_devices));
@@ -336,10 +337,11 @@ static px_err choose_format (launch_run *run, char *why)
                                "descriptors");
     if (!range->needs_new_slots && !call->is_variant)
         return PX_OK;
-    px_task_cannot (call->task,
-                    "kernel '%s' has planes, a source from run time or very large whole inputs, "
-                    "which this peer does not support: upgrade it to release 0.6 or later",
-                    call->def->name);
+    px_task_cannot (
+        call->task,
+        "kernel '%s' has planes, a source from run time, very large whole inputs or a buffer "
+        "in two arguments, which this peer does not support: upgrade it to release 0.6 or later",
+        call->def->name);
     return PX_EVERSION;
 }
 

@@ -105,9 +105,10 @@ px_err pxi_c_check_end (const pxi_resident_launch *launch, pxi_c_check *comparis
     for (uint32_t i = 0; i < launch->split.n; i++) {
         if (!(comparison->parts & PXI_BIT (i)))
             continue;
-        if (err == PX_OK)
+        const bool can_compare = pxi_kernel_has_its_globals (launch->call);
+        if (err == PX_OK && can_compare)
             err = compare (launch, &comparison->call, i);
-        if (err != PX_OK)
+        if (err != PX_OK || !can_compare)
             launch->kernel->uses[launch->split.devices[i]].n_chunks = 0; /* it is still due */
     }
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++)

@@ -31,6 +31,12 @@ static uint64_t key_of (const pxi_kernel_call *call)
     return pxi_checksum (words, sizeof words);
 }
 
+void pxi_resident_ignore_trials (pxi_resident *all, const pxi_resident_kernel *kernel)
+{
+    for (uint32_t i = 0; i < all->n_devices; i++)
+        all->devices[i].tried = all->devices[i].tried == kernel ? NULL : all->devices[i].tried;
+}
+
 pxi_resident_kernel *pxi_resident_kernel_of (pxi_resident *all, const pxi_kernel_call *call)
 {
     const uint64_t key = key_of (call);
@@ -38,8 +44,7 @@ pxi_resident_kernel *pxi_resident_kernel_of (pxi_resident *all, const pxi_kernel
         PXI_LIST_FIND (pxi_resident_kernel, one, in_all, &all->kernels, one->key == key);
     if (!kernel && all->n_kernels == KERNELS_MAX) {
         kernel = PXI_LIST_FIRST (pxi_resident_kernel, in_all, &all->kernels);
-        for (uint32_t i = 0; i < all->n_devices; i++)
-            all->devices[i].tried = all->devices[i].tried == kernel ? NULL : all->devices[i].tried;
+        pxi_resident_ignore_trials (all, kernel);
     }
     if (kernel)
         pxi_list_remove (&kernel->in_all);

@@ -143,6 +143,14 @@ static void roll_back (pxi_resident *all)
 static px_err launch_on_replicas (pxi_resident *all, pxi_operation *entry)
 {
     pxi_kernel_call call = *call_of (entry);
+    if (call.def->run && !pxi_kernel_has_its_globals (&call)) {
+        px_task_fail_at (
+            all->task, "", 0,
+            "kernel '%s' has lost its devices, and its C version cannot repeat the launches, "
+            "because a PX_GLOBAL () variable has changed since: pass such values as arguments",
+            call.def->name);
+        return PX_ENOBODY;
+    }
     PX_TRY (replicate (all));
     for (uint32_t i = 0; i < call.launch.n_args; i++) {
         pxi_buffer *buffer = call.buffers[i];

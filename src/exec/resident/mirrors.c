@@ -141,7 +141,8 @@ px_err pxi_buffers_launch (const pxi_kernel_call *given)
     pxi_kernel_call call = *given;
     px_err err = PX_OK;
     for (uint32_t i = 0; i < call.launch.n_args && err == PX_OK; i++) {
-        if (call.buffers[i] || call.launch.args[i].kind < PXI_LAUNCH_WHOLE)
+        if (call.buffers[i] || call.launch.args[i].kind < PXI_LAUNCH_WHOLE ||
+            call.launch.extension.aliases[i])
             continue;
         call.buffers[i] = mirror_of (all, &call, i);
         err = call.buffers[i] ? update (all, call.buffers[i], array_of (&call, i)) : PX_ENOMEM;

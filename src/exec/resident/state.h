@@ -16,7 +16,7 @@
 #include "exec/resident/buffers.h"
 #include "exec/resident/extents.h"
 
-/* A step that was sent. A result that stays exists until the last reference is released. */
+/* A step that was sent. Its resident result exists until the last reference is released. */
 typedef struct pxi_sent {
     pxi_item *item;
     uint32_t device, n_references;
@@ -217,6 +217,8 @@ px_err pxi_resident_look (pxi_resident_launch *launch);
 px_err pxi_resident_settle (pxi_resident *all, uint32_t device);
 /* Stop using a device. `is_lost`: until it answers a greeting again. */
 void pxi_resident_drop (pxi_resident *all, uint32_t device, bool is_lost);
+/* Disregard the outcomes of a kernel's pending trials. */
+void pxi_resident_ignore_trials (pxi_resident *all, const pxi_resident_kernel *kernel);
 /* Return the record of a call's kernel. NULL = out of memory. */
 pxi_resident_kernel *pxi_resident_kernel_of (pxi_resident *all, const pxi_kernel_call *call);
 

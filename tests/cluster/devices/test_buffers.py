@@ -123,6 +123,27 @@ def test_devices_free_the_buffers_of_a_killed_program(rig):
         harness.wait_for(lambda: not rig.status(peer)['devices'][0]['buffers'], LIMIT_S)
 
 
+def test_the_mistake_of_one_launch_does_not_fail_the_next(rig):
+    with rig.gpus(3, 1, 64, 200) as peers:
+        done = rig.run('resident', 'retries', '-DA', '-DB', '-DC', peers=peers,
+                       program=rig.build / 'tests/cluster/sources')
+    assert done.stdout == '30\n', done.stderr
+
+
+@pytest.mark.parametrize('last', [1, 2])
+def test_the_c_version_repeats_launches_only_with_their_globals(build, scratch, last):
+    rig = Rig(build, scratch, 'pocl', 'tests/cluster/sources')
+    with rig.daemon('only') as only, Stencil(rig, 'resident', 'replays', peers=[only]) as program:
+        harness.wait_for(lambda: program.step(1) == 0 and rig.chunks(only) > 1, LIMIT_S)
+        program.step(last)
+        only.kill()
+        out, errors = program.process.communicate(timeout=LIMIT_S)
+    if last == 1:
+        assert out == f'{program.n_steps}\n', errors
+    else:
+        assert program.process.returncode == NO_DEVICE and not out and 'PX_GLOBAL' in errors, errors
+
+
 def test_wrong_calls_are_explained(rig):
     expected = [('EINVAL', 'count is negative'), ('EINVAL', 'not within the buffer'), ('EINVAL', 'null pointer'),
                 ('ESTALE', 'was freed'), ('ESTALE', 'argument 1: the resident buffer was freed'),

@@ -45,7 +45,7 @@ def each_mode(request, build, scratch, vendor):
 
 
 @pytest.mark.parametrize('vendor', opencl.VENDORS)
-def test_the_users_headers_travel_and_an_edit_takes_effect(project):
+def test_the_users_headers_are_shipped_and_an_edit_takes_effect(project):
     for value in 2, 3:
         project.set_value(value)
         for words, n in [(['registered', 'main'], 1), (['variants', 1, 1, 'k.cl', '-I include'], 1),
@@ -63,10 +63,18 @@ def test_a_file_with_a_byte_order_mark_and_windows_line_ends(project):
 
 
 def test_a_file_that_the_program_writes_is_used(project):
-    for value, how, n in (3, 'main', 1), (5, 'tasks', 4):
+    for value, how, n in (3, ['main', 'next.cl'], 1), (5, ['tasks', 'next.cl'], 4), (7, ['root'], 4):
         (project.home / 'next.cl').write_text(f'#define VALUE {value}\n{ADDS}\n')
-        done = project.run('registered', how, 'next.cl', '--px-not-here')
+        done = project.run('registered', *how, '--px-not-here')
         assert done.stdout == f'{n * value * N}\n', done.stderr
+
+
+def test_a_new_variant_reads_a_header_that_a_conditional_macro_names(project):
+    source = f'#ifdef OTHER\n#define NAME "other.h"\n#else\n#define NAME "value.h"\n#endif\n#include NAME\n{ADDS}'
+    for value in 2, 3:
+        (project.home / f'{value}.h').write_text(f'#define VALUE {value}\n')
+    done = project.rig.run(project.mode, 'regenerates', source, '2.h', '3.h', '--px-devices', 'all', cwd=project.home)
+    assert done.stdout == f'{2 * N}\n{3 * N}\n', done.stderr
 
 
 def test_a_missing_file_is_named(project):

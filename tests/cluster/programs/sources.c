@@ -92,12 +92,27 @@ static px_err in_task (px_task *task, const int *unused, long *sum)
     return compute (PX_RANGE (of_file), 1, 1, sum);
 }
 
+PX_TYPED_TASK (writes_first, int, long)
+static px_err writes_first (px_task *task, const int *unused, long *sum)
+{
+    px_subtask subtasks[THREADS];
+    long part;
+    *sum = 0;
+    if (rename ("next.cl", "k.cl") != 0)
+        return PX_ESYSTEM;
+    for (int i = 0; i < THREADS; i++)
+        PX_TRY (px_spawn (task, &in_task_task, unused, &subtasks[i]));
+    for (int i = THREADS; i-- > 0; *sum += part)
+        PX_TRY (px_sync (task, &subtasks[i], &part));
+    return PX_OK;
+}
+
 static void *in_thread (void *sum)
 {
     return compute (PX_RANGE (of_file), 1, 1, sum) == PX_OK ? sum : NULL;
 }
 
-/* main|threads|tasks [FILE]; the file first replaces k.cl */
+/* main|threads|tasks|root [FILE]; the file first replaces k.cl. With `root`, the root task replaces it by next.cl. */
 static px_err registered (char **words)
 {
     const int unused[THREADS] = {0};
@@ -107,6 +122,8 @@ static px_err registered (char **words)
         return PX_ESYSTEM;
     if (strcmp (*words, "tasks") == 0)
         PX_TRY (PX_MAP (px_default_peer (), in_task, unused, THREADS, sums));
+    if (strcmp (*words, "root") == 0)
+        PX_TRY (PX_RUN (px_default_peer (), writes_first, 0, sums));
     if (strcmp (*words, "main") == 0)
         PX_TRY (compute (PX_RANGE (of_file), 1, 1, sums));
     for (int i = 0; i < 2 * THREADS && strcmp (*words, "threads") == 0; i++) {
@@ -214,6 +231,71 @@ static px_err crowds (char **words)
     return PX_OK;
 }
 
+/* SOURCE FILE... Each file becomes value.h, and a new variant is launched. */
+static px_err regenerates (char **words)
+{
+    for (char **file = words + 1; *file; file++) {
+        if (rename (*file, "value.h") != 0)
+            return PX_ESYSTEM;
+        PX_TRY (variants ((char *[]){(char *)"1", (char *)"1", *words, (char *)"-I.", NULL}));
+    }
+    return PX_OK;
+}
+
+/* A launch has a scalar of the wrong size. The correct launches after it succeed. */
+static px_err retries (char **words)
+{
+    const px_ndrange range = PX_NDRANGE_1D (N, 16);
+    const px_range_def *kernel;
+    const int64_t right = 1;
+    const int32_t wrong = 1;
+    px_buffer buffer;
+    int last;
+    PX_TRY (PX_BUFFER_NEW (NULL, int, N, NULL, &buffer));
+    const px_kernel_arg args[2][2] = {{PX_BUFFER_INOUT (buffer, 1, 0), PX_SCALAR (right)},
+                                      {PX_BUFFER_INOUT (buffer, 1, 0), PX_SCALAR (wrong)}};
+    for (char **options = words; *options; options++) {
+        PX_TRY (px_kernel_from_source (
+            NULL, PX_RANGE (later),
+            "kernel void k (global int *a, long b) { a[get_global_id (0)] += b; }", NULL, *options,
+            &kernel));
+        if (options > words &&
+            px_kernel_launch (NULL, "sources.k", kernel, &range, args[1], 2) != PX_EINVAL)
+            abort ();
+        for (int i = 0; i < 10; i++)
+            PX_TRY (px_kernel_launch (NULL, "sources.k", kernel, &range, args[0], 2));
+        px_kernel_free (&kernel);
+    }
+    PX_TRY (px_buffer_read (NULL, buffer, N - 1, 1, &last));
+    printf ("%d\n", last);
+    return PX_OK;
+}
+
+/* Each line of input becomes the PX_GLOBAL () `added`, and is added by a launch. Prints the sum at the end. */
+static px_err replays (char **words)
+{
+    static const char source[] =
+        "kernel void k (global int *a, global const int *t) { a[get_global_id (0)] += t[0]; }";
+    const px_ndrange range = PX_NDRANGE_1D (N, 64);
+    const px_range_def *kernel;
+    px_buffer sums, values;
+    int sum;
+    PX_TRY (PX_BUFFER_NEW (NULL, int, N, NULL, &sums));
+    PX_TRY (PX_BUFFER_NEW (NULL, int, TABLE, NULL, &values));
+    PX_TRY (px_kernel_from_source (NULL, PX_RANGE (look_up), source, NULL, NULL, &kernel));
+    const px_kernel_arg args[] = {PX_BUFFER_INOUT (sums, 1, 0), PX_BUFFER_WHOLE_IN (values)};
+    for (char line[16]; fgets (line, sizeof line, stdin); fflush (stdout)) {
+        added = (int)strtol (line, NULL, 10);
+        PX_TRY (px_buffer_write (NULL, values, 0, 1, &added));
+        PX_TRY (px_kernel_launch (NULL, "sources.k", kernel, &range, args, 2));
+        puts ("0");
+    }
+    px_kernel_free (&kernel);
+    PX_TRY (px_buffer_read (NULL, sums, 0, 1, &sum));
+    printf ("%d\n", sum);
+    return PX_OK;
+}
+
 /* Prints the code of each wrong call. */
 static px_err mistakes (char **words)
 {
@@ -243,9 +325,10 @@ int main (int argc, char **argv)
     static const struct {
         const char *name;
         px_err (*run) (char **words);
-    } cases[] = {{"variants", variants}, {"registered", registered}, {"vectors", vectors},
-                 {"table", table},       {"iterates", iterates},     {"crowds", crowds},
-                 {"mistakes", mistakes}};
+    } cases[] = {{"variants", variants}, {"registered", registered},   {"vectors", vectors},
+                 {"table", table},       {"iterates", iterates},       {"crowds", crowds},
+                 {"mistakes", mistakes}, {"regenerates", regenerates}, {"retries", retries},
+                 {"replays", replays}};
     px_start (&argc, &argv);
     is_resident = argc > 2 && strcmp (argv[1], "resident") == 0;
     for (size_t i = 0; argc > 2 && i < sizeof cases / sizeof *cases; i++) {
