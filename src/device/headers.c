@@ -224,6 +224,13 @@ static size_t operand_length (const pxi_token *token)
     return n;
 }
 
+/* Return whether a directive begins here that finds its file by rules of the compiler. */
+static bool is_left_to_compiler (const pxi_token *token)
+{
+    return token->in_directive && pxi_token_is (token, "#") &&
+           (pxi_token_is (token + 1, "include_next") || pxi_token_is (token + 1, "import"));
+}
+
 /* Find the header that these tokens name. The list of tokens may move. */
 static px_err resolve (packing *all, const source_file *file, const pxi_token *first, size_t n,
                        uint32_t *number)
@@ -258,6 +265,8 @@ static px_err rewrite (packing *all, const source_file *file, FILE *to)
         const pxi_token *first = &all->tokens.at[i + 2];
         const size_t n = operand_length (first - 2);
         uint32_t number = 0;
+        if (is_left_to_compiler (first - 2))
+            all->flags |= PXI_SOURCE_IS_OPEN | PXI_SOURCE_IS_COMPUTED;
         if (!n)
             continue;
         const char *begin = first->text, *end = first[n - 1].text + first[n - 1].size;

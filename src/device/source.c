@@ -20,10 +20,11 @@ typedef struct shipped_head {
     uint64_t size;
 } shipped_head;
 
-/* Return whether a text may have #include or __has_include. The word alone, as in a comment, does not count. */
-static bool may_include (const char *text)
+/* Return whether a text may have a directive, or a test such as __has_include. The name alone, as in a comment, does not
+ * count. */
+static bool may_have (const char *text, const char *directive)
 {
-    for (const char *word = text; (word = strstr (word, "include")); word++) {
+    for (const char *word = text; (word = strstr (word, directive)); word++) {
         const char *at = word;
         while (at > text && strchr (" \t\r\n\\", at[-1]))
             at--;
@@ -39,8 +40,8 @@ pxi_source pxi_source_of (const px_range_def *def)
     /* The kernels of one file then have the same text, and share its binary. */
     const bool is_file =
         strncmp (def->source, PX_KERNEL_FILE_MARK, strlen (PX_KERNEL_FILE_MARK)) == 0;
-    const bool includes =
-        may_include (def->source) || (def->options && strstr (def->options, "-include"));
+    const bool includes = may_have (def->source, "include") || may_have (def->source, "import") ||
+                          (def->options && strstr (def->options, "-include"));
     return (pxi_source){.flags = includes ? PXI_SOURCE_IS_OPEN : 0,
                         .kernel = def->kernel,
                         .options = def->options ? def->options : "",

@@ -41,6 +41,13 @@ static bool choose_cache (char path[PATH_MAX], const char *given)
     return true;
 }
 
+void pxi_helper_restore_cache (const char *cache)
+{
+    char pocl[PATH_MAX];
+    if (make_directory (cache))
+        try_directory (pocl, cache, "/pocl");
+}
+
 bool pxi_helper_prepare (const char *given, const char *threads, char cache[PATH_MAX])
 {
     char pocl[PATH_MAX];

@@ -279,6 +279,7 @@ static bool build (pxi_helper *helper, pxi_helper_program *program, const pxi_by
     snprintf (options, sizeof options, "%s-cl-kernel-arg-info %.*s",
               has_version ? "" : "-cl-std=CL1.2 ", PXI_SOURCE_OPTIONS_MAX, words->options);
     name_of (helper, options, text, &program->digest);
+    pxi_helper_restore_cache (helper->config->cache);
     int lock = pxi_cache_lock (helper->config->cache, &program->digest);
     bool cached = from_binary (helper, program, options, may_cache (text, words));
     if (!cached)

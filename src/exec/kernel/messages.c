@@ -33,7 +33,8 @@ void pxi_kernel_ran_on (const pxi_kernel_call *call, pxi_who who)
         pxi_kernel_note (
             call->task, call->def, NULL, PX_ESTATE,
             PXI_NOTE_WARNS
-            "the kernel includes a header with -include or through macros, so that header is not "
+            "the kernel includes a header with -include, #include_next, #import or macros, so that "
+            "header is not "
             "sent, and each host reads its own copy: name the file in a plain #include");
 }
 

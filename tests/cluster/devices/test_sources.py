@@ -2,6 +2,8 @@
 
 Most tests run twice: on plain arrays, and on resident buffers."""
 
+import shutil
+
 import pytest
 
 import harness
@@ -69,8 +71,11 @@ def test_a_file_that_the_program_writes_is_used(project):
         assert done.stdout == f'{n * value * N}\n', done.stderr
 
 
-def test_a_new_variant_reads_a_header_that_a_conditional_macro_names(project):
-    source = f'#ifdef OTHER\n#define NAME "other.h"\n#else\n#define NAME "value.h"\n#endif\n#include NAME\n{ADDS}'
+@pytest.mark.parametrize('directive', [
+    '#ifdef OTHER\n#define NAME "other.h"\n#else\n#define NAME "value.h"\n#endif\n#include NAME', '#import "value.h"'],
+    ids=['conditional', 'import'])
+def test_a_new_variant_reads_a_header_that_is_left_to_the_compiler(project, directive):
+    source = f'{directive}\n{ADDS}'
     for value in 2, 3:
         (project.home / f'{value}.h').write_text(f'#define VALUE {value}\n')
     done = project.rig.run(project.mode, 'regenerates', source, '2.h', '3.h', '--px-devices', 'all', cwd=project.home)
@@ -125,6 +130,16 @@ def test_offsets_need_no_further_binary(project):
             assert done.stdout == f'{N * sum(range(n)) + n * 64 * sum(range(64))}\n', done.stderr
             counts.append(len(list(cache.rglob('program.bc'))))
     assert 0 < counts[0] == counts[1]
+
+
+def test_kernels_compile_after_their_cache_was_removed(project):
+    cache = project.rig.scratch / 'cache'
+    with project.rig.daemon('cold', XDG_CACHE_HOME=str(cache)) as project.worker:
+        for value in 2, 3:
+            project.set_value(value)
+            done = project.run('variants', 1, 1, 'k.cl', '-I include')
+            assert done.stdout == f'{value * N}\n', done.stderr
+            shutil.rmtree(cache / 'peerexec/opencl')
 
 
 def test_vectors_have_the_tolerance(project):
