@@ -18,6 +18,7 @@
 enum {
     CHECK_EVERY = 64,
     SHAPES_CHECKED = 16,
+    MANY_ROWS = 512,  /* of work groups: checking both edges then costs less than 3 % of a launch */
     BUDGET_PART = 32, /* of the time may go into the checks of one cause, */
 };
 #define BUDGET_NS UINT64_C (100000000) /* and so much more */
@@ -153,26 +154,37 @@ bool pxi_history_plan (pxi_check *check, uint64_t now_ns)
     return is_new || check->causes;
 }
 
-/* A range may be far larger than its data, so that only its first rows or columns work. If checks are quick, they
- * also cover the last row of the range, which often handles a remainder. */
+/* The first and the last row of a range often handle a border or a remainder. They are checked, too, if checks are
+ * quick, or if a row is a very small part of the launch. */
+static bool tries_edge (pxi_check *check, uint64_t now_ns)
+{
+    const pxi_launch *launch = check->launch;
+    const uint64_t local = launch->local[launch->split], global = launch->global[launch->split];
+    const bool is_cheap = now_ns - check->began_ns <= BUDGET_NS || global / local >= MANY_ROWS;
+    check->is_whole = false;
+    while (is_cheap && check->n_edges < 2) {
+        const uint64_t row = check->n_edges++ ? global - local : 0;
+        if (row != check->row && row >= launch->begin && row < launch->end) {
+            check->row = row;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A range may be far larger than its data, so that only its first rows or columns work. */
 static bool tries_again (pxi_check *check, uint64_t now_ns)
 {
     const pxi_launch *launch = check->launch;
-    const uint64_t local = launch->local[launch->split];
     const bool is_narrow = !check->is_wide && launch->dims > 1;
-    if (!check->is_whole || !pxi_launch_is_splittable (launch))
+    if (!(check->is_whole || check->n_edges) || !pxi_launch_is_splittable (launch))
         return false;
     check->is_wide = true;
-    if (!check->has_written && (is_narrow || check->row != launch->begin)) {
+    if (check->is_whole && !check->has_written && (is_narrow || check->row != launch->begin)) {
         check->row = is_narrow ? check->row : launch->begin;
         return true;
     }
-    if (launch->end < launch->global[launch->split] || check->row == launch->end - local ||
-        now_ns - check->began_ns > BUDGET_NS)
-        return false;
-    check->row = launch->end - local;
-    check->is_whole = false;
-    return true;
+    return tries_edge (check, now_ns);
 }
 
 bool pxi_history_passed (pxi_check *check, uint64_t now_ns)

@@ -29,7 +29,8 @@ typedef struct pxi_check {
     uint64_t row;  /* first of one row of work groups */
     bool is_whole; /* the guards cover the whole buffers */
     bool suspects_planes;
-    bool is_wide; /* all work groups of the row run, not only some */
+    bool is_wide;     /* all work groups of the row run, not only some */
+    uint32_t n_edges; /* of the range that have been considered */
     uint64_t parameters[PX_KERNEL_ARGS_MAX], declarations, shape, causes, began_ns;
 } pxi_check;
 

@@ -208,6 +208,31 @@ Test (launch, a_changed_scalar_is_checked_even_beside_a_step_counter)
         cr_assert_eq (run_chunk (&device, &history, 30, 60, in, out), PX_EINVAL);
 }
 
+Test (launch, the_edges_of_a_long_range_are_checked_even_after_a_slow_compilation)
+{
+    pxi_launch chunk = launch_of (2000, 2000, 1, 0, 1);
+    pxi_history history = {0};
+    pxi_check check = {.history = &history, .launch = &chunk, .has_written = true};
+    chunk.end = 2000;
+    cr_assert (pxi_history_plan (&check, 0));
+    cr_assert (pxi_history_passed (&check, 5000000000) && check.row == 0);
+    cr_assert (pxi_history_passed (&check, 5000000000) && check.row == 1998);
+    cr_assert_not (pxi_history_passed (&check, 5000000000));
+}
+
+Test (launch, an_alias_must_be_empty_and_name_an_output)
+{
+    pxi_launch launch = launch_of (100, 1000, 10, 0, 0);
+    launch.args[1].kind = PXI_LAUNCH_INOUT;
+    launch.extension.aliases[0] = 2;
+    cr_assert_not (pxi_launch_is_valid (&launch, NULL));
+    launch.args[0] = (pxi_launch_arg){.kind = PXI_LAUNCH_WHOLE, .element_size = 1};
+    for (unsigned alias = 1; alias <= UINT8_MAX; alias++) {
+        launch.extension.aliases[0] = (uint8_t)alias;
+        cr_assert_eq (pxi_launch_is_valid (&launch, NULL), alias == 2);
+    }
+}
+
 /* The parts of an accepted chunk lie within its input and its buffers, whatever another peer sends. */
 Test (launch, damaged_inputs_are_refused_or_harmless)
 {

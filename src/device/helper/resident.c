@@ -167,11 +167,12 @@ static px_err sample (pxi_helper_chunk *run, pxi_check *check)
     return end_copy (&copy, err == PX_OK ? pxi_stage_sample (&copy.stage, check, run->why) : err);
 }
 
-static px_err check_if_due (pxi_helper_chunk *run)
+/* A trial has only middle rows, so its check does not count for the chunks after it. */
+static px_err check_if_due (pxi_helper_chunk *run, bool is_trial)
 {
     pxi_check check = {.history = &run->helper->checked,
                        .launch = &run->launch,
-                       .kernel = run->program->id,
+                       .kernel = is_trial ? ~run->program->id : run->program->id,
                        .job = run->request->job};
     if (run->request->verifies)
         return verify (run);
@@ -278,7 +279,7 @@ static px_err run_in_place (pxi_helper_chunk *run)
 px_err pxi_helper_run_resident (pxi_helper_chunk *run, bool is_trial)
 {
     PX_TRY (pxi_helper_admit (run));
-    PX_TRY (check_if_due (run));
+    PX_TRY (check_if_due (run, is_trial));
     /* The chunk may be the whole launch. The sample of a check, or the last chunk, tells how long it may take. */
     const uint64_t n_items =
         (run->launch.end - run->launch.begin) * pxi_launch_row_items (&run->launch);
