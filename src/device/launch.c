@@ -75,9 +75,10 @@ static const char *arg_fault (const pxi_launch_arg *arg)
         (arg->number && each != number_sizes[arg->number]) ||
         (arg->kind == PXI_LAUNCH_OUT && each != 4 && each != 8))
         return "has an unknown kind or element type";
-    if (pxi_max (pxi_max (arg->size, arg->stride), pxi_max (arg->first, arg->halo)) >
-        PXI_LAUNCH_SIZE_MAX)
+    if (pxi_max (pxi_max (arg->size, arg->stride), arg->halo) > PXI_LAUNCH_SIZE_MAX)
         return "has a count, stride or halo that is negative or too large";
+    if (arg->first > PXI_LAUNCH_SIZE_MAX)
+        return "has a field 'first' that is negative or too large";
     if (arg->size % each || arg->stride % each || arg->first % each || arg->halo % each)
         return "has a size that is not a multiple of its element size";
     if (arg->kind == PXI_LAUNCH_SCALAR && (!arg->size || arg->size > PX_SCALAR_SIZE_MAX))

@@ -20,8 +20,8 @@ typedef struct shipped_head {
     uint64_t size;
 } shipped_head;
 
-/* Return whether a text may have a directive, or a test such as __has_include. The name alone, as in a comment, does not
- * count. */
+/* Return whether a text may have a directive, or a test such as __has_include. The name alone, as in a comment, does
+ * not count. */
 static bool may_have (const char *text, const char *directive)
 {
     for (const char *word = text; (word = strstr (word, directive)); word++) {

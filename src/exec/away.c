@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/print.h"
 #include "base/prng.h"
 #include "base/number.h"
 #include "device/source.h"
@@ -138,6 +139,22 @@ static void count_point (const pxi_pool *pool, const pxi_item *item, const pxi_o
         merge_points (run, &counts, 1);
     if (counts.branches || counts.last)
         pxi_lanes_number (pool, counts.point, counts.last ? counts.last : branch->number);
+}
+
+void pxi_away_count (const px_task *task, const char *point, int32_t number, uint64_t n)
+{
+    pxi_pool *pool = task->fiber->pool;
+    if (!n || !point[0] || strlen (point) > PX_POINT_SIZE_MAX)
+        return;
+    px_job_point counts = {.number = number < 0 ? pxi_away_number (pool, point, NULL) : number,
+                           .fixed = number >= 0,
+                           .branches = 1,
+                           .offered = n,
+                           .elsewhere = n};
+    pxi_format (counts.point, sizeof counts.point, "%s", point);
+    pthread_mutex_lock (&pool->lock);
+    merge_points (pxi_item_run (task->item), &counts, 1);
+    pthread_mutex_unlock (&pool->lock);
 }
 
 /* Report the value of a tunable with the first run that asks for it. Each name is reported once. */

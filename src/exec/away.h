@@ -20,6 +20,8 @@ bool pxi_away_must_stay (const pxi_pool *pool, const pxi_item *item);
 int32_t pxi_away_number (const pxi_pool *pool, const char *point, bool *rises);
 /* The same for spawned subtasks and calls, whose branch point is the full name of their task. */
 int32_t pxi_away_number_of_task (const pxi_pool *pool, const px_typed_task *typed, bool *rises);
+/* Count subtasks that ran on other peers without a branch of their point. `number` may be PX_NUMBER_DEFAULT. */
+void pxi_away_count (const px_task *task, const char *point, int32_t number, uint64_t n);
 /* As px_tunable (), in any thread. */
 uint64_t pxi_away_tunable (const px_task *task, const char *name, uint64_t standard);
 /* With the lock. Make or end a branch that is not among the task's own. NULL = out of memory. */

@@ -1,6 +1,6 @@
 /* A series of operations on resident buffers that a seed draws: launches over some or all rows, with halos, planes,
- * whole buffers, plain arrays and updates in place, between reads, writes and new buffers. The same operations in C give the expected
- * values.
+ * whole buffers, plain arrays and updates in place, between reads, writes and new buffers. The same operations in C
+ * give the expected values.
  *
  *     buffers device|both FIRST_SEED LAST_SEED        `both` gives the kernel its C version
  *
@@ -118,7 +118,8 @@ static px_kernel_arg argument (series *all, uint32_t which, px_kernel_arg_kind k
                       PX_KERNEL_BUFFER (kind, array, array, array, all->count, stride, halo, 0));
 }
 
-/* Launch a few times, back and forth between two buffers, or in place. A second pass then reads what the first has written. */
+/* Launch a few times, back and forth between two buffers, or in place. A second pass then reads what
+ * the first has written. */
 static px_err launch (series *all, uint32_t first)
 {
     const uint32_t pair[] = {first, (first + draw (all, 0, BUFFERS + 1)) % (BUFFERS + 2)};

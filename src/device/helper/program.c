@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 
 #include "base/descriptor.h"
 #include "device/group.h"
@@ -154,6 +155,23 @@ static void compile (pxi_helper *helper, pxi_helper_program *program, const char
     program->err = code == CL_SUCCESS ? PX_OK : PX_EFAILED;
 }
 
+/* PoCL compiles in the cache, and gives no reason if it cannot write there. */
+static void explain_full_disk (const pxi_helper *helper, pxi_helper_program *program,
+                               const char *name)
+{
+    enum { BUILD_BYTES = 1 << 20 };
+    struct statvfs disk;
+    char why[400];
+    if (program->err == PX_OK || (program->log && strstr (program->log, "error")) ||
+        statvfs (helper->config->cache, &disk) != 0 || !disk.f_blocks ||
+        disk.f_bavail * disk.f_frsize >= BUILD_BYTES)
+        return;
+    snprintf (why, sizeof why,
+              "it cannot be compiled, and the disk of %.200s is full: free some space",
+              helper->config->cache);
+    reject (program, name, why);
+}
+
 static void from_source (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
                          const build_words *words, const char *options)
 {
@@ -165,6 +183,7 @@ static void from_source (pxi_helper *helper, pxi_helper_program *program, const 
     if (pxi_helper_write_headers (&headers, helper->config->cache, data + skipped,
                                   pxi_bytes_size (text) - skipped)) {
         compile (helper, program, headers.macros, data, size, options);
+        explain_full_disk (helper, program, words->kernel);
     } else {
         snprintf (why, sizeof why, "cannot write its headers to %.200s: %s", helper->config->cache,
                   strerror (errno));

@@ -215,7 +215,7 @@ static px_err take_args (pxi_kernel_call *call, const px_kernel_arg *args, uint3
     if (!has_output)
         return pxi_fail (PX_EINVAL, why,
                          "no argument is an output: pass the buffers that the kernel writes with "
-                         "PX_ROWS_OUT (), PX_ROWS_INOUT (), PX_GROUPS_OUT () or PX_WHOLE_INOUT ()");
+                         "an OUT or INOUT macro, such as PX_ROWS_OUT () or PX_BUFFER_OUT ()");
     if (!pxi_launch_is_splittable (&call->launch))
         make_whole (call);
     for (uint32_t i = 0; i < n_args; i++)

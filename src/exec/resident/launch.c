@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "exec/away.h"
 #include "exec/resident/state.h"
 
 enum { LONGEST_PART = 64 }; /* by which a buffer's longest_ns fades with each launch */
@@ -194,6 +195,21 @@ static void conclude (const pxi_resident_launch *launch, const chunk *one, px_er
     }
 }
 
+/* Print the text of all chunks or of none, since a launch is repeated if a text is lost. Then count the launch for its
+ * branch point. */
+static px_err report (const pxi_resident_launch *launch, const chunk *chunks)
+{
+    const pxi_kernel_call *call = launch->call;
+    for (uint32_t i = 0; i < launch->split.n; i++)
+        PX_TRY (pxi_sent_fetch_text (chunks[i].step));
+    for (uint32_t i = 0; i < launch->split.n; i++)
+        pxi_kernel_print (call, chunks[i].step->text, chunks[i].step->text_size);
+    pxi_away_count (
+        call->task, call->point, call->number,
+        (uint64_t)__builtin_popcountll (pxi_split_devices (&launch->split) & launch->look.remote));
+    return PX_OK;
+}
+
 static px_err run_split (const pxi_resident_launch *launch)
 {
     pxi_c_check *comparison = NULL;
@@ -203,8 +219,9 @@ static px_err run_split (const pxi_resident_launch *launch)
         return PX_ENOMEM;
     px_err err = pxi_c_check_begin (launch, &comparison);
     err = pxi_c_check_end (launch, comparison, err == PX_OK ? run_chunks (launch, chunks) : err);
+    if (err == PX_OK && !launch->call->is_quiet)
+        err = report (launch, chunks);
     for (chunk *one = chunks; one < chunks + launch->split.n; one++) {
-        err = err == PX_OK ? pxi_sent_print (one->step, launch->call) : err;
         pxi_kernel_ran_on (launch->call, launch->all->devices[one->device].who);
         conclude (launch, one, err);
         pxi_sent_release (&one->step);

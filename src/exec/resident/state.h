@@ -22,8 +22,10 @@ typedef struct pxi_sent {
     uint32_t device, n_references;
     pxi_step_kind kind;
     uint64_t sent_ns, read_size, storage_size;
-    bool is_refused; /* it has failed without running its kernel, and the storages are intact */
-    uint64_t run_ns; /* of its kernel, after it has ended; 0 = not measured */
+    bool is_refused;  /* it has failed without running its kernel, and the storages are intact */
+    uint64_t run_ns;  /* of its kernel, after it has ended; 0 = not measured */
+    const void *text; /* that its kernel has printed, once it is fetched */
+    uint64_t text_size;
     struct pxi_sent
         *needs[PX_KERNEL_ARGS_MAX]; /* the storages of a trial, which may outlast its buffers */
 } pxi_sent;
@@ -207,7 +209,8 @@ bool pxi_sent_has_ended (const pxi_sent *sent);
 px_err pxi_sent_wait (pxi_resident *all, pxi_sent *sent, pxi_resident_kernel *kernel);
 /* Return the result of a step that has succeeded. If it stays, that is a px_data. */
 const void *pxi_sent_result (const pxi_sent *sent);
-px_err pxi_sent_print (const pxi_sent *sent, const pxi_kernel_call *call);
+/* Get the text that a step's kernel has printed. The step holds it. PX_EAGAIN: its host was lost. */
+px_err pxi_sent_fetch_text (pxi_sent *sent);
 void pxi_sent_release (pxi_sent **sent_p);
 
 /* ---- devices.c ---- */

@@ -154,6 +154,8 @@ void pxi_sent_release (pxi_sent **sent_p)
     *sent_p = NULL;
     if (!sent || --sent->n_references)
         return;
+    if (sent->text_size && sent->item->branch->stays)
+        px_data_release (sent->item->owner, sent->text);
     pxi_branch_finish (sent->item->owner, sent->item->branch);
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++)
         pxi_sent_release (&sent->needs[i]);
@@ -250,18 +252,16 @@ px_err pxi_sent_wait (pxi_resident *all, pxi_sent *sent, pxi_resident_kernel *ke
     return PX_OK;
 }
 
-px_err pxi_sent_print (const pxi_sent *sent, const pxi_kernel_call *call)
+px_err pxi_sent_fetch_text (pxi_sent *sent)
 {
     const uint64_t size = result_size (sent) - sent->read_size;
-    const void *text;
     if (!sent->item->branch->stays) {
-        pxi_kernel_print (call, (const char *)pxi_sent_result (sent) + sent->read_size, size);
-    } else if (size && !call->is_quiet) {
+        sent->text = (const char *)pxi_sent_result (sent) + sent->read_size;
+    } else if (size) {
         const px_data part = px_data_part (name_of (sent), sent->read_size, size);
-        if (px_data_read (call->task, &part, &text, NULL) != PX_OK)
+        if (px_data_read (sent->item->owner, &part, &sent->text, NULL) != PX_OK)
             return PX_EAGAIN;
-        pxi_kernel_print (call, text, size);
-        px_data_release (call->task, text);
     }
+    sent->text_size = size;
     return PX_OK;
 }

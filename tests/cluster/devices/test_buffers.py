@@ -107,6 +107,13 @@ def test_the_branch_number_limits_the_remote_devices(rig):
         assert stencil.end() == stencil.expected()
 
 
+def test_the_report_counts_remote_chunks(rig):
+    with rig.daemon('w') as peer, Stencil(rig, 'resident', 64, 3, '--px-report', peers=[peer]) as stencil:
+        stencil.step(7)
+        stencil.end()
+    assert 'stencil.step: branch number 3, set by the program; 7 subtasks ran remotely' in stencil.errors
+
+
 def test_the_loss_of_the_last_device_is_explained(rig):
     with rig.daemon('only') as only, Stencil(rig, 'resident', 64, peers=[only]) as stencil:
         stencil.step(2)
@@ -128,6 +135,14 @@ def test_the_mistake_of_one_launch_does_not_fail_the_next(rig):
         done = rig.run('resident', 'retries', '-DA', '-DB', '-DC', peers=peers,
                        program=rig.build / 'tests/cluster/sources')
     assert done.stdout == '30\n', done.stderr
+
+
+@pytest.mark.parametrize('item', [0, 4095])
+def test_a_stray_read_at_an_edge_is_found_on_several_devices(rig, item):
+    source = f'kernel void k (global int *a) {{ int i = get_global_id (0); a[i] = 1 + (i == {item} ? a[2048] : 0); }}'
+    with rig.gpus(3, 1, 64, 200) as peers:
+        done = rig.run('resident', 'edges', source, peers=peers, program=rig.build / 'tests/cluster/sources')
+    assert done.returncode and 'beyond its halo' in done.stderr, done.stderr
 
 
 @pytest.mark.parametrize('last', [1, 2])

@@ -242,6 +242,18 @@ static px_err regenerates (char **words)
     return PX_OK;
 }
 
+/* SOURCE. One launch with many small work groups. */
+static px_err edges (char **words)
+{
+    const px_ndrange range = PX_NDRANGE_1D (N, 4);
+    static const px_range_def *kernel;
+    px_buffer buffer;
+    PX_TRY (PX_BUFFER_NEW (NULL, int, N, NULL, &buffer));
+    PX_TRY (px_kernel_from_source (NULL, PX_RANGE (later), *words, NULL, NULL, &kernel));
+    return px_kernel_launch (NULL, "sources.k", kernel, &range,
+                             &(px_kernel_arg)PX_BUFFER_INOUT (buffer, 1, 0), 1);
+}
+
 /* A launch has a scalar of the wrong size. The correct launches after it succeed. */
 static px_err retries (char **words)
 {
@@ -325,10 +337,12 @@ int main (int argc, char **argv)
     static const struct {
         const char *name;
         px_err (*run) (char **words);
-    } cases[] = {{"variants", variants}, {"registered", registered},   {"vectors", vectors},
-                 {"table", table},       {"iterates", iterates},       {"crowds", crowds},
-                 {"mistakes", mistakes}, {"regenerates", regenerates}, {"retries", retries},
-                 {"replays", replays}};
+    } cases[] = {{"variants", variants}, {"registered", registered},
+                 {"vectors", vectors},   {"table", table},
+                 {"iterates", iterates}, {"crowds", crowds},
+                 {"mistakes", mistakes}, {"regenerates", regenerates},
+                 {"retries", retries},   {"replays", replays},
+                 {"edges", edges}};
     px_start (&argc, &argv);
     is_resident = argc > 2 && strcmp (argv[1], "resident") == 0;
     for (size_t i = 0; argc > 2 && i < sizeof cases / sizeof *cases; i++) {
