@@ -200,10 +200,11 @@ static void conclude (const pxi_resident_launch *launch, const chunk *one, px_er
 static px_err report (const pxi_resident_launch *launch, const chunk *chunks)
 {
     const pxi_kernel_call *call = launch->call;
-    for (uint32_t i = 0; i < launch->split.n; i++)
-        PX_TRY (pxi_sent_fetch_text (chunks[i].step));
-    for (uint32_t i = 0; i < launch->split.n; i++)
-        pxi_kernel_print (call, chunks[i].step->text, chunks[i].step->text_size);
+    const chunk *end = chunks + launch->split.n;
+    for (const chunk *one = chunks; one < end; one++)
+        PX_TRY (pxi_sent_fetch_text (one->step));
+    for (const chunk *one = chunks; one < end; one++)
+        pxi_sent_print (one->step, call);
     pxi_away_count (
         call->task, call->point, call->number,
         (uint64_t)__builtin_popcountll (pxi_split_devices (&launch->split) & launch->look.remote));

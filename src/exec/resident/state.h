@@ -211,6 +211,8 @@ px_err pxi_sent_wait (pxi_resident *all, pxi_sent *sent, pxi_resident_kernel *ke
 const void *pxi_sent_result (const pxi_sent *sent);
 /* Get the text that a step's kernel has printed. The step holds it. PX_EAGAIN: its host was lost. */
 px_err pxi_sent_fetch_text (pxi_sent *sent);
+/* Print the fetched text, and release it. */
+void pxi_sent_print (pxi_sent *sent, const pxi_kernel_call *call);
 void pxi_sent_release (pxi_sent **sent_p);
 
 /* ---- devices.c ---- */

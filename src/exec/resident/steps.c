@@ -148,14 +148,20 @@ px_err pxi_sent_begin (pxi_resident *all, const pxi_step_spec *spec, pxi_sent **
     return PX_OK;
 }
 
+static void release_text (pxi_sent *sent)
+{
+    if (sent->text_size && sent->item->branch->stays)
+        px_data_release (sent->item->owner, sent->text);
+    sent->text_size = 0;
+}
+
 void pxi_sent_release (pxi_sent **sent_p)
 {
     pxi_sent *sent = *sent_p;
     *sent_p = NULL;
     if (!sent || --sent->n_references)
         return;
-    if (sent->text_size && sent->item->branch->stays)
-        px_data_release (sent->item->owner, sent->text);
+    release_text (sent);
     pxi_branch_finish (sent->item->owner, sent->item->branch);
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++)
         pxi_sent_release (&sent->needs[i]);
@@ -264,4 +270,10 @@ px_err pxi_sent_fetch_text (pxi_sent *sent)
     }
     sent->text_size = size;
     return PX_OK;
+}
+
+void pxi_sent_print (pxi_sent *sent, const pxi_kernel_call *call)
+{
+    pxi_kernel_print (call, sent->text, sent->text_size);
+    release_text (sent);
 }
