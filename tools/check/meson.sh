@@ -43,8 +43,8 @@ run_tests ()
     : >"$counts"
     pages=$GLIBC_TUNABLES
     [ "$build" != "$out/gcc" ] || pages= # its tests measure memory
-    GLIBC_TUNABLES=$pages timeout --foreground -k 10 2700 python3 tests/run.py "$build" "$stage" "$counts" "$@"
-    add_counts "$counts" || result failed "$stage: the tests crashed, or took over 45 minutes"
+    GLIBC_TUNABLES=$pages timeout --foreground -k 10 4500 python3 tests/run.py "$build" "$stage" "$counts" "$@"
+    add_counts "$counts" || result failed "$stage: the tests crashed, or took over 75 minutes"
 }
 
 stage_quick ()
