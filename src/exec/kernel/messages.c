@@ -34,8 +34,8 @@ void pxi_kernel_ran_on (const pxi_kernel_call *call, pxi_who who)
             call->task, call->def, NULL, PX_ESTATE,
             PXI_NOTE_WARNS
             "the kernel includes a header with -include, #include_next, #import or macros, so that "
-            "header is not "
-            "sent, and each host reads its own copy: name the file in a plain #include");
+            "header is not sent, and each host reads its own copy: name the file in a plain "
+            "#include");
 }
 
 /* Return the length of the whole lines of a build log that fit into a message, after the words that introduce them. */

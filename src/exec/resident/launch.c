@@ -266,7 +266,7 @@ px_err pxi_resident_run (pxi_resident *all, const pxi_kernel_call *call)
         err = launch.split.n ? run_split (&launch) : lack_device (&launch);
     if (err == PX_OK)
         atomic_store (&all->task->fiber->pool->had_device, true);
-    else if (err != PX_EAGAIN) /* they have the same mistake, which must not fail a later launch */
+    else if (err != PX_EAGAIN) /* its trials share its mistake, and must not fail a later launch */
         pxi_resident_ignore_trials (all, launch.kernel);
     pxi_published_release (all->task->fiber->pool, launch.source);
     return err;
