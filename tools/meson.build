@@ -46,6 +46,7 @@ tree_dep = declare_dependency(link_with: tree, include_directories: include_dire
 # ---- commands: programs with many inputs ----
 px_command = shared_module('px_command', px_command_src, command_interface, '../src/cli/scratch.c', name_prefix: '',
   include_directories: commands_inc, link_with: commands_shared, dependencies: [store_dep, thread_dep, nettle_dep, fuse_dep, dl_dep],
+  link_args: '-Wl,-z,nodelete', # its sampling thread may outlive the job
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)
 
 # ---- the web server of peerd ----
@@ -93,6 +94,7 @@ peer_sh = executable('peer-sh', 'peer-sh/main.c', include_directories: [src_inc,
 
 # ---- peer-run, peer-top, peer-jobs ----
 peer_run = executable('peer-run', 'peer-run/main.c', api_try_src, api_up_src, '../src/cli/logins.c', commands_run_src,
+  api_tuning_src, api_external_src,
   '../src/cli/attached.c', '../src/cli/job_json.c', 'common/printed.c', 'common/program.c',
   '../src/cli/start_time.c', '../src/cli/terms.c', '../src/cli/watch.c',
   wire_id_src, core_need_src,
@@ -118,9 +120,10 @@ tools_plot_dep = declare_dependency(link_with: tools_plot, dependencies: [tools_
 
 # ---- peer-tune ----
 # It uses the library as an application does; of its layers only what writes profiles, beside it.
-peer_tune = executable('peer-tune', 'peer-tune/compare.c', 'peer-tune/main.c', 'peer-tune/profile.c', 'peer-tune/program.c',
+peer_tune = executable('peer-tune', 'peer-tune/compare.c', 'peer-tune/learned.c', 'peer-tune/main.c',
+  'peer-tune/profile.c', 'peer-tune/program.c',
   'peer-tune/report.c', 'peer-tune/search.c', 'peer-tune/trial.c', 'common/program.c', 'common/rerun.c', '../src/cli/units.c', '../src/cli/watch.c',
-  api_channel_src, include_directories: [src_inc, inc],
+  api_channel_src, wire_text_src, include_directories: [src_inc, inc],
   dependencies: [peerexec_dep, jansson_dep, tune_dep, store_dep, base_dep, tools_common_dep, tools_plot_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)
 

@@ -156,6 +156,8 @@ typedef struct px_peer_options {
     /* Transport of this peer's connections. NULL or "streams" = TLS or Unix sockets wherever the other peer accepts
      * them. "zeromq" = ZeroMQ over TCP for all messages, which is slower and implies `tcp_only`. Since 0.5 */
     const char *transport;
+    /* 1 = do not keep the costs of tasks from one run to the next, as a peer with `profile` does. Since 0.6 */
+    uint64_t no_learning;
 } px_peer_options;
 
 #define PX_PEER_OPTIONS_INIT                                                                       \
@@ -164,7 +166,7 @@ typedef struct px_peer_options {
             PX_LOG_NOTICE, 0, 0, 0, 0, 0, 0.0, NULL, 0, PX_NUMBER_DEFAULT, 1, NULL, 0, NULL, NULL, \
             0, NULL, 0, NULL, 0, 0, 0, 0, NULL, 0, NULL, PX_PROGRAMS_LOADED, 0, NULL, NULL, NULL,  \
             UINT64_C (64) << 20, NULL, 0, 0, NULL, NULL, 0, NULL, 0, NULL, 0, NULL, 0, 0, NULL,    \
-            NULL                                                                                   \
+            NULL, 0                                                                                \
     }
 
 #ifdef __cplusplus

@@ -78,6 +78,15 @@ PX_API px_err px_map_requiring (px_where where, const px_resources *each,
  *  Since:     0.5 */
 PX_API px_err px_task_request (px_task *task, const px_resources *each, int gpu);
 
+/** Set an estimate for each further subtask of this task, in place of the setting of px_task_require (). An estimate
+ *  only delays starts. It excludes no host, because it shrinks to what the host has, and a running subtask keeps it for
+ *  a limited time, so subtasks that wait for each other cannot hang. Hosts with a release before 0.6 ignore it.
+ *  Units:     `lapse_s` is that time in seconds, at least 1; values above 65,535 count as 65,535.
+ *  Errors:    PX_EINVAL if `each` has GPUs, or as for px_task_require (). Also PX_ENOMEM.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.6 */
+PX_API px_err px_task_expect (px_task *task, const px_resources *each, uint32_t lapse_s);
+
 #ifdef __cplusplus
 }
 #endif

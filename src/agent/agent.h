@@ -81,8 +81,13 @@ pxi_others pxi_agent_has_others (pxi_agent *agent);
 void pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elastic,
                              const char *why_not);
 
+struct pxi_saved_cost;
+
 /* As pxi_core_forget_costs (). */
 void pxi_agent_forget_costs (pxi_agent *agent, uint64_t module);
+/* As pxi_core_save_costs (), and pxi_core_restore_cost () for each of `n`. */
+uint32_t pxi_agent_save_costs (pxi_agent *agent, uint64_t module, struct pxi_saved_cost *saved);
+void pxi_agent_restore_costs (pxi_agent *agent, struct pxi_saved_cost *saved, uint32_t n);
 void pxi_agent_stats (pxi_agent *agent, px_stats *stats);
 size_t pxi_agent_others (pxi_agent *agent, px_peer_other *others, size_t n_max);
 pxi_log_sink *pxi_agent_log (pxi_agent *agent); /* the caller's */

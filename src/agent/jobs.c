@@ -386,11 +386,24 @@ static void learn_spec (pxi_agent *agent, pxi_agent_job *job, const pxi_action *
     pxi_tracing_begin (agent, job);
 }
 
+/* Tell the core of a limit on all loops of the job. With the number 0, its executors offer nothing. */
+static void limit_all_loops (pxi_agent *agent, const pxi_agent_job *job)
+{
+    const int32_t number = pxi_spec_all_loops (job->spec);
+    if (number > 0 && number < PXI_NUMBER_MAX)
+        pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_NUMBER,
+                                            .job = job->id,
+                                            .token = PXI_ALL_POINTS,
+                                            .count = (uint32_t)number});
+}
+
 static pxi_agent_executor *executor_for (pxi_agent *agent, pxi_agent_job *job,
                                          const pxi_action *action, const pxi_module *module,
                                          char *why)
 {
     learn_spec (agent, job, action, module);
+    if (job->n_runs_begun == 1 || action->root)
+        limit_all_loops (agent, job);
     pxi_agent_executor *known = pxi_executors_for_run (job);
     if (known || !job->spec)
         return known;

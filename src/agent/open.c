@@ -645,6 +645,37 @@ void pxi_agent_forget_costs (pxi_agent *agent, uint64_t module)
     pxi_agent_call (agent, forget_costs, &module);
 }
 
+typedef struct saved_costs {
+    uint64_t module;
+    pxi_saved_cost *all;
+    uint32_t n;
+} saved_costs;
+
+static void save_costs (pxi_agent *agent, void *context)
+{
+    saved_costs *to = context;
+    to->n = pxi_core_save_costs (agent->core, to->module, to->all);
+}
+
+uint32_t pxi_agent_save_costs (pxi_agent *agent, uint64_t module, pxi_saved_cost *saved)
+{
+    saved_costs to = {.module = module, .all = saved};
+    pxi_agent_call (agent, save_costs, &to);
+    return to.n;
+}
+
+static void restore_costs (pxi_agent *agent, void *context)
+{
+    const saved_costs *from = context;
+    for (uint32_t i = 0; i < from->n; i++)
+        pxi_core_restore_cost (agent->core, &from->all[i]);
+}
+
+void pxi_agent_restore_costs (pxi_agent *agent, pxi_saved_cost *saved, uint32_t n)
+{
+    pxi_agent_call (agent, restore_costs, &(saved_costs){.all = saved, .n = n});
+}
+
 pxi_log_sink *pxi_agent_log (pxi_agent *agent)
 {
     return &agent->log;

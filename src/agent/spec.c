@@ -401,6 +401,17 @@ static bool seek_point (spec_reader *reader, const char *prefix, int32_t *number
     return false;
 }
 
+int32_t pxi_spec_all_loops (const pxi_bytes *bytes)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    int32_t number;
+    for (spec_reader reader = points_of (bytes); get_point (&reader, &number, name);) {
+        if (strcmp (name, PXI_ALL_LOOPS) == 0)
+            return number;
+    }
+    return PX_NUMBER_DEFAULT;
+}
+
 pxi_job_owner pxi_spec_owner (const pxi_bytes *bytes, char *user)
 {
     char name[PXI_POINT_SIZE_MAX + 1];

@@ -123,6 +123,8 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec);
 /* Fill in what a pool has to know of its module, and of the job's specification but for the branch number. */
 void pxi_spec_configure (const pxi_spec *spec, const pxi_module *module,
                          pxi_executor_config *config);
+/* Return the number of PXI_ALL_LOOPS in a specification that was decoded already, or PX_NUMBER_DEFAULT. */
+int32_t pxi_spec_all_loops (const pxi_bytes *bytes);
 /* Return whether a specification that was decoded already asks for a trace. */
 bool pxi_spec_is_traced (const pxi_bytes *bytes);
 

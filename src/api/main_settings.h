@@ -51,6 +51,7 @@ enum {
     BAR,
     REPORT,
     TUNE,
+    NO_LEARN,
     PROCESSES,
     TRY,
     SERVE,

@@ -22,6 +22,7 @@
 #include "api/keep.h"
 #include "api/launcher.h"
 #include "api/presence.h"
+#include "api/tuning/costs.h"
 #include "api/tuning/tuning.h"
 #include "base/affinity.h"
 #include "base/cgroup.h"
@@ -556,6 +557,9 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
                                       .reports = flags & PXI_OPEN_REPORTS};
         (*peer_p)->reports = plan.reports;
         (*peer_p)->tuning = pxi_tuning_open ((*peer_p)->agent, &plan, &request);
+        (*peer_p)->keeps_costs = options.profile && !options.no_learning;
+        if ((*peer_p)->keeps_costs)
+            pxi_costs_restore ((*peer_p)->agent);
     }
     pxi_tune_request_free (&request);
     pxi_membership_fini (&membership);
@@ -589,6 +593,8 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
         pxi_master_end (master);
         pxi_presence_end (&peer->presence);
         pxi_tuning_close (peer->tuning);
+        if (peer->keeps_costs)
+            pxi_costs_save (peer->agent);
         pxi_agent_close (&peer->agent, deadline_ns);
         pxi_master_free (&master);
     } else {

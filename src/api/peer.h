@@ -36,6 +36,7 @@ struct px_peer {
     bool sends_no_snapshot;        /* its parallel loops run on this host */
     bool is_tried;                 /* it belongs to the run of --px-try with other peers */
     bool reports;                  /* PXI_OPEN_REPORTS */
+    bool keeps_costs;              /* api/tuning/costs.h */
 };
 
 /* loop.c: log the lines of --px-report about the parallel loops of this process. */

@@ -163,6 +163,18 @@ void pxi_adapt_paid (pxi_core *core, const pxi_branch *branch)
     change (core, branch, adapt);
 }
 
+static void limit_job (pxi_core *core, pxi_job *job, uint32_t number)
+{
+    const bool is_limited = number < PXI_NUMBER_MAX;
+    if (job->runs.root) {
+        job->away.held_max = is_limited ? number : 0;
+        SAY (core, "all loops together -> %u at once from now on", number);
+    } else {
+        job->slots.is_narrow = is_limited;
+    }
+    core->seek_pending = core->slots_pending = true;
+}
+
 void pxi_adapt_replace (pxi_core *core, const pxi_event *event)
 {
     pxi_job *job = pxi_job_find (core, event->job);
@@ -170,6 +182,10 @@ void pxi_adapt_replace (pxi_core *core, const pxi_event *event)
     PXI_ASSERT (number > 0);
     if (!job || !event->token)
         return;
+    if (event->token == PXI_ALL_POINTS) {
+        limit_job (core, job, number);
+        return;
+    }
     pxi_adapt *adapt = find (job, event->token);
     if (!adapt && !(adapt = add (core, job, event->token, number)))
         return;

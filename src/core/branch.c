@@ -38,14 +38,26 @@ bool pxi_branch_room (const pxi_core *core)
            core->data->overdraws;
 }
 
-bool pxi_branch_full (const pxi_branch *branch)
+bool pxi_branch_all_full (const pxi_job *job)
+{
+    return job->away.held_max && job->away.held >= job->away.held_max;
+}
+
+static bool is_at_number (const pxi_branch *branch)
 {
     return branch->held >= branch->number && !PXI_MUTANT (NUMBER_IGNORED);
 }
 
+/* A lost result is recomputed under the highest number, because all remote attempts may be waiting for it. */
+bool pxi_branch_full (const pxi_branch *branch)
+{
+    return is_at_number (branch) ||
+           (pxi_branch_all_full (branch->job) && branch->given < PXI_NUMBER_MAX);
+}
+
 void pxi_branch_cap (pxi_core *core, pxi_branch *branch)
 {
-    bool full = pxi_branch_full (branch), was_full = branch->capped;
+    bool full = is_at_number (branch), was_full = branch->capped;
     if (full == was_full && branch->reported == branch->number)
         return;
     branch->capped = full;
@@ -228,6 +240,7 @@ pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi
         core->stats.subtasks_sent++;
         pxi_estimate_sent (core, attempt);
         subtask->branch->held++;
+        subtask->job->away.held++;
         pxi_adapt_held (subtask->branch);
         pxi_branch_cap (core, subtask->branch);
         pxi_list_add_last (&peer->away, &attempt->at_peer);
@@ -258,6 +271,8 @@ void pxi_branch_attempt_free (pxi_core *core, pxi_attempt_state *attempt)
         attempt->peer->n_away--;
         attempt->peer->n_overtaken -= attempt->overtaken;
         subtask->branch->held--;
+        core->seek_pending |= pxi_branch_all_full (subtask->job);
+        subtask->job->away.held--;
         pxi_branch_cap (core, subtask->branch);
     }
     pxi_core_release (core, attempt, sizeof *attempt);

@@ -37,6 +37,8 @@ void pxi_branch_closed (pxi_core *core, const pxi_event *event);
 void pxi_branch_end_job (pxi_core *core, pxi_job *job);
 bool pxi_branch_room (const pxi_core *core); /* for one more attempt or run */
 bool pxi_branch_full (const pxi_branch *branch);
+/* Return whether the job has reached its limit on all branches together. Its executor is not told of that. */
+bool pxi_branch_all_full (const pxi_job *job);
 
 /* Move a subtask that has its outcome to the branch of the job's repeats. False = out of memory. */
 bool pxi_branch_set_aside (pxi_core *core, pxi_subtask *subtask);

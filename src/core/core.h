@@ -275,6 +275,21 @@ typedef struct pxi_cost_look {
 
 uint32_t pxi_core_costs (const pxi_core *core, pxi_cost_look *looks, uint32_t max);
 
+enum { PXI_SAVED_COSTS_MAX = 1024 };
+
+/* The costs of a task for one class of input sizes, as they outlast a run of the program. */
+typedef struct pxi_saved_cost {
+    uint64_t module;
+    uint32_t task, n;
+    bool is_new; /* this peer has measured the task */
+    uint64_t size_bytes, run_ns, deviation_ns, result_bytes;
+} pxi_saved_cost;
+
+/* List the costs of a module's tasks that have no subtasks, and return how many there are. */
+uint32_t pxi_core_save_costs (const pxi_core *core, uint64_t module,
+                              pxi_saved_cost saved[PXI_SAVED_COSTS_MAX]);
+void pxi_core_restore_cost (pxi_core *core, const pxi_saved_cost *saved);
+
 /* Sizes that must return to zero when nothing is going on. */
 typedef struct pxi_core_sizes {
     uint32_t runs, subtasks, attempts, branches, leases, reservations, probes, jobs, takes;

@@ -92,12 +92,39 @@ static void learn_result (pxi_cost_task *task, uint64_t declared, uint64_t resul
     task->results_wrong += !right;
 }
 
+void pxi_cost_restore (pxi_cost_task *task, uint64_t size_bytes, pxi_cost_stat run,
+                       uint64_t result_bytes)
+{
+    const uint32_t class = class_of (size_bytes), n = pxi_min (run.n, PXI_COST_KNOWN);
+    task->size_bytes = size_bytes;
+    task->is_saved = true;
+    task->sizes[class].run = (pxi_cost_stat){n, pxi_max (pxi_min (run.mean, TIME_MAX), 1),
+                                             pxi_min (run.deviation, TIME_MAX)};
+    task->sizes[class].result = (pxi_cost_stat){.n = n, .mean = pxi_min (result_bytes, BYTES_MAX)};
+}
+
+/* Other arguments of the program may have changed the task's costs entirely. The size of results is always measured
+ * anew, because it can rule peers out. */
+static void check_saved (pxi_cost_task *task, uint32_t class, uint64_t run_ns)
+{
+    const pxi_cost_stat *saved = &task->sizes[class].run;
+    const pxi_cost_span span = saved->n ? span_of (saved) : (pxi_cost_span){0};
+    const bool holds = run_ns >= span.low && run_ns <= span.high;
+    task->is_saved = false;
+    for (uint32_t i = 0; i < PXI_COST_SIZES; i++) {
+        task->sizes[i].result = (pxi_cost_stat){0};
+        task->sizes[i].run = holds ? task->sizes[i].run : (pxi_cost_stat){0};
+    }
+}
+
 void pxi_cost_learn (pxi_cost_task *task, uint64_t size_bytes, pxi_cost_declared declared,
                      uint64_t run_ns, uint64_t result_bytes)
 {
     uint32_t class = class_of (size_bytes);
     task->size_bytes = size_bytes;
     run_ns = pxi_max (pxi_min (run_ns, TIME_MAX), 1);
+    if (task->is_saved)
+        check_saved (task, class, run_ns);
     stat_add (&task->sizes[class].run, run_ns, MEMORY);
     stat_add (&task->sizes[class].result, pxi_min (result_bytes, BYTES_MAX), MEMORY);
     learn_result (task, declared.result_bytes, result_bytes);

@@ -32,6 +32,7 @@ typedef struct pxi_cost_task {
     uint64_t module, used;
     uint32_t task;
     bool ran_here;
+    bool is_saved; /* all its samples come from an earlier run of the program */
     bool nests; /* one of them had subtasks of its own, so its time does not predict the next one */
     struct {
         pxi_cost_stat run, result;
@@ -48,6 +49,15 @@ typedef struct pxi_cost_task {
 /* Learn from a run here. If no such task has run here yet, learn from one elsewhere, converted to this peer's speed. */
 void pxi_cost_learn (pxi_cost_task *task, uint64_t size_bytes, pxi_cost_declared declared,
                      uint64_t run_ns, uint64_t result_bytes);
+/* Start from what an earlier run knew of a class of input sizes. It weighs as little as a known cost can, and all of it
+ * is dropped if the first sample of this run contradicts it. */
+void pxi_cost_restore (pxi_cost_task *task, uint64_t size_bytes, pxi_cost_stat run,
+                       uint64_t result_bytes);
+/* Return the smallest input size of a class. */
+static inline uint64_t pxi_cost_class_bytes (uint32_t class)
+{
+    return class ? UINT64_C (1) << 2 * (class - 1) : 0;
+}
 pxi_cost_span pxi_cost_run (const pxi_cost_task *task, uint64_t size_bytes,
                             pxi_cost_declared declared);
 uint64_t pxi_cost_result_bytes (const pxi_cost_task *task, uint64_t size_bytes,

@@ -192,7 +192,8 @@ bool pxi_estimate_fits (pxi_core *core, pxi_peer *peer, const pxi_subtask *subta
     pxi_estimate_key key = pxi_estimate_key_of (subtask);
     const pxi_cost_task *cost =
         there->result_max ? find (core, subtask->spec.module, key.task) : NULL;
-    uint64_t result_bytes = cost ? pxi_cost_result_bytes (cost, key.size_bytes, key.declared) : 0;
+    uint64_t result_bytes =
+        cost && !cost->is_saved ? pxi_cost_result_bytes (cost, key.size_bytes, key.declared) : 0;
     uint64_t input_max = there->input_max ? there->input_max : UINT64_MAX;
     if (subtask->spec.size_bytes <= input_max && subtask->spec.shared.size_bytes <= input_max &&
         (!subtask->spec.broadcast_bytes || takes_broadcast (peer, subtask->spec.broadcast_bytes)) &&
@@ -349,6 +350,40 @@ void pxi_core_forget_costs (pxi_core *core, uint64_t module)
         if (job->module == module)
             pxi_straggler_forget (job);
     }
+}
+
+void pxi_core_restore_cost (pxi_core *core, const pxi_saved_cost *saved)
+{
+    pxi_cost_task *cost = find (core, saved->module, saved->task);
+    if (cost && !cost->is_saved)
+        return; /* a job of another peer has run the task already */
+    if ((cost = find_or_make (core, saved->module, saved->task)))
+        pxi_cost_restore (cost, saved->size_bytes,
+                          (pxi_cost_stat){saved->n, saved->run_ns, saved->deviation_ns},
+                          saved->result_bytes);
+}
+
+uint32_t pxi_core_save_costs (const pxi_core *core, uint64_t module,
+                              pxi_saved_cost saved[PXI_SAVED_COSTS_MAX])
+{
+    static_assert (PXI_SAVED_COSTS_MAX == PXI_COSTS_MAX * PXI_COST_SIZES, "all fit");
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < core->n_costs; i++) {
+        const pxi_cost_task *cost = core->costs[i];
+        for (uint32_t at = 0; cost->module == module && !cost->nests && at < PXI_COST_SIZES; at++) {
+            const pxi_cost_stat *run = &cost->sizes[at].run;
+            if (run->n)
+                saved[n++] = (pxi_saved_cost){.module = module,
+                                              .task = cost->task,
+                                              .size_bytes = pxi_cost_class_bytes (at),
+                                              .n = run->n,
+                                              .is_new = !cost->is_saved,
+                                              .run_ns = run->mean,
+                                              .deviation_ns = run->deviation,
+                                              .result_bytes = cost->sizes[at].result.mean};
+        }
+    }
+    return n;
 }
 
 uint32_t pxi_core_costs (const pxi_core *core, pxi_cost_look *looks, uint32_t max)

@@ -15,6 +15,8 @@ enum {
 /* The verify_ppm of a chunk of a launch that its device has to check. */
 enum { PXI_CHUNK_VERIFIED = 1000000 };
 
+#define PXI_ALL_POINTS UINT64_MAX /* see PXI_EV_NUMBER */
+
 typedef enum pxi_event_kind {
     PXI_EV_TICK, /* a deadline of pxi_core_wake_ns () is due (harmless when none is) */
     /* message arrived: message (already checked by the codec; the bytes of a SHARED have the digest that it names) */
@@ -125,7 +127,8 @@ typedef enum pxi_event_kind {
      * NULL, none of this publisher's */
     PXI_EV_PUBLISH,
     /* job, token (pxi_taken.point), count > 0: the branch number of that point at this peer from now on, in place of
-     * the one that the job has set. Branches whose number was 0 are not affected */
+     * the one that the job has set. Branches whose number was 0 are not affected. With PXI_ALL_POINTS, it is the limit
+     * on all branches of the job together if its root runs here. Any other peer gives each run a single slot */
     PXI_EV_NUMBER,
     PXI_EV_ADVICE, /* job, data, count: a pxi_data_advice of the task that owns this result */
     /* in answer to PXI_DO_RECUR. entry: the root of the next occurrence, whose blob is the core's; NULL = the series of

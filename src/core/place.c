@@ -144,7 +144,8 @@ static bool carries_subtasks (const pxi_core *core, const pxi_job *job, const px
 
 static bool has_work (const pxi_job *job)
 {
-    return job->place.surplus || !pxi_list_is_empty (&job->away.retry);
+    return (job->place.surplus || !pxi_list_is_empty (&job->away.retry)) &&
+           !pxi_branch_all_full (job);
 }
 
 bool pxi_place_has_work (const pxi_job *job)
@@ -477,6 +478,7 @@ static bool may_send (pxi_core *core, pxi_job *job, const pxi_peer *peer)
 {
     return job->place.surplus && core->now_ns >= job->place.short_until_ns && !peer->unresponsive &&
            !peer->leaving && pxi_pick_fits (core, peer, job) && pxi_branch_room (core) &&
+           !pxi_branch_all_full (job) &&
            pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus);
 }
 

@@ -3,6 +3,12 @@
 
 #include "core/admission/admission.h"
 
+/* An estimate is no reason to start larger hosts. */
+static pxi_resources stated_by (const pxi_subtask *subtask)
+{
+    return subtask->spec.resources.lapse_s ? (pxi_resources){0} : subtask->spec.resources;
+}
+
 static void add (pxi_queued_look *to, pxi_resources each, uint64_t n)
 {
     if (!n)
@@ -26,9 +32,9 @@ void pxi_core_queued (const pxi_core *core, pxi_job_id id, uint64_t n_surplus,
     add (look, (pxi_resources){0}, n_ordinary);
     PXI_LIST_EACH_OF (const pxi_size_queue, queue, base.in_job, &job->sized->queues) {
         const pxi_subtask *first = PXI_LIST_ENTRY (queue->base.recipes.next, pxi_subtask, in_sized);
-        add (look, first->spec.resources, queue->base.n);
+        add (look, stated_by (first), queue->base.n);
     }
     const pxi_subtask *away = PXI_LIST_FIRST (pxi_subtask, in_job, &job->away.subtasks);
     if (away)
-        look->away = away->spec.resources;
+        look->away = stated_by (away);
 }

@@ -24,6 +24,9 @@ typedef struct pxi_resources {
     uint8_t gpus;
     uint8_t pinned_gpu; /* the one GPU that it needs, from 1; 0 = any */
     uint8_t flags;
+    /* Not 0: CPUs and memory are only an estimate, which shrinks to fit any host, and lapses when the subtask has run
+     * for so many seconds. In a capacity: the peer lets estimates lapse. */
+    uint16_t lapse_s;
 } pxi_resources;
 
 /* Subtasks of one size that wait at a master. */

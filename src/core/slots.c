@@ -282,7 +282,7 @@ static uint32_t n_threads_max (const pxi_core *core, const pxi_job *job)
     if (lacks_grant (job))
         return job->sized->n_granted;
     if (!defers (core, job->account))
-        return UINT32_MAX;
+        return job->slots.is_narrow && !job->runs.root ? job->runs.n : UINT32_MAX;
     if (job->slots.suspended)
         return job->slots.active + job->slots.suspended;
     return pxi_min (job->slots.active, job->sized->n_granted) + promised (core, job);

@@ -151,6 +151,7 @@ typedef struct pxi_job {
         uint64_t extra_for;    /* root for which `allowed` is a permit; 0 = none */
         uint64_t sent, taken;  /* runs given to the executor, and taken up by a thread */
         uint64_t suspended_ns; /* time in which any task was suspended */
+        bool is_narrow;        /* the job has at most one thread for each of its runs */
     } slots;
     /* The permit of its root (core/permit.c). */
     struct {
@@ -165,6 +166,7 @@ typedef struct pxi_job {
         pxi_list retry; /* subtasks that crashed: for other peers, or for isolated executors here */
         uint32_t n_attempts, n_extra; /* in flight: all attempts, and speculative ones */
         uint32_t extra_started;       /* speculative attempts so far */
+        uint32_t held, held_max;      /* attempts at other peers, and their limit; 0 = none */
         /* time of attempts whose result was used, and of others */
         uint64_t work_ns, extra_ns;
         /* time for which attempts with a result held a remote slot, and their run time there */

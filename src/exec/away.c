@@ -55,9 +55,16 @@ static int32_t set_number (const pxi_pool *pool, const char *name)
     return PX_NUMBER_DEFAULT;
 }
 
+int32_t pxi_away_all_loops (const pxi_pool *pool)
+{
+    return set_number (pool, PXI_ALL_LOOPS);
+}
+
 int32_t pxi_away_number (const pxi_pool *pool, const char *point, bool *rises)
 {
-    int32_t set = set_number (pool, point);
+    const bool is_limited = pool->all_loops >= 0 && pool->all_loops < PXI_NUMBER_MAX;
+    int32_t set =
+        is_limited && (!pool->all_loops || !pool->has_root) ? 0 : set_number (pool, point);
     if (rises)
         *rises = set < 0 && pool->config.default_rises;
     return set < 0 ? pool->config.branch_number : set;
@@ -139,6 +146,19 @@ static void count_point (const pxi_pool *pool, const pxi_item *item, const pxi_o
         merge_points (run, &counts, 1);
     if (counts.branches || counts.last)
         pxi_lanes_number (pool, counts.point, counts.last ? counts.last : branch->number);
+}
+
+/* Report PXI_ALL_LOOPS if the item's loop is nested or runs beside another one. Then no single branch number limits
+ * the job. */
+static void count_nest (const pxi_pool *pool, const pxi_item *item, const pxi_open_branch *branch)
+{
+    pxi_pool_run *run = pxi_item_run (item);
+    if (pool->all_loops < 0 || branch->fixed)
+        return;
+    if (run->trail.n_hops || branch->task->item->owner ||
+        PXI_LIST_FIND (const pxi_open_branch, other, in_away, &run->away,
+                       other != branch && !other->fixed))
+        merge_points (run, &(px_job_point){.point = PXI_ALL_LOOPS, .number = pool->all_loops}, 1);
 }
 
 void pxi_away_count (const px_task *task, const char *point, int32_t number, uint64_t n)
@@ -366,6 +386,8 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
     }
     branch->offered = true;
     count_point (pool, item, branch, (px_job_point){.branches = is_new, .offered = 1});
+    if (is_new)
+        count_nest (pool, item, branch);
     pxi_taken *taken = &batch->items[batch->n];
     *taken = (pxi_taken){.subtask = item->subtask,
                          .branch = atomic_load (&branch->id),

@@ -18,6 +18,8 @@ pxi_item *pxi_elsewhere_find (pxi_pool *pool);
 bool pxi_away_must_stay (const pxi_pool *pool, const pxi_item *item);
 /* Return the branch number for this point. *rises (may be NULL) = it is the default, which may rise. */
 int32_t pxi_away_number (const pxi_pool *pool, const char *point, bool *rises);
+/* Look up the value of pxi_pool.all_loops. */
+int32_t pxi_away_all_loops (const pxi_pool *pool);
 /* The same for spawned subtasks and calls, whose branch point is the full name of their task. */
 int32_t pxi_away_number_of_task (const pxi_pool *pool, const px_typed_task *typed, bool *rises);
 /* Count subtasks that ran on other peers without a branch of their point. `number` may be PX_NUMBER_DEFAULT. */

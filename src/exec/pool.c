@@ -933,6 +933,7 @@ static bool copy_config (pxi_pool *pool, const pxi_executor_config *config)
     }
     pool->config.points = points;
     pool->config.numbers = numbers;
+    pool->all_loops = pxi_away_all_loops (pool);
     return true;
 }
 

@@ -12,6 +12,7 @@
 #include <peerexec/job.h>
 
 #include <stdatomic.h>
+#include <string.h>
 
 #include "base/activity.h"
 #include "base/best.h"
@@ -35,10 +36,15 @@ typedef struct pxi_outcome {
 /* Begins the message of a note that a program of px_main () prints although its job succeeds. */
 #define PXI_NOTE_WARNS "warning: "
 
+/* The branch point whose number limits the remote subtasks of all loops of a job together. Under such a limit, a remote
+ * subtask gets one slot, and its own loops stay on its host. PXI_NUMBER_MAX is no limit, but has the job report this
+ * point if its loops are nested. Releases before 0.6 ignore it. */
+#define PXI_ALL_LOOPS "all-loops"
+
 /* Return the id by which the core knows the branch point of this name; 0 for an empty name. */
 static inline uint64_t pxi_point_id (const char *name)
 {
-    return pxi_mix_text (0, name);
+    return strcmp (name, PXI_ALL_LOOPS) == 0 ? PXI_ALL_POINTS : pxi_mix_text (0, name);
 }
 
 /* Return what stands for large broadcast data (exec/broadcast.h) as a shared input; NULL = out of memory. */
@@ -469,6 +475,7 @@ typedef struct pxi_executor_config {
     bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
     bool has_questions; /* the agent knows PXI_NOTE_ASK and PXI_FILE_PUBLISH, since 0.4.0 */
     bool has_resources; /* the agent admits subtasks by their resources, since 0.5.0 */
+    bool has_estimates; /* it knows pxi_resources.lapse_s, since 0.6.0 */
     bool has_kernels;   /* the agent has PXI_FEATURE_KERNELS, since 0.6.0 */
     /* broadcast data may exceed input_size_max: that is the default, and the agent knows PXI_FILE_BROADCAST */
     bool has_broadcasts;

@@ -71,6 +71,17 @@ px_err px_task_request (px_task *task, const px_resources *each, int gpu)
     return task ? require (task, each, PXI_RESOURCES_FALLBACK, gpu) : PX_EINVAL;
 }
 
+px_err px_task_expect (px_task *task, const px_resources *each, uint32_t lapse_s)
+{
+    if (!task || (each && each->gpus) || !lapse_s)
+        return PX_EINVAL;
+    const bool is_known = task->fiber->pool->config.has_estimates;
+    PX_TRY (require (task, is_known ? each : NULL, PXI_RESOURCES_FALLBACK, -1));
+    if (pxi_task_required (task))
+        task->trouble->required.lapse_s = (uint16_t)pxi_min (lapse_s, UINT16_MAX);
+    return PX_OK;
+}
+
 px_resources px_task_required (const px_task *task)
 {
     const pxi_resources *each = pxi_task_required (task);

@@ -381,6 +381,8 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
     run->id = command->run;
     run->attempt = command->attempt;
     run->trail = command->trail;
+    if (!run->trail.n_hops)
+        pool->has_root = true;
     run->granted = command->granted;
     run->once = command->once;
     run->is_asked = command->is_asked;

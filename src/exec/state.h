@@ -415,6 +415,8 @@ typedef struct pxi_items {
 struct pxi_pool {
     pxi_executor base;
     pxi_executor_config config;
+    int32_t all_loops;     /* the number of PXI_ALL_LOOPS, or PX_NUMBER_DEFAULT */
+    _Atomic bool has_root; /* it runs the root of the job */
     _Atomic uint64_t tunables[PXI_TUNABLES_MAX]; /* hashes of names already reported to the agent */
     char *strings;                               /* memory for the strings of `config` */
     pxi_bests bests;                             /* where config.bests is none of others */

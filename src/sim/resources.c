@@ -1,6 +1,6 @@
 /* Invariants of CPUs, memory and GPUs, which hold in every scenario.
  *
- *   stated      a subtask runs with the resources that it has stated, however it came to run
+ *   stated      a subtask runs with the resources that it has stated, however it came to run; an estimate shrinks
  *   overcommit  the tasks that compute fit the slots of their peer, except for one of each root; the memory of all
  *               started tasks fits, and no two have the same GPU, unless one of them waits for subtasks
  *   starved     without faults, no size of a job waits for many times as long as the longest task, unless its user
@@ -20,7 +20,7 @@ static void check_space (const pxi_sim_peer *peer, const pxi_action *run)
         (size->flags & PXI_RESOURCES_NESTED) ||
         PXI_LIST_FIND (const pxi_sim_holding, other, in_peer, &peer->holdings, other->may_borrow);
     PXI_LIST_EACH_OF (const pxi_sim_holding, other, in_peer, &peer->holdings) {
-        if (other->may_lend && has_borrower)
+        if ((other->may_lend && has_borrower) || peer->world->time.now_ns >= other->lapse_ns)
             continue;
         memory_mib += other->memory_mib;
         gpus |= other->gpus;
@@ -45,8 +45,10 @@ void pxi_sim_resources_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_acti
     job->served |= pxi_workload_size_bit (stated.cpus);
     if (peer->config->older && (stated.flags & PXI_RESOURCES_FALLBACK))
         return;
-    if (got->cpus != pxi_min (stated.cpus, peer->config->slots) ||
-        got->memory_mib != stated.memory_mib || got->gpus != stated.gpus)
+    const uint64_t memory_mib =
+        stated.lapse_s ? pxi_min (stated.memory_mib, peer->config->memory_mib) : stated.memory_mib;
+    if (got->cpus != pxi_min (stated.cpus, peer->config->slots) || got->memory_mib != memory_mib ||
+        got->gpus != stated.gpus)
         pxi_check_broken (peer, "stated: s%llu runs without its resources",
                           (ull)run->attempt.key.subtask);
     check_space (peer, run);
@@ -56,6 +58,9 @@ void pxi_sim_resources_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_acti
     *held = (pxi_sim_holding){.job = job,
                               .run = run->run,
                               .since_ns = peer->world->time.now_ns,
+                              .lapse_ns = stated.lapse_s ? peer->world->time.now_ns +
+                                                               stated.lapse_s * PXI_SECOND
+                                                         : UINT64_MAX,
                               .cpus = got->cpus,
                               .gpus = run->gpus,
                               .memory_mib = got->memory_mib,

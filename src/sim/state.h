@@ -60,6 +60,7 @@ typedef struct pxi_sim_holding {
     pxi_list in_peer;
     const pxi_sim_job *job;
     uint64_t run, gpus, since_ns;
+    uint64_t lapse_ns; /* of an estimate; else UINT64_MAX */
     uint32_t cpus, memory_mib;
     bool may_lend, may_borrow;
 } pxi_sim_holding;

@@ -94,6 +94,7 @@ pxi_resources pxi_workload_resources (const pxi_tree *tree, const pxi_node *node
         (uint32_t)pxi_prng_between (&prng, tree->least.memory_mib, tree->most.memory_mib);
     size.gpus = (uint8_t)pxi_prng_between (&prng, tree->least.gpus, tree->most.gpus);
     size.flags = tree->least.flags;
+    size.lapse_s = tree->least.lapse_s;
     return size;
 }
 

@@ -174,6 +174,11 @@ static void submit (void *owner)
                                    .owner = job->config->owner,
                                    .blob = pxi_sim_peer_blob (peer, &input)}};
     pxi_sim_peer_event (peer, &event);
+    if (job->config->all_loops)
+        pxi_sim_peer_event (peer, &(pxi_event){.kind = PXI_EV_NUMBER,
+                                               .job = job->id,
+                                               .token = PXI_ALL_POINTS,
+                                               .count = job->config->all_loops});
 }
 
 static void cancel (pxi_world *world, uint32_t index)

@@ -92,7 +92,8 @@ typedef struct pxi_world_job {
     /* for so long it does not begin where it was submitted, as its application leaves it alone */
     uint64_t leave_ns;
     pxi_job_owner owner;
-    bool recurs; /* it is not submitted, but is the next occurrence of the job before it */
+    uint32_t all_loops; /* limit on the attempts that its root's peer has at others; 0 = none */
+    bool recurs;        /* it is not submitted, but is the next occurrence of the job before it */
 } pxi_world_job;
 
 /* A fault of an executor, which happens once, so that the checks are seen to fail. */

@@ -130,6 +130,9 @@ typedef void pxi_profile_say_fn (void *context, px_log_level level, const char *
  * and `why` has the file, the line and the reason. */
 px_err pxi_profiles_load (const char *path, pxi_profile_say_fn *skip, void *context,
                           pxi_profiles *profiles, char why[PX_WHY_SIZE]);
+/* The same for those profiles of a directory that pxi_profile_name () has named after this module. */
+void pxi_profiles_load_named (const char *directory, const char *module, pxi_profile_say_fn *skip,
+                              void *context, pxi_profiles *profiles);
 /* Return the profile that fits best; NULL = none fits. `say` (may be NULL) receives what is ignored (PX_LOG_NOTICE),
  * has changed (PX_LOG_WARNING) or is used (PX_LOG_INFO). */
 const pxi_profile_file *pxi_profiles_choose (const pxi_profiles *profiles,
@@ -149,6 +152,8 @@ bool pxi_profile_name (const char *directory, const pxi_profile *profile,
                        char path[PXI_PROFILE_PATH_MAX]);
 /* Set the profile's date to this Unix time. */
 void pxi_profile_date (pxi_profile *profile, uint64_t unix_ns);
+/* Return whether any number differs from its default. */
+bool pxi_profile_is_tuned (const pxi_profile *profile);
 /* Return the entry of a branch point or grain; NULL = the profile has none. */
 const pxi_profile_point *pxi_profile_point_of (const pxi_profile *profile, const char *name);
 

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/error.h"
 #include "base/file.h"
@@ -88,21 +89,21 @@ static px_err make_room (pxi_profiles *profiles, const char *path, int n, char *
     return n && !profiles->files ? pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM)) : PX_OK;
 }
 
-/* Files are read in the order of their names. */
-px_err pxi_profiles_load (const char *path, pxi_profile_say_fn *skip, void *context,
-                          pxi_profiles *profiles, char why[PX_WHY_SIZE])
+/* Read the files whose names begin with `prefix`, in the order of their names. */
+static px_err load_directory (const char *path, const char *prefix, pxi_profile_say_fn *skip,
+                              void *context, pxi_profiles *profiles, char *why)
 {
-    struct stat status;
     struct dirent **entries;
-    *profiles = (pxi_profiles){.is_file = stat (path, &status) == 0 && S_ISREG (status.st_mode)};
-    if (profiles->is_file) {
-        px_err err = make_room (profiles, path, 1, why);
-        return pass_over (err == PX_OK ? add_file (profiles, "", path, why) : err, skip, context,
-                          why);
-    }
-    int n = scandir (path, &entries, is_profile, alphasort);
-    if (n < 0)
+    const int n_all = scandir (path, &entries, is_profile, alphasort);
+    int n = 0;
+    if (n_all < 0)
         return errno == ENOENT ? PX_OK : pass_over (fail_system (path, why), skip, context, why);
+    for (int i = 0; i < n_all; i++) {
+        if (strncmp (entries[i]->d_name, prefix, strlen (prefix)) == 0)
+            entries[n++] = entries[i];
+        else
+            free (entries[i]);
+    }
     px_err err = make_room (profiles, path, n, why);
     for (int i = 0; i < n; i++) {
         if (err == PX_OK)
@@ -112,6 +113,26 @@ px_err pxi_profiles_load (const char *path, pxi_profile_say_fn *skip, void *cont
     }
     free (entries);
     return pass_over (err, skip, context, why);
+}
+
+px_err pxi_profiles_load (const char *path, pxi_profile_say_fn *skip, void *context,
+                          pxi_profiles *profiles, char why[PX_WHY_SIZE])
+{
+    struct stat status;
+    *profiles = (pxi_profiles){.is_file = stat (path, &status) == 0 && S_ISREG (status.st_mode)};
+    if (!profiles->is_file)
+        return load_directory (path, "", skip, context, profiles, why);
+    px_err err = make_room (profiles, path, 1, why);
+    return pass_over (err == PX_OK ? add_file (profiles, "", path, why) : err, skip, context, why);
+}
+
+void pxi_profiles_load_named (const char *directory, const char *module, pxi_profile_say_fn *skip,
+                              void *context, pxi_profiles *profiles)
+{
+    char why[PX_WHY_SIZE];
+    *profiles = (pxi_profiles){.n = 0};
+    if (access (directory, F_OK) == 0)
+        load_directory (directory, module, skip, context, profiles, why);
 }
 
 bool pxi_profiles_directory (char path[PXI_PROFILE_PATH_MAX])
@@ -145,6 +166,15 @@ void pxi_profile_date (pxi_profile *profile, uint64_t unix_ns)
     struct tm parts;
     strftime (profile->date, sizeof profile->date, "%Y-%m-%dT%H:%M:%SZ",
               gmtime_r (&seconds, &parts));
+}
+
+bool pxi_profile_is_tuned (const pxi_profile *profile)
+{
+    for (uint32_t i = 0; i < profile->n_points; i++) {
+        if (profile->points[i].number != profile->points[i].standard)
+            return true;
+    }
+    return false;
 }
 
 const pxi_profile_point *pxi_profile_point_of (const pxi_profile *profile, const char *name)

@@ -724,6 +724,7 @@ void pxi_tune_read (const pxi_tune *tune, pxi_tune_result *result)
                                 .best = tune->best,
                                 .check = tune->check,
                                 .is_saved_refuted = tune->is_saved_refuted,
+                                .is_given_up = tune->n_spoiled_in_a_row >= PXI_TUNE_SPOILED_MAX,
                                 .stage = tune->stage,
                                 .n_runs = tune->n_runs,
                                 .runs_max = tune->config.runs_max,

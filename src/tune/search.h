@@ -73,6 +73,7 @@ typedef struct pxi_tune_result {
     pxi_tune_setting best;    /* that looks best */
     pxi_confirmation check;   /* of `best` against the standard */
     bool is_saved_refuted; /* pairs have shown that config.saved is no faster than the standard */
+    bool is_given_up;      /* PXI_TUNE_SPOILED_MAX runs in a row were spoiled */
     double noise;          /* of one run, as a share */
     bool matters[PXI_TUNE_POINTS_MAX]; /* points whose value was seen to change the score */
     pxi_tune_stage stage;

@@ -294,6 +294,7 @@ static void set_resources (const pxi_resources *resources, Pxi__Wire__Resources 
     SET (out, gpus, resources->gpus);
     SET (out, pinned_gpu, resources->pinned_gpu);
     SET (out, flags, resources->flags);
+    SET (out, lapse_s, resources->lapse_s);
 }
 
 /* Return NULL if there are none to send. */
@@ -748,8 +749,12 @@ static px_err take_resources (const Pxi__Wire__Resources *in, pxi_resources *res
            "it contains resources with over %d GPUs", UINT8_MAX);
     CHECK (in->cpus || !(in->memory_mib || in->gpus || in->pinned_gpu),
            "it requests memory or GPUs, but no CPU");
-    *resources = (pxi_resources){in->memory_mib, (uint16_t)in->cpus, (uint8_t)in->gpus,
-                                 (uint8_t)in->pinned_gpu, (uint8_t)in->flags};
+    *resources = (pxi_resources){.memory_mib = in->memory_mib,
+                                 .cpus = (uint16_t)in->cpus,
+                                 .gpus = (uint8_t)in->gpus,
+                                 .pinned_gpu = (uint8_t)in->pinned_gpu,
+                                 .flags = (uint8_t)in->flags,
+                                 .lapse_s = in->cpus ? (uint16_t)in->lapse_s : 0};
     return PX_OK;
 }
 

@@ -125,3 +125,23 @@ def test_attach_backs_up_no_version_that_it_has_recorded(job, is_recorded):
         text = text.replace('18f62ece14449816', f'{status.st_ctime_ns:016x}')
     job.records.with_suffix('.written-1').write_text(text)
     assert job.attach().get('report.before-attach') == (None if is_recorded else 'old\n')
+
+
+def show_learned(build, scratch, content):
+    (scratch / 'peerexec/learned').mkdir(parents=True)
+    (scratch / 'peerexec/learned/study-0badcafe.txt').write_bytes(content)
+    return harness.run(build / 'tools/peer-tune', '--learned', env=dict(harness.ENVIRONMENT, XDG_DATA_HOME=str(scratch)))
+
+
+@pytest.mark.parametrize('front, line_end', [(b'', b'\n'), (b'\xef\xbb\xbf', b'\r\n')])
+def test_learned_measurements_of_version_1_are_read(build, scratch, front, line_end):
+    done = show_learned(build, scratch, front + (STORED / 'learned-1').read_bytes().replace(b'\n', line_end))
+    assert [line.split() for line in done.stdout.splitlines()[1:]] == [
+        ['study-0badcafe', 'align', '2', '5', '120-480', '4'], ['study-0badcafe', 'load', '1', '0.001', '31', '1']]
+
+
+@pytest.mark.parametrize('old, new, why', [(b'learned 1', b'learned 2', 'line 1: this file was written by a later'),
+                                           (b' 480 ', b' -480 ', 'line 4: not a row'), (b'digest -', b'', 'line 2')])
+def test_other_files_of_measurements_are_refused_with_the_line(build, scratch, old, new, why):
+    done = show_learned(build, scratch, (STORED / 'learned-1').read_bytes().replace(old, new))
+    assert done.returncode == 2 and why in done.stderr and '--forget study-0badcafe' in done.stderr

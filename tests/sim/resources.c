@@ -245,6 +245,46 @@ Test (resources, tasks_that_fit_one_host_do_not_keep_others_from_the_rest)
     pxi_world_free (&in.world);
 }
 
+Test (resources, an_estimate_beyond_every_host_takes_one_host_each)
+{
+    static scene in;
+    begin (&in, 3, 4);
+    add_sized (&in, (pxi_job_owner){.user = ALICE}, 2, 9, 2 * PXI_SECOND,
+               (pxi_resources){.cpus = 1, .memory_mib = 900000, .lapse_s = 14});
+    run_until (&in, 3 * PXI_SECOND);
+    cr_expect_eq (pxi_world_n_running (in.world, 0), 3);
+    expect_done_within (&in, 0, 8);
+}
+
+Test (resources, an_estimate_lapses_while_its_task_runs)
+{
+    static scene in;
+    begin (&in, 1, 3);
+    add_sized (&in, (pxi_job_owner){.user = ALICE}, 2, 9, HOUR_NS,
+               (pxi_resources){.cpus = 1, .memory_mib = 600, .lapse_s = 10});
+    for (uint32_t i = 0; i < 5; i++) {
+        run_until (&in, (10 * i + 10) * PXI_SECOND);
+        cr_expect_eq (pxi_world_n_running (in.world, 0), pxi_min (i + 1, 3), "step %u", i);
+    }
+    pxi_world_free (&in.world);
+}
+
+Test (resources, the_limit_on_all_loops_holds_and_is_used_after_a_crash)
+{
+    static scene in;
+    begin (&in, 3, 2);
+    add (&in, (pxi_job_owner){.user = ALICE}, 2, 60, PXI_SECOND)->all_loops = 3;
+    in.config.faults =
+        &(pxi_fault){.kind = PXI_FAULT_CRASH, .at_ns = 5 * PXI_SECOND + 1, .peer = 1};
+    in.config.n_faults = 1;
+    run_until (&in, 2 * PXI_SECOND);
+    for (uint64_t ns = 2 * PXI_SECOND; ns < 20 * PXI_SECOND; ns += SAMPLE_NS) {
+        cr_assert (pxi_world_run_until (in.world, ns));
+        cr_assert_leq (pxi_world_n_running (in.world, 0), 3);
+    }
+    expect_done_within (&in, 0, 28);
+}
+
 Test (resources, roots_and_their_subtasks_obey_the_slots)
 {
     static scene in;

@@ -273,3 +273,17 @@ Test (core_cost, no_value_overflows)
                                             << 52); /* four times at most the longest time */
     }
 }
+
+Test (core_cost, saved_costs_hold_until_a_measurement_contradicts_them)
+{
+    for (uint64_t run_ns = 10 * PXI_MS; run_ns <= PXI_SECOND; run_ns *= 100) {
+        pxi_cost_task task = {0};
+        pxi_cost_restore (&task, 100, (pxi_cost_stat){1000, 10 * PXI_MS, PXI_MS}, 50);
+        cr_assert_gt (pxi_cost_run (&task, 100, nothing).n, 1);
+        cr_assert_lt (pxi_cost_run (&task, 100, nothing).high, 20 * PXI_MS);
+        pxi_cost_learn (&task, 100, nothing, run_ns, 50);
+        const pxi_cost_span span = pxi_cost_run (&task, 100, nothing);
+        cr_assert_eq (span.n == 1, run_ns == PXI_SECOND);
+        cr_assert (span.low <= run_ns && run_ns <= span.high);
+    }
+}

@@ -90,10 +90,11 @@ static void write_log_x (FILE *to, const chart_t *chart)
     if (high > 0)
         fprintf (to, "set xrange [%.6g:%.6g]\n", low / 1.1, high * 1.1);
     const char *before = "set xtics (";
-    for (uint32_t i = 0; i < chart->n_points && chart->n_points <= POINT_TICS_MAX; i++) {
+    const uint32_t step = (chart->n_points + POINT_TICS_MAX - 1) / POINT_TICS_MAX;
+    for (uint32_t i = 0; i < chart->n_points && (step == 1 || chart->x_offset); i += step) {
         double x = x_at (chart, 0, i);
         if (isfinite (x))
-            fprintf (to, "%s'%.3g' %.6g", before, x, x);
+            fprintf (to, "%s'%.*g' %.6g", before, chart->x_offset ? 10 : 3, x - chart->x_offset, x);
         before = isfinite (x) ? ", " : before;
     }
     fputs (*before == ',' ? ")\n" : "", to);

@@ -16,6 +16,7 @@ typedef struct chart chart_t;
 struct chart {
     const char *title, *x, *y;
     bool log_x, log_y;
+    double x_offset;   /* with log_x: each of xs is so much above the number that the axis shows */
     const char *y2;    /* axis on the right; NULL = none */
     uint32_t n_second; /* lines that belong to it: the last ones */
     uint32_t n_lines, n_points;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -11,6 +12,7 @@
 #include <peerexec/peerexec.h>
 
 #include "api/joining.h"
+#include "api/tuning/channel.h"
 #include "base/child.h"
 #include "base/print.h"
 #include "commands/cc/call.h"
@@ -110,6 +112,7 @@ int main (int argc, char **argv)
                       stderr),
                2;
     memory_reuse (true);
+    unsetenv (PXI_TUNE_VARIABLE); /* its calls have no branch points */
     if (getrlimit (RLIMIT_NOFILE, &files) == 0)
         setrlimit (RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     all.wanted = settings.need;

@@ -65,7 +65,7 @@ struct settings {
     double timeout_s;
     job_terms terms;
     const char *json, *trace, *name, *cluster, *profile, *devices, *output, *need, *verify;
-    bool quiet, no_profile, fixed_numbers, compute_again, detach;
+    bool quiet, no_profile, no_learn, fixed_numbers, compute_again, detach;
     void *commands; /* the result of --attach, if the job ran commands */
     size_t commands_size;
     uint32_t occurrence_s; /* start of that job, if it is periodic */
@@ -100,6 +100,7 @@ static const option_entry ENTRIES[] = {
            "file or directory with branch numbers from peer-tune; default: "
            "$XDG_DATA_HOME/peerexec/profiles")},
     {FLAG ("no-profile", AT (no_profile), "ignore tuning profiles")},
+    {FLAG ("no-learn", AT (no_learn), "neither use nor save the costs of tasks from earlier runs")},
     {FLAG ("fixed-numbers", AT (fixed_numbers),
            "do not adapt branch numbers (each loop's limit on remote workers) while the job runs")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
@@ -161,7 +162,7 @@ static const option_table TABLE = {
             {"This host", "slots devices name"},
             {"Shipped files", "with also"},
             {"Checking tasks", "try verify"},
-            {"Tuning", "branch-number profile no-profile fixed-numbers"},
+            {"Tuning", "branch-number profile no-profile no-learn fixed-numbers"},
             {"Memory and stored results", "input-mib result-mib stack-kib data-mib results-mib "
                                           "keep-results keep-results-mib compute-again"},
             {"Detached and scheduled jobs",
@@ -578,6 +579,7 @@ static int run_on (const struct settings *settings, struct local_cluster *local,
     options.listen = pxi_joining_listen (options.key, options.join);
     options.profile = settings->no_profile || settings->profile ? NULL : "";
     options.tune = -1;
+    options.no_learning = settings->no_learn;
     options.slots = (uint32_t)settings->slots;
     options.input_size_max = settings->each.input_mib << 20;
     options.result_size_max = settings->each.result_mib << 20;

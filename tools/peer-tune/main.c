@@ -57,6 +57,11 @@ static const option_entry ENTRIES[] = {
            "the parameters that the program reads with px_tunable ()")},
     {FLAG ("ignore-output", AT (ignore_output),
            "do not check that the program's standard output stays the same")},
+    {FLAG ("learned", AT (shows_learned),
+           "show the memory, CPUs and run times that earlier runs have measured, and exit")},
+    {TEXT ("forget", AT (forget), "PROGRAM",
+           "delete these measurements for a program that --learned lists, or for 'all', and exit; "
+           "profiles stay")},
     {FLAG ("quiet", AT (quiet), "print neither progress nor the table of results")},
 };
 
@@ -68,21 +73,25 @@ static const option_table TABLE = {
         "Numbers that prove faster are saved in a profile, which later runs use automatically.",
     .examples = "# Find the best branch numbers of a program. Its later runs use them\n"
                 "peer-tune -- ./sweep 0.01\n"
+                "# The same for a command line, or for a Python script\n"
+                "peer-tune -- peer-run -- ./query {} ::: *.sql\n"
                 "# Tune one task of a module for peer-run, within ten minutes\n"
                 "peer-tune --budget 10m model.so fit \"--steps 1000\"\n",
     .groups =
         (const option_group[]){{"The search", "budget objective extra grain seed ignore-output"},
                                {"Results", "profile plot json quiet"},
+                               {"Measurements of earlier runs", "learned forget"},
                                {"Choosing the cluster", "cluster join key transport local"},
                                {"Running the program", "slots name stack-kib with also"},
                                {NULL, NULL}},
     .main_options = "budget grain local profile plot json",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue = "The first form runs any program that uses libpeerexec several times, and "
-                "minimises its elapsed\n"
-                "time. --join, --local, --key, --cluster, --transport and --slots apply unless the "
-                "program sets them.\n"
+    .epilogue = "The first form runs any program that uses libpeerexec, peer-run or peerexecutor "
+                "several times, and\n"
+                "minimises its elapsed time. --join, --local, --key, --cluster, --transport and "
+                "--slots apply unless\n"
+                "the program sets them.\n"
                 "In the second form, PROGRAM is a module (MODULE.so), or an executable that uses "
                 "px_main ().\n"
                 "TASK is 'name' or 'module.name'. Results and output are not shown.\n"
@@ -181,7 +190,7 @@ static int set_module (story_t *story, bed_t *bed, char **arguments, int n_argum
     bed->argument = n_arguments > 2 ? arguments[2] : "";
     if (pxi_digest_file (arguments[0], &digest) != PX_OK)
         return complain (arguments[0], strerror (errno));
-    pxi_digest_hex (&digest, story->profile.digest);
+    pxi_digest_hex (&digest, story->targets[0].profile.digest);
     return EXIT_DONE;
 }
 
@@ -192,8 +201,9 @@ static int set_task (story_t *story, bed_t *bed)
     if (px_peer_task_name (bed->peer, bed->wanted, bed->task, why) != PX_OK)
         return complain (bed->wanted, why);
     size_t length = strcspn (bed->task, ".");
-    snprintf (story->profile.module, sizeof story->profile.module, "%.*s", (int)length, bed->task);
-    snprintf (story->profile.task, sizeof story->profile.task, "%.63s", bed->task);
+    pxi_profile *profile = &story->targets[story->n_targets++].profile;
+    snprintf (profile->module, sizeof profile->module, "%.*s", (int)length, bed->task);
+    snprintf (profile->task, sizeof profile->task, "%.63s", bed->task);
     return EXIT_DONE;
 }
 
@@ -305,6 +315,11 @@ int main (int argc, char **argv)
     options_end end = options_parse (&TABLE, argc, argv, true, &settings, &first);
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? EXIT_DONE : EXIT_USAGE;
+    if ((settings.shows_learned || settings.forget) && first < argc)
+        return complain (settings.forget ? "--forget" : "--learned",
+                         "cannot be combined with a program to tune");
+    if (settings.shows_learned || settings.forget)
+        return settings.forget ? learned_forget (settings.forget) : learned_show ();
     files_raise_limit ();
     watch_block (&watch, "peer-tune: stopping the search; press Ctrl-C again to exit immediately");
     if (first < argc && strcmp (argv[first - 1], "--") == 0 &&

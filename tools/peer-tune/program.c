@@ -8,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/tuning/channel.h"
 #include "base/child.h"
 #include "base/descriptor.h"
 #include "base/file.h"
@@ -110,41 +109,73 @@ static void tell_failure (const program_t *program, const run_t *run)
     pxi_slice_unmap (&errors);
 }
 
-static void take_record (program_t *program, const pxi_tune_record *record, trial_t *trial)
+/* Points of one name get one number, whichever modules have them. */
+static void add_point (trial_t *trial, const px_job_point *point)
 {
-    trial->n_points = record->n_points;
-    memcpy (trial->points, record->points, record->n_points * sizeof *record->points);
-    trial->work_ns = record->total.work_ns;
-    trial->extra_ratio =
-        trial->work_ns ? (double)record->total.duplicate_ns / (double)trial->work_ns : 0;
-    trial->overhead_percent = pxi_overhead_of (&record->total).total;
-    trial->messages = record->n_messages;
-    trial->spoiled = record->n_lost > 0;
+    px_job_point *known = trial->points;
+    while (known < trial->points + trial->n_points && strcmp (known->point, point->point) != 0)
+        known++;
+    if (known < trial->points + trial->n_points) {
+        const int32_t least = known->least > point->least ? known->least : point->least;
+        *known = known->fixed ? *point : *known;
+        known->least = least;
+    } else if (trial->n_points < sizeof trial->points / sizeof *trial->points) {
+        trial->points[trial->n_points++] = *point;
+    }
+}
+
+/* On a busy host, a short run may end before it knows all peers. That is noise, and no other cluster. */
+static void note_cluster (program_t *program, const pxi_tune_record *record)
+{
+    for (pxi_tune_record *at = program->modules; at < program->modules + program->n_modules; at++) {
+        if (!strcmp (at->module, record->module) &&
+            pxi_fingerprint_slots (&record->cluster) >= pxi_fingerprint_slots (&at->cluster))
+            at->cluster = record->cluster;
+    }
+}
+
+static void take_records (program_t *program, const pxi_tune_record *records, size_t n,
+                          trial_t *trial)
+{
+    px_job_progress total = {0};
+    if (!program->n_modules) {
+        memcpy (program->modules, records, n * sizeof *records);
+        program->n_modules = n;
+    }
+    for (const pxi_tune_record *record = records; record < records + n; record++) {
+        for (size_t i = 0; i < record->n_points; i++)
+            add_point (trial, &record->points[i]);
+        total.work_ns += record->total.work_ns;
+        total.scheduling_ns += record->total.scheduling_ns;
+        total.duplicate_ns += record->total.duplicate_ns;
+        trial->messages += record->n_messages;
+        trial->spoiled |= record->n_lost > 0;
+        note_cluster (program, record);
+    }
+    trial->work_ns = total.work_ns;
+    trial->extra_ratio = total.work_ns ? (double)total.duplicate_ns / (double)total.work_ns : 0;
+    trial->overhead_percent = pxi_overhead_of (&total).total;
     if (trial->spoiled)
         snprintf (trial->why, sizeof trial->why, "a peer was lost");
-    memcpy (program->module, record->module, sizeof program->module);
-    memcpy (program->digest, record->digest, sizeof program->digest);
-    /* On a busy host, a short run may end before it knows all peers. That is noise, and no other cluster. */
-    if (pxi_fingerprint_slots (&record->cluster) >= pxi_fingerprint_slots (&program->cluster))
-        program->cluster = record->cluster;
 }
 
 static void judge (program_t *program, const run_t *run, bool is_default, trial_t *trial)
 {
-    static pxi_tune_record record;
+    static pxi_tune_record records[MODULES_MAX];
     pxi_slice channel = pxi_slice_map (run->channel);
-    const bool has_record = pxi_tune_records_read (channel.at, channel.size, &record);
+    const size_t n_records = pxi_tune_records_read (channel.at, channel.size, records, MODULES_MAX);
     pxi_slice_unmap (&channel);
-    trial->code = run->death.code != 0 ? PX_EFAILED : has_record ? PX_OK : PX_ENOTASK;
+    trial->code = run->death.code != 0 ? PX_EFAILED : n_records ? PX_OK : PX_ENOTASK;
     trial->spoiled = trial->code != PX_OK;
     if (trial->code == PX_EFAILED)
         snprintf (trial->why, sizeof trial->why, "the program failed with %s", run->death.text);
     else if (trial->code == PX_ENOTASK)
         snprintf (trial->why, sizeof trial->why,
                   "the program ran no job: peer-tune needs a program that runs tasks or parallel "
-                  "loops with libpeerexec 0.4 or later");
+                  "loops with libpeerexec 0.4 or later, commands with peer-run (not detached), or "
+                  "Python calls with peerexecutor");
     else
-        take_record (program, &record, trial);
+        take_records (program, records, n_records, trial);
     snprintf (trial->refused, sizeof trial->refused, "%s", trial->why);
     if (!trial->spoiled && program->compares)
         compare_output (program, pxi_slice_map (run->outputs[0]), is_default, trial);

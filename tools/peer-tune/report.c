@@ -137,7 +137,10 @@ static void print_gain (const pxi_confirmation *check)
 static void print_verdict (const story_t *story, const pxi_tune_result *result)
 {
     if (result->verdict == PXI_TUNE_STANDARD) {
-        fputs ("No gain: no setting that was tried looks faster than the default.\n", stderr);
+        fputs (result->is_given_up
+                   ? "No result: the search has ended early.\n"
+                   : "No gain: no setting that was tried looks faster than the default.\n",
+               stderr);
         return;
     }
     fputs (result->verdict == PXI_TUNE_BETTER ? "" : "No gain was confirmed: ", stderr);
@@ -167,23 +170,28 @@ static void print_verdict (const story_t *story, const pxi_tune_result *result)
 
 static void print_profile (const story_t *story)
 {
-    if (story->is_kept)
-        fprintf (stderr, "The existing profile is unchanged.\nprofile: %s\n", story->before.path);
-    if (!story->written)
-        return;
-    if (story->result.verdict != PXI_TUNE_BETTER)
-        fprintf (stderr, "%sThe defaults were saved.\n",
-                 story->result.is_saved_refuted
-                     ? "The settings of the existing profile were no faster than the defaults. "
-                     : "");
-    fprintf (stderr, "profile: %s\n", story->profile_path);
+    bool is_told = story->result.verdict == PXI_TUNE_BETTER;
+    EACH_TARGET (target, story) {
+        if (target->is_kept)
+            fprintf (stderr, "The existing profile is unchanged.\nprofile: %s\n",
+                     target->before.path);
+        if (!target->is_written)
+            continue;
+        if (!is_told)
+            fprintf (stderr, "%sThe defaults were saved.\n",
+                     story->result.is_saved_refuted
+                         ? "The settings of the existing profile were no faster than the defaults. "
+                         : "");
+        is_told = true;
+        fprintf (stderr, "profile: %s\n", target->path);
+    }
 }
 
 void report_print (const story_t *story)
 {
     char cluster[PX_WHY_SIZE];
     const pxi_tune_result *result = &story->result;
-    pxi_fingerprint_text (&story->profile.cluster, cluster, sizeof cluster);
+    pxi_fingerprint_text (&story->targets[0].profile.cluster, cluster, sizeof cluster);
     output_tell ("%s %s: %s; %" PRIu32 " runs, %" PRIu32 " discarded%s\n", bed_name (story->bed),
                  story->bed->argument, cluster, result->n_runs, story->n_spoiled,
                  story->interrupted ? ", interrupted" : "");
@@ -259,26 +267,35 @@ static json_t *json_points (const story_t *story, const pxi_tune_result *result)
     return array;
 }
 
+static const char *path_of (const target_t *target)
+{
+    return target->is_written ? target->path : target->is_kept ? target->before.path : "";
+}
+
 bool report_json (const story_t *story, const char *path)
 {
     static const char *const verdicts[] = {"default", "not beyond the noise", "better"};
     char cluster[PX_WHY_SIZE];
     const pxi_tune_result *result = &story->result;
-    pxi_fingerprint_text (&story->profile.cluster, cluster, sizeof cluster);
+    pxi_fingerprint_text (&story->targets[0].profile.cluster, cluster, sizeof cluster);
+    const target_t *first = story->targets;
+    json_t *profiles = json_array ();
+    EACH_TARGET (target, story) {
+        if (*path_of (target))
+            json_array_append_new (profiles, json_string (path_of (target)));
+    }
     json_t *root = json_pack (
         "{s:s, s:s, s:s, s:s, s:s, s:b, s:f, s:f, s:f, s:f, s:I, s:I, s:s, s:b, s:I, s:o, s:o, "
         "s:o}",
-        "task", story->bed->task, "argument", story->bed->argument, "digest", story->profile.digest,
+        "task", story->bed->task, "argument", story->bed->argument, "digest", first->profile.digest,
         "cluster", cluster, "verdict", verdicts[result->verdict], "interrupted", story->interrupted,
         "gain_percent", 100 * result->check.gain, "gain_low_percent", 100 * result->check.gain_low,
         "gain_high_percent", 100 * result->check.gain_high, "noise_percent", 100 * result->noise,
         "n_runs", (json_int_t)result->n_runs, "n_spoiled", (json_int_t)story->n_spoiled, "profile",
-        story->written   ? story->profile_path
-        : story->is_kept ? story->before.path
-                         : "",
-        "profile_kept", story->is_kept, "n_pairs", (json_int_t)result->check.n_pairs, "numbers",
-        json_setting (story, &story->chosen), "points", json_points (story, result), "runs",
-        json_runs (story));
+        path_of (first), "profile_kept", first->is_kept, "n_pairs",
+        (json_int_t)result->check.n_pairs, "numbers", json_setting (story, &story->chosen),
+        "points", json_points (story, result), "runs", json_runs (story));
+    json_object_set_new (root, "profiles", profiles);
     return json_write (path, root);
 }
 
@@ -303,9 +320,10 @@ static bool plot_point (const story_t *story, uint32_t point, const char *direct
     snprintf (title, sizeof title, "Elapsed time by %s: %s",
               story->points[point].tunable ? "grain" : "branch number", story->points[point].point);
     const chart_t chart = {.title = title,
-                           .x = story->points[point].tunable ? "1 + grain" : "1 + branch number",
+                           .x = story->points[point].tunable ? "grain" : "branch number",
                            .y = "seconds",
                            .log_x = true,
+                           .x_offset = 1, /* the number 0 has no logarithm */
                            .n_lines = 3,
                            .n_points = n,
                            .lines = lines,

@@ -7,7 +7,10 @@
 #include <unistd.h>
 
 #include "base/number.h"
+#include "base/print.h"
 #include "cli/output.h"
+#include "core/limits.h"
+#include "exec/port.h"
 #include "tune.h"
 
 enum { SCOUTS_MAX = 4, GRAIN_FACTOR = 16, GUESS_FACTOR = 4 };
@@ -61,8 +64,12 @@ static void say_spoiled (const story_t *story, const char *why)
 /* The run that finds them also loads what has to be loaded, so its time is not used. */
 static int scout (story_t *story, bed_t *bed, trial_t *trial)
 {
+    /* This sets no limit, but has a task report whether its loops are nested. A program adds it itself. */
+    const px_point_number all_loops = {PXI_ALL_LOOPS, PXI_NUMBER_MAX};
     for (int i = 0; i < SCOUTS_MAX; i++) {
-        bed_run (bed, NULL, 0, 0, true, trial);
+        if (bed->program)
+            bed->program->n_modules = 0;
+        bed_run (bed, &all_loops, !bed->program, 0, true, trial);
         if (trial->code != PX_OK && !trial->stopped) {
             if (!trial->work_ns && trial->code != PX_EFAILED)
                 complain (bed_name (bed),
@@ -108,26 +115,28 @@ static void take_points (story_t *story, const bed_t *bed, const trial_t *trial)
     uint32_t high = bed_workers (bed);
     for (size_t i = 0; i < trial->n_points && story->n_points < PXI_TUNE_POINTS_MAX; i++) {
         const px_job_point *point = &trial->points[i];
-        const pxi_profile_point *known =
-            pxi_profile_point_of (&story->before.profile, point->point);
-        known = known && known->number != known->standard ? known : NULL;
+        const pxi_profile_point *known = profile_find_tuned (story, point->point);
+        const uint32_t low = bed->program && point->least > 0;
         uint32_t number = (uint32_t)point->number;
         /* In a program, the default may rise. */
         uint32_t standard =
             bed->program && point->most > point->number ? (uint32_t)point->most : number;
-        if (point->fixed || (point->tunable ? !story->settings->grain : !high))
+        if (point->fixed || (point->tunable ? !story->settings->grain : high <= low))
             continue;
         story->points[story->n_points] = *point;
         pxi_tune_point *range = &story->config.points[story->n_points];
-        *range = point->tunable ? range_of_grain (number, known)
-                                : (pxi_tune_point){.high = high,
-                                                   .standard = standard < high ? standard : high,
-                                                   .guess = known ? known->number
-                                                                  : guess_of (bed, trial, high)};
-        story->saved.values[story->n_points++] = !known ? range->standard
-                                                 : point->tunable
-                                                     ? known->number
-                                                     : (uint32_t)pxi_min (known->number, high);
+        *range =
+            point->tunable
+                ? range_of_grain (number, known)
+                : (pxi_tune_point){
+                      .low = low,
+                      .high = high,
+                      .standard = standard < high ? standard : high,
+                      .guess = pxi_max (low, known ? known->number : guess_of (bed, trial, high))};
+        story->saved.values[story->n_points++] =
+            !known           ? range->standard
+            : point->tunable ? known->number
+                             : (uint32_t)pxi_max (low, pxi_min (known->number, high));
     }
     story->config.saved = &story->saved;
     story->config.n_points = story->n_points;
@@ -135,16 +144,20 @@ static void take_points (story_t *story, const bed_t *bed, const trial_t *trial)
 
 static int nothing_to_tune (const bed_t *bed, const trial_t *trial)
 {
-    bool has_branches = false, has_grain = false;
+    bool has_branches = false, has_grain = false, has_open = false;
     for (size_t i = 0; i < trial->n_points; i++) {
         has_grain |= trial->points[i].tunable != 0;
         has_branches |= !trial->points[i].tunable;
+        has_open |= !trial->points[i].tunable && !trial->points[i].fixed;
     }
     output_tell ("peer-tune: %s: %s%s\n", bed_name (bed),
-                 has_branches ? "no branch number can be tuned, because the program itself sets "
-                                "one for each of its loops"
-                              : "there is no branch number to tune: no loop offers subtasks to "
-                                "other peers, because the local peer alone can run them all",
+                 has_open && bed_workers (bed)
+                     ? "there is no branch number to tune: the tasks cannot run "
+                       "locally, and the other hosts have only one slot"
+                 : has_branches ? "no branch number can be tuned, because the program itself sets "
+                                  "one for each of its loops"
+                                : "there is no branch number to tune: no loop offers subtasks to "
+                                  "other peers, because the local peer alone can run them all",
                  has_grain ? "; to tune the size of its subtasks, add --grain" : "");
     return EXIT_DONE;
 }
@@ -154,19 +167,22 @@ static int nothing_to_tune (const bed_t *bed, const trial_t *trial)
 static void try_setting (story_t *story, bed_t *bed, const pxi_tune_setting *setting, double cut_s)
 {
     static trial_t trial;
+    char text[512];
     px_point_number numbers[PXI_TUNE_POINTS_MAX];
     size_t n = 0;
-    /* A program runs as it will with the profile, where a default is not set. */
+    /* A program runs as it will with the profile, where a default is not set. Neither is "no limit". */
     for (uint32_t i = 0; i < story->n_points; i++) {
-        if (!bed->program || setting->values[i] != story->config.points[i].standard)
+        const bool is_set = !bed->program && story->points[i].number != PXI_NUMBER_MAX;
+        if (is_set || setting->values[i] != story->config.points[i].standard)
             numbers[n++] = (px_point_number){story->points[i].point, (int32_t)setting->values[i]};
     }
-    bed_run (bed, numbers, n, cut_s, false, &trial);
+    const bool is_last_chance = story->n_failed_in_a_row + 1 == PXI_TUNE_SPOILED_MAX;
+    bed_run (bed, numbers, n, cut_s, is_last_chance, &trial);
     if (trial.stopped)
         return;
+    say_setting (story, setting, text, sizeof text);
+    story->n_failed_in_a_row = trial.spoiled ? story->n_failed_in_a_row + 1 : 0;
     if (trial.differs) {
-        char text[512];
-        say_setting (story, setting, text, sizeof text);
         output_tell ("%speer-tune: %s: the output changes with %s: %s\n",
                      isatty (STDERR_FILENO) ? "\n" : "", bed_name (bed), text, trial.why);
         output_tell ("peer-tune: no profile was written. If this difference is harmless, such as a "
@@ -177,6 +193,7 @@ static void try_setting (story_t *story, bed_t *bed, const pxi_tune_setting *set
     if (trial.spoiled) {
         say_spoiled (story, trial.why);
         story->n_spoiled++;
+        pxi_format (story->failure, sizeof story->failure, "with %s, %s", text, trial.why);
         pxi_tune_spoil (story->tune);
         bed_settle (bed);
         return;
@@ -239,17 +256,31 @@ static int finish (story_t *story, bed_t *bed)
         code = EXIT_USAGE;
     if (settings->plot && !report_plot (story, settings->plot))
         code = EXIT_USAGE;
-    return code == EXIT_DONE && story->interrupted ? EXIT_CANCELLED : code;
+    if (code != EXIT_DONE || story->interrupted)
+        return code == EXIT_DONE ? EXIT_CANCELLED : code;
+    /* The time budget may end before the search gives up. */
+    if (!story->result.is_given_up && (story->result.n_runs || !story->n_failed_in_a_row))
+        return EXIT_DONE;
+    output_tell ("peer-tune: %s: the search has ended early, because its last runs did not count: "
+                 "%s. Fix the cause, and tune again\n",
+                 bed_name (bed), story->failure);
+    return EXIT_FAILED;
 }
 
-/* Only its first run tells which module and cluster a program has. */
+/* Only its first run tells which modules and cluster a program has. */
 static int identify_program (story_t *story, bed_t *bed)
 {
     const program_t *program = bed->program;
-    memcpy (story->profile.module, program->module, sizeof program->module);
-    memcpy (story->profile.digest, program->digest, sizeof program->digest);
-    snprintf (story->profile.task, sizeof story->profile.task, "%s.*", program->module);
-    snprintf (bed->task, sizeof bed->task, "%s.*", program->module);
+    story->n_targets = program->n_modules;
+    EACH_TARGET (target, story) {
+        const pxi_tune_record *module = &program->modules[target - story->targets];
+        pxi_profile *profile = &target->profile;
+        target->module = module;
+        memcpy (profile->module, module->module, sizeof module->module);
+        memcpy (profile->digest, module->digest, sizeof module->digest);
+        snprintf (profile->task, sizeof profile->task, "%s.*", module->module);
+    }
+    snprintf (bed->task, sizeof bed->task, "%s.*", program->modules[0].module);
     if (bed_workers (bed) || story->settings->grain)
         return EXIT_DONE;
     return fail (EXIT_NOBODY, bed_name (bed),

@@ -8,6 +8,7 @@
 
 #include "tune.h"
 
+#include "base/number.h"
 #include "base/overhead.h"
 #include "cli/output.h"
 
@@ -110,7 +111,9 @@ void bed_settle (bed_t *bed)
 
 uint32_t bed_workers (const bed_t *bed)
 {
-    uint64_t workers = bed->program ? pxi_fingerprint_slots (&bed->program->cluster) : 0;
+    uint64_t workers = 0;
+    for (size_t i = 0; bed->program && i < bed->program->n_modules; i++)
+        workers = pxi_max (workers, pxi_fingerprint_slots (&bed->program->modules[i].cluster));
     for (size_t i = 0; i < bed->n_before; i++)
         workers += bed->before[i].unresponsive ? 0 : bed->before[i].slots;
     return workers < PXI_TUNE_VALUE_MAX ? (uint32_t)workers : PXI_TUNE_VALUE_MAX;

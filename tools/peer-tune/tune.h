@@ -8,6 +8,7 @@
 
 #include <peerexec/peerexec.h>
 
+#include "api/tuning/channel.h"
 #include "base/slice.h"
 #include "cli/options.h"
 #include "common/program.h"
@@ -16,7 +17,7 @@
 #include "store/profile.h"
 #include "tune/search.h"
 
-enum { OTHERS_MAX = 1024, RUNS_MAX = 1024, WHY_SPOILED_SIZE = 256 };
+enum { OTHERS_MAX = 1024, RUNS_MAX = 1024, WHY_SPOILED_SIZE = 256, MODULES_MAX = 16 };
 enum {
     EXIT_DONE = 0,
     EXIT_FAILED = 1,
@@ -32,7 +33,8 @@ typedef struct settings {
     uint64_t local, slots, seed, stack_kib;
     double extra_percent;
     const char *name, *profile, *budget, *objective, *json, *plot, *key, *cluster, *transport;
-    bool quiet, grain, ignore_output;
+    const char *forget;
+    bool quiet, grain, ignore_output, shows_learned;
 } settings_t;
 
 typedef struct budget {
@@ -50,9 +52,9 @@ typedef struct program {
     rerun rerun;
     char arguments[PXI_PROFILE_TEXT_MAX + 1];
     px_peer_options options; /* join, key, cluster, transport and slots for its peer */
-    /* As the first run has reported. */
-    char module[PX_NAME_SIZE_MAX + 1], digest[PXI_DIGEST_HEX_SIZE];
-    pxi_fingerprint cluster;
+    /* As the first run has reported. A script has one for each of its programs and peer-run lines. */
+    pxi_tune_record modules[MODULES_MAX];
+    size_t n_modules;
     /* Standard output (compare.c). */
     bool compares;
     uint32_t n_outputs;      /* so far; the first two are of the default */
@@ -120,6 +122,20 @@ typedef struct tried {
     bool confirms; /* it is a run of a confirmation */
 } tried_t;
 
+/* The profile of one module. */
+typedef struct target {
+    const pxi_tune_record *module; /* NULL = that of a task */
+    pxi_profile_file before;       /* to start from; without a path and points if there is none */
+    pxi_profile profile;
+    char path[PATH_MAX];
+    bool is_written;
+    bool is_kept; /* `before` stays in force */
+} target_t;
+
+#define EACH_TARGET(at, of)                                                                        \
+    for (__typeof__ (&(of)->targets[0]) at = (of)->targets; at < (of)->targets + (of)->n_targets;  \
+         at++)
+
 typedef struct story {
     const settings_t *settings;
     const bed_t *bed;
@@ -130,22 +146,27 @@ typedef struct story {
     pxi_tune_result result; /* of the search that is over */
     tried_t tried[RUNS_MAX];
     uint32_t n_tried, n_spoiled;
-    pxi_profile_file
-        before; /* the profile to start from; without a path and points if there is none */
-    pxi_tune_setting saved;  /* its numbers */
+    uint32_t n_failed_in_a_row;
+    char failure[WHY_SPOILED_SIZE + 512]; /* the last spoiled run, with its setting */
+    target_t targets[MODULES_MAX];
+    size_t n_targets;
+    pxi_tune_setting saved;  /* the numbers of their profiles */
     pxi_tune_setting chosen; /* the numbers that later runs get */
-    pxi_profile profile;
-    char profile_path[PATH_MAX];
-    bool interrupted, written;
-    bool is_kept; /* `before` stays in force */
+    bool interrupted;
     bool differs; /* a setting has changed the program's output */
 } story_t;
 
 /* Find the branch points, search, save the profile and report. This and the next two return an exit code. */
 int search_run (story_t *story, bed_t *bed, const budget_t *budget);
-/* Decide where the profile goes, and read the one that is there already. */
+/* Decide where the profiles go, and read those that are there already. */
 int profile_open (story_t *story, bed_t *bed);
 int profile_save (story_t *story, bed_t *bed);
+/* Return the entry of a point whose number an existing profile changes; NULL = there is none. */
+const pxi_profile_point *profile_find_tuned (const story_t *story, const char *point);
+
+/* --learned and --forget (learned.c). Return an exit code. */
+int learned_show (void);
+int learned_forget (const char *name);
 
 void report_print (const story_t *story);
 bool report_json (const story_t *story, const char *path);

@@ -172,8 +172,11 @@ static void print_advice (const results *of, limit largest)
         break;
     default:
         printf (
-            "The same tasks take longer than in the table's first row: the added slots are slower "
-            "or share\nCPUs, or workers start slowly. 'peer-bench cluster' shows slow hosts.\n");
+            "The same tasks take longer than in the table's first row. If they all use one server, "
+            "database or\ndisk, fewer workers may be faster: 'peer-tune -- PROGRAM' finds how "
+            "many. "
+            "Otherwise the added slots\nare slower or share CPUs, or workers start slowly: "
+            "'peer-bench cluster' shows slow hosts.\n");
     }
 }
 

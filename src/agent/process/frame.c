@@ -294,6 +294,7 @@ static void put_resources (pxi_frame_header *header, const pxi_resources *resour
     header->n_items = resources->gpus;
     header->device = resources->pinned_gpu;
     header->flag = resources->flags;
+    header->wanted = resources->lapse_s;
 }
 
 static pxi_resources get_resources (const pxi_frame_header *header)
@@ -305,7 +306,8 @@ static pxi_resources get_resources (const pxi_frame_header *header)
                            .cpus = (uint16_t)header->attempts,
                            .gpus = (uint8_t)header->n_items,
                            .pinned_gpu = (uint8_t)header->device,
-                           .flags = header->flag & PXI_RESOURCES_FALLBACK};
+                           .flags = header->flag & PXI_RESOURCES_FALLBACK,
+                           .lapse_s = (uint16_t)header->wanted};
 }
 
 /* The items are the frame's meta, the inputs its first parts, and the shared inputs those after them. */

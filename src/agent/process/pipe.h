@@ -76,7 +76,8 @@ enum {
     PXI_OPEN_QUESTIONS = 2,
     PXI_OPEN_RESOURCES = 4,
     PXI_OPEN_BROADCASTS = 8,
-    PXI_OPEN_KERNELS = 32
+    PXI_OPEN_KERNELS = 32,
+    PXI_OPEN_ESTIMATES = 64
 };
 
 /* The part of the peer's and job's configuration that is not in the specification. */

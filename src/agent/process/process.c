@@ -295,6 +295,7 @@ px_err pxi_process_open (pxi_process *process, const pxi_executor_config *config
     frame.header.flag = (config->has_data ? PXI_OPEN_DATA | PXI_OPEN_WAKES : 0) |
                         (config->has_questions ? PXI_OPEN_QUESTIONS : 0) |
                         (config->has_kernels ? PXI_OPEN_KERNELS : 0) |
+                        (config->has_estimates ? PXI_OPEN_ESTIMATES : 0) |
                         (config->has_resources ? PXI_OPEN_RESOURCES : 0) |
                         (config->has_broadcasts ? PXI_OPEN_BROADCASTS : 0);
     frame.meta = open;

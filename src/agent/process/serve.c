@@ -213,6 +213,7 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
         .has_data = (frame->header.flag & PXI_OPEN_DATA) != 0,
         .has_questions = (frame->header.flag & PXI_OPEN_QUESTIONS) != 0,
         .has_kernels = (frame->header.flag & PXI_OPEN_KERNELS) != 0,
+        .has_estimates = (frame->header.flag & PXI_OPEN_ESTIMATES) != 0,
         .has_resources = (frame->header.flag & PXI_OPEN_RESOURCES) != 0,
         .has_broadcasts = (frame->header.flag & PXI_OPEN_BROADCASTS) != 0,
         .taken_max = PXI_PIPE_TAKEN_MAX,

@@ -145,17 +145,20 @@ void pxi_tune_record_send (const pxi_tune_request *request, const pxi_tune_recor
     json_t *points = json_array ();
     for (size_t i = 0; i < record->n_points; i++) {
         const px_job_point *point = &record->points[i];
-        json_array_append_new (points, json_pack (POINT_FORM, "name", point->point, "number",
-                                                  (int)point->number, "most", (int)point->most,
-                                                  "fixed", point->fixed, "grain", point->tunable));
+        json_t *value =
+            json_pack (POINT_FORM, "name", point->point, "number", (int)point->number, "most",
+                       (int)point->most, "fixed", point->fixed, "grain", point->tunable);
+        json_object_set_new (value, "least", json_integer (point->least));
+        json_array_append_new (points, value);
     }
+    json_t *root = json_pack (
+        RECORD_FORM, "profile", identity, "points", points, "work_ns",
+        (json_int_t)record->total.work_ns, "scheduling_ns", (json_int_t)record->total.scheduling_ns,
+        "duplicate_ns", (json_int_t)record->total.duplicate_ns, "lost", (json_int_t)record->n_lost,
+        "messages", (json_int_t)record->n_messages);
+    json_object_set_new (root, "external", json_boolean (record->is_external));
     const int fd = open (request->path, O_WRONLY | O_APPEND | O_CLOEXEC);
-    write_line (fd,
-                json_pack (RECORD_FORM, "profile", identity, "points", points, "work_ns",
-                           (json_int_t)record->total.work_ns, "scheduling_ns",
-                           (json_int_t)record->total.scheduling_ns, "duplicate_ns",
-                           (json_int_t)record->total.duplicate_ns, "lost",
-                           (json_int_t)record->n_lost, "messages", (json_int_t)record->n_messages));
+    write_line (fd, root);
     pxi_descriptor_close (fd);
 }
 
@@ -168,6 +171,7 @@ static void merge_point (pxi_tune_record *merged, json_t *value)
         point.number < 0)
         return;
     pxi_format (point.point, sizeof point.point, "%s", name);
+    point.least = json_integer_value (json_object_get (value, "least")) > 0;
     size_t at = 0;
     while (at < merged->n_points && strcmp (merged->points[at].point, point.point) != 0)
         at++;
@@ -177,7 +181,7 @@ static void merge_point (pxi_tune_record *merged, json_t *value)
     merged->n_points += at == merged->n_points;
 }
 
-static void merge_record (pxi_tune_record *merged, json_t *root)
+static void merge_record (pxi_tune_record *all, size_t *n, size_t n_max, json_t *root)
 {
     char why[PX_WHY_SIZE];
     pxi_profile profile;
@@ -187,9 +191,16 @@ static void merge_record (pxi_tune_record *merged, json_t *root)
     if (json_unpack (root, RECORD_FORM, "profile", &identity, "points", &points, "work_ns",
                      &work_ns, "scheduling_ns", &scheduling_ns, "duplicate_ns", &duplicate_ns,
                      "lost", &n_lost, "messages", &n_messages) != 0 ||
-        pxi_profile_parse (identity, strlen (identity), &profile, why) != PX_OK ||
-        (merged->module[0] && strcmp (merged->module, profile.module) != 0))
+        pxi_profile_parse (identity, strlen (identity), &profile, why) != PX_OK)
         return;
+    pxi_tune_record *merged = all;
+    while (merged < all + *n && strcmp (merged->module, profile.module) != 0)
+        merged++;
+    if (merged == all + n_max)
+        return;
+    if (merged == all + *n)
+        all[(*n)++] = (pxi_tune_record){.n_points = 0};
+    merged->is_external = json_is_true (json_object_get (root, "external"));
     memcpy (merged->module, profile.module, sizeof merged->module);
     memcpy (merged->digest, profile.digest, sizeof merged->digest);
     merged->cluster = profile.cluster;
@@ -202,15 +213,15 @@ static void merge_record (pxi_tune_record *merged, json_t *root)
         merge_point (merged, json_array_get (points, i));
 }
 
-bool pxi_tune_records_read (const char *text, size_t size, pxi_tune_record *merged)
+size_t pxi_tune_records_read (const char *text, size_t size, pxi_tune_record *merged, size_t n_max)
 {
     const char *end = text + size, *newline;
-    *merged = (pxi_tune_record){.n_points = 0};
+    size_t n = 0;
     for (; (newline = memchr (text, '\n', (size_t)(end - text))); text = newline + 1) {
         json_t *root = json_loadb (text, (size_t)(newline - text), 0, NULL);
         if (root)
-            merge_record (merged, root);
+            merge_record (merged, &n, n_max, root);
         json_decref (root);
     }
-    return merged->module[0] != '\0';
+    return n;
 }

@@ -17,7 +17,9 @@ typedef struct pxi_tune_request pxi_tune_request;
 typedef struct pxi_tune_record {
     char module[PX_NAME_SIZE_MAX + 1], digest[PXI_DIGEST_HEX_SIZE]; /* of the first job */
     pxi_fingerprint cluster;
-    px_job_point points[PXI_POINTS_MAX]; /* with name, number, most, fixed and tunable */
+    bool is_external; /* of peer-run's commands or calls (external.h) */
+    /* With name, number, most, fixed and tunable. `least` is the lowest number that may be tried. */
+    px_job_point points[PXI_POINTS_MAX];
     size_t n_points;
     /* Sums over all jobs; 0 in all records but a peer's last one. */
     px_job_progress total; /* the slot times */
@@ -29,8 +31,8 @@ typedef struct pxi_tune_record {
 /* Write the request. Of `options`, it has join, key, cluster, transport and slots. */
 bool pxi_tune_request_write (int fd, const px_peer_options *options, const px_point_number *numbers,
                              size_t n_numbers);
-/* Merge the records in the file's text that are of the first record's module. False: there is none. */
-bool pxi_tune_records_read (const char *text, size_t size, pxi_tune_record *merged);
+/* Merge the records in the file's text by module, and return how many modules there are, at most `n_max`. */
+size_t pxi_tune_records_read (const char *text, size_t size, pxi_tune_record *merged, size_t n_max);
 
 /* ---- in the program --------------------------------------------------------------------------- */
 

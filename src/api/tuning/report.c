@@ -2,6 +2,7 @@
 #include "api/tuning/state.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "agent/agent.h"
 #include "api/peer.h"
@@ -20,7 +21,12 @@ static void report_point (const pxi_tuning *tuning, size_t at)
     char changed[32] = ""; /* by losses, by a default that rose, or by the end of a slow trial */
     if (point->last && point->last != point->number)
         pxi_format (changed, sizeof changed, ", then %" PRId32, point->last);
-    if (point->tunable)
+    if (strcmp (point->point, PXI_ALL_LOOPS) == 0 && point->number >= PXI_NUMBER_MAX)
+        return;
+    if (strcmp (point->point, PXI_ALL_LOOPS) == 0)
+        REPORT ("%s: branch number %" PRId32 " for all loops together, %s", point->point,
+                point->number, source);
+    else if (point->tunable)
         REPORT ("%s: grain %" PRId32 ", %s", point->point, point->number, source);
     else
         REPORT ("%s: branch number %" PRId32 ", %s%s; %" PRIu64 " subtask%s ran remotely",

@@ -15,7 +15,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/agent.h"
 #include "api/tuning/history.h"
 #include "api/tuning/walk.h"
 #include "base/clock.h"
@@ -23,7 +22,7 @@
 #include "base/number.h"
 #include "base/print.h"
 
-#define LOG(level, ...) pxi_log (pxi_agent_log (tuning->agent), level, "tune", __VA_ARGS__)
+#define LOG(level, ...) pxi_log (tuning->log, level, "tune", __VA_ARGS__)
 
 typedef struct pxi_self_tuning {
     pxi_profile_file file; /* without a path until the first run has ended */
@@ -149,7 +148,7 @@ const pxi_profile_file *pxi_self_profile (const pxi_tuning *tuning)
 }
 
 /* Return false if the run has lost too much time already. */
-static bool set_fallback (const pxi_tuning *tuning, const self_tuning *self, pxi_root *root)
+static bool set_fallback (const pxi_tuning *tuning, const self_tuning *self, pxi_fallback *fallback)
 {
     const pxi_step_plan *plan = &self->plan;
     uint32_t at = 0;
@@ -162,16 +161,16 @@ static bool set_fallback (const pxi_tuning *tuning, const self_tuning *self, pxi
         return false;
     /* A running job cannot return to the number 0. */
     const uint32_t number = pxi_max (job_number_of (self, at, plan->safe.values[at]), 1);
-    root->fallback = (pxi_fallback){.point = pxi_point_id (self->points[at]->name),
-                                    .number = number,
-                                    .subtask_ns = plan->subtask_ns,
-                                    .allowed_ns = plan->loss * expected_ns - lost_ns,
-                                    .base_ns = plan->loss * done_ns - lost_ns,
-                                    .share = plan->loss};
+    *fallback = (pxi_fallback){.point = pxi_point_id (self->points[at]->name),
+                               .number = number,
+                               .subtask_ns = plan->subtask_ns,
+                               .allowed_ns = plan->loss * expected_ns - lost_ns,
+                               .base_ns = plan->loss * done_ns - lost_ns,
+                               .share = plan->loss};
     return true;
 }
 
-size_t pxi_self_trial (pxi_tuning *tuning, pxi_root *root,
+size_t pxi_self_trial (pxi_tuning *tuning, pxi_fallback *fallback,
                        px_point_number trial[PXI_STEPS_POINTS_MAX])
 {
     const self_tuning *self = tuning->self;
@@ -179,7 +178,9 @@ size_t pxi_self_trial (pxi_tuning *tuning, pxi_root *root,
     if (!self || !self->records)
         return 0;
     const pxi_step_setting *setting =
-        set_fallback (tuning, self, root) ? &self->plan.next : &self->plan.safe;
+        !(tuning->is_external && tuning->has_fallen_back) && set_fallback (tuning, self, fallback)
+            ? &self->plan.next
+            : &self->plan.safe;
     tuning->has_fallen_back |= !pxi_walk_is_same (setting, &self->plan.next);
     for (uint32_t i = 0; i < self->steps.n_points; i++) {
         if (setting->values[i] != self->steps.saved.values[i])
@@ -206,6 +207,42 @@ static const char *find_flaw (const pxi_tuning *tuning, const self_tuning *self)
         slots != pxi_fingerprint_slots (&self->file.profile.cluster))
         return "peers have joined or left";
     return NULL;
+}
+
+/* Each executor of a Python script is a run of its own, but only runs of the same functions can be compared. Return a
+ * point of the search that this run has not used; NULL = there is none. */
+static const char *find_unused (const pxi_tuning *tuning, const self_tuning *self)
+{
+    for (uint32_t i = 0; tuning->is_external && i < self->steps.n_points; i++) {
+        size_t at = 0;
+        while (at < tuning->n_points &&
+               strcmp (tuning->points[at].point, self->points[i]->name) != 0)
+            at++;
+        if (at == tuning->n_points)
+            return self->points[i]->name;
+    }
+    return NULL;
+}
+
+/* Return false if this run is no step of the search. If the script was edited, it may no longer have the unused
+ * function, so the search starts again with the functions of this run. */
+static bool match_points (const pxi_tuning *tuning, self_tuning *self)
+{
+    pxi_profile *profile = &self->file.profile;
+    const char *unused = find_unused (tuning, self);
+    if (!unused)
+        return true;
+    if (strcmp (profile->digest, tuning->digest) == 0) {
+        LOG (PX_LOG_NOTICE,
+             "this run is not used for tuning: unlike earlier runs, it has not called '%s'. To "
+             "tune several executors of a script, use peer-tune",
+             unused);
+        return false;
+    }
+    profile->n_points = self->steps.n_points = 0;
+    self->steps.saved = self->plan.next = (pxi_step_setting){{0}};
+    profile->gain = profile->gain_low = profile->gain_high = 0;
+    return true;
 }
 
 /* Add the branch points that the profile does not have yet. Return whether there were any. */
@@ -291,12 +328,18 @@ static void update_profile (const pxi_tuning *tuning, self_tuning *self, pxi_ste
 static void print_setting (const self_tuning *self, const pxi_step_setting *setting,
                            pxi_printer *to)
 {
-    for (uint32_t i = 0; i < self->steps.n_points; i++)
-        pxi_print (to, "%s%s = %" PRIu32 "%s", i ? ", " : "", self->points[i]->name,
-                   number_of (self, i, setting->values[i]),
-                   setting->values[i] == self->steps.high ? " (default)" : "");
+    for (uint32_t i = 0; i < self->steps.n_points; i++) {
+        const uint32_t number = number_of (self, i, setting->values[i]);
+        pxi_print (to, "%s%s = ", i ? ", " : "", self->points[i]->name);
+        if (number == PXI_NUMBER_MAX)
+            pxi_print (to, "no limit");
+        else
+            pxi_print (to, "%" PRIu32, number);
+        pxi_print (to, "%s", setting->values[i] == self->steps.high ? " (default)" : "");
+    }
 }
 
+/* While a search continues, its message shows the numbers of this run. */
 static void log_step (const pxi_tuning *tuning, const self_tuning *self, pxi_step_event event,
                       const pxi_confirmation *check)
 {
@@ -305,7 +348,10 @@ static void log_step (const pxi_tuning *tuning, const self_tuning *self, pxi_ste
     const bool is_over = event == PXI_STEP_SAVED || event == PXI_STEP_NO_GAIN;
     pxi_print (&to, "tuning %s run %" PRIu32 ": ",
                is_over ? "has finished after" : "continues after", self->file.profile.runs);
-    print_setting (self, &self->steps.saved, &to);
+    print_setting (self, event == PXI_STEP_NONE ? &self->plan.next : &self->steps.saved, &to);
+    if (event == PXI_STEP_NONE)
+        pxi_print (&to, " took %.2f s%s", (double)tuning->busy_ns / 1e9,
+                   tuning->has_fallen_back ? ", and was given up as too slow" : "");
     if (event == PXI_STEP_SAVED) {
         pxi_print (
             &to,
@@ -319,7 +365,9 @@ static void log_step (const pxi_tuning *tuning, const self_tuning *self, pxi_ste
                    "in %" PRIu32 " pairs of runs",
                    check->n_pairs);
     } else if (self->steps.phase != PXI_STEPS_SEARCH) {
-        pxi_print (&to, "; comparing this setting with ");
+        pxi_print (&to, "; comparing ");
+        print_setting (self, &self->steps.saved, &to);
+        pxi_print (&to, " with ");
         print_setting (self, &self->steps.other, &to);
     }
     LOG (PX_LOG_NOTICE, "%s", text);
@@ -357,6 +405,8 @@ static void end_step (const pxi_tuning *tuning, self_tuning *self)
         take_cluster (self);
     }
     const char *flaw = find_flaw (tuning, self);
+    if (!flaw && !match_points (tuning, self))
+        return;
     if (add_new_points (tuning, self)) {
         pxi_steps_restart (&self->steps);
         /* This may have been a trial, but a search does not trust its first run anyway. */

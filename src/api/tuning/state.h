@@ -6,6 +6,7 @@
 
 #include "api/tuning/steps.h"
 #include "api/tuning/tuning.h"
+#include "base/log.h"
 #include "store/profile.h"
 
 /* The origin of a branch number or grain. */
@@ -20,8 +21,10 @@ struct pxi_tuning {
     atomic_uint references;
     pthread_mutex_t lock;
     pxi_agent *agent; /* NULL = the peer has closed, or the process is exiting */
+    pxi_log_sink *log;
     pid_t process;
     bool tunes, reports;
+    bool is_external;                /* of external.c, which has neither an agent nor a lock */
     pxi_tune_request *request;       /* NULL = peer-tune has not started this process */
     char path[PXI_PROFILE_PATH_MAX]; /* profile, or directory of profiles; "" = none */
     bool is_users;                   /* `path` is the user's directory, which may not exist yet */
@@ -45,12 +48,27 @@ struct pxi_tuning {
     size_t n_points;
 };
 
+/* run.c: two pxi_profile_say_fn for a pxi_log_sink, of which the second is for unreadable profiles. */
+void pxi_tuning_log_profile (void *log, px_log_level level, const char *text);
+void pxi_tuning_log_damaged (void *log, px_log_level level, const char *text);
+/* Take the plan and *request_p. */
+void pxi_tuning_configure (pxi_tuning *tuning, const pxi_tuning_plan *plan,
+                           pxi_tune_request **request_p);
+/* Return whether further peers may decide which profile fits. */
+bool pxi_tuning_awaits_peers (const pxi_tuning *tuning, const pxi_profile_wanted *wanted);
+/* Choose the profile for tuning->cluster, and begin self-tuning. */
+void pxi_tuning_begin_run (pxi_tuning *tuning, const pxi_profile_wanted *wanted);
+/* Remember the number of a point, and return its entry; NULL = there is no room. The first number of a trial stays. */
+px_job_point *pxi_tuning_note (pxi_tuning *tuning, const px_point_number *number,
+                               pxi_number_source source);
+void pxi_tuning_send_record (const pxi_tuning *tuning, bool is_last);
+
 /* self.c: decide what this run tries, before its first job. `chosen` is the profile that fits; NULL = none does. */
 void pxi_self_begin (pxi_tuning *tuning, const pxi_profile_file *chosen);
 /* Return the profile that self-tuning works on; NULL = there is none yet. */
 const pxi_profile_file *pxi_self_profile (const pxi_tuning *tuning);
 /* Write the numbers that the next job tries in place of the profile's, and return how many. Sets the job's fallback. */
-size_t pxi_self_trial (pxi_tuning *tuning, pxi_root *root,
+size_t pxi_self_trial (pxi_tuning *tuning, pxi_fallback *fallback,
                        px_point_number trial[PXI_STEPS_POINTS_MAX]);
 /* Record the run, update the profile, and free tuning->self. */
 void pxi_self_end (pxi_tuning *tuning);

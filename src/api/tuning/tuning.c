@@ -18,16 +18,6 @@
 #define FRESH_NS (100 * PXI_MS)  /* for which a fingerprint is reused */
 #define SETTLE_NS (200 * PXI_MS) /* without a further peer, after which all are taken to be known */
 
-static void log_profile (void *context, px_log_level level, const char *text)
-{
-    pxi_log (context, level, "profile", "%s", text);
-}
-
-static void log_damaged (void *context, px_log_level level, const char *text)
-{
-    pxi_log (context, level, "tune", "%s. This profile is ignored: correct or delete it", text);
-}
-
 /* ---- the cluster ------------------------------------------------------------------------------ */
 
 /* Return the number of other peers, including those that take no work. */
@@ -57,41 +47,20 @@ static pxi_profile_wanted wanted_for (const pxi_tuning *tuning, const pxi_root *
                                 tuning->cluster, tuning->module};
 }
 
-/* Return whether further peers may decide which profile fits. */
-static bool awaits_peers (const pxi_tuning *tuning, const pxi_root *root)
-{
-    char why[PX_WHY_SIZE];
-    const pxi_profile_wanted wanted = wanted_for (tuning, root);
-    const uint64_t n_peers = pxi_fingerprint_peers (&tuning->cluster);
-    bool has_larger = false;
-    for (uint32_t i = 0; i < tuning->profiles.n; i++) {
-        const pxi_profile *profile = &tuning->profiles.files[i].profile;
-        if (pxi_profile_fits (profile, &wanted, why) == PXI_PROFILE_OTHER_PROGRAM)
-            continue;
-        if (pxi_fingerprint_same (&profile->cluster, &tuning->cluster))
-            return false;
-        has_larger |= pxi_fingerprint_peers (&profile->cluster) > n_peers;
-    }
-    return has_larger;
-}
-
 /* A peer that has just joined learns of the others one after the other, so the first job may have to wait. */
 static void begin_run (pxi_tuning *tuning, const pxi_root *root)
 {
     pxi_format (tuning->module, sizeof tuning->module, "%s", root->module->name);
     pxi_digest_hex (&root->module->digest, tuning->digest);
     uint32_t n = refresh (tuning);
-    for (uint32_t i = 0; n && i < PXI_VIEW_MAX && awaits_peers (tuning, root); i++) {
+    pxi_profile_wanted wanted = wanted_for (tuning, root);
+    for (uint32_t i = 0; n && i < PXI_VIEW_MAX && pxi_tuning_awaits_peers (tuning, &wanted); i++) {
         if (pxi_agent_wait_peers (tuning->agent, n + 1, px_deadline_ns (SETTLE_NS)) != PX_OK)
             break;
         n = refresh (tuning);
+        wanted.cluster = tuning->cluster;
     }
-    tuning->first_slots = pxi_fingerprint_slots (&tuning->cluster);
-    const pxi_profile_wanted wanted = wanted_for (tuning, root);
-    tuning->used = pxi_profiles_choose (&tuning->profiles, &wanted, log_profile,
-                                        pxi_agent_log (tuning->agent));
-    if (tuning->tunes)
-        pxi_self_begin (tuning, tuning->used);
+    pxi_tuning_begin_run (tuning, &wanted);
 }
 
 /* ---- the numbers of a job --------------------------------------------------------------------- */
@@ -100,19 +69,11 @@ static void begin_run (pxi_tuning *tuning, const pxi_root *root)
 static void note_source (pxi_tuning *tuning, const px_point_number *number, bool is_grain,
                          pxi_number_source source)
 {
-    size_t at = 0;
     if (!tuning || !number->point || number->number < 0 || !strcmp (number->point, PXI_SPEC_REST))
         return;
-    while (at < tuning->n_points && strcmp (tuning->points[at].point, number->point) != 0)
-        at++;
-    if (at == PXI_POINTS_MAX || (at < tuning->n_points && tuning->sources[at] == PXI_SOURCE_TRIAL))
-        return;
-    tuning->n_points += at == tuning->n_points;
-    px_job_point *point = &tuning->points[at];
-    pxi_format (point->point, sizeof point->point, "%s", number->point);
-    point->number = number->number;
-    point->tunable |= is_grain;
-    tuning->sources[at] = source;
+    px_job_point *point = pxi_tuning_note (tuning, number, source);
+    if (point)
+        point->tunable |= is_grain;
 }
 
 /* Add a number unless the job has one for this point already. */
@@ -160,8 +121,8 @@ static px_err add_jobs_profile (pxi_tuning *tuning, pxi_agent *agent, const pxi_
     pxi_profile_wanted wanted = {
         .module = root->module->name, .task = root->full_name, .digest = digest};
     read_cluster (agent, &wanted.cluster, &stats);
-    px_err err = pxi_profile_find (options->profile, &wanted, log_profile, pxi_agent_log (agent),
-                                   &profile, &found, options->why);
+    px_err err = pxi_profile_find (options->profile, &wanted, pxi_tuning_log_profile,
+                                   pxi_agent_log (agent), &profile, &found, options->why);
     if (found)
         add_profile (tuning, options, storage, &profile);
     return err;
@@ -175,7 +136,7 @@ static void add_peers_profile (pxi_tuning *tuning, pxi_root *root, px_job_option
     const pxi_profile_file *file = pxi_self_profile (tuning);
     if (!file)
         file = pxi_profiles_choose (&tuning->profiles, &wanted, NULL, NULL);
-    const size_t n = options->fixed_numbers ? 0 : pxi_self_trial (tuning, root, trial);
+    const size_t n = options->fixed_numbers ? 0 : pxi_self_trial (tuning, &root->fallback, trial);
     for (size_t i = 0; i < n; i++)
         add_number (tuning, options, storage, trial[i], false, PXI_SOURCE_TRIAL);
     if (file) {
@@ -202,6 +163,10 @@ static px_err add_numbers (pxi_tuning *tuning, pxi_root *root, px_job_options *o
     } else {
         add_peers_profile (tuning, root, options, storage);
     }
+    /* This sets no limit, but has the job report whether its loops are nested. */
+    if ((tuning->request || tuning->self) && options->n_numbers < PXI_SPEC_POINTS_MAX / 2)
+        add_number (NULL, options, storage, (px_point_number){PXI_ALL_LOOPS, PXI_NUMBER_MAX}, false,
+                    PXI_SOURCE_DEFAULT);
     return PX_OK;
 }
 
@@ -222,28 +187,6 @@ px_err pxi_tuning_begin_job (pxi_tuning *tuning, pxi_agent *agent, pxi_root *roo
 }
 
 /* ---- what jobs have measured ------------------------------------------------------------------ */
-
-static void send_record (const pxi_tuning *tuning, bool is_last)
-{
-    pxi_tune_record *record = calloc (1, sizeof *record);
-    if (!record)
-        return;
-    pxi_format (record->module, sizeof record->module, "%s", tuning->module);
-    memcpy (record->digest, tuning->digest, sizeof record->digest);
-    record->cluster = tuning->cluster;
-    record->n_points = tuning->n_points;
-    for (size_t i = 0; i < tuning->n_points; i++) {
-        record->points[i] = tuning->points[i];
-        record->points[i].fixed |= tuning->sources[i] == PXI_SOURCE_PROGRAM;
-    }
-    if (is_last) {
-        record->total = tuning->total;
-        record->n_lost = tuning->n_lost;
-        record->n_messages = tuning->n_messages;
-    }
-    pxi_tune_record_send (tuning->request, record);
-    free (record);
-}
 
 static void count_job (pxi_tuning *tuning, const pxi_root *root)
 {
@@ -271,7 +214,7 @@ void pxi_tuning_end_job (pxi_tuning *tuning, pxi_root *root)
         refresh (tuning);
     /* A program that ends with _exit () sends no last record. */
     if (tuning->agent && tuning->request && (tuning->n_jobs == 1 || tuning->n_points > n_before))
-        send_record (tuning, false);
+        pxi_tuning_send_record (tuning, false);
     pthread_mutex_unlock (&tuning->lock);
 }
 
@@ -286,7 +229,7 @@ static void end_run (void *context)
         return;
     pthread_mutex_lock (&tuning->lock);
     if (tuning->request && tuning->n_jobs)
-        send_record (tuning, true);
+        pxi_tuning_send_record (tuning, true);
     if (tuning->reports)
         pxi_tuning_report (tuning);
     tuning->used = NULL;
@@ -302,9 +245,9 @@ static void load_profiles (pxi_tuning *tuning)
 {
     char why[PX_WHY_SIZE] = "";
     pxi_profiles *all = &tuning->profiles;
-    pxi_log_sink *log = pxi_agent_log (tuning->agent);
+    pxi_log_sink *log = tuning->log;
     if (!tuning->is_users || access (tuning->path, F_OK) == 0)
-        pxi_profiles_load (tuning->path, log_damaged, log, all, why);
+        pxi_profiles_load (tuning->path, pxi_tuning_log_damaged, log, all, why);
     uint32_t n = 0;
     for (uint32_t i = 0; i < all->n; i++) {
         const char *module = all->files[i].profile.module;
@@ -326,17 +269,10 @@ pxi_tuning *pxi_tuning_open (pxi_agent *agent, const pxi_tuning_plan *plan,
     pthread_mutex_init (&tuning->lock, NULL);
     tuning->agent = agent;
     tuning->process = getpid ();
-    tuning->reports = plan->reports;
-    tuning->request = *request_p;
-    *request_p = NULL;
-    if (plan->profile && !tuning->request) {
-        tuning->tunes = plan->tunes;
-        tuning->is_users = !*plan->profile;
-        pxi_format (tuning->path, sizeof tuning->path, "%s", plan->profile);
-        if (tuning->is_users && !pxi_profiles_directory (tuning->path))
-            tuning->path[0] = '\0';
+    tuning->log = pxi_agent_log (agent);
+    pxi_tuning_configure (tuning, plan, request_p);
+    if (plan->profile && !tuning->request)
         load_profiles (tuning);
-    }
     const bool is_needed =
         tuning->profiles.n || tuning->tunes || tuning->reports || tuning->request;
     if (is_needed && __cxa_atexit (end_run, tuning, tuning) == 0)

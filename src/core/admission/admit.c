@@ -740,6 +740,7 @@ void pxi_admit (pxi_core *core, pxi_claimant *claimants)
 {
     pxi_admission *all = core->admission;
     uint64_t next_ns = pxi_claims_lapse (core);
+    next_ns = pxi_min (next_ns, pxi_ledger_lapse (core));
     if (all->n_idle) {
         all->lost_ns += (core->now_ns - all->counted_ns) / core->self.slots * all->n_idle;
         all->drained_ns = core->now_ns;

@@ -50,7 +50,9 @@ static void set_demands (pxi_core *core, pxi_claim *claim, const pxi_message *me
     claim->n = 0;
     claim->until_ns = core->now_ns + PXI_CLAIM_NS;
     for (uint32_t i = 0; i < message->n_demands; i++) {
-        if (pxi_size_fits (&capacity, &message->demands[i].each))
+        pxi_resources size = message->demands[i].each;
+        size.lapse_s = 0; /* the master shrinks an estimate when it knows the capacity */
+        if (pxi_size_fits (&capacity, &size))
             claim->demands[claim->n++] = message->demands[i];
     }
     if (!claim->n)

@@ -322,6 +322,12 @@ static bool fits_any (const pxi_core *core, const pxi_job *job, const pxi_peer *
                           pxi_sized_may_fit (core, pxi_sized_first (queue), peer));
 }
 
+static bool has_estimates (const pxi_job *job)
+{
+    return PXI_LIST_FIND (const pxi_size_queue, queue, base.in_job, &job->sized->queues,
+                          pxi_sized_first (queue)->spec.resources.lapse_s);
+}
+
 void pxi_demand_answered (pxi_core *core, const pxi_probe *probe, const pxi_message *answer)
 {
     pxi_job *job = pxi_job_find (core, probe->job);
@@ -338,6 +344,8 @@ void pxi_demand_answered (pxi_core *core, const pxi_probe *probe, const pxi_mess
     }
     if (answer->module)
         return; /* it fetches the program first */
+    if (!worker->has_answered && has_estimates (job))
+        worker->asked_ns = 0; /* they shrink to its capacity, which it hears at once */
     worker->refuses = false;
     worker->has_answered = true;
     worker->capacity = answer->resources;
@@ -356,7 +364,7 @@ void pxi_demand_result (const pxi_attempt_state *attempt, pxi_result result)
     if (!worker)
         return;
     worker->n_cannot = result == PXI_RESULT_CANNOT ? worker->n_cannot + 1 : 0;
-    if (result == PXI_RESULT_CANNOT)
+    if (result == PXI_RESULT_CANNOT || attempt->subtask->spec.resources.lapse_s)
         return;
     largest->memory_mib =
         pxi_max (largest->memory_mib, attempt->subtask->spec.resources.memory_mib);
@@ -369,7 +377,8 @@ bool pxi_demand_fits (const pxi_subtask *subtask, const pxi_peer *peer)
         return true;
     const pxi_asked_worker *worker = pxi_sized_worker (subtask->job, peer);
     return worker && worker->has_answered &&
-           pxi_size_fits (&worker->capacity, &subtask->spec.resources);
+           pxi_size_fits (&worker->capacity, &subtask->spec.resources) &&
+           (!subtask->spec.resources.lapse_s || worker->capacity.lapse_s);
 }
 
 /* Send one subtask under the lease. NULL = none was sent. */
@@ -394,6 +403,7 @@ static pxi_message *dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const 
     pxi_sized_skip_full (job);
     pxi_permit_end_pause (core, job);
     *spec = subtask->spec;
+    spec->resources = pxi_sized_at (core, subtask, to);
     SAY (core, "%s has room -> s%llu.%u sent", pxi_core_name (to), SAY_KEY (spec->key));
     return SEND (core, to, PXI_DISPATCH, .lease = offer->lease, .attempts = spec, .n_attempts = 1,
                  .need = pxi_fit_need (job));

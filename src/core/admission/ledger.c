@@ -5,7 +5,10 @@
  * Whichever tasks it then executes or suspends, they fit. It gets ordinary slots only if each run has a grant.
  *
  * While a job executes nothing here, its runs that wait for subtasks lend their memory and GPUs to nested subtasks.
- * Otherwise parents could fill all hosts, and wait for their children for ever. */
+ * Otherwise parents could fill all hosts, and wait for their children for ever.
+ *
+ * A run that has only an estimate keeps it for a limited time, because it may be waiting for a task that the estimate
+ * keeps out. Afterwards it holds one CPU. */
 #include "core/admission/state.h"
 #include "core/slots.h"
 
@@ -25,7 +28,8 @@ pxi_resources pxi_ledger_capacity (const pxi_core *core)
         core->config.job_memory_mib ? core->config.job_memory_mib : UINT32_MAX;
     return (pxi_resources){.cpus = core->self.slots,
                            .memory_mib = pxi_min (core->config.memory_mib, limit_mib),
-                           .gpus = (uint8_t)pxi_min (core->config.n_gpus, PXI_GPUS_MAX)};
+                           .gpus = (uint8_t)pxi_min (core->config.n_gpus, PXI_GPUS_MAX),
+                           .lapse_s = 1};
 }
 
 void pxi_core_limit_jobs (pxi_core *core, uint32_t memory_mib)
@@ -227,9 +231,10 @@ bool pxi_ledger_admits (const pxi_core *core, const pxi_job *job, const pxi_atte
                         const pxi_lease *lease)
 {
     const pxi_admission *all = core->admission;
-    const pxi_resources *size = &spec->resources;
-    if (!size->cpus || lease)
-        return !size->cpus || !is_contested (core, lease);
+    if (!spec->resources.cpus || lease)
+        return !spec->resources.cpus || !is_contested (core, lease);
+    const pxi_resources capacity = pxi_ledger_capacity (core),
+                        here = pxi_size_at (&capacity, spec->resources), *size = &here;
     const pxi_space space = pxi_ledger_space (core, false);
     uint64_t gpus;
     return !(all->has_neighbours && size->gpus) && !all->drain_ticket &&
@@ -245,6 +250,8 @@ void pxi_ledger_add (pxi_core *core, pxi_run *run, const pxi_lease *lease)
 {
     pxi_job_sized *sized = run->job->sized;
     pxi_resources *size = &run->spec.resources;
+    const pxi_resources capacity = pxi_ledger_capacity (core);
+    *size = pxi_size_at (&capacity, *size);
     const bool is_paid = !lease || pxi_ledger_cost (core, run->job, size->cpus) <= lease->n_slots;
     pxi_list *after = sized->runs.previous;
     pxi_shares_charge (core);
@@ -264,6 +271,33 @@ void pxi_ledger_add (pxi_core *core, pxi_run *run, const pxi_lease *lease)
     pxi_ledger_grant (core, run->job, sized->n_granted + is_paid);
     if (run->job->account->senior == pxi_size_tag (lease ? &lease->resources : size))
         run->job->account->senior = 0;
+}
+
+static void lapse (pxi_core *core, pxi_run *run)
+{
+    pxi_job *job = run->job;
+    SAY (core, "s%llu.%u runs longer than expected -> its estimate lapses",
+         SAY_KEY (run->spec.key));
+    pxi_shares_charge (core);
+    run->spec.resources = (pxi_resources){.cpus = 1, .flags = run->spec.resources.flags};
+    pxi_list_remove (&run->in_sized);
+    pxi_list_add_last (&job->sized->runs, &run->in_sized);
+    pxi_ledger_grant (core, job, job->sized->n_granted);
+}
+
+uint64_t pxi_ledger_lapse (pxi_core *core)
+{
+    uint64_t next_ns = UINT64_MAX;
+    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+        PXI_LIST_EACH_OF_SAFE (pxi_run, run, in_sized, &job->sized->runs) {
+            const uint64_t lapse_ns = run->spec.resources.lapse_s * PXI_SECOND;
+            if (lapse_ns && core->now_ns >= run->started_ns + lapse_ns)
+                lapse (core, run);
+            else if (lapse_ns)
+                next_ns = pxi_min (next_ns, run->started_ns + lapse_ns);
+        }
+    }
+    return next_ns;
 }
 
 void pxi_ledger_remove (pxi_core *core, pxi_run *run)

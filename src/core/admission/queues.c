@@ -16,6 +16,7 @@ enum {
     OVERDUE_TURNS = 2,
     OVERDUE_MIN = 4,
     SEARCHED_MAX = 64, /* waiting subtasks of a branch, for one of a given queue */
+    UNUSED_PART = 10,  /* of a peer's slots, which subtasks of one estimate may leave idle */
 };
 #define AVOID_NS PXI_SECOND /* for which other peers come first after a crash */
 
@@ -40,7 +41,23 @@ bool pxi_size_fits (const pxi_resources *capacity, const pxi_resources *size)
 {
     if (!capacity->cpus)
         return size->flags & PXI_RESOURCES_FALLBACK;
-    return size->memory_mib <= capacity->memory_mib && size->gpus <= capacity->gpus;
+    return size->lapse_s ||
+           (size->memory_mib <= capacity->memory_mib && size->gpus <= capacity->gpus);
+}
+
+/* Idle CPUs cost more than shared ones, so an estimate is rounded down to a number that fills the host. A peer that
+ * would keep an estimate for ever gets none: tasks that wait for each other could hang there. */
+pxi_resources pxi_size_at (const pxi_resources *capacity, pxi_resources size)
+{
+    if (!size.lapse_s)
+        return size;
+    if (!capacity->lapse_s)
+        return (pxi_resources){.cpus = 1, .flags = size.flags};
+    size.memory_mib = pxi_min (size.memory_mib, capacity->memory_mib);
+    size.cpus = (uint16_t)pxi_max (pxi_min (size.cpus, capacity->cpus), 1);
+    while (capacity->cpus % size.cpus > capacity->cpus / UNUSED_PART)
+        size.cpus--;
+    return size;
 }
 
 void pxi_size_print (const pxi_resources *size, char *text, size_t text_size)
@@ -92,6 +109,7 @@ static pxi_size_queue *ensure_queue (pxi_core *core, const pxi_subtask *subtask,
 {
     pxi_job_sized *sized = subtask->job->sized;
     const uint64_t places = pxi_mix64 (near ^ pxi_mix64 (subtask->crashed_at)) +
+                            4 * (uint64_t)(subtask->spec.resources.lapse_s != 0) +
                             2 * subtask->is_anchored + !subtask->branch->given;
     const uint64_t key = pxi_size_class (&subtask->spec.resources) ^ pxi_mix64 (places);
     pxi_size_queue *queue =
@@ -168,6 +186,18 @@ bool pxi_sized_may_fit (const pxi_core *core, const pxi_subtask *subtask, const 
                          pxi_size_fits (&worker->capacity, &subtask->spec.resources));
 }
 
+pxi_resources pxi_sized_at (const pxi_core *core, const pxi_subtask *subtask, const pxi_peer *peer)
+{
+    const pxi_resources *size = &subtask->spec.resources;
+    if (!size->lapse_s)
+        return *size;
+    const pxi_resources own = pxi_ledger_capacity (core);
+    const pxi_asked_worker *worker = peer ? pxi_sized_worker (subtask->job, peer) : NULL;
+    return !peer                            ? pxi_size_at (&own, *size)
+           : worker && worker->has_answered ? pxi_size_at (&worker->capacity, *size)
+                                            : *size;
+}
+
 /* Return a subtask of the queue whose branch is below its number; NULL = none was found. */
 static pxi_subtask *find_below_number (const pxi_job *job, const pxi_size_queue *queue)
 {
@@ -229,7 +259,7 @@ uint32_t pxi_sized_demands (pxi_core *core, pxi_job *job, const pxi_peer *peer,
         const bool is_overdue = (!n && !n_running) || job->sized->n_started - queue->served_at >=
                                                           OVERDUE_TURNS * n_running + OVERDUE_MIN;
         demands[n++] = (pxi_demand){
-            .each = pxi_sized_first (queue)->spec.resources,
+            .each = pxi_sized_at (core, pxi_sized_first (queue), peer),
             .count = (uint16_t)pxi_min (queue->base.n, PXI_SLOTS_MAX),
             .may_drain = is_home || (worker && worker->rank < queue->n_drain),
             .is_overdue = is_overdue && (is_home || (worker && worker->rank < queue->n_overdue))};
@@ -243,8 +273,8 @@ static pxi_size_queue *choose (pxi_core *core, const pxi_job *job, const pxi_pee
 {
     pxi_size_queue *chosen = NULL;
     PXI_LIST_EACH_OF (pxi_size_queue, queue, base.in_job, &job->sized->queues) {
-        if ((offered && !pxi_size_covers (offered, &pxi_sized_first (queue)->spec.resources)) ||
-            !may_start (core, queue, peer))
+        const pxi_resources size = pxi_sized_at (core, pxi_sized_first (queue), peer);
+        if ((offered && !pxi_size_covers (offered, &size)) || !may_start (core, queue, peer))
             continue;
         if (queue->base.peer == (peer ? peer->record.id : core->self.id)) {
             queue->base.moved_ns = core->now_ns;

@@ -48,13 +48,17 @@ static inline uint32_t pxi_size_tag (const pxi_resources *size)
     return (uint32_t)pxi_mix64 (pxi_size_class (size)) | 1;
 }
 bool pxi_size_covers (const pxi_resources *offered, const pxi_resources *size);
-/* CPUs always fit: a subtask that asks for too many takes all. */
+/* CPUs always fit: a subtask that asks for too many takes all. An estimate fits any peer. */
 bool pxi_size_fits (const pxi_resources *capacity, const pxi_resources *size);
+/* Return what a subtask reserves at a peer of this capacity. Only an estimate differs from `size`. */
+pxi_resources pxi_size_at (const pxi_resources *capacity, pxi_resources size);
 void pxi_size_print (const pxi_resources *size, char *text, size_t text_size);
 /* NULL = this incarnation has not been asked. */
 pxi_asked_worker *pxi_sized_worker (const pxi_job *job, const pxi_peer *peer);
 /* Return whether the subtask could ever run at the peer, or nothing is known to the contrary. */
 bool pxi_sized_may_fit (const pxi_core *core, const pxi_subtask *subtask, const pxi_peer *peer);
+/* Return what the subtask reserves at the peer, as far as that is known. */
+pxi_resources pxi_sized_at (const pxi_core *core, const pxi_subtask *subtask, const pxi_peer *peer);
 uint32_t pxi_sized_demands (pxi_core *core, pxi_job *job, const pxi_peer *peer,
                             pxi_demand demands[PXI_DEMANDS_MAX]);
 /* In each queue whose first subtask belongs to a full branch, let one of another branch go first. */
@@ -70,6 +74,8 @@ uint64_t pxi_claims_lapse (pxi_core *core);
 /* ---- ledger.c ---- */
 /* Return the most that one subtask can get. */
 pxi_resources pxi_ledger_capacity (const pxi_core *core);
+/* Release the estimates that have lapsed, and return when the next one does; UINT64_MAX = never. */
+uint64_t pxi_ledger_lapse (pxi_core *core);
 uint32_t pxi_ledger_free_cpus (const pxi_core *core);
 /* Return what is free. If `borrows`, add what belongs to tasks that wait for subtasks. */
 pxi_space pxi_ledger_space (const pxi_core *core, bool borrows);
