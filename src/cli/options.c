@@ -15,7 +15,7 @@
 #include "cli/output.h"
 #include "cli/reference.h"
 
-enum { ENTRIES_MAX = 96, LETTERS_MAX = 24, FIRST_VALUE = 256, HELP = 200, VERSION };
+enum { ENTRIES_MAX = 128, LETTERS_MAX = 24, FIRST_VALUE = 256, HELP = 200, VERSION };
 
 static void *place (const option_entry *entry, void *settings)
 {

@@ -5,7 +5,7 @@ sodium_dep = dependency('libsodium', version: '>=1.0.18')
 # 3.3.0 accepts a file system that is already mounted (/dev/fd/N).
 fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').partial_dependency(compile_args: true)
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
-  'protocol/describe.c', 'protocol/locks.c', 'protocol/permissions.c',
+  'protocol/describe.c', 'protocol/locks.c', 'protocol/pacing.c', 'protocol/permissions.c',
   'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
@@ -25,7 +25,7 @@ commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c
   'files/commit/area.c', 'files/commit/model.c', 'files/commit/order.c', 'files/commit/patch.c', 'files/commit/publish.c',
   'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',
   'cc/client.c', 'cc/compiler.c', 'cc/foreground.c', 'cc/make.c', 'cc/recipe.c', 'cc/relay.c', 'cc/shell.c',
-  'client/joblog.c', 'client/verdicts.c', include_directories: commands_inc)
+  'client/joblog.c', 'client/model.c', 'client/verdicts.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, store_lib, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
 commands_desk_src = files('files/desk.c', 'files/desk/answer.c', 'files/desk/decide.c', 'files/desk/live.c',
@@ -33,13 +33,13 @@ commands_desk_src = files('files/desk.c', 'files/desk/answer.c', 'files/desk/dec
 commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1.c', 'client/copies.c',
   'client/backups.c', 'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
   'client/driver.c', 'client/fetches.c', 'client/released.c', 'client/replay.c', 'client/send.c', 'client/state.c',
-  'client/losses.c', 'client/wakeup.c',
+  'client/identity.c', 'client/learning.c', 'client/losses.c', 'client/numbers.c', 'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
   'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
   'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_desk_src
 
-px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c',
+px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', 'worker/gate.c', 'worker/sampling.c',
   'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/links.c', 'worker/copy/observer.c',
   'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
   'worker/redeem.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
@@ -53,7 +53,8 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c',
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',
   input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
-    'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/outage.h',
+    'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/estimate.h', 'protocol/outage.h',
+    'protocol/pacing.c', 'protocol/pacing.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
     'protocol/locks.c', 'protocol/permissions.c', 'protocol/permissions.h',

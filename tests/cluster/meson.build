@@ -99,6 +99,10 @@ test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: '
   timeout: 600, depends: [peerd, peer_run, peer_top, px_command, px_exec])
 test('cluster-power-cuts', pytest, args: files('commands/test_power_cuts.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: cluster_fixture_needs)
+test('cluster-learning', pytest, args: files('commands/test_learning.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [cluster_fixture_needs, peer_tune])
+test('cluster-numbers', pytest, args: files('commands/test_numbers.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [cluster_fixture_needs, peer_tune])
 test('cluster-file-times', pytest, args: files('commands/test_file_times.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: cluster_fixture_needs)
 test('cluster-file-server', pytest, args: files('commands/test_file_server.py'), protocol: 'tap', suite: 'cluster',

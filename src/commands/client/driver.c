@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/capacity.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "cli/output.h"
@@ -102,12 +103,22 @@ void driver_complete (struct run *in, const struct command *of, const fleet_end 
         in->driver.kill_ns = 0;
 }
 
-bool driver_is_exit (const struct run *in, const queue_item *item)
+static driven_task head_of (const struct run *in, const queue_item *item)
 {
     driven_task head = {0};
     if (in->settings.fleet.head.is_driven && item->inputs.block)
         driven_read (item->inputs.block, item->inputs.block_size, &head);
-    return head.flags & DRIVEN_EXITS;
+    return head;
+}
+
+bool driver_is_exit (const struct run *in, const queue_item *item)
+{
+    return head_of (in, item).flags & DRIVEN_EXITS;
+}
+
+bool driver_is_upkeep (const struct run *in, const queue_item *item)
+{
+    return head_of (in, item).flags & (DRIVEN_EXITS | DRIVEN_DROPS | DRIVEN_RELEASES);
 }
 
 static void pending_free (pending *of)
@@ -205,13 +216,10 @@ static bool take_request (struct run *in, channel_message *from)
 static void cancel (struct run *in, uint64_t id)
 {
     PXI_LIST_EACH_OF_SAFE (pending, at, in_driver, &in->driver.pending) {
-        driven_task head = {0};
         if (at->item.number != id)
             continue;
-        if (in->settings.fleet.head.is_driven)
-            driven_read (at->item.inputs.block, at->item.inputs.block_size, &head);
         at->is_cancelled = true;
-        if (!head.worker.peer)
+        if (!head_of (in, &at->item).worker.peer)
             complete_unstarted (in, at, DRIVER_CANCELLED,
                                 "the call was cancelled before it started");
         return;
@@ -237,7 +245,7 @@ static bool take_report (struct run *in, channel_message *from)
     }
     told.name = in->settings.fleet.terms.name ? NULL : told.name;
     told.known = head.known;
-    told.done = head.done;
+    told.done = in->driver.n_done = head.done;
     told.failed = head.failed;
     told.is_total = head.is_total != 0;
     told.number = from->id;
@@ -365,11 +373,26 @@ static px_resources resources_of (const command_plan *plan, px_resources given)
                           .memory = given.memory ? given.memory : plan->memory};
 }
 
-/* A request for which there is no lane now lets later ones pass. */
+static bool admit (struct run *in, const pending *request, tokens *granted)
+{
+    const px_resources *needs = &request->options.resources;
+    const uint64_t peer = head_of (in, &request->item).worker.peer;
+    const numbers_request wanted = {
+        .functions = request->call.name,
+        .is_local = (request->options.flags & DRIVER_LOCAL) || (peer && peer == in->local.id),
+        .is_bound = peer || *request->need || needs->gpus ||
+                    (needs->memory && needs->memory > pxi_capacity_memory_bytes ())};
+    *granted = (tokens){0};
+    return driver_is_upkeep (in, &request->item) || numbers_admit (in, &wanted, granted);
+}
+
+/* A request for which there is no lane or token now lets later ones pass. */
 queue_answer driver_next (struct run *in, struct command *next)
 {
     char why[PX_WHY_SIZE];
     PXI_LIST_EACH_OF_SAFE (pending, at, in_driver, &in->driver.pending) {
+        if (!admit (in, at, &next->tokens))
+            continue;
         int home = fleet_home (in->fleet, &at->options, at->need, is_lane_used, in, why);
         if (home == FLEET_REFUSED) {
             complete_unstarted (in, at, DRIVER_REFUSED, why);

@@ -296,11 +296,17 @@ static void forget_files (fleet_end *of)
 static void tell_memory (struct run *in, const struct command *killed, const command_result *result)
 {
     char why[PX_WHY_SIZE];
-    pxi_format (why, sizeof why,
-                "killed at the memory limit: over %u MiB on %s%s; use less memory, or raise "
-                "--job-memory of the peerd on that host",
-                result->memory_mib, result->peer,
-                result->fault == FAULT_CROWDED ? ", together with other commands" : "");
+    const char *beside = result->fault == FAULT_CROWDED ? ", together with other commands" : "";
+    if (result->flags & RESULT_RAN_OUT)
+        pxi_format (why, sizeof why,
+                    "killed because %s ran out of memory%s; use less memory, or add a host with "
+                    "more than %u MiB",
+                    result->peer, beside, result->memory_mib);
+    else
+        pxi_format (why, sizeof why,
+                    "killed at the memory limit: over %u MiB on %s%s; use less memory, or raise "
+                    "--job-memory of the peerd on that host",
+                    result->memory_mib, result->peer, beside);
     tell_failure (in, killed, result->slot, why, strlen (why));
 }
 
@@ -391,13 +397,14 @@ static bool may_start_again (const struct run *in, const struct command *command
            !control_halts (in->control);
 }
 
-/* Return true if a command that was killed for --job-memory starts again: alone it fits, or another host allows
+/* Return true if a command that was killed for memory starts again: with more room it fits, or another host has
  * more. */
 static bool move_hungry (struct run *in, struct command *command, fleet_end *ended)
 {
     char need[48];
     const command_result *result = ended->result;
-    if (!may_start_again (in, command, result) || !run_open_fleet (in))
+    if (!may_start_again (in, command, result) || !run_open_fleet (in) ||
+        !learning_note_kill (in, command, result))
         return false;
     snprintf (need, sizeof need, "memory>%uM", result->memory_mib);
     int lane = result->fault == FAULT_HUNGRY ? run_lane (in, command, need) : 0;
@@ -510,6 +517,7 @@ static void take_back (struct run *in, struct command *command, fleet_end *unsta
         in->limited_ns = px_now_ns ();
         command->was_limited = !command->lane;
     }
+    command->n_returns++;
     in->started_ns = !*why && in->started_ns != UINT64_MAX ? 0 : in->started_ns;
     control_return (in->control, command->item.number);
     free (unstarted->memory);
@@ -550,6 +558,7 @@ static void count (struct run *in, struct command *command, fleet_end *ended)
         free (ended->memory);
     if (kind == CONTROL_REPEATS)
         return;
+    numbers_release (in, command, run_ns);
     if (command->has_started) /* a kept end has no serial number of this run */
         fleet_forget (in->fleet, command->serial);
     run_forget (command);
@@ -712,6 +721,8 @@ void ends_take_next (struct run *in, const fleet_end *ended)
     }
     if (next.result && next.result->err == PX_OK && !in->is_alone)
         measure (in, command, &next);
+    if (next.result && !(next.result->flags & RESULT_IS_ABORTED))
+        learning_note_end (in, command, next.result);
     command->is_away = false;
     command->is_held = command->is_early = in->sharing.is_ordered;
     if (command->is_held)

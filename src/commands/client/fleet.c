@@ -131,6 +131,7 @@ void fleet_read_cluster (fleet_plan *plan)
         plan->is_left_out = file.not_here;
         plan->not_here |= file.not_here;
         plan->local_slots = file.local_slots;
+        plan->tunes = file.tunes;
     }
     pxi_cluster_fini (&file);
 }
@@ -227,7 +228,8 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
     const command_plan *head = &plan->head;
     options.speculation = !fleet_is_alone (plan) && head->cpus < 2 && !head->memory &&
                           !head->needs_gpu && !head->limits.memory && !head->limits.load &&
-                          !head->limits.load_percent && !has_live_files (plan);
+                          !head->limits.load_percent && !has_live_files (plan) &&
+                          !plan->has_numbers;
     /* A released peer cannot hand in its result as a question, so it could overtake a run in place. */
     if (may_copy (plan) && *plan->place->home && (!plan->not_here || has_stand_ins (plan)))
         options.speculation = 0;
@@ -1232,6 +1234,18 @@ px_peer_other fleet_local (fleet *of)
     while (n && !fleet_is_here (of, others[n - 1].name))
         n--;
     return n ? others[n - 1] : (px_peer_other){0};
+}
+
+void fleet_fingerprint (const fleet *of, uint32_t slots_here, pxi_fingerprint *made)
+{
+    px_peer_other *remote = calloc (of->n_others + 1, sizeof *remote);
+    size_t n = 0;
+    for (size_t i = 0; remote && i < of->n_others; i++) {
+        if (may_run (of, &of->others[i]) && !fleet_is_here (of, of->others[i].name))
+            remote[n++] = of->others[i];
+    }
+    pxi_fingerprint_make (slots_here, remote, n, made);
+    free (remote);
 }
 
 const px_peer_other *fleet_find (const fleet *of, const char *name)

@@ -24,6 +24,7 @@
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/shell.h"
 #include "commands/input/sources.h"
+#include "store/profile.h"
 
 typedef struct fleet fleet;
 
@@ -36,6 +37,8 @@ typedef struct fleet_plan {
     bool is_left_out;     /* not_here comes from the cluster file or from -S, not from the option */
     bool has_only_listed; /* its user has listed all hosts, which may include this one by name */
     bool is_managed;      /* peer-up starts the hosts, so they may come later */
+    bool tunes;           /* the cluster file asks for self-tuning */
+    bool has_numbers;     /* branch numbers may limit the commands */
     uint64_t n_local;     /* peers that are started for this run */
     const char *const *join;                      /* NULL = none */
     const char *key, *cluster, *need, *transport; /* NULL = not given */
@@ -126,6 +129,8 @@ bool fleet_has_changed (const fleet *of);
 uint32_t fleet_slots (fleet *of, uint32_t cpus);
 /* Return the peer that has the slots of this host; all 0 = there is none. */
 px_peer_other fleet_local (fleet *of);
+/* Describe the remote hosts for a profile. */
+void fleet_fingerprint (const fleet *of, uint32_t slots_here, pxi_fingerprint *made);
 /* Return the peer of this name; NULL = none is known. */
 const px_peer_other *fleet_find (const fleet *of, const char *name);
 /* Wait until no further hosts are heard of. */

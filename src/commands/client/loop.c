@@ -36,6 +36,8 @@ static void begin (struct run *in, struct command *begun, bool is_new)
     begun->begun_ns = px_now_ns ();
     control_begin (in->control, begun->item.number, begun->begun_ns);
     report_begin (in->report, &values);
+    if (is_new)
+        numbers_hold (in, begun);
     begun->is_kept = is_new && in->kept && kept_take (in->kept, begun, &kept);
     begun->is_held = begun->is_early = begun->is_kept && in->sharing.is_ordered;
     if (begun->is_held)
@@ -165,6 +167,7 @@ static void review (struct run *in, uint64_t now_ns)
     if (!in->hosts.is_settled)
         in->review_ns = pxi_min (in->review_ns, in->settled_ns);
     in->reviewed_ns = now_ns;
+    numbers_review (in);
     look_for_any (in);
     losses_look (in);
     if (in->settings.driver)
@@ -225,8 +228,10 @@ static void wait_for_end (struct run *in, uint64_t until_ns)
 static void start_next (struct run *in)
 {
     struct command *next = find (in, 0);
-    queue_answer answer =
-        in->settings.driver ? driver_next (in, next) : run_next_item (in, &next->item);
+    queue_answer answer = in->settings.driver ? driver_next (in, next)
+                          : numbers_admit (in, &(numbers_request){0}, &next->tokens)
+                              ? run_next_item (in, &next->item)
+                              : QUEUE_LATER;
     if (answer == QUEUE_ITEM) {
         begin (in, next, true);
         expect_review (in);

@@ -140,6 +140,7 @@ static void lose (struct run *in, const struct command *command, attempt_seen *l
                       .why = is_twin ? "another attempt finished first" : LOST,
                       .run_ns = lost->last.heard_ns - lost->first_ns + QUESTION_ALIVE_NS});
     lost->is_told = true;
+    in->numbers.progress.n_lost += !is_twin;
 }
 
 /* Return the record of a heartbeat's attempt. A new one replaces the attempt that has been silent longest. */

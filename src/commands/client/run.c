@@ -345,7 +345,9 @@ static bool find_hosts (struct run *in)
     struct settings *settings = &in->settings;
     const char *jobs = settings->jobs ? settings->jobs : "";
     const uint32_t slots = jobs[strspn (jobs, "0123456789")] ? 0 : settings->fleet.slots;
+    settings->fleet.head.fixes_local_slots = settings->fleet.slots != 0;
     if (login_options_are_given (&settings->logins)) {
+        settings->fleet.head.fixes_remote_slots = slots != 0;
         if (!login_options_start (&settings->logins, slots, settings->fleet.transport, &in->up))
             return false;
         settings->fleet.cluster = in->up.cluster;
@@ -376,7 +378,12 @@ static bool prepare (struct run *in)
     if (plan->head.isolates && settings->shared)
         return !run_complain ("--isolate",
                               "cannot be combined with --shared, which runs all commands in place");
+    numbers_take_request (in);
     if (!find_hosts (in))
+        return false;
+    identity_find (in);
+    learning_open (in);
+    if (!numbers_open (in))
         return false;
     const origin_plan from = origin_of (in, fleet_is_alone (plan) && !plan->head.isolates);
     if (!origin_open (&in->origin, &from) ||
@@ -407,6 +414,7 @@ static int run_all (struct run *in)
     if (in->log && !joblog_end (in->log))
         run_fail (in, settings->joblog);
     report_hide (in->report);
+    numbers_finish (in);
     losses_finish (in);
     sharing_tell (&in->sharing, &in->origin);
     int code = in->failed ? EXIT_OTHER : control_exit_code (in->control);
@@ -466,6 +474,8 @@ static int clean (struct run *in, int code)
         run_forget (&in->commands[i]);
     copies_close (&in->copies);
     fleet_close (&in->fleet);
+    numbers_close (in);
+    learning_close (in);
     pxi_up_end (&in->up);
     sharing_close (&in->sharing);
     origin_close (&in->origin);

@@ -38,8 +38,9 @@ void send_resize (struct run *in)
     bool are_alone = !may_wait || settings->fleet.head.once || settings->load || settings->memory;
     /* A driver has batches and a window of its own. */
     bool is_driven = settings->driver || settings->fleet.head.is_driven;
-    fleet_batch (in->fleet,
-                 are_alone || is_driven || in->copies.cannot_ask ? 1 : window_batch (&in->window));
+    fleet_batch (in->fleet, are_alone || is_driven || in->copies.cannot_ask || in->numbers.may_limit
+                                ? 1
+                                : window_batch (&in->window));
     uint32_t allowed = !may_wait ? used
                        : is_driven && !keeps
                            ? RUNNING_MAX
@@ -126,15 +127,17 @@ static uint64_t size_of_file (const char *path)
     return stat (path, &status) == 0 && S_ISREG (status.st_mode) ? (uint64_t)status.st_size : 0;
 }
 
-/* Return the bytes that another host would need for this command alone. */
-static uint64_t size_of_inputs (const struct run *in, const fleet_command *of)
+/* Return the bytes that another host would need for this command alone, or with `is_whole` for all that it names. */
+static uint64_t size_of_inputs (const struct run *in, const fleet_command *of, bool is_whole)
 {
     char path[PATH_MAX];
     driven_task head = {0};
     driven_file file;
     const inputs *with = of->inputs;
     uint64_t size = with->block_size;
-    for (const char *const *name = of->names.inputs; name && *name; name++)
+    for (size_t i = 0; i < with->n; i++)
+        size += size_of_file (with->items[i]);
+    for (const char *const *name = of->names.arguments; is_whole && name && *name; name++)
         size += size_of_file (*name);
     const char *values =
         of->driven.n_files ? driven_read (with->block, with->block_size, &head) : NULL;
@@ -142,13 +145,26 @@ static uint64_t size_of_inputs (const struct run *in, const fleet_command *of)
          i < head.n_files && driven_read_file (values + head.n_values * sizeof (px_data), i, &file);
          i++) {
         pxi_format (path, sizeof path, "%s/%s", in->settings.spool_path, file.name);
-        size += file.is_reused ? 0 : size_of_file (path);
+        size += file.is_reused && !is_whole ? 0 : size_of_file (path);
     }
     return size;
 }
 
-/* Keep a new command on this host if its files are not worth sending. A driven one is anchored here, since another lane
- * would have other workers. */
+/* Have a command run on this host. A driven one is anchored here, since another lane would have other workers. */
+static void keep_here (struct run *in, struct command *sent, driven_task *driven)
+{
+    char need[PX_NAME_SIZE_MAX + 8];
+    if (in->settings.fleet.head.is_driven) {
+        driven->worker.peer = in->local.id;
+        driven->worker.lane = (uint8_t)sent->home;
+        driven->flags |= DRIVEN_IS_ANCHORED;
+        return;
+    }
+    pxi_format (need, sizeof need, "name=%s", in->local.name);
+    sent->lane = run_lane (in, sent, in->settings.fleet.head.isolates ? need : NULL);
+}
+
+/* Keep a new command on this host if its files are not worth sending. */
 static void weigh (struct run *in, struct command *sent, fleet_command *command)
 {
     const command_plan *plan = &in->settings.fleet.head;
@@ -157,16 +173,11 @@ static void weigh (struct run *in, struct command *sent, fleet_command *command)
         (plan->server && !plan->is_driven) || driven->n_values || driven->worker.peer)
         return;
     bool kept = payoff_until_ns (&in->payoff) != 0;
-    sent->input_bytes = size_of_inputs (in, command);
+    sent->input_bytes = size_of_inputs (in, command, false);
     in->payoff.has_startup = plan->is_driven;
     bool keeps = payoff_keeps (&in->payoff, sent->input_bytes, px_now_ns ());
-    if (keeps && plan->is_driven) {
-        driven->worker.peer = in->local.id;
-        driven->worker.lane = (uint8_t)sent->home;
-        driven->flags |= DRIVEN_IS_ANCHORED;
-    } else if (keeps) {
-        sent->lane = run_lane (in, sent, NULL);
-    }
+    if (keeps)
+        keep_here (in, sent, driven);
     if (kept != (payoff_until_ns (&in->payoff) != 0))
         send_resize (in);
 }
@@ -201,6 +212,8 @@ void send_command (struct run *in, struct command *sent)
         sent->lane = worker->lane == sent->home ? 0 : worker->lane;
     else if (!sent->lane && (sent->needs_temporary || losses_keep_local (in, sent)))
         sent->was_sent_home = (sent->lane = run_fallback_lane (in, sent)) != 0;
+    else if (!sent->lane && sent->tokens.is_pinned)
+        keep_here (in, sent, &command.driven);
     else if (!sent->lane && !sent->is_probe)
         weigh (in, sent, &command);
     /* If no host fits the lane, the end before is committed after all. */
@@ -213,6 +226,9 @@ void send_command (struct run *in, struct command *sent)
     if (fleet_terms_of (in->fleet, command.lane)->is_shared && *sent->before.verdict.path)
         command.aborted_at = sent->before.verdict.path;
     add_resources (in, &sent->resources, &command);
+    if (in->settings.fleet.head.learns && !sent->has_started)
+        sent->size_bytes = size_of_inputs (in, &command, true);
+    learning_expect (in, sent, &command);
     if (copies_attach (in, sent, &command)) {
         add_temporary (in, sent, &names, &command);
         sent->serial = fleet_begin (in->fleet, &command);

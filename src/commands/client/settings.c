@@ -79,6 +79,18 @@ static const option_entry ENTRIES[] = {
            "reserve this much memory for each command, such as 4G")},
     {FLAG ("gpu", AT (fleet.head.needs_gpu),
            "reserve one of the host's GPUs for each command, and name it in CUDA_VISIBLE_DEVICES")},
+    {LIST ("branch-number", AT (numbers), "N",
+           "run at most N commands at once on remote hosts, in addition to the local ones; 0 runs "
+           "all of them locally. For Python calls, FUNCTION=N limits one function (repeatable)")},
+    {FLAG ("tune", AT (tunes),
+           "search for the best branch number over repeated runs, and save it in a profile")},
+    {TEXT ("profile", AT (profile), "PATH",
+           "file or directory with branch numbers from peer-tune; default: "
+           "$XDG_DATA_HOME/peerexec/profiles")},
+    {FLAG ("no-profile", AT (no_profile), "ignore tuning profiles")},
+    {FLAG ("no-learn", AT (no_learn),
+           "neither measure nor remember the memory and CPUs that commands use; a command then "
+           "starts as soon as a slot is free")},
     {FLAG ("not-here", AT (fleet.not_here), "run commands only on remote hosts")},
     LOGIN_ENTRIES (AT (logins)),
     {LIST ("slf", AT (logins.files), "FILE", "the same as --sshloginfile")},
@@ -238,6 +250,7 @@ const option_table commands_options = {
                        "link shuf no-run-if-empty pipe block"},
             {"The command line", "replace plus quote workdir wd dry-run dryrun"},
             {"Resources", "jobs max-procs cpus memory gpu nice load memfree delay"},
+            {"Tuning", "branch-number tune profile no-profile no-learn"},
             {"Choosing hosts",
              "cluster join key transport sshlogin sshloginfile launcher slf local not-here need"},
             {"Files and environment", "with read return live env save-export list-exports shared "
@@ -544,6 +557,13 @@ static bool is_right (struct settings *settings, control_limits *limits)
     if (settings->live.n && (settings->fleet.head.is_detached || settings->fleet.head.must_copy))
         return output_complain ("--live", "does not work with --detach, --every or --copy, which "
                                           "return files only when a command has ended");
+    if (settings->no_profile && (settings->tunes || settings->profile))
+        return output_complain ("--no-profile", "cannot be combined with --tune or --profile");
+    if (settings->fleet.head.is_detached && (settings->tunes || settings->profile))
+        return output_complain ("--detach",
+                                "cannot be combined with --tune or --profile: use --branch-number");
+    if (settings->profile && !settings->tunes && access (settings->profile, R_OK) != 0)
+        return output_complain (settings->profile, strerror (errno));
     if (settings->fleet.terms.at && !settings->fleet.head.is_detached)
         return output_complain ("--at", "a start time needs --detach or --every");
     return terms_read (&settings->fleet.terms, false);
@@ -559,6 +579,8 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
                               .is_attached = is_attached};
     options_end parsed = options_parse (&commands_options, argc, argv, true, read, first);
     read->tag = read->tagged && !read->tag ? "{}" : read->tag;
+    read->has_need = read->fleet.need != NULL;
+    read->fleet.head.learns = !read->no_learn;
     if (is_attached)
         read->fleet.terms.at = read->fleet.terms.every = NULL;
     read->fleet.head.is_detached |= read->fleet.terms.every != NULL;

@@ -17,19 +17,21 @@ struct settings {
     fleet_plan fleet; /* as far as options say it */
     sources_plan from;
     struct login_options logins;
-    list_option files, join, environment, with, returns, reads, live;
+    list_option files, join, environment, with, returns, reads, live, numbers;
     uint64_t take, tries, lines;
     const char *joblog, *halt, *timeout, *delay, *jobs, *delimiter, *separator, *header;
     const char *tag, *results, *block, *json, *load, *memory, *shared;
     const char *mark, *termseq, *reserved, *tmpdir, *software;
-    const char *spool, *workdir;
+    const char *spool, *workdir, *profile;
     const char *saved_kind; /* --save-export */
     bool lists_exports;
     uint64_t driver, control;   /* descriptors; 0 = none */
     char spool_path[PATH_MAX];  /* absolute; "" = none */
     char need[PXI_NEED_SIZE];   /* with that of --memory */
     bool has_tries, is_counted; /* --retries and -n were given */
-    bool uses_hosts_software;   /* --software host */
+    bool has_need;              /* --need was given */
+    bool tunes, no_profile, no_learn;
+    bool uses_hosts_software; /* --software host */
     bool csv, fills, groups, heads, ignored;
     bool repeats_unasked; /* -n alone repeats words, which it does not in GNU parallel */
     bool splits, is_plus, is_quoted, cites; /* -m, --plus, -q, --citation */

@@ -9,12 +9,14 @@
 
 #include <peerexec/report.h>
 
+#include "api/tuning/external.h"
 #include "base/list.h"
 #include "commands/protocol/channel.h"
 #include "commands/protocol/fallback.h"
 #include "commands/protocol/waste.h"
 #include "commands/input/columns.h"
 #include "commands/client/copies.h"
+#include "commands/client/model.h"
 #include "commands/client/payoff.h"
 #include "commands/client/printer.h"
 #include "commands/client/queue.h"
@@ -49,6 +51,17 @@ typedef struct call_info {
     char *strings;      /* the memory of both */
 } call_info;
 
+typedef struct branch_point branch_point;
+
+enum { TOKENS_MAX = 5 };
+
+/* Where the branch numbers let a command run (numbers.c). */
+typedef struct tokens {
+    uint32_t n;
+    branch_point *points[TOKENS_MAX]; /* of each, it holds a token */
+    bool is_pinned;                   /* it has none, so it runs on this host */
+} tokens;
+
 /* A command that runs, or will start again. */
 struct command {
     queue_item item;             /* number 0 = none */
@@ -62,8 +75,13 @@ struct command {
     bool has_started;
     bool is_away; /* that start has not ended */
     uint32_t n_conflicts;
-    uint32_t n_wasted;      /* runs that transient faults of hosts have ended */
-    uint64_t input_bytes;   /* of the files that it names as inputs, if there are other hosts */
+    uint32_t n_wasted;    /* runs that transient faults of hosts have ended */
+    uint64_t input_bytes; /* of the files that it names as inputs, if there are other hosts */
+    uint64_t size_bytes;  /* of all its inputs, if commands are measured */
+    tokens tokens;
+    estimate expected;
+    uint32_t n_kills;       /* for memory */
+    uint32_t n_returns;     /* by hosts that had no room for it */
     bool was_sent_home;     /* since a remote host cannot run it */
     bool was_sent_in_place; /* to a host that shares its files, since it cannot run locally */
     bool needs_temporary;   /* with --isolate: it aborted at a temporary file, so it runs locally */
@@ -95,6 +113,22 @@ typedef struct shape {
     const inputs *names; /* of --header */
 } shape;
 
+/* The state of numbers.c. */
+typedef struct numbers {
+    table points;
+    branch_point *all; /* of a --branch-number without a name; NULL = none */
+    pxi_tune_request *request;
+    pxi_tuning *tuning;
+    pxi_log_sink log;
+    pxi_fingerprint cluster;
+    pxi_external_progress progress;
+    uint64_t busy_since_ns;
+    uint32_t n_unfinished, n_pinned;
+    bool may_limit; /* some point may have a number */
+    bool is_tried;  /* peer-tune has started this process */
+    bool has_begun, can_pin;
+} numbers;
+
 struct run {
     struct settings settings;
     control_limits limits;
@@ -122,11 +156,20 @@ struct run {
         channel channel;
         pxi_list pending; /* requests that have not started */
         uint64_t last_id, n_requests;
+        uint64_t n_done;          /* tasks, as it reports them */
         uint64_t killed, kill_ns; /* the command that was killed last, and when the next one is */
         driver_hosts hosts;       /* as in the last notice */
         bool has_ended, is_gone;
         bool reports; /* it describes the job itself */
     } driver;
+    char program[PX_NAME_SIZE_MAX + 1]; /* see identity.c */
+    pxi_digest code;                    /* of its script; zeros = it has none */
+    numbers numbers;
+    struct {
+        model model;
+        uint64_t n_read; /* measurements of earlier runs */
+        bool saves;
+    } learning;
     text fetches;
     driver_hosts hosts;
     uint64_t settled_ns;             /* when the initial search for hosts is over */
@@ -226,6 +269,41 @@ void fetches_add (struct run *in, uint64_t id, const px_data *value);
 bool fetches_next (struct run *in, uint64_t *id, driver_status *status, char why[PX_WHY_SIZE]);
 void fetches_close (struct run *in);
 
+/* ---- identity.c ------------------------------------------------------------------------------- */
+
+/* Set in->program and in->code. */
+void identity_find (struct run *in);
+/* Write the name of a function's branch point. */
+void identity_of_function (const char *name, size_t size, char point[PX_POINT_SIZE_MAX + 1]);
+/* Write the name of the commands that are like this one. */
+void identity_of_kind (const struct run *in, const struct command *of,
+                       char kind[PX_POINT_SIZE_MAX + 1]);
+
+/* ---- numbers.c -------------------------------------------------------------------------------- */
+
+/* A command that wants to start. */
+typedef struct numbers_request {
+    const char *functions; /* the name of a driver's request; NULL = none */
+    bool is_local;         /* it runs on this host anyway */
+    bool is_bound;         /* it may be unable to */
+} numbers_request;
+
+/* If peer-tune has started this process, add its cluster to the settings. */
+void numbers_take_request (struct run *in);
+/* Read --branch-number and the profiles, before the fleet opens. False: what is wrong was said. */
+bool numbers_open (struct run *in);
+/* Decide where a new command may run. False: it has to wait for the end of another one. */
+bool numbers_admit (struct run *in, const numbers_request *request, tokens *granted);
+/* Count a new command with its tokens, until its last end. */
+void numbers_hold (struct run *in, struct command *begun);
+void numbers_release (struct run *in, const struct command *ended, uint64_t run_ns);
+/* Give up a trial of the self-tuning if it is too slow. */
+void numbers_review (struct run *in);
+/* Take the last measurements, while the fleet is open. */
+void numbers_finish (struct run *in);
+/* Record the run, after the fleet has closed. */
+void numbers_close (struct run *in);
+
 /* ---- driver.c, released.c --------------------------------------------------------------------- */
 
 /* Watch the socket of --driver or --control, if there is one. The fleet is open. False: errno says why. */
@@ -239,6 +317,8 @@ queue_answer driver_next (struct run *in, struct command *next);
 void driver_notify (struct run *in, driver_kind kind, uint64_t id, const void *bytes, size_t size);
 /* Return true for a DRIVEN_EXITS, which is no command of the user: it is neither counted nor logged. */
 bool driver_is_exit (const struct run *in, const queue_item *item);
+/* Return true for that, and for other requests that only manage the workers and their values. */
+bool driver_is_upkeep (const struct run *in, const queue_item *item);
 /* Send the completion for the final end of a command, which has a result. */
 void driver_complete (struct run *in, const struct command *of, const fleet_end *ended,
                       const control_death *death);
@@ -272,6 +352,17 @@ void losses_note_end (struct run *in, struct command *command, const command_res
 void losses_finish (struct run *in);
 /* Return true if an attempt on this host was discarded without a result. */
 bool losses_has_host (const struct run *in, const char *peer);
+
+/* ---- learning.c ------------------------------------------------------------------------------- */
+
+/* Read the measurements of the program's earlier runs, and save them with the new ones. */
+void learning_open (struct run *in);
+void learning_close (struct run *in);
+/* Add the estimate of a command to its notes. */
+void learning_expect (struct run *in, struct command *sent, const fleet_command *to);
+void learning_note_end (struct run *in, const struct command *of, const command_result *result);
+/* Give a command that was killed for memory more room. False: that has happened too often. */
+bool learning_note_kill (struct run *in, struct command *killed, const command_result *result);
 
 /* ---- send.c ----------------------------------------------------------------------------------- */
 

@@ -89,6 +89,10 @@ typedef struct command_plan {
     bool ignores_mounts; /* --no-shared */
     bool has_need;       /* constraints may keep an aborted command from the submitter */
     bool is_unobserved;  /* the Python package of 0.4.0 uses absolute paths, even in copy mode */
+    bool learns; /* hosts measure commands and pace their starts: see commands/worker/gate.h */
+    bool fixes_local_slots,
+        fixes_remote_slots; /* -j: so many commands start there without pacing */
+    uint32_t branch_number; /* of a detached job: commands that may be unfinished; 0 = any number */
 } command_plan;
 
 /* The form of the messages that a program with --server gets, and of its answers. */
@@ -132,6 +136,7 @@ enum {
     NOTE_RETURNED = 'r', /* nothing: a host gave this command back, and there are other hosts */
     /* "CPUS GPUS BYTES" in decimal: the resources of this piece, in place of those of the plan */
     NOTE_RESOURCES = 'R',
+    NOTE_ESTIMATE = 'E', /* see commands/protocol/estimate.h */
 };
 
 /* The beginning of a piece for the root. Notes follow, each with a NUL byte behind it, and then a request. */
@@ -174,6 +179,7 @@ enum {
     RESULT_CANNOT_ASK = 1 << 25,  /* but cannot fetch files on demand */
     RESULT_HOST_PAUSES = 1 << 12, /* its fault is transient: see protocol/outage.h */
     RESULT_HAS_USAGE = 1 << 20,   /* cpu_ms and peak_kib are set; stored results may lack them */
+    RESULT_RAN_OUT = 1 << 21,     /* the kernel has killed it for memory, and not --job-memory */
     RESULT_WANTS_COPIES =
         128, /* it has not started, since it lacks snapshots. Standard error has the cure */
 };
@@ -184,7 +190,7 @@ typedef enum command_fault {
     FAULT_LACKS, /* note: names of programs that can't start there, each followed by what it lacks */
     FAULT_SURE,  /* note: what is wrong with the host, as a full disk */
     FAULT_MAYBE,   /* the same, unless the command fails like this on any host */
-    FAULT_CROWDED, /* killed, since all commands of the job were over --job-memory */
+    FAULT_CROWDED, /* killed, since all commands of the job were over the memory limit */
     FAULT_HUNGRY,  /* the same, and it was over the limit by itself */
 } command_fault;
 
@@ -221,7 +227,8 @@ typedef struct command_result {
     uint64_t output_size, error_size, files_size;
     uint32_t flags; /* RESULT_ */
     uint32_t note_size;
-    uint32_t fault; /* command_fault */
+    uint16_t fault;       /* command_fault */
+    uint16_t used_memory; /* see command_used_mib (); 0 in stored results */
     union {
         uint32_t memory_mib; /* the limit, for the last two faults */
         uint32_t peak_kib;   /* without a fault: see command_peak_bytes () */
@@ -230,8 +237,29 @@ typedef struct command_result {
     bool was_ended;                  /* by --termseq */
     bool is_like_here;               /* the peer has the host, the user and the files of peer-run */
     char peer[PX_NAME_SIZE_MAX + 1]; /* that ran it */
+    uint8_t used_cpus;               /* threads that it has kept busy; 0 in stored results */
     uint32_t cpu_ms;                 /* see command_cpu_ns () */
 } command_result;
+
+_Static_assert(sizeof (command_result) == 120, "detached jobs store this struct");
+
+enum { COMMAND_MANTISSA_BITS = 12 };
+
+/* Return a size for `used_memory`: a floating-point number, rounded up. */
+static inline uint16_t command_pack_mib (uint64_t mib)
+{
+    unsigned shift = 0;
+    for (; mib >> COMMAND_MANTISSA_BITS; shift++)
+        mib = (mib + 1) / 2;
+    return shift < 16 ? (uint16_t)(shift << COMMAND_MANTISSA_BITS | mib) : UINT16_MAX;
+}
+
+/* Return the peak memory of all processes of a command together; 0 = it ended before it was measured. */
+static inline uint64_t command_used_mib (const command_result *of)
+{
+    return (uint64_t)(of->used_memory & ((1U << COMMAND_MANTISSA_BITS) - 1))
+           << (of->used_memory >> COMMAND_MANTISSA_BITS);
+}
 
 /* Return the CPU time of a command and its children; 0 = not known. */
 static inline uint64_t command_cpu_ns (const command_result *of)

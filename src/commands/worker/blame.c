@@ -9,11 +9,13 @@
 #include <unistd.h>
 
 #include "agent/process/verdict.h"
+#include "base/capacity.h"
 #include "base/clock.h"
 #include "base/compat.h"
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "commands/worker/gate.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/wait.h"
 
@@ -41,20 +43,42 @@ uint32_t blame_begin (void)
     return victims->n;
 }
 
-/* If commands were too large together, one less runs at once from now on. */
-void blame_memory (work *of, pid_t pid, uint32_t mark)
+static bool find_victim (command_result *result, pid_t pid, uint32_t mark)
 {
     const pxi_victims *victims = px_exec_victims ? px_exec_victims () : NULL;
     for (uint32_t n = mark; victims && n != victims->n && n - mark < PXI_VICTIMS_MAX; n++) {
         if (victims->all[n % PXI_VICTIMS_MAX].pid != pid)
             continue;
-        uint32_t n_running = of->setup->n_running;
-        bool is_over = victims->all[n % PXI_VICTIMS_MAX].is_over;
-        of->result.fault = is_over ? FAULT_HUNGRY : FAULT_CROWDED;
-        of->result.memory_mib = (uint32_t)victims->limit_mib;
-        if (!is_over)
-            of->setup->running_max = n_running > 1 ? n_running - 1 : 1;
+        result->fault = victims->all[n % PXI_VICTIMS_MAX].is_over ? FAULT_HUNGRY : FAULT_CROWDED;
+        result->memory_mib = (uint32_t)victims->limit_mib;
+        return true;
     }
+    return false;
+}
+
+/* The kernel does not say whom it has killed, so SIGKILL during one of its kills counts. A command in place may have
+ * changed files, so it fails as it would in a shell. */
+static bool find_kernels_victim (const work *of, command_result *result,
+                                 const pxi_child_death *death)
+{
+    const int status = death->signal ? 128 + death->signal : death->code;
+    if (status != 128 + SIGKILL || result->was_ended || result->exit_code < 0 ||
+        (!of->root && !of->copy) || work_is_aborted (of) || !gate_has_seen_kill (of))
+        return false;
+    result->fault = gate_has_shared (of) ? FAULT_CROWDED : FAULT_HUNGRY;
+    result->memory_mib = (uint32_t)pxi_min (pxi_capacity_memory_bytes () >> 20, UINT32_MAX);
+    result->flags |= RESULT_RAN_OUT;
+    return true;
+}
+
+/* If commands were too large together, and nobody raises their estimates, one less runs at once from now on. */
+void blame_memory (work *of, command_result *result, pid_t pid, uint32_t mark,
+                   const pxi_child_death *death)
+{
+    const uint32_t n_running = of->setup->n_running;
+    if ((find_victim (result, pid, mark) || find_kernels_victim (of, result, death)) &&
+        result->fault == FAULT_CROWDED && (!of->gate.is_paced || of->plan->is_detached))
+        of->setup->running_max = n_running > 1 ? n_running - 1 : 1;
 }
 
 /* ---- shutdowns -------------------------------------------------------------------------------- */

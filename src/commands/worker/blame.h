@@ -4,12 +4,14 @@
 
 #include <sys/types.h>
 
+#include "base/child.h"
 #include "commands/worker/work.h"
 
 /* Have --job-memory kill single commands. Return a mark for blame_memory (). */
 uint32_t blame_begin (void);
-/* Look whether the process of a command was killed for --job-memory since that mark. */
-void blame_memory (work *of, pid_t pid, uint32_t mark);
+/* Look whether the process of a command was killed for memory since that mark, and note that in its result. */
+void blame_memory (work *of, command_result *result, pid_t pid, uint32_t mark,
+                   const pxi_child_death *death);
 /* Look at how the command has ended, and at its standard error. */
 void blame_host (work *of, int errors);
 /* Note a fault, and the text that follows "the program lacks" or "it". */

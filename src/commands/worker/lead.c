@@ -61,10 +61,26 @@ static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
 
 #pragma weak px_task_request /* releases up to 0.4.0 lack it: see reserve.c */
 
+#pragma weak px_task_expect /* releases up to 0.5.0 lack it */
+
+enum {
+    LAPSE_S = 10 /* beyond twice its run time, a command loses the reservation of an estimate */
+};
+
 /* State the resources of the piece that is added next. A persistent worker keeps its GPU. */
 static px_err request (px_task *task, const command_plan *plan, const void *piece, size_t size)
 {
     driven_task head = {0};
+    command_head first = {0};
+    estimate expected = {0};
+    memcpy (&first, piece, pxi_min (size, sizeof first));
+    work_read_estimate ((const char *)piece + pxi_min (size, sizeof first),
+                        pxi_min (first.notes_size, pxi_above (size, sizeof first)), &expected);
+    if ((expected.flags & ESTIMATE_RESERVES) && px_task_expect) {
+        const px_resources each = {.cpus = expected.cpus + !expected.cpus,
+                                   .memory = (uint64_t)expected.usual_mib * PX_MIB};
+        return px_task_expect (task, &each, expected.run_ms / 500 + LAPSE_S);
+    }
     const px_resources needs = work_read_needs (plan, piece, size);
     if (plan->is_driven && needs.gpus)
         work_read_driven (piece, size, &head);
@@ -232,8 +248,11 @@ typedef struct root {
     px_branch branch;
     entry *entries;
     uint64_t n_entries, n_done, n_failed;
-    text started; /* index of the entry of each subtask */
-    size_t size;  /* of the result so far */
+    text started;   /* index of the entry of each subtask */
+    text waiting;   /* the same for entries that wait for the branch number, */
+    size_t n_taken; /* of which so many have started since */
+    uint64_t n_away;
+    size_t size; /* of the result so far */
     host hosts[HOSTS_MAX];
     uint32_t n_hosts, n_successes;
     uint64_t times_ns[TIMES_MAX], ended_ns;
@@ -280,7 +299,7 @@ static void report (root *in, entry *of, const command_result *result)
 
 /* A root that runs again finds the results of subtasks that it asks for in the same way. So the serial number counts
  * the starts of this command only. */
-static px_err start (root *in, entry *command)
+static px_err add (root *in, entry *command)
 {
     text piece = {0};
     command_head head;
@@ -310,6 +329,27 @@ static px_err start (root *in, entry *command)
     }
     free (piece.bytes);
     return err;
+}
+
+/* Add the waiting commands that --branch-number allows. */
+static px_err add_waiting (root *in)
+{
+    px_err err = in->waiting.failed ? PX_ENOMEM : PX_OK;
+    for (uint64_t index;
+         err == PX_OK && in->n_taken * sizeof index < in->waiting.size && !in->order.stop &&
+         (!in->plan->branch_number || in->n_away < in->plan->branch_number);
+         in->n_away++) {
+        memcpy (&index, in->waiting.bytes + in->n_taken++ * sizeof index, sizeof index);
+        err = add (in, &in->entries[index]);
+    }
+    return err;
+}
+
+static px_err start (root *in, const entry *command)
+{
+    const uint64_t index = (uint64_t)(command - in->entries);
+    text_add (&in->waiting, (const char *)&index, sizeof index);
+    return add_waiting (in);
 }
 
 static void stop (root *in, command_stop how)
@@ -408,6 +448,7 @@ static px_err wait_for_all (root *in)
         memcpy (&index, in->started.bytes + number * sizeof index, sizeof index);
         entry *of = &in->entries[index];
         const command_result *result = outcome.bytes;
+        in->n_away--;
         count_failure (in->task, &outcome);
         bool is_whole = outcome.code == PX_OK && outcome.bytes_size >= sizeof *result &&
                         outcome.bytes_size == command_result_size (result);
@@ -417,9 +458,11 @@ static px_err wait_for_all (root *in)
             report (in, of, &lost.result);
         } else if (!take_result (in, of, result) || in->order.stop) {
             report (in, of, of->result);
-        } else if ((err = start (in, of)) != PX_OK) {
-            return err;
+        } else {
+            err = start (in, of);
         }
+        if (err != PX_OK || (err = add_waiting (in)) != PX_OK)
+            return err;
     }
     return err == PX_EEND ? PX_OK : err;
 }
@@ -462,7 +505,7 @@ static px_err return_results (const root *in, const char *memo, uint64_t memo_si
     return err;
 }
 
-/* All commands are added at once: while the root's own slots run commands, it can add none. */
+/* Without a branch number, all commands are added at once: while the root's own slots run commands, it can add none. */
 static px_err run_entries (root *in, const char *at, const char *end)
 {
     uint64_t memo_size, plan_size;
@@ -514,6 +557,7 @@ static px_err all (px_task *task, const void *input, size_t input_size)
         for (uint64_t i = 0; i < head->n_commands; i++)
             free (entries[i].result);
         free (in->started.bytes);
+        free (in->waiting.bytes);
     }
     free (entries);
     free (in);

@@ -9,10 +9,10 @@
 
 #include <peerexec/module.h>
 
-#include "agent/process/verdict.h"
 #include "base/capacity.h"
 #include "base/descriptor.h"
 #include "base/number.h"
+#include "commands/worker/sampling.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/slots.h"
 #include "commands/worker/wait.h"
@@ -68,8 +68,7 @@ static uint64_t needed_mib (const work *of)
 
 static uint64_t job_limit_mib (void)
 {
-    const pxi_victims *limit = px_exec_victims ? px_exec_victims () : NULL;
-    return limit && limit->limit_mib ? limit->limit_mib : UINT64_MAX;
+    return sampling_limit_mib () ? sampling_limit_mib () : UINT64_MAX;
 }
 
 const char *reserve_begin (work *of)

@@ -24,6 +24,7 @@
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/drain.h"
+#include "commands/worker/gate.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/limits.h"
 #include "commands/worker/outflow.h"
@@ -212,10 +213,13 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
         result->exit_code = error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_STARTED;
         result->is_unstarted = true;
     } else {
+        gate_watch (of, pid);
         bool in_time = wait_for (of, &child, streams, &pipes, start_ns, &death);
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
         usage_record (result, &death);
-        blame_memory (of, pid, mark);
+        gate_unwatch (of, &death, result);
+        blame_memory (of, result, pid, mark, &death);
+        gate_leave (of);
         wait_for_others (of, &pipes, streams[2]);
         drain_read (&pipes, of);
     }
@@ -402,7 +406,7 @@ static px_err finish (work *of, char *const *words, const int streams[3])
         return px_task_fail (of->task, "the files of a command cannot be read: %s",
                              strerror (errno));
     show_failure (of, words);
-    of->result.flags &= RESULT_HAS_USAGE;
+    of->result.flags &= RESULT_HAS_USAGE | RESULT_RAN_OUT;
     of->result.flags |= of->root   ? RESULT_HAD_ROOT
                         : of->copy ? RESULT_WAS_COPIED | work_copy_flags (of)
                                    : 0;
@@ -577,6 +581,8 @@ static px_err run_in_turn (work *of, reservation *reserved)
     of->setup->limited_ns = is_limited ? pxi_clock_ns () : 0;
     if (is_limited)
         return return_unstarted (of, why);
+    if (!gate_enter (of))
+        return px_task_cancelled (of->task) ? PX_ECANCELLED : return_unstarted (of, "");
     const bool awaits_gpu =
         of->plan->server && of->needs.gpus && !of->gpus; /* which chooses the worker */
     if (!awaits_gpu && !slots_take (of))
@@ -614,6 +620,7 @@ px_err run (px_task *task, const void *input, size_t input_size)
         snprintf (of.result.peer, sizeof of.result.peer, "%s", px_task_peer_name (task));
         err = setup_take (&of) ? run_in_turn (&of, &reserved) : PX_ENOMEM;
     }
+    gate_leave (&of);
     reserve_end (&reserved);
     slots_release (&of);
     attempt_end (&of);

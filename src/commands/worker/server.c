@@ -36,10 +36,12 @@
 #include "base/descriptor.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
+#include "commands/worker/gate.h"
 #include "commands/worker/in_place.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/outflow.h"
 #include "commands/worker/setup.h"
+#include "commands/worker/slots.h"
 #include "commands/worker/store.h"
 #include "commands/worker/upload.h"
 #include "commands/worker/watch.h"
@@ -119,6 +121,7 @@ typedef struct exchange {
     bool is_deaf;  /* it has closed its standard input */
     uint64_t start_ns;
     uint64_t timeout_ns; /* as in driven_task */
+    uint32_t mark;       /* of blame_begin () */
     uint64_t n_streamed; /* bytes of standard error, with --line-buffer */
 } exchange;
 
@@ -204,6 +207,7 @@ static void end (const exchange *of, bool by_itself, pxi_child_death *death)
     program *ended = of->place->program;
     of->place->program = NULL;
     of->place->has_suspended = false;
+    gate_forget_worker ((uint32_t)(of->place - places) + 1);
     close_both (ended->pipes);
     pxi_descriptor_close (ended->order);
     bool has_ended = by_itself && ends_soon (of->work, ended);
@@ -412,10 +416,13 @@ static end_kind send_and_receive (exchange *of)
     return how == END_SILENT && is_unread (of) ? END_UNREAD : how;
 }
 
-static end_kind converse (exchange *of)
+static end_kind converse (exchange *of, command_result *result)
 {
+    of->mark = blame_begin ();
     suspend_watch (of->work, of->place->program->child.pid);
+    gate_watch (of->work, of->place->program->child.pid);
     const end_kind how = send_and_receive (of);
+    gate_unwatch (of->work, NULL, result);
     suspend_unwatch (of->work);
     watch_resign (of->work);
     return how;
@@ -487,14 +494,18 @@ static void give_up (exchange *of, end_kind how, command_result *result)
     memcpy (name, in->program->name, sizeof name);
     const bool is_unstarted =
         how == END_SILENT && !in->program->n_answers && unread (of) == of->sent;
+    const pid_t pid = in->program->child.pid;
     end (of, how == END_SILENT || how == END_UNREAD, &death);
+    of->work->gate.has_finished = false;
+    if (how == END_SILENT)
+        blame_memory (of->work, result, pid, of->mark, &death);
     result->signal = how == END_SILENT ? death.signal : 0;
     result->exit_code = how == END_LATE                    ? -1
                         : how != END_SILENT || !death.code ? EXIT_NO_ANSWER
                                                            : death.code;
     if (result->exit_code == EX_UNAVAILABLE && !result->is_like_here)
         result->fault = FAULT_SURE; /* its last line says why */
-    if (is_unstarted && blame_copy_mode (of, result))
+    if (is_unstarted && !result->fault && blame_copy_mode (of, result))
         return;
     if (result->signal)
         result->exit_code = 0;
@@ -524,7 +535,7 @@ static end_kind exchange_message (exchange *of, command_result *result)
                 blame_copy_mode (of, result);
             return END_SILENT;
         }
-        how = converse (of);
+        how = converse (of, result);
         /* of a program that ended before it read the message */
         result->exit_code = result->signal = 0;
         if (how == END_ANSWERED)
@@ -663,7 +674,7 @@ static void retire (exchange *of, command_result *result, text *to)
     of->timeout_ns = of->work->driven.timeout_ns;
     result->start_ns = pxi_clock_unix_ns ();
     if (work_wanted_slot (of->work) && in->program) {
-        const end_kind how = converse (of);
+        const end_kind how = converse (of, result);
         end (of, how == END_SILENT || how == END_UNREAD, &death);
         in->exit_number = number;
         if (how == END_LATE || death.signal)
@@ -847,6 +858,41 @@ static size_t give_back (text *results, size_t last)
     return kept;
 }
 
+/* End the idle workers that keep no task, because they keep memory. Return true if there was any. */
+static bool end_idle (work *from)
+{
+    bool has_ended = false;
+    for (uint32_t i = 0; i < RUN_SLOTS_MAX; i++) {
+        if (!slots_borrow (i + 1))
+            continue;
+        if (places[i].program && !places[i].has_suspended) {
+            discard (from, &places[i]);
+            has_ended = true;
+        }
+        slots_return (i + 1);
+    }
+    return has_ended;
+}
+
+/* The worker was killed for memory during the request at `last`, which will run again. So the changes of the piece are
+ * dropped. Return where that result is now. */
+static size_t take_kill (work *from, place *in, text *results, size_t last)
+{
+    command_result result;
+    if (in->root || in->copy)
+        last = give_back (results, last);
+    discard (from, in);
+    memcpy (&result, results->bytes + last, sizeof result);
+    const bool was_alone = from->plan->learns && !gate_has_shared (from);
+    if (was_alone)
+        result.fault =
+            end_idle (from) && (result.fault == FAULT_CROWDED || result.flags & RESULT_RAN_OUT)
+                ? FAULT_CROWDED
+                : FAULT_HUNGRY;
+    memcpy (results->bytes + last, &result, sizeof result);
+    return last;
+}
+
 static px_err answer_all (work *from, place *in)
 {
     const char *at = (const char *)from->request, *end = at + from->size;
@@ -879,15 +925,19 @@ static px_err answer_all (work *from, place *in)
             answer (&of, &result, &results);
         if (!is_unfit && work_is_aborted (from) && !results.failed)
             last = give_back (&results, last);
+        const bool is_killed = result.fault == FAULT_CROWDED || result.fault == FAULT_HUNGRY;
+        if (is_killed && !results.failed)
+            last = take_kill (from, in, &results, last);
         has_host_fault = of.has_host_fault;
         run_ns += has_host_fault ? 0 : result.run_ns;
         from->is_lost =
             of.start_ns && !work_is_aborted (from) && blame_shutdown (from, &result, of.start_ns);
-        is_unfit |= result.fault == FAULT_SURE || work_is_aborted (from);
+        is_unfit |= result.fault == FAULT_SURE || is_killed || work_is_aborted (from);
         is_unfit |= result.flags & RESULT_CANNOT_ASK; /* it never learns of a conflict */
         at += request.block_size + request.files_size;
     }
     from->result.run_ns = run_ns;
+    gate_leave (from);
     px_err err = has_host_fault  ? work_give_back (from, from->error)
                  : from->is_lost ? PX_OK
                                  : finish (from, in, &results, last, &left);

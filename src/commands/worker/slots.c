@@ -104,15 +104,29 @@ bool slots_take (work *of)
     return taken != NULL;
 }
 
-void slots_release (work *of)
+bool slots_borrow (uint32_t number)
 {
-    if (!of->slot)
-        return;
+    slot *wanted = &slots[number - 1];
     pthread_mutex_lock (&lock);
-    slots[of->slot - 1].is_used = false;
+    const bool is_free = !wanted->is_used && !wanted->n_wanting;
+    wanted->is_used |= is_free;
+    pthread_mutex_unlock (&lock);
+    return is_free;
+}
+
+void slots_return (uint32_t number)
+{
+    pthread_mutex_lock (&lock);
+    slots[number - 1].is_used = false;
     n_releases++;
     wait_notify (&waiting);
     pthread_mutex_unlock (&lock);
+}
+
+void slots_release (work *of)
+{
+    if (of->slot)
+        slots_return (of->slot);
 }
 
 uint64_t slots_count_releases (void)

@@ -11,6 +11,9 @@ uint32_t slots_of_peer (const work *of);
  * GPUs. False: the task is cancelled. */
 bool slots_take (work *of);
 void slots_release (work *of);
+/* Take a further number if it is free and no task waits for it, and give it back. */
+bool slots_borrow (uint32_t number);
+void slots_return (uint32_t number);
 
 /* Return how many slots have been released so far. */
 uint64_t slots_count_releases (void);

@@ -42,6 +42,15 @@ px_resources work_read_needs (const command_plan *plan, const void *piece, size_
     return needs;
 }
 
+void work_read_estimate (const char *notes, size_t size, estimate *read)
+{
+    for (size_t at = 0; at < size && !notes[size - 1]; at += strlen (notes + at) + 1) {
+        if (notes[at] == NOTE_ESTIMATE)
+            sscanf (notes + at + 1, ESTIMATE_FORMAT, &read->kind, &read->flags, &read->usual_mib,
+                    &read->high_mib, &read->cpus, &read->run_ms, &read->patience_ms);
+    }
+}
+
 bool work_open (work *made, px_task *task, const void *piece, size_t size)
 {
     size_t shared_size;

@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "commands/protocol/driven.h"
+#include "commands/protocol/pacing.h"
 #include "commands/protocol/place.h"
 #include "commands/protocol/programs.h"
 #include "commands/protocol/protocol.h"
@@ -25,6 +26,19 @@ typedef struct publishing {
     uint64_t due_ns;     /* the earliest time of the next one; 0 = nothing has changed yet */
     uint64_t waiting_ns; /* since when it waits for a file to be closed; 0 = it does not */
 } publishing;
+
+/* The state of gate.c. */
+typedef struct gated {
+    pacing_task task;
+    pxi_list in_queue;
+    bool is_paced, is_small, is_running, has_finished;
+    pid_t pid;                    /* of the program that is being measured; 0 = none */
+    uint64_t watch;               /* identifies that measurement */
+    uint64_t watched_ns, cost_ns; /* its beginning, and the duration of a sample */
+    uint64_t peak_mib, files_mib;
+    uint64_t runnable_ns, sampled_ns; /* threads times time, and time */
+    uint64_t n_kills; /* 1 + those by the kernel when the program became large; 0 = it has not */
+} gated;
 
 typedef struct work {
     px_task *task;
@@ -69,6 +83,7 @@ typedef struct work {
         unsigned chunk_shift; /* chunks have CHUNK_UNIT times 2 to this power */
     } outflow;
     publishing publishing;
+    gated gate;
     /* attempt.c's own: */
     char **live; /* the patterns of --live; NULL = none */
     uint64_t attempt;
@@ -83,6 +98,8 @@ bool work_open (work *made, px_task *task, const void *piece, size_t size);
 const char *work_read_driven (const void *piece, size_t size, driven_task *head);
 /* Return the resources that a piece needs, with at least one CPU. */
 px_resources work_read_needs (const command_plan *plan, const void *piece, size_t size);
+/* Read the estimate among these notes, if they have one. */
+void work_read_estimate (const char *notes, size_t size, estimate *read);
 void work_close (work *of);
 /* Return the text of the next note of one of these kinds, behind `after`, which is NULL at first. NULL = none. */
 const char *work_note (const work *of, const char *kinds, const char *after);

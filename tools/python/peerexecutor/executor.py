@@ -169,6 +169,7 @@ class PeerExecutor(BaseExecutor):
         bundle.write(os.path.join(self.spool, OWN_NAME))
         self.files, self.main, self.sources = Spool(self.spool), find_main() if import_main else ('', ''), Sources()
         main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
+        self.main_file = main_file if os.path.isfile(main_file) else ''
         self.names = Main(find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None)
         self.finder, self.blobs = PathFinder(os.getcwd(), os.getcwd()), Blobs(SpoolShelf(self.files))
         self.function_names: dict[object, bytes] = {}  # by kind
@@ -199,8 +200,9 @@ class PeerExecutor(BaseExecutor):
         self.dispatcher.start()
 
     def launch(self, client: Client) -> Runner:
+        variables = {**self.variables, 'PEEREXEC_PROGRAM': self.main_file}  # names its profile and measurements
         return Runner([self.found, *self.limit, *['--bar'] * self.progress, *self.options, '--server', '--packets',
-                       '--spool', self.spool], self.python, self.cwd, self.variables, client)
+                       '--spool', self.spool], self.python, self.cwd, variables, client)
 
     def expect(self, n_more: int) -> None:
         self.dispatcher.expect(n_more)

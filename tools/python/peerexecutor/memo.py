@@ -168,6 +168,8 @@ class Memo:
         return key
 
     def read(self, key: str) -> Optional[bytes]:
+        if 'PX_TUNE' in os.environ:  # peer-tune has to measure the calls
+            return None
         if (data := self.read_file(key)) is not None:
             return convert_ids(data, key, False)
         return self.read_file(key.released) if isinstance(key, Key) and key.released != key else None

@@ -1,0 +1,164 @@
+"""Hosts learn the memory and CPUs of commands and calls. tests/unit/commands_learning.c has the decisions."""
+
+import collections
+import re
+
+import pytest
+
+LEARNED = 'home/alice/.local/share/peerexec/learned'
+# Reports as NUMBER while it is small, and as 100 + NUMBER when it has its memory.
+GROW = '''#!/usr/bin/python3
+import os, subprocess, sys
+def grow(number, mib):
+    subprocess.run(['attend', str(number)], check=True)
+    data = b'x' * (mib << 20)
+    subprocess.run(['attend', str(100 + number)], check=True)
+    with open(f'{number}.out', 'a') as file:
+        print(len(data) >> 20, file=file)
+    return os.environ.get('OMP_NUM_THREADS')
+if __name__ == '__main__' and sys.argv[1] == 'calls':
+    from peerexecutor import PeerExecutor
+    with PeerExecutor(*sys.argv[3:]) as pool:
+        for future in [pool.submit(grow, number, int(sys.argv[2])) for number in range(1, 5)]:
+            print(future.result())
+elif __name__ == '__main__':
+    print(grow(int(sys.argv[2]), int(sys.argv[1])))
+'''
+THREADS = '''#!/usr/bin/python3
+import hashlib, threading
+data = bytes(8 << 20)
+threads = [threading.Thread(target=hashlib.pbkdf2_hmac, args=('sha256', b'', b'', 1000000)) for _ in range(4)]
+[thread.start() for thread in threads]
+'''
+
+
+def start(cluster, how, mib, *options):
+    cluster.put('grow.py', GROW)
+    if how == 'calls':
+        return cluster.start('./grow.py', 'calls', mib, '--not-here', *options)
+    return cluster.start('peer-run', '--not-here', *options, '--', './grow.py', mib, ':::', 1, 2, 3, 4)
+
+
+def starts(cluster):
+    return collections.Counter(attempt.number for attempt in cluster.witness.attempts if attempt.number < 100)
+
+
+def crowd(cluster):
+    """Let four small commands grow at once, so that their host has to kill some."""
+    cluster.release(*cluster.held(4))
+
+
+def outputs(cluster):
+    return [path.read_text() for path in sorted(cluster.project.glob('*.out'))]
+
+
+def learned(cluster):
+    return [line.split() for line in cluster.run('peer-tune', '--learned').output.splitlines()[1:]]
+
+
+@pytest.mark.parametrize('how', ['commands', 'calls'])
+def test_killed_tasks_run_again_and_the_next_run_repeats_none(cluster, how):
+    cluster.add_worker('--slots', 4, '--job-memory', '600M')
+    job = start(cluster, how, 200)
+    crowd(cluster)
+    cluster.wait_for(lambda: len(cluster.witness.waiting) < 4 and max(starts(cluster).values()) > 1 or
+                     cluster.release(*[one for one in cluster.witness.waiting if one.number > 100 and
+                                       sum(other.number > 100 for other in cluster.witness.waiting) > 1][:1]))
+    cluster.release_all()
+    assert cluster.finish(job).code == 0, job.errors
+    assert outputs(cluster) == ['200\n'] * 4
+    (_, _, count, _, memory, _), = learned(cluster)
+    assert count == '4' and 200 <= int(memory.split('-')[-1]) < 260
+
+    before = starts(cluster)
+    cluster.witness.holds = lambda attempt: True
+    again = start(cluster, how, 200)
+    while not again.has_ended():
+        cluster.wait_for(lambda: cluster.witness.waiting or again.has_ended())
+        assert len(cluster.witness.waiting) <= 2
+        cluster.release(*list(cluster.witness.waiting)[:1])
+    assert cluster.finish(again).code == 0 and again.output == job.output
+    assert starts(cluster) - before == dict.fromkeys(range(1, 5), 1)
+
+
+def test_a_command_with_once_fails_instead(cluster):
+    cluster.add_worker('--slots', 4, '--job-memory', '600M')
+    job = start(cluster, 'commands', 200, '--once')
+    crowd(cluster)
+    cluster.wait_for(lambda: job.errors.count('killed at the memory limit') >= 2)
+    cluster.release_all()
+    assert cluster.finish(job).code == 4 - len(outputs(cluster)) > 0
+    assert set(starts(cluster).values()) == {1}
+
+
+@pytest.mark.parametrize('how', ['commands', 'calls'])
+def test_a_task_fails_only_if_it_fits_nowhere_and_an_estimate_excludes_no_host(cluster, how):
+    small = cluster.add_worker('--slots', 2, '--job-memory', '200M')
+    cluster.witness.holds = lambda attempt: attempt.number > 100 and attempt.host == small.name
+    failed = cluster.finish(start(cluster, how, 300))
+    assert failed.code and 'killed at the memory limit: over 200 MiB on far1' in failed.errors
+
+    large = cluster.add_worker('--slots', 1, '--job-memory', '900M')
+    moved = cluster.finish(start(cluster, how, 300))
+    assert moved.code == 0 and outputs(cluster) == ['300\n'] * 4, moved.errors
+
+    large.kill()
+    cluster.put('grow.py', GROW)
+    path, = (cluster.near.root / LEARNED).iterdir()
+    path.write_text(re.sub(r' 0 3\d\d 1 0 ', ' 0 900000 64 0 ', path.read_text()))
+    assert learned(cluster)[0][4:] == ['900000', '64']
+    cluster.put('grow.py', GROW.replace('mib << 20', '1 << 20'))
+    cluster.release_all()
+    words = ('./grow.py', 'calls', 300, '--not-here') if how == 'calls' else \
+        ('peer-run', '--not-here', '--', './grow.py', 300, ':::', 1, 2, 3, 4)
+    shrunk = cluster.run(*words)
+    assert shrunk.code == 0 and len(set(shrunk.output.split())) == 1 and '64' not in shrunk.output, shrunk.errors
+
+
+@pytest.mark.parametrize('options', [('-j', 4), ('-j', 4, '--memory', '10M'), ('-j', 4, '--no-learn')])
+def test_explicit_options_win(cluster, options):
+    line = '--', 'attend', ':::', 1, 2, 3, 4
+    cluster.release_all()
+    assert cluster.run('peer-run', '--cluster', 'none', *line).code == 0
+    path, = (cluster.near.root / LEARNED).iterdir()
+    path.write_text(text := re.sub(r'\d+ 0 \d+ \d+ 0 attend', '9000000000 0 900000 64 0 attend', path.read_text()))
+    cluster.witness.holds = lambda attempt: True
+    job = cluster.start('peer-run', '--cluster', 'none', *options, *line)
+    cluster.held(4)
+    cluster.release_all()
+    assert cluster.finish(job).code == 0
+    assert (path.read_text() == text) == ('--no-learn' in options)
+
+
+def test_threads_are_counted_on_a_host_with_fewer_cpus(cluster):
+    cluster.put('threads.py', THREADS)
+    assert cluster.run('taskset', '-c', 0, 'peer-run', '--cluster', 'none', '--', './threads.py', ':::', 1).code == 0
+    assert int(learned(cluster)[0][-1]) in (3, 4)
+
+
+def test_nothing_saved_has_an_argument_and_it_can_be_forgotten(cluster):
+    line = '--', 'TOKEN=hunter2 /bin/echo --password swordfish {}', ':::', 'private-input'
+    assert cluster.run('peer-run', '--cluster', 'none', *line).code == 0
+    path, = (cluster.near.root / LEARNED).iterdir()
+    assert re.fullmatch(r'echo-[0-9a-f]{8}\.txt', path.name)
+    assert re.fullmatch(r'peerexec-learned 1\ndigest -\n[0-9a-f]{1,6}( \d+){7} echo\n', path.read_text())
+    unknown = cluster.run('peer-tune', '--forget', 'ech')
+    assert unknown.code == 2 and '--learned' in unknown.errors and path.exists()
+    assert cluster.run('peer-tune', '--forget', 'echo').code == 0 and not path.exists()
+    assert cluster.run('peer-tune', '--learned').output == 'No measurements are saved.\n'
+
+
+@pytest.mark.parametrize('content, is_kept', [('\0' * 100, False), ('peerexec-learned 2\n', True)])
+def test_a_damaged_file_is_replaced_but_not_one_of_a_later_release(cluster, content, is_kept):
+    line = 'peer-run', '--cluster', 'none', '--', 'echo', ':::', 'a'
+    cluster.run(*line)
+    path, = (cluster.near.root / LEARNED).iterdir()
+    path.write_text(content)
+    done = cluster.run(*line)
+    assert (done.code, done.output, done.errors) == (0, 'a\n', '') and (path.read_text() == content) == is_kept
+
+
+def test_a_full_disk_changes_nothing(cluster):
+    cluster.near.fill_disks()
+    done = cluster.run('peer-run', '--cluster', 'none', '--', 'echo', ':::', 'a')
+    assert (done.code, done.output, done.errors) == (0, 'a\n', '')
