@@ -8,6 +8,9 @@ bench_reality = executable('reality', 'reality/main.c', 'reality/peers.c', 'real
 bench_shapes = shared_module('shapes', 'tune/shapes.c', name_prefix: '', include_directories: inc,
   gnu_symbol_visibility: 'hidden')
 
+bench_contended = executable('contended', 'tune/contended.c', dependencies: peerexec_dep)
+bench_hog = executable('hog', 'tune/hog.c', dependencies: thread_dep)
+
 # ---- ranges in C beside plain loops, px_best () beside an atomic variable ----
 bench_loops = executable('loops', 'loops.c', include_directories: inc, dependencies: peerexec_dep)
 
