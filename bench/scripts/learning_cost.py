@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What measuring and pacing cost tasks that need neither, against another version of peerexec.
+"""The cost of measuring and pacing for tasks that need neither, against another version of peerexec.
 
     python3 bench/scripts/learning_cost.py BUILD OTHER_BUILD [--repeats N]
 

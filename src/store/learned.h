@@ -1,4 +1,4 @@
-/* What earlier runs have measured of a program's tasks: one text file for each program, in the directory "learned"
+/* The measurements of a program's tasks in earlier runs: one text file for each program, in the directory "learned"
  * beside that of the profiles.
  *
  *     peerexec-learned 1

@@ -63,7 +63,7 @@ manual_quick = ['tutorials/commands', 'guides/commands', 'concepts/files']
 manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', 'protocol', 'figures/README']}
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
-  'guides': ['benchmarking', 'builds', 'cache', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys',
+  'guides': ['benchmarking', 'builds', 'cache', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys', 'learning',
     'long-commands', 'long-jobs', 'loop-libraries', 'loop-outputs', 'loops', 'nested-loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems'],

@@ -130,7 +130,8 @@ def test_attach_backs_up_no_version_that_it_has_recorded(job, is_recorded):
 def show_learned(build, scratch, content):
     (scratch / 'peerexec/learned').mkdir(parents=True)
     (scratch / 'peerexec/learned/study-0badcafe.txt').write_bytes(content)
-    return harness.run(build / 'tools/peer-tune', '--learned', env=dict(harness.ENVIRONMENT, XDG_DATA_HOME=str(scratch)))
+    return harness.run(build / 'tools/peer-tune', '--learned',
+                       env=dict(harness.ENVIRONMENT, XDG_DATA_HOME=str(scratch)))
 
 
 @pytest.mark.parametrize('front, line_end', [(b'', b'\n'), (b'\xef\xbb\xbf', b'\r\n')])

@@ -286,7 +286,8 @@ static void compare_with_fixed_numbers (uint64_t pause_ms)
         const double second = run (&in, &known, SLOTS) / best_ns;
         printf ("# seed %d: first run %.2f with %u kills, second %.2f\n", (int)seed, first, n_kills,
                 second);
-        cr_expect (first <= 1.5 && second <= 1, "seed %d", (int)seed);
+        /* On a host with memory for all slots, the margin of an estimate costs a little. */
+        cr_expect (first <= 1.5 && second <= 1.01, "seed %d", (int)seed);
         cr_expect_leq (n_kills, COMMANDS / 4, "seed %d", (int)seed);
         cr_expect_eq (in.n_kills, 0, "seed %d", (int)seed);
         model_clear (&known);

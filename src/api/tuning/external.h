@@ -19,7 +19,8 @@ bool pxi_external_awaits_peers (const pxi_tuning *tuning, const pxi_fingerprint 
 /* Choose the profile, before the first task. */
 void pxi_external_begin (pxi_tuning *tuning, const pxi_fingerprint *cluster);
 /* Return the number of a branch point, or PX_NUMBER_DEFAULT for no limit. `given` is the user's own number, or
- * PX_NUMBER_DEFAULT. `least` is 1 if the point's tasks cannot run locally. The answer changes if a trial is too slow. */
+ * PX_NUMBER_DEFAULT. `least` is 1 if the point's tasks cannot run locally. The answer changes
+ * if a trial is too slow. */
 int32_t pxi_external_number (pxi_tuning *tuning, const char *point, int32_t given, int32_t least);
 
 typedef struct pxi_external_progress {

@@ -66,6 +66,8 @@ static driver_status explain_failure (const struct command *of, const fleet_end 
         pxi_print (to, "the process of this call has exited: killed by signal %d", death->signal);
     else
         pxi_print (to, "the process of this call has exited: exit code %d", death->exit_code);
+    if (result->fault == FAULT_HUNGRY || result->fault == FAULT_CROWDED)
+        pxi_print (to, ", for lack of memory on %s", result->peer);
     return of->is_cancelled       ? DRIVER_CANCELLED
            : death->exit_code < 0 ? DRIVER_TIMED_OUT
                                   : DRIVER_FAILED;

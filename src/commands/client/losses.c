@@ -140,7 +140,7 @@ static void lose (struct run *in, const struct command *command, attempt_seen *l
                       .why = is_twin ? "another attempt finished first" : LOST,
                       .run_ns = lost->last.heard_ns - lost->first_ns + QUESTION_ALIVE_NS});
     lost->is_told = true;
-    in->numbers.progress.n_lost += !is_twin;
+    in->numbers.n_lost += !is_twin;
 }
 
 /* Return the record of a heartbeat's attempt. A new one replaces the attempt that has been silent longest. */
@@ -214,8 +214,11 @@ static void take_heartbeats (struct run *in)
         }
         EACH_COMMAND (at, in)
         {
-            if (at->is_away && at->serial == beat->serial)
-                find (in, at, beat)->last = *beat;
+            if (!at->is_away || at->serial != beat->serial)
+                continue;
+            find (in, at, beat)->last = *beat;
+            if (fleet_is_here (in->fleet, beat->peer))
+                numbers_note_local (in, at);
         }
     }
     free (all.bytes);

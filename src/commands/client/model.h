@@ -1,4 +1,4 @@
-/* What the commands or calls of one program need: memory, CPUs and run time, from those that have been measured.
+/* Estimates the memory, CPUs and run time of a program's commands or calls, from those that have been measured.
  *
  * The best evidence is an earlier run with the same input. Next is a line through the recent measurements of the kind,
  * if the size of the input explains them. Else their mean and maximum are used. Nothing here does I/O or reads a

@@ -111,7 +111,7 @@ static bool read_given (struct run *in, const char *given)
 bool numbers_open (struct run *in)
 {
     struct settings *settings = &in->settings;
-    numbers *own = &in->numbers;
+    branch_numbers *own = &in->numbers;
     for (size_t i = 0; i < settings->numbers.n; i++) {
         if (!read_given (in, settings->numbers.items[i]))
             return false;
@@ -154,7 +154,7 @@ static pxi_fingerprint read_cluster (struct run *in)
 
 static void begin (struct run *in)
 {
-    numbers *own = &in->numbers;
+    branch_numbers *own = &in->numbers;
     own->has_begun = true;
     own->can_pin = runs_here (in) && in->local.slots;
     own->cluster = read_cluster (in);
@@ -168,7 +168,7 @@ static void begin (struct run *in)
 
 static void refresh (struct run *in, branch_point *point)
 {
-    const numbers *own = &in->numbers;
+    const branch_numbers *own = &in->numbers;
     const bool is_fixed = point->given < 0 && own->all; /* by the number for all commands */
     const int32_t number = pxi_external_number (
         own->tuning, table_key (point), is_fixed ? own->all->given : point->given, !own->can_pin);
@@ -177,8 +177,9 @@ static void refresh (struct run *in, branch_point *point)
 
 static void report_progress (struct run *in)
 {
-    numbers *own = &in->numbers;
-    pxi_external_progress progress = own->progress;
+    branch_numbers *own = &in->numbers;
+    pxi_external_progress progress = {
+        .busy_ns = own->busy_ns, .work_ns = own->work_ns, .n_lost = own->n_lost};
     progress.busy_ns += own->n_unfinished ? px_now_ns () - own->busy_since_ns : 0;
     progress.n_done = pxi_max (in->n_done * !in->driver.reports, in->driver.n_done);
     progress.n_failed = in->n_failed + in->failed + (loop_interrupted != 0);
@@ -212,7 +213,7 @@ static void warn_of_unused (const struct run *in, const branch_point *unused)
 /* Say why hosts were idle, unless the user has set the number. */
 static void tell_idle (const struct run *in, const branch_point *point)
 {
-    const numbers *own = &in->numbers;
+    const branch_numbers *own = &in->numbers;
     if (point->number < 0 || point->given >= 0 || in->settings.tunes || own->is_tried ||
         (uint32_t)point->number + (in->local.slots != 0) >= in->hosts.hosts)
         return;
@@ -238,7 +239,7 @@ void numbers_finish (struct run *in)
 
 void numbers_close (struct run *in)
 {
-    numbers *own = &in->numbers;
+    branch_numbers *own = &in->numbers;
     pxi_external_close (&own->tuning, own->has_begun ? &own->cluster : NULL);
     pxi_tune_request_free (&own->request);
     if (own->log.fn) {
@@ -290,7 +291,7 @@ static bool has_tokens (const tokens *wanted, bool can_pin)
 
 bool numbers_admit (struct run *in, const numbers_request *request, tokens *granted)
 {
-    numbers *own = &in->numbers;
+    branch_numbers *own = &in->numbers;
     *granted = (tokens){0};
     if (!own->may_limit && !own->tuning)
         return true;
@@ -314,7 +315,7 @@ bool numbers_admit (struct run *in, const numbers_request *request, tokens *gran
 
 void numbers_hold (struct run *in, struct command *begun)
 {
-    numbers *own = &in->numbers;
+    branch_numbers *own = &in->numbers;
     for (uint32_t i = 0; i < begun->tokens.n; i++)
         begun->tokens.points[i]->n_tokens++;
     own->n_pinned += begun->tokens.is_pinned;
@@ -322,13 +323,24 @@ void numbers_hold (struct run *in, struct command *begun)
         own->busy_since_ns = px_now_ns ();
 }
 
+void numbers_note_local (struct run *in, struct command *running)
+{
+    tokens *held = &running->tokens;
+    if (!held->n || !in->numbers.can_pin)
+        return;
+    while (held->n)
+        held->points[--held->n]->n_tokens--;
+    held->is_pinned = true;
+    in->numbers.n_pinned++;
+}
+
 void numbers_release (struct run *in, const struct command *ended, uint64_t run_ns)
 {
-    numbers *own = &in->numbers;
+    branch_numbers *own = &in->numbers;
     for (uint32_t i = 0; i < ended->tokens.n; i++)
         ended->tokens.points[i]->n_tokens--;
     own->n_pinned -= ended->tokens.is_pinned;
-    own->progress.work_ns += run_ns;
+    own->work_ns += run_ns;
     if (!--own->n_unfinished)
-        own->progress.busy_ns += px_now_ns () - own->busy_since_ns;
+        own->busy_ns += px_now_ns () - own->busy_since_ns;
 }

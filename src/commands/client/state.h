@@ -9,8 +9,8 @@
 
 #include <peerexec/report.h>
 
-#include "api/tuning/external.h"
 #include "base/list.h"
+#include "base/log.h"
 #include "commands/protocol/channel.h"
 #include "commands/protocol/fallback.h"
 #include "commands/protocol/waste.h"
@@ -114,20 +114,20 @@ typedef struct shape {
 } shape;
 
 /* The state of numbers.c. */
-typedef struct numbers {
+typedef struct branch_numbers {
     table points;
     branch_point *all; /* of a --branch-number without a name; NULL = none */
-    pxi_tune_request *request;
-    pxi_tuning *tuning;
+    struct pxi_tune_request *request;
+    struct pxi_tuning *tuning;
     pxi_log_sink log;
     pxi_fingerprint cluster;
-    pxi_external_progress progress;
-    uint64_t busy_since_ns;
+    uint64_t busy_ns, busy_since_ns; /* time in which any command was unfinished */
+    uint64_t work_ns, n_lost;
     uint32_t n_unfinished, n_pinned;
     bool may_limit; /* some point may have a number */
     bool is_tried;  /* peer-tune has started this process */
     bool has_begun, can_pin;
-} numbers;
+} branch_numbers;
 
 struct run {
     struct settings settings;
@@ -164,7 +164,7 @@ struct run {
     } driver;
     char program[PX_NAME_SIZE_MAX + 1]; /* see identity.c */
     pxi_digest code;                    /* of its script; zeros = it has none */
-    numbers numbers;
+    branch_numbers numbers;
     struct {
         model model;
         uint64_t n_read; /* measurements of earlier runs */
@@ -297,6 +297,8 @@ bool numbers_admit (struct run *in, const numbers_request *request, tokens *gran
 /* Count a new command with its tokens, until its last end. */
 void numbers_hold (struct run *in, struct command *begun);
 void numbers_release (struct run *in, const struct command *ended, uint64_t run_ns);
+/* Free the tokens of a command that has turned out to run on this host. */
+void numbers_note_local (struct run *in, struct command *running);
 /* Give up a trial of the self-tuning if it is too slow. */
 void numbers_review (struct run *in);
 /* Take the last measurements, while the fleet is open. */

@@ -1,5 +1,5 @@
-/* What peer-run expects of a command or call, from those that have run before (client/model.h). It travels in a
- * NOTE_ESTIMATE. The root turns it into a reservation (px_task_expect ()), and the host paces starts by it (pacing.h). */
+/* The expected needs of a command or call, from those that have run before (client/model.h). They travel in a
+ * NOTE_ESTIMATE. The root reserves them (px_task_expect ()), and the host paces starts by them (pacing.h). */
 #ifndef PXI_COMMANDS_PROTOCOL_ESTIMATE_H
 #define PXI_COMMANDS_PROTOCOL_ESTIMATE_H
 

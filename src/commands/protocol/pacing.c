@@ -3,8 +3,9 @@
 #include "base/number.h"
 
 #define MS UINT64_C (1000000)
-#define HALVING_NS (50 * MS) /* of the expectation for an unknown kind */
-#define SETTLE_NS (50 * MS)  /* without growth, beyond twice the longest pause of the kind */
+#define HALVING_NS (50 * MS)  /* of the expectation for an unknown kind */
+#define SETTLE_NS (50 * MS)   /* without growth, beyond twice the longest pause of the kind */
+#define RISING_NS (8000 * MS) /* a task that would double within this time is growing */
 
 enum {
     ENDS_KNOWN = 2,     /* after which a host trusts what it has seen of a kind */
@@ -128,7 +129,10 @@ void pacing_observe (pacing_task *task, uint64_t used_mib, bool is_asleep, uint6
 {
     pacing_kind *kind = task->kind;
     const uint64_t passed_ns = now_ns - task->seen_ns;
+    const uint64_t added_mib = pxi_above (used_mib, task->used_mib);
+    const bool is_rising = added_mib >= GROWTH_MIB && added_mib * RISING_NS > used_mib * passed_ns;
     const bool has_grown =
+        (is_rising && used_mib > task->mark_mib) ||
         used_mib > task->mark_mib + pxi_max (task->mark_mib / GROWTH_PART, GROWTH_MIB);
     const bool is_dormant = is_asleep && task->is_asleep && used_mib <= PACING_TINY_MIB;
     if (has_grown) {

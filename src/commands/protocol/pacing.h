@@ -23,7 +23,7 @@ enum {
 /* If all tasks sleep for so long, they may be waiting for one that has not started. */
 #define PACING_STALL_NS UINT64_C (30000000000)
 
-/* What this host has seen of one kind of task. */
+/* The measurements of one kind of task on this host. */
 typedef struct pacing_kind {
     uint64_t key, used_ns; /* used_ns 0 = a free entry */
     uint32_t n_ended;
@@ -49,7 +49,7 @@ typedef struct pacing {
     pacing_kind kinds[PACING_KINDS_MAX];
 } pacing;
 
-/* Prepare a task that wants to start. `key` identifies its kind. It will run in a process that has `used_mib` already. */
+/* Prepare a task that wants to start. `key` identifies its kind. Its process has `used_mib` already. */
 void pacing_prepare (pacing *host, pacing_task *task, uint64_t key, const estimate *expected,
                      uint64_t used_mib, uint64_t now_ns);
 /* Return whether the task may start whatever is free, and ahead of others. */

@@ -1,8 +1,10 @@
 #include "commands/worker/sampling.h"
 
 #include <fcntl.h>
+#include <linux/kcmp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "agent/process/verdict.h"
@@ -64,6 +66,7 @@ uint64_t sampling_count_kills (void)
 
 typedef struct process {
     uint64_t used_kib, files_kib, peak_kib, n_threads;
+    pid_t parent;
     bool is_runnable;
 } process;
 
@@ -77,6 +80,7 @@ static process read_status (pid_t pid)
                      .files_kib = files_kib,
                      .peak_kib = find_number (text, "\nVmHWM:"),
                      .n_threads = find_number (text, "\nThreads:"),
+                     .parent = (pid_t)find_number (text, "\nPPid:"),
                      .is_runnable = strstr (text, "\nState:\tR") != NULL};
 }
 
@@ -112,6 +116,12 @@ static uint64_t read_share_kib (pid_t pid, uint64_t whole_kib)
     return all_kib ? pxi_above (all_kib, files_kib) + find_number (text, "\nSwapPss:") : whole_kib;
 }
 
+/* Between vfork () and exec (), a process shows all the memory of its parent as its own. */
+static bool is_borrowing (pid_t pid, pid_t parent)
+{
+    return syscall (SYS_kcmp, pid, parent, KCMP_VM, 0, 0) == 0;
+}
+
 sampled sampling_read_tree (pid_t pid)
 {
     static pxi_descendants below;
@@ -122,8 +132,9 @@ sampled sampling_read_tree (pid_t pid)
     for (uint32_t i = 0; i <= below.n; i++) {
         const pid_t own = i ? below.pids[i - 1] : pid;
         const process one = read_status (own);
-        sizes_kib[i] = one.used_kib;
-        n_large += one.used_kib >= SHARED_KIB;
+        sizes_kib[i] =
+            i && one.used_kib >= SHARED_KIB && is_borrowing (own, one.parent) ? 0 : one.used_kib;
+        n_large += sizes_kib[i] >= SHARED_KIB;
         found.peak_mib = i ? found.peak_mib : one.peak_kib >> 10;
         found.files_mib = pxi_max (found.files_mib, one.files_kib >> 10);
         found.n_runnable += one.n_threads > 1 ? count_runnable (own) : one.is_runnable;

@@ -102,16 +102,17 @@ def test_a_number_limits_a_detached_job(cluster):
     assert step_through(cluster, job) == 2 and sorted(job.output.split()) == list('01234567')
 
 
-@pytest.mark.parametrize('words', [('--', 'hostname; : {}', ':::', *range(30)),
-                                   ('--persistent', '--', 'sh', '-c', 'while read -r _; do hostname; done', ':::', *range(30))])
+@pytest.mark.parametrize('words', [('--', 'hostname; : {}'),
+                                   ('--persistent', '--', 'sh', '-c', 'while read -r _; do hostname; done')])
 def test_the_number_0_runs_everything_locally(cluster, words):
     cluster.add_worker('--slots', 4)
-    done = cluster.run('peer-run', '--branch-number', 0, *words)
+    done = cluster.run('peer-run', '--branch-number', 0, *words, ':::', *range(30))
     assert (done.code, done.output, done.errors) == (0, 'near\n' * 30, '')
 
 
 @pytest.mark.parametrize('options, why', [
-    (('--branch-number', 0, '--not-here'), 'cannot be combined'), (('--branch-number', 0, '--need', 'os=linux'), '--need'),
+    (('--branch-number', 0, '--not-here'), 'cannot be combined'),
+    (('--branch-number', 0, '--need', 'os=linux'), '--need'),
     (('--branch-number', '-1'), 'expected a number'), (('--branch-number', ''), 'expected a number'),
     (('--branch-number', 'a=1'), 'only for Python'), (('--tune', '--no-profile'), 'cannot be combined'),
     (('--profile', 'missing.zpl'), 'No such file')])
@@ -123,7 +124,8 @@ def test_wrong_options_are_refused(cluster, options, why):
 def test_a_function_has_its_own_number(cluster):
     cluster.add_worker('--slots', 8)
     cluster.put('study.py', SCRIPT)
-    job = cluster.start('python3', 'study.py', 'flat', '--not-here', '--branch-number', 'query=1', '--branch-number', 'qeury=2')
+    job = cluster.start('python3', 'study.py', 'flat', '--not-here', '--branch-number', 'query=1',
+                        '--branch-number', 'qeury=2')
     assert sum(attempt.number >= 100 for attempt in cluster.held(5)) == 4
     assert step_through(cluster, job, lambda attempt: attempt.number < 100) == 1
     assert "names 'qeury', which was not called; the functions were query, compute" in job.errors
@@ -141,7 +143,8 @@ def test_each_line_of_a_script_gets_its_own_profile_without_arguments(cluster):
     cluster.put('job', '#!/bin/sh\npeer-run --not-here -- attend ::: $(seq 8) && peer-run -- echo secret ::: a b\n')
     cluster.release_all()
     tuned = cluster.run('peer-tune', '--budget', 6, '--json', '-', '--', './job', 'secret')
-    assert tuned.code == 0 and "'attend-" in tuned.errors and not re.search(r"'attend-\w+'=0", tuned.errors), tuned.errors
+    assert tuned.code == 0 and "'attend-" in tuned.errors, tuned.errors
+    assert not re.search(r"'attend-\w+'=0", tuned.errors)
     first, second = sorted((cluster.near.root / PROFILES).iterdir())
     assert first.name.startswith('attend-') and second.name.startswith('echo-')
     assert 'secret' not in first.read_text() + second.read_text()
@@ -185,10 +188,12 @@ def test_the_limit_on_all_loops_holds_across_the_calls_of_an_inner_loop(cluster,
     cluster.add_worker('--slots', 4)
     cluster.put('nested.c', NESTED)
     cluster.put('attend.h', (pytestconfig.rootpath / 'tests/lib/attend.h').read_text())
-    made = cluster.run('sh', '-c', 'cc -o nested nested.c $(pkg-config --cflags --libs peerexec)')
+    made = cluster.run('sh', '-c', 'cc -D_GNU_SOURCE -o nested nested.c $(pkg-config --cflags --libs peerexec)')
     assert made.code == 0, made.errors
+    tuner = cluster.start('peer-tune', '--budget', 2, '--', './nested', '--px-slots', 1, '--px-want', 2)
+    cluster.held(7)  # more than the outer loop has, so the first run sees the inner one
     cluster.release_all()
-    assert cluster.run('peer-tune', '--budget', 2, '--', './nested', '--px-slots', 1, '--px-want', 2).code == 0
+    assert cluster.finish(tuner).code == 0
     set_profile(cluster, 'all-loops', number)
     cluster.witness.holds = lambda attempt: True
     job = cluster.start('./nested', '--px-slots', 1, '--px-want', 2, '--px-no-learn')

@@ -8,6 +8,7 @@ The `order` of a step says why its outcome has to be that of a serial loop:
                    what is safe under xargs -P: appends, mkdir -p, and files under a lock"""
 
 import itertools
+import random
 import re
 import shlex
 
@@ -214,6 +215,8 @@ def draw_options(rng, order, is_worker):
                'independent': rng.choice(([], ['-j', '2'], ['-j', '3']))}[order]
     halts = ('soon,fail=1', 'soon,fail=2', 'soon,success=3', *(('now,fail=1',) if order == 'serial' else ()))
     more = ['--once'], ['--retries', str(rng.randrange(2, 4))], ['--halt', rng.choice(halts)]
+    aside = random.Random(repr(rng.getstate()))  # leaves the other draws of each seed as they are
+    options += ['--branch-number', str(aside.randrange(1, 4))] * (aside.random() < 0.3)
     return options + (rng.choice(more[:1 if is_worker else 3]) if rng.random() < 0.35 else [])
 
 
