@@ -386,15 +386,16 @@ static void learn_spec (pxi_agent *agent, pxi_agent_job *job, const pxi_action *
     pxi_tracing_begin (agent, job);
 }
 
-/* Tell the core of a limit on all loops of the job. With the number 0, its executors offer nothing. */
+/* Tell the core of a limit on all loops of the job. With the number 0, its executors offer nothing, unless they
+ * may run nothing: then it is as 1. */
 static void limit_all_loops (pxi_agent *agent, const pxi_agent_job *job)
 {
     const int32_t number = pxi_spec_all_loops (job->spec);
-    if (number > 0 && number < PXI_NUMBER_MAX)
+    if (number >= 0 && number < PXI_NUMBER_MAX)
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_NUMBER,
                                             .job = job->id,
                                             .token = PXI_ALL_POINTS,
-                                            .count = (uint32_t)number});
+                                            .count = number ? (uint32_t)number : 1});
 }
 
 static pxi_agent_executor *executor_for (pxi_agent *agent, pxi_agent_job *job,

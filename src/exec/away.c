@@ -63,8 +63,9 @@ int32_t pxi_away_all_loops (const pxi_pool *pool)
 int32_t pxi_away_number (const pxi_pool *pool, const char *point, bool *rises)
 {
     const bool is_limited = pool->all_loops >= 0 && pool->all_loops < PXI_NUMBER_MAX;
-    int32_t set =
-        is_limited && (!pool->all_loops || !pool->has_root) ? 0 : set_number (pool, point);
+    int32_t set = is_limited && ((!pool->all_loops && !pool->elsewhere) || !pool->has_root)
+                      ? 0
+                      : set_number (pool, point);
     if (rises)
         *rises = set < 0 && pool->config.default_rises;
     return set < 0 ? pool->config.branch_number : set;

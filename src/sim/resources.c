@@ -45,10 +45,11 @@ void pxi_sim_resources_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_acti
     job->served |= pxi_workload_size_bit (stated.cpus);
     if (peer->config->older && (stated.flags & PXI_RESOURCES_FALLBACK))
         return;
-    const uint64_t memory_mib =
-        stated.lapse_s ? pxi_min (stated.memory_mib, peer->config->memory_mib) : stated.memory_mib;
-    if (got->cpus != pxi_min (stated.cpus, peer->config->slots) || got->memory_mib != memory_mib ||
-        got->gpus != stated.gpus)
+    const bool is_stated = stated.lapse_s
+                               ? got->cpus <= stated.cpus && got->memory_mib <= stated.memory_mib
+                               : got->cpus == pxi_min (stated.cpus, peer->config->slots) &&
+                                     got->memory_mib == stated.memory_mib;
+    if (!is_stated || got->gpus != stated.gpus)
         pxi_check_broken (peer, "stated: s%llu runs without its resources",
                           (ull)run->attempt.key.subtask);
     check_space (peer, run);
@@ -95,9 +96,10 @@ void pxi_sim_resources_check (const pxi_sim_peer *peer, uint32_t n_roots)
     const uint32_t slots = peer->config->slots;
     uint32_t cpus = 0;
     PXI_LIST_EACH_OF (const pxi_sim_executor, executor, in_peer, &peer->executors) {
+        const bool is_reserved = !peer->config->older && !executor->job->config->tree.least.lapse_s;
         PXI_LIST_EACH_OF (const pxi_burst, burst, in_executor, &executor->bursts) {
             if (!burst->left_ns && !burst->cancelled && !executor->has_raced)
-                cpus += burst->cpus && !peer->config->older ? pxi_min (burst->cpus, slots) : 1;
+                cpus += burst->cpus && is_reserved ? pxi_min (burst->cpus, slots) : 1;
         }
     }
     if (cpus > slots + n_roots && !peer->world->config.notice_ns)

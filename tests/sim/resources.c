@@ -260,11 +260,27 @@ Test (resources, an_estimate_lapses_while_its_task_runs)
 {
     static scene in;
     begin (&in, 1, 3);
-    add_sized (&in, (pxi_job_owner){.user = ALICE}, 2, 9, HOUR_NS,
-               (pxi_resources){.cpus = 1, .memory_mib = 600, .lapse_s = 10});
-    for (uint32_t i = 0; i < 5; i++) {
-        run_until (&in, (10 * i + 10) * PXI_SECOND);
-        cr_expect_eq (pxi_world_n_running (in.world, 0), pxi_min (i + 1, 3), "step %u", i);
+    add_sized (&in, (pxi_job_owner){.user = ALICE}, 2, 1, HOUR_NS,
+               (pxi_resources){.cpus = 3, .memory_mib = 600, .lapse_s = 10});
+    add_sized (&in, (pxi_job_owner){.user = ALICE}, 4, 1, HOUR_NS,
+               (pxi_resources){.cpus = 1, .memory_mib = 600});
+    run_until (&in, 11 * PXI_SECOND);
+    cr_expect_eq (pxi_world_n_running (in.world, 1), 0);
+    run_until (&in, 14 * PXI_SECOND);
+    cr_expect_eq (pxi_world_n_running (in.world, 1), 1);
+    pxi_world_free (&in.world);
+}
+
+Test (resources, tasks_that_each_expect_a_whole_host_all_start_in_the_end)
+{
+    static scene in;
+    begin (&in, 1, 4);
+    add (&in, (pxi_job_owner){.user = ALICE}, 1, 1, HOUR_NS);
+    add_sized (&in, (pxi_job_owner){.user = ALICE}, 3, 3, HOUR_NS,
+               (pxi_resources){.cpus = 4, .memory_mib = 1000, .lapse_s = 10});
+    for (uint32_t i = 0; i < 4; i++) {
+        run_until (&in, (11 * i + 8) * PXI_SECOND);
+        cr_expect_eq (pxi_world_n_running (in.world, 1), i, "step %u", i);
     }
     pxi_world_free (&in.world);
 }

@@ -152,11 +152,33 @@ Test (commands_pacing, tasks_that_wait_for_each_other_do_not_hang)
     pacing host = {.running = {&host.running, &host.running}};
     pacing_task running;
     begin (&host, &running, exactly (500, 0), 100);
-    cr_assert_not (admits (&host, exactly (500, 0), 500, PACING_STALL_NS - 1));
-    cr_assert (admits (&host, exactly (500, 0), 500, PACING_STALL_NS));
-    cr_assert_not (admits (&host, exactly (500, ESTIMATE_WAS_KILLED), 500, PACING_STALL_NS));
+    cr_assert_not (admits (&host, exactly (500, 0), 400, PACING_STALL_NS - 1));
+    cr_assert (admits (&host, exactly (500, 0), 400, PACING_STALL_NS));
+    cr_assert_not (admits (&host, exactly (500, ESTIMATE_WAS_KILLED), 400, PACING_STALL_NS));
     pacing_observe (&running, 100, false, PACING_STALL_NS);
-    cr_assert_not (admits (&host, exactly (500, 0), 500, PACING_STALL_NS), "it computes");
+    cr_assert_not (admits (&host, exactly (500, 0), 400, PACING_STALL_NS), "it computes");
+}
+
+Test (commands_pacing, an_estimate_that_a_busy_task_never_reaches_ends)
+{
+    pacing host = {.running = {&host.running, &host.running}};
+    pacing_task running;
+    begin (&host, &running, exactly (500, 0), 10);
+    pacing_observe (&running, 10, false, 3000 * MS);
+    cr_assert_not (admits (&host, exactly (500, 0), 590, 3000 * MS));
+    pacing_observe (&running, 10, false, 5000 * MS);
+    cr_assert (admits (&host, exactly (500, 0), 590, 5000 * MS));
+}
+
+Test (commands_pacing, an_interpreter_gets_longer_to_show_its_size_if_it_may_start_only_once)
+{
+    for (uint32_t flags = 0; flags <= ESTIMATE_IS_ONCE; flags += ESTIMATE_IS_ONCE) {
+        pacing host = {.running = {&host.running, &host.running}};
+        pacing_task running;
+        begin (&host, &running, (estimate){.flags = flags}, 10);
+        pacing_observe (&running, 10, false, 700 * MS);
+        cr_assert_eq (admits (&host, (estimate){.flags = flags}, 490, 700 * MS), !flags);
+    }
 }
 
 /* ---- a model host ----------------------------------------------------------------------------- */

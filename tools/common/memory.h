@@ -17,4 +17,13 @@ static inline void memory_reuse (bool is_one_heap)
 #endif
 }
 
+/* Have free () return large buffers at once. */
+static inline void memory_spare (void)
+{
+#ifdef M_MMAP_THRESHOLD
+    mallopt (M_MMAP_THRESHOLD, 1 << 20);
+    mallopt (M_TRIM_THRESHOLD, 2 << 20);
+#endif
+}
+
 #endif

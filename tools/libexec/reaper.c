@@ -196,7 +196,8 @@ static void weigh_programs (const pxi_descendants *job, pid_t inner, uint32_t *p
     }
 }
 
-/* Kill the largest programs until the job is within its limit. False: the process of the tasks is the largest. */
+/* Kill the largest programs until the job is within its limit. False: the process of the tasks is too large by
+ * itself. */
 static bool kill_largest (const pxi_descendants *job, pid_t inner, uint64_t limit_kib,
                           pxi_victims *victims)
 {
@@ -208,10 +209,12 @@ static bool kill_largest (const pxi_descendants *job, pid_t inner, uint64_t limi
         uint32_t largest = 0;
         for (uint32_t i = 0; i < job->n; i++) {
             all_kib += sizes_kib[i];
-            inner_kib = job->pids[i] == inner ? sizes_kib[i] : inner_kib;
-            largest = sizes_kib[i] > sizes_kib[largest] ? i : largest;
+            if (job->pids[i] == inner)
+                inner_kib = sizes_kib[i];
+            else if (job->pids[largest] == inner || sizes_kib[i] > sizes_kib[largest])
+                largest = i;
         }
-        if (all_kib <= limit_kib || job->pids[largest] == inner)
+        if (all_kib <= limit_kib || inner_kib > limit_kib)
             return all_kib <= limit_kib;
         uint32_t at = victims->n % PXI_VICTIMS_MAX;
         victims->all[at].pid = job->pids[largest];

@@ -49,13 +49,19 @@ static void fail (const char *why)
     _exit (1);
 }
 
+enum { REUSE_LIMIT_MIB = 8192 };
+
 _Noreturn void serve (const serve_plan *plan)
 {
     library_functions library;
     folder = plan->folder;
     verdict = plan->page ? (void *)((char *)plan->page + PXI_VERDICT_OFFSET) : NULL;
     setvbuf (stdout, NULL, _IOLBF, 0); /* so that a crash loses no line */
-    memory_reuse (false);
+    /* The buffers that each thread keeps count towards --job-memory. */
+    if (verdict && verdict->victims.limit_mib && verdict->victims.limit_mib < REUSE_LIMIT_MIB)
+        memory_spare ();
+    else
+        memory_reuse (false);
     if (!library_load (&library))
         fail (dlerror ());
     if (!crash_catch (&library, plan->page) || !signals_leave_to_peer ())

@@ -63,7 +63,8 @@ static void print_file (void *context, const char *program, const char *path)
     visit_t *visit = context;
     pxi_learned learned;
     if (pxi_learned_read (path, &learned, why) != PX_OK) {
-        output_tell ("peer-tune: %s; to delete it, use --forget %s\n", why, program);
+        output_tell ("peer-tune: %s: %s; to delete this file, use --forget %s\n", path, why,
+                     program);
         visit->has_failed = true;
         return;
     }

@@ -175,7 +175,7 @@ static int check_settings (const settings_t *settings, budget_t *budget)
     if (!read_budget (settings->budget, budget))
         return complain (
             "--budget", "expected a number of runs from 2 to 1024, or a time such as 90s, 10m, 2h");
-    return EXIT_DONE;
+    return !settings->plot || report_prepare_plot (settings->plot) ? EXIT_DONE : EXIT_USAGE;
 }
 
 /* ---- the peer --------------------------------------------------------------------------------- */
@@ -315,9 +315,10 @@ int main (int argc, char **argv)
     options_end end = options_parse (&TABLE, argc, argv, true, &settings, &first);
     if (end != OPTIONS_RUN)
         return end == OPTIONS_SHOWN ? EXIT_DONE : EXIT_USAGE;
-    if ((settings.shows_learned || settings.forget) && first < argc)
+    if ((settings.shows_learned || settings.forget) &&
+        (first < argc || settings.json || (settings.shows_learned && settings.forget)))
         return complain (settings.forget ? "--forget" : "--learned",
-                         "cannot be combined with a program to tune");
+                         "takes no other option, and no program");
     if (settings.shows_learned || settings.forget)
         return settings.forget ? learned_forget (settings.forget) : learned_show ();
     files_raise_limit ();

@@ -37,14 +37,14 @@ static row_t row_of (const story_t *story, const pxi_tune_setting *setting)
     return row;
 }
 
-/* Settings that differ from the chosen one or from the default in this point alone, smallest value first, each once.
- * Returns how many. */
+/* Settings that differ from the winner, or without one from the default, in this point alone, smallest value first,
+ * each once. Returns how many. */
 static uint32_t line_of (const story_t *story, uint32_t point, row_t *line)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < story->n_tried; i++) {
         const pxi_tune_setting *setting = &story->tried[i].setting;
-        pxi_tune_setting best = story->result.best;
+        pxi_tune_setting best = story->result.setting;
         best.values[point] = setting->values[point];
         uint32_t at = 0;
         while (at < n && line[at].setting.values[point] < setting->values[point])
@@ -141,6 +141,10 @@ static void print_verdict (const story_t *story, const pxi_tune_result *result)
                    ? "No result: the search has ended early.\n"
                    : "No gain: no setting that was tried looks faster than the default.\n",
                stderr);
+        if (!result->is_given_up && !story->interrupted && story->settings->budget &&
+            result->n_runs < PXI_TUNE_RUNS_MIN)
+            fprintf (stderr, "Raise --budget: a search needs at least %d runs.\n",
+                     PXI_TUNE_RUNS_MIN + 1);
         return;
     }
     fputs (result->verdict == PXI_TUNE_BETTER ? "" : "No gain was confirmed: ", stderr);
@@ -336,11 +340,17 @@ static bool plot_point (const story_t *story, uint32_t point, const char *direct
            plot_svg (path, &chart);
 }
 
+bool report_prepare_plot (const char *directory)
+{
+    const bool is_made = mkdir (directory, 0755) == 0 || errno == EEXIST;
+    if (!is_made)
+        output_tell ("peer-tune: --plot: %s: %s\n", directory, strerror (errno));
+    return is_made;
+}
+
 bool report_plot (const story_t *story, const char *directory)
 {
-    bool drawn = mkdir (directory, 0755) == 0 || errno == EEXIST;
-    if (!drawn)
-        output_tell ("peer-tune: --plot: %s: %s\n", directory, strerror (errno));
+    bool drawn = true;
     for (uint32_t i = 0; drawn && i < story->n_points; i++)
         drawn = plot_point (story, i, directory);
     return drawn;

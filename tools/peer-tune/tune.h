@@ -170,6 +170,8 @@ int learned_forget (const char *name);
 
 void report_print (const story_t *story);
 bool report_json (const story_t *story, const char *path);
+/* Make the directory of the charts. False: that was said. */
+bool report_prepare_plot (const char *directory);
 bool report_plot (const story_t *story, const char *directory);
 
 #endif

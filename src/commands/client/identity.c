@@ -43,8 +43,10 @@ static bool find_label (const char *command, char label[LABEL_SIZE + 1])
     while ((is_found = split_next (command, &at, &word, &where)) && word.bytes &&
            word.bytes[strspn (word.bytes, SHELL_NAME)] == '=')
         continue;
-    const char *path =
-        is_found && word.bytes && !word.failed && !strchr (word.bytes, '{') ? word.bytes : "";
+    /* Behind an expansion or a redirection, the word may be part of a value. */
+    const bool is_plain =
+        is_found && word.bytes && !word.failed && strcspn (command, "`${<>\\") >= where.end;
+    const char *path = is_plain ? word.bytes : "";
     const char *name = strrchr (path, '/') ? strrchr (path, '/') + 1 : path;
     copy_clean (label, LABEL_SIZE, name, strcspn (name, ". \t\n"), "-");
     free (word.bytes);

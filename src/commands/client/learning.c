@@ -20,14 +20,24 @@ static bool find_path (const struct run *in, char path[PXI_PROFILE_PATH_MAX])
            !getenv (PEER_VARIABLE) && pxi_learned_path (in->program, path);
 }
 
+static void print_code (const struct run *in, char digest[PXI_DIGEST_HEX_SIZE])
+{
+    *digest = '\0';
+    if (pxi_digest_key (&in->code))
+        pxi_digest_hex (&in->code, digest);
+}
+
+/* The measurements of a script that has changed since are dropped. */
 void learning_open (struct run *in)
 {
-    char path[PXI_PROFILE_PATH_MAX], why[PX_WHY_SIZE];
+    char path[PXI_PROFILE_PATH_MAX], why[PX_WHY_SIZE], digest[PXI_DIGEST_HEX_SIZE];
     pxi_learned saved = {0};
     if (!find_path (in, path))
         return;
     in->learning.saves = pxi_learned_read (path, &saved, why) != PX_EVERSION;
-    for (uint32_t i = 0; i < saved.n; i++)
+    in->learning.has_run = saved.n != 0;
+    print_code (in, digest);
+    for (uint32_t i = 0; i < saved.n && strcmp (saved.digest, digest) == 0; i++)
         model_add (&in->learning.model, &saved.rows[i]);
     in->learning.n_read = in->learning.model.n_added;
     free (saved.rows);
@@ -39,8 +49,10 @@ void learning_close (struct run *in)
     char path[PXI_PROFILE_PATH_MAX];
     pxi_learned all = {0};
     if (in->learning.saves && in->learning.model.n_added > in->learning.n_read &&
-        find_path (in, path) && model_list (&in->learning.model, &all))
+        find_path (in, path) && model_list (&in->learning.model, &all)) {
+        print_code (in, all.digest);
         pxi_learned_write (path, &all);
+    }
     free (all.rows);
     model_clear (&in->learning.model);
 }
@@ -83,6 +95,9 @@ void learning_expect (struct run *in, struct command *sent, const fleet_command 
         sent->expected = model_estimate (&in->learning.model, &wanted);
     }
     estimate told = sent->expected;
+    /* In a list of commands, each may have another program. Hosts then pace the unknown ones as one kind. */
+    if (!in->shape.words[0] && !(told.flags & ESTIMATE_IS_KNOWN))
+        told.kind = 0;
     if (!may_reserve (in, sent, &to->driven))
         told.flags &= ~(uint32_t)ESTIMATE_RESERVES;
     const bool is_bound = in->hosts.hosts < 2 || sent->tokens.is_pinned || to->driven.worker.peer ||

@@ -244,11 +244,13 @@ static void start_next (struct run *in)
         control_no_more (in->control);
 }
 
-/* The window cannot tell how many commands fit into memory or GPUs, so after --halt some may still be queued. */
+/* The window cannot tell how many commands fit into memory, CPUs or GPUs, so after --halt some may still be queued. */
 static void withdraw_queued (struct run *in)
 {
     const command_plan *plan = &in->settings.fleet.head;
-    if (!control_halts (in->control) || in->order.stop || !(plan->memory || plan->needs_gpu))
+    const bool is_paced = plan->learns && !(in->is_alone && plan->fixes_local_slots);
+    if (!control_halts (in->control) || in->order.stop ||
+        !(plan->memory || plan->needs_gpu || is_paced))
         return;
     in->order.stop = COMMAND_START_NONE;
     give_order (in);

@@ -4,6 +4,7 @@
  * tokens, and a command holds one for as long as it may run remotely. Other commands are pinned to this host, or wait
  * here. The numbers come from --branch-number, or from tuning (api/tuning/external.h). */
 #include <string.h>
+#include <unistd.h>
 
 #include "api/tuning/external.h"
 #include "base/capacity.h"
@@ -108,6 +109,17 @@ static bool read_given (struct run *in, const char *given)
     return point || !run_complain ("--branch-number", "there are too many");
 }
 
+/* A damaged profile is only ignored if the user has not named it. Self-tuning may have yet to make it. */
+static bool check_profile (const char *path)
+{
+    char why[PX_WHY_SIZE] = "";
+    pxi_profiles all = {0};
+    const bool is_read =
+        access (path, F_OK) != 0 || pxi_profiles_load (path, NULL, NULL, &all, why) == PX_OK;
+    free (all.files);
+    return is_read || !run_complain ("--profile", why);
+}
+
 bool numbers_open (struct run *in)
 {
     struct settings *settings = &in->settings;
@@ -123,12 +135,14 @@ bool numbers_open (struct run *in)
         own->may_limit = own->points.n && in->kept;
         return true;
     }
+    if (settings->profile && !check_profile (settings->profile))
+        return false;
     /* Most command lines run only once, so "tune = yes" makes no profile for their first run. */
     const pxi_tuning_plan plan = {.profile = settings->no_profile ? NULL
                                              : settings->profile  ? settings->profile
                                                                   : "",
                                   .tunes = settings->tunes ||
-                                           (settings->fleet.tunes && in->learning.n_read)};
+                                           (settings->fleet.tunes && in->learning.has_run)};
     pxi_log_init (&own->log, tell, settings, PX_LOG_INFO);
     own->tuning = pxi_external_open (&own->log, &plan, &own->request, in->program, &in->code);
     own->may_limit = own->points.n || pxi_external_may_limit (own->tuning);

@@ -168,7 +168,7 @@ struct run {
     struct {
         model model;
         uint64_t n_read; /* measurements of earlier runs */
-        bool saves;
+        bool saves, has_run;
     } learning;
     text fetches;
     driver_hosts hosts;

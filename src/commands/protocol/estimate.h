@@ -10,6 +10,7 @@ enum {
     ESTIMATE_IS_SPECIFIC = 2, /* to its input, or to the size of that */
     ESTIMATE_RESERVES = 4,    /* the peer is to reserve it */
     ESTIMATE_WAS_KILLED = 8,  /* for memory, in an earlier start */
+    ESTIMATE_IS_ONCE = 16,    /* it would not start again after that */
 };
 
 typedef struct estimate {

@@ -3,8 +3,9 @@
 #include "base/number.h"
 
 #define MS UINT64_C (1000000)
-#define HALVING_NS (50 * MS)  /* of the expectation for an unknown kind */
+#define HALVING_NS (100 * MS) /* of the expectation for an unknown kind */
 #define SETTLE_NS (50 * MS)   /* without growth, beyond twice the longest pause of the kind */
+#define LATE_NS (2000 * MS)   /* the same, for a task with an estimate of its own */
 #define RISING_NS (8000 * MS) /* a task that would double within this time is growing */
 
 enum {
@@ -14,7 +15,8 @@ enum {
     SPREAD_PART = 4,    /* of the host, at most, stays free for a task that is larger than usual */
     GROWTH_PART = 16,   /* less than this part of a task's size is no growth, */
     GROWTH_MIB = 2,     /* nor is less than this */
-    TINY_WEIGHT = 5,    /* of the time in which a tiny task sleeps */
+    TINY_WEIGHT = 10,   /* of the time in which a tiny task sleeps */
+    ONCE_PART = 8,      /* of the time counts for another task that must not be killed */
     MEAN_TASKS = 16,    /* that make up the mean of a kind */
     FORGET_PART = 32,   /* of a kind's peak and pause, at each end */
 };
@@ -39,6 +41,11 @@ void pacing_prepare (pacing *host, pacing_task *task, uint64_t key, const estima
 static bool is_known (const pacing_task *task)
 {
     return (task->expected.flags & ESTIMATE_IS_KNOWN) || task->kind->n_ended >= ENDS_KNOWN;
+}
+
+static bool is_once (const pacing_task *task)
+{
+    return task->expected.flags & ESTIMATE_IS_ONCE;
 }
 
 /* The size that a task is expected to reach, and one that it may reach. */
@@ -70,7 +77,8 @@ static bool has_settled (const pacing_task *task)
     const uint64_t quiet_ns = task->seen_ns - task->grown_ns;
     const uint64_t pause_ns = pxi_max (kind->pause_ns, kind->n_ended ? 0 : told->run_ms * MS);
     if (told->flags & ESTIMATE_IS_SPECIFIC)
-        return false;
+        return quiet_ns > 2 * pxi_max (kind->pause_ns, told->run_ms * MS) +
+                              (told->flags & ESTIMATE_WAS_KILLED ? PACING_STALL_NS : LATE_NS);
     return quiet_ns > 2 * pause_ns + SETTLE_NS &&
            (is_known (task) || kind->calm_ns >= 4 * HALVING_NS);
 }
@@ -110,7 +118,8 @@ bool pacing_admits (const pacing *host, const pacing_task *task, uint64_t free_m
         spread_mib = pxi_max (spread_mib,
                               pxi_above (its.high_mib, pxi_max (its.usual_mib, other->used_mib)));
     }
-    return growth_mib + pxi_min (spread_mib, capacity_mib / SPREAD_PART) <= free_mib ||
+    return growth_mib + pxi_min (spread_mib, capacity_mib / (is_once (task) ? 1 : SPREAD_PART)) <=
+               free_mib ||
            (!(task->expected.flags & ESTIMATE_WAS_KILLED) && is_stalled (host, now_ns));
 }
 
@@ -141,7 +150,9 @@ void pacing_observe (pacing_task *task, uint64_t used_mib, bool is_asleep, uint6
         task->mark_mib = used_mib;
         task->grown_ns = now_ns;
     }
-    task->calm_ns = has_grown ? 0 : task->calm_ns + (is_dormant ? TINY_WEIGHT : 1) * passed_ns;
+    const uint64_t calm_ns = is_dormant ? TINY_WEIGHT * passed_ns : passed_ns;
+    task->calm_ns =
+        has_grown ? 0 : task->calm_ns + calm_ns / (is_once (task) && !is_dormant ? ONCE_PART : 1);
     kind->calm_ns =
         has_grown && used_mib > kind->peak_mib ? 0 : pxi_max (kind->calm_ns, task->calm_ns);
     kind->peak_mib = pxi_max (kind->peak_mib, used_mib);

@@ -76,8 +76,15 @@ void blame_memory (work *of, command_result *result, pid_t pid, uint32_t mark,
                    const pxi_child_death *death)
 {
     const uint32_t n_running = of->setup->n_running;
-    if ((find_victim (result, pid, mark) || find_kernels_victim (of, result, death)) &&
-        result->fault == FAULT_CROWDED && (!of->gate.is_paced || of->plan->is_detached))
+    if (!find_victim (result, pid, mark) && !find_kernels_victim (of, result, death))
+        return;
+    /* The outputs of other commands count towards the limit too, so only a run alone proves that it is too large. */
+    if (result->fault == FAULT_HUNGRY && of->gate.is_paced && !of->plan->is_detached &&
+        !of->plan->once && gate_has_shared (of)) {
+        result->fault = FAULT_CROWDED;
+        result->used_memory = command_pack_mib (result->memory_mib);
+    }
+    if (result->fault == FAULT_CROWDED && (!of->gate.is_paced || of->plan->is_detached))
         of->setup->running_max = n_running > 1 ? n_running - 1 : 1;
 }
 

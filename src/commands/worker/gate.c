@@ -237,6 +237,7 @@ bool gate_enter (work *of)
     if (!of->plan->learns)
         return true;
     work_read_estimate (of->notes, (size_t)(of->notes_end - of->notes), &expected);
+    expected.flags |= of->plan->once ? ESTIMATE_IS_ONCE : 0;
     own->is_paced = is_paced (of);
     pthread_mutex_lock (&lock);
     pacing_prepare (&host, &own->task, of->plan->nonce + expected.kind, &expected,
@@ -313,9 +314,9 @@ void gate_unwatch (work *of, const pxi_child_death *death, command_result *resul
     const uint64_t peak_mib = pxi_max (own->peak_mib, last_mib);
     /* On a crowded host, CPU time understates the threads that a program keeps busy. */
     const uint64_t tenths = pxi_max (own->sampled_ns ? 11 * own->runnable_ns / own->sampled_ns : 0,
-                                     death ? 11 * death->cpu_ns / run_ns : 0);
+                                     death && run_ns >= SMALL_NS ? 11 * death->cpu_ns / run_ns : 0);
     own->task.peak_mib = pxi_max (own->task.peak_mib, peak_mib);
-    own->has_finished = !result->exit_code && !(death && death->signal);
+    own->has_finished = !result->was_ended && !(death && (death->signal || death->code > 128));
     own->pid = 0;
     pthread_mutex_unlock (&lock);
     if (of->plan->is_detached)

@@ -71,6 +71,8 @@ typedef struct pxi_job_sized {
     pxi_size_queue spare; /* for all sizes, if memory runs out */
     uint32_t n_queued;
     uint64_t n_started;
+    uint64_t started_ns;   /* of the last one, or when subtasks began to wait */
+    bool is_stalled;       /* that is longer ago than the lapse time of a waiting estimate */
     pxi_resources largest; /* of its subtasks that have run at other peers */
     pxi_list workers;
     pxi_map workers_by_id;

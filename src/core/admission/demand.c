@@ -277,6 +277,7 @@ void pxi_demand_seek (pxi_core *core, pxi_job *job)
     if (sized->n_queued && core->now_ns >= sized->due_ns) {
         list_workers (core, job);
         pxi_sized_skip_full (job);
+        pxi_sized_find_stall (core, job);
         uint32_t n_failed = 0;
         while (n_failed < FAILED_MAX && fail_one (core, job))
             n_failed++;

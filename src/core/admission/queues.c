@@ -134,12 +134,31 @@ static void count (pxi_core *core, const pxi_subtask *subtask, int32_t change)
     subtask->job->sized->has_changed = core->seek_pending = core->slots_pending = true;
 }
 
+static void restart_wait (const pxi_core *core, pxi_job_sized *sized)
+{
+    sized->started_ns = core->now_ns;
+    sized->is_stalled = false;
+}
+
+/* The running tasks may be waiting for one that its estimate keeps out. So the next one starts without its estimate. */
+void pxi_sized_find_stall (pxi_core *core, pxi_job *job)
+{
+    pxi_job_sized *sized = job->sized;
+    PXI_LIST_EACH_OF (const pxi_size_queue, queue, base.in_job, &sized->queues) {
+        const uint64_t lapse_ns = pxi_sized_first (queue)->spec.resources.lapse_s * PXI_SECOND;
+        if (lapse_ns && !sized->is_stalled && core->now_ns >= sized->started_ns + lapse_ns)
+            sized->is_stalled = core->slots_pending = true;
+    }
+}
+
 /* Children go first, so that a tree is walked in depth. Any task may be waiting for a memoized result. */
 void pxi_sized_queue (pxi_core *core, pxi_subtask *subtask, uint64_t near)
 {
     const bool goes_first = is_nested (subtask) || subtask->spec.key.attempt;
     if (pxi_is_request (&subtask->spec.request) || pxi_is_request (&subtask->spec.parent))
         subtask->spec.resources.flags |= PXI_RESOURCES_NESTED;
+    if (!subtask->job->sized->n_queued)
+        restart_wait (core, subtask->job->sized);
     subtask->state = SUBTASK_QUEUED;
     subtask->queue = ensure_queue (core, subtask, subtask->branch->given ? near : 0);
     (goes_first ? pxi_list_add_first : pxi_list_add_last) (&subtask->queue->base.recipes,
@@ -191,6 +210,8 @@ pxi_resources pxi_sized_at (const pxi_core *core, const pxi_subtask *subtask, co
     const pxi_resources *size = &subtask->spec.resources;
     if (!size->lapse_s)
         return *size;
+    if (subtask->job->sized->is_stalled)
+        return (pxi_resources){.cpus = 1, .flags = size->flags, .lapse_s = size->lapse_s};
     const pxi_resources own = pxi_ledger_capacity (core);
     const pxi_asked_worker *worker = peer ? pxi_sized_worker (subtask->job, peer) : NULL;
     return !peer                            ? pxi_size_at (&own, *size)
@@ -294,6 +315,9 @@ pxi_subtask *pxi_sized_take (pxi_core *core, pxi_job *job, const pxi_peer *peer,
         pxi_list_remove (&queue->base.in_job);
         enlist (core, queue, subtask);
         pxi_sized_remove (core, subtask);
+        if (job->sized->is_stalled)
+            subtask->spec.resources = pxi_sized_at (core, subtask, peer);
+        restart_wait (core, job->sized);
         if (pxi_near_blocks (core, subtask))
             continue;
         subtask->state = SUBTASK_AWAY;

@@ -59,6 +59,8 @@ pxi_asked_worker *pxi_sized_worker (const pxi_job *job, const pxi_peer *peer);
 bool pxi_sized_may_fit (const pxi_core *core, const pxi_subtask *subtask, const pxi_peer *peer);
 /* Return what the subtask reserves at the peer, as far as that is known. */
 pxi_resources pxi_sized_at (const pxi_core *core, const pxi_subtask *subtask, const pxi_peer *peer);
+/* Shrink the job's estimates to one CPU if none of its subtasks has started for a lapse time. */
+void pxi_sized_find_stall (pxi_core *core, pxi_job *job);
 uint32_t pxi_sized_demands (pxi_core *core, pxi_job *job, const pxi_peer *peer,
                             pxi_demand demands[PXI_DEMANDS_MAX]);
 /* In each queue whose first subtask belongs to a full branch, let one of another branch go first. */

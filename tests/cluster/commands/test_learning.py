@@ -1,9 +1,13 @@
 """Hosts learn the memory and CPUs of commands and calls. tests/unit/commands_learning.c has the decisions."""
 
 import collections
+import os
 import re
+import signal
 
 import pytest
+
+import harness
 
 LEARNED = 'home/alice/.local/share/peerexec/learned'
 # Reports as NUMBER while it is small, and as 100 + NUMBER when it has its memory.
@@ -11,7 +15,7 @@ GROW = '''#!/usr/bin/python3
 import os, subprocess, sys
 def grow(number, mib):
     subprocess.run(['attend', str(number)], check=True)
-    data = b'x' * (mib << 20)
+    data = b'x' * (1 if os.path.exists('small') else mib << 20)
     subprocess.run(['attend', str(100 + number)], check=True)
     with open(f'{number}.out', 'a') as file:
         print(len(data) >> 20, file=file)
@@ -81,6 +85,34 @@ def test_killed_tasks_run_again_and_the_next_run_repeats_none(cluster, how):
     assert starts(cluster) - before == dict.fromkeys(range(1, 5), 1)
 
 
+@pytest.mark.parametrize('n_kills', [0, 1])
+def test_sigkill_means_lack_of_memory_only_if_the_kernel_has_counted_a_kill(cluster, n_kills):
+    """The test plays the kernel of the worker, with a file in place of its counters."""
+    worker = cluster.add_worker('--slots', 2)
+    counters = worker.root / 'run/vmstat'
+    counters.write_text('pgfault 1\noom_kill 7\n')
+    os.utime(counters, (0, 1))
+    harness.run('nsenter', '-t', worker.init, '-m', 'mount', '--bind', '/run/vmstat', '/proc/vmstat', check=True)
+    cluster.put('grow.py', GROW)
+    job = cluster.start('peer-run', '--not-here', '--', './grow.py', 100, ':::', 1, 2)
+    cluster.release(cluster.held(2)[0])
+    cluster.wait_for(lambda: max(attempt.number for attempt in cluster.witness.waiting) > 100 and
+                     counters.stat().st_atime)
+    counters.write_text(f'pgfault 1\noom_kill {7 + n_kills}\n')
+    largest = max(worker.pids(), key=lambda pid: int(open(f'/proc/{pid}/statm').read().split()[1]))
+    os.kill(largest, signal.SIGKILL)
+    cluster.release_all()
+    assert cluster.finish(job).code == 1 - n_kills, job.errors
+    assert len(outputs(cluster)) == 1 + n_kills and sum(starts(cluster).values()) == 2 + n_kills
+
+
+def test_the_outputs_of_earlier_commands_leave_the_limit_to_later_ones(cluster):
+    cluster.add_worker('--slots', 6, '--job-memory', '200M')
+    line = '[ {} = 0 ] && dd if=/dev/zero of=/dev/null bs=140M count=20 status=none || head -c {}M /dev/zero'
+    done = cluster.run('peer-run', '--not-here', '--results', 'out', '--', line, ':::', *range(3, 15), 0)
+    assert done.code == 0 and 'lost' not in done.errors, done.errors
+
+
 def test_a_command_with_once_fails_instead(cluster):
     cluster.add_worker('--slots', 4, '--job-memory', '600M')
     job = start(cluster, 'commands', 200, '--once')
@@ -103,11 +135,10 @@ def test_a_task_fails_only_if_it_fits_nowhere_and_an_estimate_excludes_no_host(c
     assert moved.code == 0 and outputs(cluster) == ['300\n'] * 4, moved.errors
 
     large.kill()
-    cluster.put('grow.py', GROW)
     path, = (cluster.near.root / LEARNED).iterdir()
     path.write_text(re.sub(r' 0 3\d\d 1 0 ', ' 0 900000 64 0 ', path.read_text()))
     assert learned(cluster)[0][4:] == ['900000', '64']
-    cluster.put('grow.py', GROW.replace('mib << 20', '1 << 20'))
+    cluster.put('small', '')
     cluster.release_all()
     words = ('./grow.py', 'calls', 300, '--not-here') if how == 'calls' else \
         ('peer-run', '--not-here', '--', './grow.py', 300, ':::', 1, 2, 3, 4)
@@ -128,6 +159,36 @@ def test_explicit_options_win(cluster, options):
     cluster.release_all()
     assert cluster.finish(job).code == 0
     assert (path.read_text() == text) == ('--no-learn' in options)
+
+
+def test_the_measurements_of_a_changed_script_are_dropped(cluster):
+    for text, count in ('true', '2'), ('true', '3'), (':', '2'):
+        cluster.put('step', f'#!/bin/sh\n{text}\n')
+        assert cluster.run('peer-run', '--cluster', 'none', '--', './step', ':::', 'a', count + text).code == 0
+        assert learned(cluster)[0][2::3] == [str(int(count) + (count == '3')), '1']
+
+
+def test_no_delayed_command_starts_after_a_halt(cluster):
+    cluster.add_worker('--slots', 4, '--job-memory', '200M')
+    line = '--not-here', '--halt', 'soon,fail=1', '--', 'attend {} && test ! -e fails', ':::', 1, 2, 3, 4
+    cluster.release_all()
+    assert cluster.run('peer-run', *line).code == 0
+    path, = (cluster.near.root / LEARNED).iterdir()
+    path.write_text(re.sub(r'\d+ 0 \d+ \d+ 0 attend', '90000000000 0 150 1 0 attend', path.read_text()))
+    cluster.put('fails', '')
+    cluster.witness.attempts.clear()
+    cluster.witness.holds = lambda attempt: True
+    job = cluster.start('peer-run', *line)
+    cluster.held()
+    cluster.release_all()
+    # One may start while the failure is on its way.
+    assert cluster.finish(job).code == 1 and len(cluster.witness.attempts) <= 2
+
+
+@pytest.mark.parametrize('line', ['P=${PW:-a hunter2} true', 'T=`echo hunter2` true', '</dev/null hunter2=1 true'])
+def test_a_value_is_not_taken_for_the_program(cluster, line):
+    assert cluster.run('peer-run', '--cluster', 'none', '--', line, ':::', 1).code == 0
+    assert learned(cluster)[0][1] == 'commands'
 
 
 def test_threads_are_counted_on_a_host_with_fewer_cpus(cluster):
