@@ -286,7 +286,8 @@ static bool names_task (char **words, int n_words)
 static int run_program (const settings_t *settings, const struct local_cluster *local,
                         story_t *story, bed_t *bed, const budget_t *budget)
 {
-    const char *local_join[] = {local->peers[0].address, NULL};
+    static const char *local_join[2];
+    local_join[0] = local->peers[0].address;
     px_peer_options *options = &bed->program->options;
     options->key = cluster_key (settings->key, settings->cluster, settings->join.items);
     options->join = local->n ? local_join : settings->join.items;

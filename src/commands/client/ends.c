@@ -527,7 +527,7 @@ static void take_back (struct run *in, struct command *command, fleet_end *unsta
 static bool leave_lane (struct run *in, struct command *command, int status)
 {
     const command_result *before = command->before.result;
-    bool was_trial = command->is_trial;
+    bool was_trial = before && command->is_trial;
     if (was_trial)
         verdicts_tried (&in->verdicts, before->peer,
                         command_status (before->exit_code, before->signal), status);

@@ -213,7 +213,7 @@ bool model_list (const model *of, pxi_learned *learned)
     const size_t n_max = of->inputs.n + of->kinds.n * MODEL_RECENT + 1;
     sample *all = calloc (n_max, sizeof *all);
     *learned = (pxi_learned){.rows = all ? calloc (n_max, sizeof *learned->rows) : NULL};
-    if (!learned->rows) {
+    if (!all || !learned->rows) {
         free (all);
         return false;
     }

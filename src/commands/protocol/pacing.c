@@ -127,10 +127,10 @@ void pacing_start (pacing *host, pacing_task *task, uint64_t now_ns)
 {
     task->started_ns = task->grown_ns = task->seen_ns = task->awake_ns = now_ns;
     task->mark_mib = task->used_mib;
-    task->has_shared = !pxi_list_is_empty (&host->running);
-    /* If there are several, they know it already. */
-    if (task->has_shared)
-        PXI_LIST_FIRST (pacing_task, in_running, &host->running)->has_shared = true;
+    /* If there are several others, they know it already. */
+    pacing_task *other = PXI_LIST_FIRST (pacing_task, in_running, &host->running);
+    if (other)
+        task->has_shared = other->has_shared = true;
     pxi_list_add_last (&host->running, &task->in_running);
 }
 

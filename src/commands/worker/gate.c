@@ -46,8 +46,9 @@ static uint32_t n_workers;
 /* Only the first task in the queue can start, and it wakes the next one when it leaves. */
 static void wake_first (void)
 {
-    if (!pxi_list_is_empty (&queue))
-        wait_wake (PXI_LIST_FIRST (work, gate.in_queue, &queue)->task);
+    const work *first = PXI_LIST_FIRST (work, gate.in_queue, &queue);
+    if (first)
+        wait_wake (first->task);
 }
 
 /* ---- the sampling thread ---------------------------------------------------------------------- */
@@ -109,7 +110,7 @@ static void *sample_all (void *unused)
             if (at->gate.pid && find_due_ns (&at->gate) < due_ns)
                 due_ns = find_due_ns (next = &at->gate);
         }
-        if (due_ns <= now_ns) {
+        if (next && due_ns <= now_ns) {
             sample (next);
             continue;
         }
@@ -186,7 +187,8 @@ static bool may_start (work *of)
     pacing_task *task = &of->gate.task;
     const uint64_t now_ns = pxi_clock_ns ();
     task->used_mib = find_worker_mib (of);
-    if (pacing_is_small (task))
+    /* A call that its driver has cancelled is ended right after its start. */
+    if (pacing_is_small (task) || work_is_killed (of->task, of->request->number))
         return true;
     if (queue.next != &of->gate.in_queue)
         return false;
@@ -220,8 +222,7 @@ static bool wait_for_memory (work *of)
             if (may_give_back (of))
                 break;
             until_ns = now_ns + patience_ns;
-        } else if (work_is_killed (of->task, of->request->number) ||
-                   !wait_on (&sleepers, &lock, of->task, pxi_min (until_ns, now_ns + AWAITED_NS))) {
+        } else if (!wait_on (&sleepers, &lock, of->task, pxi_min (until_ns, now_ns + AWAITED_NS))) {
             break;
         }
     }

@@ -55,7 +55,7 @@ pxi_resources pxi_size_at (const pxi_resources *capacity, pxi_resources size)
         return (pxi_resources){.cpus = 1, .flags = size.flags};
     size.memory_mib = pxi_min (size.memory_mib, capacity->memory_mib);
     size.cpus = (uint16_t)pxi_max (pxi_min (size.cpus, capacity->cpus), 1);
-    while (capacity->cpus % size.cpus > capacity->cpus / UNUSED_PART)
+    while (size.cpus > 1 && capacity->cpus % size.cpus > capacity->cpus / UNUSED_PART)
         size.cpus--;
     return size;
 }
