@@ -15,7 +15,8 @@ static pxi_report reports[PXI_KEYS_MAX];
 static pxi_returned results[PXI_RESULTS_MAX];
 static pxi_request_note requests[PXI_REQUESTS_MAX];
 
-static const pxi_resources LARGEST = {UINT32_MAX, UINT16_MAX, UINT8_MAX, PXI_GPUS_MAX, 3};
+static const pxi_resources LARGEST = {UINT32_MAX,   UINT16_MAX, UINT8_MAX,
+                                      PXI_GPUS_MAX, 3,          UINT16_MAX};
 
 static bool resources_same (const pxi_resources *a, const pxi_resources *b)
 {
