@@ -113,23 +113,29 @@ static const released releases[] = {
     {"peer-bench cluster", " sshlogin sshloginfile launcher time-limit "},
     {"peer-bench program", " sshlogin sshloginfile launcher hosts prepare show-output "},
     {0},
+    /* 0.6.0: the form for tasks has had these for longer */
+    {"peer-run --", " branch-number profile no-profile "},
 };
 
-/* Return the number of the release in which an option came, from 0. Options of no release have the highest one. */
+/* Return the number of the release in which an option came, from 0. Options of no release have the highest one. A row
+ * for one form of a program overrides that for the whole program. */
 static unsigned release_of (const char *program, const char *name)
 {
     char word[64];
-    unsigned number = 0;
+    unsigned number = 0, found = 0;
+    size_t found_length = 0;
     snprintf (word, sizeof word, " %s ", name);
     for (size_t i = 0; i < sizeof releases / sizeof *releases; i++) {
         const released *row = &releases[i];
         size_t length = row->program ? strlen (row->program) : 0;
         number += !length;
-        if (length && strncmp (program, row->program, length) == 0 &&
-            (!program[length] || program[length] == ' ') && strstr (row->names, word))
-            return number;
+        if (length > found_length && strncmp (program, row->program, length) == 0 &&
+            (!program[length] || program[length] == ' ') && strstr (row->names, word)) {
+            found = number;
+            found_length = length;
+        }
     }
-    return number;
+    return found_length ? found : number;
 }
 
 /* Does a newer option begin with these letters, and no other that is as old or older? */

@@ -156,7 +156,7 @@ static void fill_long_options (const option_table *table, long_option_table *to)
     options[n++] = (struct option){"help", optional_argument, NULL, HELP};
     options[n++] = (struct option){"version", no_argument, NULL, VERSION};
     options[n] = (struct option){0};
-    abbreviations_keep (table->program, options, to);
+    abbreviations_keep (table->form ? table->form : table->program, options, to);
 }
 
 static options_end wrong (const option_table *table, const char *what, const char *why)

@@ -182,7 +182,8 @@ def confirmation(user):
     (profile,), (history,) = user.files(), user.files('*.runs')
     write_history(history, 'confirm', {}, {'cube': 1}, (20, 20))
     done = user.run(PROGRAM, *LOCAL, '--px-tune')
-    yield 'cube = 64 (default)' in done.stderr and 'number = 1' not in profile.read_text(), \
+    yield 'tuning continues' in done.stderr and 'comparing' not in done.stderr and \
+        'number = 1' not in profile.read_text(), \
         'a winner that the pairs refute is not saved', done
     write_history(history, 'confirm', {}, {'cube': 1}, (20, 10))
     done = user.run(PROGRAM, *LOCAL, '--px-tune')
@@ -210,7 +211,8 @@ def released_files(user):
     profile.write_text(profile.read_text().replace('speed = 100', 'speed = 7'))
     done = user.run(BUILD / 'examples/scan', 40, '--px-local', 3, '--px-slots', 4, '--px-tune', '--px-report')
     yield f'profile {profile}' in done.stderr and user.files() == [profile], 'a profile of 0.4.0 is found', done
-    yield 'run 9: file = 1' in done.stderr and '# hosts = ' in profile.read_text(), 'and its search continues', done
+    yield 'run 9: file = 3 took' in done.stderr and 'number = 1 ' in profile.read_text() and \
+        '# hosts = ' in profile.read_text(), 'and its search continues', done
 
 
 def by_cluster_file(user):
