@@ -21,6 +21,7 @@ OURS = ['(', '-name', '*peerexec*', '-o', '-name', 'peer-*', '-o', '-name', 'pee
         '-user', 'peerexec', ')']
 # Places where the package system itself remembers services and packages, and those that are emptied at the next start
 REMEMBERED = ('/home/alice/.local/state/peerexec-redo',  # the user's own state, which no package owns
+              '/home/alice/.local/share/peerexec', '/home/carol/.local/share/peerexec',  # their learned measurements
               '/var/lib/dpkg/', '/var/lib/systemd/deb-systemd-helper-', '/etc/systemd/system/', '/var/log/', '/sys/',
               '/proc/', '/run/', '/root/', '/tmp/')
 
