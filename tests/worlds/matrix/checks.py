@@ -13,7 +13,8 @@ PREEMPT_AFTER_S = 5
 LEFT_S = 15  # idle time in which a peer must notice that a job is gone
 # Paths that may stay: the caches and empty directories of docs/guides/cache.md.
 CACHES = 'attached|blocks|bundles|opencl|packed|programs|recall-1'
-KEPT = re.compile(rf'/home/\w+/(\.cache(/peerexec(/[.\w-]+|/({CACHES})/.*)?)?|'
+KEPT = re.compile(r'/home/\w+/\.local(/share(/peerexec(/learned(/[\w-]+\.txt)?)?)?)?|'
+                  rf'/home/\w+/(\.cache(/peerexec(/[.\w-]+|/({CACHES})/.*)?)?|'
                   r'\.local(/state(/peerexec-(redo|attach-1))?)?|\.config(/peerexec(/cluster\.conf\.(log|lock))?)?)|'
                   r'(/var)?/tmp/peerexec-(redo-)?\d+')
 # Temporary files of the user's own programs, which an interrupted local run would leave, too.
