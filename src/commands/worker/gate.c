@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "base/thread.h"
 #include "commands/worker/attempt.h"
+#include "commands/worker/limits.h"
 #include "commands/worker/sampling.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/wait.h"
@@ -152,7 +153,7 @@ static uint64_t find_free_mib (uint64_t now_ns)
 {
     const uint64_t limit_mib = sampling_limit_mib ();
     if (!looked_ns || now_ns - looked_ns >= FRESH_NS) {
-        kernel_free_mib = sampling_free_mib ();
+        kernel_free_mib = limits_free_bytes () >> 20;
         own_mib = limit_mib ? sampling_read_process (getpid ()).used_mib : 0;
         looked_ns = now_ns;
     }

@@ -55,11 +55,16 @@ static uint64_t count_running (void)
     return n ? n - 1 : 0; /* without this thread */
 }
 
-static limits_host look (void)
+uint64_t limits_free_bytes (void)
 {
     uint64_t free = read_number ("/proc/meminfo", "MemAvailable:", UINT64_MAX >> 10) << 10;
     uint64_t left = pxi_cgroup_memory_left (&pxi_cgroup_own);
-    return (limits_host){count_running (), pxi_processors (), free < left ? free : left};
+    return pxi_min (free, left);
+}
+
+static limits_host look (void)
+{
+    return (limits_host){count_running (), pxi_processors (), limits_free_bytes ()};
 }
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */

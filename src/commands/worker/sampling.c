@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "agent/process/verdict.h"
-#include "base/cgroup.h"
 #include "base/descendants.h"
 #include "base/descriptor.h"
 #include "base/file.h"
@@ -48,14 +47,6 @@ uint64_t sampling_limit_mib (void)
 {
     const pxi_victims *victims = px_exec_victims ? px_exec_victims () : NULL;
     return victims ? victims->limit_mib : 0;
-}
-
-uint64_t sampling_free_mib (void)
-{
-    char text[TEXT_SIZE];
-    const bool is_told = strstr (read_text ("/proc/meminfo", text), "MemAvailable:") != NULL;
-    const uint64_t kib = is_told ? find_number (text, "MemAvailable:") : UINT32_MAX;
-    return pxi_min (kib >> 10, pxi_cgroup_memory_left (&pxi_cgroup_own) >> 20);
 }
 
 uint64_t sampling_count_kills (void)

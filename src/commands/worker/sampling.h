@@ -21,8 +21,6 @@ sampled sampling_read_tree (pid_t pid);
 sampled sampling_read_process (pid_t pid);
 /* Return --job-memory of this host; 0 = it has none. */
 uint64_t sampling_limit_mib (void);
-/* Return the memory that the kernel and the control groups have left. */
-uint64_t sampling_free_mib (void);
 /* Return how many processes the kernel has killed because memory ran out. */
 uint64_t sampling_count_kills (void);
 
