@@ -1,4 +1,4 @@
-/* The expected needs of a command or call, from those that have run before (client/model.h). They travel in a
+/* The expected needs of a command or call, from those that have run before (client/model.h). They are sent in a
  * NOTE_ESTIMATE. The root reserves them (px_task_expect ()), and the host paces starts by them (pacing.h). */
 #ifndef PXI_COMMANDS_PROTOCOL_ESTIMATE_H
 #define PXI_COMMANDS_PROTOCOL_ESTIMATE_H
