@@ -274,7 +274,7 @@ static const char *make_recipe (request_maker *by, request *to, parts *all,
         recipe_find_compiler (all->script, &found) && (packet->flags & CALL_IS_PLAIN);
     const char **compiler = list_strings (&found);
     recipe_describe (all->script, to->subject, sizeof to->subject);
-    all->plan.streams = all->plan.pipes_outputs = true;
+    all->plan.streams = true;
     all->plan.guards_input = packet->flags & CALL_HAS_INPUT;
     all->plan.merges_outputs = packet->flags & CALL_MERGES_OUTPUTS;
     if (compiler && is_alone && compiler_compiles (compiler))

@@ -81,7 +81,6 @@ typedef struct command_plan {
     bool has_driver;                     /* --driver: each request has its own resources */
     bool guards_input;                   /* a command that reads standard input is aborted */
     bool merges_outputs;                 /* standard error is the same file as standard output */
-    bool pipes_outputs;                  /* see commands/worker/drain.h */
     bool isolates; /* --isolate: no command runs in place, not even on the host of peer-run */
     bool
         may_share; /* a host without a virtual root runs commands in place if it shares the directory */

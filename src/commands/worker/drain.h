@@ -1,21 +1,28 @@
-/* Pipes in front of the files that collect a command's output. A command that opens /dev/stdout or /dev/stderr would
- * truncate such a file, and lose what it has printed. */
+/* Pipes in front of the files that collect a program's output. If the program had such a file itself, opening
+ * /dev/stdout or /dev/stderr would truncate it, or write at its beginning. watch_poll () empties the pipes. */
 #ifndef PXI_COMMANDS_WORKER_DRAIN_H
 #define PXI_COMMANDS_WORKER_DRAIN_H
 
-#include "commands/worker/work.h"
+#include <stdbool.h>
+
+enum { DRAIN_PIPES = 2 };
 
 typedef struct drain {
-    const int *files;   /* standard output and error */
-    int from[2], to[2]; /* the ends of their pipes; -1 = the command writes to the file */
+    int n;
+    int files[DRAIN_PIPES];
+    int from[DRAIN_PIPES], to[DRAIN_PIPES]; /* the ends of their pipes; -1 = closed */
+    bool is_wide[DRAIN_PIPES];              /* the pipe has been enlarged */
+    int error;                              /* errno with which output was lost; 0 = none */
 } drain;
 
-/* Open the pipes if the plan asks for them. False: errno says why. Close the drain in any case. */
-bool drain_open (drain *made, const work *of, const int files[2]);
-/* Return the descriptor that the command gets for standard output (0) or error (1). */
-int drain_end (const drain *of, int which);
-/* Move what is in the pipes to the files. If that fails, the command is aborted. */
-void drain_read (const drain *from, work *of);
+/* Open a pipe for each of `n` files. False: errno says why. Close the drain in any case. */
+bool drain_open (drain *made, const int *files, int n);
+/* Close the write ends, once the program has its own. */
+void drain_begin (drain *of);
+/* Move what is in one pipe, or in all, to the files. */
+void drain_read_one (drain *from, int which);
+void drain_read (drain *from);
+/* Read the rest, and close the pipes. What background processes print later is discarded. `of` may be all zeros. */
 void drain_close (drain *of);
 
 #endif

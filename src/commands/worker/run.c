@@ -1,9 +1,8 @@
 /* px_command.so: the module whose task runs a program.
  *
- * The program has a process group of its own, and no standard input but a block of --pipe. It prints to files in
- * memory: so its output is whole whatever it leaves running, and it never waits for a reader. The thread of the task
- * waits meanwhile, and its slot is the program's. A plan may put pipes in front of these files (drain.h), which that
- * thread reads. */
+ * The program has a process group of its own, and no standard input but a block of --pipe. The thread of the
+ * task waits meanwhile, and its slot is the program's. That thread collects the program's output in memory (drain.h),
+ * so the program never waits for the reader of peer-run. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -23,7 +22,6 @@
 #include "base/print.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
-#include "commands/worker/drain.h"
 #include "commands/worker/gate.h"
 #include "commands/worker/launch.h"
 #include "commands/worker/limits.h"
@@ -77,8 +75,6 @@ static bool open_streams (const work *of, int streams[STREAMS])
         streams[i] = pxi_child_fd (pxi_descriptor_memory (i ? "output" : "input"));
         if (streams[i] < 0)
             return false;
-        if (i) /* processes of one command write behind each other */
-            fcntl (streams[i], F_SETFL, O_APPEND);
     }
     if (of->plan->guards_input && !request->block_size)
         return open_guard (streams);
@@ -103,15 +99,13 @@ void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *a
 }
 
 /* Wait for the program's end, and end it if nobody wants it any more or its time is up. Return false if it was. */
-static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], const drain *pipes,
-                      uint64_t start_ns, pxi_child_death *death)
+static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], uint64_t start_ns,
+                      pxi_child_death *death)
 {
     uint64_t streamed[2] = {0, 0};
     const int *outputs = of->plan->streams ? streams + 1 : NULL;
     struct pollfd events[] = {{.fd = child->fd, .events = POLLIN},
-                              {.fd = of->root ? streams[GUARD] : -1, .events = POLLOUT},
-                              {.fd = pipes->from[0], .events = POLLIN},
-                              {.fd = pipes->from[1], .events = POLLIN}};
+                              {.fd = of->root ? streams[GUARD] : -1, .events = POLLOUT}};
     suspend_watch (of, child->pid);
     if (outputs)
         memcpy (of->watch.outputs, outputs, sizeof of->watch.outputs);
@@ -128,8 +122,6 @@ static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], co
         }
         outflow_poll (of, events, sizeof events / sizeof *events,
                       suspend_deadline_ns (of, until_ns));
-        if (events[2].revents || events[3].revents)
-            drain_read (pipes, of);
         if (events[1].revents) {
             vroot_abort (of->root, ABORT_SPECIAL, "/dev/stdin");
             events[1].fd = -1;
@@ -151,16 +143,14 @@ static bool has_processes (work *of)
 
 /* Processes that outlive the command lose their files with the virtual root or the observer. In place they would go
  * on. */
-static void wait_for_others (work *of, const drain *pipes, int errors)
+static void wait_for_others (work *of, int errors)
 {
     uint64_t began_ns = pxi_clock_ns (), until_ns = began_ns + LINGER_NS;
     if (!has_processes (of))
         return;
     attempt_announce_end (of);
-    while (has_processes (of) && !px_task_cancelled (of->task) && pxi_clock_ns () < until_ns) {
-        drain_read (pipes, of);
+    while (has_processes (of) && !px_task_cancelled (of->task) && pxi_clock_ns () < until_ns)
         watch_poll (of, NULL, 0, pxi_min (until_ns, pxi_backoff_ns (began_ns)));
-    }
     watch_resign (of);
     if (of->result.was_ended || !has_processes (of))
         return;
@@ -194,9 +184,8 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
     result->start_ns = pxi_clock_unix_ns ();
     uint64_t start_ns = pxi_clock_ns ();
     drain pipes;
-    const bool has_pipes = drain_open (&pipes, of, streams + 1);
-    const int given[3] = {streams[0], drain_end (&pipes, 0),
-                          drain_end (&pipes, !of->plan->merges_outputs)};
+    const bool has_pipes = drain_open (&pipes, streams + 1, 2);
+    const int given[3] = {streams[0], pipes.to[0], pipes.to[!of->plan->merges_outputs]};
     if (!has_pipes)
         of->error = errno;
     int error = has_pipes ? launch_start (&child, of, words, given) : LAUNCH_HOST_FAULT;
@@ -205,7 +194,10 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
         drain_close (&pipes);
         return false;
     }
+    drain_begin (&pipes);
+    of->drain = &pipes;
     if (error) {
+        drain_read (&pipes);
         bool is_shell = error == ENOENT && *of->place.shell && !strcmp (words[0], "/bin/sh");
         const char *program = is_shell ? of->place.shell : words[0];
         dprintf (streams[2], "%s: %s%s\n", program, strerror (error),
@@ -214,16 +206,21 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
         result->is_unstarted = true;
     } else {
         gate_watch (of, pid);
-        bool in_time = wait_for (of, &child, streams, &pipes, start_ns, &death);
+        bool in_time = wait_for (of, &child, streams, start_ns, &death);
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
         usage_record (result, &death);
         gate_unwatch (of, &death, result);
         blame_memory (of, result, pid, mark, &death);
         gate_leave (of);
-        wait_for_others (of, &pipes, streams[2]);
-        drain_read (&pipes, of);
+        wait_for_others (of, streams[2]);
     }
+    of->drain = NULL;
     drain_close (&pipes);
+    if (pipes.error) {
+        dprintf (streams[2], "peer-run: %s cannot store the command's output: %s\n", result->peer,
+                 strerror (pipes.error));
+        result->exit_code = EXIT_ABORTED;
+    }
     result->signal = death.signal;
     result->run_ns = pxi_clock_ns () - start_ns - of->suspension.total_ns;
     of->is_lost = !work_is_aborted (of) && blame_shutdown (of, result, start_ns);

@@ -77,6 +77,7 @@ typedef struct place {
     copy_tree *copy;  /* their directory in copy mode; NULL = none */
     uint64_t nonce;   /* of the run that either belongs to */
     int errors; /* a file in memory, the standard error of this slot's programs; 0 = not open yet */
+    drain drain;  /* in front of that file, while there is a program */
     off_t n_told; /* bytes of it that belong to earlier tasks */
     char *answer; /* as far as it has come */
     size_t size, room;
@@ -168,21 +169,25 @@ static int start (place *in, char *const *words, work *of)
 {
     int theirs[2];
     program *started = calloc (1, sizeof *started);
-    if (!started || !open_pipes (started->pipes, theirs)) {
+    if (!started || !drain_open (&in->drain, &in->errors, 1) ||
+        !open_pipes (started->pipes, theirs)) {
         of->error = errno;
+        drain_close (&in->drain);
         free (started);
         return of->result.is_like_here ? of->error : LAUNCH_HOST_FAULT;
     }
-    const int streams[] = {theirs[INPUT], theirs[OUTPUT], in->errors};
+    const int streams[] = {theirs[INPUT], theirs[OUTPUT], in->drain.to[0]};
     snprintf (started->name, sizeof started->name, "%s", words[0]);
     int error = launch_start (&started->child, of, words, streams);
     close_both (theirs);
+    drain_begin (&in->drain);
     if (!error) {
         started->order = open_order (started->pipes);
         started->is_wide = true;
         in->program = started;
         return 0;
     }
+    drain_close (&in->drain);
     close_both (started->pipes);
     free (started);
     return error;
@@ -205,6 +210,8 @@ static bool ends_soon (work *by, const program *ended)
 static void end (const exchange *of, bool by_itself, pxi_child_death *death)
 {
     program *ended = of->place->program;
+    drain *own = of->work->drain;
+    of->work->drain = &of->place->drain; /* which may be that of another slot */
     of->place->program = NULL;
     of->place->has_suspended = false;
     gate_forget_worker ((uint32_t)(of->place - places) + 1);
@@ -213,6 +220,8 @@ static void end (const exchange *of, bool by_itself, pxi_child_death *death)
     bool has_ended = by_itself && ends_soon (of->work, ended);
     const command_ending at_once = {0};
     launch_end (of->work, &ended->child, has_ended ? &at_once : &of->work->plan->ending, death);
+    drain_close (&of->place->drain);
+    of->work->drain = own;
     free (ended);
 }
 
@@ -422,6 +431,7 @@ static end_kind converse (exchange *of, command_result *result)
     suspend_watch (of->work, of->place->program->child.pid);
     gate_watch (of->work, of->place->program->child.pid);
     const end_kind how = send_and_receive (of);
+    drain_read (&of->place->drain);
     gate_unwatch (of->work, NULL, result);
     suspend_unwatch (of->work);
     watch_resign (of->work);
@@ -595,7 +605,6 @@ static bool open_place (place *of)
     int errors = pxi_child_fd (pxi_descriptor_memory ("errors"));
     if (errors < 0)
         return false;
-    fcntl (errors, F_SETFL, O_APPEND);
     of->errors = errors;
     return true;
 }
@@ -1001,6 +1010,7 @@ px_err server_answer (work *from)
                    ? work_give_back (from, errno)
                    : px_task_fail (task, "cannot create a temporary file for standard error: %s",
                                    strerror (errno));
+    from->drain = &in->drain;
     from->root = in->root;
     from->copy = in->copy;
     /* This process had another job before. */

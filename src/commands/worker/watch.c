@@ -157,8 +157,12 @@ static uint64_t enter (work *of)
 
 bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
 {
-    struct pollfd all[VROOT_FDS + 4];
+    struct pollfd all[VROOT_FDS + 4 + DRAIN_PIPES], *pipes = all + VROOT_FDS + n;
+    const int n_pipes = of->drain ? of->drain->n : 0;
+    const nfds_t n_all = VROOT_FDS + n + (nfds_t)n_pipes;
     bool is_ready = false;
+    for (int i = 0; i < n_pipes; i++)
+        pipes[i] = (struct pollfd){.fd = of->drain->from[i], .events = POLLIN};
     vroot_list_fds (of->root, all);
     if (of->copy) /* then there is no virtual root */
         all[0] = copy_pollfd (of->copy);
@@ -169,8 +173,8 @@ bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
     until_ns = pxi_min (until_ns, vroot_due_ns (of->root));
     pthread_mutex_unlock (&lock);
     if (of->watch.is_cancelled)
-        pxi_poll_until (all, VROOT_FDS + n, until_ns);
-    else if (wait_poll (of->task, all, VROOT_FDS + n, until_ns) == PX_ECANCELLED)
+        pxi_poll_until (all, n_all, until_ns);
+    else if (wait_poll (of->task, all, n_all, until_ns) == PX_ECANCELLED)
         of->watch.is_cancelled = true;
     for (nfds_t i = 0; i < n; i++)
         is_ready |= (fds[i].revents = all[VROOT_FDS + i].revents) != 0;
@@ -180,6 +184,10 @@ bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
         of->watch.is_cancelled)
         resign (of);
     pthread_mutex_unlock (&lock);
+    for (int i = 0; i < n_pipes; i++) {
+        if (pipes[i].revents)
+            drain_read_one (of->drain, i);
+    }
     if (of->copy)
         copy_serve (of->copy, all);
     vroot_serve (of->root, all);

@@ -5,8 +5,9 @@
 #include "commands/worker/wait.h"
 #include "commands/worker/work.h"
 
-/* Wait for at most four descriptors, serve the command's files meanwhile, and send heartbeats. Return true if one is
- * ready. The call also returns at the deadline, after an order, a suspension or new output, once after the task's
+/* Wait for at most four descriptors, and meanwhile serve the command's files, collect its output, and send
+ * heartbeats. Return true if one is ready.
+ * The call also returns at the deadline, after an order, a suspension or new output, once after the task's
  * cancellation, and spuriously: check for these before each call. */
 bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns);
 /* Return true if of->watch.outputs have grown since the last call. */

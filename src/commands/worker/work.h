@@ -12,6 +12,7 @@
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/variables.h"
 #include "commands/worker/copy/copy.h"
+#include "commands/worker/drain.h"
 #include "commands/worker/root/root.h"
 
 #pragma weak px_task_show_failure /* release 0.2.0 lacks it */
@@ -64,6 +65,7 @@ typedef struct work {
     text gpu_variable;  /* and CUDA_VISIBLE_DEVICES=... */
     driven_task driven; /* the head of the request; zero unless the plan is driven */
     int store;          /* commands/worker/store.h; 0 = none */
+    drain *drain;       /* of the running program; NULL = none */
     command_result result;
     int error;    /* the errno of LAUNCH_HOST_FAULT, if the virtual root has no fault */
     bool is_lost; /* this host shuts down: the result does not count */
