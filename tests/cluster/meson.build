@@ -137,6 +137,8 @@ test('cluster-long-commands', pytest, args: files('commands/test_long_commands.p
   timeout: 400, depends: [peerd, peer_run, peer_top, px_command, px_exec])
 test('cluster-system-calls', pytest, args: files('commands/test_system_calls.py'), protocol: 'tap', suite: 'cluster',
   timeout: 200, depends: [peerd, peer_run, px_command, px_exec])
+test('cluster-interleavings', pytest, args: files('commands/test_interleavings.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [cluster_fixture_needs, peer_tune])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-reuse', pytest, args: files('commands/test_reuse.py'), protocol: 'tap', suite: 'cluster',

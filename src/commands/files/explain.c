@@ -330,9 +330,9 @@ void commit_explain (const exports *command, const commit_fault *fault, bool wit
         [ABORT_UNSUPPORTED] = {"it uses a file operation on ", " that only works locally"},
         [ABORT_BACKGROUND] = {"it leaves a process running in the background", NULL},
         [ABORT_NOT_IN_SNAPSHOT] = {"it uses ", ", which was not sent with the job"},
-        [ABORT_SHARED_LIVE] = {"it updates the --live file ",
-                               " under a lock, but another process has changed that file too; do "
-                               "not use --live for files that several commands write"},
+        [ABORT_SHARED_LIVE] = {"it reads or updates the --live file ",
+                               ", which another process has changed too; do not use --live for "
+                               "files that several commands write, unless they only append"},
         [ABORT_HOST_PATH] = {"it uses ",
                              " by an absolute path, which copy mode cannot provide; use a relative "
                              "path"},

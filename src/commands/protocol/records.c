@@ -1,6 +1,7 @@
 #include "commands/protocol/records.h"
 
 #include <inttypes.h>
+#include <dirent.h>
 #include <limits.h>
 #include <pthread.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 
 #include "base/print.h"
 #include "base/prng.h"
+#include "commands/protocol/table.h"
 
 /* The path with a NUL byte follows, then the bytes. */
 typedef struct record_head {
@@ -187,6 +189,27 @@ static void choose_instructions (void)
 {
     int error = sodium_init ();
     (void)error;
+}
+
+bool listing_sum_for (const record *saw, const text *listing, uint64_t *sum)
+{
+    table ignored = {0};
+    const char *names = saw->bytes;
+    bool is_whole = !saw->size || !names[saw->size - 1];
+    for (size_t at = 0; is_whole && at < saw->size; at += strlen (names + at) + 1)
+        is_whole = table_get (&ignored, names + at, 0) != NULL;
+    *sum = 0;
+    for (size_t at = 0, size; at < listing->size; at += size) {
+        const char *entry = listing->bytes + at;
+        const bool is_directory =
+            (*entry == DT_DIR || *entry == DT_UNKNOWN) && strcmp (entry + 1, "__pycache__") != 0;
+        size = strlen (entry + 1) + 2;
+        if ((is_directory || !(saw->flags & SAW_ONLY_DIRECTORIES)) &&
+            !table_find (&ignored, entry + 1))
+            *sum += listing_sum (entry, size);
+    }
+    table_clear (&ignored);
+    return is_whole;
 }
 
 void block_digest (const void *bytes, size_t size, uint8_t digest[BLOCK_DIGEST_SIZE])

@@ -45,8 +45,10 @@ typedef enum record_kind {
 
     /* The log, part 1: the read set. A RECORD_SAW may have bytes: for each block of the file, the pxi_checksum () that
      * it must still have, or 0. */
-    RECORD_SAW,         /* `state` must still hold. flags: SAW_ */
-    RECORD_SAW_LISTING, /* `offset` is listing_sum (). flags: SAW_STRICT */
+    RECORD_SAW, /* `state` must still hold. flags: SAW_ */
+    /* `offset` is listing_sum_for (). flags: SAW_STRICT, SAW_ONLY_DIRECTORIES. bytes: names that do not count, each
+     * with a NUL byte. */
+    RECORD_SAW_LISTING,
     /* The virtual root cannot present this path. flags: an abort_cause. `offset` is the errno with which the file
      * could not be written to a shared file system, or 0. */
     RECORD_ABORT,
@@ -141,9 +143,10 @@ enum {
     /* Checksums cover all that it read, and `offset` is the ownership. For a symbolic link, `offset` is half the
      * checksum of its target. */
     SAW_IS_SUMMED = 1 << 12,
-    SAW_IS_STAMPED = 1 << 13,   /* the checksums need no comparison while the ctime is the same */
-    SAW_IS_REREAD = 1 << 14,    /* the command has also read an earlier version */
-    SAW_IS_PUBLISHED = 1 << 20, /* a live file, as the command has left it */
+    SAW_IS_STAMPED = 1 << 13, /* the checksums need no comparison while the ctime is the same */
+    SAW_IS_REREAD = 1 << 14,  /* the command has also read an earlier version */
+    SAW_ONLY_DIRECTORIES = 1 << 21, /* of a listing: other names do not count */
+    SAW_IS_PUBLISHED = 1 << 20,     /* a live file, as the command has left it */
 };
 
 /* The optional bytes of a SAW_EMPTINESS: the file may have stopped being empty, unless it begins with the line that the
@@ -294,6 +297,8 @@ int64_t file_tick_ns (int64_t stamp_ns);
 bool file_state_is_too_new (const file_state *state, int64_t now_ns);
 /* Return a checksum of the names in a listing that does not depend on their order. */
 uint64_t listing_sum (const char *listing, size_t size);
+/* Write the same for the names that count in a RECORD_SAW_LISTING. False: out of memory, or its bytes are malformed. */
+bool listing_sum_for (const record *saw, const text *listing, uint64_t *sum);
 /* Compute the BLAKE2b digest by which a block is cached. */
 void block_digest (const void *bytes, size_t size, uint8_t digest[BLOCK_DIGEST_SIZE]);
 

@@ -36,6 +36,13 @@ static commit_answer take_locks (transaction *in, const record *saw)
     return COMMIT_DONE;
 }
 
+/* Commands that link one input do not conflict, but a serial loop would see the links of the earlier ones. */
+static bool has_other_links (const transaction *in, const record *saw, const file_state *now)
+{
+    return in->plan->is_ordered && S_ISREG (saw->state.mode) && saw->state.inode == now->inode &&
+           !(saw->flags & (SAW_EMPTINESS | SAW_IDENTITY)) && saw->state.n_links != now->n_links;
+}
+
 static commit_answer check_saw (transaction *in, const record *saw)
 {
     file_state now;
@@ -44,7 +51,8 @@ static commit_answer check_saw (transaction *in, const record *saw)
         return COMMIT_DONE;
     commit_answer answer =
         saw->flags & (SAW_LOCKED | SAW_FLOCKED) ? take_locks (in, saw) : COMMIT_DONE;
-    if (!answer && changes_since (&in->facts, saw, &now) == CHANGES_REAL)
+    if (!answer &&
+        (changes_since (&in->facts, saw, &now) == CHANGES_REAL || has_other_links (in, saw, &now)))
         return transaction_refuse (
             in, saw->flags & SAW_IS_PUBLISHED ? ABORT_SHARED_LIVE : ABORT_CHANGED, saw->path);
     return answer;
@@ -54,13 +62,14 @@ static commit_answer check_saw (transaction *in, const record *saw)
 static commit_answer check_listing (transaction *in, const record *saw)
 {
     text listing = {0};
+    uint64_t sum;
     uint32_t verdict = rules_judge (in->plan->command, saw->path, S_IFDIR);
     if ((!in->plan->is_ordered && !(saw->flags & SAW_STRICT)) || (verdict & IS_CACHE))
         return COMMIT_DONE;
     if (!(verdict & ALLOWS_READ))
         return transaction_refuse (in, ABORT_NOT_EXPORTED, saw->path);
     bool holds = facts_list (&in->facts, saw->path, SIZE_MAX, &listing) >= 0
-                     ? listing_sum (listing.bytes, listing.size) == saw->offset
+                     ? listing_sum_for (saw, &listing, &sum) && sum == saw->offset
                      : !saw->offset && !facts_state (&in->facts, saw->path).state.mode;
     free (listing.bytes);
     return holds ? COMMIT_DONE : transaction_refuse (in, ABORT_CHANGED, saw->path);

@@ -1,12 +1,21 @@
-/* Looks at the size of a file that the command only appends to. A program may look in order to write a header line into
- * an empty file, so the file must then be empty at the commit if and only if it was (SAW_EMPTINESS).
+/* Looks at the size of a file that the command only appends to. Other commands append too, so the size that it sees is
+ * not the final one. The kernel also derives the file position from that size, and does not report lseek (SEEK_CUR).
  *
- * But Python looks in every open (), and all commands that begin with a new log would conflict. A look at an empty file
- * is settled like any read (refresh.c) if it precedes the command's writes: commands that start together under xargs
- * can all find the file empty. That would excuse a second header, too, which no user wants. So the look stays binding
- * if what the command writes first may be a header. */
+ * The size must be exact, so that the file joins the read set, if the command can rely on it:
+ *
+ * - It looks or appends under a lock, or with -j 1, unless the program is known to make no use of the size.
+ * - It looks again after its own write.
+ *
+ * Libraries look in every open (), and a program may do so in order to write a header line into an empty file. After
+ * any other look, the file must therefore be empty at the commit if and only if it was (SAW_EMPTINESS).
+ *
+ * But then all commands that begin with a new log would conflict. A look at an empty file is settled like any read
+ * (refresh.c) if it precedes the command's writes: commands that start together under xargs can all find the file
+ * empty. That would excuse a second header, too, which no user wants. So the look stays binding if what the command
+ * writes first may be a header. */
 #include <ctype.h>
 #include <string.h>
+#include <sys/syscall.h>
 
 #include "base/digest.h"
 #include "commands/worker/root/state.h"
@@ -16,6 +25,86 @@ static fact *fact_before (const node *file)
     return file->overwritten ? file->overwritten : file->fact;
 }
 
+/* ---- exact sizes ------------------------------------------------------------------------------ */
+
+/* Programs whose output does not depend on the size of the file that they write to, or on their position in it. A shell
+ * can test whether the file is empty. */
+#define FILTERS                                                                                    \
+    "cat|cut|date|echo|gawk|grep|head|hostname|mawk|paste|printf|sed|seq|sort|tail|tee|tr|uniq|wc"
+#define INDIFFERENT "@(bash|dash|" FILTERS ")"
+
+enum { LOCK_BYTES_MAX = 64, LOCK_NAMES_MAX = 2 }; /* a lock may hold the pid of its owner */
+
+bool appends_is_for_lock (const vroot *in, int flags)
+{
+    return !(flags & (O_ACCMODE | O_TRUNC | O_EXCL)) && caller_is (in, "flock");
+}
+
+/* A file without a fact was opened in an earlier transaction, or has been published. */
+bool appends_is_watched (const node *file)
+{
+    const fact *before = fact_before (file);
+    if (!S_ISREG (file->state.mode) || !file->only_appends ||
+        ((file->flags & FILE_IS_UNVALIDATED) && !file->is_published))
+        return false;
+    return before ? (file->has_change || file->is_lock_target) && !before->n_lookups
+                  : file->origin && file->n_open && !file->is_read && !file->is_consulted;
+}
+
+static void bind_size (vroot *in, node *file)
+{
+    if (file->is_published)
+        live_note_read (in, file);
+    else if (!fact_before (file))
+        file->is_read = true; /* see tree_is_held () */
+    tree_observe (file, 0);
+}
+
+/* Note that the caller can know the size. A command that cannot start again is not failed on that suspicion alone. */
+static void show_size (vroot *in, node *file)
+{
+    const bool is_exact = (in->view.turn & TURN_IS_ORDERED) || locks_may_guard (in, file);
+    if (in->plan.is_once || file->is_published ||
+        (!is_exact && (!in->view.is_guarded || file->size_shown == in->n_nodes)) ||
+        caller_is (in, INDIFFERENT))
+        return;
+    if (is_exact)
+        bind_size (in, file);
+    else
+        in->view.size_shown = file->size_shown = in->n_nodes;
+}
+
+/* Return true for a look that no library makes by itself. The C library examines standard output at its first use. */
+static bool is_deliberate (const vroot *in, const node *file, bool is_seek)
+{
+    if (in->caller != file->appender)
+        return is_seek && !file->was_opened_under_lock && locks_may_guard (in, file);
+    const system_call call = is_seek ? (system_call){0} : caller_read_call (in);
+    return is_seek || (int)call.arguments[0] > STDERR_FILENO;
+}
+
+void appends_note_open (const vroot *in, node *file)
+{
+    file->appender = 0;
+    file->was_opened_under_lock = locks_may_guard (in, file);
+}
+
+/* Only its removal shows that a new name was a lock. Temporary files are private, or have data. */
+void appends_note_removal (vroot *in, const node *removed)
+{
+    const bool is_small = S_ISDIR (removed->state.mode) ? removed->names.n <= LOCK_NAMES_MAX
+                                                        : removed->state.size <= LOCK_BYTES_MAX;
+    if (in->view.size_shown < removed->number || !is_small ||
+        !(removed->is_locked || (removed->is_exclusive && (removed->state.mode & 077))))
+        return;
+    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+        if (at->size_shown >= removed->number && appends_is_watched (at))
+            bind_size (in, at);
+    }
+}
+
+/* ---- emptiness -------------------------------------------------------------------------------- */
+
 /* The creation of the file itself hides nothing from other commands that append to it. */
 static bool can_settle (vroot *in, const node *file, fact *before)
 {
@@ -23,18 +112,28 @@ static bool can_settle (vroot *in, const node *file, fact *before)
            refresh_holds_now (in, before);
 }
 
-bool appends_note_look (vroot *in, const node *file)
+static void note_emptiness (vroot *in, const node *file)
 {
     fact *before = fact_before (file);
     if (!before || !file->has_change || !file->only_appends || file->dirty != NOWHERE ||
-        in->plan.is_once)
-        return false;
+        in->plan.is_once || (!before->n_lookups && caller_is (in, "@(" FILTERS ")")))
+        return;
     before->saw |= SAW_EMPTINESS;
     if (!before->n_lookups)
         refresh_pin (in, before); /* a refresh would forget the look */
     if (before->size_look != SIZE_IS_BINDING)
         before->size_look = can_settle (in, file, before) ? SIZE_IS_SETTLED : SIZE_IS_BINDING;
-    return before->size_look == SIZE_IS_SETTLED;
+}
+
+void appends_note_look (vroot *in, node *file, bool is_seek)
+{
+    const bool is_unwritten = fact_before (file) && !file->has_change;
+    if (appends_is_watched (file) &&
+        (is_unwritten || (is_deliberate (in, file, is_seek) && !caller_is (in, INDIFFERENT))))
+        bind_size (in, file);
+    if (appends_is_watched (file))
+        show_size (in, file);
+    note_emptiness (in, file);
 }
 
 /* Return true for one line of text. A comment, a byte order mark and a line with further data may all be headers. */
@@ -44,9 +143,12 @@ static bool is_log_entry (const char *bytes, size_t size)
            memchr (bytes, '\n', size) == bytes + size - 1;
 }
 
-void appends_note_write (const node *file, const char *bytes, size_t size)
+void appends_note_write (vroot *in, node *file, const char *bytes, size_t size)
 {
     fact *before = fact_before (file);
+    file->appender = in->caller;
+    if (appends_is_watched (file))
+        show_size (in, file);
     if (!before || before->size_look != SIZE_IS_SETTLED || file->dirty != NOWHERE)
         return;
     if (is_log_entry (bytes, size))

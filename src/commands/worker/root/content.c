@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/file.h"
@@ -101,6 +102,8 @@ static bool store (vroot *in, node *file, const char *bytes, size_t size, uint64
 
 void content_close (vroot *in, node *file)
 {
+    if (file->has_change && !file->closed_ns)
+        file->closed_ns = pxi_clock_ns ();
     direct_close (file);
     staging_close (in, file);
 }
@@ -187,10 +190,19 @@ int content_open (vroot *in, node *file, int flags)
     /* A disposable file may be replaced or locked unread. The submitter refuses its blocks. */
     if (!(file->flags & (FILE_READS | FILE_IS_DISPOSABLE)))
         return root_abort_at (in, ABORT_NOT_EXPORTED, file, NULL);
-    if (writes && (flags & (O_TRUNC | O_APPEND)) && (file->flags & FILE_WRITES) && looked &&
-        looked->n_lookups)
+    const bool may_be_blind = (file->flags & FILE_WRITES) && looked && looked->n_lookups,
+               is_for_lock = (may_be_blind || file->is_published) && !(flags & OPEN_FOR_EXEC) &&
+                             appends_is_for_lock (in, flags);
+    if (may_be_blind && (is_for_lock || (writes && (flags & (O_TRUNC | O_APPEND)))))
         looked->n_lookups--;
+    if (flags & O_APPEND)
+        appends_note_open (in, file);
+    file->is_lock_target |= is_for_lock;
     refresh_open (in, file);
+    if (is_for_lock)
+        return 0;
+    if ((flags & O_ACCMODE) != O_WRONLY && !(flags & (O_TRUNC | O_APPEND)))
+        live_note_read (in, file);
     if ((flags & O_TRUNC) && looked)
         detach (file, looked);
     file->is_read |= (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);
@@ -309,7 +321,7 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
         staging_begin (in, file, offset + size);
     if (error || in->is_aborted)
         return EIO;
-    appends_note_write (file, bytes, size);
+    appends_note_write (in, file, bytes, size);
     file->has_scratch = true;
     file->only_appends &= kind == WRITING_AT_END && offset == file->state.size;
     if (!file->only_appends && file->cut)

@@ -174,6 +174,7 @@ static struct fuse_entry_param entry_of (const vroot *in, node *of, bool is_fina
     if (of) {
         entry.attr = status_of (in, of);
         of->n_kernel++;
+        of->has_unseen_change = false;
     }
     return entry;
 }
@@ -219,10 +220,11 @@ static void on_forget (fuse_req_t request, fuse_ino_t number, uint64_t n)
 
 static void on_getattr (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
 {
-    const node *of = node_of (request, number);
-    const bool is_watched = appends_note_look (root_of (request), of);
+    node *of = node_of (request, number);
+    appends_note_look (root_of (request), of, file != NULL);
+    of->has_unseen_change = false;
     const struct stat status = status_of (root_of (request), of);
-    fuse.reply_attr (request, &status, is_watched ? 0 : LONG_S);
+    fuse.reply_attr (request, &status, appends_is_watched (of) ? 0 : LONG_S);
 }
 
 /* The kernel checks no permission for the names that it has cached. So a chmod () that closes a directory returns only
@@ -300,7 +302,7 @@ static void on_setattr (fuse_req_t request, fuse_ino_t number, struct stat *want
     if (error)
         fuse.reply_err (request, error);
     else if (!(which & FUSE_SET_ATTR_MODE) || !postpone_closing (request, of))
-        fuse.reply_attr (request, &status, LONG_S);
+        fuse.reply_attr (request, &status, appends_is_watched (of) ? 0 : LONG_S);
 }
 
 static void on_access (fuse_req_t request, fuse_ino_t number, int mask)
@@ -395,6 +397,7 @@ static void on_rename (fuse_req_t request, fuse_ino_t parent, const char *leaf,
 typedef struct listing {
     pxi_list in_root;
     text names;
+    bool may_be_import;
 } listing;
 
 static void listing_free (listing *of)
@@ -410,6 +413,7 @@ static void on_opendir (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     listing *made = may_read ? calloc (1, sizeof *made) : NULL;
     if (made) {
         pxi_list_add_last (&root_of (request)->listings, &made->in_root);
+        made->may_be_import = listings_is_import (root_of (request), node_of (request, number));
         file->fh = (uintptr_t)made;
         fuse.reply_open (request, file);
     } else {
@@ -422,14 +426,19 @@ static void on_readdir (fuse_req_t request, fuse_ino_t number, size_t size, off_
                         struct fuse_file_info *file)
 {
     vroot *in = root_of (request);
-    text *all = &((listing *)(uintptr_t)file->fh)->names;
+    listing *handle = (listing *)(uintptr_t)file->fh;
+    text *all = &handle->names;
     char *reply = malloc (size);
     size_t filled = 0;
     int error = reply ? 0 : root_fail (in);
     if (!error && !offset) {
         all->size = 0;
         text_add (all, "\4.\0\4..", sizeof "\4.\0\4..");
-        error = tree_list (in, node_of (request, number), all);
+        node *directory = node_of (request, number);
+        if (!handle->may_be_import)
+            listings_prepare (in, directory);
+        error = tree_list (in, directory, all);
+        error = error ? error : listings_show (in, directory, handle->may_be_import);
     }
     for (size_t at = (size_t)offset, n; !error && at + 1 < all->size; filled += n) {
         const char *listed = all->bytes + at;
@@ -460,11 +469,12 @@ static void on_releasedir (fuse_req_t request, fuse_ino_t number, struct fuse_fi
 /* ---- files ------------------------------------------------------------------------------------ */
 
 /* Count an open file, and return its handle: whether it can be mapped for writing. */
-static bool count_open (node *of, int flags)
+static bool count_open (vroot *in, node *of, int flags)
 {
     bool is_mappable = (flags & O_ACCMODE) == O_RDWR;
     of->n_open++;
     of->n_mappable += is_mappable;
+    in->n_mappable += is_mappable;
     return is_mappable;
 }
 
@@ -481,10 +491,11 @@ static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, 
     node *made;
     vroot *in = root_of (request);
     node *directory = node_of (request, parent);
-    int error = mode & (S_ISUID | S_ISGID)
-                    ? root_abort_at (in, ABORT_UNSUPPORTED, directory, leaf)
-                    : tree_make (in, directory, leaf, mask (request, parent, mode), NULL,
-                                 file->flags, &made);
+    const int flags = appends_is_for_lock (in, file->flags) ? O_WRONLY | O_APPEND : file->flags;
+    int error =
+        mode & (S_ISUID | S_ISGID)
+            ? root_abort_at (in, ABORT_UNSUPPORTED, directory, leaf)
+            : tree_make (in, directory, leaf, mask (request, parent, mode), NULL, flags, &made);
     if (error) {
         fuse.reply_err (request, error);
         return;
@@ -492,7 +503,8 @@ static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, 
     struct fuse_entry_param entry =
         entry_of (in, made, !in->plan.is_persistent && !made->only_appends);
     entry.attr_timeout = made->only_appends ? 0 : LONG_S;
-    file->fh = count_open (made, file->flags);
+    appends_note_open (in, made);
+    file->fh = count_open (in, made, file->flags);
     file->direct_io = writes_directly (file->flags);
     file->keep_cache = true;
     fuse.reply_create (request, &entry, file);
@@ -507,14 +519,15 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
         fuse.reply_err (request, error);
         return;
     }
-    if (file->flags & O_APPEND) /* so that a look at the size comes to on_getattr () */
+    if ((file->flags & O_APPEND) ||
+        of->is_lock_target) /* so that a look at the size comes to on_getattr () */
         fuse_invalidate (in, of);
     if ((file->flags & O_APPEND) && (file->flags & O_ACCMODE) == O_RDWR)
         tree_observe (of, 0);
     enum { NO_FLUSH = 1 << 5 /* kernels before 5.16 ignore it */ };
     /* A flush only releases locks. Those on a file that nobody may change can wait for its release. */
     const struct fuse_open_out reply = {
-        .fh = count_open (of, file->flags),
+        .fh = count_open (in, of, file->flags),
         .open_flags = (is_of_proxy (request) && of->has_stale_pages ? 0 : FOPEN_KEEP_CACHE) |
                       (writes_directly (file->flags) ? FOPEN_DIRECT_IO : 0) |
                       (of->flags & FILE_IS_CHANGEABLE ? 0 : NO_FLUSH)};
@@ -525,6 +538,8 @@ static void on_read (fuse_req_t request, fuse_ino_t number, size_t size, off_t o
                      struct fuse_file_info *file)
 {
     char *bytes = malloc (size + 1);
+    if ((file->flags & O_ACCMODE) != O_WRONLY && node_of (request, number)->cut)
+        live_note_read (root_of (request), node_of (request, number));
     int error = bytes ? content_read (root_of (request), node_of (request, number), bytes, &size,
                                       (uint64_t)offset)
                       : root_fail (root_of (request));
@@ -586,6 +601,7 @@ static void on_release (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     node *of = node_of (request, number);
     const struct fuse_release_in *sent = (const void *)(head_of (request) + 1);
     of->n_mappable -= sent->fh != 0;
+    in->n_mappable -= sent->fh != 0;
     if (!--of->n_open) {
         locks_release (in, of, LOCKS_ANY_OWNER);
         refresh_close (in, of);

@@ -2,9 +2,12 @@
  *
  * Such a commit takes the changes of all live files out of the transaction, together with the changes that they depend
  * on: the directories above them, and earlier files of the same names. So it shows the live files as they were at one
- * instant. From then on the command keeps its own view of these paths, and they are not validated.
- * Under a lock that would lose the updates of others, so log.c checks that there are none. */
+ * instant. From then on the command keeps its own view of these paths, and cannot run again without repeating what
+ * it has published. So it fails if it reads such a file that another process has changed.
+ *
+ * Names that may be locks are not published, because a discarded attempt would never release them. */
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,13 +60,48 @@ static bool is_live (vroot *in, const change *step)
            (tree_path (in, step->node, NULL, path) && log_matches (patterns, path));
 }
 
+#define LOCK_NAME "?(*[!a-z])@(lock|lck|mutex|pid)?(dir|file)?([!a-z]*)"
+
+static bool is_empty (const node *of)
+{
+    TABLE_EACH (const name, at, &of->names) {
+        if (at->is_changed)
+            return false;
+    }
+    return S_ISDIR (of->state.mode) || !of->state.size;
+}
+
+/* Return true for a lock that the command may hold, and for the files in it. */
+static bool is_withheld (const node *of)
+{
+    for (const node *at = of; at->is_new && at->parent; at = at->parent) {
+        if (at->is_exclusive &&
+            (is_empty (at) || fnmatch (LOCK_NAME, at->leaf, FNM_EXTMATCH | FNM_CASEFOLD) == 0))
+            return true;
+    }
+    return false;
+}
+
+/* Select the new directories that a selected file has passed through. Return true if there are any. */
+static bool select_parents (const change *step)
+{
+    bool has_any = false;
+    for (int i = 0; i < 2 && step->node->is_selected && step->node->state.n_links; i++) {
+        node *parent = step->parents[i];
+        if (parent && parent->is_new && !parent->is_selected)
+            has_any = parent->is_selected = true;
+    }
+    return has_any;
+}
+
 /* Set `is_selected` of the nodes whose changes are published. */
 static void select_all (vroot *in, selection *made)
 {
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
         at->is_selected = false;
     EACH_CHANGE (at, in)
-        at->node->is_selected |= !(at->node->flags & FILE_IS_DISPOSABLE) && is_live (in, at);
+        at->node->is_selected |=
+            !(at->node->flags & FILE_IS_DISPOSABLE) && is_live (in, at) && !is_withheld (at->node);
     for (bool has_more = true; has_more;) {
         has_more = false;
         EACH_CHANGE (at, in) {
@@ -74,8 +112,10 @@ static void select_all (vroot *in, selection *made)
         }
         EACH_CHANGE (at, in) {
             if (!at->node->is_selected &&
-                (is_related (made, at->path) || is_related (made, at->old_path)))
+                (is_related (made, at->path) || is_related (made, at->old_path)) &&
+                !is_withheld (at->node))
                 has_more = at->node->is_selected = true;
+            has_more |= select_parents (at);
         }
     }
     errno = ENOMEM;
@@ -116,6 +156,8 @@ vroot_live vroot_select_live (vroot *of)
     EACH_CHANGE (at, of) {
         if (at->node->is_selected && state_of (at->node) > found)
             found = state_of (at->node);
+        /* An empty file may get data without a further change. */
+        of->live.has_changed |= at->node->is_exclusive && at->node->n_open && !at->node->state.size;
     }
     return of->is_aborted ? VROOT_LIVE_NONE : found;
 }
@@ -132,6 +174,18 @@ bool vroot_has_closed_live (const vroot *of)
 
 /* ---- after it --------------------------------------------------------------------------------- */
 
+/* A publication with new names has validated the listings so far. Later ones must have those names. */
+static void release_listing (vroot *in, fact *directory)
+{
+    shown *listed = table_find (&in->shown, table_key (directory));
+    directory->has_live_names = true;
+    if (!in->live.has_new_paths)
+        return;
+    directory->view.listed.checked_ns = 0;
+    if (listed)
+        listings_forget (listed);
+}
+
 /* Below a moved directory the submitter now has other files, so those facts are fetched again. */
 static void release_facts (vroot *in, const selection *paths)
 {
@@ -139,7 +193,8 @@ static void release_facts (vroot *in, const selection *paths)
         const char *path = table_key (at);
         const bool *moves = table_find (&paths->changed, path),
                    is_below = is_below_moved (paths, path);
-        at->has_live_names |= table_find (&paths->above, path) != NULL;
+        if (table_find (&paths->above, path))
+            release_listing (in, at);
         if (!moves && !is_below)
             continue;
         at->is_live = at->has_live_names = true;
@@ -157,6 +212,8 @@ static void rebase (vroot *in, node *of, const table *states)
     of->sums.size = 0;
     of->is_published = S_ISREG (of->state.mode);
     of->published_size = of->state.size;
+    of->is_consulted =
+        has_path && of->n_mappable && !of->only_appends; /* its pages may be cached */
     if (of->is_published)
         of->flags |= FILE_IS_CACHE;
     if (!has_path || (of->lock_path && strcmp (of->lock_path, path))) {
@@ -208,6 +265,24 @@ void vroot_take_published (vroot *of, record_reader changed)
     selection_clear (&paths);
     table_clear (&states);
     remove_selected_changes (of);
+}
+
+/* The size differs if the publication has appended behind other commands. */
+void live_note_read (vroot *in, node *file)
+{
+    text request = {0};
+    record_reader reply = {0};
+    record told = {0};
+    if (!file->is_published || file->is_consulted || !file->origin || !file->state.n_links ||
+        !file->cut || !in->plan.ask)
+        return;
+    file->is_consulted = true;
+    record_add (&request, &(record){RECORD_WANT_FILE, .path = file->origin});
+    if (root_ask (in, &request, &reply) &&
+        (!record_next (&reply, &told) || told.state.inode != file->base.inode ||
+         told.state.mtime_ns != file->base.mtime_ns || told.state.size != file->published_size))
+        vroot_abort (in, ABORT_SHARED_LIVE, file->origin);
+    free (request.bytes);
 }
 
 /* A directory that another command has reserved may appear later. */

@@ -57,6 +57,19 @@ const char *locks_path (const vroot *in, const node *file)
     return file->state.n_links && file->base.inode ? file->origin : NULL;
 }
 
+/* A new file with data is the command's own output, which libraries such as HDF5 lock. */
+bool locks_may_guard (const vroot *in, const node *file)
+{
+    const holder *all = (const void *)in->locks.holders.bytes;
+    for (size_t i = 0; i < in->locks.holders.size / sizeof *all; i++) {
+        const node *locked = all[i].file;
+        if (all[i].is_exclusive && (locked == file || (locks_path (in, locked) &&
+                                                       !(locked->is_new && locked->state.size))))
+            return true;
+    }
+    return false;
+}
+
 static void add_request (const node *file, const char *path, uint32_t flags,
                          const lock_request *asked, text *to)
 {
@@ -161,7 +174,7 @@ static void share_lock_file (node *file)
         return;
     file->is_lock_file = true;
     missing->n_lookups = 0;
-    missing->saw |= SAW_EMPTINESS;
+    missing->saw |= file->only_appends ? 0 : SAW_EMPTINESS; /* or else appends.c sees each look */
 }
 
 static void note_lock (vroot *in, node *file, const lock_request *asked)

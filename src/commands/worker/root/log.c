@@ -70,6 +70,7 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
                                       listing_sum (at->listing.bytes, at->listing.size),
                                       .path = saw.path});
     }
+    listings_add_reads (of, is_heartbeat, to);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
         bool has_sums = at->sums.size && (at->flags & FILE_IS_RACY);
         if (tree_is_held (at) || (has_sums && at->origin && at->fact && at->fact->file != at &&
@@ -107,18 +108,30 @@ static void add_locks (const vroot *of, text *to)
     }
 }
 
-/* A command that uses locks relies on nobody else changing the published files that it updates. */
+static void add_published_file (const node *file, text *to)
+{
+    if (file->is_published && file->origin)
+        record_add (to, &(record){.kind = RECORD_SAW,
+                                  .flags = SAW_IS_PUBLISHED,
+                                  .state = file->base,
+                                  .path = file->origin});
+}
+
+/* A command relies on nobody else changing the published files that it has read again, or updates under a lock. */
 static void add_published (vroot *of, bool only_selected, text *to)
 {
+    if (!of->plan.live)
+        return;
+    PXI_LIST_EACH_OF (const node, at, in_root, &of->nodes) {
+        if (at->is_consulted)
+            add_published_file (at, to);
+    }
     EACH_CHANGE (at, of) {
         const node *const both[] = {at->node, at->replaced};
         for (int i = 0; i < 2 && of->view.is_guarded && (!only_selected || at->node->is_selected);
              i++) {
-            if (both[i] && both[i]->is_published && both[i]->is_read && both[i]->origin)
-                record_add (to, &(record){.kind = RECORD_SAW,
-                                          .flags = SAW_IS_PUBLISHED,
-                                          .state = both[i]->base,
-                                          .path = both[i]->origin});
+            if (both[i] && both[i]->is_read && !both[i]->is_consulted)
+                add_published_file (both[i], to);
         }
     }
 }
@@ -228,8 +241,7 @@ static void add_data (writer *by, node *file)
     pxi_descriptor_close (fd);
 }
 
-/* Return true if the command opened a file to overwrite it or to append, and its state is not in the read set. */
-static bool is_blind (const node *file)
+bool log_is_blind (const node *file)
 {
     const fact *before = file->is_new ? file->overwritten : file->fact;
     return before && !before->n_lookups;
@@ -239,7 +251,7 @@ static void add_write (writer *by, const change *step)
 {
     node *file = step->node;
     bool is_cut = file->cut != NOWHERE;
-    if (!file->is_new && !is_cut && file->dirty == NOWHERE && !is_blind (file))
+    if (!file->is_new && !is_cut && file->dirty == NOWHERE && !log_is_blind (file))
         return;
     uint32_t flags = step->flags | (file->is_published ? WRITE_CREATES : 0) |
                      (file->was_rewritten ? WRITE_REWRITES : 0) |
@@ -247,9 +259,9 @@ static void add_write (writer *by, const change *step)
                       : file->only_appends ? WRITE_APPENDS
                                            : 0);
     add (by, &(record){RECORD_WRITE,
-                       flags | (is_blind (file) ? WRITE_IS_BLIND : 0),
+                       flags | (log_is_blind (file) ? WRITE_IS_BLIND : 0),
                        is_cut ? file->cut : 0,
-                       {.mode = is_blind (file) && !file->is_new ? file->base.mode : step->mode,
+                       {.mode = log_is_blind (file) && !file->is_new ? file->base.mode : step->mode,
                         .n_links = file->base.n_links,
                         .size = file->state.size},
                        step->path,
@@ -258,7 +270,7 @@ static void add_write (writer *by, const change *step)
     add_data (by, file);
 }
 
-static bool is_kept (const node *of)
+bool log_is_kept (const node *of)
 {
     return of->is_needed ||
            (!(of->flags & FILE_IS_DISPOSABLE) && (!of->is_new || of->state.n_links));
@@ -273,10 +285,10 @@ static void find_needed (vroot *in, bool only_selected)
         has_more = false;
         for (size_t i = in->changes.size / sizeof *all; i--;) {
             for (int k = 0;
-                 k < 2 && is_kept (all[i].node) && (!only_selected || all[i].node->is_selected);
+                 k < 2 && log_is_kept (all[i].node) && (!only_selected || all[i].node->is_selected);
                  k++) {
                 node *parent = all[i].parents[k];
-                has_more |= parent && !is_kept (parent);
+                has_more |= parent && !log_is_kept (parent);
                 if (parent)
                     parent->is_needed = true;
             }
@@ -302,8 +314,8 @@ static void add_change (writer *by, const change *step)
 {
     char path[PATH_MAX];
     const char *bytes = step->kind == RECORD_SYMLINK ? step->node->target : step->old_path;
-    if (!is_kept (step->node)) {
-        if (step->replaced && is_kept (step->replaced))
+    if (!log_is_kept (step->node)) {
+        if (step->replaced && log_is_kept (step->replaced))
             add (by, &(record){RECORD_REMOVE,
                                S_ISDIR (step->replaced->state.mode) ? REMOVE_DIRECTORY : 0,
                                .path = step->path});
@@ -507,7 +519,7 @@ bool vroot_write_log (vroot *of, char *const *returns, int fd)
     reservations_conclude (of);
     const uint64_t now_ns = pxi_clock_ns ();
     EACH_CHANGE (at, of)
-        of->has_synced |= is_kept (at->node) && now_ns - at->made_ns > WRITEBACK_NS;
+        of->has_synced |= log_is_kept (at->node) && now_ns - at->made_ns > WRITEBACK_NS;
     if (!of->is_aborted && of->plan.is_persistent)
         copy_staged_back (of, false);
     if (!of->is_aborted)

@@ -232,12 +232,18 @@ static bool is_excusable (const vroot *in, const fact *of)
                                  : !is_due (of) || !is_ordered (in);
 }
 
+bool refresh_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t first_ns)
+{
+    return n_looks >= POLLED_LOOKS ||
+           (n_rounds >= POLLED_ROUNDS && pxi_clock_ns () - first_ns >= POLLED_NS);
+}
+
 /* A program that locks a file expects others to have changed it before. */
 static bool is_polled (const vroot *in, const fact *of)
 {
     const uint64_t age_ns = pxi_clock_ns () - of->view.first_ns;
-    return of->view.was_polled || of->view.n_looks >= POLLED_LOOKS ||
-           (of->view.n_rounds >= POLLED_ROUNDS && age_ns >= POLLED_NS) ||
+    return of->view.was_polled ||
+           refresh_is_polling (of->view.n_looks, of->view.n_rounds, of->view.first_ns) ||
            (is_open (of) && (age_ns >= FOLLOWED_NS || of->file == in->view.locking));
 }
 

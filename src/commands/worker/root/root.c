@@ -187,6 +187,7 @@ static void forget_command (vroot *in)
 {
     in->listener = pxi_descriptor_close (in->listener);
     in->pid = 0;
+    in->n_mappable = 0;
     locks_release (in, NULL, LOCKS_ANY_OWNER);
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
         at->n_kernel = at->n_open = at->n_mappable = 0;

@@ -8,8 +8,6 @@
 #include <string.h>
 #include <sys/syscall.h>
 
-#include "base/descriptor.h"
-#include "base/file.h"
 #include "base/print.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
@@ -19,15 +17,8 @@ enum { USE_WAS_REMOVED = 1, USE_HAS_DATA = 2, USE_IS_LOCK = 4 }; /* of a path, s
 /* The kernel does not pass the flags of an open () to its lookup, but the caller is still in that system call. */
 bool scratch_is_truncating (const vroot *in)
 {
-    char path[64], line[256] = "", *at = line;
-    pxi_format (path, sizeof path, "/proc/%u/syscall", in->caller);
-    int fd = open (path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd < 0 ? -1 : pxi_file_read (fd, line, sizeof line - 1);
-    pxi_descriptor_close (fd);
-    unsigned long long words[4]; /* the number, and three arguments */
-    for (int i = 0; i < 4; i++)
-        words[i] = strtoull (at, &at, 0);
-    return size > 0 && words[0] == SYS_openat && (words[3] & O_TRUNC);
+    const system_call call = caller_read_call (in);
+    return call.number == SYS_openat && (call.arguments[2] & O_TRUNC);
 }
 
 static uint32_t uses_of (const table *all, const char *path)

@@ -7,6 +7,8 @@
  *     content.c   reading and writing regular files
  *     buffer.c    the latest writes, in memory
  *     appends.c   looks at the size of a file that is only appended to
+ *     listings.c  the directory listings that must hold at the commit
+ *     caller.c    the program and the system call behind a request
  *     live.c      files that are published while the command runs
  *     streams.c   large outputs that are sent while they grow
  *     staging.c   large outputs that are written to a shared file system
@@ -43,6 +45,7 @@
 
 typedef struct node node;
 typedef struct reuse reuse;
+typedef struct shown shown;
 
 /* The replies, by their numbers, between which something is known to have held on the submitter. */
 typedef struct period {
@@ -80,6 +83,7 @@ typedef struct view {
     size_t n_displaced;
     const node *locking; /* the file whose lock causes the present refresh; NULL = none */
     uint64_t n_writes;   /* that other commands cannot see yet */
+    uint64_t size_shown; /* the latest `size_shown` of any node */
     bool has_locked;
     bool is_guarded; /* the command has taken a lock, or created a name that may be one */
     bool is_refresh_due, is_refreshing, has_stale_pages;
@@ -206,15 +210,27 @@ struct node {
     bool is_read_back;           /* it was opened for reading after that, and was not empty */
     bool was_written_under_lock; /* the command held any lock at that change */
     bool is_untested;            /* it was created without O_EXCL, and without a look at the name */
+    bool is_exclusive;           /* it was created so that no other command can create it, too */
     bool is_lock_file;       /* and locked while it was empty, so others may have created it, too */
     bool is_reserved;        /* a new directory whose name the submitter has reserved */
     bool is_selected;        /* for the next publication of live files */
     bool is_published;       /* a regular file that was in one, */
     uint64_t published_size; /* with this size */
+    bool is_consulted;       /* and was read since */
     bool has_stale_pages;    /* in the kernel */
     bool is_abandoned;       /* see tree_abandon () */
     uint32_t locks;          /* the SAW_ flags of its locks in this transaction */
     char *lock_path;         /* by which the submitter has locked it; NULL = none */
+    /* appends.c's own: */
+    bool is_lock_target;        /* flock (1) has opened it, which counts as no look */
+    bool was_opened_under_lock; /* for appending, the last time */
+    uint32_t appender;          /* the thread that has last written since then; 0 = none */
+    uint64_t size_shown; /* n_nodes when its size may have been used under a lock name; 0 = never */
+    /* For listings.c: */
+    shown *shown;           /* of a directory; NULL = it was not listed */
+    bool has_unseen_change; /* its names have changed since the kernel last got its attributes */
+    uint64_t made_ns;       /* when it got its name, by a lookup or a change */
+    uint64_t closed_ns;     /* when it was first closed after a change; 0 = not yet */
     /* A regular file has its first `kept` bytes from the submitter, and the rest in its scratch file. */
     uint64_t kept;
     uint64_t cut,
@@ -264,7 +280,7 @@ struct vroot {
     int64_t skew_ns;  /* the submitter's clock minus this host's */
     disk_state disk;
     text served; /* paths of RECORD_SERVED, each with a NUL byte */
-    table facts, inodes, acls;
+    table facts, inodes, acls, shown;
     table
         staging; /* the directory for the staged files of this transaction, by device; "" = none */
     uint32_t caller;            /* the process of the kernel's present request */
@@ -279,6 +295,7 @@ struct vroot {
     text changes;             /* an array */
     view view;
     lock_state locks;
+    uint32_t n_mappable; /* of all nodes */
     uint32_t n_reservations;
     bool must_settle;  /* the commit needs locks, or directories that others have reserved */
     pxi_list listings; /* of open directories */
@@ -394,6 +411,8 @@ bool refresh_is_settled (const vroot *in, const fact *of);
 /* Return true if the command has waited for this state, which may therefore change again. `has_mutex`: it may have used
  * a name as a lock. */
 bool refresh_is_awaited (const vroot *in, const fact *of, bool has_mutex);
+/* Return true if so many looks, in so many rounds since `first_ns`, are polling. */
+bool refresh_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t first_ns);
 /* Return true if a read of a fact at this moment would be settled, were there no writes. This may ask the submitter. */
 bool refresh_holds_now (vroot *in, fact *of);
 /* Return true if a heartbeat should carry a fact, and note that it does. */
@@ -519,12 +538,49 @@ void buffer_release (write_buffer *of);
 
 /* ---- appends.c -------------------------------------------------------------------------------- */
 
-/* Note that the command may see the size of a file. Return true if the kernel must not cache it. */
-bool appends_note_look (vroot *in, const node *file);
-/* Call this before each write. */
-void appends_note_write (const node *file, const char *bytes, size_t size);
+/* Return true if an open () with these flags is that of flock (1), which only locks the file. */
+bool appends_is_for_lock (const vroot *in, int flags);
+void appends_note_open (const vroot *in, node *file);
+/* Note that the command may see the size of a file, perhaps as the result of lseek (). */
+void appends_note_look (vroot *in, node *file, bool is_seek);
+/* Return true if each look at the size of a file must be noted, so that the kernel must not cache it. */
+bool appends_is_watched (const node *file);
+/* Call these before each write, and after each removal. */
+void appends_note_write (vroot *in, node *file, const char *bytes, size_t size);
+void appends_note_removal (vroot *in, const node *removed);
 /* Relax the RECORD_SAW of a fact if the looks at its size allow that. */
 void appends_describe (const vroot *in, const fact *of, record *saw);
+
+/* ---- listings.c ------------------------------------------------------------------------------- */
+
+/* Return true if the present opendir () may belong to Python's search for a module. */
+bool listings_is_import (const vroot *in, const node *directory);
+/* Call these before and after tree_list (), if the command gets the names. */
+void listings_prepare (vroot *in, const node *directory);
+int listings_show (vroot *in, node *directory, bool may_be_import);
+void listings_add_reads (vroot *in, bool is_heartbeat, text *to);
+/* Take the listings of one directory, or of all, out of the read set. */
+void listings_forget (shown *of);
+void listings_clear (vroot *in);
+
+/* ---- caller.c --------------------------------------------------------------------------------- */
+
+typedef struct system_call {
+    long number; /* -1 = not known */
+    uint64_t arguments[3];
+} system_call;
+
+/* Return true if the name of the caller's executable matches an extended pattern of fnmatch (). */
+bool caller_is (const vroot *in, const char *pattern);
+system_call caller_read_call (const vroot *in);
+/* Return a byte of the caller's memory, or -1. Call it only while in->n_mappable is 0, because munmap () locks that
+ * memory while it waits for this file system. */
+int caller_read_byte (const vroot *in, uint64_t address);
+
+/* ---- live.c ----------------------------------------------------------------------------------- */
+
+/* Note that the command reads a file. If it has published the file, and another process has changed it, it is aborted. */
+void live_note_read (vroot *in, node *file);
 
 /* ---- streams.c -------------------------------------------------------------------------------- */
 
@@ -536,6 +592,10 @@ void streams_forget (node *file);
 
 /* ---- log.c ------------------------------------------------------------------------------------ */
 
+/* Return true if the log has the changes of a node. */
+bool log_is_kept (const node *of);
+/* Return true if the command opened a file to overwrite it or to append, and its state is not in the read set. */
+bool log_is_blind (const node *file);
 /* Return true if a path, or a directory above it, matches one of the patterns. */
 bool log_matches (char *const *patterns, const char *path);
 
@@ -601,6 +661,8 @@ void locks_refuse_all (vroot *in);
 void locks_learn (vroot *in, const record *told);
 /* Return the path at which the submitter locks a file; NULL = its locks are this command's own. */
 const char *locks_path (const vroot *in, const node *file);
+/* Return true if the command holds an exclusive lock that other commands may use to guard this file. */
+bool locks_may_guard (const vroot *in, const node *file);
 /* Call one of these before the log is written: that of a command that goes on to its commit, or of an aborted one. */
 void locks_conclude (vroot *in);
 void locks_abandon (vroot *in);

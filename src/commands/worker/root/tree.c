@@ -63,6 +63,7 @@ static void place_node (node *placed, node *parent, const char *leaf)
     char *copy = parent ? strdup (leaf) : NULL;
     free (placed->leaf);
     placed->leaf = copy;
+    placed->made_ns = pxi_clock_ns ();
     placed->parent = copy ? parent : NULL;
 }
 
@@ -398,6 +399,7 @@ static void set_name (vroot *in, node *parent, name *entry, node *now)
         (name){.node = now, .is_changed = true, .is_disposable = is_disposable (parent, entry)};
     parent->state.mtime_ns = parent->state.ctime_ns = root_now_ns (in);
     parent->sets = 0;
+    parent->has_unseen_change = true;
 }
 
 static void drop_link (vroot *in, node *of)
@@ -457,7 +459,8 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
         return EIO;
     (*made)->permissions = inherited;
     (*made)->is_reserved = error == RESERVED;
-    in->view.is_guarded |= (flags & O_EXCL) && (!is_shared || in->plan.is_once) && !cached;
+    (*made)->is_exclusive = (flags & O_EXCL) && (!is_shared || in->plan.is_once) && !cached;
+    in->view.is_guarded |= (*made)->is_exclusive;
     groups_create (in, *made);
     fact *missing = entry->fact;
     bool is_blind = !(flags & O_EXCL) && (flags & (O_TRUNC | O_APPEND));
@@ -532,6 +535,7 @@ int tree_remove (vroot *in, node *parent, const char *leaf)
         return error ? error : ENOENT;
     set_name (in, parent, entry, NULL);
     drop_link (in, removed);
+    appends_note_removal (in, removed);
     if (removed->is_reserved)
         reservations_end (in, path);
     uint32_t flags = S_ISDIR (removed->state.mode) ? REMOVE_DIRECTORY : 0;
@@ -650,6 +654,7 @@ static void clear_changes (vroot *in)
 
 void tree_close (vroot *in)
 {
+    listings_clear (in);
     clear_changes (in);
     PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->nodes)
         node_free (at);
@@ -720,7 +725,8 @@ static bool is_exact (const node *of)
 void tree_forget_changes (node *of)
 {
     of->is_new = of->is_needed = of->has_change = false;
-    of->is_untested = of->is_lock_file = of->was_rewritten = false;
+    of->is_untested = of->is_exclusive = of->is_lock_file = of->was_rewritten = false;
+    of->closed_ns = of->size_shown = 0;
     of->only_appends = true;
     of->cut = of->dirty = NOWHERE;
     of->gap = of->extents.size = 0;
@@ -777,6 +783,7 @@ void vroot_rebase (vroot *of, record_reader written)
     if (!of->facts.n && !of->changes.size &&
         !PXI_LIST_FIND (node, at, in_root, &of->nodes, tree_is_held (at) && !at->n_open))
         return;
+    listings_clear (of);
     mark_staying (of);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
         if (at->stays)

@@ -1,0 +1,188 @@
+/* Which directory listings must still hold at the commit. Validating all of them would restart every command that lists
+ * a directory in which others write, so a listing is binding only in these cases:
+ *
+ * - It follows a finished write or a lock, so it may decide which command is the last one (as reads do in refresh.c).
+ *   A file that is still open, such as that of `> out`, is no finished write.
+ * - The command then uses a numbered name that the listing lacked, as when it takes the next run number. For a file,
+ *   that name must still be missing. For a directory, all subdirectories must be the same.
+ *
+ * Python's search for modules is never binding, and neither is a listing for whose change the command has waited.
+ * Names that the command has changed itself do not count, since they are validated like any file. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+
+#include "base/clock.h"
+#include "commands/worker/root/state.h"
+
+typedef struct sight {
+    text names;
+    uint64_t seen_ns;
+    bool follows_lock;
+} sight;
+
+/* The listings of one directory that the command has got. The key in in->shown is its path on the submitter. */
+struct shown {
+    node *directory;
+    sight first, last;
+    uint32_t n_sights;
+    bool is_awaited;
+    /* While the read set is written: */
+    table known;   /* the names of `first` */
+    table claimed; /* numbered names that it lacks */
+    bool has_claimed_directory;
+};
+
+static bool has_script (const text *listing)
+{
+    return listing->size && memmem (listing->bytes, listing->size, ".py", sizeof ".py");
+}
+
+/* Python examines each directory of sys.path by its absolute path, and then lists it. */
+bool listings_is_import (const vroot *in, const node *directory)
+{
+    if (!directory->origin || directory->has_unseen_change || !caller_is (in, "@(python|pypy)*"))
+        return false;
+    if (in->n_mappable || !(directory->flags & FILE_TAKES_NEW))
+        return true;
+    const system_call call = caller_read_call (in);
+    return call.number != SYS_openat || caller_read_byte (in, call.arguments[1]) == '/';
+}
+
+/* A listing that was prefetched before the command saw a newer file could lack names that are older than that file. */
+void listings_prepare (vroot *in, const node *directory)
+{
+    fact *known = directory->origin ? table_find (&in->facts, directory->origin) : NULL;
+    if (known && known->view.listed.since < in->view.clock)
+        known->view.listed.checked_ns = 0;
+}
+
+static void copy_sight (sight *to, const text *names, bool follows_lock)
+{
+    to->names.size = 0;
+    text_add (&to->names, names->size ? names->bytes : "", names->size);
+    to->seen_ns = pxi_clock_ns ();
+    to->follows_lock = follows_lock;
+}
+
+static uint64_t sum_of (const text *names)
+{
+    return listing_sum (names->bytes, names->size);
+}
+
+int listings_show (vroot *in, node *directory, bool may_be_import)
+{
+    const fact *known = directory->origin ? table_find (&in->facts, directory->origin) : NULL;
+    if (!known || (directory->flags & FILE_IS_UNVALIDATED) ||
+        (may_be_import &&
+         (has_script (&known->listing) || !strcmp (directory->origin, in->plan.place->home))))
+        return 0;
+    shown *of = table_get (&in->shown, directory->origin, sizeof *of);
+    if (!of)
+        return root_fail (in);
+    directory->shown = of;
+    of->directory = directory;
+    const bool is_first = !of->n_sights++;
+    copy_sight (is_first ? &of->first : &of->last, &known->listing, in->view.has_locked);
+    if (!is_first && sum_of (&of->first.names) != sum_of (&of->last.names) &&
+        refresh_is_polling (of->n_sights, of->n_sights, of->first.seen_ns)) {
+        const uint64_t first_ns = of->first.seen_ns;
+        copy_sight (&of->first, &known->listing, in->view.has_locked);
+        of->first.seen_ns = first_ns;
+        of->is_awaited = true;
+    }
+    errno = ENOMEM;
+    return of->first.names.failed || of->last.names.failed ? root_fail (in) : 0;
+}
+
+/* ---- the read set ----------------------------------------------------------------------------- */
+
+/* Return true if a name is numbered, and the first listing lacks it. */
+static bool is_claim (shown *in, const char *leaf, text *to)
+{
+    const text *all = &in->first.names;
+    if (!strpbrk (leaf, "0123456789"))
+        return false;
+    for (size_t at = in->known.n ? all->size : 0; at < all->size;
+         at += strlen (all->bytes + at + 1) + 2)
+        to->failed |= !table_get (&in->known, all->bytes + at + 1, 0);
+    return !table_find (&in->known, leaf);
+}
+
+/* Find the claims among the names that lead to a changed node. */
+static void add_claims (const vroot *in, const change *step, text *to)
+{
+    char path[PATH_MAX];
+    for (node *at = step->node; at->parent; at = at->parent) {
+        shown *above = at->parent->shown;
+        if (!above || at->made_ns < above->first.seen_ns || !is_claim (above, at->leaf, to) ||
+            table_find (&above->claimed, at->leaf))
+            continue;
+        const bool is_directory = S_ISDIR (at->state.mode);
+        if (!is_directory && (at->only_appends || !log_is_blind (at)))
+            continue;
+        to->failed |= !table_get (&above->claimed, at->leaf, 0);
+        above->has_claimed_directory |= is_directory;
+        if (!is_directory && tree_path (in, at, NULL, path))
+            record_add (to, &(record){RECORD_SAW, .path = path});
+    }
+}
+
+static void add_sight (const shown *of, const sight *seen, uint32_t flags, text *to)
+{
+    text own = {0};
+    TABLE_EACH (const name, at, &of->directory->names) {
+        if (at->is_changed && !table_find (&of->claimed, table_key (at)))
+            text_push (&own, table_key (at));
+    }
+    record saw = {RECORD_SAW_LISTING, SAW_STRICT | flags, .path = table_key (of),
+                  .bytes = own.bytes, .size = own.size};
+    to->failed |= own.failed || !listing_sum_for (&saw, &seen->names, &saw.offset);
+    record_add (to, &saw);
+    free (own.bytes);
+}
+
+/* A heartbeat has only the claims, since the command may be about to poll the other listings. */
+void listings_add_reads (vroot *in, bool is_heartbeat, text *to)
+{
+    uint64_t finished_ns = UINT64_MAX;
+    if (!in->shown.n)
+        return;
+    EACH_CHANGE (at, in) {
+        if (!log_is_kept (at->node) || (at->node->flags & FILE_IS_CACHE))
+            continue;
+        add_claims (in, at, to);
+        const uint64_t at_ns = at->kind == RECORD_WRITE ? at->node->closed_ns : at->made_ns;
+        if (at_ns && at_ns < finished_ns)
+            finished_ns = at_ns;
+    }
+    TABLE_EACH (shown, at, &in->shown) {
+        const sight *const both[] = {&at->first, &at->last};
+        if (at->has_claimed_directory)
+            add_sight (at, &at->first, SAW_ONLY_DIRECTORIES, to);
+        for (int i = 0; i < 2 && !is_heartbeat && !at->is_awaited; i++) {
+            if (both[i]->follows_lock || both[i]->seen_ns > finished_ns)
+                add_sight (at, both[i], 0, to);
+        }
+        table_clear (&at->known);
+        table_clear (&at->claimed);
+        at->has_claimed_directory = false;
+    }
+}
+
+void listings_forget (shown *of)
+{
+    free (of->first.names.bytes);
+    free (of->last.names.bytes);
+    if (of->directory)
+        of->directory->shown = NULL;
+    *of = (shown){0};
+}
+
+void listings_clear (vroot *in)
+{
+    TABLE_EACH (shown, at, &in->shown)
+        listings_forget (at);
+    table_clear (&in->shown);
+}

@@ -1,0 +1,231 @@
+"""Sizes of appended files, directory listings, live files and /dev/stdout: what commands that run at the same time
+observe is what some interleaving under xargs -P gives, and they are restarted only if that needs it."""
+
+import pytest
+
+PYTHON = '#!/usr/bin/python3\nimport fcntl, glob, os, pathlib, subprocess, sys\nn = sys.argv[1]\n' \
+         'def attend():\n    subprocess.run(["attend", n], check=True)\n'
+SHELL = '#!/bin/bash\nn=$1\nattend () { command attend $n; }\n'
+
+
+def run_together(cluster, script, *options, before=None):
+    """Run two remote commands that both reach `attend` before either ends. Return the process and the restarts."""
+    cluster.add_worker('--slots', 2)
+    cluster.put('step', script)
+    for name, text in (before or {}).items():
+        cluster.put(name, text)
+    run = cluster.start('peer-run', '--not-here', '--no-learn', '-k', *options, '--', './step', ':::', 1, 2)
+    cluster.held(2)
+    cluster.release_all()
+    return cluster.finish(run), len(cluster.witness.attempts) - 2
+
+
+def lines_of(cluster, name):
+    return sorted((cluster.project / name).read_text().splitlines())
+
+
+# ---- sizes and offsets
+
+LOCKED = 'file = open("log", "ab", 0)\nfcntl.flock(file, fcntl.LOCK_EX)\n'
+OFFSETS = {
+    'seek under a lock': (PYTHON + LOCKED + 'print(file.seek(0, 2))\nfile.write(b"entry\\n")\nfile.close()\n', ()),
+    'tell under a lock': (PYTHON + LOCKED + 'file.write(b"entry\\n")\nprint(file.tell() - 6)\nfile.close()\n', ()),
+    'another lock file': (PYTHON + 'lock = open("lock", "a")\nfcntl.flock(lock, fcntl.LOCK_EX)\n'
+                          'with open("log", "a") as file:\n    print(file.tell())\n    file.write("entry\\n")\n'
+                          'lock.close()\n', ()),
+    'a directory as lock': (PYTHON + 'os.mkdir("lock" + n)\nwith open("log", "a") as file:\n    print(file.tell())\n'
+                            '    file.write("entry\\n")\nos.rmdir("lock" + n)\n', ()),
+    'a look after the write': (PYTHON + 'file = open("log", "ab", 0)\nfile.write(b"entry\\n")\n'
+                               'print(os.fstat(file.fileno()).st_size - 6)\n', ()),
+    'in order': (PYTHON + 'with open("log", "a") as file:\n    print(file.tell())\n    file.write("entry\\n")\n',
+                 ('-j', 1)),
+    'stat under flock': (SHELL + 'flock log sh -c "stat -c %s log; echo entry >>log"\n', ()),
+    'the descriptor of flock': (SHELL + 'flock log sh -c "stat -Lc %s /dev/fd/3; echo entry >>log"\n', ()),
+}
+
+
+@pytest.mark.parametrize('case', OFFSETS)
+def test_offsets_in_a_shared_file_are_exact(cluster, case):
+    script, options = OFFSETS[case]
+    cluster.add_worker('--slots', 2)
+    cluster.put('log', 'head\n')
+    cluster.put('step', script + ('attend()\n' if script.startswith(PYTHON) else 'attend\n'))
+    run = cluster.start('peer-run', '--not-here', '--no-learn', *options, '--', './step', ':::', 1, 2)
+    cluster.held(2)
+    cluster.release_all()
+    assert (cluster.finish(run).code, sorted(map(int, run.output.split()))) == (0, [5, 11])
+    assert lines_of(cluster, 'log') == ['entry', 'entry', 'head']
+
+
+LOGGERS = {
+    'flock and sh': 'log () { flock log sh -c "echo $1 $n >>log"; }',
+    'flock and tee': 'log () { echo $1 $n | flock log tee -a log >/dev/null; }',
+    'a descriptor': 'log () { (flock 9; echo $1 $n >&9) 9>>log; }',
+    'a lock file': 'log () { (flock 9; date "+$1 $n" >>log) 9>lock; }',
+    'no lock': 'log () { python3 -c "import sys; print(*sys.argv[1:], file=open(\'log\', \'a\'))" $1 $n; }',
+}
+
+
+@pytest.mark.parametrize('logger, before', [(logger, before) for logger in LOGGERS for before in ('head\n', None)
+                                            if before or logger not in ('a descriptor', 'no lock')])
+def test_commands_that_only_append_run_once(cluster, logger, before):
+    """bash and Python examine the log, so they might write a header if it is empty."""
+    run, n_restarts = run_together(cluster, SHELL + LOGGERS[logger] + '\nlog start; attend; log end\n',
+                                   before=before and {'log': before})
+    assert (run.code, run.errors, n_restarts) == (0, '', 0)
+    assert lines_of(cluster, 'log') == ['end 1', 'end 2', *['head'] * bool(before), 'start 1', 'start 2']
+
+
+def test_a_serial_loop_sees_the_links_of_earlier_commands(cluster):
+    run, _ = run_together(cluster, SHELL + 'stat -c %h data; attend; ln data copy$n\n', '-j', 1, before={'data': 'x'})
+    assert (run.code, run.output) == (0, '1\n2\n')
+
+
+# ---- listings
+
+NUMBERS = {
+    'mkdir -p': SHELL + 'mine=runs/$(ls runs | wc -l); mkdir -p $mine; attend; echo $n >$mine/result\n',
+    'makedirs': PYTHON + 'mine = f"runs/{len(os.listdir(\'runs\'))}"\nattend()\nos.makedirs(mine, exist_ok=True)\n'
+                         'open(mine + "/result", "w").write(n)\n',
+    'a suffix': SHELL + 'mine=runs/$(ls runs | wc -l)-$n; mkdir $mine; attend; echo $n >$mine/result\n',
+    'a file': SHELL + 'mine=runs/$(ls runs | wc -l); attend; echo $n >$mine\n',
+    'a renamed file': SHELL + 'mine=runs/$(ls runs | wc -l); attend; echo $n >tmp$n; mv -T tmp$n $mine\n',
+}
+
+
+@pytest.mark.parametrize('case', NUMBERS)
+def test_each_command_takes_a_run_number_of_its_own(cluster, case):
+    run, _ = run_together(cluster, NUMBERS[case], before={'runs/0': '0'})
+    assert run.code == 0, run.errors
+    assert sorted(path.name[0] for path in (cluster.project / 'runs').iterdir()) == ['0', '1', '2']
+    assert sorted(path.read_text().strip() for path in (cluster.project / 'runs').rglob('*') if path.is_file()) == \
+        ['0', '1', '2']
+
+
+COUNTERS = {
+    'ls': SHELL + 'echo $n >parts/$n; ls parts | grep -c "^[12]"; attend\n',
+    'a pattern': SHELL + 'echo $n >part$n; set -- part[12]; echo $#; attend\n',
+    'find': SHELL + 'touch parts/of$n/done; find parts -name done | wc -l; attend\n',
+    'glob': PYTHON + 'open("part" + n, "w").close()\nprint(len(glob.glob("part[12]")))\nattend()\n',
+    'pathlib': PYTHON + 'open("part" + n, "w").close()\nprint(len(list(pathlib.Path().glob("part[12]"))))\nattend()\n',
+    'an absolute path': PYTHON + 'open("part" + n, "w").close()\n'
+                                 'print(len(glob.glob(os.getcwd() + "/part[12]")))\nattend()\n',
+    'a lock': SHELL + 'flock lock sh -c "ls parts | grep -c ^[ab] | xargs expr 1 +; touch parts/$(tr 12 ab <<<$n)"\n'
+                      'attend\n',
+}
+
+
+@pytest.mark.parametrize('case', COUNTERS)
+def test_the_last_command_counts_all_parts(cluster, case):
+    run, _ = run_together(cluster, COUNTERS[case], before={'parts/of1/in': '', 'parts/of2/in': '', 'lock': ''})
+    assert (run.code, max(run.output.split())) == (0, '2'), run.errors
+
+
+UNDISTURBED = {
+    'a redirection': SHELL + '{ ls; attend; } >out$n\n',
+    'a pattern before the output': SHELL + 'cat *.py >/dev/null; attend; echo $n >out$n\n',
+    'a common directory': SHELL + 'ls >/dev/null; mkdir -p results; attend; echo $n >results/$n\n',
+    'a common log': SHELL + 'echo $n >>log; ls >/dev/null; attend\n',
+    'an import after a write': PYTHON + 'open("out" + n, "w").close()\nimport helper\nattend()\n',
+    'an import before mkdir': PYTHON + 'import helper\nattend()\nos.mkdir("out" + n)\n',
+    'python -c': SHELL + 'echo $n >out$n; python3 -c "import helper"; attend\n',
+    'package metadata': PYTHON + 'open("out" + n, "w").close()\nimport importlib.metadata as m\nm.entry_points()\n'
+                                 'attend()\n',
+}
+
+
+@pytest.mark.parametrize('case', UNDISTURBED)
+def test_a_listing_that_decides_nothing_is_no_conflict(cluster, case):
+    run, n_restarts = run_together(cluster, UNDISTURBED[case], before={'helper.py': ''})
+    assert (run.code, run.errors, n_restarts) == (0, '', 0)
+
+
+# ---- live files
+
+def start_live(cluster, script, *inputs):
+    cluster.add_worker('--slots', 2)
+    cluster.put('step', script)
+    return cluster.start('peer-run', '--not-here', '--no-learn', '--live', 'out', '--', './step', ':::', *inputs)
+
+
+def await_text(cluster, name, text):
+    cluster.wait_for(lambda: (cluster.project / name).exists() and text in (cluster.project / name).read_text())
+
+
+@pytest.mark.parametrize('later', ['text=$(cat out/summary); echo "$text done" >out/summary', 'wc -l out/summary',
+                                   'sed -i s/started/done/ out/summary'])
+def test_a_live_file_that_another_process_has_changed_is_not_read(cluster, later):
+    cluster.put('out/summary', '')
+    run = start_live(cluster, SHELL + f'echo started >out/summary; attend; {later}\n', 1)
+    cluster.held()
+    await_text(cluster, 'out/summary', 'started')
+    cluster.put('out/summary', 'started\nother\n')
+    cluster.release_all()
+    assert cluster.finish(run).code != 0 and 'it reads or updates the --live file out/summary' in run.errors
+    assert (lines_of(cluster, 'out/summary'), len(cluster.witness.attempts)) == (['other', 'started'], 1)
+
+
+def test_commands_append_to_one_live_file_and_reread_their_own(cluster):
+    run = start_live(cluster, SHELL + 'mkdir -p out; echo $n >out/own$n\n'
+                                      'flock out/log sh -c "echo start $n >>out/log"\n'
+                                      'attend; cat out/own$n; flock out/log sh -c "echo end $n >>out/log"\n', 1, 2)
+    cluster.held(2)
+    for n in '12':
+        await_text(cluster, 'out/log', f'start {n}')
+    cluster.release_all()
+    assert (cluster.finish(run).code, sorted(run.output.split())) == (0, ['1', '2']), run.errors
+    assert lines_of(cluster, 'out/log') == ['end 1', 'end 2', 'start 1', 'start 2']
+
+
+@pytest.mark.parametrize('takes', ['mkdir out/busy', '(set -C; : >out/busy)', 'ln -s $$ out/my.lock',
+                                   'mkdir out/lock && echo $$ >out/lock/owner'])
+def test_a_discarded_attempt_leaves_no_lock_in_a_live_directory(cluster, takes):
+    cluster.put('out/log', '')
+    cluster.put('input', 'old\n')
+    run = start_live(cluster, SHELL + f'until {takes}; do sleep 0.1; done\necho locked >>out/log; cat input; attend\n'
+                                      'rm -rf out/busy out/*lock\n', 1)
+    cluster.held()
+    await_text(cluster, 'out/log', 'locked')
+    assert [path.name for path in (cluster.project / 'out').iterdir()] == ['log']
+    cluster.put('input', 'newer\n')
+    cluster.release_all()
+    assert (cluster.finish(run).code, run.output) == (0, 'newer\n')
+
+
+def test_commands_take_turns_with_a_directory_in_a_live_directory(cluster):
+    cluster.put('out/log', '')
+    run = start_live(cluster, SHELL + 'log () { until mkdir out/busy 2>/dev/null; do sleep 0.05; done\n'
+                                      '    echo $1 $n >>out/log; sleep 0.5; rmdir out/busy; }\n'
+                                      'log start; attend; log end\n', 1, 2)
+    cluster.held(2)
+    cluster.release_all()
+    assert cluster.finish(run).code == 0, run.errors
+    assert set(lines_of(cluster, 'out/log')) == {'end 1', 'end 2', 'start 1', 'start 2'}
+    assert not (cluster.project / 'out/busy').exists()
+
+
+# ---- /dev/stdout
+
+@pytest.mark.parametrize('options, has_fuse', [(('--cluster', 'none'), True), (('--not-here',), True),
+                                               (('--not-here',), False), (('--not-here', '--copy'), True)])
+def test_opening_standard_output_by_name_erases_nothing(cluster, options, has_fuse):
+    cluster.add_worker(has_fuse=has_fuse)
+    run = cluster.run('peer-run', *options, '--', 'echo a; echo b >/dev/stdout; echo c; seq {} >/dev/fd/1; '
+                      'echo d >&2; echo e >/dev/stderr; echo f >&2', ':::', 300000)
+    assert (run.code, run.output.split()) == (0, ['a', 'b', 'c', *map(str, range(1, 300001))])
+    assert run.errors.endswith('d\ne\nf\n')
+
+
+def test_a_persistent_worker_may_open_standard_error_by_name(cluster):
+    run = cluster.run('peer-run', '--cluster', 'none', '-j', 1, '--persistent', '--', 'sh', '-c',
+                      'while read n; do echo long line $n >&2; echo $n >/dev/stderr; echo; done', ':::', 1, 2)
+    assert (run.code, run.errors) == (0, 'long line 1\n1\nlong line 2\n2\n')
+
+
+def test_a_background_process_may_print_after_its_command_has_ended(cluster):
+    cluster.put('step', SHELL + 'case $n in\n1) (attend; seq 100000 && seq 100000 >&2 && touch finished) & ;;\n'
+                                '2) attend; until test -e finished; do sleep 0.05; done ;;\nesac\n')
+    run = cluster.start('peer-run', '--cluster', 'none', '-j', 1, '--', './step', ':::', 1, 2)
+    cluster.held(2)
+    cluster.release_all()
+    assert (cluster.finish(run).code, run.output) == (0, '')
