@@ -75,6 +75,8 @@ units = {
       'commands_fallback.c', 'commands_waste.c', 'commands_payoff.c', '../../src/commands/client/payoff.c',
       '../../src/commands/client/queue.c', '../../src/commands/worker/limits.c', '../../src/cli/output.c'],
     'needs': [commands_dep, store_dep, base_dep, jansson_dep, m_dep]},
+  'commands-ends': {'sources': ['commands_ends.c', 'told.c', '../../src/commands/client/ends.c',
+    '../../src/commands/client/payoff.c'], 'needs': [commands_dep, agent_dep], 'define': {'TEST_STORIES': stories / 'commands'}},
   'commands-desk': {'sources': ['commands_desk.c', commands_desk_src],
     'needs': [commands_dep, base_dep, peerexec_dep]},
   'commands-exports': {'sources': ['commands_commit.c', 'commands_exports.c', 'commands_grants.c', 'commands_lists.c', 'commands_tenants.c',
