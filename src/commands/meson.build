@@ -6,7 +6,8 @@ sodium_dep = dependency('libsodium', version: '>=1.0.18')
 fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').partial_dependency(compile_args: true)
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
   'protocol/describe.c', 'protocol/locks.c', 'protocol/pacing.c', 'protocol/permissions.c',
-  'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/shell.c', 'protocol/table.c',
+  'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/rerun.c',
+  'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
 
@@ -25,7 +26,7 @@ commands = static_library('pxcommands', 'protocol/causes.c', 'protocol/channel.c
   'files/commit/area.c', 'files/commit/model.c', 'files/commit/order.c', 'files/commit/patch.c', 'files/commit/publish.c',
   'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',
   'cc/client.c', 'cc/compiler.c', 'cc/foreground.c', 'cc/make.c', 'cc/recipe.c', 'cc/relay.c', 'cc/shell.c',
-  'client/joblog.c', 'client/model.c', 'client/verdicts.c', include_directories: commands_inc)
+  'client/joblog.c', 'client/model.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, store_lib, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
 commands_desk_src = files('files/desk.c', 'files/desk/answer.c', 'files/desk/decide.c', 'files/desk/live.c',
@@ -55,7 +56,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
 command_interface = custom_target('command-interface', output: 'command_interface.c',
   input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
     'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/estimate.h', 'protocol/outage.h',
-    'protocol/pacing.c', 'protocol/pacing.h',
+    'protocol/pacing.c', 'protocol/pacing.h', 'protocol/rerun.c', 'protocol/rerun.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
     'protocol/locks.c', 'protocol/permissions.c', 'protocol/permissions.h',

@@ -325,7 +325,7 @@ static void run_world (uint64_t seed)
                             world.n_runs[i], world.n_commits[i], world.n_ends[i]);
     }
     control_free (&in->control);
-    verdicts_free (&in->verdicts);
+    rerun_free (&in->policy);
 }
 
 Test (commands_ends, each_command_ends_once_and_once_never_restarts)

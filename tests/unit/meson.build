@@ -70,7 +70,7 @@ units = {
     'needs': [peerexec_static_dep, tools_common_dep, jansson_dep]},
   'commands': {'sources': ['commands_blocks.c', 'commands_control.c', 'commands_describe.c', 'commands_joblog.c', 'commands_compiler.c', 'commands_place.c',
     'commands_recipe.c',
-      'commands_sources.c', 'commands_template.c', 'commands_verdicts.c', 'commands_window.c', '../../src/commands/client/printer.c',
+      'commands_sources.c', 'commands_template.c', 'commands_rerun.c', 'commands_window.c', '../../src/commands/client/printer.c',
       'commands_learning.c',
       'commands_fallback.c', 'commands_waste.c', 'commands_payoff.c', '../../src/commands/client/payoff.c',
       '../../src/commands/client/queue.c', '../../src/commands/worker/limits.c', '../../src/cli/output.c'],

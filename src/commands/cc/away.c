@@ -113,6 +113,24 @@ static void discard (dispatcher *by, client *call, const command_result *result,
                                              .run_ns = result->run_ns});
 }
 
+/* A compiler is cheap to repeat, and output that has been printed cannot be taken back. */
+static bool can_start (void *context, rerun_place place)
+{
+    const client *call = context;
+    return place == RERUN_HERE || (place == RERUN_ANYWHERE && call->kind && !call->has_printed);
+}
+
+static rerun_place judge (dispatcher *by, client *call, const command_result *result,
+                          rerun_discard discard)
+{
+    const rerun_case ended = {result,         discard, result->fault, "", .can_start = can_start,
+                              .context = call};
+    const rerun_place place =
+        rerun_judge (&by->hosts->policy, &call->history, &ended, px_now_ns ());
+    call->stays = place != RERUN_ANYWHERE;
+    return place;
+}
+
 /* Return true if the files of a result are on this host now. The log of an abort changes nothing. */
 static bool commit (dispatcher *by, client *call, const command_result *result)
 {
@@ -131,9 +149,8 @@ static bool commit (dispatcher *by, client *call, const command_result *result)
                           : verdict.why;
     if (verdict.answer == COMMIT_ABORT && !call->kind)
         answers_tell_stay (by, call, why);
-    if (verdict.answer == COMMIT_CONFLICT && call->kind && !call->has_printed)
-        call->stays = call->n_starts > 1;
-    if (call->stays)
+    if (judge (by, call, result,
+               verdict.answer == COMMIT_CONFLICT ? DISCARD_CONFLICT : DISCARD_ABORT) == RERUN_HERE)
         note_abort (by, call, result->run_ns);
     discard (by, call, result, verdict.answer == COMMIT_CONFLICT ? WASTE_CONFLICT : WASTE_ABORT,
              why);
@@ -157,15 +174,13 @@ static void take_result (dispatcher *by, client *call, const command_result *res
         if (call->stays)
             answers_tell_stay (by, call,
                                "it includes headers that are symbolic links to system files");
-    } else if (result->fault ||
-               (!is_aborted && command_status (result->exit_code, result->signal))) {
+    } else if ((result->fault || !is_aborted) && judge (by, call, result, DISCARD_NONE)) {
         text_add (&call->errors, log - result->error_size, result->error_size);
         strcpy (call->failed_at, host);
         call->failed_ns = result->run_ns;
         causes_last_words (result, call->failure);
         discard (by, call, result, WASTE_FAILURE, "it failed on that host");
     } else if ((!has_log || commit (by, call, result)) && !is_aborted) {
-        hosts_count (by->hosts, host, true, call->kind);
         if (call->kind) {
             fallback_note_success (&by->kinds, &call->key);
             answers_tell_withheld (by, call);
@@ -225,6 +240,6 @@ void away_blame (dispatcher *by, client *call)
     pxi_format (why, sizeof why, "commands fail on that host, but succeed locally: %s",
                 call->failure);
     note_abort (by, call, call->failed_ns);
-    if (hosts_count (by->hosts, call->failed_at, false, call->kind))
+    if (rerun_blame (&by->hosts->policy, call->failed_at, call->kind))
         leave_out (by, call->failed_at, why, false);
 }

@@ -326,6 +326,7 @@ static void expect_signals (void)
 void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_quiet)
 {
     const desk_plan plan = {.peer = with->peer, .context = with, .wake = hosts_wake};
+    with->policy.tries_all = true;
     dispatcher own = {.hosts = with,
                       .counts = PX_REPORT_INIT,
                       .maker = {.desk = desk_open (&plan), .secrets = secrets},
@@ -359,6 +360,7 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
     desk_close (&own.maker.desk);
     request_maker_free (&own.maker);
     px_peer_close (&with->peer, 0);
+    rerun_free (&with->policy);
     table_clear (&own.told);
     free (own.lines.bytes);
 }

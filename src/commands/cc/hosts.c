@@ -11,7 +11,6 @@
 
 #define OUT_NS UINT64_C (60000000000)
 #define CONNECT_NS UINT64_C (1000000000) /* for the first answer of a host */
-enum { FAILED_MAX = 3 };
 
 void hosts_wake (void *context)
 {
@@ -82,8 +81,9 @@ bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_tran
         return false;
     bool is_news = why && !host->is_told;
     if (is_transient)
-        outage_note (&host->outage, px_now_ns ());
-    host->out_ns = is_transient ? host->outage.until_ns : px_deadline_ns (OUT_NS);
+        rerun_pause (&of->policy, name, why, px_now_ns ());
+    const rerun_host *paused = is_transient ? rerun_find (&of->policy, name, false) : NULL;
+    host->out_ns = paused ? paused->outage.until_ns : px_deadline_ns (OUT_NS);
     host->is_told |= is_news;
     if (is_news)
         causes_print (line, PX_WHY_SIZE, name,
@@ -95,22 +95,10 @@ bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_tran
 bool hosts_note_silence (hosts *of, const char *name)
 {
     call_host *host = find (of, name);
-    if (!host || host->is_told || host->is_accounted || px_now_ns () - host->known_ns < CONNECT_NS)
+    const rerun_host *used = rerun_find (&of->policy, name, false);
+    if (!host || host->is_told || host->is_accounted || (used && used->n_successes) ||
+        px_now_ns () - host->known_ns < CONNECT_NS)
         return false;
     host->is_accounted = true;
     return true;
-}
-
-bool hosts_count (hosts *of, const char *name, bool has_succeeded, uint64_t kind)
-{
-    call_host *host = find (of, name);
-    if (host) {
-        host->n_failed = has_succeeded ? 0 : host->n_failed + (!kind || kind != host->failed_kind);
-        host->failed_kind = has_succeeded ? 0 : kind;
-    }
-    if (host && has_succeeded) {
-        host->outage = (outage){0};
-        host->is_accounted = true;
-    }
-    return host && host->n_failed >= FAILED_MAX;
 }

@@ -4,19 +4,16 @@
 
 #include <peerexec/job.h>
 
-#include "commands/protocol/outage.h"
+#include "commands/protocol/rerun.h"
 #include "core/need.h"
 
 enum { HOSTS_MAX = 1024 };
 
 typedef struct call_host {
     char name[PX_NAME_SIZE_MAX + 1];
-    uint64_t out_ns;      /* it gets no calls until then */
-    uint32_t n_failed;    /* calls in a row that failed there, and not here */
-    uint64_t failed_kind; /* of the last one */
-    outage outage;
+    uint64_t out_ns; /* it gets no calls until then */
     bool is_told;
-    bool is_accounted; /* it has done a call, or its silence was reported */
+    bool is_accounted; /* its silence was reported */
     uint64_t known_ns; /* when it was first seen */
 } call_host;
 
@@ -32,6 +29,7 @@ typedef struct hosts {
     char need[PXI_NEED_SIZE]; /* of a job */
     call_host known[HOSTS_MAX];
     size_t n;
+    rerun_policy policy;
 } hosts;
 
 /* Ring the bell. Any thread may call this. */
@@ -44,8 +42,5 @@ bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_tran
                       char line[PX_WHY_SIZE]);
 /* Note that a host does not respond. Return true if that is news about a host that has done no call. */
 bool hosts_note_silence (hosts *of, const char *name);
-/* Note whether a host has done a call that succeeds here. Return true if it has failed too often. Failures of one
- * `kind` of recipe count once; 0 = the call is no recipe. */
-bool hosts_count (hosts *of, const char *name, bool has_succeeded, uint64_t kind);
 
 #endif

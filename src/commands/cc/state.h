@@ -26,6 +26,7 @@ typedef struct client {
     uint64_t away_ns;      /* when the job began; 0 = its result is not wanted */
     request sent;
     uint32_t n_starts;
+    rerun_history history;
     char host[PX_NAME_SIZE_MAX + 1]; /* that runs it; "" = none is known */
     uint64_t started_ns;             /* when that became known */
     uint64_t kind;                   /* of a recipe, as in fallback.h; 0 = it is none */

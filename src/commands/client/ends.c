@@ -13,12 +13,8 @@
 #include "cli/output.h"
 
 #define LATE "ended by --timeout"
-#define AGAIN_NS UINT64_C (60000000000) /* a command that has run for longer is not tried here */
 
-enum {
-    CONFLICTS_MAX = 100,  /* of a command that cannot run locally */
-    CONFLICTS_SERIAL = 3, /* of one command, after which serialize_copies () applies */
-};
+enum { CONFLICTS_SERIAL = 3 /* of one command, after which serialize_copies () applies */ };
 
 /* ---- output ----------------------------------------------------------------------------------- */
 
@@ -119,12 +115,51 @@ static void tell_failure (struct run *in, const struct command *failed, uint32_t
     free (command);
 }
 
-/* Start a command again in a lane. Its end stays, in case that no host fits the lane. */
-static void start_in (struct command *command, int lane, const fleet_end *ended)
+/* A command whose end the policy judges. */
+typedef struct judging {
+    struct run *in;
+    struct command *command;
+    fleet_end *ended;
+    int lane; /* of the place that was asked for last */
+} judging;
+
+static bool can_start (void *context, rerun_place place)
 {
-    command->lane = lane;
-    command->before = *ended;
-    command->was_kept = command->is_kept;
+    char need[48];
+    judging *of = context;
+    struct run *in = of->in;
+    pxi_format (need, sizeof need, "memory>%uM", of->ended->result->memory_mib);
+    if (!run_open_fleet (in))
+        return false;
+    of->lane = place == RERUN_HERE       ? run_lane (in, of->command, NULL)
+               : place == RERUN_LARGER   ? run_lane (in, of->command, need)
+               : place == RERUN_IN_PLACE ? fleet_shared_lane (in->fleet, of->command->home)
+               : place == RERUN_ISOLATED && !in->is_alone ? run_fallback_lane (in, of->command)
+                                                          : 0;
+    return of->lane || place == RERUN_ANYWHERE;
+}
+
+static rerun_place judge (judging *of, rerun_case ended)
+{
+    ended.result = of->ended->result;
+    ended.is_once = is_once (of->in, of->command);
+    ended.can_start = can_start;
+    ended.context = of;
+    return rerun_judge (&of->in->policy, &of->command->history, &ended, px_now_ns ());
+}
+
+/* A command that starts again in a lane keeps its end, in case that no host fits the lane. */
+static void restart (const judging *of, void (*count_as) (control *, uint64_t))
+{
+    struct command *command = of->command;
+    if (of->lane) {
+        command->lane = of->lane;
+        command->before = *of->ended;
+        command->was_kept = command->is_kept;
+    } else {
+        free (of->ended->memory);
+    }
+    count_as (of->in->control, command->item.number);
 }
 
 /* Copy mode cannot tell whether a command has read a file that it leaves behind, so each commit of a scratch file
@@ -132,7 +167,8 @@ static void start_in (struct command *command, int lane, const fleet_end *ended)
 static void serialize_copies (struct run *in, const struct command *command, const fleet_end *ended)
 {
     if (in->is_serial || !in->settings.fleet.head.isolates ||
-        command->n_conflicts < CONFLICTS_SERIAL || !(ended->result->flags & RESULT_WAS_COPIED))
+        command->history.n_conflicts < CONFLICTS_SERIAL ||
+        !(ended->result->flags & RESULT_WAS_COPIED))
         return;
     in->is_serial = true;
     send_resize (in);
@@ -143,37 +179,26 @@ static void serialize_copies (struct run *in, const struct command *command, con
                  ended->verdict.why);
 }
 
-/* After a conflict, a command runs once more on any host, and then on this one; after an abort, on this one at once.
- * If this host may not run it, it runs in place on a host that shares its files. With --isolate, only an abort
- * at a temporary file is cured by a local run. Return false if it cannot. */
+/* Return true if a command runs again after a conflict or an abort. */
 static bool run_again (struct run *in, struct command *command, fleet_end *ended)
 {
-    bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
-    if (is_once (in, command) || !run_open_fleet (in))
+    judging own = {in, command, ended, 0};
+    uint32_t n_here = 0;
+    EACH_COMMAND (at, in)
+    n_here += at->was_sent_home;
+    const rerun_place place = judge (
+        &own, (rerun_case){.discard = ended->verdict.answer == COMMIT_CONFLICT ? DISCARD_CONFLICT
+                                      : ended->verdict.is_temporary            ? DISCARD_TEMPORARY
+                                                                               : DISCARD_ABORT,
+                           .is_here_idle = n_here < in->local.slots,
+                           .n_rivals = in->is_serial ? in->n_used : 0});
+    if (!place)
         return false;
-    int lane = is_conflict && !command->n_conflicts++ ? 0 : run_lane (in, command, NULL);
-    if (!lane && !is_conflict && ended->verdict.is_temporary && !command->needs_temporary &&
-        !in->is_alone) {
-        lane = run_fallback_lane (in, command);
-        command->needs_temporary = lane != 0;
-    }
-    const bool is_local = lane != 0;
-    if (!lane && !is_conflict && (ended->result->flags & RESULT_HOST_SHARES) &&
-        !command->was_sent_in_place) {
-        lane = fleet_shared_lane (in->fleet, command->home);
-        command->was_sent_in_place = lane != 0;
-    }
-    if (!lane &&
-        (!is_conflict || command->n_conflicts > CONFLICTS_MAX + (in->is_serial ? in->n_used : 0)))
-        return false;
+    const bool is_local = place == RERUN_HERE || place == RERUN_ISOLATED;
     serialize_copies (in, command, ended);
     losses_note_rerun (in, command, ended, is_local);
-    if (lane)
-        start_in (command, lane, ended);
-    else
-        free (ended->memory);
-    command->was_sent_home = is_local || command->needs_temporary;
-    control_redo (in->control, command->item.number);
+    command->was_sent_home = is_local || command->history.needs_temporary;
+    restart (&own, control_redo);
     return true;
 }
 
@@ -383,117 +408,71 @@ static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZ
 static void note_pause (struct run *in, const char *host, const char *why)
 {
     char line[PX_WHY_SIZE];
-    if (!verdicts_pause (&in->verdicts, host, why, px_now_ns ()))
+    if (!rerun_pause (&in->policy, host, why, px_now_ns ()))
         return;
     causes_print (line, sizeof line, host, "is paused, and will be tried again", why);
     report_hide (in->report);
     output_tell ("peer-run: warning: %s\n", line);
 }
 
-static bool may_start_again (const struct run *in, const struct command *command,
-                             const command_result *result)
+/* Return true if a command that was killed for memory starts again. */
+static bool move_hungry (judging *of, rerun_case judged)
 {
-    return (!is_once (in, command) || result->is_unstarted) && !command->was_attached &&
-           !control_halts (in->control);
-}
-
-/* Return true if a command that was killed for memory starts again: with more room it fits, or another host has
- * more. */
-static bool move_hungry (struct run *in, struct command *command, fleet_end *ended)
-{
-    char need[48];
-    const command_result *result = ended->result;
-    if (!may_start_again (in, command, result) || !run_open_fleet (in) ||
-        !learning_note_kill (in, command, result))
+    const command_result *result = of->ended->result;
+    judged.fault = result->fault;
+    judged.is_unwanted = judged.is_unwanted || !learning_note_kill (of->in, of->command, result);
+    if (!judge (of, judged))
         return false;
-    snprintf (need, sizeof need, "memory>%uM", result->memory_mib);
-    int lane = result->fault == FAULT_HUNGRY ? run_lane (in, command, need) : 0;
-    if (result->fault == FAULT_HUNGRY && !lane)
-        return false;
-    losses_note_failure (in, command, result, "it was over the host's memory limit");
-    if (lane)
-        start_in (command, lane, ended);
-    else
-        free (ended->memory);
-    control_return (in->control, command->item.number);
+    losses_note_failure (of->in, of->command, result, "it was over the host's memory limit");
+    restart (of, control_return);
     return true;
 }
 
-/* Return the lane of this host if the command may be tried there; else 0. */
-static int lane_for_trial (struct run *in, const struct command *command,
-                           const command_result *result, command_fault fault)
-{
-    const struct settings *settings = &in->settings;
-    bool is_try = fault != FAULT_MAYBE; /* the fault of a host is none */
-    if (is_once (in, command) || settings->fleet.not_here || settings->from.lines ||
-        fault == FAULT_SURE || !may_start_again (in, command, result) || result->exit_code < 0 ||
-        !command_status (result->exit_code, result->signal))
-        return 0;
-    if (is_try && (result->run_ns > AGAIN_NS ||
-                   (settings->has_tries &&
-                    (command->is_kept || !control_has_tries (in->control, command->item.number)))))
-        return 0;
-    return run_open_fleet (in) ? run_lane (in, command, NULL) : 0;
-}
-
-static bool is_aborted (const fleet_end *ended)
-{
-    return (ended->result->flags & RESULT_IS_ABORTED) || ended->verdict.answer != COMMIT_DONE;
-}
-
 /* Return true if the end of a command on another host does not count, or not yet. A failure says nothing about the host
- * if the files that the command read have changed since. One of the --retries leaves its files, as it would in place.
- * */
+ * if the files that the command read have changed since. One of the --retries leaves its files, as it would in place. */
 static bool doubt (struct run *in, struct command *command, fleet_end *ended)
 {
     char why[LIMITS_WHY_SIZE];
     const command_result *result = ended->result;
+    const bool has_tries = in->settings.has_tries, has_failed = result->exit_code || result->signal;
+    judging own = {in, command, ended, 0};
+    rerun_case judged = {.why = why,
+                         .is_unwanted = command->was_attached || control_halts (in->control),
+                         .has_no_trial = in->settings.from.lines,
+                         .has_no_tries =
+                             has_tries && (command->is_kept ||
+                                           !control_has_tries (in->control, command->item.number))};
     if (result->fault == FAULT_HUNGRY || result->fault == FAULT_CROWDED)
-        return move_hungry (in, command, ended);
+        return move_hungry (&own, judged);
     if (result->is_like_here || result->was_ended)
         return false;
-    if ((result->exit_code || result->signal) && (result->flags & RESULT_HAD_ROOT) &&
-        !command->is_kept)
+    judged.fault = read_fault (ended, why);
+    if (has_failed && has_tries && !judged.fault && !command->was_attached)
+        commit_files (in, command, ended);
+    else if (has_failed && (result->flags & RESULT_HAD_ROOT) && !command->is_kept)
         fleet_validate (in->fleet, ended);
-    if (is_aborted (ended) && !is_hosts_fault (result))
+    if (((result->flags & RESULT_IS_ABORTED) || ended->verdict.answer != COMMIT_DONE) &&
+        !is_hosts_fault (result))
         return false;
-    verdict_host *host = verdicts_host (&in->verdicts, result->peer);
+    rerun_host *host = rerun_find (&in->policy, result->peer, true);
     if (host && !result->fault && *ended->note)
         pxi_format (host->differs, sizeof host->differs, "%s", ended->note);
-    verdict_case judged = {.host = result->peer,
-                           .status = command_status (result->exit_code, result->signal),
-                           .fault = read_fault (ended, why),
-                           .why = why,
-                           .is_transient = result->flags & RESULT_HOST_PAUSES,
-                           .may_move = may_start_again (in, command, result)};
-    if (judged.is_transient)
+    if (result->flags & RESULT_HOST_PAUSES)
         note_pause (in, result->peer, why);
-    int lane = lane_for_trial (in, command, result, judged.fault);
-    judged.may_try = lane != 0;
-    if (lane && !judged.fault && in->settings.has_tries) {
-        commit_files (in, command, ended);
-        if (is_aborted (ended))
-            return false;
-    }
-    verdict found = verdicts_judge (&in->verdicts, &judged, px_now_ns ());
-    if (found != VERDICT_WAIT && found != VERDICT_FINAL &&
-        (judged.fault || !in->settings.has_tries))
-        losses_note_failure (in, command, result,
-                             judged.fault ? why
-                                          : "it failed on that host, and may succeed locally");
-    if (found == VERDICT_WAIT) {
+    const rerun_place place = judge (&own, judged);
+    if (place == RERUN_WAIT) {
         command->held = *ended;
         command->is_held = true;
-    } else if (found == VERDICT_MOVE) {
-        command->has_moved = true;
-        control_return (in->control, command->item.number);
-        free (ended->memory);
-    } else if (found != VERDICT_FINAL) {
-        command->is_trial = found == VERDICT_TRIAL;
-        start_in (command, lane, ended);
-        (judged.fault ? control_redo : control_retry) (in->control, command->item.number);
+    } else if (place) {
+        if (judged.fault || !has_tries)
+            losses_note_failure (in, command, result,
+                                 judged.fault ? why
+                                              : "it failed on that host, and may succeed locally");
+        restart (&own, place == RERUN_ANYWHERE ? control_return
+                       : judged.fault          ? control_redo
+                                               : control_retry);
     }
-    return found != VERDICT_FINAL;
+    return place != RERUN_NEVER;
 }
 
 /* ---- all ends --------------------------------------------------------------------------------- */
@@ -507,7 +486,7 @@ static void take_back (struct run *in, struct command *command, fleet_end *unsta
     snprintf (why, sizeof why, "%.*s", (int)unstarted->result->error_size, unstarted->errors);
     if (unstarted->result->flags & RESULT_HOST_PAUSES) {
         note_pause (in, unstarted->result->peer, why);
-        command->has_moved = true;
+        command->history.has_moved = true;
         losses_note_failure (in, command, unstarted->result, why);
         command->n_wasted += unstarted->result->run_ns != 0;
     } else if (!copies_notice (in, unstarted) && *why) {
@@ -527,11 +506,10 @@ static void take_back (struct run *in, struct command *command, fleet_end *unsta
 static bool leave_lane (struct run *in, struct command *command, int status)
 {
     const command_result *before = command->before.result;
-    bool was_trial = before && command->is_trial;
+    bool was_trial = before && command->history.is_trial;
     if (was_trial)
-        verdicts_tried (&in->verdicts, before->peer,
-                        command_status (before->exit_code, before->signal), status);
-    command->is_trial = false;
+        rerun_tried (&in->policy, before, status);
+    command->history.is_trial = false;
     command->lane = 0;
     return was_trial;
 }
@@ -598,7 +576,7 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
         fleet_forget (in->fleet, command->before.serial);
     free (command->before.memory);
     command->before = (fleet_end){0};
-    command->is_announced = command->has_moved = command->was_limited = false;
+    command->is_announced = command->history.has_moved = command->was_limited = false;
     if (!has_run || in->cancel_ns || !doubt (in, command, ended))
         count (in, command, ended);
     if (was_trial)

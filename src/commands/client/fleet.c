@@ -1273,8 +1273,7 @@ void fleet_settle (fleet *of)
     fleet_look (of);
 }
 
-bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char *peer),
-                      const void *context)
+bool fleet_has_hosts (fleet *of, bool (*is_out) (void *context, const char *peer), void *context)
 {
     size_t n = of->n_others;
     const px_peer_other *others = of->others;

@@ -138,8 +138,7 @@ void fleet_settle (fleet *of);
 /* Return the number of peers whose slots fleet_slots () counts. */
 uint32_t fleet_hosts (fleet *of);
 /* Return true if a peer may run commands, and `is_out` does not say otherwise. */
-bool fleet_has_hosts (fleet *of, bool (*is_out) (const void *context, const char *peer),
-                      const void *context);
+bool fleet_has_hosts (fleet *of, bool (*is_out) (void *context, const char *peer), void *context);
 /* Return true if other hosts are there that run no commands, since there is no key. */
 bool fleet_lacks_key (fleet *of);
 /* Return the lane for the options of a request. Lanes that are not used may be closed for it. FLEET_FULL: too many are

@@ -31,7 +31,7 @@ static const char *explain (const struct run *in, const px_bystander *peer)
 }
 
 /* Tell of a host at which commands have ended. Return true if it was barred, and write why. */
-static bool tell_judged (const verdict_host *host, char why[PX_BYSTANDER_WHY_SIZE])
+static bool tell_judged (const rerun_host *host, char why[PX_BYSTANDER_WHY_SIZE])
 {
     bool is_out = host->is_broken || host->outage.pause_ns;
     if (is_out)
@@ -58,22 +58,14 @@ static bool tell_judged (const verdict_host *host, char why[PX_BYSTANDER_WHY_SIZ
     return !host->n_successes && (is_out || host->redone_status);
 }
 
-static bool was_judged (const verdicts *in, const char *peer)
-{
-    size_t i = 0;
-    while (i < in->n && strcmp (in->hosts[i].name, peer))
-        i++;
-    return i < in->n;
-}
-
 /* An office may have many paused hosts, so only one is named. */
-static void tell_paused (const struct run *in, const px_bystander *all, size_t n)
+static void tell_paused (struct run *in, const px_bystander *all, size_t n)
 {
     const px_bystander *first = NULL;
     size_t n_more = 0;
     for (size_t i = 0; i < n; i++) {
         if (all[i].cause != PX_BYSTANDER_BUSY || !all[i].why[0] ||
-            was_judged (&in->verdicts, all[i].peer_name))
+            rerun_find (&in->policy, all[i].peer_name, false))
             continue;
         n_more += first != NULL;
         first = first ? first : &all[i];
@@ -98,11 +90,11 @@ void helpers_report_early (struct run *in)
 {
     char why[PX_BYSTANDER_WHY_SIZE];
     sharing_tell (&in->sharing, &in->origin);
-    if (!in->has_told_of_key && in->hosts.is_settled && in->driver.last_id && !in->verdicts.n &&
+    if (!in->has_told_of_key && in->hosts.is_settled && in->driver.last_id && !in->policy.n &&
         fleet_lacks_key (in->fleet))
         tell_missing_key (in);
-    for (size_t i = 0; i < in->verdicts.n; i++) {
-        verdict_host *host = &in->verdicts.hosts[i];
+    for (size_t i = 0; i < in->policy.n; i++) {
+        rerun_host *host = &in->policy.hosts[i];
         if (host->is_broken) {
             tell_judged (host, why);
             host->is_reported = true;
@@ -117,7 +109,7 @@ bool helpers_report (struct run *in, int exit_code)
     const char *path = in->settings.json;
     bool is_whole, is_told = in->fleet && fleet_is_over (in->fleet);
     bool has_others = in->fleet && !fleet_is_alone (&in->settings.fleet) && !loop_interrupted;
-    bool lacks_key = has_others && !in->verdicts.n && !is_told && fleet_lacks_key (in->fleet);
+    bool lacks_key = has_others && !in->policy.n && !is_told && fleet_lacks_key (in->fleet);
     report_finish (in->report, run_count (in, &is_whole), queue_skipped (in->queue));
     if (in->fleet && (in->cancel_ns || in->has_no_hosts))
         fleet_cancel (in->fleet);
@@ -131,7 +123,7 @@ bool helpers_report (struct run *in, int exit_code)
     tell_paused (in, all, is_told ? 0 : n);
     for (size_t i = 0; i < n; i++) {
         const char *why = is_told ? NULL : explain (in, &all[i]);
-        if (was_judged (&in->verdicts, all[i].peer_name))
+        if (rerun_find (&in->policy, all[i].peer_name, false))
             continue;
         if (why && !(lacks_key && all[i].cause == PX_BYSTANDER_NO_KEY))
             tell (all[i].peer_name,
@@ -141,10 +133,10 @@ bool helpers_report (struct run *in, int exit_code)
                   why);
         all[n_left++] = all[i];
     }
-    for (size_t i = 0; i < in->verdicts.n && n_left < BYSTANDERS_MAX; i++) {
+    for (size_t i = 0; i < in->policy.n && n_left < BYSTANDERS_MAX; i++) {
         all[n_left] = (px_bystander){.cause = PX_BYSTANDER_UNABLE};
-        strcpy (all[n_left].peer_name, in->verdicts.hosts[i].name);
-        n_left += tell_judged (&in->verdicts.hosts[i], all[n_left].why);
+        strcpy (all[n_left].peer_name, in->policy.hosts[i].name);
+        n_left += tell_judged (&in->policy.hosts[i], all[n_left].why);
     }
     return !path || report_write (in->report, path, exit_code, all, n_left) ||
            !run_complain (path, strerror (errno));

@@ -100,31 +100,22 @@ static void tell_waits (struct run *in)
         output_tell ("peer-run: commands wait: %s\n", why);
 }
 
-static bool is_given_up (const verdict_host *host)
+static bool is_broken (void *policy, const char *peer)
 {
-    return host->is_broken || host->outage.is_long;
-}
-
-static bool is_broken (const void *context, const char *peer)
-{
-    const verdicts *known = context;
-    size_t i = 0;
-    while (i < known->n && strcmp (known->hosts[i].name, peer))
-        i++;
-    return i < known->n && is_given_up (&known->hosts[i]);
+    return rerun_has_given_up (rerun_find (policy, peer, false));
 }
 
 /* Hosts that have helped before would be waited for much longer. */
 static void look_for_any (struct run *in)
 {
     size_t i = 0;
-    while (i < in->verdicts.n && !is_given_up (&in->verdicts.hosts[i]))
+    while (i < in->policy.n && !rerun_has_given_up (&in->policy.hosts[i]))
         i++;
-    if (i == in->verdicts.n || fleet_has_hosts (in->fleet, is_broken, &in->verdicts))
+    if (i == in->policy.n || fleet_has_hosts (in->fleet, is_broken, &in->policy))
         return;
     bool has_moved = false;
     EACH_COMMAND (at, in)
-    has_moved = has_moved || (at->item.number && at->has_moved);
+    has_moved = has_moved || (at->item.number && at->history.has_moved);
     if (!has_moved)
         return;
     in->has_no_hosts = in->failed = true;

@@ -70,8 +70,8 @@ void losses_note_commit (struct run *in, const struct command *command,
                          const command_result *result)
 {
     fallback_key key;
-    const bool was_remote =
-        (result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)) && !command->needs_temporary;
+    const bool was_remote = (result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)) &&
+                            !command->history.needs_temporary;
     in->sharing.n_remote += was_remote && !result->is_like_here;
     if (was_remote && in->fallback.n)
         fallback_note_success (&in->fallback, key_of (in, command, &key));
@@ -86,11 +86,11 @@ void losses_note_rerun (struct run *in, struct command *command, const fleet_end
     fallback_key key;
     const command_result *result = ended->result;
     const bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
-    if (runs_locally) {
+    if (runs_locally && (!is_conflict || command->history.n_conflicts > 1))
         fallback_note_abort (&in->fallback, key_of (in, command, &key), result->run_ns,
                              px_now_ns ());
+    if (runs_locally)
         in->last_abort = ended->verdict;
-    }
     if (!command->is_kept || result->run_ns >= WASTE_LONG_NS)
         add (in, command,
              (waste_loss){.cause = is_conflict ? WASTE_CONFLICT : WASTE_ABORT,
@@ -98,7 +98,7 @@ void losses_note_rerun (struct run *in, struct command *command, const fleet_end
                           .why = ended->verdict.why,
                           .runs_locally =
                               runs_locally && !*fleet_terms_of (in->fleet, command->home)->need,
-                          .runs_in_place = command->was_sent_in_place && !is_conflict,
+                          .runs_in_place = command->history.was_sent_in_place && !is_conflict,
                           .run_ns = result->run_ns});
 }
 

@@ -481,7 +481,7 @@ static int clean (struct run *in, int code)
     origin_close (&in->origin);
     if (!in->settings.dry_run)
         staging_sweep ();
-    verdicts_free (&in->verdicts);
+    rerun_free (&in->policy);
     free (in->lost_hosts.bytes);
     free (in->commands);
     printer_free (&in->printer);

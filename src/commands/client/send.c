@@ -13,9 +13,8 @@ static uint32_t count_waiting (const struct run *in)
 {
     uint32_t n = 0;
     bool is_long = false;
-    for (size_t i = 0; i < in->verdicts.n; i++)
-        is_long |=
-            in->verdicts.hosts[i].n_trials && verdicts_bar (&in->verdicts.hosts[i], px_now_ns ());
+    for (size_t i = 0; i < in->policy.n; i++)
+        is_long |= in->policy.hosts[i].n_trials && rerun_bars (&in->policy.hosts[i], px_now_ns ());
     EACH_COMMAND (at, in)
     n += is_long && at->is_held;
     return n;
@@ -66,9 +65,9 @@ static bool fits_here (const struct run *in, const struct command *sent)
 
 /* Return true if a command must stay away from a host with an outage, which other commands keep trying. It may be the
  * cause itself, with files that are too large for that host. */
-static bool avoids (const struct run *in, const struct command *sent, const verdict_host *host)
+static bool avoids (const struct run *in, const struct command *sent, const rerun_host *host)
 {
-    return (sent->has_moved && host->outage.is_long) ||
+    return (sent->history.has_moved && host->outage.is_long) ||
            (sent->n_wasted > 1 && fits_here (in, sent) && host->transient[0]);
 }
 
@@ -77,11 +76,10 @@ static void add_notes (struct run *in, const struct command *sent, text *to)
 {
     const inputs *with = &sent->item.inputs;
     variables named = {0};
-    uint64_t now_ns = in->verdicts.n ? px_now_ns () : 0;
-    for (size_t i = 0; i < in->verdicts.n; i++) {
-        if (verdicts_bar (&in->verdicts.hosts[i], now_ns) ||
-            avoids (in, sent, &in->verdicts.hosts[i]))
-            add_note (to, NOTE_BARRED, in->verdicts.hosts[i].name);
+    uint64_t now_ns = in->policy.n ? px_now_ns () : 0;
+    for (size_t i = 0; i < in->policy.n; i++) {
+        if (rerun_bars (&in->policy.hosts[i], now_ns) || avoids (in, sent, &in->policy.hosts[i]))
+            add_note (to, NOTE_BARRED, in->policy.hosts[i].name);
     }
     /* A lane may have only one host, and a driven command may be bound to its worker. */
     if (sent->was_limited && !sent->lane && !sent->home && !in->settings.fleet.head.is_driven &&
@@ -187,9 +185,10 @@ static void weigh (struct run *in, struct command *sent, fleet_command *command)
 static void add_temporary (const struct run *in, struct command *sent, sharing_names *names,
                            fleet_command *to)
 {
-    sent->needs_temporary = fleet_terms_of (in->fleet, to->lane)->is_isolated;
-    to->is_private = sent->needs_temporary || (in->is_alone && in->settings.fleet.head.isolates &&
-                                               !fleet_is_local_lane (in->fleet, to->lane));
+    sent->history.needs_temporary = fleet_terms_of (in->fleet, to->lane)->is_isolated;
+    to->is_private =
+        sent->history.needs_temporary || (in->is_alone && in->settings.fleet.head.isolates &&
+                                          !fleet_is_local_lane (in->fleet, to->lane));
     if (to->is_private && !sharing_name_temporary (names, &to->names))
         exit (run_complain ("inputs", strerror (ENOMEM)));
 }
@@ -210,7 +209,7 @@ void send_command (struct run *in, struct command *sent)
     const driven_worker *worker = &command.driven.worker;
     if (worker->peer && !sent->lane && !sent->is_unfit && fleet_has_lane (in->fleet, worker->lane))
         sent->lane = worker->lane == sent->home ? 0 : worker->lane;
-    else if (!sent->lane && (sent->needs_temporary || losses_keep_local (in, sent)))
+    else if (!sent->lane && (sent->history.needs_temporary || losses_keep_local (in, sent)))
         sent->was_sent_home = (sent->lane = run_fallback_lane (in, sent)) != 0;
     else if (!sent->lane && sent->tokens.is_pinned)
         keep_here (in, sent, &command.driven);

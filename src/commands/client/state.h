@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "commands/protocol/channel.h"
 #include "commands/protocol/fallback.h"
+#include "commands/protocol/rerun.h"
 #include "commands/protocol/waste.h"
 #include "commands/input/columns.h"
 #include "commands/client/copies.h"
@@ -23,7 +24,6 @@
 #include "commands/client/report.h"
 #include "commands/client/settings.h"
 #include "commands/client/sharing.h"
-#include "commands/client/verdicts.h"
 
 enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3 };
 
@@ -74,24 +74,20 @@ struct command {
     bool is_unfit;               /* its resources fit no host of a lane other than `home` */
     bool has_started;
     bool is_away; /* that start has not ended */
-    uint32_t n_conflicts;
+    rerun_history history;
     uint32_t n_wasted;    /* runs that transient faults of hosts have ended */
     uint64_t input_bytes; /* of the files that it names as inputs, if there are other hosts */
     uint64_t size_bytes;  /* of all its inputs, if commands are measured */
     tokens tokens;
     estimate expected;
-    uint32_t n_kills;       /* for memory */
-    uint32_t n_returns;     /* by hosts that had no room for it */
-    bool was_sent_home;     /* since a remote host cannot run it */
-    bool was_sent_in_place; /* to a host that shares its files, since it cannot run locally */
-    bool needs_temporary;   /* with --isolate: it aborted at a temporary file, so it runs locally */
-    bool is_announced;      /* by -t, and it has not run since */
-    bool is_kept;           /* its end is one that the cluster has kept */
-    bool was_attached;      /* an earlier --attach has put its files in place */
-    bool has_moved;         /* away from a host that was at fault */
-    bool was_limited;       /* a host over a limit gave it back, and it has not run since */
-    bool is_probe;          /* see protocol/fallback.h */
-    bool is_trial;          /* see verdicts.h */
+    uint32_t n_kills;   /* for memory */
+    uint32_t n_returns; /* by hosts that had no room for it */
+    bool was_sent_home; /* since a remote host cannot run it */
+    bool is_announced;  /* by -t, and it has not run since */
+    bool is_kept;       /* its end is one that the cluster has kept */
+    bool was_attached;  /* an earlier --attach has put its files in place */
+    bool was_limited;   /* a host over a limit gave it back, and it has not run since */
+    bool is_probe;      /* see protocol/fallback.h */
     /* It has ended, and waits: for its turn to be committed, or its failure for a trial. */
     bool is_held, is_early;
     fleet_end held;
@@ -145,7 +141,7 @@ struct run {
     sharing sharing;
     copies copies;
     fleet *fleet; /* NULL = no command has needed it yet */
-    verdicts verdicts;
+    rerun_policy policy;
     bool has_told_of_key;     /* that other hosts need one */
     struct kept *kept;        /* of --attach; NULL = none */
     uint64_t turn;            /* with -j 1: the command that is committed next */

@@ -11,7 +11,7 @@
 #include "base/number.h"
 #include "commands/protocol/describe.h"
 #include "commands/protocol/detached.h"
-#include "commands/protocol/outage.h"
+#include "commands/protocol/rerun.h"
 #include "commands/worker/spooled.h"
 #include "commands/worker/work.h"
 
@@ -223,7 +223,7 @@ PX_TASK (call)
 
 #pragma weak px_task_report /* releases up to 0.4.0 lack it */
 
-enum { HOSTS_MAX = 1024, TIMES_MAX = 1024, TIMES_MIN = 3 };
+enum { TIMES_MAX = 1024, TIMES_MIN = 3 };
 #define PATIENCE_NS UINT64_C (30000000000) /* while hosts only refuse */
 
 typedef struct entry {
@@ -233,13 +233,6 @@ typedef struct entry {
     bool is_done, has_failed; /* as reported */
     command_result *result;   /* the last one, with all behind it; NULL = none */
 } entry;
-
-typedef struct host {
-    char name[PX_NAME_SIZE_MAX + 1];
-    bool has_succeeded, is_barred;
-    uint32_t mode; /* RESULT_HAD_ROOT or RESULT_WAS_COPIED, of its first result */
-    outage outage;
-} host;
 
 typedef struct root {
     px_task *task;
@@ -253,8 +246,8 @@ typedef struct root {
     size_t n_taken; /* of which so many have started since */
     uint64_t n_away;
     size_t size; /* of the result so far */
-    host hosts[HOSTS_MAX];
-    uint32_t n_hosts, n_successes;
+    rerun_policy policy;
+    uint32_t n_successes;
     uint64_t times_ns[TIMES_MAX], ended_ns;
     halt_tally tally;
     command_order order;
@@ -266,16 +259,6 @@ static atomic_uint n_roots;
 bool work_has_root (void)
 {
     return n_roots > 0;
-}
-
-static host *host_of (root *in, const char *name)
-{
-    uint32_t i = 0;
-    while (i < in->n_hosts && i < HOSTS_MAX - 1 && strcmp (in->hosts[i].name, name))
-        i++;
-    in->n_hosts += i == in->n_hosts;
-    snprintf (in->hosts[i].name, sizeof in->hosts[i].name, "%s", name);
-    return &in->hosts[i];
 }
 
 /* Report the counts, and the end of a command unless `result` is NULL: then it has to run, perhaps again. */
@@ -306,12 +289,11 @@ static px_err add (root *in, entry *command)
     memcpy (&head, command->piece, sizeof head);
     size_t front = sizeof head + head.notes_size;
     text_add (&piece, command->piece, front);
-    for (uint32_t i = 0; i < in->n_hosts; i++) {
-        const char kind = NOTE_BARRED;
-        bool avoids = in->hosts[i].is_barred || in->hosts[i].outage.is_long;
-        text_add (&piece, &kind, avoids);
-        if (avoids)
-            text_push (&piece, in->hosts[i].name);
+    for (size_t i = 0; i < in->policy.n; i++) {
+        if (!rerun_has_given_up (&in->policy.hosts[i]))
+            continue;
+        text_add (&piece, &(char){NOTE_BARRED}, 1);
+        text_push (&piece, in->policy.hosts[i].name);
     }
     text_add (&piece, "\0\0\0\0\0\0\0", -piece.size % 8);
     head.notes_size = (uint32_t)(piece.size - sizeof head);
@@ -396,40 +378,42 @@ static void keep (root *in, entry *of, const command_result *result)
     }
 }
 
-/* Return true if the command is to start again. */
+static bool is_any_host (void *context, rerun_place place)
+{
+    return place == RERUN_ANYWHERE;
+}
+
+/* Return true if the command is to start again. Nothing can confirm a fault of a host, so only comparisons bar it. */
 static bool take_result (root *in, entry *of, const command_result *result)
 {
-    int status = command_status (result->exit_code, result->signal);
-    host *where = host_of (in, result->peer);
-    uint32_t mode = result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED);
-    where->mode = where->mode ? where->mode : mode;
-    /* No submitter keeps the file mode of a host, so a restarted executor may have chosen another one. */
-    if (mode && mode != where->mode) {
-        where->is_barred = true;
-        return true;
-    }
-    if (result->flags & RESULT_HOST_PAUSES) {
-        outage_note (&where->outage, pxi_clock_ns ());
-        in->ended_ns = where->outage.is_long ? in->ended_ns : pxi_clock_ns ();
-        return true;
-    }
-    if (result->err == PX_EAGAIN)
-        return !result->fault || pxi_clock_ns () - in->ended_ns < PATIENCE_NS;
-    in->ended_ns = pxi_clock_ns ();
+    const int status = command_status (result->exit_code, result->signal);
+    const uint64_t now_ns = pxi_clock_ns ();
+    const bool is_unstarted = result->err == PX_EAGAIN, pauses = result->flags & RESULT_HOST_PAUSES;
+    if (pauses)
+        rerun_pause (&in->policy, result->peer, "", now_ns);
+    if (pauses ? !rerun_has_given_up (rerun_find (&in->policy, result->peer, false))
+               : !is_unstarted)
+        in->ended_ns = now_ns;
+    if (is_unstarted)
+        return pauses || !result->fault || now_ns - in->ended_ns < PATIENCE_NS;
     if (in->order.stop == COMMAND_END_ALL)
         return false;
-    keep (in, of, result);
-    if (result->fault == FAULT_CROWDED)
-        return true;
-    if (result->flags & RESULT_IS_ABORTED && !result->fault)
-        return false; /* no other host has more files */
-    if (!status && !result->fault) {
-        where->has_succeeded = true;
-        where->outage = (outage){0};
+    const bool is_aborted = (result->flags & RESULT_IS_ABORTED) && !result->fault;
+    const rerun_case judged = {result,
+                               is_aborted ? DISCARD_ABORT : DISCARD_NONE,
+                               result->fault == FAULT_CROWDED ? FAULT_CROWDED : FAULT_NONE,
+                               "",
+                               in->plan->once,
+                               .can_start = is_any_host};
+    const bool restarts = rerun_judge (&in->policy, &(rerun_history){0}, &judged, now_ns);
+    if (!restarts || result->fault == FAULT_CROWDED)
+        keep (in, of, result);
+    if (restarts || is_aborted)
+        return restarts;
+    if (!status && !result->fault)
         count_success (in, result->run_ns);
-    } else if (status && (!in->limits.tries || ++of->n_tries < in->limits.tries)) {
+    else if (status && (!in->limits.tries || ++of->n_tries < in->limits.tries))
         return true;
-    }
     halt_count (&in->tally, status);
     if (in->tally.applies)
         stop (in, in->limits.halt.when == HALT_NOW ? COMMAND_END_ALL : COMMAND_START_NONE);
@@ -471,15 +455,12 @@ static px_err wait_for_all (root *in)
 static uint64_t start_doubtful (root *in, px_err *err)
 {
     uint64_t n = 0;
-    for (uint64_t i = 0; i < in->n_entries && in->n_successes; i++) {
-        host *where = in->entries[i].result ? host_of (in, in->entries[i].result->peer) : NULL;
-        if (where && !where->has_succeeded && in->entries[i].result->exit_code >= 0 &&
-            (in->entries[i].result->fault || !(in->entries[i].result->flags & RESULT_IS_ABORTED)))
-            where->is_barred = true;
-    }
+    rerun_compare (&in->policy);
     for (uint64_t i = 0; i < in->n_entries && *err == PX_OK; i++) {
         entry *of = &in->entries[i];
-        if (!of->result || !host_of (in, of->result->peer)->is_barred)
+        const rerun_host *host =
+            of->result ? rerun_find (&in->policy, of->result->peer, false) : NULL;
+        if (!host || !host->is_broken || (in->plan->once && !of->result->is_unstarted))
             continue;
         keep (in, of, NULL);
         report (in, of, NULL);
@@ -556,6 +537,7 @@ static px_err all (px_task *task, const void *input, size_t input_size)
         n_roots--;
         for (uint64_t i = 0; i < head->n_commands; i++)
             free (entries[i].result);
+        rerun_free (&in->policy);
         free (in->started.bytes);
         free (in->waiting.bytes);
     }
