@@ -93,12 +93,10 @@ static void check_path (const char *path)
 static void check_log (const text *log)
 {
     commit_fault fault = {0};
-    text phrase = {0};
     record read;
     if (commit_validate (
             &(commit_plan){command, log->bytes, log->size, .is_ordered = log->size & 1}, &fault)) {
-        commit_explain (command, &fault, true, &phrase);
-        free (phrase.bytes);
+        commit_explain (command, &fault, &(reason){0});
         return;
     }
     for (record_reader from = records_of (log->bytes, log->size); record_next (&from, &read);) {

@@ -432,7 +432,10 @@ TreeTest (commands_commit, an_abort_names_its_cure)
         text phrase = {0};
         add (RECORD_ABORT, rows[i].path, rows[i].cause, 0, NULL);
         EXPECT (ABORT);
-        commit_explain (tree_command, &fault, true, &phrase);
+        reason why;
+        commit_explain (tree_command, &fault, &why);
+        text_put (&phrase, why.what);
+        text_put (&phrase, why.advice);
         cr_expect_str_eq (phrase.bytes, rows[i].phrase, "%s", phrase.bytes);
         free (phrase.bytes);
     }

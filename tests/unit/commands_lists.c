@@ -362,7 +362,10 @@ TreeTest (commands_lists, advice_names_the_directories_of_the_application)
         commit_fault fault = {.cause = ABORT_NOT_EXPORTED};
         text phrase = {0};
         strcpy (fault.path, tree_path (rows[i][0]));
-        commit_explain (tree_command, &fault, true, &phrase);
+        reason why;
+        commit_explain (tree_command, &fault, &why);
+        text_put (&phrase, why.what);
+        text_put (&phrase, why.advice);
         const char *line = strstr (phrase.bytes, "--save-export ");
         cr_expect (line && !strcmp (line + strlen ("--save-export "), rows[i][1]), "%s",
                    phrase.bytes);

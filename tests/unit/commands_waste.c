@@ -20,11 +20,15 @@ static void take (void *context, const char *line)
 
 static void lose (waste *in, waste_cause cause, const char *why, uint64_t run_ns, uint64_t now_ns)
 {
+    reason told = {.code = strstr (why, "it locks") ? ABORT_LOCK : ABORT_SPECIAL};
+    snprintf (told.what, sizeof told.what, "%.*s", (int)strcspn (why, ";"), why);
+    snprintf (told.advice, sizeof told.advice, "%s", why + strcspn (why, ";"));
     waste_add (in,
                &(waste_loss){.cause = cause,
                              .subject = "command 1",
                              .host = "far",
-                             .why = why,
+                             .why = told.what,
+                             .reason = &told,
                              .runs_locally = cause == WASTE_ABORT,
                              .run_ns = run_ns},
                now_ns);
@@ -49,7 +53,7 @@ Test (commands_waste, each_advice_is_given_once_and_at_once)
     }
     cr_assert_eq (n_lines, WASTE_ADVICE_MAX);
     waste copy = in;
-    waste_tell_local (&copy, 200, "command", why);
+    waste_tell_local (&copy, 200, "command", "it uses x, which is not exported");
     waste_finish (&copy);
     cr_assert_str_eq (last, "200 commands ran locally: it uses x, which is not exported; discarded "
                             "0.97 s of work in 100 aborted attempts");

@@ -65,8 +65,7 @@ static void take_bystanders (dispatcher *by, client *call)
     for (size_t i = 0; i < n && i < HOSTS_MAX; i++) {
         char line[PX_WHY_SIZE];
         const char *why = causes_explain (&all[i]);
-        if (call->kind && why && !strncmp (why, COMMAND_LACKS, strlen (COMMAND_LACKS)) &&
-            strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT))) {
+        if (call->kind && why && causes_read (why, NULL) == CAUSE_LACKS) {
             causes_print (line, sizeof line, all[i].peer_name, "is not used for some commands",
                           why);
             if (answers_is_news (by, why))
@@ -100,7 +99,7 @@ static void note_abort (dispatcher *by, const client *call, uint64_t run_ns)
 }
 
 static void discard (dispatcher *by, client *call, const command_result *result, waste_cause cause,
-                     const char *why)
+                     const char *why, const reason *whole)
 {
     char host[PX_NAME_SIZE_MAX + 1];
     pxi_format (host, sizeof host, "%.*s", PX_NAME_SIZE_MAX, result->peer);
@@ -109,6 +108,7 @@ static void discard (dispatcher *by, client *call, const command_result *result,
                                 (waste_loss){.cause = cause,
                                              .host = host,
                                              .why = why,
+                                             .reason = whole,
                                              .runs_locally = call->stays,
                                              .run_ns = result->run_ns});
 }
@@ -140,20 +140,19 @@ static bool commit (dispatcher *by, client *call, const command_result *result)
                  result->flags & RESULT_LARGE_FILES, call->job, &verdict);
     if (verdict.answer == COMMIT_DONE)
         return true;
+    char why[2 * REASON_SIZE];
+    pxi_format (why, sizeof why, "%s%s", verdict.why.what, verdict.why.advice);
     if (verdict.answer == COMMIT_FAILED && verdict.extent != COMMIT_UNCHANGED && call->kind) {
-        answers_fail (by, call, verdict.why); /* a second run would repeat some of its changes */
+        answers_fail (by, call, why); /* a second run would repeat some of its changes */
         return false;
     }
-    const char *why = verdict.cause == ABORT_SPECIAL && strstr (verdict.why, " /dev/stdin,")
-                          ? "it reads standard input"
-                          : verdict.why;
     if (verdict.answer == COMMIT_ABORT && !call->kind)
         answers_tell_stay (by, call, why);
     if (judge (by, call, result,
                verdict.answer == COMMIT_CONFLICT ? DISCARD_CONFLICT : DISCARD_ABORT) == RERUN_HERE)
         note_abort (by, call, result->run_ns);
     discard (by, call, result, verdict.answer == COMMIT_CONFLICT ? WASTE_CONFLICT : WASTE_ABORT,
-             why);
+             verdict.why.what, &verdict.why);
     return false;
 }
 
@@ -167,7 +166,7 @@ static void take_result (dispatcher *by, client *call, const command_result *res
     if (result->flags & RESULT_HOST_PAUSES) {
         causes_last_words (result, call->failure);
         leave_out (by, host, call->failure, true);
-        discard (by, call, result, WASTE_FAILURE, call->failure);
+        discard (by, call, result, WASTE_FAILURE, call->failure, NULL);
     } else if (has_log && !(result->flags & RESULT_LARGE_FILES) &&
                request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
         call->stays = call->n_starts >= STARTS_MAX || call->has_printed;
@@ -179,7 +178,7 @@ static void take_result (dispatcher *by, client *call, const command_result *res
         strcpy (call->failed_at, host);
         call->failed_ns = result->run_ns;
         causes_last_words (result, call->failure);
-        discard (by, call, result, WASTE_FAILURE, "it failed on that host");
+        discard (by, call, result, WASTE_FAILURE, "it failed on that host", NULL);
     } else if ((!has_log || commit (by, call, result)) && !is_aborted) {
         if (call->kind) {
             fallback_note_success (&by->kinds, &call->key);

@@ -43,7 +43,7 @@ static void tell_withheld (struct run *in, const snapshot *of)
 {
     const char *path = of ? snapshot_withheld (of) : NULL;
     if (!path || in->copies.has_told_withheld ||
-        !(in->settings.fleet.head.must_copy || in->copies.has_told_blind))
+        !(in->settings.fleet.copies || in->copies.has_told_blind))
         return;
     in->copies.has_told_withheld = true;
     report_hide (in->report);
@@ -61,7 +61,7 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
     bool is_detached = plan->head.is_detached, is_server = plan->head.server;
     px_peer *peer = is_detached ? NULL : fleet_peer (in->fleet);
     snapshot_free (&sent->snapshot);
-    if (!job || !(plan->head.must_copy || is_detached || in->copies.is_wanted) ||
+    if (!job || !(plan->copies || is_detached || in->copies.is_wanted) ||
         fleet_is_local_lane (in->fleet, to->lane) ||
         fleet_terms_of (in->fleet, to->lane)->is_shared)
         return true;
@@ -146,7 +146,7 @@ bool copies_notice (struct run *in, const fleet_end *ended)
     copies *of = &in->copies;
     const bool asks = result->flags & RESULT_WANTS_COPIES,
                is_observed = result->flags & RESULT_IS_OBSERVED;
-    if ((!asks && !(result->flags & RESULT_WAS_COPIED)) || in->settings.fleet.head.must_copy)
+    if ((!asks && !(result->flags & RESULT_WAS_COPIED)) || in->settings.fleet.copies)
         return asks;
     if (is_observed ? !of->is_wanted : !of->has_told_blind)
         tell_mode (in, ended);
@@ -175,12 +175,8 @@ void copies_add_missed (struct command *to, fleet_end *ended, const void *log, s
         if (seen.kind != RECORD_SAW || !file_state_holds (&seen.state, &now))
             text_push (&to->extra, seen.path);
     }
-    char *why = ended->verdict.why, *changed = strstr (why, ", which changed while");
-    if (changed && !to->is_kept)
-        pxi_format (changed, sizeof ended->verdict.why - (size_t)(changed - why),
-                    ", which has changed or was not sent with the command; %s cannot fetch files "
-                    "on demand, so name the files with --with, or upgrade peerd on that host",
-                    ended->result->peer);
+    if (!to->is_kept)
+        reason_word (&ended->verdict.why, REASON_NOT_SENT_WITH_COMMAND, ended->result->peer);
 }
 
 void copies_close (copies *of)

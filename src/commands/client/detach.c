@@ -129,7 +129,7 @@ bool detach_all (struct run *in, char **options, int n_options)
     if (is_left && common)
         output_tell ("peer-run: the job includes a copy of %sthe files named in its commands; %s\n",
                      snapshot_has_project (in->copies.common) ? "the project and " : "",
-                     in->settings.fleet.head.must_copy
+                     in->settings.fleet.copies
                          ? "in copy mode, the commands cannot use any other files"
                          : "a command that needs other files runs when you --attach");
     free (memo.bytes);

@@ -59,7 +59,8 @@ static driver_status explain_failure (const struct command *of, const fleet_end 
                                          : DRIVER_FAILED;
     }
     if (ended->verdict.answer != COMMIT_DONE) {
-        pxi_print (to, FAILED_ON "%s", result->peer, ended->verdict.why);
+        pxi_print (to, FAILED_ON "%s%s", result->peer, ended->verdict.why.what,
+                   ended->verdict.why.advice);
         return DRIVER_UNCOMMITTED;
     }
     if (death->signal)

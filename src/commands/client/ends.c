@@ -176,7 +176,7 @@ static void serialize_copies (struct run *in, const struct command *command, con
     output_tell ("peer-run: warning: commands in copy mode keep changing the same files, so they "
                  "now run one at a time: %s; make the command delete its scratch files, or name "
                  "its output files with --return\n",
-                 ended->verdict.why);
+                 ended->verdict.why.what);
 }
 
 /* Return true if a command runs again after a conflict or an abort. */
@@ -225,14 +225,13 @@ static void tell_uncommitted (struct run *in, const struct command *failed, cons
 {
     char why[2 * PX_WHY_SIZE];
     pxi_printer to = {why, sizeof why, 0};
-    const char *reason = ended->verdict.why;
+    const reason *cause = &ended->verdict.why;
     if (ended->verdict.answer == COMMIT_FAILED) {
-        pxi_print (&to, "%s", reason);
+        pxi_print (&to, "%s%s", cause->what, cause->advice);
     } else { /* many commands may fail alike, so each advice is given once */
         const char *advice = explain_no_rerun (in, failed);
-        const bool is_new = waste_take_advice (&in->waste, reason);
-        pxi_print (&to, "%.*s%s",
-                   is_new ? (int)strlen (reason) : waste_size_without_advice (reason), reason,
+        const bool is_new = waste_take_advice (&in->waste, cause);
+        pxi_print (&to, "%s%s%s", cause->what, is_new ? cause->advice : "",
                    is_new || advice != in->no_rerun_advice ? advice : "");
         in->no_rerun_advice = advice;
     }
@@ -660,11 +659,9 @@ static void take_for_abort (fleet_end *of)
     result->exit_code = EXIT_ABORTED;
     result->slot = 1;
     of->is_decided = true;
-    of->verdict = (desk_verdict){.answer = COMMIT_ABORT, .cause = ABORT_UNSUPPORTED};
-    pxi_format (of->verdict.why, sizeof of->verdict.why,
-                "it uses %.200s, which is not on a file system shared with %s, and that host "
-                "cannot mount your files with FUSE",
-                of->note, result->peer);
+    of->verdict = (desk_verdict){.answer = COMMIT_ABORT};
+    pxi_format (of->verdict.why.shown, sizeof of->verdict.why.shown, "%.200s", of->note);
+    reason_word (&of->verdict.why, REASON_UNSHARED, result->peer);
     result->note_size = 0;
     of->note = "";
 }

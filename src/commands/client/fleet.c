@@ -21,8 +21,10 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/client/wakeup.h"
+#include "commands/protocol/causes.h"
 #include "commands/protocol/describe.h"
 #include "commands/protocol/detached.h"
+#include "commands/protocol/modes.h"
 #include "commands/protocol/outputs.h"
 #include "cli/attached.h"
 #include "cli/cluster.h"
@@ -196,16 +198,19 @@ static bool has_stand_ins (const fleet_plan *plan)
     return stand_in;
 }
 
-/* Without other hosts in copy mode, released command lines with these options could not run. */
 static bool has_live_files (const fleet_plan *plan)
 {
     return plan->place->live && *plan->place->live;
 }
 
-static bool may_copy (const fleet_plan *plan)
+/* With --spool, the packets name the files that a task needs. */
+static uint32_t modes_of (const fleet_plan *plan, bool has_spool)
 {
-    return !has_live_files (plan) && (plan->head.must_copy || plan->not_here || plan->need ||
-                                      plan->head.is_detached || plan->is_managed);
+    return modes_allow ((mode_options){.copies = plan->copies,
+                                       .is_bound = plan->not_here || plan->need ||
+                                                   plan->head.is_detached || has_spool,
+                                       .is_managed = plan->is_managed,
+                                       .has_live = has_live_files (plan)});
 }
 
 /* Open the peer that submits the job. The need of the job names this peer, which keeps the commands away from it. */
@@ -231,7 +236,8 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
                           !head->limits.load_percent && !has_live_files (plan) &&
                           !plan->has_numbers;
     /* A released peer cannot hand in its result as a question, so it could overtake a run in place. */
-    if (may_copy (plan) && *plan->place->home && (!plan->not_here || has_stand_ins (plan)))
+    if ((modes_of (plan, false) & MODES_COPY) && *plan->place->home &&
+        (!plan->not_here || has_stand_ins (plan)))
         options.speculation = 0;
     options.busy_file = "/"; /* always there: commands of others would keep the root waiting */
     of->submitter = open_peer (&options, plan, module);
@@ -346,10 +352,7 @@ static void make_input (fleet *of)
     command_plan head = plan->head;
     head.spares_host = spares_host (of, plan);
     head.has_desk = of->desk && plan->exports;
-    /* With --spool, the packets name the files that a task needs. */
-    head.may_copy =
-        may_copy (plan) || (plan->place->spool && *plan->place->spool && !has_live_files (plan));
-    head.may_share = plan->is_managed;
+    head.modes = modes_of (plan, plan->place->spool && *plan->place->spool);
     head.has_fallback = of->local_peer && !head.once && !head.isolates;
     head.has_need = plan->need != NULL;
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
@@ -410,16 +413,16 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
                                 input->bytes, input->size, &all, &to->job);
 }
 
-/* Return true if the job has found other peers, but only those that it spares because they are on this host. */
-static bool has_found_only_this_host (px_job *job)
+/* Return how many of the `n` other peers a job has spared because they are on this host. */
+static size_t count_spared (px_job *job, size_t *n)
 {
     enum { LOOKED_MAX = 32 };
     px_bystander all[LOOKED_MAX];
-    const size_t n = px_job_bystanders (job, all, LOOKED_MAX);
-    size_t i = 0;
-    while (i < n && i < LOOKED_MAX && !strcmp (all[i].why, COMMAND_SAME_HOST))
-        i++;
-    return n && i == n;
+    size_t n_spared = 0;
+    *n = px_job_bystanders (job, all, LOOKED_MAX);
+    for (size_t i = 0; i < *n && i < LOOKED_MAX; i++)
+        n_spared += causes_read (all[i].why, NULL) == CAUSE_SAME_HOST;
+    return n_spared;
 }
 
 void fleet_explain (const fleet *of, int index, char *why, size_t size)
@@ -430,7 +433,9 @@ void fleet_explain (const fleet *of, int index, char *why, size_t size)
     const char *need = of->lanes[index].terms.need;
     const bool is_typed = of->plan.need && !of->plan.head.memory && !strcmp (need, of->plan.need);
     px_job_wait (job, 0, &outcome);
-    if (outcome.code == PX_ENOBODY && of->plan.not_here && has_found_only_this_host (job)) {
+    size_t n_peers;
+    const size_t n_spared = count_spared (job, &n_peers);
+    if (outcome.code == PX_ENOBODY && of->plan.not_here && n_spared && n_spared == n_peers) {
         pxi_format (why, size, "%s, and no other host is reachable; start peerd on another host%s",
                     of->plan.is_left_out ? "the cluster file or -S excludes this host"
                                          : "--not-here was given",
@@ -443,14 +448,13 @@ void fleet_explain (const fleet *of, int index, char *why, size_t size)
         char *option = is_typed ? NULL : strstr (details, " --need");
         if (option)
             memmove (option, option + strlen (" --need"), strlen (option + strlen (" --need")) + 1);
-        pxi_format (why, size, "no reachable host can run the commands%s%s%s%s%s",
-                    !*need     ? ""
-                    : is_typed ? " with --need "
-                               : " with the constraint ",
-                    need, *details ? ": " : "", details,
-                    of->plan.not_here && strstr (details, COMMAND_SAME_HOST)
-                        ? "; with --not-here, no peer on this host is used"
-                        : "");
+        pxi_format (
+            why, size, "no reachable host can run the commands%s%s%s%s%s",
+            !*need     ? ""
+            : is_typed ? " with --need "
+                       : " with the constraint ",
+            need, *details ? ": " : "", details,
+            of->plan.not_here && n_spared ? "; with --not-here, no peer on this host is used" : "");
     } else {
         px_outcome_print (&outcome, details, sizeof details);
         pxi_format (why, size, "%s\n%s", px_err_text (outcome.code), details);
@@ -760,12 +764,12 @@ static void add_claim (void *context, uint64_t serial, uint64_t attempt, const c
                        const char *why)
 {
     fleet *of = context;
-    const size_t n = strlen (COMMAND_LACKS_ROOT);
-    if (!strncmp (why, COMMAND_LACKS_ROOT, n) && !atomic_exchange (&of->has_announced, true))
+    const char *cure;
+    if (causes_read (why, &cure) == CAUSE_LACKS_ROOT && !atomic_exchange (&of->has_announced, true))
         output_tell ("peer-run: warning: %s shares your directory but cannot use FUSE, so %s run "
                      "in place there: they write directly to your files, and the writes of a "
                      "failed run are not undone; to fix this on that host, %s\n",
-                     peer, of->plan.head.server ? "tasks" : "commands", why + n);
+                     peer, of->plan.head.server ? "tasks" : "commands", cure);
     queue_heartbeat (of, (fleet_heartbeat){.serial = serial, .attempt = attempt, .is_claim = true},
                      peer);
 }
@@ -883,7 +887,7 @@ static int open_lane (fleet *of, fleet_terms terms, char *why)
     *made = (lane){.in = of, .terms = terms};
     head.once = terms.once;
     head.has_fallback &= !terms.once;
-    head.must_share = terms.is_shared;
+    head.modes = terms.is_shared ? MODES_SHARED : head.modes;
     head.has_need |= *terms.need != '\0';
     head.isolates &= !terms.is_local; /* a driver asks for that to share files with the command */
     if (terms.is_local && *of->reserve)

@@ -34,6 +34,7 @@ typedef struct fleet_plan {
     uint32_t slots;           /* of this host; 0 = its processors */
     uint32_t local_slots;     /* of N/: in the host list; 0 = not given */
     bool not_here;
+    bool copies;          /* --copy */
     bool is_left_out;     /* not_here comes from the cluster file or from -S, not from the option */
     bool has_only_listed; /* its user has listed all hosts, which may include this one by name */
     bool is_managed;      /* peer-up starts the hosts, so they may come later */

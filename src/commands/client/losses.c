@@ -90,12 +90,13 @@ void losses_note_rerun (struct run *in, struct command *command, const fleet_end
         fallback_note_abort (&in->fallback, key_of (in, command, &key), result->run_ns,
                              px_now_ns ());
     if (runs_locally)
-        in->last_abort = ended->verdict;
+        in->last_abort = ended->verdict.why;
     if (!command->is_kept || result->run_ns >= WASTE_LONG_NS)
         add (in, command,
              (waste_loss){.cause = is_conflict ? WASTE_CONFLICT : WASTE_ABORT,
                           .host = result->peer,
-                          .why = ended->verdict.why,
+                          .why = ended->verdict.why.what,
+                          .reason = &ended->verdict.why,
                           .runs_locally =
                               runs_locally && !*fleet_terms_of (in->fleet, command->home)->need,
                           .runs_in_place = command->history.was_sent_in_place && !is_conflict,
@@ -274,6 +275,6 @@ void losses_finish (struct run *in)
 {
     if (in->n_sent_home)
         waste_tell_local (waste_of (in), in->n_sent_home,
-                          in->settings.fleet.head.server ? "task" : "command", in->last_abort.why);
+                          in->settings.fleet.head.server ? "task" : "command", in->last_abort.what);
     waste_finish (waste_of (in));
 }

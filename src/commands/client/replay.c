@@ -34,7 +34,7 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     exports_names names = {0};
     commit_fault fault = {0};
     uint64_t entry;
-    text converted = {0}, named = {0}, relaxed = {0}, why = {0};
+    text converted = {0}, named = {0}, relaxed = {0};
     const template_values values = run_values (in, &command->item, 1);
     bool is_converted =
         command->is_kept && kept_convert (in->kept, command->item.number, &converted, &named);
@@ -55,11 +55,8 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     }
     if (in->kept)
         plan.receipt = kept_receipt (in->kept, command, ended->result, &entry);
-    if (policy && (found->answer = commit_run (&plan, &fault)) != COMMIT_DONE) {
-        found->cause = fault.cause;
-        commit_explain (policy, &fault, true, &why);
-        pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");
-    }
+    if (policy && (found->answer = commit_run (&plan, &fault)) != COMMIT_DONE)
+        commit_explain (policy, &fault, &found->why);
     if (found->answer == COMMIT_CONFLICT)
         text_push (&command->extra, fault.path);
     exports_free (&policy);
@@ -67,20 +64,19 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
     free (converted.bytes);
     free (named.bytes);
     free (relaxed.bytes);
-    free (why.bytes);
 }
 
 /* After a conflict, the log does not tell whether the snapshot had the path. */
 static void tell_again (struct run *in, const struct command *command, const desk_verdict *found)
 {
-    const char *why = found->why, *changed = strstr (why, ", which changed while");
+    reason why = found->why;
+    if (why.code == ABORT_CHANGED)
+        reason_word (&why, REASON_NOT_SENT_WITH_JOB, "");
     in->copies.has_told = true;
     report_hide (in->report);
     output_tell ("peer-run: detached command %llu must run again, and other commands may have to "
-                 "as well: %.*s%s\n",
-                 (unsigned long long)command->item.number,
-                 (int)(changed ? (size_t)(changed - why) : strlen (why)), why,
-                 changed ? ", which has changed or was not sent with the job" : "");
+                 "as well: %s%s\n",
+                 (unsigned long long)command->item.number, why.what, why.advice);
 }
 
 void replay_commit (struct run *in, struct command *command, fleet_end *ended)
@@ -93,9 +89,8 @@ void replay_commit (struct run *in, struct command *command, fleet_end *ended)
         !(in->kept || had_snapshot (command, ended)))
         return;
     ended->is_decided = true;
-    ended->verdict =
-        (desk_verdict){.answer = COMMIT_FAILED,
-                       .why = "its files cannot be read: they are damaged, or memory ran out"};
+    ended->verdict = (desk_verdict){.answer = COMMIT_FAILED};
+    reason_word (&ended->verdict.why, REASON_DAMAGED, "");
     upload *log = is_large ? desk_take_log (fleet_desk (in->fleet), ended->serial, ended->files,
                                             ended->job, &ended->verdict)
                            : NULL;

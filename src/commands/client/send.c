@@ -222,8 +222,8 @@ void send_command (struct run *in, struct command *sent)
     add_notes (in, sent, &notes);
     command.notes = &notes;
     command.lane = sent->lane ? sent->lane : sent->home;
-    if (fleet_terms_of (in->fleet, command.lane)->is_shared && *sent->before.verdict.path)
-        command.aborted_at = sent->before.verdict.path;
+    if (fleet_terms_of (in->fleet, command.lane)->is_shared && *sent->before.verdict.why.path)
+        command.aborted_at = sent->before.verdict.why.path;
     add_resources (in, &sent->resources, &command);
     if (in->settings.fleet.head.learns && !sent->has_started)
         sent->size_bytes = size_of_inputs (in, &command, true);

@@ -141,7 +141,7 @@ static const option_entry ENTRIES[] = {
     {FLAG ("no-shared", AT (fleet.head.ignores_mounts),
            "do not use shared file systems: remote commands get all files by transfer, and see "
            "only the exported ones (see --list-exports)")},
-    {FLAG ("copy", AT (fleet.head.must_copy),
+    {FLAG ("copy", AT (fleet.copies),
            "run remote commands in a private directory with copies of the files that they name, "
            "instead of mounting your files on the remote host with FUSE")},
     {FLAG ("isolate", AT (fleet.head.isolates),
@@ -555,7 +555,7 @@ static bool is_right (struct settings *settings, control_limits *limits)
     if (settings->fleet.head.is_detached && settings->fleet.head.once)
         return output_complain ("--detach", "cannot be combined with --once: a peer that takes "
                                             "over the job cannot know which commands have started");
-    if (settings->live.n && (settings->fleet.head.is_detached || settings->fleet.head.must_copy))
+    if (settings->live.n && (settings->fleet.head.is_detached || settings->fleet.copies))
         return output_complain ("--live", "does not work with --detach, --every or --copy, which "
                                           "return files only when a command has ended");
     if (settings->no_profile && (settings->tunes || settings->profile))
@@ -599,7 +599,7 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
     /* The Python executor of release 0.3.0, which starts workers with this text, needs a private directory. */
     if (read->spool && !read->shared &&
         strstr (argv[argc - 1], "peerexecutor.Worker(sys.path.pop(0))"))
-        read->fleet.head.must_copy = true;
+        read->fleet.copies = true;
     read->repeats_unasked = read->take != TAKE_DEFAULT && read->take > 1 &&
                             read->lines == TAKE_DEFAULT && !read->fills && !read->splits &&
                             !read->pipe;

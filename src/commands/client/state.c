@@ -152,7 +152,7 @@ void run_report (struct run *in, const struct command *command, const fleet_end 
     }
     if (has_ended && ended->verdict.answer != COMMIT_DONE) {
         told.error = "its output files were not written back";
-        told.detail = ended->verdict.why;
+        told.detail = ended->verdict.why.what;
         told.detail_size = strlen (told.detail);
     }
     told.known = run_count (in, &is_whole) - queue_skipped (in->queue);

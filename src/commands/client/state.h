@@ -189,10 +189,10 @@ struct run {
     text lost_hosts;             /* names of the hosts whose attempts were lost, each with a NUL */
     const char *no_rerun_advice; /* the last one that was printed */
     uint64_t n_sent_home; /* commands that have run locally since remote hosts could not run them */
-    desk_verdict last_abort; /* which says why */
-    bool is_serial;          /* a new command starts only when all others have finished */
-    bool is_alone;           /* there is no cluster */
-    px_peer_other local;     /* the peer with the slots of this host, at the last look */
+    reason last_abort;    /* which says why */
+    bool is_serial;       /* a new command starts only when all others have finished */
+    bool is_alone;        /* there is no cluster */
+    px_peer_other local;  /* the peer with the slots of this host, at the last look */
     uint32_t n_remote_slots; /* the same */
     printer *printer;
     report *report;

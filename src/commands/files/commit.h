@@ -7,6 +7,7 @@
 #include <limits.h>
 
 #include "commands/files/streams.h"
+#include "commands/protocol/reasons.h"
 
 typedef enum commit_answer {
     COMMIT_DONE,
@@ -75,8 +76,7 @@ void commit_stop (void);
 /* Complete or roll back the commits of this user that were interrupted. `warn` gets the messages for the
  * user. Return false if a commit that concerns the current directory remains unfinished. */
 bool commit_recover (void (*warn) (const char *message));
-/* Add a phrase for the user that says what the command did, as in "it uses ~/.gitconfig, which is not exported". With
- * `with_cure`, add the option that lets remote hosts run it, if there is one. */
-void commit_explain (const exports *command, const commit_fault *fault, bool with_cure, text *to);
+/* Make the reason for a fault, with the option that lets remote hosts run the command, if there is one. */
+void commit_explain (const exports *command, const commit_fault *fault, reason *made);
 
 #endif

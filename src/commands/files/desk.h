@@ -57,12 +57,10 @@ typedef struct desk_ticket {
 /* The outcome of a commit. */
 typedef struct desk_verdict {
     commit_answer answer;
-    abort_cause cause;
     int error; /* errno of COMMIT_FAILED */
     commit_extent extent;
     bool is_temporary; /* it aborted at a file in a temporary directory that is not exported */
-    char path[256];    /* of the abort, or a directory above it */
-    char why[400];     /* for the user, with the cure; "" if it is done */
+    reason why;        /* unless it is done */
 } desk_verdict;
 
 /* The progress of a command, as far as its questions show it. */

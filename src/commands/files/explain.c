@@ -266,9 +266,9 @@ static void advise_private (const exports *of, const char *path, text *to)
     spell_path (of->job, of->job->saved_path, false, to);
 }
 
-/* Add why the policy has refused a path, and what the user can do about it. */
-static void explain_refusal (const exports *command, const char *path, abort_cause cause,
-                             const char *phrase, bool with_cure, text *to)
+/* Return the code for why the policy has refused a path, and add what the user can do about it. */
+static uint32_t explain_refusal (const exports *command, const char *path, abort_cause cause,
+                                 text *to)
 {
     facts by = {.command = command};
     struct stat status;
@@ -282,101 +282,74 @@ static void explain_refusal (const exports *command, const char *path, abort_cau
         ((verdict & IS_SECRET) || looks_secret (&by, path, &status) ||
          (S_ISREG (state.mode) && facts_has_credentials (&by, path, verdict, state.size)));
     bool is_private = (verdict & IS_PRIVATE) && !is_never;
-    text_put (to, is_private                    ? ", which your export list marks as private"
-                  : cause != ABORT_NOT_EXPORTED ? phrase
-                  : is_never                    ? ", which is never exported"
-                  : is_secret ? ", which is not exported because it may contain secrets"
-                              : phrase);
     bool has_cure = cause != ABORT_NOT_WRITABLE || !(verdict & ALLOWS_WRITE);
-    if (with_cure && command->job->saved_fault) {
+    if (command->job->saved_fault) {
         text_put (to, "; no file is exported until you correct ");
         show_path (command->job, command->job->saved_path, to);
         text_put (to, ": ");
         text_put (to, command->job->saved_fault);
-    } else if (with_cure && is_private) {
+    } else if (is_private) {
         advise_private (command, path, to);
-    } else if (with_cure && cause == ABORT_NOT_WRITABLE && (verdict & IS_IN_GIT)) {
+    } else if (cause == ABORT_NOT_WRITABLE && (verdict & IS_IN_GIT)) {
         text_put (to, "; only local commands may write to .git, so that no remote host can plant "
                       "hooks or settings there");
-    } else if (with_cure && cause == ABORT_NOT_IN_SNAPSHOT && (verdict & ALLOWS_READ)) {
+    } else if (cause == ABORT_NOT_IN_SNAPSHOT && (verdict & ALLOWS_READ)) {
         char application[PATH_MAX];
         path_parent (path, application);
         if (S_ISDIR (state.mode) || is_container (command, application) || (verdict & IS_LISTED))
             strcpy (application, path);
         text_put (to, "; to send it with the next job, add --read ");
         show_path (command->job, application, to);
-    } else if (with_cure && cause != ABORT_NOT_WRITABLE && !is_never && S_ISDIR (state.mode) &&
+    } else if (cause != ABORT_NOT_WRITABLE && !is_never && S_ISDIR (state.mode) &&
                (rules_is_too_wide (command, path) || (rules_at (command, path) & RULE_BASE))) {
         text_put (
             to,
             "; to let remote hosts list that directory, run once: peer-run --save-export list ");
         spell_path (command->job, path, false, to);
-    } else if (with_cure && has_cure && !is_never && !(rules_at (command, path) & RULE_WITH)) {
+    } else if (has_cure && !is_never && !(rules_at (command, path) & RULE_WITH)) {
         advise (&by, path, is_secret, cause, to);
     }
     facts_close (&by);
+    if (is_private)
+        return cause == ABORT_NOT_WRITABLE ? REASON_PRIVATE_CHANGED : REASON_PRIVATE;
+    return cause != ABORT_NOT_EXPORTED ? cause
+           : is_never                  ? REASON_NEVER_EXPORTED
+           : is_secret                 ? REASON_SECRET
+                                       : cause;
 }
 
-/* ---- causes ----------------------------------------------------------------------------------- */
+/* ---- reasons ---------------------------------------------------------------------------------- */
 
-void commit_explain (const exports *command, const commit_fault *fault, bool with_cure, text *to)
+void commit_explain (const exports *command, const commit_fault *fault, reason *made)
 {
-    static const char *const phrases[ABORT_CAUSES][2] = {
-        [ABORT_NOT_EXPORTED] = {"it uses ", ", which is not exported"},
-        [ABORT_NOT_WRITABLE] = {"it changes ", ", which remote commands may not change"},
-        [ABORT_SPECIAL] = {"it uses ", ", which is a socket, FIFO or device"},
-        [ABORT_LOCK] = {"it locks ", ""},
-        [ABORT_OWNER] = {"it changes the owner, group or ACL of ", ""},
-        [ABORT_UNSUPPORTED] = {"it uses a file operation on ", " that only works locally"},
-        [ABORT_BACKGROUND] = {"it leaves a process running in the background", NULL},
-        [ABORT_NOT_IN_SNAPSHOT] = {"it uses ", ", which was not sent with the job"},
-        [ABORT_SHARED_LIVE] = {"it reads or updates the --live file ",
-                               ", which another process has changed too; do not use --live for "
-                               "files that several commands write, unless they only append"},
-        [ABORT_HOST_PATH] = {"it uses ",
-                             " by an absolute path, which copy mode cannot provide; use a relative "
-                             "path"},
-        [ABORT_PRIVATE_PATH] =
-            {"in copy mode, it writes the path of a remote temporary directory into ", ""},
-        [ABORT_UNOBSERVABLE] =
-            {"copy mode cannot observe which files it uses, because of a system call that it "
-             "makes; with --copy, it would run, but get only the files named on its command line",
-             NULL},
-        [ABORT_HARD_LINK] = {"it depends on the hard links of ",
-                             ", which copy mode cannot reproduce"},
-        [ABORT_CHANGED] = {"it uses ", ", which changed while it ran"},
-    };
-    static const char *const extents[] = {
-        [COMMIT_UNCHANGED] = "; no file was changed",
-        [COMMIT_PENDING] = "; the changes are saved, and the next run of peer-run applies the rest",
-        [COMMIT_PARTIAL] = "; its other changes were made, and content that could not be written "
-                           "is in files named *" KEPT_SUFFIX,
-    };
     char path[PATH_MAX];
-    abort_cause cause = fault->cause < ABORT_CAUSES ? fault->cause : ABORT_UNSUPPORTED;
+    text shown = {0}, advice = {0};
+    const abort_cause cause = fault->cause < ABORT_CAUSES ? fault->cause : ABORT_UNSUPPORTED;
+    uint32_t code = cause;
+    const char *detail = command->job->has_options /* which Python calls have not */
+                             ? ", or pass the path to the program as an argument"
+                             : "";
     strcpy (path, record_path_is_valid (fault->path) ? fault->path : "/");
+    if (path[1] || !fault->error)
+        show_path (command->job, path, &shown);
     if (fault->error) {
-        text_put (to, path[1] ? "its changes to " : "its changes");
-        if (path[1])
-            show_path (command->job, path, to);
-        text_put (to, " could not be applied: ");
-        text_put (to, strerror (fault->error));
-        text_put (to, extents[fault->extent]);
-        return;
+        code = REASON_UNAPPLIED + fault->extent;
+        detail = strerror (fault->error);
+    } else if (cause == ABORT_UNSUPPORTED && !path[1]) { /* the worker could not name the file */
+        code = REASON_UNNAMED_OPERATION;
+    } else if (cause == ABORT_SPECIAL && !strcmp (path, "/dev/stdin")) {
+        code = REASON_INPUT;
+    } else if (cause == ABORT_NOT_EXPORTED || cause == ABORT_NOT_WRITABLE ||
+               cause == ABORT_NOT_IN_SNAPSHOT) {
+        code = explain_refusal (command, path, cause, &advice);
     }
-    if (cause == ABORT_UNSUPPORTED && !path[1]) { /* the worker could not name the file */
-        text_put (to, "it uses a file operation that only works locally");
-        return;
-    }
-    text_put (to, phrases[cause][0]);
-    if (!phrases[cause][1])
-        return;
-    show_path (command->job, path, to);
-    if (cause == ABORT_NOT_EXPORTED || cause == ABORT_NOT_WRITABLE ||
-        cause == ABORT_NOT_IN_SNAPSHOT)
-        explain_refusal (command, path, cause, phrases[cause][1], with_cure, to);
-    else
-        text_put (to, phrases[cause][1]);
-    if (cause == ABORT_HOST_PATH && command->job->has_options) /* which Python calls have not */
-        text_put (to, ", or pass the path to the program as an argument");
+    pxi_format (made->shown, sizeof made->shown, "%s", shown.size ? shown.bytes : "");
+    reason_word (made, code, detail);
+    if (advice.size)
+        pxi_format (made->advice, sizeof made->advice, "%s", advice.bytes);
+    while (strlen (path) >= sizeof made->path)
+        *strrchr (path, '/') = '\0';
+    pxi_format (made->path, sizeof made->path, "%s", path);
+    free (shown.bytes);
+    free (advice.bytes);
 }

@@ -5,6 +5,18 @@
 #include "base/print.h"
 #include "wire/text.h"
 
+host_cause causes_read (const char *why, const char **detail)
+{
+    static const char *const beginnings[] = {"", COMMAND_SAME_HOST, COMMAND_LACKS,
+                                             COMMAND_LACKS_ROOT};
+    host_cause cause = CAUSE_LACKS_ROOT;
+    while (strncmp (why, beginnings[cause], strlen (beginnings[cause])) != 0)
+        cause--;
+    if (detail)
+        *detail = why + strlen (beginnings[cause]);
+    return cause;
+}
+
 const char *causes_explain (const px_bystander *peer)
 {
     static const char *const causes[] = {
@@ -19,7 +31,7 @@ const char *causes_explain (const px_bystander *peer)
         [PX_BYSTANDER_SILENT] = "it did not respond",
         [PX_BYSTANDER_OLDER] =
             "its release of peerexec is too old to run commands; upgrade peerd on that host"};
-    if (!strcmp (peer->why, COMMAND_SAME_HOST))
+    if (causes_read (peer->why, NULL) == CAUSE_SAME_HOST)
         return NULL;
     if (peer->cause == PX_BYSTANDER_UNABLE && peer->why[0])
         return peer->why;
@@ -28,7 +40,7 @@ const char *causes_explain (const px_bystander *peer)
 
 void causes_print (char *line, size_t size, const char *host, const char *verb, const char *why)
 {
-    bool lacks = !strncmp (why, COMMAND_LACKS, strlen (COMMAND_LACKS));
+    const bool lacks = causes_read (why, NULL) >= CAUSE_LACKS;
     pxi_format (line, size, "%s %s: %s%s", host, verb, lacks ? "it lacks " : "",
                 why + (lacks ? strlen (COMMAND_LACKS) : 0));
 }

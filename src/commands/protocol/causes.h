@@ -6,6 +6,11 @@
 
 #include "commands/protocol/protocol.h"
 
+typedef enum host_cause { CAUSE_OTHER, CAUSE_SAME_HOST, CAUSE_LACKS, CAUSE_LACKS_ROOT } host_cause;
+
+/* The library carries a host's refusal as text, so this decodes it. `detail` may be NULL, or gets what the host lacks,
+ * or the cure for a virtual root. */
+host_cause causes_read (const char *why, const char **detail);
 /* Return why a peer did not help; NULL = that is no news: it was busy, or the user has left it out. */
 const char *causes_explain (const px_bystander *peer);
 /* Write "HOST VERB: WHY". */

@@ -73,24 +73,20 @@ typedef struct command_plan {
     bool is_call;          /* commands/cc/call.h: the words are no template */
     bool has_desk;     /* the submitter answers the questions of commands/protocol/questions.h */
     bool has_fallback; /* a command that aborts can run on the submitter */
-    bool may_copy;  /* a host without a virtual root works in copy mode (commands/worker/copy.h) */
-    bool must_copy; /* --copy: every remote host does */
-    bool is_driven; /* packets have the heads of commands/protocol/driven.h */
-    bool needs_gpu; /* --gpu */
+    bool is_driven;    /* packets have the heads of commands/protocol/driven.h */
+    bool needs_gpu;    /* --gpu */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
     bool has_driver;                     /* --driver: each request has its own resources */
     bool guards_input;                   /* a command that reads standard input is aborted */
     bool merges_outputs;                 /* standard error is the same file as standard output */
-    bool isolates; /* --isolate: no command runs in place, not even on the host of peer-run */
-    bool
-        may_share; /* a host without a virtual root runs commands in place if it shares the directory */
-    bool must_share; /* every host does, or else is not used: these commands have aborted before */
+    bool isolates;       /* --isolate: no command runs in place, not even on the host of peer-run */
     bool ignores_mounts; /* --no-shared */
     bool has_need;       /* constraints may keep an aborted command from the submitter */
     bool is_unobserved;  /* the Python package of 0.4.0 uses absolute paths, even in copy mode */
     bool learns; /* hosts measure commands and pace their starts: see commands/worker/gate.h */
     bool fixes_local_slots,
         fixes_remote_slots; /* -j: so many commands start there without pacing */
+    uint32_t modes;         /* MODES_ flags of commands/protocol/modes.h */
     uint32_t branch_number; /* of a detached job: commands that may be unfinished; 0 = any number */
 } command_plan;
 

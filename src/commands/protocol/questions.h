@@ -11,6 +11,7 @@
 
 #include <stdint.h>
 
+#include "commands/protocol/modes.h"
 #include "core/limits.h"
 
 typedef enum question_kind {
@@ -50,14 +51,6 @@ typedef enum question_kind {
 
 /* The directories that may get a mark: the user's home, the parent of the start directory, and that directory. */
 typedef enum mount_place { MOUNT_HOME, MOUNT_PARENT, MOUNT_START, MOUNT_PLACES } mount_place;
-
-/* How the commands on a remote host get their files. The first choice of a host holds for the whole run. */
-typedef enum file_mode {
-    FILE_MODE_NONE,
-    FILE_MODE_ROOT,
-    FILE_MODE_COPY,
-    FILE_MODE_SHARED
-} file_mode;
 
 typedef struct question_head {
     uint32_t kind, pid; /* of the process that runs the task; 0 = it is on another host */

@@ -86,6 +86,7 @@ enum {
     WANT_DIGEST = 4,       /* the digest is enough, since the block may be in the worker's cache */
     WANT_VERSION = 8,      /* the file is open, so the command reads on if it is replaced */
     WANT_GRANT = 16,       /* a grant is enough, since other hosts may have the block */
+    WANT_IS_NEEDED = 32,   /* the worker's own: it waits for this block */
 };
 
 enum {

@@ -18,22 +18,9 @@ static void print_duration (pxi_printer *to, uint64_t ns)
         pxi_print (to, "%.0f min", seconds / 60);
 }
 
-/* Without advice, reasons differ only if more than their path does: "it uses PATH, which is a socket". */
-static uint64_t hash_advice (const char *why)
+bool waste_take_advice (waste *in, const reason *why)
 {
-    const char *advice = strstr (why, "; "), *clause = strstr (why, ", which");
-    if (advice || clause)
-        return pxi_mix_text (0, advice ? advice : clause);
-    const char *path = strrchr (why, ' ');
-    uint64_t hash = 0;
-    for (; path && why < path; why++)
-        hash = pxi_mix64 (hash ^ (unsigned char)*why);
-    return hash;
-}
-
-bool waste_take_advice (waste *in, const char *why)
-{
-    const uint64_t hash = hash_advice (why);
+    const uint64_t hash = *why->advice ? pxi_mix_text (0, why->advice) : why->code;
     size_t i = 0;
     while (i < in->n_advice && in->advice[i] != hash)
         i++;
@@ -52,12 +39,6 @@ static bool take_line (waste *in, uint64_t now_ns)
     return true;
 }
 
-int waste_size_without_advice (const char *why)
-{
-    const char *advice = strstr (why, "; ");
-    return (int)(advice ? (size_t)(advice - why) : strlen (why));
-}
-
 static void tell_loss (const waste *by, const waste_loss *loss, bool advises)
 {
     char line[LINE_SIZE];
@@ -67,9 +48,8 @@ static void tell_loss (const waste *by, const waste_loss *loss, bool advises)
                : loss->runs_in_place ? " restarts in place on the shared file system"
                                      : "");
     print_duration (&to, loss->run_ns);
-    pxi_print (&to, " of work on %s: %.*s", loss->host,
-               advises ? (int)strlen (loss->why) : waste_size_without_advice (loss->why),
-               loss->why);
+    pxi_print (&to, " of work on %s: %s%s", loss->host, loss->why,
+               advises ? loss->reason->advice : "");
     by->tell (by->context, line);
 }
 
@@ -94,7 +74,7 @@ static void tell_sum (waste *by, waste_cause cause)
 void waste_add (waste *to, const waste_loss *loss, uint64_t now_ns)
 {
     waste_sum *sum = &to->sums[loss->cause];
-    const bool advises = loss->cause == WASTE_ABORT && waste_take_advice (to, loss->why);
+    const bool advises = loss->cause == WASTE_ABORT && waste_take_advice (to, loss->reason);
     const bool is_long = loss->run_ns >= WASTE_LONG_NS && sum->run_ns < WASTE_PERIOD_NS;
     if (advises || (is_long && take_line (to, now_ns))) {
         tell_loss (to, loss, advises);
@@ -102,8 +82,7 @@ void waste_add (waste *to, const waste_loss *loss, uint64_t now_ns)
     }
     sum->n++;
     sum->run_ns += loss->run_ns;
-    pxi_format (sum->why, sizeof sum->why, "%.*s", waste_size_without_advice (loss->why),
-                loss->why);
+    pxi_format (sum->why, sizeof sum->why, "%s", loss->why);
     if (sum->run_ns >= WASTE_PERIOD_NS && take_line (to, now_ns))
         tell_sum (to, loss->cause);
 }
@@ -113,8 +92,7 @@ void waste_tell_local (waste *by, uint64_t n, const char *noun, const char *why)
     char line[LINE_SIZE];
     pxi_printer to = {line, sizeof line, 0};
     waste_sum *sum = &by->sums[WASTE_ABORT];
-    pxi_print (&to, "%" PRIu64 " %s%s ran locally: %.*s", n, noun, n == 1 ? "" : "s",
-               waste_size_without_advice (why), why);
+    pxi_print (&to, "%" PRIu64 " %s%s ran locally: %s", n, noun, n == 1 ? "" : "s", why);
     if (sum->n) {
         pxi_print (&to, "; discarded ");
         print_duration (&to, sum->run_ns);

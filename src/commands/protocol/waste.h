@@ -12,6 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "commands/protocol/reasons.h"
+
 enum { WASTE_ADVICE_MAX = 5, WASTE_BURST = 5, WASTE_WHY_SIZE = 400 };
 #define WASTE_LONG_NS UINT64_C (3000000000)
 #define WASTE_PERIOD_NS UINT64_C (60000000000)
@@ -31,16 +33,17 @@ typedef struct waste_loss {
     waste_cause cause;
     const char *subject; /* such as "command 3 (make)" */
     const char *host;
-    const char *why;    /* a sentence about the command; advice may follow after "; " */
-    bool runs_locally;  /* the command's next attempt does */
-    bool runs_in_place; /* it does so on a host that shares its files */
+    const char *why;      /* a sentence about the command */
+    const reason *reason; /* of an abort, with that sentence */
+    bool runs_locally;    /* the command's next attempt does */
+    bool runs_in_place;   /* it does so on a host that shares its files */
     uint64_t run_ns;
 } waste_loss;
 
 /* Losses of one cause that were not reported yet. */
 typedef struct waste_sum {
     uint64_t n, run_ns;
-    char why[WASTE_WHY_SIZE]; /* of the last one, without advice */
+    char why[WASTE_WHY_SIZE]; /* of the last one */
 } waste_sum;
 
 /* All 0 at first, except for the first two fields. */
@@ -54,8 +57,7 @@ typedef struct waste {
 } waste;
 
 /* Return true if the advice in the reason of an abort is new, and is to be given now. */
-bool waste_take_advice (waste *in, const char *why);
-int waste_size_without_advice (const char *why);
+bool waste_take_advice (waste *in, const reason *why);
 void waste_add (waste *to, const waste_loss *loss, uint64_t now_ns);
 /* Say at the end that `n` commands or tasks (`noun`) have run locally, and why, with the aborts that are left. */
 void waste_tell_local (waste *by, uint64_t n, const char *noun, const char *why);

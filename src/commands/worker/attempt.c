@@ -72,7 +72,7 @@ vroot_support attempt_probe_root (const command_plan *plan, const command_place 
         return VROOT_UNSUPPORTED;
     }
     if (!vroot_is_installed (why))
-        return vroot_is_lacking (why) ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
+        return causes_read (why, NULL) == CAUSE_LACKS_ROOT ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
     return plan->is_call ? VROOT_SUPPORTED : vroot_probe (place, why);
 }
 
@@ -83,8 +83,8 @@ bool attempt_find_mounts (work *of)
     file_state seen[MOUNT_PLACES];
     record_reader reply;
     if (!px_task_ask || !plan->has_desk || plan->is_call || plan->ignores_mounts ||
-        plan->must_copy || plan->isolates ||
-        (!plan->may_share && geteuid () != of->place.from.host.user) ||
+        plan->modes == MODES_COPY || plan->isolates ||
+        (!(plan->modes & MODES_SHARED) && geteuid () != of->place.from.host.user) ||
         !mounts_look (&of->place, seen))
         return true;
     if (attempt_ask (of, QUESTION_MOUNTS, seen, sizeof seen, &reply) != REPLY_GO)
@@ -148,9 +148,10 @@ void attempt_end (work *of)
     text_free_all (of->live);
 }
 
-static bool look (void *context, const text *requests, record_reader *reply)
+bool attempt_look (void *context, const text *requests, record_reader *reply)
 {
-    return attempt_ask (context, QUESTION_LOOK, requests->bytes, requests->size, reply) ==
+    return !requests->failed &&
+           attempt_ask (context, QUESTION_LOOK, requests->bytes, requests->size, reply) ==
                REPLY_GO &&
            reply->at != reply->end;
 }
@@ -172,7 +173,7 @@ reply_kind attempt_open_root (work *of)
     if (*of->place.live)
         of->live = work_patterns (of, of->place.live);
     const vroot_plan plan = {.place = &of->place,
-                             .ask = look,
+                             .ask = attempt_look,
                              .task = of->task,
                              .context = of,
                              .is_persistent = of->plan->server != COMMAND_ENDS,
@@ -202,7 +203,7 @@ bool attempt_can_ask (const work *of)
 
 bool attempt_is_observed (const work *of)
 {
-    return !of->plan->must_copy && !of->plan->is_unobserved && copy_can_observe ();
+    return of->plan->modes != MODES_COPY && !of->plan->is_unobserved && copy_can_observe ();
 }
 
 bool attempt_open_copy (work *of)
@@ -216,7 +217,7 @@ bool attempt_open_copy (work *of)
         copy_observe (of->copy, &(copy_plan){.place = &of->place,
                                              .home = home ? home : "",
                                              .task = of->task,
-                                             .ask = attempt_can_ask (of) ? look : NULL,
+                                             .ask = attempt_can_ask (of) ? attempt_look : NULL,
                                              .context = of,
                                              .store = of->store,
                                              .may_retry = plan->has_fallback && !plan->has_need &&

@@ -49,5 +49,7 @@ px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *r
                        record_reader *written);
 /* Have the task return a receipt only, since the submitter has a result. */
 px_err attempt_leave (work *of);
+/* Send requests for files. The context is the work. False: the submitter is lost, or does not want this attempt. */
+bool attempt_look (void *context, const text *requests, record_reader *reply);
 
 #endif

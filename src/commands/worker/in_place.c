@@ -9,9 +9,8 @@
 #include "base/flush.h"
 #include "base/print.h"
 #include "commands/worker/attempt.h"
+#include "commands/worker/download.h"
 #include "commands/worker/setup.h"
-
-enum { TOO_NEW_MS = 10 };
 
 in_place_answer in_place_check (work *of, char path[PATH_MAX])
 {
@@ -34,41 +33,22 @@ void in_place_name_spool (const work *of, char path[PATH_MAX])
                 of->plan->nonce);
 }
 
-/* Send one request, and return the first record of this kind in its reply. */
-static bool ask_for (work *of, const record *request, record_kind kind, record *told)
-{
-    text question = {0};
-    record_reader reply = {0};
-    record_add (&question, request);
-    bool is_found = false;
-    if (!question.failed &&
-        attempt_ask (of, QUESTION_LOOK, question.bytes, question.size, &reply) == REPLY_GO) {
-        while (!is_found && record_next (&reply, told))
-            is_found = told->kind == kind;
-    }
-    free (question.bytes);
-    errno = ESTALE;
-    return is_found;
-}
-
 static bool fetch_content (work *of, const char *path, int fd)
 {
-    record file, block;
-    if (!ask_for (of, &(record){RECORD_WANT_FILE, .path = path}, RECORD_FILE, &file) ||
-        !S_ISREG (file.state.mode))
-        return false;
-    for (record want = {RECORD_WANT_BLOCK, .state = file.state, .path = path};
-         want.offset < file.state.size;) {
-        if (!ask_for (of, &want, RECORD_BLOCK, &block) ||
-            (block.flags ? block.flags != BLOCK_TOO_NEW
-                         : !pxi_file_write (fd, block.bytes, block.size)))
-            return false;
-        if (block.flags)
-            poll (NULL, 0, TOO_NEW_MS);
-        else
-            want.offset += BLOCK_BYTES;
-    }
-    return true;
+    text request = {0};
+    record_reader reply = {0};
+    record file = {0};
+    int error = 0;
+    record_add (&request, &(record){RECORD_WANT_FILE, .path = path});
+    attempt_look (of, &request, &reply);
+    free (request.bytes);
+    while (file.kind != RECORD_FILE && record_next (&reply, &file))
+        continue;
+    const bool is_whole =
+        S_ISREG (file.state.mode) &&
+        !download_file (&(download){of->task, attempt_look, of}, path, &file.state, fd, &error);
+    errno = error ? error : ESTALE;
+    return is_whole && !error;
 }
 
 /* The workers of a host share the directory, so a file gets its name when it is whole. A file that the submitter

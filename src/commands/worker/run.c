@@ -352,7 +352,7 @@ static px_err ask_for_copies (work *of, const char *why)
 {
     of->note.size = 0;
     of->result.flags = RESULT_WANTS_COPIES | work_copy_flags (of);
-    return return_unstarted (of, vroot_is_lacking (why) ? why + strlen (COMMAND_LACKS_ROOT) : "");
+    return return_unstarted (of, causes_read (why, &why) == CAUSE_LACKS_ROOT ? why : "");
 }
 
 /* The submitter treats this as an abort. */
@@ -381,7 +381,9 @@ px_err work_give_back (work *of, int error)
     char why[PX_WHY_SIZE];
     const char *fault = vroot_fault (of->root);
     if (*fault)
-        return (of->plan->is_call && vroot_is_lacking (fault) ? refuse : pause_host) (of, fault);
+        return (of->plan->is_call && causes_read (fault, NULL) == CAUSE_LACKS_ROOT
+                    ? refuse
+                    : pause_host) (of, fault);
     vroot_explain (error, why);
     return outage_is_shortage (error) || of->setup->has_run || of->result.run_ns
                ? pause_host (of, why)

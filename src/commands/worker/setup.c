@@ -268,8 +268,9 @@ bool setup_take (work *of)
     if (!of->setup)
         return false;
     of->result.is_like_here = of->setup->is_like_here;
-    if (of->setup->is_like_here && *of->place.home && (of->setup->is_own || px_task_ask) &&
-        !of->plan->isolates)
+    const mode_host host = {.is_like_here =
+                                of->setup->is_like_here && (of->setup->is_own || px_task_ask)};
+    if (*of->place.home && modes_choose (0, of->plan->isolates, host) == FILE_MODE_IN_PLACE)
         of->place.folder = of->place.home;
     return true;
 }
@@ -326,43 +327,34 @@ static void put_home (setup *in, const command_place *place)
     }
 }
 
-/* Return the mode that this host would choose by itself; FILE_MODE_NONE = it runs no commands. */
-static file_mode propose_mode (const work *of, vroot_support support)
-{
-    const command_plan *plan = of->plan;
-    if (support == VROOT_SUPPORTED)
-        return FILE_MODE_ROOT;
-    if (!plan->may_copy && !(plan->isolates && of->setup->is_own))
-        return FILE_MODE_NONE;
-    return plan->may_share && of->setup->mounts.has_start ? FILE_MODE_SHARED : FILE_MODE_COPY;
-}
-
 /* Choose the file mode of a remote host, once. False: that is not possible now, and `why` says why. */
 static bool choose_mode (work *of, char why[PX_WHY_SIZE])
 {
     setup *in = of->setup;
-    file_mode mode = FILE_MODE_COPY;
+    const command_plan *plan = of->plan;
     in->has_mounts = in->has_mounts || attempt_find_mounts (of);
     if (!in->has_mounts) {
         pxi_format (why, PX_WHY_SIZE, NO_ANSWER);
         return false;
     }
-    if (of->plan->must_share) {
-        mode = setup_shares (of) ? FILE_MODE_SHARED : FILE_MODE_NONE;
-        strcpy (why, mode ? "" : "it does not mount your directory from a shared file system");
-    } else if (!of->plan->must_copy) {
-        vroot_support support = attempt_probe_root (of->plan, &of->place, why);
-        if (support == VROOT_UNKNOWN)
-            return false;
-        mode = propose_mode (of, support);
-        if (!attempt_agree_on_mode (of, &mode)) {
-            pxi_format (why, PX_WHY_SIZE, NO_ANSWER);
-            return false;
-        }
-        if (mode == FILE_MODE_ROOT && support != VROOT_SUPPORTED)
-            return false;
+    const bool may_mount = plan->modes & MODES_ROOT;
+    const vroot_support support =
+        may_mount ? attempt_probe_root (plan, &of->place, why) : VROOT_UNSUPPORTED;
+    const mode_host host = {.is_own = in->is_own,
+                            .has_root = support == VROOT_SUPPORTED,
+                            .shares = may_mount ? in->mounts.has_start : setup_shares (of)};
+    file_mode mode = modes_choose (plan->modes, plan->isolates, host);
+    if (support == VROOT_UNKNOWN)
+        return false;
+    if (may_mount && !attempt_agree_on_mode (of, &mode)) {
+        pxi_format (why, PX_WHY_SIZE, NO_ANSWER);
+        return false;
     }
-    if (mode == FILE_MODE_SHARED && in->mounts.has_home && in->mounts.proof)
+    if (mode == FILE_MODE_ROOT && !host.has_root)
+        return false;
+    if (!may_mount && !mode)
+        strcpy (why, "it does not mount your directory from a shared file system");
+    if (mode == FILE_MODE_IN_PLACE && in->mounts.has_home && in->mounts.proof)
         put_home (in, &of->place);
     in->has_mode = true;
     in->mode = mode;
@@ -380,7 +372,7 @@ static setup_answer admit (work *of, char why[PX_WHY_SIZE])
         return SETUP_REFUSES;
     if (is_remote && !in->has_mode && !choose_mode (of, why))
         return SETUP_FAULT;
-    if ((of->is_shared = is_remote && in->mode == FILE_MODE_SHARED))
+    if ((of->is_shared = is_remote && in->mode == FILE_MODE_IN_PLACE))
         of->place.folder = of->place.home;
     of->is_copied = is_remote && in->mode == FILE_MODE_COPY;
     if (!in->has_looked && !in->is_own)
@@ -400,7 +392,7 @@ static setup_answer admit_in_place (work *of)
         return SETUP_READY;
     if (answer == IN_PLACE_UNWANTED)
         return SETUP_UNWANTED;
-    if (answer == IN_PLACE_LACKS_ARGUMENT || of->plan->must_share) {
+    if (answer == IN_PLACE_LACKS_ARGUMENT || of->plan->modes == MODES_SHARED) {
         of->err = (of->unshared = strdup (path)) ? of->err : PX_ENOMEM;
         return of->unshared ? SETUP_UNSHARED : SETUP_UNWANTED;
     }

@@ -5,6 +5,7 @@
 #include <peerexec/resources.h>
 
 #include "base/list.h"
+#include "commands/protocol/causes.h"
 #include "commands/protocol/driven.h"
 #include "commands/protocol/pacing.h"
 #include "commands/protocol/place.h"

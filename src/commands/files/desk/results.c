@@ -61,8 +61,8 @@ command_result *desk_receive (desk *by, px_job *job, const command_result *told,
 static void fail_receiving (desk_verdict *found, const char *path, int error)
 {
     *found = (desk_verdict){.answer = COMMIT_FAILED, .error = error};
-    pxi_format (found->why, sizeof found->why, "its files cannot be received: %.300s%s%s", path,
-                *path ? ": " : "", strerror (error));
+    pxi_format (found->why.shown, sizeof found->why.shown, "%s", path);
+    reason_word (&found->why, REASON_UNRECEIVED, strerror (error));
 }
 
 upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *job,
@@ -87,7 +87,6 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
                     desk_verdict *found)
 {
     commit_fault fault = {0};
-    text why = {0};
     const exports *policy = ticket_policy (by, of, of->proof);
     if (!policy)
         return;
@@ -120,20 +119,15 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     pthread_mutex_unlock (&of->receiving);
     if (found->answer == COMMIT_ABORT && fault.cause == ABORT_SHARED_LIVE)
         found->answer = COMMIT_FAILED; /* a retry would repeat the published updates */
+    found->why = (reason){0};
     if (found->answer != COMMIT_DONE) {
-        found->cause = fault.cause;
         found->error = fault.error;
         found->extent = fault.extent;
         found->is_temporary =
             (fault.cause == ABORT_NOT_EXPORTED || fault.cause == ABORT_NOT_WRITABLE) &&
             exports_is_temporary (policy, fault.path);
-        commit_explain (of->policy, &fault, true, &why);
-        while (strlen (fault.path) >= sizeof found->path)
-            *strrchr (fault.path, '/') = '\0';
-        strcpy (found->path, fault.path);
+        commit_explain (of->policy, &fault, &found->why);
     }
-    pxi_format (found->why, sizeof found->why, "%s", why.size ? why.bytes : "");
-    free (why.bytes);
 }
 
 /* Give back the disk space of the commits that are staged early. Return true if there were any. */

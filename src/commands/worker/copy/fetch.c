@@ -24,13 +24,11 @@
 #include "base/print.h"
 #include "base/wait.h"
 #include "commands/worker/copy/state.h"
-#include "commands/worker/redeem.h"
+#include "commands/worker/download.h"
 
 enum {
-    WAITS_MAX = 200,      /* for a file that has just changed */
     KEPT_MAX = 256 << 20, /* bytes that a persistent worker fetches between two evictions */
 };
-#define WAIT_NS UINT64_C (25000000)
 #define POLLED_NS UINT64_C (1000000000) /* after which a missing name is requested again */
 
 #define EACH_NAME(name, listing)                                                                   \
@@ -159,48 +157,16 @@ static void abort_unsent (copy_tree *in, const char *path)
 
 /* ---- contents --------------------------------------------------------------------------------- */
 
-typedef struct filling {
-    copy_tree *in;
-    int fd;
-    uint64_t at;  /* bytes that are written */
-    uint32_t why; /* the BLOCK_ that has stopped that in this reply; 0 = none has */
-} filling;
-
-static void write_block (void *context, const record *block)
-{
-    filling *file = context;
-    if (block->kind != RECORD_BLOCK || block->offset != file->at || *file->in->aborted)
-        return;
-    file->why = block->flags ? block->flags : block->size ? 0 : BLOCK_CHANGED;
-    if (file->why)
-        return;
-    if (pxi_file_write_at (file->fd, block->bytes, block->size, (off_t)file->at))
-        file->at += block->size;
-    else
-        observer_fail (file->in);
-}
-
 static void fill_by_asking (copy_tree *in, const item *of, int fd)
 {
-    filling file = {in, fd, 0, 0};
-    const char *path = table_key (of);
-    uint32_t flags = redeem_flag ();
-    for (int n_waits = 0; file.at < of->sent.size && !*in->aborted;) {
-        text requests = {0};
-        record_reader reply = {0};
-        const uint64_t most = flags ? 2 * BLOCKS_REPLY_MAX : BLOCKS_REPLY_MAX;
-        for (uint64_t at = file.at; at < pxi_min (of->sent.size, file.at + most); at += BLOCK_BYTES)
-            record_add (&requests, &(record){RECORD_WANT_BLOCK, flags, at, of->sent, .path = path});
-        file.why = BLOCK_CHANGED;
-        if (ask (in, &requests, path, &reply))
-            redeem_each (in->plan.task, reply, write_block, &file);
-        if (file.why == BLOCK_UNREDEEMED)
-            flags = 0;
-        else if (file.why == BLOCK_TOO_NEW && n_waits++ < WAITS_MAX)
-            pxi_poll_until (NULL, 0, pxi_clock_ns () + WAIT_NS);
-        else if (file.why && file.why != BLOCK_POSTPONED)
-            copy_abort (in, file.why == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED, path);
-    }
+    int error;
+    const download from = {in->plan.task, in->plan.ask, in->plan.context};
+    const uint32_t refusal = download_file (&from, table_key (of), &of->sent, fd, &error);
+    if ((errno = error))
+        observer_fail (in);
+    else if (refusal)
+        copy_abort (in, refusal == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
+                    table_key (of));
 }
 
 static void fill_from_snapshot (copy_tree *in, const record *content, const char *path, int fd)

@@ -22,7 +22,7 @@
 #include "base/flush.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/worker/redeem.h"
+#include "commands/worker/download.h"
 #include "commands/worker/root/state.h"
 #include "store/budget.h"
 
@@ -38,7 +38,6 @@ enum {
     CHECKED_MAX = 1 << 17,
     CHECKED_INPUTS_MAX = 1 << 12,
     STRIPES = 16,
-    TOO_NEW_MS = 10,
     UNHASHED = 'x', /* begins the name of a block without a digest */
     CHECKSUM_DIGITS = 16,
 };
@@ -250,105 +249,61 @@ static int keep (const vroot *in, int directory, const record *wanted, const rec
 /* ---- fetching --------------------------------------------------------------------------------- */
 
 typedef struct batch {
-    text requests;    /* that are still open */
-    uint32_t refusal; /* BLOCK_CHANGED or BLOCK_REFUSED, of the first block */
-    uint64_t n_hits;  /* blocks that were there under their digest */
-    uint64_t added;   /* bytes that the budget does not know of yet */
-    int first;     /* with `waits`: the first block, open so that no eviction takes it; -1 = none */
-    bool waits;    /* for the first block, if it is too new */
-    bool is_input; /* as FILE_IS_INPUT */
-} batch;
-
-/* Take the descriptor of a block that has just got a link. */
-static void hold (batch *of, int fd, bool is_first)
-{
-    of->added += PXI_CACHE_ENTRY_BYTES;
-    if (is_first && of->waits && of->first < 0)
-        of->first = fd;
-    else
-        pxi_descriptor_close (fd);
-}
-
-/* Take one reply. Return true if the block has to be requested again. */
-static bool take (vroot *in, int directory, batch *of, record *wanted, const record *told,
-                  bool is_first)
-{
-    char hex[NAME_SIZE];
-    if (told->kind == RECORD_DIGEST) {
-        write_name (told->bytes, hex);
-        int fd = open_block (directory, NULL, hex, size_at (&wanted->state, wanted->offset));
-        bool is_hit = fd >= 0 && put_link (in, directory, wanted, hex);
-        hold (of, is_hit ? fd : pxi_descriptor_close (fd), is_first);
-        of->n_hits += is_hit;
-        wanted->flags &= ~(uint32_t)WANT_DIGEST;
-        return !is_hit;
-    }
-    if (told->flags == BLOCK_UNREDEEMED) {
-        wanted->flags &= ~(uint32_t)WANT_GRANT;
-        return true;
-    }
-    if (told->flags == BLOCK_TOO_NEW && is_first && of->waits) {
-        poll (NULL, 0, TOO_NEW_MS);
-        return true;
-    }
-    if (told->flags && told->flags != BLOCK_POSTPONED && is_first)
-        of->refusal = told->flags;
-    if (!told->flags) {
-        int fd = keep (in, directory, wanted, told, of->is_input);
-        if (fd < 0)
-            root_fail (in);
-        of->added += told->size + PXI_CACHE_ENTRY_BYTES;
-        hold (of, fd, is_first);
-    }
-    return told->flags == BLOCK_POSTPONED;
-}
-
-/* The replies to one question. */
-typedef struct exchange {
     vroot *in;
     int directory;
-    batch *of;
-    record_reader requests;
-    text again;
-    bool is_first;  /* the next reply is for the first block of the batch */
-    bool has_first; /* that block is among those that are requested again */
-} exchange;
+    text requests;
+    uint64_t n_hits; /* blocks that were there under their digest */
+    uint64_t added;  /* bytes that the budget does not know of yet */
+    int needed;      /* that block, open so that no eviction takes it; -1 = none */
+    bool is_input;   /* as FILE_IS_INPUT */
+} batch;
 
-static void take_next (void *context, const record *told)
+static bool take (void *context, const record *wanted, const record *told)
 {
-    exchange *own = context;
-    record wanted;
-    if (!record_next (&own->requests, &wanted))
-        return;
-    if (take (own->in, own->directory, own->of, &wanted, told, own->is_first)) {
-        record_add (&own->again, &wanted);
-        own->has_first |= own->is_first;
+    char hex[NAME_SIZE];
+    batch *of = context;
+    int fd;
+    if (told->kind == RECORD_DIGEST) {
+        write_name (told->bytes, hex);
+        fd = open_block (of->directory, NULL, hex, size_at (&wanted->state, wanted->offset));
+        if (fd >= 0 && !put_link (of->in, of->directory, wanted, hex))
+            fd = pxi_descriptor_close (fd);
+        of->n_hits += fd >= 0;
+    } else {
+        if ((fd = keep (of->in, of->directory, wanted, told, of->is_input)) < 0)
+            root_fail (of->in);
+        of->added += told->size + PXI_CACHE_ENTRY_BYTES;
     }
-    own->is_first = false;
+    of->added += PXI_CACHE_ENTRY_BYTES;
+    if ((wanted->flags & WANT_IS_NEEDED) && of->needed < 0)
+        of->needed = fd;
+    else
+        pxi_descriptor_close (fd);
+    return fd >= 0 || told->kind == RECORD_BLOCK;
 }
 
-static void fetch_all (vroot *in, int directory, batch *of)
+/* The budget learns of each reply before the next one is requested. */
+static void account (batch *of)
 {
-    record_reader replies;
-    for (bool has_first = true; of->requests.size && root_ask (in, &of->requests, &replies);) {
-        exchange next = {in, directory, of, records_of (of->requests.bytes, of->requests.size),
-                         .is_first = has_first};
-        redeem_each (in->plan.task, replies, take_next, &next);
-        has_first = next.has_first;
-        free (of->requests.bytes);
-        of->requests = next.again;
-        const pxi_cache grown = current_cache ();
+    const pxi_cache grown = current_cache ();
+    if (of->added)
         pxi_cache_add (&grown, of->added);
-        of->added = 0;
-    }
-    free (of->requests.bytes);
+    of->added = 0;
 }
 
-static void want (batch *in, const char *path, const file_state *file, uint64_t offset,
-                  uint32_t flags)
+static bool ask (void *context, const text *requests, record_reader *reply)
 {
-    record_add (&in->requests,
-                &(record){RECORD_WANT_BLOCK, flags | redeem_flag (), offset, *file, path, NULL, 0});
+    batch *of = context;
+    account (of);
+    return root_ask (of->in, requests, reply);
+}
+
+static uint32_t fetch_all (batch *of)
+{
+    const uint32_t refusal =
+        download_blocks (&(download){of->in->plan.task, ask, of}, &of->requests, take, of);
+    account (of);
+    return refusal;
 }
 
 /* Return the state under which a file is cached. The blocks of a racy file may be stale, so they are kept apart, and a
@@ -383,34 +338,36 @@ static void want_siblings (vroot *in, int directory, const node *file, batch *to
     const fact *all[AHEAD_FILES_MAX];
     for (size_t i = 0, n = catalog_read_ahead (in, file, all); i < n; i++) {
         if (!is_cached (in, directory, &all[i]->state, 0))
-            want (to, table_key (all[i]), &all[i]->state, 0, to->is_input ? 0 : WANT_DIGEST);
+            download_want (&to->requests, table_key (all[i]), &all[i]->state, 0,
+                           to->is_input ? 0 : WANT_DIGEST);
     }
 }
 
 static int fetch_block (vroot *in, int directory, node *file, const file_state *base,
                         uint64_t offset)
 {
-    batch next = {.first = -1, .waits = true, .is_input = file->flags & FILE_IS_INPUT};
+    batch next = {in, directory, .needed = -1, .is_input = file->flags & FILE_IS_INPUT};
     const uint64_t n = offset && offset == file->fetched ? file->n_ahead : 1,
                    began_ns = pxi_clock_ns ();
     file->fetched = pxi_min (offset + n * BLOCK_BYTES, base->size);
     for (uint64_t at = offset; at < file->fetched; at += BLOCK_BYTES) {
         if (at == offset || !is_cached (in, directory, base, at))
-            want (&next, file->origin, base, at,
-                  WANT_VERSION | (file->skips_digests || next.is_input ? 0 : WANT_DIGEST));
+            download_want (&next.requests, file->origin, base, at,
+                           WANT_VERSION | (at == offset ? WANT_IS_NEEDED : 0) |
+                               (file->skips_digests || next.is_input ? 0 : WANT_DIGEST));
     }
     want_siblings (in, directory, file, &next);
-    fetch_all (in, directory, &next);
+    const uint32_t refusal = fetch_all (&next);
     file->n_ahead = count_ahead (n, pxi_clock_ns () - began_ns);
     file->skips_digests = !next.n_hits;
-    int fd = next.first;
-    if (fd < 0 && next.refusal == BLOCK_CHANGED && has_only_new_ctime (in, file)) {
+    int fd = next.needed;
+    if (fd < 0 && refusal == BLOCK_CHANGED && has_only_new_ctime (in, file)) {
         file_state touched = *base;
         touched.ctime_ns = file->base.ctime_ns;
         return fetch_block (in, directory, file, &touched, offset);
     }
     if (fd < 0)
-        vroot_abort (in, next.refusal == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
+        vroot_abort (in, refusal == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
                      file->origin);
     return fd;
 }
@@ -578,7 +535,7 @@ void blocks_drop_consumed (vroot *in)
 
 void blocks_prefetch (vroot *in)
 {
-    batch hot = {.first = -1, .waits = false};
+    batch hot = {in, .needed = -1};
     uint64_t size = 0;
     int directory = -1;
     pthread_mutex_lock (&fetching[STRIPES]);
@@ -592,11 +549,12 @@ void blocks_prefetch (vroot *in)
              offset += BLOCK_BYTES) {
             if (is_cached (in, directory, &key, offset))
                 continue;
-            want (&hot, table_key (at), &key, offset, WANT_DIGEST);
+            download_want (&hot.requests, table_key (at), &key, offset, WANT_DIGEST);
             size += size_at (&at->state, offset);
         }
     }
-    fetch_all (in, directory, &hot);
+    hot.directory = directory;
+    fetch_all (&hot);
     pthread_mutex_unlock (&fetching[STRIPES]);
     pxi_descriptor_close (directory);
 }

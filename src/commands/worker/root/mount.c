@@ -24,6 +24,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "commands/protocol/causes.h"
 #include "commands/protocol/driven.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
@@ -362,11 +363,6 @@ bool mount_prune (vroot *in)
     return is_done;
 }
 
-bool vroot_is_lacking (const char *why)
-{
-    return !strncmp (why, COMMAND_LACKS_ROOT, strlen (COMMAND_LACKS_ROOT));
-}
-
 vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE])
 {
     int socket;
@@ -380,7 +376,7 @@ vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE])
     if (last.step == STEP_PROGRAM)
         return VROOT_SUPPORTED;
     explain (&last, signal, why);
-    return vroot_is_lacking (why) ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
+    return causes_read (why, NULL) == CAUSE_LACKS_ROOT ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
 }
 
 /* Return false when the child has executed its program, or has ended. */

@@ -37,8 +37,6 @@ typedef struct vroot_plan {
 
 /* Return true if this host has libfuse3. Otherwise write what it lacks, with the cure. */
 bool vroot_is_installed (char why[PX_WHY_SIZE]);
-/* Return true if a reason says that the host does not support virtual roots, as opposed to a transient fault. */
-bool vroot_is_lacking (const char *why);
 
 typedef enum vroot_support { VROOT_SUPPORTED, VROOT_UNSUPPORTED, VROOT_UNKNOWN } vroot_support;
 
