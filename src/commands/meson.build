@@ -7,19 +7,19 @@ fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').parti
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
   'protocol/causes.c', 'protocol/describe.c', 'protocol/locks.c', 'protocol/pacing.c', 'protocol/permissions.c',
   'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/rerun.c',
-  'protocol/shell.c', 'protocol/table.c',
+  'protocol/fallback.c', 'protocol/system.c', 'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
 
 default_exports = custom_target('default-exports', input: 'files/default-exports', output: 'default_exports.c',
   command: [find_program('python3'), files('../../packaging/embed.py'), 'lists_default', '@INPUT@', '@OUTPUT@'])
 # Without peers, so that unit tests can use it.
-commands = static_library('pxcommands', 'protocol/channel.c', 'protocol/reasons.c', 'protocol/fallback.c', 'protocol/waste.c',
+commands = static_library('pxcommands', 'protocol/channel.c', 'protocol/reasons.c', 'protocol/waste.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
   'files/commit.c', 'files/cursor.c', 'files/explain.c', 'files/exports.c',
   'files/facts.c', 'files/grants.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c', 'files/publications.c', 'files/streams.c', 'files/marks.c', 'files/staging.c',
-  'files/unnamed.c',
+  'files/unnamed.c', 'files/lending.c',
   'files/changes.c', 'files/tenants.c', 'files/tenants/locks.c', 'files/tenants/reservations.c', 'files/tenants/versions.c',
   'files/credentials.c', 'files/listed.c', 'files/lookups.c', 'files/lists.c', default_exports,
   'files/attributes.c', 'files/clocks.c', 'files/commit/early.c', 'files/commit/sync.c', 'files/commit/times.c',
@@ -50,13 +50,14 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
   'worker/root/acls.c', 'worker/root/groups.c', 'worker/root/streams.c', 'worker/root/scratch.c', 'worker/root/writeback.c',
   'worker/root/refresh.c', 'worker/root/reservations.c', 'worker/root/reuse.c', 'worker/root/binds.c', 'worker/root/search.c',
   'worker/root/buffer.c', 'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c',
-  'worker/root/caller.c', 'worker/root/listings.c')
+  'worker/root/caller.c', 'worker/root/listings.c', 'worker/root/overlay.c', 'worker/misses.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',
   input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
     'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/estimate.h', 'protocol/outage.h',
     'protocol/pacing.c', 'protocol/pacing.h', 'protocol/rerun.c', 'protocol/rerun.h', 'protocol/modes.h',
+    'protocol/system.c', 'protocol/system.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
     'protocol/locks.c', 'protocol/permissions.c', 'protocol/permissions.h',

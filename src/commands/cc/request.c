@@ -106,6 +106,9 @@ static const char *add_rooted (request_maker *by, request *to, const parts *all,
                **versions = list_strings (&all->versions);
     bool is_added = programs && versions && add_ticket (by, to, all, named, earlier);
     checked.plan.has_desk = checked.plan.has_fallback = checked.plan.same_programs = true;
+    checked.plan.modes = MODES_ROOT;
+    /* A compiler is known to be the same program, and gets the submitter's headers. */
+    checked.plan.system = to->is_compiler ? SYSTEM_UNOBSERVED : SYSTEM_ABORTS;
     checked.place.programs = programs;
     checked.place.versions = versions;
     if (is_added)

@@ -187,9 +187,10 @@ static bool run_again (struct run *in, struct command *command, fleet_end *ended
     EACH_COMMAND (at, in)
     n_here += at->was_sent_home;
     const rerun_place place = judge (
-        &own, (rerun_case){.discard = ended->verdict.answer == COMMIT_CONFLICT ? DISCARD_CONFLICT
-                                      : ended->verdict.is_temporary            ? DISCARD_TEMPORARY
-                                                                               : DISCARD_ABORT,
+        &own, (rerun_case){.discard = ended->verdict.answer == COMMIT_CONFLICT   ? DISCARD_CONFLICT
+                                      : ended->verdict.why.code == ABORT_BORROWS ? DISCARD_SOFTWARE
+                                      : ended->verdict.is_temporary              ? DISCARD_TEMPORARY
+                                                                                 : DISCARD_ABORT,
                            .is_here_idle = n_here < in->local.slots,
                            .n_rivals = in->is_serial ? in->n_used : 0});
     if (!place)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <peerexec/peerexec.h>
@@ -34,6 +35,7 @@
 #include "core/need.h"
 #include "store/cluster.h"
 #include "net/diagnosis.h"
+#include "wire/text.h"
 
 enum {
     EXIT_OTHER = 255,
@@ -84,6 +86,7 @@ struct fleet {
     px_peer_other others[OTHERS_MAX];
     size_t n_others;
     atomic_bool has_changed;
+    atomic_uint n_notices[NOTICES];
     atomic_bool has_announced; /* that a host runs commands in place */
     uint64_t flush_ns;         /* when `waiting` leaves at the latest; 0 = not decided */
     text waiting;              /* requests that leave together, */
@@ -355,6 +358,12 @@ static void make_input (fleet *of)
     head.modes = modes_of (plan, plan->place->spool && *plan->place->spool);
     head.has_fallback = of->local_peer && !head.once && !head.isolates;
     head.has_need = plan->need != NULL;
+    head.system = !head.has_desk          ? SYSTEM_UNOBSERVED
+                  : plan->place->software ? SYSTEM_WARNS
+                                          : SYSTEM_RESTARTS;
+    struct utsname own = {0};
+    uname (&own);
+    pxi_format (head.machine, sizeof head.machine, "%s", own.machine);
     snprintf (head.own_peer, sizeof head.own_peer, "%s",
               of->local_peer ? px_peer_name (of->local_peer) : "");
     if (getrandom (&head.nonce, sizeof head.nonce, GRND_NONBLOCK) != sizeof head.nonce)
@@ -760,6 +769,28 @@ static void add_heartbeat (void *context, uint64_t serial, uint64_t attempt, con
     queue_heartbeat (context, (fleet_heartbeat){.serial = serial, .attempt = attempt}, peer);
 }
 
+static void tell_system (void *context, system_notice kind, const char *peer, const char *about)
+{
+    enum { MISSES_MAX = 3 };
+    char clean[PX_WHY_SIZE];
+    fleet *of = context;
+    const unsigned n_before = of->n_notices[kind]++;
+    pxi_text_clean (clean, sizeof clean - 1, about, strlen (about));
+    if (kind == NOTICE_BORROWS && !n_before)
+        output_tell ("peer-run: %s lacks %s, so it uses this host's system software; to use each "
+                     "host's own, add --software host\n",
+                     peer, clean);
+    else if (kind == NOTICE_MISSES && n_before < MISSES_MAX)
+        output_tell ("peer-run: warning: a command on %s does not find %s, which this host has, so "
+                     "its result may differ; install that file's package on %s\n",
+                     peer, clean, peer);
+    else if (kind == NOTICE_UNOBSERVED && !n_before)
+        output_tell (
+            "peer-run: warning: %s cannot detect files that are missing from its %s, since "
+            "that needs overlayfs and Linux 5.11; install the same packages on that host\n",
+            peer, clean);
+}
+
 static void add_claim (void *context, uint64_t serial, uint64_t attempt, const char *peer,
                        const char *why)
 {
@@ -1147,7 +1178,8 @@ static bool begin (fleet *made)
                                .wake = wakeup_ring,
                                .note_resumed = has_live_files (plan) ? tell_resumed : NULL,
                                .note_heartbeat = add_heartbeat,
-                               .note_claim = add_claim};
+                               .note_claim = add_claim,
+                               .note_system = tell_system};
     bool needs_desk = plan->exports || !plan->head.server; /* if only for large outputs */
     if (needs_desk && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
         return output_complain ("threads", strerror (errno));

@@ -85,7 +85,8 @@ void losses_note_rerun (struct run *in, struct command *command, const fleet_end
 {
     fallback_key key;
     const command_result *result = ended->result;
-    const bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT;
+    const bool is_conflict = ended->verdict.answer == COMMIT_CONFLICT,
+               borrows = ended->verdict.why.code == ABORT_BORROWS && !runs_locally;
     if (runs_locally && (!is_conflict || command->history.n_conflicts > 1))
         fallback_note_abort (&in->fallback, key_of (in, command, &key), result->run_ns,
                              px_now_ns ());
@@ -93,7 +94,9 @@ void losses_note_rerun (struct run *in, struct command *command, const fleet_end
         in->last_abort = ended->verdict.why;
     if (!command->is_kept || result->run_ns >= WASTE_LONG_NS)
         add (in, command,
-             (waste_loss){.cause = is_conflict ? WASTE_CONFLICT : WASTE_ABORT,
+             (waste_loss){.cause = is_conflict ? WASTE_CONFLICT
+                                   : borrows   ? WASTE_FAILURE
+                                               : WASTE_ABORT,
                           .host = result->peer,
                           .why = ended->verdict.why.what,
                           .reason = &ended->verdict.why,

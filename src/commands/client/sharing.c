@@ -138,7 +138,8 @@ bool sharing_open (sharing *made, const struct settings *settings, const char *w
                                      .served = serves ? served : NULL,
                                      .spool = settings->spool_path,
                                      .reads = settings->reads.items,
-                                     .has_options = !settings->driver && !settings->control});
+                                     .has_options = !settings->driver && !settings->control,
+                                     .may_lend = !settings->uses_hosts_software});
     made->earlier = recall_open (home, plan->words);
     return (made->exports && made->earlier &&
             (!settings->uses_hosts_software || leave_software (made, from))) ||

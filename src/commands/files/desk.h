@@ -12,6 +12,7 @@
 #include "commands/files/inbox.h"
 #include "commands/files/recall.h"
 #include "commands/protocol/protocol.h"
+#include "commands/protocol/system.h"
 
 #define DESK_TICK_NS UINT64_C (1000000000)
 
@@ -39,6 +40,8 @@ typedef struct desk_plan {
     /* Notified when an attempt starts in place on a remote host; may be NULL. `why` is as for vroot_probe (). */
     void (*note_claim) (void *context, uint64_t serial, uint64_t attempt, const char *peer,
                         const char *why);
+    /* Notified of what a host's system software lacks; may be NULL. */
+    void (*note_system) (void *context, system_notice kind, const char *peer, const char *about);
 } desk_plan;
 
 typedef struct desk_ticket {

@@ -11,6 +11,7 @@
 #include "base/print.h"
 #include "commands/files/clocks.h"
 #include "commands/files/rules.h"
+#include "commands/protocol/system.h"
 
 enum { LINKS_MAX = 40 /* as in Linux */ };
 
@@ -35,16 +36,10 @@ static bool is_of_kernel (const char *path)
            (path_is_within (path, "/dev") && !path_is_within (path, "/dev/shm"));
 }
 
-static const char *const system_software[] = {"/usr",   "/bin",   "/sbin",   "/lib",
-                                              "/lib32", "/lib64", "/libx32", NULL};
-
 bool exports_is_system (const char *path)
 {
-    for (const char *const *directory = system_software; *directory; directory++) {
-        if (path_is_within (path, *directory))
-            return true;
-    }
-    return path_is_within (path, "/etc") || is_of_kernel (path);
+    return system_has (system_software, path) || path_is_within (path, "/etc") ||
+           is_of_kernel (path);
 }
 
 void way_begin (way *made, const exports *of, const char *spelled)
@@ -312,6 +307,8 @@ static bool reaches (const exports *of, const char *path)
 uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
 {
     uint32_t verdict = judge_exported (of, path, mode);
+    if (!(verdict & (ALLOWS_READ | IS_NEVER | IS_SECRET)) && !of->job->saved_fault)
+        verdict |= lending_judge (of, path);
     if (!reaches (of, path) || (verdict & (IS_NEVER | IS_PRIVATE)))
         return verdict;
     if (!(verdict & (IS_BARRED | IS_LISTED)))
@@ -483,6 +480,7 @@ exports *exports_new (const exports_plan *plan)
     job->job = job;
     job->user = geteuid ();
     job->has_options = plan->has_options;
+    job->may_lend = plan->may_lend;
     job->start_ns = INT64_MAX; /* no worker has had a say yet */
     for (char *const *variable = plan->environment; variable && *variable; variable++)
         variables_put (&job->environment, *variable);

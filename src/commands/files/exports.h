@@ -21,6 +21,7 @@ typedef struct exports_plan {
     const char *spool;          /* --spool, absolute; NULL or "" = none */
     const char *const *reads;   /* --read */
     bool has_options;           /* the user can add --with, so advice may name it */
+    bool may_lend;              /* its system software (lending.h) */
 } exports_plan;
 
 /* The paths that one command names. */

@@ -64,6 +64,7 @@ static bool is_withheld (facts *of, const char *path, uint32_t verdict, const fi
                     ((verdict & IS_DISPOSABLE) &&
                      (!(verdict & IS_SECRET) || (S_ISREG (state->mode) && !state->size)));
     return !is_shown || rules_is_secret (of->command, state) ||
+           lending_withholds (of->command, path, verdict) ||
            (S_ISREG (state->mode) && !(verdict & IS_REACHED) &&
             facts_has_credentials (of, path, verdict, state->size));
 }
@@ -162,7 +163,8 @@ fact facts_state (facts *of, const char *path)
 long facts_list (facts *of, const char *path, size_t names_max, text *listing)
 {
     size_t n = 0, before = listing->size;
-    bool is_exported = rules_judge (of->command, path, S_IFDIR) & ALLOWS_READ;
+    const uint32_t verdict = rules_judge (of->command, path, S_IFDIR);
+    bool is_exported = (verdict & ALLOWS_READ) && !lending_withholds (of->command, path, verdict);
     int fd = is_exported ? cursor_open (&of->at, path, O_RDONLY | O_DIRECTORY, 0) : -1;
     DIR *all = fd < 0 ? NULL : fdopendir (fd);
     if (!all)

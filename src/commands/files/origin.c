@@ -269,9 +269,11 @@ static void add_program (origin *to, const origin_plan *plan, size_t *n, const c
 {
     char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE] = "", path[PATH_MAX], real[PATH_MAX];
     const program_search here = {environ, ""};
-    if (strpbrk (name, "={") || !program_can_start (&here, name, false, lack))
+    if (strpbrk (name, "={"))
         return;
-    if (program_is_of_host (&here, name, real)) {
+    if (!program_can_start (&here, name, false, lack)) {
+        strcpy (version, PROGRAM_ABSENT);
+    } else if (program_is_of_host (&here, name, real)) {
         program_version (&here, name, version);
         name = is_shared (to) || (program_find (&here, name, path) && path_is_of_host (path))
                    ? name
@@ -288,7 +290,7 @@ static void add_program (origin *to, const origin_plan *plan, size_t *n, const c
     *n += to->programs[*n] && to->versions[*n];
 }
 
-/* Take the programs that a command starts, as far as its words tell, and that can start here. */
+/* Take the programs that a command starts, as far as its words tell. */
 static bool take_programs (origin *to, const origin_plan *plan)
 {
     const char *script = plan->n_words > 2 ? program_script (plan->words) : NULL;

@@ -72,7 +72,8 @@ struct exports {
     file_state saved_state;
     table *lookups; /* lookups.c's own, only while the lists are applied; else NULL */
     uid_t user;
-    bool is_compiler, has_options;
+    bool is_compiler, has_options, may_lend;
+    _Atomic bool is_lending; /* the only field that changes; see lending.h */
     /* A worker may have planted the links and files that are newer, so those never widen the policy. */
     int64_t start_ns;
     uint64_t device; /* of the directory */
@@ -164,6 +165,11 @@ void listed_add_companions (exports *to, const char *path, mode_t mode);
 /* If a word of a command is pytest, keep its temporary directories on the worker. */
 void listed_add_pytest (exports *command, const char *word);
 bool listed_matches (const exports *of, pattern_list which, const char *name);
+
+/* lending.c: return the flags that lending adds to those of rules_judge (). */
+uint32_t lending_judge (const exports *of, const char *path);
+/* Return true for a file or a listing of the system that not every user may read, unless the user has exported it. */
+bool lending_withholds (const exports *of, const char *path, uint32_t verdict);
 
 /* credentials.c: return true if a line of a settings file, or of a repository's .git/config, has credentials. */
 enum { CREDENTIALS_BYTES_MAX = 1 << 16 /* larger files are not examined */ };

@@ -141,7 +141,8 @@ static void add_block (facts *of, const versions *kept, const record *want, bool
 static bool is_of_dialogue (const record *request)
 {
     return request->kind == RECORD_SAW || request->kind == RECORD_LOCK ||
-           request->kind == RECORD_RESERVATION || request->kind == RECORD_WANT_STAGING;
+           request->kind == RECORD_RESERVATION || request->kind == RECORD_WANT_STAGING ||
+           request->kind == RECORD_WANT_SYSTEM || request->kind == RECORD_NOTICE;
 }
 
 bool serve_requests (const exports *command, const void *requests, size_t size, text *to)

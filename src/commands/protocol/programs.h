@@ -33,6 +33,7 @@ enum { PROGRAM_LINE_SIZE = 256 };
 bool program_interpreter (const char *path, char name[PROGRAM_LINE_SIZE]);
 
 enum { PROGRAM_VERSION_SIZE = 17 };
+#define PROGRAM_ABSENT "-" /* in place of the version of a program that cannot start */
 /* Write a digest of a program; "" = there is none. */
 void program_version (const program_search *in, const char *name,
                       char version[PROGRAM_VERSION_SIZE]);

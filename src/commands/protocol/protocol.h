@@ -87,6 +87,8 @@ typedef struct command_plan {
     bool fixes_local_slots,
         fixes_remote_slots; /* -j: so many commands start there without pacing */
     uint32_t modes;         /* MODES_ flags of commands/protocol/modes.h */
+    uint32_t system;        /* the system_use that the options allow (commands/protocol/system.h) */
+    char machine[16];       /* the submitter's architecture, as uname () has it */
     uint32_t branch_number; /* of a detached job: commands that may be unfinished; 0 = any number */
 } command_plan;
 

@@ -90,6 +90,7 @@ static bool has_valid_bytes (const record *read)
     case RECORD_ABORT:
         return read->flags < ABORT_CAUSES;
     case RECORD_SYMLINK:
+    case RECORD_NOTICE:
         return is_string (bytes, read->size);
     case RECORD_LINK:
     case RECORD_RENAME:

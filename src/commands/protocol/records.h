@@ -77,6 +77,10 @@ typedef enum record_kind {
     RECORD_STAGING, /* the reply */
 
     RECORD_GRANT, /* in place of a RECORD_BLOCK. bytes: a block_grant (files/grants.h) */
+
+    /* System software (system.h). */
+    RECORD_WANT_SYSTEM, /* does this path exist? flags: WANT_NAMES, WANT_WARNING, WANT_LIBRARY */
+    RECORD_NOTICE,      /* for the user. flags: a system_notice. bytes: a string */
     RECORD_KINDS
 } record_kind;
 
@@ -87,6 +91,9 @@ enum {
     WANT_VERSION = 8,      /* the file is open, so the command reads on if it is replaced */
     WANT_GRANT = 16,       /* a grant is enough, since other hosts may have the block */
     WANT_IS_NEEDED = 32,   /* the worker's own: it waits for this block */
+    WANT_NAMES = 64,       /* the listing of that directory */
+    WANT_WARNING = 128,    /* if it exists, the user is warned */
+    WANT_LIBRARY = 256,    /* see system_has_library () */
 };
 
 enum {
@@ -242,6 +249,8 @@ typedef enum abort_cause {
     ABORT_PRIVATE_PATH, /* an output has the path of that directory */
     ABORT_UNOBSERVABLE, /* a system call or a process that the observer cannot follow */
     ABORT_HARD_LINK,    /* the names of one file have separate copies */
+    ABORT_LACKS,        /* the host's system software lacks this path */
+    ABORT_BORROWS,      /* the same, and the next attempt on that host gets the submitter's */
     ABORT_CAUSES
 } abort_cause;
 

@@ -8,6 +8,7 @@
 #define AGAIN_NS UINT64_C (60000000000) /* a command that has run for longer gets no trial */
 
 enum { CONFLICTS_MAX = 100 /* of a command that cannot run locally */, BLAMES_MAX = 3 };
+enum { BORROWS_MAX = 16 /* each host finds out for itself what it lacks */ };
 
 typedef enum state { STATE_NEW, STATE_TRIED, STATE_DOUBTED, STATE_FINAL, STATE_REDONE } state;
 
@@ -41,8 +42,10 @@ static rerun_place offer (const rerun_case *ended, rerun_place place)
 static rerun_place judge_discard (rerun_history *of, const rerun_case *ended)
 {
     const bool is_conflict = ended->discard == DISCARD_CONFLICT;
-    const bool may_roam = is_conflict && !of->n_conflicts++ &&
-                          !(ended->is_here_idle && ended->result->run_ns >= LONG_NS);
+    const bool may_roam =
+        is_conflict
+            ? !of->n_conflicts++ && !(ended->is_here_idle && ended->result->run_ns >= LONG_NS)
+            : ended->discard == DISCARD_SOFTWARE && of->n_borrows++ < BORROWS_MAX;
     if (may_roam && offer (ended, RERUN_ANYWHERE))
         return RERUN_ANYWHERE;
     if (offer (ended, RERUN_HERE))

@@ -30,11 +30,12 @@ typedef enum rerun_discard {
     DISCARD_CONFLICT,
     DISCARD_ABORT,
     DISCARD_TEMPORARY, /* an abort at a temporary file */
+    DISCARD_SOFTWARE,  /* the host lacks system software, and will borrow the submitter's */
 } rerun_discard;
 
 /* The earlier attempts of one command. All 0 at first. */
 typedef struct rerun_history {
-    uint32_t n_conflicts;
+    uint32_t n_conflicts, n_borrows;
     bool was_sent_in_place, needs_temporary;
     bool has_moved; /* away from a host that was at fault, and it has not run since */
     bool is_trial;

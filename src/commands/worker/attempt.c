@@ -13,6 +13,7 @@
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "base/prng.h"
+#include "commands/worker/misses.h"
 #include "commands/worker/outflow.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/wait.h"
@@ -172,7 +173,9 @@ reply_kind attempt_open_root (work *of)
     record_reader facts;
     if (*of->place.live)
         of->live = work_patterns (of, of->place.live);
+    char lack[LIMITS_WHY_SIZE];
     const vroot_plan plan = {.place = &of->place,
+                             .system = setup_choose_system (of, lack),
                              .ask = attempt_look,
                              .task = of->task,
                              .context = of,
@@ -188,6 +191,8 @@ reply_kind attempt_open_root (work *of)
         vroot_continue (of->root, &plan);
         return REPLY_GO;
     }
+    if (plan.system == SYSTEM_BORROWED)
+        misses_add_notice (&requests, NOTICE_BORROWS, lack);
     vroot_add_requests (&of->place, &requests);
     reply_kind reply = attempt_ask (of, QUESTION_BEGIN, requests.bytes, requests.size, &facts);
     free (requests.bytes);
@@ -261,6 +266,8 @@ int attempt_open_log (void)
 
 int attempt_write_log (work *of)
 {
+    if (vroot_lack (of->root))
+        setup_borrow (of, vroot_lack (of->root));
     if (!work_order (of->task).stop)
         outflow_drain (of);
     /* A short command has written little, and saves the round trip. */

@@ -203,6 +203,6 @@ void blame_host (work *of, int errors_fd)
     }
     if (is_transient && of->note.size)
         setup_pause (of, of->note.bytes);
-    if (!of->result.fault && *errors)
+    if (!of->result.fault && *errors && !vroot_borrows (of->root))
         look_for_names (of, errors, status);
 }

@@ -6,11 +6,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <peerexec/ask.h>
@@ -19,6 +21,7 @@
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "commands/cc/call.h"
+#include "commands/protocol/fallback.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/in_place.h"
 
@@ -203,9 +206,20 @@ static void read_process (setup *made, const place_process *from)
 
 static void setup_free (setup *of)
 {
+    table_clear (&of->borrowing);
     variables_free (&of->rooted);
     variables_free (&of->environment);
     free (of);
+}
+
+static system_use limit_system (const setup *in, const command_plan *plan)
+{
+    struct utsname own = {0};
+    if (in->is_like_here || !px_task_ask)
+        return SYSTEM_UNOBSERVED;
+    const bool is_foreign = plan->system == SYSTEM_RESTARTS && uname (&own) == 0 &&
+                            strncmp (own.machine, plan->machine, sizeof plan->machine - 1) != 0;
+    return is_foreign ? SYSTEM_WARNS : (system_use)plan->system;
 }
 
 static setup *setup_new (const work *of)
@@ -223,11 +237,7 @@ static setup *setup_new (const work *of)
                          made->host.mounts == place->from.host.mounts);
     read_process (made, &place->from);
     make_environment (made, of);
-    for (const char *const *locale = place->locales; *locale && !made->is_own; locale++) {
-        if (!place_has_locale (*locale))
-            pxi_format (made->refusal, sizeof made->refusal, COMMAND_LACKS "the locale %s",
-                        *locale);
-    }
+    made->system = limit_system (made, of->plan);
     if (of->plan->spares_host && !made->is_own && place_host_is (&made->host, &place->from.host))
         snprintf (made->refusal, sizeof made->refusal, COMMAND_SAME_HOST);
     if (!made->environment.failed && !made->rooted.failed)
@@ -283,19 +293,93 @@ void setup_release (setup *of)
     pthread_mutex_unlock (&lock);
 }
 
+/* ---- system software -------------------------------------------------------------------------- */
+
+enum { KIND_SIZE = 20 };
+
+/* The tasks of a persistent worker are one kind. */
+static void name_kind (const work *of, char kind[KIND_SIZE])
+{
+    char **words = of->plan->server ? NULL : work_words (of);
+    *kind = '\0';
+    if (words)
+        pxi_format (kind, KIND_SIZE, "%" PRIx64,
+                    fallback_key_of ((const char *const *)words).program);
+    free (words);
+}
+
+/* The lock is held. */
+static void add_borrowing (setup *to, const char *kind, const char *lack)
+{
+    char *kept = table_get (&to->borrowing, kind, LIMITS_WHY_SIZE);
+    if (kept && !*kept)
+        pxi_format (kept, LIMITS_WHY_SIZE, "%s", lack);
+}
+
+void setup_borrow (const work *of, const char *lack)
+{
+    char kind[KIND_SIZE];
+    name_kind (of, kind);
+    pthread_mutex_lock (&lock);
+    add_borrowing (of->setup, kind, lack);
+    pthread_mutex_unlock (&lock);
+}
+
+/* The lanes of a run share a setup, and only some of them may have --once. */
+system_use setup_choose_system (const work *of, char lack[LIMITS_WHY_SIZE])
+{
+    char kind[KIND_SIZE];
+    const table *all = &of->setup->borrowing;
+    pthread_mutex_lock (&lock);
+    const char *known = table_find (all, "");
+    if (!known && all->n) {
+        name_kind (of, kind);
+        known = table_find (all, kind);
+    }
+    pxi_format (lack, LIMITS_WHY_SIZE, "%s", known ? known : "");
+    const system_use use = of->setup->system;
+    pthread_mutex_unlock (&lock);
+    return known ? SYSTEM_BORROWED : use && of->plan->once ? SYSTEM_WARNS : use;
+}
+
+/* Note that this host lacks something that all commands need. */
+static void note_lack (const work *of, const char *lack)
+{
+    setup *in = of->setup;
+    if (in->system == SYSTEM_RESTARTS && in->mode == FILE_MODE_ROOT && !of->plan->once)
+        add_borrowing (in, "", lack);
+    else
+        pxi_format (in->refusal, sizeof in->refusal, COMMAND_LACKS "%s", lack);
+}
+
+/* ---- admission -------------------------------------------------------------------------------- */
+
 /* Missing libraries show when a command fails, which costs nothing before. But a command that starts at most once, or a
  * program that stays, has no second chance. */
 static void look_for_programs (work *of)
 {
     setup *in = of->setup;
-    char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE];
+    char lack[LIMITS_WHY_SIZE], version[PROGRAM_VERSION_SIZE], path[PATH_MAX];
     const program_search search = {in->environment.all, of->place.folder};
     bool with_libraries = of->plan->once || of->plan->server || of->plan->is_detached;
+    /* A program that only this host has would be missing from the submitter's software. */
+    for (size_t i = 0; of->place.programs[i] && in->system; i++) {
+        if (!strcmp (of->place.versions[i], PROGRAM_ABSENT) &&
+            program_is_of_host (&search, of->place.programs[i], path))
+            in->system = SYSTEM_WARNS;
+    }
+    for (const char *const *locale = of->place.locales; *locale && !in->refusal[0]; locale++) {
+        pxi_format (lack, sizeof lack, "the locale %s", *locale);
+        if (!place_has_locale (*locale))
+            note_lack (of, lack);
+    }
     for (size_t i = 0; of->place.programs[i] && !in->refusal[0]; i++) {
         const char *name = of->place.programs[i], *wanted = of->place.versions[i];
+        if (!strcmp (wanted, PROGRAM_ABSENT))
+            continue;
         if (!program_can_start (&search, name, with_libraries, lack)) {
-            snprintf (in->refusal, sizeof in->refusal, COMMAND_LACKS "%s", lack);
-            return;
+            note_lack (of, lack);
+            continue;
         }
         if (!*wanted || in->differs[0] || of->result.is_like_here)
             continue;

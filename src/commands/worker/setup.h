@@ -8,6 +8,7 @@
 
 #include "commands/protocol/outage.h"
 #include "commands/protocol/questions.h"
+#include "commands/protocol/table.h"
 #include "commands/worker/mounts.h"
 #include "commands/worker/work.h"
 
@@ -38,6 +39,8 @@ struct setup {
     outage outage;
     char fault[PX_WHY_SIZE]; /* the last one of the outage */
     bool has_looked;         /* for the programs */
+    system_use system;       /* of commands that do not borrow */
+    table borrowing;         /* what this host lacks, by the kind of command; "" stands for all */
     struct setup *next;
 };
 
@@ -58,6 +61,10 @@ typedef enum setup_answer {
 /* Decide whether this host runs the command, and in which file mode. `why` says why it does not, or else why it has no
  * virtual root. */
 setup_answer setup_admit (work *of, char why[PX_WHY_SIZE]);
+/* Return whose system software a command gets in a virtual root. If it is the submitter's, write what this host lacks. */
+system_use setup_choose_system (const work *of, char lack[LIMITS_WHY_SIZE]);
+/* Let the commands of this kind borrow the submitter's system software from now on. */
+void setup_borrow (const work *of, const char *lack);
 /* Return true if a command that aborts here could run again in place on this host. */
 bool setup_shares (const work *of);
 /* Refuse the commands of the job for a while, after a transient fault. The command's result reports that. */

@@ -10,6 +10,7 @@
 #include "base/print.h"
 #include "commands/files/desk/state.h"
 #include "commands/files/grants.h"
+#include "commands/files/lending.h"
 #include "commands/files/rules.h"
 #include "commands/files/serve.h"
 #include "commands/protocol/detached.h"
@@ -44,6 +45,25 @@ static void take_chunk (desk *in, ticket *of, const question_head *asked, const 
     record_add (to, &(record){RECORD_DATA, .offset = next, .path = "/"});
 }
 
+static void serve_system (desk *in, const ticket *of, const exports *policy, const record *request,
+                          text *to)
+{
+    char peer[sizeof of->progress.peer];
+    const bool is_notice = request->kind == RECORD_NOTICE;
+    const bool is_news =
+        !is_notice ? lending_serve (policy, request, to) && (request->flags & WANT_WARNING)
+        : request->flags == NOTICE_BORROWS ? lending_begin (policy)
+                                           : request->flags < NOTICES;
+    if (!is_news || !in->plan.note_system)
+        return;
+    pthread_mutex_lock (&in->lock);
+    strcpy (peer, of->progress.peer);
+    pthread_mutex_unlock (&in->lock);
+    in->plan.note_system (in->plan.context,
+                          is_notice ? (system_notice)request->flags : NOTICE_MISSES, peer,
+                          is_notice ? request->bytes : request->path);
+}
+
 /* Answer requests, or validate the read set of a heartbeat. */
 static reply_kind serve (desk *in, ticket *of, const question_head *head, const char *bytes,
                          size_t size, text *to)
@@ -67,11 +87,14 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
                     (visit.is_ahead ? TURN_IS_AHEAD : 0) |
                     (policy->job->is_compiler ? TURN_IS_STRICT : 0);
     record_add (to, &(record){RECORD_TURN, turn, .offset = head->attempt, .path = "/"});
+    record first = {0};
+    record_reader requests = records_of (bytes, size);
+    const bool has_first = record_next (&requests, &first);
+    if (has_first && (first.kind == RECORD_WANT_SYSTEM || first.kind == RECORD_NOTICE))
+        serve_system (in, of, policy, &first, to);
     if (head->kind == QUESTION_BEGIN)
         serve_start (policy, of->told.earlier, to);
-    record first;
-    record_reader requests = records_of (bytes, size);
-    if (record_next (&requests, &first) && first.kind == RECORD_WANT_STAGING) {
+    if (has_first && first.kind == RECORD_WANT_STAGING) {
         pthread_mutex_lock (&of->receiving);
         staging_serve (&in->staging, policy, of->told.serial, &first, &of->streamed, to);
         pthread_mutex_unlock (&of->receiving);

@@ -1,6 +1,8 @@
 /* The bind mounts of a virtual root: the host's system directories, and the submitter's paths that cover parts of them.
  * They are made by the child that has mounted the file system (mount.c). */
 #include <errno.h>
+#include <fnmatch.h>
+#include <glob.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -10,6 +12,7 @@
 #include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/protocol/outage.h"
 #include "commands/protocol/paths.h"
@@ -17,23 +20,11 @@
 
 enum { SERVED_MAX = 256 };
 
-/* The host's own paths: its system, what its packages generate, and what name resolution needs. */
-static const char *const HOST_PATHS[] = {"/usr",
-                                         "/bin",
-                                         "/sbin",
-                                         "/lib",
-                                         "/lib32",
-                                         "/lib64",
-                                         "/libx32",
-                                         "/etc",
-                                         "/dev",
+/* The paths that are the host's even if the command borrows: the kernel's, and what name resolution needs. */
+static const char *const HOST_PATHS[] = {"/dev",
                                          "/proc",
                                          "/sys",
-                                         "/var/cache/fontconfig",
-                                         "/var/lib/ca-certificates",
-                                         "/var/lib/ghostscript",
                                          "/var/lib/sss",
-                                         "/var/lib/texmf",
                                          "/run/NetworkManager",
                                          "/run/avahi-daemon",
                                          "/run/netconfig",
@@ -42,6 +33,73 @@ static const char *const HOST_PATHS[] = {"/usr",
                                          "/run/systemd/resolve",
                                          "/run/systemd/userdb",
                                          NULL};
+
+/* NVIDIA's libraries and tools must match the host's kernel module. */
+#define DRIVERS                                                                                    \
+    "{libcuda.so,libcudadebugger.so,libnvidia-,libnvcuvid.so,libnvoptix.so,lib*_nvidia.so,nvidia-" \
+    "smi}*"
+#define DRIVER                                                                                     \
+    "@(libcuda.so|libcudadebugger.so|libnvidia-|libnvcuvid.so|libnvoptix.so|lib*_nvidia.so|"       \
+    "nvidia-smi)*"
+
+/* A library is also shown here, because the submitter's loader may not search the host's directory. */
+static const char *const DRIVER_PLACES[] = {"/usr/lib", "/usr/lib64", NULL};
+
+enum { HOST_LISTS = 4 };
+
+/* Write the lists of the host's paths. The first one has those that overlay.c may cover. */
+static void list_host (const vroot *in, const char *const *lists[HOST_LISTS])
+{
+    const bool borrows = vroot_borrows (in);
+    lists[0] = borrows ? NULL : system_software;
+    lists[1] = borrows ? system_identity : system_settings;
+    lists[2] = HOST_PATHS;
+    lists[3] = in->plan.place->software;
+}
+
+#define EACH_DRIVER(at, in)                                                                        \
+    for (const char *at = (in)->drivers.bytes;                                                     \
+         at && at < (in)->drivers.bytes + (in)->drivers.size; at += strlen (at) + 1)
+
+void binds_find_drivers (vroot *in)
+{
+    glob_t found;
+    if (!vroot_borrows (in) ||
+        glob ("/usr/{lib/*-linux-gnu,lib64,lib,bin}/" DRIVERS, GLOB_BRACE, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        text_push (&in->drivers, found.gl_pathv[i]);
+    globfree (&found);
+}
+
+static bool is_driver (const vroot *in, const char *path)
+{
+    return vroot_borrows (in) && system_has (system_software, path) &&
+           fnmatch (DRIVER, strrchr (path, '/') + 1, FNM_EXTMATCH) == 0;
+}
+
+/* Return the host's driver that is shown at a path; NULL = none. */
+static const char *find_driver (const vroot *in, const char *path)
+{
+    const char *leaf = strrchr (path, '/');
+    bool is_common = false;
+    for (const char *const *place = DRIVER_PLACES; *place && leaf[1] == 'l'; place++)
+        is_common |= path + strlen (*place) == leaf && !strncmp (path, *place, strlen (*place));
+    EACH_DRIVER (at, in)
+    {
+        if (is_common ? !strcmp (strrchr (at, '/'), leaf) : !strcmp (at, path))
+            return at;
+    }
+    return NULL;
+}
+
+/* The target of a symbolic link would be missing among the borrowed files, so the link is followed. */
+bool binds_examine (const vroot *in, const char *path, struct stat *status)
+{
+    const bool follows = vroot_borrows (in) && !system_has (HOST_PATHS, path);
+    const char *source = is_driver (in, path) ? find_driver (in, path) : path;
+    return source && (follows ? stat : lstat) (source, status) == 0;
+}
 
 static host_part part_among (const char *const *all, const char *path)
 {
@@ -57,9 +115,12 @@ static host_part part_among (const char *const *all, const char *path)
 
 host_part mount_host_part (const vroot *in, const char *path)
 {
-    host_part own = part_among (HOST_PATHS, path),
-              more = part_among (in->plan.place->software, path);
-    return own > more ? own : more;
+    const char *const *lists[HOST_LISTS];
+    host_part found = is_driver (in, path) ? HOST_ITSELF : HOST_NONE;
+    list_host (in, lists);
+    for (int i = 0; i < HOST_LISTS; i++)
+        found = (host_part)pxi_max (found, part_among (lists[i], path));
+    return found;
 }
 
 bool vroot_is_hosts_software (const command_place *place, const char *path)
@@ -69,7 +130,8 @@ bool vroot_is_hosts_software (const command_place *place, const char *path)
 
 bool vroot_is_hosts (const command_place *place, const char *path)
 {
-    return part_among (HOST_PATHS, path) >= HOST_BELOW || vroot_is_hosts_software (place, path);
+    return system_has (system_software, path) || system_has (system_settings, path) ||
+           system_has (HOST_PATHS, path) || vroot_is_hosts_software (place, path);
 }
 
 void vroot_add_requests (const command_place *place, text *to)
@@ -93,15 +155,47 @@ static bool protect (const char *point)
                   NULL) == 0;
 }
 
-static bool bind_host (const char *path)
+static bool bind_at (const char *source, const char *path)
 {
-    struct stat status;
-    if (lstat (path, &status) != 0 || S_ISLNK (status.st_mode))
-        return true;
-    if (mount (path, path + 1, NULL, MS_BIND | MS_REC, NULL) != 0)
+    if (mount (source, path + 1, NULL, MS_BIND | MS_REC, NULL) != 0)
         return false;
     if (!path_is_of_kernel (path))
         protect (path + 1);
+    return true;
+}
+
+bool binds_add_host (const char *path)
+{
+    struct stat status;
+    return lstat (path, &status) != 0 || S_ISLNK (status.st_mode) || bind_at (path, path);
+}
+
+static bool bind_list (const vroot *in, const char *const *paths)
+{
+    struct stat status;
+    for (; paths && *paths; paths++) {
+        if (binds_examine (in, *paths, &status) && !S_ISLNK (status.st_mode) &&
+            !bind_at (*paths, *paths))
+            return false;
+    }
+    return true;
+}
+
+/* The submitter may lack the directory of a driver. */
+static bool bind_drivers (const vroot *in)
+{
+    char path[PATH_MAX];
+    EACH_DRIVER (at, in)
+    {
+        for (const char *const *place = DRIVER_PLACES;; place++) {
+            pxi_format (path, sizeof path, "%s%s", *place ? *place : "",
+                        *place ? strrchr (at, '/') : at);
+            if (find_driver (in, path) == at && !bind_at (at, path) && outage_is_shortage (errno))
+                return false;
+            if (!*place)
+                break;
+        }
+    }
     return true;
 }
 
@@ -152,7 +246,7 @@ static bool bind_entry (const char *path, const char *line, bool *has_tmpfs)
 }
 
 /* The submitter's paths are opened before the host's hide them. */
-bool binds_make (const vroot *in)
+bool binds_make (const vroot *in, bool *is_observed)
 {
     char memory[] = "/dev/shm", *served[SERVED_MAX + 1] = {memory};
     int fds[SERVED_MAX + 1];
@@ -163,10 +257,12 @@ bool binds_make (const vroot *in)
     for (size_t i = 0; i < n; i++)
         fds[i] = open_served (served[i]);
     bool is_bound = true, has_tmpfs = false;
-    for (const char *const *path = HOST_PATHS; is_bound && *path; path++)
-        is_bound = bind_host (*path);
-    for (const char *const *path = place->software; is_bound && path && *path; path++)
-        is_bound = bind_host (*path);
+    const char *const *lists[HOST_LISTS];
+    list_host (in, lists);
+    for (int i = overlay_is_observing (in); is_bound && i < HOST_LISTS; i++)
+        is_bound = bind_list (in, lists[i]);
+    is_bound = is_bound && bind_drivers (in) &&
+               (!overlay_is_observing (in) || overlay_mount_all (is_observed));
     is_bound = is_bound && bind_entry ("/etc/passwd", place->user, &has_tmpfs) &&
                bind_entry ("/etc/group", place->group, &has_tmpfs);
     for (size_t i = 0; is_bound && i < n; i++)
@@ -208,10 +304,13 @@ uint64_t binds_key (const vroot *in)
     text_push (&all, place->group);
     describe_path ("/etc/passwd", &all);
     describe_path ("/etc/group", &all);
-    for (const char *const *path = HOST_PATHS; *path; path++)
-        describe_path (*path, &all);
-    for (const char *const *path = place->software; path && *path; path++)
-        describe_path (*path, &all);
+    text_add (&all, (const char *)&in->system, sizeof in->system);
+    const char *const *lists[HOST_LISTS];
+    list_host (in, lists);
+    for (int i = 0; i < HOST_LISTS; i++) {
+        for (const char *const *path = lists[i]; path && *path; path++)
+            describe_path (*path, &all);
+    }
     for (size_t at = 0; at < in->served.size; at += strlen (in->served.bytes + at) + 1)
         describe_path (in->served.bytes + at, &all);
     const uint64_t key = all.failed ? pxi_clock_ns () : pxi_checksum (all.bytes, all.size);

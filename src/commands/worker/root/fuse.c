@@ -43,7 +43,6 @@ enum { BLOCK_SHOWN = 1 << 16, UNKNOWN_INODE = -1 };
     X (reply_err)                                                                                  \
     X (reply_lock)                                                                                 \
     X (reply_none)                                                                                 \
-    X (reply_open)                                                                                 \
     X (reply_readlink)                                                                             \
     X (reply_statfs)                                                                               \
     X (reply_write)                                                                                \
@@ -203,6 +202,12 @@ static void on_init (void *context, struct fuse_conn_info *connection)
 static void on_lookup (fuse_req_t request, fuse_ino_t parent, const char *leaf)
 {
     node *found = is_of_proxy (request) ? writeback_find (root_of (request), leaf) : NULL;
+    if (!found && overlay_has_name (root_of (request), node_of (request, parent), leaf)) {
+        const int error =
+            overlay_lookup (root_of (request), node_of (request, parent), leaf, &found);
+        reply_entry (request, error, found, true);
+        return;
+    }
     bool is_final = false;
     int error =
         found ? 0
@@ -414,8 +419,11 @@ static void on_opendir (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     if (made) {
         pxi_list_add_last (&root_of (request)->listings, &made->in_root);
         made->may_be_import = listings_is_import (root_of (request), node_of (request, number));
-        file->fh = (uintptr_t)made;
-        fuse.reply_open (request, file);
+        enum { CACHE_LISTING = FOPEN_KEEP_CACHE | 1 << 3 };
+        const struct fuse_open_out reply = {
+            .fh = (uintptr_t)made,
+            .open_flags = node_of (request, number)->is_lower ? CACHE_LISTING : 0};
+        fuse.reply_buf (request, (const char *)&reply, sizeof reply);
     } else {
         fuse.reply_err (request, may_read ? root_fail (root_of (request)) : EACCES);
     }
@@ -437,7 +445,8 @@ static void on_readdir (fuse_req_t request, fuse_ino_t number, size_t size, off_
         node *directory = node_of (request, number);
         if (!handle->may_be_import)
             listings_prepare (in, directory);
-        error = tree_list (in, directory, all);
+        error = (directory->is_lower ? overlay_list (in, directory, all)
+                                     : tree_list (in, directory, all));
         error = error ? error : listings_show (in, directory, handle->may_be_import);
     }
     for (size_t at = (size_t)offset, n; !error && at + 1 < all->size; filled += n) {

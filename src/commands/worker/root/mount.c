@@ -42,8 +42,9 @@ typedef enum step {
     STEP_DEVICE,
     STEP_MOUNT,
     STEP_BIND,
-    STEP_KEEP,   /* its `error` is a reuse_fd */
-    STEP_FILTER, /* the last one before the program, always reported */
+    STEP_UNOBSERVED, /* no failure: see binds_make () */
+    STEP_KEEP,       /* its `error` is a reuse_fd */
+    STEP_FILTER,     /* the last one before the program, always reported */
     STEP_PROGRAM
 } step;
 
@@ -214,8 +215,11 @@ static _Noreturn void enter (vroot *in, const vroot_program *program, int socket
     const command_place *place = in->plan.place;
     take_streams (program, socket);
     int device = mount_fuse (&place->from);
+    bool is_observed = true;
     demand (STEP_BIND, send_report (STEP_MOUNT, 0, device) && chdir ("/..") == 0 &&
-                           binds_make (in) && chroot (".") == 0);
+                           binds_make (in, &is_observed) && chroot (".") == 0);
+    if (!is_observed)
+        send_report (STEP_UNOBSERVED, 0, -1);
     int top = open ("/", O_PATH | O_CLOEXEC);
     demand (STEP_BIND, top >= 0 && send_report (STEP_BIND, 0, top));
     if (in->reuse)
@@ -390,6 +394,10 @@ static bool hear_report (vroot *in, int socket, report *last)
     vroot_await (in, socket);
     if (recvmsg (socket, &header, MSG_CMSG_CLOEXEC) != sizeof told)
         return false;
+    if (told.step == STEP_UNOBSERVED) {
+        overlay_tell_unobserved (in);
+        return true;
+    }
     if (told.step == STEP_KEEP) {
         reuse_keep (in, (reuse_fd)told.error, pxi_attached (&header));
         return true;

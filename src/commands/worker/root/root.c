@@ -33,6 +33,16 @@ bool vroot_is_aborted (const vroot *of)
     return of && of->is_aborted;
 }
 
+const char *vroot_lack (const vroot *of)
+{
+    return vroot_is_aborted (of) && of->cause == ABORT_BORROWS ? of->path : NULL;
+}
+
+bool vroot_borrows (const vroot *of)
+{
+    return of && of->system == SYSTEM_BORROWED;
+}
+
 const char *vroot_fault (const vroot *of)
 {
     return of ? of->fault : "";
@@ -181,6 +191,7 @@ static void drop_mount (vroot *in)
     fuse_end (in);
     in->mount = pxi_descriptor_close (in->mount);
     reuse_end (in);
+    table_clear (&in->lower);
 }
 
 static void forget_command (vroot *in)
@@ -205,6 +216,7 @@ void root_forget_processes (vroot *in)
 static void reset (vroot *of)
 {
     *of = (vroot){.reuse = of->reuse,
+                  .lower = of->lower,
                   .session = of->session,
                   .buffer = of->buffer,
                   .fuse = of->fuse,
@@ -244,6 +256,8 @@ vroot *vroot_new (const vroot_plan *plan)
         reset (made);
     }
     made->plan = *plan;
+    made->system = plan->system;
+    binds_find_drivers (made);
     pxi_format (made->scratch, sizeof made->scratch, "%s/root-%06x",
                 within && *within == '/' ? within : "/tmp", (unsigned)pxi_clock_ns () & 0xffffff);
     if (((made->reuse && !plan->is_once) || root_make_scratch (made)) && tree_open (made))
@@ -304,6 +318,7 @@ void vroot_free (vroot **of)
     if (freed->has_scratch && rmdir (freed->scratch) != 0)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
     free (freed->served.bytes);
+    free (freed->drivers.bytes);
     free (freed->closings.bytes);
     free (freed->dropped_streams.bytes);
     free (freed->locks.holders.bytes);

@@ -16,6 +16,7 @@
 
 #include "commands/protocol/place.h"
 #include "commands/protocol/records.h"
+#include "commands/protocol/system.h"
 #include "commands/worker/mounts.h"
 
 typedef struct vroot vroot;
@@ -28,6 +29,7 @@ typedef struct vroot_plan {
     vroot_ask_fn *ask;          /* NULL = there is only a snapshot */
     void *context;
     px_task *task;      /* that asks */
+    system_use system;  /* a persistent root keeps its first one */
     bool is_persistent; /* several transactions follow each other */
     bool is_once;       /* the command cannot run again, so only real conflicts may count */
     char *const *live;  /* patterns of absolute paths, valid like `place`; NULL = none */
@@ -92,6 +94,10 @@ bool vroot_has_processes (vroot *of);
 /* Kill the command. Only the first cause counts. */
 void vroot_abort (vroot *of, abort_cause cause, const char *path);
 bool vroot_is_aborted (const vroot *of);
+/* Return the path of an ABORT_BORROWS, or NULL. `of` may be NULL, also for the next function. */
+const char *vroot_lack (const vroot *of);
+/* Return true if the command has the submitter's system software. */
+bool vroot_borrows (const vroot *of);
 /* Return what is wrong with this host, such as a full disk, as a phrase about it; "" = nothing. */
 const char *vroot_fault (const vroot *of);
 

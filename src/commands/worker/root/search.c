@@ -7,7 +7,7 @@
 #include "commands/worker/root/state.h"
 
 /* A symbolic link of the host may lead to the submitter's files, and so may a path that the submitter serves. */
-static bool host_lacks (const vroot *in, char *path)
+static bool host_lacks (vroot *in, char *path)
 {
     struct stat status;
     for (size_t at = 0; at < in->served.size; at += strlen (in->served.bytes + at) + 1) {
@@ -19,9 +19,9 @@ static bool host_lacks (const vroot *in, char *path)
         const char kept = *end;
         *end = '\0';
         const int error = lstat (path, &status) == 0 ? 0 : errno;
-        *end = kept;
         if (error || !S_ISDIR (status.st_mode))
-            return error == ENOENT;
+            return error == ENOENT && overlay_note_miss (in, path);
+        *end = kept;
     }
     return false;
 }
@@ -32,7 +32,7 @@ bool vroot_lacks (vroot *of, const char *path)
     if (*path != '/' || strstr (path, "//") || strstr (path, "/./") || strstr (path, "/../") ||
         pxi_format (copy, sizeof copy, "%s", path) >= PATH_MAX || of->plan.is_persistent)
         return false;
-    if (!strncmp (path, "/usr/", strlen ("/usr/")))
+    if (!strncmp (path, "/usr/", strlen ("/usr/")) && !vroot_borrows (of))
         return host_lacks (of, copy);
     bool is_final;
     for (node *at = of->top; rest;) {

@@ -25,6 +25,7 @@
  *     scratch.c   temporary files that local commands would share
  *     search.c    names that are missing from PATH
  *     binds.c     the host's own paths
+ *     overlay.c   what the command misses in the host's system software
  *     mount.c     namespaces, the mount, and the start of a process in it
  *     reuse.c     the mount of a finished command, for the next one
  *     root.c      the life of a root
@@ -39,6 +40,7 @@
 #include "base/list.h"
 #include "commands/protocol/permissions.h"
 #include "commands/protocol/table.h"
+#include "commands/worker/misses.h"
 #include "commands/worker/root/root.h"
 
 #define NOWHERE UINT64_MAX /* as an offset */
@@ -203,6 +205,7 @@ struct node {
     bool stays;             /* in the next transaction */
     bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */
     bool is_of_host, is_code;
+    bool is_lower;               /* an item of in->lower, in no list */
     bool was_rewritten;          /* see WRITE_REWRITES */
     bool is_locked;              /* the command has locked it */
     bool is_read;                /* it was opened for more than appending */
@@ -280,6 +283,9 @@ struct vroot {
     int64_t skew_ns;  /* the submitter's clock minus this host's */
     disk_state disk;
     text served; /* paths of RECORD_SERVED, each with a NUL byte */
+    system_use system;
+    text drivers; /* the host's GPU drivers, if the command borrows; each path with a NUL byte */
+    table lower;  /* the nodes of overlay.c, by the host's paths; they last as long as the mount */
     table facts, inodes, acls, shown;
     table
         staging; /* the directory for the staged files of this transaction, by device; "" = none */
@@ -731,10 +737,29 @@ typedef enum host_part { HOST_NONE, HOST_ABOVE, HOST_BELOW, HOST_ITSELF } host_p
 host_part mount_host_part (const vroot *in, const char *path);
 /* Abort the command if the submitter serves too many paths below the host's. */
 void binds_limit (vroot *in);
-/* Make all bind mounts. The current directory is the file system's root. False: errno says why. */
-bool binds_make (const vroot *in);
+/* Make all bind mounts. The current directory is the file system's root. False: errno says why.
+ * *is_observed is false if overlay.c has failed to cover some directory. */
+bool binds_make (const vroot *in, bool *is_observed);
+/* Bind one path of the host, unless it is missing or a symbolic link. */
+bool binds_add_host (const char *path);
+void binds_find_drivers (vroot *in);
+/* Get the status of what the host shows at a path that is HOST_ITSELF. False: it shows nothing. */
+bool binds_examine (const vroot *in, const char *path, struct stat *status);
 /* Return a checksum of the submitting process, and of all that binds_make () takes from it and from this host. */
 uint64_t binds_key (const vroot *in);
+
+/* ---- overlay.c -------------------------------------------------------------------------------- */
+
+bool overlay_is_observing (const vroot *in);
+/* Note that the command misses a path of the host's software. False: it was aborted. */
+bool overlay_note_miss (vroot *in, const char *path);
+/* Return true if a lookup is for overlay_lookup (). */
+bool overlay_has_name (const vroot *in, const node *parent, const char *leaf);
+int overlay_lookup (vroot *in, const node *parent, const char *leaf, node **found);
+int overlay_list (vroot *in, const node *directory, text *to);
+/* Mount the host's software, as binds_make () does with other paths. */
+bool overlay_mount_all (bool *is_whole);
+void overlay_tell_unobserved (vroot *in);
 
 /* ---- mount.c ---------------------------------------------------------------------------------- */
 

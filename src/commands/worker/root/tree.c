@@ -121,7 +121,7 @@ static node *host_node (vroot *in, const char *path, bool is_above)
 {
     char target[PATH_MAX] = "";
     struct stat status = {.st_mode = S_IFDIR | 0755, .st_nlink = 2};
-    if (!is_above && (lstat (path, &status) != 0 ||
+    if (!is_above && (!binds_examine (in, path, &status) ||
                       (S_ISLNK (status.st_mode) && readlink (path, target, sizeof target - 1) < 1)))
         return NULL;
     file_state state = file_state_of (&status);

@@ -1,0 +1,210 @@
+/* Observes what a command misses in the host's system software, at almost no cost for what it finds. Each directory of
+ * that software is a read-only overlay: the host's files are on top, and below them is a tree of this file system that
+ * has only directories. The kernel asks the lower layer for each name that the host lacks, and misses.c decides.
+ *
+ * A user namespace cannot make a layer of a directory that has mounts below it. Such a directory gets a skeleton in
+ * its place, with a mount on each entry.
+ *
+ * The nodes of the lower layer live as long as the mount, and belong to no transaction. */
+#include <dirent.h>
+#include <errno.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/statfs.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
+
+#include "base/descriptor.h"
+#include "base/print.h"
+#include "commands/worker/root/state.h"
+
+#define LOWER ".peerexec-lower" /* in the top directory, which does not list it */
+#define SKELETONS "/sys"        /* of the old root, which nothing needs any more */
+
+#ifndef SYS_open_tree
+#define SYS_open_tree 428
+#endif
+
+enum { DEPTH_MAX = 8, AUTOFS_MAGIC = 0x187, TREE_CLONE = 1 };
+
+/* ---- the lower layer -------------------------------------------------------------------------- */
+
+static bool ask (void *context, const text *requests, record_reader *reply)
+{
+    return root_ask (context, requests, reply);
+}
+
+static misses misses_of (vroot *in)
+{
+    return (misses){in->system, &in->plan.place->from, ask, in};
+}
+
+bool overlay_is_observing (const vroot *in)
+{
+    return in->system != SYSTEM_UNOBSERVED && in->system != SYSTEM_BORROWED;
+}
+
+bool overlay_note_miss (vroot *in, const char *path)
+{
+    abort_cause cause;
+    const misses all = misses_of (in);
+    if (overlay_is_observing (in) && in->plan.ask && !misses_note (&all, path, &cause))
+        vroot_abort (in, cause, path);
+    return !in->is_aborted;
+}
+
+bool overlay_has_name (const vroot *in, const node *parent, const char *leaf)
+{
+    return parent->is_lower || (parent == in->top && in->mount < 0 && !strcmp (leaf, LOWER));
+}
+
+int overlay_lookup (vroot *in, const node *parent, const char *leaf, node **found)
+{
+    char path[PATH_MAX] = "";
+    struct stat status = {.st_mode = S_IFDIR};
+    if (parent->is_lower &&
+        pxi_format (path, sizeof path, "%s/%s", table_key (parent), leaf) >= PATH_MAX)
+        return 0;
+    if (*path && lstat (path, &status) != 0)
+        return errno != ENOENT || overlay_note_miss (in, path) ? 0 : EIO;
+    if (!S_ISDIR (status.st_mode))
+        return 0;
+    if (!(*found = table_get (&in->lower, path, sizeof **found)))
+        return root_fail (in);
+    if (!(*found)->is_lower)
+        **found = (node){.number = UINT32_MAX - in->lower.n,
+                         .state = {S_IFDIR | 0755, 2},
+                         .flags = FILE_MAY_READ | FILE_MAY_EXECUTE,
+                         .is_lower = true};
+    return 0;
+}
+
+int overlay_list (vroot *in, const node *directory, text *to)
+{
+    const misses all = misses_of (in);
+    const char *path = table_key (directory);
+    if (*path && in->plan.ask && !misses_list (&all, path, to))
+        return root_abort_path (in, ABORT_CHANGED, path);
+    errno = ENOMEM;
+    return to->failed ? root_fail (in) : 0;
+}
+
+void overlay_tell_unobserved (vroot *in)
+{
+    text request = {0};
+    misses_add_notice (&request, NOTICE_UNOBSERVED, "/usr");
+    refresh_ask (in, &request);
+}
+
+/* ---- in the child ----------------------------------------------------------------------------- */
+
+typedef struct laying {
+    char path[sizeof LOWER + PATH_MAX]; /* LOWER, and then the host's path */
+    uint32_t n_skeletons;
+    bool is_whole; /* all directories so far are observed */
+} laying;
+
+static const char *host_path (const laying *of)
+{
+    return of->path + strlen (LOWER);
+}
+
+/* Mount an overlay with this top layer at the present path. */
+static bool lay (const laying *at, const char *top, const struct statfs *disk)
+{
+    char options[80];
+    const int layers[] = {open (top, O_PATH | O_CLOEXEC), open (at->path, O_PATH | O_CLOEXEC)};
+    pxi_format (options, sizeof options, "lowerdir=/proc/self/fd/%d:/proc/self/fd/%d", layers[0],
+                layers[1]);
+    const bool is_laid =
+        mount ("overlay", host_path (at) + 1, "overlay",
+               MS_RDONLY | (disk->f_flags & (ST_NOSUID | ST_NODEV | ST_NOEXEC)), options) == 0;
+    pxi_descriptor_close (layers[0]);
+    pxi_descriptor_close (layers[1]);
+    return is_laid;
+}
+
+static bool has_mounts_below (const char *path)
+{
+    const int tree = (int)syscall (SYS_open_tree, AT_FDCWD, path, TREE_CLONE | O_CLOEXEC);
+    pxi_descriptor_close (tree);
+    return tree < 0 && errno == EINVAL;
+}
+
+static bool cover (laying *at, int depth);
+
+static bool add_to_skeleton (int skeleton, const char *path, const char *leaf, mode_t mode)
+{
+    char target[PATH_MAX];
+    const ssize_t size = S_ISLNK (mode) ? readlink (path, target, sizeof target - 1) : 0;
+    target[size > 0 ? size : 0] = '\0';
+    return (S_ISLNK (mode)   ? symlinkat (target, skeleton, leaf)
+            : S_ISDIR (mode) ? mkdirat (skeleton, leaf, 0755)
+                             : mknodat (skeleton, leaf, S_IFREG | 0644, 0)) == 0;
+}
+
+/* Add the entries of the present directory to a skeleton, or with -1 mount them. The child may not allocate memory. */
+static bool visit_entries (laying *at, int skeleton, int depth)
+{
+    _Alignas(struct dirent64) char entries[2048];
+    struct stat status;
+    const size_t end = strlen (at->path);
+    const int fd = open (host_path (at), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_done = fd >= 0;
+    for (long n; is_done && (n = syscall (SYS_getdents64, fd, entries, sizeof entries)) > 0;) {
+        for (char *next = entries; is_done && next < entries + n;) {
+            const struct dirent64 *entry = (const void *)next;
+            const char *leaf = entry->d_name, *path = host_path (at);
+            next += entry->d_reclen;
+            pxi_format (at->path + end, sizeof at->path - end, "/%s", leaf);
+            if (!strcmp (leaf, ".") || !strcmp (leaf, "..") || lstat (path, &status) != 0)
+                continue;
+            is_done = skeleton >= 0 ? add_to_skeleton (skeleton, path, leaf, status.st_mode)
+                      : S_ISDIR (status.st_mode) ? cover (at, depth + 1)
+                                                 : binds_add_host (path);
+        }
+    }
+    at->path[end] = '\0';
+    pxi_descriptor_close (fd);
+    return is_done;
+}
+
+static bool lay_skeleton (laying *at, const struct statfs *disk)
+{
+    char top[32];
+    if (!at->n_skeletons++ && mount ("none", SKELETONS, "tmpfs", 0, "mode=755") != 0)
+        return false;
+    pxi_format (top, sizeof top, SKELETONS "/%u", at->n_skeletons);
+    const int skeleton = mkdir (top, 0755) == 0 ? open (top, O_PATH | O_CLOEXEC) : -1;
+    const bool is_laid = skeleton >= 0 && visit_entries (at, skeleton, 0) && lay (at, top, disk);
+    pxi_descriptor_close (skeleton);
+    return is_laid;
+}
+
+/* An overlay cannot trigger an automount. */
+static bool cover (laying *at, int depth)
+{
+    struct statfs disk;
+    const char *path = host_path (at);
+    const bool is_fit = statfs (path, &disk) == 0 && disk.f_type != AUTOFS_MAGIC;
+    if (is_fit && lay (at, path, &disk))
+        return true;
+    if (is_fit && depth < DEPTH_MAX && errno == EINVAL && has_mounts_below (path) &&
+        lay_skeleton (at, &disk))
+        return visit_entries (at, -1, depth);
+    at->is_whole = false;
+    return binds_add_host (path);
+}
+
+bool overlay_mount_all (bool *is_whole)
+{
+    laying at = {.is_whole = true};
+    struct stat status;
+    bool is_done = true;
+    for (const char *const *path = system_software; is_done && *path; path++) {
+        pxi_format (at.path, sizeof at.path, LOWER "%s", *path);
+        is_done = lstat (*path, &status) == 0 && S_ISDIR (status.st_mode) ? cover (&at, 0) : true;
+    }
+    *is_whole = at.is_whole;
+    return is_done;
+}

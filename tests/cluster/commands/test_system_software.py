@@ -1,0 +1,178 @@
+"""A command that misses something in a host's /usr gets the submitter's system software."""
+
+import os
+
+import pytest
+
+import harness
+
+NOTICE = "so it uses this host's system software"
+
+
+def as_root(host, script):
+    done = harness.run('nsenter', '-t', host.init, '-m', 'sh', '-ec', script)
+    assert done.returncode == 0, done.stderr
+
+
+def change(host, directory, script):
+    """Run a script in a directory of one host, and keep its changes from the other hosts."""
+    layer = '/run/layer' + directory.replace('/', '-')
+    as_root(host, f'mkdir -p {layer}/upper {layer}/work; mount -n -t overlay -o lowerdir={directory},'
+                  f'upperdir={layer}/upper,workdir={layer}/work none {directory}; cd {directory}; umask 022; {script}')
+
+
+def install_shout(host):
+    change(host, '/usr/bin', r'printf "#!/bin/sh\nexec tr a-z A-Z\n" >shout; chmod 755 shout')
+
+
+def run_step(cluster, script, *options, inputs=(1,)):
+    cluster.put('step', f'#!/bin/sh\n{script}\n')
+    return cluster.run('peer-run', '-k', *options, '--', './step', ':::', *inputs)
+
+
+def test_a_script_finds_a_program_that_only_the_submitter_has(cluster):
+    cluster.add_worker('--slots', 1)
+    install_shout(cluster.near)
+    cluster.release_all()
+    run = run_step(cluster, 'attend $1; echo a$1 | shout 2>/dev/null | cat', '--not-here', inputs=range(1, 6))
+    assert (run.code, run.output.split()) == (0, ['A1', 'A2', 'A3', 'A4', 'A5'])
+    assert run.errors.count('\n') == 1 and 'far1 lacks /usr/bin/shout, ' + NOTICE in run.errors
+    assert len(cluster.witness.attempts) == 6, 'only the first command restarts'
+
+
+def test_a_named_program_is_borrowed_without_a_restart(cluster):
+    cluster.add_worker()
+    install_shout(cluster.near)
+    cluster.release_all()
+    run = cluster.run('peer-run', '--not-here', '--', 'attend 1; echo {} | shout', ':::', 'a')
+    assert (run.code, run.output, len(cluster.witness.attempts)) == (0, 'A\n', 1) and NOTICE in run.errors
+
+
+def test_other_kinds_of_commands_keep_the_software_of_the_host(cluster):
+    worker = cluster.add_worker('--slots', 1)
+    install_shout(cluster.near)
+    change(worker, '/usr/share', 'echo of the host >origin')
+    cluster.put('loud', '#!/bin/sh\necho a | shout\n')
+    cluster.put('quiet', '#!/bin/sh\ncat /usr/share/origin\n')
+    cluster.put('list', './loud\n./loud\n./quiet\n')
+    run = cluster.run('peer-run', '--not-here', '-k', '-a', 'list')
+    assert (run.code, run.output) == (0, 'A\nA\nof the host\n'), run.errors
+
+
+MISSES = {
+    'a data file': ('/usr/share', 'mkdir -p words; echo found >words/list', 'cat /usr/share/words/list || true'),
+    'a listing': ('/usr/share/misc', 'touch found', 'ls /usr/share/misc | grep found || true'),
+    'a Python module': ('/usr/lib/python3/dist-packages', 'echo "print(\'found\')" >optional.py',
+                        'python3 -c "import optional" || true'),
+    'a link through /etc': ('/usr/share', 'ln -s /etc/default/settings settings', 'cat /usr/share/settings || true'),
+}
+
+
+@pytest.mark.parametrize('case', MISSES)
+def test_a_miss_that_a_script_would_swallow_is_noticed(cluster, case):
+    directory, installs, script = MISSES[case]
+    cluster.add_worker()
+    change(cluster.near, directory, installs)
+    change(cluster.near, '/etc/default', 'echo found >settings')
+    run = run_step(cluster, script, '--not-here')
+    assert (run.code, run.output) == (0, 'found\n'), run.errors
+
+
+def test_a_library_that_only_the_cache_of_the_loader_finds(cluster):
+    cluster.add_worker()
+    change(cluster.near, '/usr/lib/gcc', 'echo "int answer (void) { return 42; }" | '
+                                         'cc -shared -fPIC -xc - -Wl,-soname,libanswer.so.1 -o libanswer.so.1')
+    as_root(cluster.near, 'ldconfig -X -C /run/cache /usr/lib/gcc; mount -n --bind /run/cache /etc/ld.so.cache')
+    run = run_step(cluster, 'python3 -c "import ctypes; print(ctypes.CDLL(\'libanswer.so.1\').answer())" || true',
+                   '--not-here')
+    assert (run.code, run.output) == (0, '42\n'), run.errors
+
+
+def test_a_directory_with_mounted_files_is_observed(cluster):
+    """The runtime of NVIDIA's containers mounts single files into /usr/bin."""
+    worker = cluster.add_worker()
+    as_root(worker, 'mount -n --bind /usr/bin/true /usr/bin/yes')
+    run = run_step(cluster, 'yes; readlink /usr/bin/sh; ls /usr/bin | wc -l', '--not-here')
+    assert (run.code, run.errors) == (0, '')
+    assert run.output.split() == [os.readlink('/usr/bin/sh'), str(len(os.listdir('/usr/bin')))]
+    install_shout(cluster.near)
+    assert run_step(cluster, 'echo a | shout | cat', '--not-here').output == 'A\n'
+
+
+def test_python_calls_borrow_a_module(cluster):
+    cluster.add_worker()
+    change(cluster.near, '/usr/lib/python3/dist-packages', 'echo "VALUE = 7" >optional.py')
+    cluster.put('main.py', 'import socket\nfrom peerexecutor import PeerExecutor\n'
+                           'def call(_):\n    try:\n        import optional\n    except ImportError:\n        return 0\n'
+                           '    return optional.VALUE, socket.gethostname()\n'
+                           'if __name__ == "__main__":\n    with PeerExecutor("--not-here") as pool:\n'
+                           '        print(set(pool.map(call, range(9))))\n')
+    run = cluster.run('python3', 'main.py')
+    assert (run.code, run.output) == (0, "{(7, 'far1')}\n"), run.errors
+
+
+def test_a_recipe_that_misses_a_program_runs_locally(cluster):
+    cluster.add_worker()
+    install_shout(cluster.near)
+    cluster.put('step', '#!/bin/sh\necho a | shout 2>/dev/null | cat >$1; attend 1\n')
+    cluster.put('Makefile', 'all: a b c\na b c:\n\t./step $@\n')
+    run = cluster.start('make', '-s', '-j', 3, 'SHELL=peer-sh -j 1')
+    cluster.held()
+    cluster.wait_for(lambda: 'it uses /usr/bin/shout, which that host lacks' in run.errors)
+    cluster.release_all()
+    assert cluster.finish(run).code == 0
+    assert [(cluster.project / name).read_text() for name in 'abc'] == ['A\n'] * 3
+
+
+@pytest.mark.parametrize('options', [('--once',), ('--software', 'host')])
+def test_a_command_that_may_not_borrow_gets_a_warning(cluster, options):
+    cluster.add_worker()
+    install_shout(cluster.near)
+    cluster.release_all()
+    run = run_step(cluster, 'attend 1; echo a | shout 2>/dev/null | cat', '--not-here', *options)
+    assert (run.code, run.output, len(cluster.witness.attempts)) == (0, '', 1)
+    assert 'warning: a command on far1 does not find /usr/bin/shout, which this host has' in run.errors
+
+
+def test_another_architecture_gets_a_warning(cluster):
+    cluster.add_worker()
+    install_shout(cluster.near)
+    cluster.put('step', '#!/bin/sh\necho a | shout 2>/dev/null | cat\n')
+    run = cluster.run('setarch', 'linux32', 'peer-run', '--not-here', '--', './step', ':::', 1)
+    assert (run.code, run.output) == (0, '') and 'does not find /usr/bin/shout' in run.errors
+
+
+def test_a_program_that_only_the_host_has_still_runs(cluster):
+    worker = cluster.add_worker()
+    install_shout(worker)
+    change(cluster.near, '/usr/share', 'touch optional')
+    run = cluster.run('peer-run', '--not-here', '--', 'test -e /usr/share/optional; echo {} | shout', ':::', 'a')
+    assert (run.code, run.output) == (0, 'A\n') and 'does not find /usr/share/optional' in run.errors
+
+
+@pytest.mark.parametrize('path, installs', [
+    ('/usr/share/kept', 'echo hidden >/usr/share/kept; chown alice /usr/share/kept; chmod 640 /usr/share/kept'),
+    ('/usr/share/closed/kept', 'mkdir -m 700 closed; echo hidden >closed/kept; chown alice closed'),
+    ('/etc/default/kept', 'echo password=hidden >/etc/default/kept'),
+    ('/etc/default/token', 'echo hidden >/etc/default/token')])
+def test_private_files_of_the_system_are_not_sent(cluster, path, installs):
+    worker = cluster.add_worker()
+    install_shout(cluster.near)
+    change(cluster.near, '/etc/default', 'true')
+    change(cluster.near, '/usr/share', installs)
+    run = run_step(cluster, f'shout </dev/null; cat {path}', '--not-here')
+    assert run.code != 0 and f'it uses {path}, which is not exported' in run.errors and not run.output
+    assert harness.run('grep', '-rqxE', '(password=)?hidden', worker.root / 'home').returncode == 1
+
+
+def test_name_resolution_and_gpu_drivers_stay_those_of_the_host(cluster):
+    worker, libraries = cluster.add_worker(), f'/usr/lib/{os.uname().machine}-linux-gnu'
+    install_shout(cluster.near)
+    for host, version in (cluster.near, 1), (worker, 2):
+        change(host, libraries, f'echo "int version (void) {{ return {version}; }}" | cc -shared -fPIC -xc - '
+                                f'-o libcuda.so.5{version}; ln -s libcuda.so.5{version} libcuda.so.1')
+        as_root(host, f'echo 10.0.0.{version} database >/run/hosts; mount -n --bind /run/hosts /etc/hosts')
+    run = run_step(cluster, 'getent hosts database | shout; id -un\n'
+                            'python3 -c "import ctypes; print(ctypes.CDLL(\'libcuda.so.1\').version())"', '--not-here')
+    assert (run.code, run.output.split()) == (0, ['10.0.0.2', 'DATABASE', 'alice', '2']), run.errors
+    assert NOTICE in run.errors
