@@ -89,7 +89,11 @@ px_dispatch = executable('px_dispatch', 'libexec/px_dispatch.c', commands_dispat
   install: true, install_dir: libexecdir, install_rpath: libexec_rpath)
 peer_cc = executable('peer-cc', 'peer-cc/main.c', include_directories: [src_inc, inc], link_depends: px_dispatch,
   dependencies: [commands_dep, tools_common_dep], install: true)
-peer_sh = executable('peer-sh', 'peer-sh/main.c', include_directories: [src_inc, inc], link_depends: px_dispatch,
+# It is preloaded into make, which has no runtime of a sanitizer.
+px_make = shared_module('px_make', 'libexec/px_make.c', name_prefix: '', include_directories: src_inc,
+  override_options: ['b_sanitize=none', 'b_coverage=false'], gnu_symbol_visibility: 'hidden', install: true,
+  install_dir: libexecdir)
+peer_sh = executable('peer-sh', 'peer-sh/main.c', include_directories: [src_inc, inc], link_depends: [px_dispatch, px_make],
   dependencies: [commands_dep, tools_common_dep], install: true)
 
 # ---- peer-run, peer-top, peer-jobs ----

@@ -26,6 +26,7 @@ commands = static_library('pxcommands', 'protocol/channel.c', 'protocol/reasons.
   'files/commit/area.c', 'files/commit/model.c', 'files/commit/order.c', 'files/commit/patch.c', 'files/commit/publish.c',
   'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',
   'cc/client.c', 'cc/compiler.c', 'cc/foreground.c', 'cc/make.c', 'cc/recipe.c', 'cc/relay.c', 'cc/shell.c',
+  'cc/choices.c', 'cc/dry_run.c', 'cc/lookup.c',
   'client/joblog.c', 'client/model.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, store_lib, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)

@@ -10,14 +10,12 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/names.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "base/secrets.h"
 
-enum {
-    MAKEFILES_MAX = 16 /* that are searched, since each recipe pays for that */,
-    NAME_SIZE = 48
-};
+enum { NAME_SIZE = 48 };
 
 static const char *path_of_parent (const char *name, char path[NAME_SIZE])
 {
@@ -31,7 +29,7 @@ bool make_is_parent (void)
     int fd = open (path_of_parent ("comm", path), O_RDONLY | O_CLOEXEC);
     pxi_file_read (fd, name, sizeof name - 1);
     pxi_descriptor_close (fd);
-    return !strcmp (name + (*name == 'g'), "make\n");
+    return fnmatch ("?(g|gnu|re)make?([-0-9]*([0-9.]))\n", name, FNM_EXTMATCH) == 0;
 }
 
 bool make_shares_output (void)
@@ -43,86 +41,163 @@ bool make_shares_output (void)
            (own.st_dev == parents.st_dev && own.st_ino == parents.st_ino);
 }
 
-/* ---- the shell of a makefile ------------------------------------------------------------------ */
+/* ---- the process ------------------------------------------------------------------------------ */
 
-/* Add the values of -f, or else the default name. */
-static void list_makefiles (text *to)
+static bool read_of_parent (const char *name, text *to)
 {
-    static const char *const names[] = {"GNUmakefile", "makefile", "Makefile"};
-    char path[NAME_SIZE], *word = NULL;
-    size_t room = 0;
-    bool is_next = false;
-    FILE *words = fopen (path_of_parent ("cmdline", path), "re");
-    while (words && getdelim (&word, &room, '\0', words) > 0) {
-        if (is_next)
-            text_push (to, word);
-        else if (fnmatch ("-@(f?|-?(make)file=)*", word, FNM_EXTMATCH) == 0)
-            text_push (to, word[1] == 'f' ? word + 2 : strchr (word, '=') + 1);
-        is_next = fnmatch ("-@(*([a-z])f|-?(make)file)", word, FNM_EXTMATCH) == 0;
+    char path[NAME_SIZE], bytes[4096];
+    ssize_t size;
+    int fd = open (path_of_parent (name, path), O_RDONLY | O_CLOEXEC);
+    while ((size = pxi_file_read (fd, bytes, sizeof bytes)) > 0)
+        text_add (to, bytes, (size_t)size);
+    pxi_descriptor_close (fd);
+    text_add (to, "", 0);
+    return size == 0 && !to->failed;
+}
+
+/* Return the value if the word assigns to SHELL; NULL = it does not. */
+static const char *shell_assigned (const char *word)
+{
+    if (strncmp (word, "SHELL", strlen ("SHELL")))
+        return NULL;
+    word += strlen ("SHELL");
+    word += strspn (word, " \t:+?");
+    return *word == '=' ? word + 1 + strspn (word + 1, " \t") : NULL;
+}
+
+/* Return the size of the next word of MAKEFLAGS with its blank. Blanks separate the words, except after a backslash. */
+static size_t flag_size (const char *at)
+{
+    size_t size = 0;
+    while (at[size] && at[size] != ' ')
+        size += at[size] == '\\' && at[size + 1] ? 2 : 1;
+    return size + (at[size] == ' ');
+}
+
+/* Take SHELL out of the flags that an outer make has passed on. The jobserver goes too: it is not inherited. */
+static void take_flags (make_process *to, const char *variable)
+{
+    text kept = {0};
+    const char *at = strchr (variable, '=') + 1;
+    text_add (&kept, variable, (size_t)(at - variable));
+    for (size_t size; (size = flag_size (at)); at += size) {
+        const char *value = shell_assigned (at);
+        if (!value && strncmp (at, "--jobserver-", strlen ("--jobserver-")))
+            text_add (&kept, at, size);
+        if (value)
+            to->shell.size = 0;
+        for (; value && value < at + size && *value != ' '; value++)
+            text_add (&to->shell, value += *value == '\\' && value[1], 1);
     }
-    if (words)
-        fclose (words);
-    free (word);
-    for (size_t i = 0; i < sizeof names / sizeof *names && !to->size; i++) {
-        if (access (names[i], F_OK) == 0)
-            text_push (to, names[i]);
+    to->environment.failed |= kept.failed;
+    if (!kept.failed)
+        variables_put (&to->environment, kept.bytes);
+    free (kept.bytes);
+}
+
+static void take_environment (make_process *to, const text *all)
+{
+    for (const char *at = all->bytes; at < all->bytes + all->size; at += strlen (at) + 1) {
+        if (strchr (at, '=') && (variable_is (at, "MAKEFLAGS") || variable_is (at, "GNUMAKEFLAGS")))
+            take_flags (to, at);
+        else
+            variables_put (&to->environment, at);
     }
 }
 
-/* Return what follows a keyword and its blanks; NULL = the line does not begin with it. */
-static char *after (char *line, const char *keyword)
+/* In `$(MAKE) SHELL=$(SHELL)`, the outer make passes on what should have been the shell of that recipe. */
+static void take_arguments (make_process *to, const text *all, const char *outer_shell)
 {
-    size_t size = strlen (keyword);
-    return strncmp (line, keyword, size) ? NULL : line + size + strspn (line + size, " \t");
-}
-
-/* Only the usual shells count: any other program may be a wrapper of peer-sh. */
-static void take_shell (char *line, text *to)
-{
-    char *rest = after (line, "export ");
-    rest = after (rest ? rest : line, "SHELL");
-    if (!rest || *(rest += strspn (rest, ":")) != '=')
-        return;
-    rest[strcspn (rest, "#\r\n")] = '\0';
-    rest += 1 + strspn (rest + 1, " \t");
-    if (strchr (rest, '$'))
-        text_put (to, strstr (rest, "bash") || strstr (rest, "BASH") ? "bash" : "");
-    else if (fnmatch ("?(*([! ])/)?(env+( ))?(ba|da|k|z)sh?([ \t]*)", rest, FNM_EXTMATCH) == 0)
-        text_put (to, rest);
-}
-
-/* Dependency files are many, and set no shell. */
-static void take_includes (char *line, text *to)
-{
-    char *rest = after (line + (*line == '-' || *line == 's'), "include ");
-    for (char *name; (name = strsep (&rest, " \t\r\n"));) {
-        if (*name && !strchr (name, '$') && fnmatch ("*.d", name, 0) != 0)
-            text_push (to, name);
-    }
-}
-
-/* A makefile may be a pipe, which only make may read. */
-void make_find_shell (text *to)
-{
-    text files = {0};
-    struct stat status;
-    char *line = NULL;
-    size_t room = 0;
-    list_makefiles (&files);
-    for (size_t at = 0, n = 0; at < files.size && n < MAKEFILES_MAX && !to->size;
-         at += strlen (files.bytes + at) + 1, n++) {
-        const char *name = files.bytes + at;
-        FILE *file =
-            stat (name, &status) == 0 && S_ISREG (status.st_mode) ? fopen (name, "re") : NULL;
-        while (file && !to->size && getline (&line, &room, file) > 0) {
-            take_shell (line + strspn (line, " "), to);
-            take_includes (line + strspn (line, " "), &files);
+    const bool is_inherited = to->shell.size;
+    bool follows_eval = false;
+    for (const char *at = all->bytes; at < all->bytes + all->size; at += strlen (at) + 1) {
+        const char *value = follows_eval ? NULL : shell_assigned (at);
+        follows_eval = fnmatch ("-@(*([a-zA-Z])E|-ev?(a|al))", at, FNM_EXTMATCH) == 0;
+        to->reads_input |= fnmatch ("?(-*([a-zA-Z])f|--[fm]*([a-z])=)-", at, FNM_EXTMATCH) == 0;
+        if (value && is_inherited && outer_shell && !strcmp (value, to->shell.bytes)) {
+            text_put (&to->arguments, "SHELL=");
+            text_push (&to->arguments, outer_shell);
+        } else if (value) {
+            to->shell.size = 0;
+            text_put (&to->shell, value);
+        } else {
+            text_push (&to->arguments, at);
         }
-        if (file)
-            fclose (file);
     }
-    free (line);
-    free (files.bytes);
+}
+
+/* Process ids are reused, so the start time counts. A make that has remade a makefile executes itself again, and only
+ * MAKE_RESTARTS in its environment shows that. */
+static void name_process (make_process *to, const text *status, const text *environment)
+{
+    enum { START_TIME_FIELD = 20 /* after the name */ };
+    char numbers[96];
+    struct stat space = {0};
+    pxi_digest digest;
+    const char *field = strrchr (status->bytes, ')');
+    for (int i = 0; field && i < START_TIME_FIELD; i++)
+        field = strchr (field + 1, ' ');
+    stat ("/proc/self/ns/pid", &space);
+    pxi_format (numbers, sizeof numbers, "%u %d %llu %llu", (unsigned)geteuid (), (int)to->pid,
+                (unsigned long long)space.st_ino, field ? strtoull (field, NULL, 10) : 0);
+    pxi_digest_parts ((const pxi_digest_part[]){{numbers, strlen (numbers)},
+                                                {environment->bytes, environment->size}},
+                      2, &digest);
+    pxi_digest_hex (&digest, to->name);
+}
+
+bool make_process_read (make_process *to, const char *outer_shell)
+{
+    text status = {0}, environment = {0}, arguments = {0};
+    *to = (make_process){.pid = getppid ()};
+    const bool is_read = read_of_parent ("stat", &status) &&
+                         read_of_parent ("environ", &environment) &&
+                         read_of_parent ("cmdline", &arguments);
+    if (is_read) {
+        take_environment (to, &environment);
+        take_arguments (to, &arguments, outer_shell);
+        name_process (to, &status, &environment);
+        errno = ENOMEM;
+    }
+    free (status.bytes);
+    free (environment.bytes);
+    free (arguments.bytes);
+    return is_read && !to->environment.failed && !to->arguments.failed && !to->shell.failed;
+}
+
+void make_process_free (make_process *of)
+{
+    variables_free (&of->environment);
+    free (of->arguments.bytes);
+    free (of->shell.bytes);
+}
+
+/* ---- the value of SHELL ----------------------------------------------------------------------- */
+
+bool make_knows_shell (const char *shell)
+{
+    static const char *const names[] = {"sh", "bash", "ksh", "rksh", "zsh", "ash", "dash", NULL};
+    const char *slash = strrchr (shell, '/');
+    return pxi_names_find (names, slash ? slash + 1 : shell) >= 0;
+}
+
+size_t make_split_shell (const char *shell, text *to)
+{
+    size_t n = 0;
+    for (const char *at = shell; *(at += strspn (at, " \t")); n++) {
+        if (!n && at[strspn (at, SHELL_NAME)] == '=') {
+            text_push (to, "env");
+            n++;
+        }
+        for (bool is_quoted = false; *at && (is_quoted || !strchr (" \t", *at)); at++) {
+            if (*at == '\'')
+                is_quoted = !is_quoted;
+            else
+                text_add (to, at += *at == '\\' && !is_quoted && at[1], 1);
+        }
+        text_push (to, "");
+    }
+    return n;
 }
 
 /* ---- recipes and flags ------------------------------------------------------------------------ */
@@ -157,18 +232,13 @@ bool make_has_passed_jobserver (void)
     return false;
 }
 
-/* Blanks separate the words, except after a backslash. */
 void make_add_flags (text *to)
 {
     text word = {0};
     const char *at = getenv ("MAKEFLAGS");
     text_put (to, at ? "MAKEFLAGS=" : "");
     while (at && *at && !word.failed) {
-        size_t size = 0;
-        while (at[size] && at[size] != ' ')
-            size += at[size] == '\\' && at[size + 1] ? 2 : 1;
-        size += at[size] == ' ';
-        const size_t name = pxi_min (strcspn (at, ":+?= "), size);
+        const size_t size = flag_size (at), name = pxi_min (strcspn (at, ":+?= "), size);
         const char *value = memchr (at, '=', size);
         word.size = 0;
         text_add (&word, at, name);

@@ -2,14 +2,38 @@
 #ifndef PXI_COMMANDS_CC_MAKE_H
 #define PXI_COMMANDS_CC_MAKE_H
 
-#include "commands/protocol/shell.h"
+#include <sys/types.h>
 
-/* Return true if the parent process is make. The next three functions are only for that case. */
+#include "base/digest.h"
+#include "commands/protocol/shell.h"
+#include "commands/protocol/variables.h"
+
+#define MAKE_DEFAULT_SHELL "PEEREXEC_SHELL" /* the variable that replaces /bin/sh */
+
+/* How the parent process was started, with the user's setting of SHELL taken out. */
+typedef struct make_process {
+    pid_t pid;
+    char name[PXI_DIGEST_HEX_SIZE]; /* unique for one reading of the makefiles by one process */
+    text arguments;                 /* each with a NUL byte */
+    variables environment;
+    text shell;       /* the value of that setting; empty = there is none */
+    bool reads_input; /* -f - */
+} make_process;
+
+/* Return true if the parent process is make. The next two functions are only for that case. */
 bool make_is_parent (void);
 /* Return true if standard output is that of make itself. Otherwise make collects it, for $(shell) or --output-sync. */
 bool make_shares_output (void);
-/* Add the shell that the makefile asks for, with its options. SHELL on the command line has overridden it. */
-void make_find_shell (text *to);
+/* `outer_shell` has run the recipe that started this make; NULL = none. False: errno says why. The caller frees
+ * the result in both cases. */
+bool make_process_read (make_process *to, const char *outer_shell);
+void make_process_free (make_process *of);
+
+/* Return true if make takes this value of SHELL for a POSIX shell. */
+bool make_knows_shell (const char *shell);
+/* Add the words of a value of SHELL, each with a NUL byte, and return their number. Single quotes, backslashes and
+ * leading assignments work as in make. */
+size_t make_split_shell (const char *shell, text *to);
 /* Remove the blanks and the prefixes @, - and + from each line of a recipe. With .ONESHELL, make does that only for
  * shells whose names it knows. */
 void make_strip_prefixes (char *recipe);

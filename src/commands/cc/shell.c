@@ -12,11 +12,13 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "commands/cc/foreground.h"
+#include "commands/cc/lookup.h"
 #include "commands/cc/make.h"
 #include "commands/cc/recipe.h"
 #include "cli/output.h"
 
-#define SHELL_VARIABLE "PEEREXEC_SHELL"
+/* Passes the shell of a recipe on to $(SHELL) in that recipe. */
+#define RECIPE_VARIABLE "PEEREXEC_RECIPE"
 
 /* The arguments of a shell. */
 typedef struct invocation {
@@ -72,33 +74,103 @@ static bool asks_for_bash (const invocation *of)
            fnmatch ("#!*bash*", head, 0) == 0;
 }
 
-/* Add the words of the shell, each with a NUL byte, and return their number. The variable passes the choice on to
- * $(SHELL) in a recipe. */
-static size_t choose_shell (const shell_plan *plan, const invocation *of, bool is_of_make, text *to)
+/* The value of RECIPE_VARIABLE. */
+typedef struct outer_recipe {
+    long make;                   /* process id; 0 = none */
+    unsigned long long checksum; /* of its command */
+    const char *shell;           /* NULL = this process is not part of a recipe */
+} outer_recipe;
+
+static outer_recipe read_outer_recipe (void)
+{
+    outer_recipe read = {0};
+    char *at = getenv (RECIPE_VARIABLE);
+    if (at) {
+        read.make = strtol (at, &at, 10);
+        read.checksum = strtoull (at, &at, 16);
+        read.shell = *at == ' ' ? at + 1 : NULL;
+    }
+    return read;
+}
+
+static bool note_recipe (const outer_recipe *recipe)
+{
+    char *value;
+    if (asprintf (&value, "%ld %llx %s", recipe->make, recipe->checksum, recipe->shell) < 0)
+        return false;
+    const bool is_set = setenv (RECIPE_VARIABLE, value, 1) == 0;
+    free (value);
+    return is_set;
+}
+
+/* Add the shell that make would use. Nothing is added unless make's command line has replaced it by peer-sh. */
+static bool ask_make (const char *command, const char *outer_shell, text *to, int *connection)
+{
+    make_process make;
+    bool is_known = make_process_read (&make, outer_shell) ||
+                    output_complain ("cannot read the command line of make", strerror (errno));
+    const bool is_replaced =
+        is_known && make.shell.size &&
+        (strchr (make.shell.bytes, ' ') || !make_knows_shell (make.shell.bytes));
+    if (is_replaced && make.reads_input && outer_shell) { /* as in config.status of Automake */
+        output_tell ("peer-sh: warning: a makefile comes from standard input, so its SHELL is not "
+                     "known; using %s, as the outer make does\n",
+                     outer_shell);
+        text_put (to, outer_shell);
+    } else if (is_replaced) {
+        is_known = lookup_shell (&make, command, to, connection);
+    }
+    /* The dry run starts with the default shell of make's environment. A makefile may also export one. */
+    if (to->size && !strcmp (to->bytes, "/bin/sh") &&
+        !variables_get (make.environment.all, MAKE_DEFAULT_SHELL, strlen (MAKE_DEFAULT_SHELL)))
+        to->size = 0;
+    make_process_free (&make);
+    return is_known;
+}
+
+/* Add the value of SHELL for the command. False: the cause was printed.
+ *
+ * A shell may execute $(SHELL) in its own place, so the parent alone does not show that make has started this process.
+ * If the command is that of the outer recipe, the makefile's own shell is peer-sh again, which must not repeat. */
+static bool choose_shell (const shell_plan *plan, const char *command, bool is_of_make, text *to,
+                          int *connection)
+{
+    const outer_recipe outer = read_outer_recipe ();
+    outer_recipe own = {.make = is_of_make ? getppid () : outer.make,
+                        .checksum = pxi_checksum (command, strlen (command))};
+    const char *usual = getenv (MAKE_DEFAULT_SHELL);
+    if (plan->shell)
+        text_put (to, plan->shell);
+    else if (own.make != outer.make && !ask_make (command, outer.shell, to, connection))
+        return false;
+    else if (own.make == outer.make && outer.shell && own.checksum != outer.checksum)
+        text_put (to, outer.shell);
+    const bool is_passed_on = to->size || is_of_make || outer.shell;
+    if (!to->size)
+        text_put (to, usual && *usual ? usual : "/bin/sh");
+    own.shell = to->bytes;
+    return (!to->failed && (!is_passed_on || note_recipe (&own))) ||
+           output_complain ("command", strerror (ENOMEM));
+}
+
+/* Add the words of the shell, each with a NUL byte, and return their number; 0 = the cause was printed. */
+static size_t add_shell (const shell_plan *plan, const invocation *of, bool is_of_make, text *to,
+                         int *connection)
 {
     text chosen = {0};
-    size_t n = 0;
-    const char *inherited = getenv (SHELL_VARIABLE);
-    if (plan->shell)
-        text_put (&chosen, plan->shell);
-    else if (is_of_make)
-        make_find_shell (&chosen);
-    if (chosen.size)
-        to->failed |= setenv (SHELL_VARIABLE, chosen.bytes, 1) != 0;
-    else
-        text_put (&chosen, inherited && *inherited ? inherited : "/bin/sh");
-    bool is_upgraded =
-        !plan->shell && !chosen.failed && !strcmp (chosen.bytes, "/bin/sh") && asks_for_bash (of);
-    for (char *rest = is_upgraded ? NULL : chosen.bytes, *word; (word = strsep (&rest, " \t"));) {
-        if (*word)
-            text_push (to, word);
-        n += *word != '\0';
+    size_t n = 0, n_arguments = text_count ((const char *const *)plan->arguments);
+    char *last =
+        n_arguments ? plan->arguments[n_arguments - 1] : NULL; /* whatever .SHELLFLAGS is */
+    if (choose_shell (plan, last ? last : "", is_of_make, &chosen, connection)) {
+        if (is_of_make && last && make_knows_shell (chosen.bytes))
+            make_strip_prefixes (last);
+        const bool is_upgraded =
+            !plan->shell && !strcmp (chosen.bytes, "/bin/sh") && asks_for_bash (of);
+        n = make_split_shell (is_upgraded ? "bash" : chosen.bytes, to);
+        n = n ? n : make_split_shell ("/bin/sh", to);
     }
-    if (!n)
-        text_push (to, is_upgraded ? "bash" : "/bin/sh");
-    to->failed |= chosen.failed;
     free (chosen.bytes);
-    return n ? n : 1;
+    return n;
 }
 
 /* ---- the call --------------------------------------------------------------------------------- */
@@ -224,17 +296,20 @@ int shell_run (const shell_plan *plan)
     const bool is_of_make = !plan->is_program && make_is_parent ();
     const invocation program = {.is_plain = true},
                      given = plan->is_program ? program : read_arguments (plan->arguments);
-    if (is_of_make && given.has_command && *given.operands)
-        make_strip_prefixes (*given.operands);
-    const size_t n = plan->is_program ? 0 : choose_shell (plan, &given, is_of_make, &shell),
+    int connection = -1;
+    const size_t n = plan->is_program ? 0
+                                      : add_shell (plan, &given, is_of_make, &shell, &connection),
                  n_more = text_count ((const char *const *)plan->arguments);
+    if (!n && !plan->is_program)
+        return -1;
     const char **words = shell.failed ? NULL : calloc (n + n_more + 1, sizeof *words);
     int status = -1;
     if (words) {
         for (size_t i = 0, at = 0; i < n; at += strlen (words[i++]) + 1)
             words[i] = shell.bytes + at;
         memcpy (words + n, plan->arguments, n_more * sizeof *words);
-        status = run (plan, &given, is_of_make, words);
+        status = connection >= 0 ? lookup_run (connection, words)
+                                 : run (plan, &given, is_of_make, words);
     } else {
         output_complain ("command", strerror (ENOMEM));
     }

@@ -144,7 +144,7 @@ def test_a_pipeline_shares_one_slot(alone):
 
 @pytest.mark.parametrize('head, options', [
     ('SHELL := /bin/bash', []), ('export SHELL = /usr/bin/env bash -u # why', []), ('include shell.mk', []),
-    ('SHELL = $(shell which bash)', []), ('.SHELLFLAGS = -eu -o pipefail -c', []), ('', ['PEEREXEC_SHELL=bash']),
+    ('SHELL := $(shell which bash)', []), ('.SHELLFLAGS = -eu -o pipefail -c', []), ('', ['PEEREXEC_SHELL=bash']),
     ('', ['.SHELLFLAGS=--shell bash -c']), ('', ['-f', 'shell.mk', '-f', 'Makefile'])])
 def test_a_makefile_gets_bash(alone, head, options):
     alone.write(Makefile=f'{head}\nall:\n\t[[ a == a ]] && env echo {{1..3}}\n', shell_mk='SHELL=/bin/bash\n')
@@ -237,6 +237,13 @@ def test_a_make_in_a_remote_script_gets_the_variables_but_no_secrets(site):
         assert 'look like secrets: API_TOKEN; to send one, add --env' in errors
         site.user['env']['API_TOKEN'] = 'x'
         assert site.run(site.shell, '--env', 'API_TOKEN', '-c', 'printenv API_TOKEN') == (0, 'x\n', '')
+
+
+def test_a_make_in_a_remote_script_finds_its_shell(site, build):
+    site.write(down=f'{WHERE}; make -s SHELL={build}/tools/peer-sh\n',
+               Makefile='SHELL := $(shell which bash)\nall:\n\tenv echo {1..2}\n')
+    with site.busy():
+        assert site.run(site.shell, '--with', build / 'tools', '-c', 'sh down') == (0, site.far + '1 2\n', '')
 
 
 def test_large_files_and_outputs_come_back(site):
