@@ -155,6 +155,8 @@ test('cluster-shell', pytest, args: files('commands/test_shell.py'), protocol: '
   depends: [peerd, peer_sh, px_command, px_dispatch, px_exec])
 test('cluster-make-shell', pytest, args: files('commands/test_make_shell.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [peer_sh, px_command, px_dispatch, px_exec])
+test('cluster-command-mistakes', pytest, args: files('commands/test_command_mistakes.py'), protocol: 'tap',
+  suite: 'cluster', timeout: 300, depends: [peerd, peer_run, peer_sh, px_command, px_dispatch, px_exec])
 test('cluster-waiting', pytest, args: files('commands/test_waiting.py'), protocol: 'tap', suite: 'cluster',
   timeout: 180, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-r-worker', pytest, args: files('commands/test_r_worker.py'), protocol: 'tap', suite: 'cluster', timeout: 120,

@@ -115,22 +115,31 @@ static void warn (char *warning)
     free (warning);
 }
 
+static void add_references (const struct settings *settings, references *to)
+{
+    const char *const *words = settings->from.words;
+    references_add_command (to, words, sources_n_command (words));
+    if (settings->tag && strcmp (settings->tag, "{}"))
+        references_add_text (to, settings->tag, REFERENCE_ARGUMENT);
+    references_add_text (to, settings->results, REFERENCE_OUTPUT);
+    references_add_text (to, settings->workdir, REFERENCE_OUTPUT);
+}
+
 /* Open the sources. The names that the command uses help to find the header of a table. */
 static sources *open_sources (const struct settings *settings, char *why)
 {
     sources_plan plan = settings->from;
     references names = {.mark = settings->mark, .is_plus = settings->is_plus};
-    if (plan.header) {
-        references_add_command (&names, plan.words, sources_n_command (plan.words));
-        if (settings->tag && strcmp (settings->tag, "{}"))
-            references_add_text (&names, settings->tag, REFERENCE_ARGUMENT);
-        references_add_text (&names, settings->results, REFERENCE_OUTPUT);
-        references_add_text (&names, settings->workdir, REFERENCE_OUTPUT);
-    }
+    if (plan.header)
+        add_references (settings, &names);
     plan.detects_separator = plan.csv && !settings->separator;
     plan.references = &names;
     plan.warn = warn;
     sources *opened = names.failed ? NULL : sources_new (&plan, why);
+    if (opened && !plan.header && (plan.csv || plan.columns) && !settings->is_quoted) {
+        add_references (settings, &names);
+        warn (references_warn_without_header (&names));
+    }
     references_fini (&names);
     return opened;
 }

@@ -1,6 +1,7 @@
 #include "commands/input/references.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -198,6 +199,19 @@ bool references_check (const references *all, const inputs *header, char why[PX_
     for (size_t i = 0; i < header->n; i++)
         pxi_print (&to, " {%s}", header->items[i]);
     return is_text;
+}
+
+char *references_warn_without_header (const references *all)
+{
+    char *warning;
+    const reference *missing = references_missing (all, &(inputs){0});
+    return missing && asprintf (&warning,
+                                "{%s} is passed as literal text, because the columns have no "
+                                "names. If the first line names them, add --header : or else write "
+                                "{1}, {2} and so on",
+                                missing->name) >= 0
+               ? warning
+               : NULL;
 }
 
 void references_fini (references *all)

@@ -34,6 +34,9 @@ size_t references_count (const references *all, const inputs *row);
 const reference *references_missing (const references *all, const inputs *header);
 /* Return false if a name must be meant as a column, but is not in `header`. Otherwise `why` is a warning or "". */
 bool references_check (const references *all, const inputs *header, char why[PX_WHY_SIZE]);
+/* Return a warning if a table is read without --header, but there is a name outside code. The caller frees it.
+ * NULL = none. */
+char *references_warn_without_header (const references *all);
 void references_fini (references *all);
 
 #endif
