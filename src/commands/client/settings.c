@@ -14,6 +14,7 @@
 
 #include "base/cgroup.h"
 #include "base/compat.h"
+#include "commands/client/misplaced.h"
 #include "commands/client/run.h"
 #include "commands/client/saved.h"
 #include "commands/input/blocks.h"
@@ -609,6 +610,7 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
                      read_blocks (read) && read_host (read) && read_reserved (read) &&
                      read_termseq (read) && read_texts (read) && is_right (read, limits) &&
                      check_driver (read) && saved_check (read->reads.items, is_attached) &&
+                     (is_attached || misplaced_check (&commands_options, read, argv, *first)) &&
                      open_log (read, log);
     return all_right ? OPTIONS_RUN : OPTIONS_WRONG;
 }
