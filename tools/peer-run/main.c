@@ -718,6 +718,10 @@ int main (int argc, char **argv)
     static struct run run;
     static pxi_up up;
     int first;
+    if (commands_are_for_shell (argv))
+        return complain ("-c",
+                         "peer-run is not a shell. To distribute the recipes of make or other "
+                         "shell commands, use peer-sh, as in make -j 64 SHELL=peer-sh");
     if (commands_are_meant (argv, &TABLE)) {
         memory_reuse (true);
         return commands_run (argc, argv);

@@ -53,6 +53,13 @@ static const option_table TABLE = {
     .epilogue = "Exit codes: the command's; 2 invalid options; 255 another error.\n",
 };
 
+/* Return true for the -S HOST of peer-run. It counts as an option of peer-sh, so that it is rejected with advice. */
+static bool names_hosts (char **words)
+{
+    return !strncmp (*words, "-S", 2) && words[1] &&
+           (words[0][2] ? strcmp (*words, "-Sc") != 0 : *words[1] != '-');
+}
+
 /* Return the index of the first word that is for the shell. */
 static int skip_own_options (int argc, char **argv)
 {
@@ -60,9 +67,11 @@ static int skip_own_options (int argc, char **argv)
     if (argc == 2 && !strcmp (argv[1], "-h")) /* before a command, it is an option of the shell */
         return argc;
     int i = 1;
+    bool names_shell = false; /* which may have an option -S */
     while (i < argc && pxi_names_find (of_bash, argv[i]) < 0) {
         const char *word = argv[i];
-        if (!strncmp (word, "-j", 2))
+        names_shell |= !strncmp (word, "--s", 3);
+        if (!strncmp (word, "-j", 2) || (!names_shell && names_hosts (argv + i)))
             i += word[2] ? 1 : 2;
         else if (!strncmp (word, "--", 2) && word[2])
             i += strchr (word, '=') || !strncmp (word, "--exec", strlen (word)) ? 1 : 2;

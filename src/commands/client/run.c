@@ -2,6 +2,7 @@
 #include "commands/client/run.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -49,6 +50,19 @@ bool commands_are_meant (char **argv, const option_table *tasks)
         return settings_are_among (argv, tasks, &is_all) && is_all;
     return !*command || command[sources_n_command ((const char *const *)command)] ||
            !has_tasks (*command);
+}
+
+/* make and others call their shell as SHELL [-e] [-o pipefail] -c COMMAND. */
+bool commands_are_for_shell (char **argv)
+{
+    char **word = settings_skip_options (argv);
+    word += *word && !strcmp (*word, "--");
+    for (; *word && word[1] && word[2]; word++) {
+        if (fnmatch ("@(-+([a-z])|pipefail)", *word, FNM_EXTMATCH) != 0)
+            return false;
+    }
+    return *word && word[1] && fnmatch ("-*([a-z])c", *word, FNM_EXTMATCH) == 0 &&
+           word[1][strspn (word[1], "0123456789")]; /* else -c may be meant as --cpus */
 }
 
 bool commands_lack_dashes (char **argv, const option_table *tasks)

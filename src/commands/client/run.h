@@ -14,6 +14,8 @@ extern const option_table commands_options; /* of peer-run -- COMMAND */
 bool commands_are_meant (char **argv, const option_table *tasks);
 /* Return true if there is a command, and no -- that says where it begins. */
 bool commands_lack_dashes (char **argv, const option_table *tasks);
+/* Return true if the command line is that of a shell, as after `make SHELL=peer-run`. */
+bool commands_are_for_shell (char **argv);
 /* Return the exit status. */
 int commands_run (int argc, char **argv);
 

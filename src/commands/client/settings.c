@@ -637,6 +637,16 @@ static const option_entry *entry_of (const char *word, bool *has_value)
     return found;
 }
 
+char **settings_skip_options (char **argv)
+{
+    bool has_value;
+    char **word = argv + 1;
+    for (const option_entry *entry;
+         *word && **word == '-' && (entry = entry_of (*word, &has_value));)
+        word += 1 + (entry->kind != OPTION_FLAG && !has_value && word[1]);
+    return word;
+}
+
 bool settings_are_among (char **argv, const option_table *others, bool *is_all)
 {
     bool are_among = false, has_operands = false, has_value;

@@ -47,6 +47,9 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
 /* Return true if the options in front of `first` are those of a call (commands/cc/call.h). */
 bool settings_are_of_call (const struct settings *read, char **argv, int first);
 
+/* Return the first word after the program's name that is neither an option of commands nor its value. */
+char **settings_skip_options (char **argv);
+
 /* Return true if the command line has an option that `others` lacks, and that commands have. `is_all` becomes true if
  * it has nothing but options. */
 bool settings_are_among (char **argv, const option_table *others, bool *is_all);

@@ -72,3 +72,12 @@ def test_a_second_value_is_an_error(local, options, advice):
 def test_a_second_host_with_the_name_of_a_program_gets_a_warning(local):
     code, output, errors = local('peer-run --dry-run -S lab1 cat -- {} ::: a')
     assert (code, output) == (0, 'cat -- a\n') and 'Separate hosts with commas' in errors
+
+
+@pytest.mark.parametrize('settings, advice', [
+    *((f"SHELL='peer-run{more}'", 'make -j 64 SHELL=peer-sh') for more in ('', ' -j 4', ' --', ' -S lab1 --')),
+    ("SHELL=peer-run .SHELLFLAGS='-eu -o pipefail -c'", 'make -j 64 SHELL=peer-sh'),
+    *((f"SHELL='peer-sh {more}'", 'peer-up --ssh lab1 -- make') for more in ('-S lab1', '-Slab1', '-j 2 -S a,b'))])
+def test_a_wrong_shell_of_make_names_the_right_one(local, settings, advice):
+    code, output, errors = local(f"printf 'all:\\n\\techo ran\\n' > Makefile; make -s {settings}")
+    assert (code, output) == (2, '') and advice in errors
