@@ -782,7 +782,8 @@ int main (int argc, char **argv)
     settings.cluster = has_logins ? up.cluster : settings.cluster;
     watch_block (&run.watch,
                  "peer-run: cancelling the job on all hosts; a second signal exits immediately");
-    const char *modules[] = {argv[first], NULL};
+    static const char *modules[2]; /* as long-lived as the settings that point to it */
+    modules[0] = argv[first];
     settings.each.n = (uint32_t)settings.local;
     settings.each.key =
         cluster_local_key (settings.each.key, settings.each.transport, settings.local);
