@@ -27,6 +27,7 @@ commands = static_library('pxcommands', 'protocol/channel.c', 'protocol/reasons.
   'files/commit/reads.c', 'files/commit/recover.c', 'files/commit/redo.c', 'files/commit/stage.c', 'files/commit/steps.c',
   'cc/client.c', 'cc/compiler.c', 'cc/foreground.c', 'cc/make.c', 'cc/recipe.c', 'cc/relay.c', 'cc/shell.c',
   'cc/choices.c', 'cc/dry_run.c', 'cc/lookup.c',
+  'cc/scripts.c',
   'client/joblog.c', 'client/model.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, store_lib, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
@@ -37,7 +38,7 @@ commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1
   'client/driver.c', 'client/fetches.c', 'client/released.c', 'client/replay.c', 'client/send.c', 'client/state.c',
   'client/identity.c', 'client/learning.c', 'client/losses.c', 'client/numbers.c', 'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
-  'client/misplaced.c',
+  'client/advice.c', 'client/misplaced.c',
   'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
   'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_desk_src

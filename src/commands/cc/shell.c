@@ -15,6 +15,7 @@
 #include "commands/cc/lookup.h"
 #include "commands/cc/make.h"
 #include "commands/cc/recipe.h"
+#include "commands/cc/scripts.h"
 #include "cli/output.h"
 
 /* Passes the shell of a recipe on to $(SHELL) in that recipe. */
@@ -267,6 +268,16 @@ static int ask (const shell_plan *plan, const char *const *words, const call_rec
     return status;
 }
 
+static void warn_of_line_ends (const char *script)
+{
+    table reported = {0};
+    char *warning = scripts_warn_of_line_ends (script, &reported);
+    if (warning)
+        output_tell ("peer-sh: warning: %s\n", warning);
+    free (warning);
+    table_clear (&reported);
+}
+
 static int run (const shell_plan *plan, const invocation *of, bool is_of_make,
                 const char *const *words)
 {
@@ -286,6 +297,8 @@ static int run (const shell_plan *plan, const invocation *of, bool is_of_make,
     if (of->is_plain)
         recipe.flags |= CALL_IS_PLAIN;
     int status = ask (plan, words, &recipe);
+    if (status > 0)
+        warn_of_line_ends (script.bytes);
     free (script.bytes);
     return status;
 }

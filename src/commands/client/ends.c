@@ -521,6 +521,7 @@ static void count (struct run *in, struct command *command, fleet_end *ended)
     death.is_last |= command->is_cancelled;
     if (!take_files (in, command, ended, &death))
         return;
+    advice_take_end (in, &command->item, ended->result);
     in->limited_ns = 0;
     in->started_ns = in->started_ns == UINT64_MAX ? UINT64_MAX : 0;
     uint64_t run_ns = ended->result ? ended->result->run_ns : 0;

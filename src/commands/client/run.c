@@ -439,6 +439,7 @@ static int run_all (struct run *in)
     report_hide (in->report);
     numbers_finish (in);
     losses_finish (in);
+    advice_finish (in);
     sharing_tell (&in->sharing, &in->origin);
     int code = in->failed ? EXIT_OTHER : control_exit_code (in->control);
     code = helpers_report (in, code) ? code : EXIT_OTHER;
@@ -500,6 +501,7 @@ static int clean (struct run *in, int code)
     numbers_close (in);
     learning_close (in);
     pxi_up_end (&in->up);
+    advice_close (&in->advice);
     sharing_close (&in->sharing);
     origin_close (&in->origin);
     if (!in->settings.dry_run)
@@ -543,6 +545,7 @@ int commands_run (int argc, char **argv)
         !read_sources (&run, (const char *const *)argv + first) || !open_outputs (&run) ||
         !check_texts (&run, (const char *const *)argv + first) || !open_queue (&run))
         return clean (&run, EXIT_OTHER);
+    advice_open (&run);
     if (run.settings.dry_run)
         return clean (&run, dry_run (&run));
     if (is_call (&run, argv, first))

@@ -16,6 +16,7 @@
 #include "commands/protocol/rerun.h"
 #include "commands/protocol/waste.h"
 #include "commands/input/columns.h"
+#include "commands/client/advice.h"
 #include "commands/client/copies.h"
 #include "commands/client/model.h"
 #include "commands/client/payoff.h"
@@ -139,6 +140,7 @@ struct run {
     control *control;
     origin origin;
     sharing sharing;
+    run_advice advice;
     copies copies;
     fleet *fleet; /* NULL = no command has needed it yet */
     rerun_policy policy;

@@ -221,7 +221,7 @@ static void take_ambient (origin *to)
 {
     for (char **variable = environ; *variable; variable++) {
         int size = (int)strcspn (*variable, "=");
-        if (variable_describes_host (*variable) ||
+        if ((variable_describes_host (*variable) && !variable_describes_job (*variable)) ||
             variables_get (to->environment.all, *variable, (size_t)size))
             continue;
         if (!pxi_variable_is_secret (*variable)) {

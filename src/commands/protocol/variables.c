@@ -39,6 +39,19 @@ bool variable_describes_host (const char *variable)
         "MAKEFLAGS|MFLAGS|NOTIFY_SOCKET|INVOCATION_ID|JOURNAL_STREAM)");
 }
 
+bool variable_is_of_batch_system (const char *variable)
+{
+    return matches (variable, "@(SLURM*|PBS_*|LSB_*)");
+}
+
+/* The id of the job is not among them: srun and MPI libraries would take it for the allocation of their host. */
+bool variable_describes_job (const char *variable)
+{
+    return matches (variable,
+                    "@(SLURM_@(ARRAY_*|JOB_NAME|SUBMIT_DIR)|PBS_@(ARRAY*|JOBNAME|O_WORKDIR)|"
+                    "LSB_@(JOBINDEX*|JOBNAME))");
+}
+
 bool variable_is_location (const char *variable)
 {
     return matches (variable, "@(HOME|USER|LOGNAME|PATH|XDG_*|TMP|TEMP)") ||

@@ -23,6 +23,10 @@ bool variable_is (const char *variable, const char *other);
 bool variable_is_of_host (const char *variable);
 /* Return true for one that describes a host or a session on it, as DISPLAY and CUDA_VISIBLE_DEVICES do. */
 bool variable_describes_host (const char *variable);
+/* Return true for a variable of Slurm, PBS or LSF. All of those count as describing a host. */
+bool variable_is_of_batch_system (const char *variable);
+/* Return true for one of those that says what a job is to do, as its array index does, and nothing about its hosts. */
+bool variable_describes_job (const char *variable);
 /* Return true for one that says where the user's files are, as HOME does. It is wrong outside a virtual root. */
 bool variable_is_location (const char *variable);
 /* Return the value of the variable whose name has `size` bytes; NULL = it is not set. */

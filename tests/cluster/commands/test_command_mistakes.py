@@ -1,5 +1,7 @@
 """Common mistakes get a message that says what to do, and similar command lines that are right get none."""
 
+import re
+
 import pytest
 
 from test_shell import alone, site  # noqa: F401
@@ -81,3 +83,69 @@ def test_a_second_host_with_the_name_of_a_program_gets_a_warning(local):
 def test_a_wrong_shell_of_make_names_the_right_one(local, settings, advice):
     code, output, errors = local(f"printf 'all:\\n\\techo ran\\n' > Makefile; make -s {settings}")
     assert (code, output) == (2, '') and advice in errors
+
+
+# ---- line ends ----
+
+def write_script(user, text):
+    (user.work / 'job').write_bytes(text.replace('\n', '\r\n').encode())
+    (user.work / 'job').chmod(0o755)
+
+
+def follow_line_end_advice(run, line):
+    errors = run(line)[2]
+    assert errors.count('job has Windows line ends (CRLF)') == 1, errors
+    assert run(re.search('convert it, run: (.*)', errors)[1])[0] == 0
+    code, output, errors = run(line)
+    assert (code, set(output.split('\n')), errors) == (0, {'ran', ''}, '')
+
+
+@pytest.mark.parametrize('head, line', [
+    ('#!/bin/sh', f'{LOCAL} -- ./job ::: a b'), ('#!/usr/bin/env bash', f"{LOCAL} -- 'nice ./job {{}} | cat' ::: a"),
+    ('# no interpreter', f'{LOCAL} -- bash job ::: a'), ('#!/bin/sh', f'{LOCAL} -- ::: ./job ./job'),
+    ('#!/bin/sh', f'PATH=$PATH:$PWD {LOCAL} -- job ::: a'), ('#!/bin/sh', 'peer-sh --cluster none -c ./job'),
+    ('#!/bin/sh', 'peer-sh --cluster none --exec ./job')])
+def test_crlf_in_a_local_script_is_reported(alone, local, head, line):  # noqa: F811
+    write_script(alone, f'{head}\necho ran\n')
+    follow_line_end_advice(local, line)
+
+
+@pytest.mark.parametrize('words', ['./job ::: a b', '{} ::: ./job'])
+def test_crlf_in_a_remote_script_is_reported(site, remote, words):  # noqa: F811
+    write_script(site, '#!/bin/sh\necho ran\n')
+    follow_line_end_advice(remote, f'$REMOTE -- {words}')
+
+
+def test_harmless_crlf_is_not_reported(alone, local):  # noqa: F811
+    write_script(alone, '#!/usr/bin/python3\nprint("ran")\n')
+    assert local(f'{LOCAL} -- python3 job ::: a; {LOCAL} -- grep -c ran job ::: job') == (0, 'ran\njob:1\njob:1\n', '')
+
+
+# ---- remote commands ----
+
+@pytest.mark.parametrize('options', ['', '--copy'])
+def test_a_return_pattern_without_a_match_is_reported(remote, options):
+    command = "-- 'mkdir -p made; echo > made/{#}; echo > {}.out' ::: 'a[1]' b"
+    code, _, errors = remote(f"$REMOTE {options} --return '{{}}.txt' --return made {command}")
+    assert code == 0 and re.findall("--return '(.*)' matches no file", errors) == ['{}.txt']
+    assert remote(f"$REMOTE {options} --return '{{}}.out' {command[:-2]} && ls *.out") == (0, 'a[1].out\n', '')
+
+
+def test_a_return_pattern_is_reported_once_in_a_long_run(remote):
+    code, _, errors = remote("seq 20 | $REMOTE --return '*.txt' -- 'echo > {}.out'")
+    assert code == 0 and errors.count("--return '*.txt' matches no file") == 1
+
+
+def test_a_script_gets_the_index_of_a_job_array(site, remote):  # noqa: F811
+    site.write(job='echo $SLURM_ARRAY_TASK_ID $PBS_ARRAY_INDEX $LSB_JOBINDEX\n')
+    variables = 'SLURM_ARRAY_TASK_ID=1 PBS_ARRAY_INDEX=2 LSB_JOBINDEX=3 SLURM_JOB_ID=4'
+    assert remote(f'{variables} $REMOTE -- sh job ::: a') == (0, '1 2 3\n', '')
+
+
+def test_a_withheld_variable_of_a_script_is_reported(site, remote):  # noqa: F811
+    site.write(job='echo "id=${SLURM_JOB_ID}"\n')
+    line = 'SLURM_JOB_ID=4 SLURM_JOB=5 SLURM_NNODES=6 {} -- sh job ::: a b'
+    code, output, errors = remote(line.format('$REMOTE'))
+    assert (code, output) == (0, 'id=\n' * 2) and errors.count('values: SLURM_JOB_ID; to send yours, add --env') == 1
+    for right in '$REMOTE --env SLURM_JOB_ID', LOCAL:
+        assert remote(line.format(right)) == (0, 'id=4\n' * 2, '')
