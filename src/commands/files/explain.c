@@ -266,6 +266,22 @@ static void advise_private (const exports *of, const char *path, text *to)
     spell_path (of->job, of->job->saved_path, false, to);
 }
 
+/* A temporary file that is created near its destination is on the same mount, and inherits the same group. The
+ * directory is a new one, because Go ignores a module in TMPDIR itself. */
+static void advise_temporary (const exports *of, const char *path, abort_cause cause, text *to)
+{
+    char parent[PATH_MAX], advised[PATH_MAX];
+    path_parent (path, parent);
+    while (parent[1] && !mode_at (parent))
+        path_parent (parent, parent);
+    if (cause == ABORT_OWNER && !(mode_at (parent) & S_ISGID))
+        return;
+    pxi_format (advised, sizeof advised, "%s/tmp", parent[1] ? parent : "");
+    text_put (to, "; if it comes from a temporary directory, create ");
+    spell_path (of->job, advised, false, to);
+    text_put (to, " and set TMPDIR to it");
+}
+
 /* Return the code for why the policy has refused a path, and add what the user can do about it. */
 static uint32_t explain_refusal (const exports *command, const char *path, abort_cause cause,
                                  text *to)
@@ -342,6 +358,8 @@ void commit_explain (const exports *command, const commit_fault *fault, reason *
     } else if (cause == ABORT_NOT_EXPORTED || cause == ABORT_NOT_WRITABLE ||
                cause == ABORT_NOT_IN_SNAPSHOT) {
         code = explain_refusal (command, path, cause, &advice);
+    } else if (cause == ABORT_OTHER_MOUNT || cause == ABORT_OWNER) {
+        advise_temporary (command, path, cause, &advice);
     }
     pxi_format (made->shown, sizeof made->shown, "%s", shown.size ? shown.bytes : "");
     reason_word (made, code, detail);

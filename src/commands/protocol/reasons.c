@@ -24,6 +24,7 @@ static const char *const WORDS[REASON_CODES][2] = {
         {"copy mode cannot observe which files it uses, because of a system call that it makes",
          "with --copy, it would run, but get only the files named on its command line"},
     [ABORT_HARD_LINK] = {"it depends on the hard links of @, which copy mode cannot reproduce"},
+    [ABORT_OTHER_MOUNT] = {"it moves or links @ from another mount of the same file system"},
     [ABORT_LACKS] = {"it uses @, which that host lacks",
                      "install the package that has it on that host"},
     [ABORT_BORROWS] = {"it uses @, which that host lacks"},

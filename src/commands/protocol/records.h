@@ -251,6 +251,7 @@ typedef enum abort_cause {
     ABORT_HARD_LINK,    /* the names of one file have separate copies */
     ABORT_LACKS,        /* the host's system software lacks this path */
     ABORT_BORROWS,      /* the same, and the next attempt on that host gets the submitter's */
+    ABORT_OTHER_MOUNT,  /* a rename or link between two mounts of one file system */
     ABORT_CAUSES
 } abort_cause;
 

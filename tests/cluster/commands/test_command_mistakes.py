@@ -1,6 +1,7 @@
 """Common mistakes get a message that says what to do, and similar command lines that are right get none."""
 
 import re
+import shutil
 
 import pytest
 
@@ -149,3 +150,22 @@ def test_a_withheld_variable_of_a_script_is_reported(site, remote):  # noqa: F81
     assert (code, output) == (0, 'id=\n' * 2) and errors.count('values: SLURM_JOB_ID; to send yours, add --env') == 1
     for right in '$REMOTE --env SLURM_JOB_ID', LOCAL:
         assert remote(line.format(right)) == (0, 'id=4\n' * 2, '')
+
+
+BIND = 'mkdir -p ~/bound; mount --bind ~/bound ~/bound; export TMPDIR=~/bound'
+TEAM = 'chgrp 50 .; chmod g+s .; export TMPDIR=/dev/shm'
+
+
+@pytest.mark.parametrize('setup, command', [(BIND, 'sh job'), (BIND, 'go build -o'), (TEAM, 'sh job')])
+def test_a_move_from_a_temporary_directory_gets_advice_that_works(site, remote, setup, command):  # noqa: F811
+    if not shutil.which(command.split()[0], path='/usr/bin:/bin'):
+        pytest.skip('go is not installed')
+    site.write(job='t=$(mktemp); echo > "$t"; mv "$t" $1\n',
+               main_go='package main\nfunc main() {}\n', go_mod='module m\n')
+    if remote(f"unshare -m sh -ec '{setup}'")[0]:
+        pytest.skip('the user may not mount, or change groups')
+    code, _, errors = remote(f"unshare -m sh -ec '{setup}; $REMOTE -- {command} ::: out'")
+    advised = re.search('create (.*) and set TMPDIR to it', errors)
+    assert code == 1 and advised, errors
+    site.write(follow=f'{setup}; mkdir {advised[1]}; export TMPDIR={advised[1]}; $REMOTE -- {command} ::: out; ls out')
+    assert remote('unshare -m sh -e follow') == (0, 'out\n', '')

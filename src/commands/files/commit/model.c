@@ -247,7 +247,7 @@ static commit_answer play_move (transaction *in, const record *change, step *mad
         (from != to && path_is_within (change->path, old)))
         return refuse_log (in, EBADMSG);
     if (!is_one_mount (from->parent->disk, to->parent->disk))
-        return transaction_refuse (in, ABORT_UNSUPPORTED, change->path);
+        return transaction_refuse (in, ABORT_OTHER_MOUNT, change->path);
     if (moved == to->file)
         return COMMIT_DONE;
     if (!is_staged (moved)) {
