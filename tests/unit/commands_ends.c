@@ -150,6 +150,7 @@ void output_tell (const char *format, ...) {}
 void report_hide (report *of) {}
 void report_end (report *of, const char *host, uint64_t run_ns, bool has_failed) {}
 void report_limit (report *of, const char *host, const char *why) {}
+void advice_take_end (struct run *in, const queue_item *of, const command_result *result) {}
 bool printer_print (printer *of, uint64_t before) { return true; }
 void printer_head (printer *of, char *line) { free (line); }
 bool results_add (const results *to, const template_values *values, const fleet_end *ended) { return true; }

@@ -11,6 +11,7 @@
 #include "base/print.h"
 #include "base/prng.h"
 #include "commands/cc/recipe.h"
+#include "commands/protocol/modes.h"
 #include "commands/protocol/detached.h"
 #include "commands/protocol/fallback.h"
 #include "commands/protocol/paths.h"
