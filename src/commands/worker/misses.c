@@ -74,14 +74,19 @@ static bool ask (const misses *of, const char *path, uint32_t flags, record *tol
     return has_answer;
 }
 
-/* Python does without the files in __pycache__, which small images leave out. */
+/* Small images leave out these files, which change no result. */
+static bool is_dispensable (const char *path)
+{
+    return strstr (path, "/__pycache__") || !strcmp (path, "/usr/share/locale/locale.alias");
+}
+
 bool misses_note (const misses *of, const char *path, abort_cause *cause)
 {
     char key[KEY_SIZE];
     record told;
     const bool warns = of->use == SYSTEM_WARNS;
     make_key (of, warns ? 'w' : 'm', path, key);
-    if (recall (key, NULL) || strstr (path, "/__pycache__") || !record_path_is_valid (path))
+    if (recall (key, NULL) || is_dispensable (path) || !record_path_is_valid (path))
         return true;
     *cause = ABORT_CHANGED;
     if (!ask (of, path, (warns ? WANT_WARNING : 0) | (system_has_library (path) ? 0 : WANT_LIBRARY),
@@ -101,7 +106,7 @@ bool misses_list (const misses *of, const char *directory, text *to)
     record told;
     text names = {0};
     make_key (of, 'l', directory, key);
-    if (of->use == SYSTEM_WARNS || strstr (directory, "/__pycache__") || recall (key, to))
+    if (of->use == SYSTEM_WARNS || is_dispensable (directory) || recall (key, to))
         return true;
     if (!ask (of, directory, WANT_NAMES, &told))
         return false;

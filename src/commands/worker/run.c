@@ -243,7 +243,7 @@ static px_err return_all (work *of, const int fds[2], int log)
     void *bytes;
     command_result *result = &of->result;
     outputs_set printed = {.fds = {fds[0], fds[1], log}};
-    if (!result->fault && of->setup->differs[0])
+    if (!result->fault && of->setup->differs[0] && !vroot_borrows (of->root))
         text_push (&of->note, of->setup->differs);
     if (!result->fault && !of->plan->is_call && !of->plan->is_detached)
         vroot_note_scratch (of->root, &of->note);
