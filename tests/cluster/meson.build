@@ -308,6 +308,8 @@ cluster_reach = executable('reach', 'programs/reach.c')
 cluster_deny = executable('deny', 'programs/deny.c')
 test('cluster-observed', pytest, args: files('commands/test_observed.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: [cluster_deny, peerd, peer_run, px_command, px_exec])
+test('cluster-observed-signals', pytest, args: files('commands/test_observed_signals.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: [cluster_deny, peerd, peer_run, px_command, px_exec])
 
 # ---- what tasks print ----
 cluster_talks = shared_library('talks', 'programs/talks.c', name_prefix: '', dependencies: peerexec_dep)

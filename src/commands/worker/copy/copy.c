@@ -72,6 +72,7 @@ void copy_free (copy_tree **of)
 {
     if (!*of)
         return;
+    tracer_end (&(*of)->tracer);
     copy_unmap_all (*of);
     scratch_remove (&(*of)->root);
     pxi_descriptor_close ((*of)->listener);
@@ -122,7 +123,7 @@ bool copy_is_outdated (const copy_tree *of)
 
 bool copy_is_idle (const copy_tree *of)
 {
-    return !of || !of->is_used;
+    return !of || (!of->is_used && !tracer_has_failed (&of->tracer));
 }
 
 static bool is_named (const copy_tree *in, const char *path)
@@ -887,6 +888,8 @@ bool copy_collect (copy_tree *from, char *const *returns, int log)
     const uint64_t now_ns = pxi_clock_ns ();
     from->is_long = now_ns - from->collected_ns > WRITEBACK_NS;
     from->collected_ns = now_ns;
+    if (tracer_has_failed (&from->tracer))
+        copy_abort (from, ABORT_UNOBSERVABLE, "/");
     bool is_done = *from->aborted || examine (from, returns);
     if (from->error) {
         errno = from->error;

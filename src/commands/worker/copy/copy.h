@@ -65,7 +65,8 @@ typedef struct copy_plan {
     bool is_once, is_detached, is_driven; /* as in command_plan */
 } copy_plan;
 
-/* Return true if this process can observe its children. That takes Linux 5.5, and no other seccomp listener. */
+/* Return true if this process can observe its children. That takes Linux 5.5, ptrace (), and no other seccomp
+ * listener. */
 bool copy_can_observe (void);
 /* Begin an observed transaction, before its snapshots are unpacked. */
 void copy_observe (copy_tree *of, const copy_plan *plan);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -51,6 +52,7 @@ enum {
     CALL_UNKNOWN = 463, /* and all later ones */
 };
 enum { INTERPRETERS_MAX = 4, PAGE_MIN = 4096, RENAME_SWAPS = 2, SYNC_WAKE_UP = 1 };
+enum { RESTART_CALL = 513 /* the kernel's own errno for a call that it is to repeat */ };
 #define SET_LISTENER_FLAGS _IOW ('!', 4, uint64_t)
 
 /* From Linux 5.9 on. */
@@ -69,6 +71,8 @@ typedef enum call_kind {
     LINKS,
     OWNS,    /* the user and the group follow the path */
     ADDRESS, /* the path is in a socket address, whose size follows */
+    TRACES,
+    HANDLES, /* it sets the action for a signal */
     ABSENT,  /* programs do without it, as they must under Docker */
     REFUSED,
 } call_kind;
@@ -154,6 +158,8 @@ static const struct call {
     {SYS_futimesat, PLAIN, 0, 1, NONE, USE_SET},
     {.number = SYS_uselib, .kind = ABSENT},
 #endif
+    {.number = SYS_ptrace, .kind = TRACES},
+    {.number = SYS_rt_sigaction, .kind = HANDLES},
     {.number = CALL_IO_URING_SETUP, .kind = ABSENT},
     {.number = SYS_mount, .kind = REFUSED},
     {.number = SYS_umount2, .kind = REFUSED},
@@ -169,23 +175,48 @@ static const struct call {
     {.number = CALL_FSPICK, .kind = REFUSED},
 };
 enum { N_CALLS = sizeof CALLS / sizeof *CALLS };
-_Static_assert(N_CALLS < 250, "a jump of the filter has eight bits");
+_Static_assert(N_CALLS < 240, "a jump of the filter has eight bits");
+
+/* Return the entry of CALLS; NULL = none. */
+static const struct call *find_call (int number)
+{
+    for (const struct call *call = CALLS; call < CALLS + N_CALLS; call++) {
+        if (call->number == number)
+            return call;
+    }
+    return NULL;
+}
+
+bool observer_pauses (int number)
+{
+    return number >= CALL_UNKNOWN || find_call (number);
+}
 
 /* ---- in the child ----------------------------------------------------------------------------- */
 
 #define LOAD(field) BPF_STMT (BPF_LD | BPF_W | BPF_ABS, offsetof (struct seccomp_data, field))
+#define IF(test, value, n_then, n_else) BPF_JUMP (BPF_JMP | test | BPF_K, value, n_then, n_else)
 
+/* Programs ask for the actions of all signals, with a null pointer in place of a new one. That is not paused. */
 static int install_filter (void)
 {
-    struct sock_filter code[N_CALLS + 6] = {
-        LOAD (arch), BPF_JUMP (BPF_JMP | BPF_JEQ | BPF_K, ARCHITECTURE, 0, N_CALLS + 3), LOAD (nr),
-        BPF_JUMP (BPF_JMP | BPF_JGE | BPF_K, CALL_UNKNOWN, N_CALLS + 1, 0)};
+    enum { HEAD = 9, ALLOW = HEAD + N_CALLS, ASK = ALLOW + 1 };
+    struct sock_filter code[ASK + 1] = {
+        LOAD (arch),
+        IF (BPF_JEQ, ARCHITECTURE, 0, ASK - 2),
+        LOAD (nr),
+        IF (BPF_JGE, CALL_UNKNOWN, ASK - 4, 0),
+        IF (BPF_JEQ, SYS_rt_sigaction, 0, HEAD - 5),
+        LOAD (args[1]),
+        IF (BPF_JEQ, 0, 0, ASK - 7),
+        BPF_STMT (BPF_LD | BPF_W | BPF_ABS, offsetof (struct seccomp_data, args[1]) + 4),
+        IF (BPF_JEQ, 0, ALLOW - 9, ASK - 9),
+        [ALLOW] = BPF_STMT (BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+        [ASK] = BPF_STMT (BPF_RET | BPF_K, PXI_SECCOMP_ASK)};
     for (int i = 0; i < N_CALLS; i++)
-        code[4 + i] = (struct sock_filter)BPF_JUMP (
-            BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)CALLS[i].number, (uint8_t)(N_CALLS - i), 0);
-    code[N_CALLS + 4] = (struct sock_filter)BPF_STMT (BPF_RET | BPF_K, SECCOMP_RET_ALLOW);
-    code[N_CALLS + 5] = (struct sock_filter)BPF_STMT (BPF_RET | BPF_K, PXI_SECCOMP_ASK);
-    const struct sock_fprog program = {N_CALLS + 6, code};
+        code[HEAD + i] =
+            (struct sock_filter)IF (BPF_JEQ, (uint32_t)CALLS[i].number, (uint8_t)(N_CALLS - i), 0);
+    const struct sock_fprog program = {ASK + 1, code};
     const unsigned flags = PXI_SECCOMP_NEW_LISTENER | PXI_SECCOMP_SPEC_ALLOW;
     prctl (PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
     long fd =
@@ -205,6 +236,7 @@ static bool report (int socket, int error, int fd)
 
 bool copy_enter (int socket)
 {
+    tracer_allow ();
     const int listener = install_filter ();
     const bool is_sent = listener >= 0 && report (socket, 0, listener);
     pxi_descriptor_close (listener);
@@ -261,6 +293,7 @@ typedef struct request {
     item *copy;         /* of `at`; NULL = it is outside the private directory */
     bool only_reads;    /* the call opens a file for reading, */
     bool is_redirected; /* and `at` is the copy that stands for its path */
+    bool may_wait;      /* the call itself can wait until a signal interrupts it */
     int descriptor;     /* with which the observer answers it; -1 = none */
 } request;
 
@@ -490,7 +523,10 @@ static int use_opened (request *of, const struct call *call, uint64_t flags)
     const uint32_t uses = uses_of_open (flags);
     of->only_reads =
         call->kind == OPENS && (uses & ~(uint32_t)NO_FOLLOW) == USE_READ && !(flags & O_DIRECTORY);
-    if (!use_path (of, call->directory, call->path, uses) || !of->is_redirected || !of->exists)
+    if (!use_path (of, call->directory, call->path, uses) || !of->exists)
+        return 0;
+    of->may_wait = S_ISFIFO (of->status.st_mode) && !(flags & (O_NONBLOCK | O_PATH));
+    if (!of->is_redirected)
         return 0;
     const char *path = of->copy ? table_key (of->copy) : of->at;
     if (!S_ISREG (of->status.st_mode)) {
@@ -582,19 +618,32 @@ static void use_address (request *of, const struct call *call)
     if (size > start && read_memory (of, address, &family, sizeof family) && family == AF_UNIX &&
         read_string (of, address + start, size - start) && *of->rest)
         use_rest (of, AT_FDCWD, call->uses);
+    of->may_wait = call->number == SYS_connect;
+}
+
+/* A thread can have only one tracer. LeakSanitizer attaches to each thread when a program exits, and may have it.
+ * Debuggers trace a program from its start, which would then be unprotected. */
+static void use_tracer (request *of, const struct call *call)
+{
+    const uint64_t *arguments = of->asked.arguments;
+    tracer *own = &of->in->tracer;
+    const bool is_safe = call->kind == HANDLES
+                             ? tracer_allows_handler (own, (pid_t)of->asked.pid, arguments[0])
+                         : arguments[0] == PTRACE_ATTACH
+                             ? tracer_release (own, (pid_t)arguments[1])
+                             : arguments[0] != PTRACE_TRACEME && arguments[0] != PTRACE_SEIZE;
+    if (!is_safe)
+        copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
 }
 
 /* Return the errno with which the call fails; 0 = it gets `descriptor`, or the kernel carries it out. */
 static int examine (request *of)
 {
-    const struct call *call = CALLS;
-    while (call < CALLS + N_CALLS && call->number != of->asked.call)
-        call++;
-    const bool is_known = call < CALLS + N_CALLS;
+    const struct call *call = find_call (of->asked.call);
     if (of->asked.architecture != ARCHITECTURE ||
-        (is_known ? call->kind == REFUSED : of->in->plan.may_retry))
+        (call ? call->kind == REFUSED : of->in->plan.may_retry))
         copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
-    if (*of->in->aborted || !is_known || call->kind == ABSENT)
+    if (*of->in->aborted || !call || call->kind == ABSENT)
         return ENOSYS;
     uint64_t flags = call->flags == NONE ? 0 : of->asked.arguments[call->flags];
     const uint32_t uses = call->uses | (flags & AT_SYMLINK_NOFOLLOW ? NO_FOLLOW : 0);
@@ -606,6 +655,8 @@ static int examine (request *of)
         use_two (of, call, (uint32_t)flags);
     else if (call->kind == OWNS)
         use_owner (of, call, uses);
+    else if (call->kind == TRACES || call->kind == HANDLES)
+        use_tracer (of, call);
     else if (call->kind == ADDRESS)
         use_address (of, call);
     else if (use_path (of, call->directory, call->path, uses) && call->kind == EXECUTES)
@@ -616,6 +667,15 @@ static int examine (request *of)
 struct pollfd copy_pollfd (const copy_tree *of)
 {
     return (struct pollfd){.fd = of ? of->listener : -1, .events = POLLIN};
+}
+
+/* False: the call was interrupted, which Linux before 5.19 allows at any time, or its process was killed. */
+static bool send_answer (const copy_tree *in, pxi_seccomp_answer *answer)
+{
+    int result;
+    while ((result = ioctl (in->listener, PXI_SECCOMP_SEND, answer)) != 0 && errno == EINTR)
+        continue;
+    return result == 0;
 }
 
 void copy_serve (copy_tree *of, const struct pollfd *polled)
@@ -629,20 +689,24 @@ void copy_serve (copy_tree *of, const struct pollfd *polled)
         return;
     }
     made.in = of;
-    made.only_reads = made.is_redirected = false;
+    made.only_reads = made.is_redirected = made.may_wait = false;
     made.descriptor = -1;
     made.asked = (pxi_seccomp_question){0};
     if (ioctl (of->listener, PXI_SECCOMP_RECEIVE, &made.asked) != 0)
         return; /* the caller was interrupted */
-    const int error = examine (&made);
+    int error = examine (&made);
+    const bool waits =
+        made.may_wait && !*of->aborted && tracer_lets_wait (&of->tracer, (pid_t)made.asked.pid);
+    if (made.may_wait && !waits)
+        error = RESTART_CALL;
     pxi_seccomp_answer answer = {
         .id = made.asked.id, .error = -error, .flags = error ? 0 : PXI_SECCOMP_CONTINUE};
     if (made.descriptor >= 0)
         answer = (pxi_seccomp_answer){.id = made.asked.id, .value = made.descriptor};
     if (*of->aborted) /* it may have left the process group */
         kill ((pid_t)made.asked.pid, SIGKILL);
-    else
-        ioctl (of->listener, PXI_SECCOMP_SEND, &answer);
+    else if (!send_answer (of, &answer) && waits && !root_has_linux ("5.19"))
+        copy_abort (of, ABORT_UNOBSERVABLE, "/"); /* the tracer may have left it interrupted */
 }
 
 /* ---- the start -------------------------------------------------------------------------------- */
@@ -660,8 +724,9 @@ static int receive (int socket, int *error)
     return size > 0 ? pxi_attached (&header) : -1;
 }
 
-/* Fork with all signals blocked in the child. The parent returns when the child has called copy_enter (). */
-static pid_t fork_observed (int *socket, int *listener, int *error)
+/* Fork with all signals blocked in the child. The parent returns when the child has called copy_enter (), and is
+ * traced. The child cannot execute its program before that, since execve () is paused. */
+static pid_t fork_observed (tracer *tracing, int *socket, int *listener, int *error)
 {
     sigset_t all, before;
     int ends[2];
@@ -681,6 +746,10 @@ static pid_t fork_observed (int *socket, int *listener, int *error)
         return 0;
     pthread_sigmask (SIG_SETMASK, &before, NULL);
     *listener = pid > 0 ? receive (*socket, error) : -1;
+    if (*listener >= 0 && (*error = tracer_start (tracing, pid))) {
+        kill (pid, SIGKILL);
+        *listener = pxi_descriptor_close (*listener);
+    }
     pthread_rwlock_unlock (&copy_starts);
     if (*listener >= 0) /* from Linux 6.6 on, both sides then stay on one CPU */
         ioctl (*listener, SET_LISTENER_FLAGS, SYNC_WAKE_UP);
@@ -692,7 +761,10 @@ static pid_t fork_observed (int *socket, int *listener, int *error)
 pid_t copy_fork (copy_tree *in, int *socket, int *error)
 {
     pxi_descriptor_close (in->listener);
-    const pid_t pid = fork_observed (socket, &in->listener, error);
+    if (tracer_has_failed (&in->tracer)) /* for an earlier process of a persistent worker */
+        copy_abort (in, ABORT_UNOBSERVABLE, "/");
+    tracer_end (&in->tracer);
+    const pid_t pid = fork_observed (&in->tracer, socket, &in->listener, error);
     if (pid == 0)
         return 0;
     in->pid = pid > 0 ? pid : 0;
@@ -710,14 +782,14 @@ pid_t copy_fork (copy_tree *in, int *socket, int *error)
     return pid;
 }
 
-/* Return 0 if a child's call can be examined and resumed, or else an errno. */
+/* Return 0 if a child can be traced, and its call examined and resumed, or else an errno. */
 static int probe (void)
 {
     static const char path[] = "/";
     copy_tree tree = {0};
     request made = {.in = &tree};
     int socket, listener, error;
-    const pid_t pid = fork_observed (&socket, &listener, &error);
+    const pid_t pid = fork_observed (&tree.tracer, &socket, &listener, &error);
     if (pid == 0)
         copy_exit (socket, copy_enter (socket) && chdir (path) == 0 ? 0 : errno);
     struct pollfd all[] = {{.fd = listener, .events = POLLIN}, {.fd = socket, .events = POLLIN}};
@@ -734,6 +806,7 @@ static int probe (void)
     }
     if (pid > 0)
         kill (pid, SIGKILL);
+    tracer_end (&tree.tracer);
     while (pid > 0 && waitpid (pid, NULL, 0) < 0 && errno == EINTR)
         continue;
     pxi_descriptor_close (listener);

@@ -5,8 +5,9 @@
  *     host.c      paths outside the private directory
  *     links.c     hard links
  *     observer.c  the seccomp filter, and the paths in system calls
+ *     tracer.c    signals that interrupt paused calls, with restarts.c
  *
- * The last four serve only observed commands. */
+ * All but copy.c serve only observed commands. */
 #ifndef PXI_COMMANDS_WORKER_COPY_STATE_H
 #define PXI_COMMANDS_WORKER_COPY_STATE_H
 
@@ -86,6 +87,16 @@ typedef struct fact {
     bool is_named;
 } fact;
 
+typedef struct tracer_memory tracer_memory;
+
+/* The observer's side of a tracer. */
+typedef struct tracer {
+    tracer_memory *shared; /* NULL = there is no tracer */
+    pid_t pid;
+    int socket;
+    bool has_released; /* some threads of the command may be untraced */
+} tracer;
+
 struct copy_tree {
     scratch root;
     size_t root_size;
@@ -106,6 +117,7 @@ struct copy_tree {
 
     bool is_observed; /* the rest is only for such commands */
     copy_plan plan;
+    tracer tracer;
     int listener;       /* -1 = none */
     pid_t pid;          /* of the process group; 0 = none */
     int error;          /* with which this host has failed; 0 = none */
@@ -181,5 +193,24 @@ void links_examine (copy_tree *in);
 
 /* Kill the command after a fault of this host, which errno has. */
 void observer_fail (copy_tree *in);
+/* Return true if the filter pauses the system call with this number. */
+bool observer_pauses (int number);
+
+/* ---- tracer.c --------------------------------------------------------------------------------- */
+
+/* Let a tracer attach to the calling child. */
+void tracer_allow (void);
+/* Start tracing a child that has one thread. Return 0 or an errno. In either case, call tracer_end () later. */
+int tracer_start (tracer *made, pid_t command);
+/* End the tracer, which kills all processes that it still traces. */
+void tracer_end (tracer *of);
+/* Prepare a paused call that can itself wait until a signal interrupts it. False: the call must first be restarted. */
+bool tracer_lets_wait (tracer *of, pid_t thread);
+/* Stop tracing a thread, so that the command can trace it. False: that is not safe, or not possible. */
+bool tracer_release (tracer *of, pid_t thread);
+/* Return true if a thread may set the action for a signal. */
+bool tracer_allows_handler (const tracer *of, pid_t thread, uint64_t signal);
+/* Return true if a signal may have had an effect on a call that it would not have in a local run. */
+bool tracer_has_failed (const tracer *of);
 
 #endif
