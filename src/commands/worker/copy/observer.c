@@ -640,7 +640,7 @@ static void use_tracer (request *of, const struct call *call)
 static int examine (request *of)
 {
     const struct call *call = find_call (of->asked.call);
-    if (of->asked.architecture != ARCHITECTURE ||
+    if (of->asked.architecture != ARCHITECTURE || of->asked.call >> 30 == 1 /* x32 */ ||
         (call ? call->kind == REFUSED : of->in->plan.may_retry))
         copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
     if (*of->in->aborted || !call || call->kind == ABSENT)

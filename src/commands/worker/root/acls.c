@@ -1,5 +1,5 @@
 /* The system calls that read and write POSIX ACLs. In a user namespace, the kernel refuses them before FUSE sees them,
- * and programs such as `sed -i` then silently drop the ACL. So the seccomp filter of mount.c reports all calls on
+ * and programs such as `sed -i` then silently drop the ACL. So the seccomp filter (filter.c) reports all calls on
  * extended attributes, and those on ACLs are answered here. A change that is more than a chmod () aborts.
  *
  * The filter also reports a chown () to ids that the namespace lacks. */
@@ -216,6 +216,7 @@ void acls_serve (vroot *in)
     request made = {0};
     if (ioctl (in->listener, PXI_SECCOMP_RECEIVE, &made.asked) != 0)
         return; /* the caller was interrupted */
+    filter_translate (&made.asked);
     for (size_t i = 0; i < sizeof CALLS / sizeof *CALLS; i++)
         made.call = CALLS[i].number == made.asked.call ? &CALLS[i] : made.call;
     bool syncs = made.asked.call == SYS_sync || made.asked.call == SYS_syncfs;

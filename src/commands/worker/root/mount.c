@@ -16,9 +16,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include <linux/filter.h>
 #include <linux/nsfs.h>
-#include <linux/seccomp.h>
 
 #include "base/compat.h"
 #include "base/descriptor.h"
@@ -101,48 +99,6 @@ static bool separate (const place_process *from)
            mount (NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0;
 }
 
-#define LOAD(field) BPF_STMT (BPF_LD | BPF_W | BPF_ABS, offsetof (struct seccomp_data, field))
-#define IF(value, n_then, n_else) BPF_JUMP (BPF_JMP | BPF_JEQ | BPF_K, value, n_then, n_else)
-#define END(answer) BPF_STMT (BPF_RET | BPF_K, answer)
-#define OWNERS(call, first)                                                                        \
-    IF (SYS_##call, 0, 8), LOAD (args[first]), IF (UINT32_MAX, 1, 0), IF (user, 0, 4),             \
-        LOAD (args[(first) + 1]), IF (UINT32_MAX, 1, 0), IF (group, 0, 1),                         \
-        END (SECCOMP_RET_ALLOW), END (PXI_SECCOMP_ASK)
-#define XATTRS(call)                                                                               \
-    IF (SYS_##call, 2, 0), IF (SYS_l##call, 1, 0), IF (SYS_f##call, 0, 1), END (for_xattrs)
-
-_Static_assert(SYS_syncfs > SYS_fchownat && SYS_syncfs > SYS_fremovexattr,
-               "syncfs () is the newest call of the filter");
-
-/* The kernel refuses chown () to an id that the namespace lacks before the file system hears of it. A filter reports
- * such calls. Without one, the command gets EINVAL, and a failure runs again on the submitter. The filter also
- * reports sync (), which never reaches a FUSE server, and the calls of acls.c, if the kernel can resume them. */
-static void watch_owners (uint32_t user, uint32_t group)
-{
-    uint32_t for_xattrs = root_has_linux ("5.5") ? PXI_SECCOMP_ASK : SECCOMP_RET_ALLOW;
-    /* The kernel runs a new filter for every number to fill its cache, so most numbers should leave it early. */
-    struct sock_filter code[] = {LOAD (nr),
-                                 BPF_JUMP (BPF_JMP | BPF_JGT | BPF_K, SYS_syncfs, 0, 1),
-                                 END (SECCOMP_RET_ALLOW),
-                                 IF (SYS_sync, 1, 0),
-                                 IF (SYS_syncfs, 0, 1),
-                                 END (PXI_SECCOMP_ASK),
-                                 XATTRS (getxattr),
-                                 XATTRS (setxattr),
-                                 XATTRS (removexattr),
-                                 OWNERS (fchownat, 2),
-                                 OWNERS (fchown, 1),
-#ifdef SYS_chown
-                                 OWNERS (chown, 1),
-                                 OWNERS (lchown, 1),
-#endif
-                                 END (SECCOMP_RET_ALLOW)};
-    const struct sock_fprog program = {sizeof code / sizeof *code, code};
-    int fd = (int)syscall (SYS_seccomp, SECCOMP_SET_MODE_FILTER,
-                           PXI_SECCOMP_NEW_LISTENER | PXI_SECCOMP_SPEC_ALLOW, &program);
-    demand (STEP_BIND, send_report (STEP_FILTER, 0, fd));
-}
-
 /* Return the device of a new FUSE mount in new namespaces. It covers the root directory, so it needs no mount point.
  * Until chroot (), only the path "/.." leads into it, and all others into the host's files. */
 static int mount_fuse (const place_process *from)
@@ -185,7 +141,7 @@ static void take_streams (const vroot_program *program, int socket)
 
 static _Noreturn void execute (const place_process *from, const vroot_program *program)
 {
-    watch_owners ((uint32_t)from->host.user, (uint32_t)from->group);
+    demand (STEP_BIND, send_report (STEP_FILTER, 0, filter_install (from)));
     leave (program->execute (program->context));
 }
 

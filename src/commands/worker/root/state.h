@@ -16,6 +16,7 @@
  *     locks.c     file locks
  *     reservations.c  new directories that other commands may want, too
  *     groups.c    the groups of the files that the command writes
+ *     filter.c    the seccomp filter
  *     acls.c      system calls on ACLs and owners
  *     xattrs.c    other extended attributes
  *     fuse.c      requests of the kernel
@@ -631,6 +632,15 @@ int xattrs_get (vroot *in, const node *of, const char *key, text *value);
 int xattrs_list (vroot *in, const node *of, text *keys);
 int xattrs_set (vroot *in, node *of, const char *key, const char *value, size_t size, int flags);
 int xattrs_remove (vroot *in, node *of, const char *key);
+
+/* ---- filter.c --------------------------------------------------------------------------------- */
+
+struct pxi_seccomp_question;
+
+/* Install the seccomp filter in the calling child, and return its listener; -1 = there is none. */
+int filter_install (const place_process *from);
+/* Turn a reported call of a 32-bit program into the equivalent native call. */
+void filter_translate (struct pxi_seccomp_question *asked);
 
 /* ---- acls.c ----------------------------------------------------------------------------------- */
 
