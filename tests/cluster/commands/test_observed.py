@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import shutil
 import stat
 
@@ -201,6 +202,16 @@ def test_a_file_that_cannot_be_provided_is_a_failure(site):
                         ('/usr/sbin/chroot / true', 'cannot observe')):
         done = site.script(f'{line} || :')
         assert done.returncode == 1 and cause in done.stderr, done.stderr
+
+
+def test_a_programs_own_loader_is_fetched_or_aborts(site):
+    shutil.copy(re.search(r'/\S*/ld-\S*', harness.run('ldd', '/bin/sh').stdout)[0], site.work / 'loader')
+    (site.work / 'main.c').write_text('int puts (const char *); int main (void) { puts ("exact"); }')
+    for loader, expected in ('loader', (0, 'exact\n')), (site.work / 'loader', (1, '')):
+        harness.run('cc', '-o', 'program', 'main.c', f'-Wl,--dynamic-linker={loader}', cwd=site.work, check=True)
+        done = site.script('./program || echo rough')
+        assert (done.returncode, done.stdout) == expected, done.stderr
+    assert 'loader by an absolute path' in done.stderr
 
 
 def test_an_exported_file_is_read_by_its_absolute_path(site):

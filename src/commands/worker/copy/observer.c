@@ -51,7 +51,8 @@ enum {
     CALL_FCHMODAT2 = 452,
     CALL_UNKNOWN = 463, /* and all later ones */
 };
-enum { INTERPRETERS_MAX = 4, PAGE_MIN = 4096, RENAME_SWAPS = 2, SYNC_WAKE_UP = 1 };
+enum { INTERPRETERS_MAX = 6 /* the kernel follows five scripts, and then a loader */ };
+enum { PAGE_MIN = 4096, RENAME_SWAPS = 2, SYNC_WAKE_UP = 1 };
 enum { RESTART_CALL = 513 /* the kernel's own errno for a call that it is to repeat */ };
 #define SET_LISTENER_FLAGS _IOW ('!', 4, uint64_t)
 
@@ -552,20 +553,10 @@ static int use_opened (request *of, const struct call *call, uint64_t flags)
     return error;
 }
 
-/* The kernel opens the interpreter of a script without a system call. */
 static void use_interpreters (request *of)
 {
-    char line[256];
     for (int i = 0; i < INTERPRETERS_MAX && of->exists && S_ISREG (of->status.st_mode); i++) {
-        const int fd = open (of->at, O_RDONLY | O_CLOEXEC);
-        const ssize_t size = fd < 0 ? 0 : pxi_file_read (fd, line, sizeof line - 1);
-        pxi_descriptor_close (fd);
-        if (size < 3 || strncmp (line, "#!", 2))
-            return;
-        line[size] = '\0';
-        const char *name = line + 2 + strspn (line + 2, " \t");
-        pxi_format (of->rest, sizeof of->rest, "%.*s", (int)strcspn (name, " \t\n"), name);
-        if (!*of->rest || !use_rest (of, AT_FDCWD, USE_READ))
+        if (!interpreters_find (of->at, of->rest) || !use_rest (of, AT_FDCWD, USE_READ))
             return;
     }
 }

@@ -1,11 +1,12 @@
 /* The state of copy mode.
  *
- *     copy.c      the private directory, and its log
- *     fetch.c     facts about the submitter's files, and copies on demand
- *     host.c      paths outside the private directory
- *     links.c     hard links
- *     observer.c  the seccomp filter, and the paths in system calls
- *     tracer.c    signals that interrupt paused calls, with restarts.c
+ *     copy.c          the private directory, and its log
+ *     fetch.c         facts about the submitter's files, and copies on demand
+ *     host.c          paths outside the private directory
+ *     interpreters.c  the files that the kernel opens to run a program
+ *     links.c         hard links
+ *     observer.c      the seccomp filter, and the paths in system calls
+ *     tracer.c        signals that interrupt paused calls, with restarts.c
  *
  * All but copy.c serve only observed commands. */
 #ifndef PXI_COMMANDS_WORKER_COPY_STATE_H
@@ -183,6 +184,11 @@ void host_find_outputs (copy_tree *in);
 /* Have the commit check that the submitter lacks a path, or add nothing and return its RECORD_FILE. */
 const record *host_expect_missing (copy_tree *in, const char *path);
 void host_warn (copy_tree *in, char kind, const char *path);
+
+/* ---- interpreters.c --------------------------------------------------------------------------- */
+
+/* Write the path of a script's interpreter, or of a program's dynamic loader. False: it has none. */
+bool interpreters_find (const char *program, char path[PATH_MAX]);
 
 /* ---- links.c ---------------------------------------------------------------------------------- */
 
