@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/worker/root/state.h"
 
@@ -386,6 +387,11 @@ static bool dispose (node *of)
     return true;
 }
 
+static bool is_directory (const node *of)
+{
+    return of && S_ISDIR (of->state.mode);
+}
+
 static void set_name (vroot *in, node *parent, name *entry, node *now)
 {
     node *old = entry->node;
@@ -395,6 +401,9 @@ static void set_name (vroot *in, node *parent, name *entry, node *now)
         place_node (old, NULL, NULL);
     if (now && (!now->parent || S_ISDIR (now->state.mode)))
         place_node (now, parent, table_key (entry));
+    if (parent->state.n_links >= 2) /* most file systems count each subdirectory as a link */
+        parent->state.n_links =
+            (uint32_t)pxi_max (2, parent->state.n_links + is_directory (now) - is_directory (old));
     *entry =
         (name){.node = now, .is_changed = true, .is_disposable = is_disposable (parent, entry)};
     parent->state.mtime_ns = parent->state.ctime_ns = root_now_ns (in);
@@ -511,6 +520,12 @@ int tree_link (vroot *in, node *old, node *parent, const char *leaf)
                        path, old_path);
 }
 
+/* A subvolume of Btrfs also has its own device, but can be renamed. */
+static bool may_be_mount_point (const node *parent, const node *of)
+{
+    return is_directory (of) && parent->state.device && of->state.device != parent->state.device;
+}
+
 /* Return 0 if a node can be removed. */
 static int check_empty (vroot *in, node *removed)
 {
@@ -531,6 +546,8 @@ int tree_remove (vroot *in, node *parent, const char *leaf)
     name *entry;
     int error = open_name (in, parent, leaf, &entry, path);
     node *removed = error ? NULL : entry->node;
+    if (may_be_mount_point (parent, removed))
+        return root_abort_path (in, ABORT_UNSUPPORTED, path);
     if (!removed || (error = check_empty (in, removed)))
         return error ? error : ENOENT;
     set_name (in, parent, entry, NULL);
@@ -556,8 +573,10 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
     if (error || !from->node)
         return error ? error : ENOENT;
     node *moved = from->node, *replaced = to->node;
-    bool is_directory = S_ISDIR (moved->state.mode);
-    if (is_directory && parent != new_parent && !(moved->flags & FILE_MAY_WRITE))
+    if (may_be_mount_point (parent, moved) || may_be_mount_point (new_parent, replaced))
+        return root_abort_path (in, ABORT_UNSUPPORTED,
+                                may_be_mount_point (parent, moved) ? old_path : path);
+    if (is_directory (moved) && parent != new_parent && !(moved->flags & FILE_MAY_WRITE))
         return EACCES;
     if (replaced == moved || (replaced && (error = check_empty (in, replaced))))
         return error;
@@ -566,7 +585,7 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
         return root_abort_path (in, ABORT_NOT_WRITABLE,
                                 is_disposable (parent, from) ? old_path : path);
     /* The kernel caches a symbolic link after one lookup, so it may have been followed since. */
-    bool is_file = !is_directory && !(replaced && replaced->target);
+    bool is_file = !is_directory (moved) && !(replaced && replaced->target);
     fact *blind = replaces && is_file && to->fact && to->fact->n_lookups == 1 ? to->fact : NULL;
     tree_observe (moved, 0);
     if (moved->is_reserved)
