@@ -182,13 +182,12 @@ static int set (vroot *in, const request *of, node *file, bool is_default)
     return -error;
 }
 
-/* While no file has an ACL, the kernel's refusal is as good as the truth, unless the call may add one. A program
- * that has set an ACL takes a refusal to remove one for an error. */
+/* While no file has an ACL, the kernel's refusal is as good as the truth, unless the call may add one, or its path may
+ * lead to the first. A program that has set an ACL takes a refusal to remove one for an error. */
 static int answer (vroot *in, request *of)
 {
-    bool may_add = of->call->action == SETS &&
-                   (of->call->by != BY_DESCRIPTOR || of->asked.arguments[3] > ACL_PLAIN_SIZE);
-    if (!in->acls.n && !may_add && of->call->action != REMOVES)
+    bool may_add = of->call->action == SETS && of->asked.arguments[3] > ACL_PLAIN_SIZE;
+    if (!in->acls.n && !may_add && of->call->by == BY_DESCRIPTOR && of->call->action != REMOVES)
         return FOR_KERNEL;
     if (!proxy_run (in, read_arguments, of) || !of->is_copied)
         return -root_abort_at (in, ABORT_UNSUPPORTED, in->top, NULL);
