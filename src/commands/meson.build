@@ -45,7 +45,7 @@ commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'c
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', 'worker/gate.c', 'worker/sampling.c',
   'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/links.c', 'worker/copy/observer.c',
-  'worker/copy/interpreters.c', 'worker/copy/restarts.c', 'worker/copy/tracer.c',
+  'worker/copy/interpreters.c', 'worker/copy/restarts.c', 'worker/copy/rights.c', 'worker/copy/status.c', 'worker/copy/tracer.c',
   'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
   'worker/download.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
   'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',

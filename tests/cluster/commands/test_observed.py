@@ -186,6 +186,22 @@ def test_no_update_is_lost(site):
     assert done.returncode == 0 and (site.work / 'count').read_text() == '6\n', done.stderr
 
 
+def test_commands_that_take_one_lock_all_succeed(site):
+    (site.work / 'count').write_text('0\n')
+    (site.work / 'lock').touch()
+    done = site.script('exec 3< lock; flock 3; n=$(cat count); echo $((n + 1)) > count', inputs=range(6))
+    assert done.returncode == 0 and (site.work / 'count').read_text() == '6\n', done.stderr
+
+
+def test_a_persistent_worker_sees_the_link_counts_that_it_has_caused(site):
+    site.reset()
+    line = 'mkdir parts/$n; k=$((k + 1)); echo $k $(stat -c %h parts) $((first + k))'
+    done = site.run('peer-run', *site.options, '--not-here', '--server', '--',
+                    f'first=$(stat -c %h parts); while read -r n; do {line}; done', ':::', *range(8))
+    ranks, found, expected = zip(*map(str.split, done.stdout.splitlines()))
+    assert len(ranks) == 8 and '2' in ranks and (found == expected or {*found} == {'1'}), done
+
+
 def test_home_and_path_are_the_users(site):
     (site.home / '.gitconfig').write_text('[user]\n')
     harness.run('sh', '-c', 'echo "echo mine" > tool; chmod +x tool', cwd=site.home / 'bin')

@@ -90,6 +90,8 @@ server.listen(0)
 (first := socket.socket(socket.AF_UNIX)).connect('socket')
 second, address = socket.socket(socket.AF_UNIX), struct.pack('H', socket.AF_UNIX) + b'socket'
 interrupt(lambda: outcome(libc.connect(second.fileno(), address, len(address))))
+os.unlink('fifo')
+os.unlink('socket')
 ''')
     assert (done.returncode, done.stdout.split()) == (0, ['EINTR'] * 3), done.stderr
 
@@ -99,6 +101,7 @@ def test_a_paused_call_is_not_taken_for_an_equal_one_that_could_wait(site):  # n
 os.mkfifo('fifo')
 call = lambda: outcome(libc.open(b'fifo', os.O_RDWR))
 interrupt(call, pauses=True, prepare=call)
+os.unlink('fifo')
 ''')
     assert (done.returncode, done.stdout) == (0, 'ok\n'), done.stderr
 

@@ -167,11 +167,39 @@ static void *map (copy_tree *in, int fd, size_t size, int protection)
     return made.bytes;
 }
 
+struct timespec copy_time_of (int64_t ns)
+{
+    const int64_t second = 1000000000, rest = (ns % second + second) % second;
+    return (struct timespec){(ns - rest) / second, rest};
+}
+
+static bool set_time (const char *full, int64_t mtime_ns)
+{
+    return utimensat (AT_FDCWD, full, (struct timespec[]){{0, UTIME_OMIT}, copy_time_of (mtime_ns)},
+                      AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+int64_t copy_begin_naming (const copy_tree *in, const char *path)
+{
+    char full[FULL_SIZE];
+    *strrchr (copy_full_path (in, path, full), '/') = '\0';
+    return file_state_at (full).mtime_ns;
+}
+
+void copy_end_naming (const copy_tree *in, const char *path, int64_t mtime_ns, int n_directories)
+{
+    char full[FULL_SIZE];
+    item *parent = copy_parent_of (in, path);
+    if (!parent)
+        return;
+    set_time (copy_full_path (in, table_key (parent), full), mtime_ns);
+    parent->n_subdirectories += (uint32_t)n_directories;
+}
+
 /* The access time is set to 0, so that even a `relatime` mount records the first read. */
 static bool put_file (copy_tree *in, item *to, const char *full, const record *content, int source)
 {
-    const int64_t second = 1000000000, ns = (to->sent.mtime_ns % second + second) % second;
-    const struct timespec times[] = {{0}, {(to->sent.mtime_ns - ns) / second, ns}};
+    const struct timespec times[] = {{0}, copy_time_of (to->sent.mtime_ns)};
     bool is_program = to->sent.mode & 0111;
     if (is_program)
         pthread_rwlock_wrlock (&copy_starts);
@@ -242,6 +270,7 @@ bool copy_put (copy_tree *in, const record *file, const record *content, int sou
         return true;
     }
     made->sent = file->state;
+    made->flags = file->flags;
     if (!permissions_read (&in->acls, file, &made->had))
         return false;
     made->lacks_defaults = file->flags & FILE_IS_HIDDEN;
@@ -249,11 +278,15 @@ bool copy_put (copy_tree *in, const record *file, const record *content, int sou
         file->flags & FILE_HAS_ACL || permissions_chown (0, made->had.owner) || mode & S_ISGID;
     made->is_racy = content && file->flags & FILE_IS_RACY;
     copy_full_path (in, file->path, full);
+    const int64_t parents_ns = copy_begin_naming (in, file->path);
     bool is_put = content          ? put_file (in, made, full, content, source)
                   : S_ISLNK (mode) ? put_link (in, file, full)
                                    : put_directory (made, full);
-    if (!is_put || lstat (full, &status) != 0)
+    if (!is_put || (!content && !set_time (full, file->state.mtime_ns)) ||
+        lstat (full, &status) != 0)
         return false;
+    copy_end_naming (in, file->path, parents_ns, S_ISDIR (mode));
+    made->n_subdirectories = 0;
     made->put = file_state_of (&status);
     pxi_format (name, sizeof name, "%s", strrchr (file->path, '/'));
     if (parent)
@@ -521,7 +554,7 @@ static void find_stores (const copy_tree *in, item *of, const char *full)
     pxi_descriptor_close (fd);
 }
 
-/* Find the state of every name after the command. Sockets and FIFOs end with the command. */
+/* Find the state of every name after the command. */
 static bool look_at_all (copy_tree *in, char *const *returns)
 {
     FTS *all = fts_open ((char *[]){in->root.path, NULL}, FTS_NOCHDIR | FTS_PHYSICAL, NULL);
@@ -531,7 +564,7 @@ static bool look_at_all (copy_tree *in, char *const *returns)
         int kind = found->fts_info;
         errno = found->fts_errno ? found->fts_errno : ENOMEM;
         is_read = kind != FTS_DNR && kind != FTS_ERR && kind != FTS_NS;
-        if (!*path || (kind != FTS_D && kind != FTS_F && kind != FTS_SL))
+        if (!*path || (kind != FTS_D && kind != FTS_F && kind != FTS_SL && kind != FTS_DEFAULT))
             continue;
         item *of = table_get (&in->items, path, sizeof *of);
         if (!(is_read = of != NULL))
@@ -561,7 +594,21 @@ static bool look_at_all (copy_tree *in, char *const *returns)
 
 typedef enum change { UNCHANGED, ATTRIBUTES, APPENDED, OVERWRITTEN, CHANGED, REPLACED } change;
 
-static change observed_change_of (const item *of)
+static bool has_time_of_write (const copy_tree *in, const item *of)
+{
+    return of->now.mtime_ns >= in->start_ns && of->now.mtime_ns <= of->now.ctime_ns;
+}
+
+/* Return true if the command has set the time of a directory or a symbolic link. */
+static bool is_dated (const copy_tree *in, const item *of)
+{
+    return of->now.mode &&
+           (of->now.mtime_ns != of->put.mtime_ns || of->is_gone ||
+            of->now.inode != of->put.inode) &&
+           (!has_time_of_write (in, of) || of->uses & USE_SET);
+}
+
+static change observed_change_of (const copy_tree *in, const item *of)
 {
     if (of->linked_to)
         return REPLACED;
@@ -570,10 +617,12 @@ static change observed_change_of (const item *of)
     if ((of->put.mode ^ of->now.mode) & S_IFMT)
         return REPLACED;
     if (S_ISDIR (of->now.mode) || !of->now.mode)
-        return of->put.mode == of->now.mode ? UNCHANGED : ATTRIBUTES;
+        return of->put.mode == of->now.mode && !is_dated (in, of) ? UNCHANGED : ATTRIBUTES;
     if (of->is_gone || of->put.inode != of->now.inode)
         return REPLACED;
-    if (S_ISLNK (of->now.mode) || file_state_holds (&of->put, &of->now))
+    if (S_ISLNK (of->now.mode))
+        return is_dated (in, of) ? ATTRIBUTES : UNCHANGED;
+    if (file_state_holds (&of->put, &of->now))
         return UNCHANGED;
     if (of->uses & USE_OVERWRITE)
         return OVERWRITTEN;
@@ -583,12 +632,12 @@ static change observed_change_of (const item *of)
 }
 
 /* REPLACED also stands for a name that is new or gone. `fd` is the file after the command. */
-static change change_of (const item *of, int fd)
+static change change_of (const copy_tree *in, const item *of, int fd)
 {
     size_t size = of->put.size;
-    if ((of->put.mode ^ of->now.mode) & S_IFMT)
+    if (of->linked_to || (of->put.mode ^ of->now.mode) & S_IFMT)
         return REPLACED;
-    if (file_state_holds (&of->put, &of->now))
+    if (file_state_holds (&of->put, &of->now) && !(S_ISDIR (of->now.mode) && is_dated (in, of)))
         return UNCHANGED;
     if (S_ISDIR (of->now.mode))
         return ATTRIBUTES;
@@ -709,19 +758,21 @@ static void add_attributes (const copy_tree *in, const item *of, change how, tex
 {
     const file_state *now = &of->now;
     mode_t owner = S_ISDIR (now->mode) ? 0700 : how == ATTRIBUTES ? 0 : 0200;
-    bool is_written = now->mtime_ns >= in->start_ns && now->mtime_ns <= now->ctime_ns;
     uint32_t flags =
         ~now->mode & owner || (how != REPLACED && of->put.mode && now->mode != of->put.mode)
             ? SET_MODE
             : 0;
-    if (S_ISREG (now->mode) && (how != ATTRIBUTES || now->mtime_ns != of->put.mtime_ns))
-        flags |= is_written ? SET_WRITTEN : SET_MTIME;
+    if (S_ISREG (now->mode) ? how != ATTRIBUTES || now->mtime_ns != of->put.mtime_ns
+                            : is_dated (in, of))
+        flags |= has_time_of_write (in, of) ? SET_WRITTEN : SET_MTIME;
     if (of->is_regrouped)
         record_add (
             to, &(record){RECORD_SET, SET_GROUP,
                           of->gets.owner ? (uint32_t)of->gets.owner : in->plan.place->from.group,
                           .path = table_key (of)});
-    if (flags && !S_ISLNK (now->mode))
+    if (S_ISLNK (now->mode))
+        flags &= ~(uint32_t)SET_MODE;
+    if (flags)
         record_add (to, &(record){RECORD_SET, flags, .path = table_key (of), .state = *now});
 }
 
@@ -730,9 +781,10 @@ static bool may_stem_from (const copy_tree *in, const item *made, const item *ol
 {
     const int64_t ns = made->now.mtime_ns, old_ns = old->put.mtime_ns;
     bool is_moved = made->now.inode == old->put.inode,
-         is_dated = (ns == old_ns || ns == old_ns - old_ns % 1000000000) &&
-                    (ns < in->start_ns || ns != made->now.ctime_ns);
-    return !((made->now.mode ^ old->put.mode) & S_IFMT) && (made == old || is_moved || is_dated);
+         has_its_time = (ns == old_ns || ns == old_ns - old_ns % 1000000000) &&
+                        (ns < in->start_ns || ns != made->now.ctime_ns);
+    return !((made->now.mode ^ old->put.mode) & S_IFMT) &&
+           (made == old || is_moved || has_its_time);
 }
 
 /* Return true if the command has given a file an owner, a group or an ACL. */
@@ -764,9 +816,10 @@ static bool inherit_group (const copy_tree *in, item *of)
     bool has_source = false;
     TABLE_EACH (const item, old, &in->items) {
         const bool is_moved = old->uses & USE_MOVE && old->put.inode == of->now.inode;
-        const bool is_dated = of->now.mtime_ns < in->start_ns && old->uses & (USE_LOOK | USE_READ);
+        const bool has_old_time =
+            of->now.mtime_ns < in->start_ns && old->uses & (USE_LOOK | USE_READ);
         if (!old->put.mode || !may_stem_from (in, of, old) ||
-            !(is_moved || (is_chowned && old == of) || (is_dated && old != of)))
+            !(is_moved || (is_chowned && old == of) || (has_old_time && old != of)))
             continue;
         const uint64_t owner =
             is_moved ? old->had.owner : permissions_chown (inherited.owner, old->had.owner);
@@ -828,8 +881,8 @@ static bool add_part (const copy_tree *in, const item *of, part which, text *to,
             0)
         return false;
     change how = !of->is_wanted    ? UNCHANGED
-                 : in->is_observed ? observed_change_of (of)
-                                   : change_of (of, fd);
+                 : in->is_observed ? observed_change_of (in, of)
+                                   : change_of (in, of, fd);
     bool is_added = true;
     if (which == READS && in->is_observed) {
         if (of->is_settled && !of->is_stub && (!of->is_hosts || of->is_guess))
@@ -853,6 +906,32 @@ static bool add_part (const copy_tree *in, const item *of, part which, text *to,
     return is_added;
 }
 
+/* Return true if a file has extended attributes of the user, which a copy never gets. */
+static bool has_user_attributes (const copy_tree *in, const item *of)
+{
+    char full[FULL_SIZE], keys[4096];
+    const ssize_t size = llistxattr (copy_full_path (in, table_key (of), full), keys, sizeof keys);
+    for (ssize_t at = 0; at < size; at += (ssize_t)strlen (keys + at) + 1) {
+        if (!strncmp (keys + at, "user.", strlen ("user.")))
+            return true;
+    }
+    return size < 0 && errno == ERANGE;
+}
+
+/* Abort if the command has left something that a log cannot have. */
+static void check_result (copy_tree *in, item *of)
+{
+    const mode_t mode = of->now.mode;
+    const bool is_touched = mode && of->is_wanted && of->now.ctime_ns != of->put.ctime_ns;
+    if (is_touched && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode))
+        copy_abort (in, ABORT_SPECIAL, table_key (of));
+    else if (!keeps_permissions (in, of))
+        copy_abort (in, ABORT_OWNER, table_key (of));
+    else if ((is_touched && has_user_attributes (in, of)) ||
+             (!in->is_observed && of->is_wanted && !rights_allow_result (in, of)))
+        copy_abort (in, ABORT_UNSUPPORTED, table_key (of));
+}
+
 /* Find the changes, and abort if they cannot be committed. False: errno says why. */
 static bool examine (copy_tree *in, char *const *returns)
 {
@@ -864,11 +943,10 @@ static bool examine (copy_tree *in, char *const *returns)
     TABLE_EACH (item, at, &in->items) {
         at->now = may_differ ? at->now : at->put;
         at->is_wanted = (at->is_wanted || !returns) && !at->is_dropped && !at->is_stub;
-        if (may_differ && !keeps_permissions (in, at))
-            copy_abort (in, ABORT_OWNER, table_key (at));
+        if (may_differ)
+            check_result (in, at);
     }
-    if (in->is_observed)
-        links_examine (in);
+    links_examine (in);
     return true;
 }
 

@@ -252,6 +252,7 @@ static void put (copy_tree *in, item *of, const record *file)
     if (!copy_put (in, file, is_regular ? file : NULL, -1))
         observer_fail (in);
     of->is_sparse = is_regular && file->state.size;
+    of->has_rights = true;
 }
 
 /* Return true if the host's own file now stands in for this one. */
@@ -261,11 +262,13 @@ static bool substitute (copy_tree *in, item *of, bool is_missing)
     struct stat status;
     if (!host_find_substitute (in, table_key (of), is_missing, found))
         return false;
+    const int64_t parents_ns = copy_begin_naming (in, table_key (of));
     unlink (copy_full_path (in, table_key (of), full));
     if (symlink (found, full) != 0 || lstat (full, &status) != 0) {
         observer_fail (in);
         return true;
     }
+    copy_end_naming (in, table_key (of), parents_ns, 0);
     of->put = file_state_of (&status);
     of->is_hosts = of->is_dropped = true;
     of->is_stub = of->is_sparse = false;
@@ -299,6 +302,15 @@ static void renew_open (copy_tree *in, item *of, const record *file, const char 
     }
 }
 
+static bool remove_copy (const copy_tree *in, const item *of, const char *full)
+{
+    const int64_t parents_ns = copy_begin_naming (in, table_key (of));
+    if (remove (full) != 0)
+        return false;
+    copy_end_naming (in, table_key (of), parents_ns, S_ISDIR (of->put.mode) ? -1 : 0);
+    return true;
+}
+
 static bool is_withheld (const record *file)
 {
     const mode_t mode = file->state.mode;
@@ -321,12 +333,12 @@ static void apply (copy_tree *in, item *of, const record *file)
         renew_open (in, of, file, full);
         return;
     }
-    if (of->put.mode && remove (full) != 0) {
+    if (of->put.mode && !remove_copy (in, of, full)) {
         copy_abort (in, ABORT_CHANGED, file->path);
         return;
     }
     of->put = of->sent = (file_state){0};
-    of->is_sparse = false;
+    of->is_sparse = of->has_rights = false;
     of->is_stub = is_withheld (file);
     if (state->mode && !of->is_stub)
         put (in, of, file);
@@ -449,11 +461,16 @@ static void put_stub (copy_tree *in, item *of, unsigned char type)
     char full[FULL_SIZE];
     struct stat status;
     copy_full_path (in, table_key (of), full);
-    if ((type == DT_DIR ? mkdir (full, 0700) : mknod (full, S_IFREG | 0600, 0)) == 0 &&
+    const int64_t parents_ns = copy_begin_naming (in, table_key (of));
+    const mode_t kind = type == DT_FIFO ? S_IFIFO : type == DT_SOCK ? S_IFSOCK : S_IFREG;
+    if ((type == DT_DIR ? mkdir (full, 0700) : mknod (full, kind | 0600, 0)) == 0 &&
         lstat (full, &status) == 0)
         of->put = file_state_of (&status);
     else
         observer_fail (in);
+    copy_end_naming (in, table_key (of), parents_ns, type == DT_DIR);
+    if (type == DT_CHR || type == DT_BLK)
+        copy_abort (in, ABORT_SPECIAL, table_key (of));
 }
 
 /* A persistent worker may still have names from an earlier transaction. */
@@ -512,12 +529,15 @@ static void require_listing (copy_tree *in, item *of)
 static void move_entries (copy_tree *in, const item *directory)
 {
     char full[FULL_SIZE], path[PATH_MAX];
+    struct stat status;
     DIR *all = opendir (copy_full_path (in, table_key (directory), full));
     for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
         if (!strcmp (entry->d_name, ".") || !strcmp (entry->d_name, "..") || *in->aborted)
             continue;
         item *below =
             join (table_key (directory), entry->d_name, path) ? fetch_name (in, path, 0) : NULL;
+        if (below && lstat (copy_full_path (in, path, full), &status) == 0)
+            rights_check_move (in, below, &status);
         if (below)
             fetch_use (in, below, USE_MOVE);
     }
@@ -587,7 +607,7 @@ void fetch_use (copy_tree *in, item *of, uint32_t uses)
         errno == EACCES)
         uses = USE_LOOK; /* the call will fail */
     const bool is_original = of->put.mode && !of->is_gone && !of->is_hosts && !of->is_stub;
-    if (uses & USE_XATTRS && of->flags & FILE_HAS_XATTRS && in->plan.may_retry)
+    if (uses & USE_XATTRS && of->flags & FILE_HAS_XATTRS && !of->is_gone)
         copy_abort (in, ABORT_UNSUPPORTED, table_key (of));
     if (uses & USES_THAT_CHANGE && (of->is_hosts || of->is_stub) && !(uses & USE_LOOK))
         copy_abort (in, ABORT_NOT_WRITABLE, table_key (of));
@@ -603,6 +623,33 @@ void fetch_use (copy_tree *in, item *of, uint32_t uses)
     of->uses |= uses;
     of->original_uses |= is_original ? uses : 0;
     in->is_changed |= (uses & USES_THAT_CHANGE) != 0;
+}
+
+/* The submitter takes no lock for a copy, so a change that another holder makes later is a conflict. A command that
+ * would wait for the lock may simply run again. */
+void fetch_test_lock (copy_tree *in, item *of, lock_request wanted, bool waits)
+{
+    text requests = {0};
+    record_reader reply;
+    const uint32_t kind = 1U << (2 * (wanted.type == F_WRLCK) + wanted.is_whole);
+    const lock_request release = {.type = F_UNLCK, .is_whole = wanted.is_whole};
+    if (!in->plan.ask || of->is_dropped || of->tested_locks & kind || !of->sent.ctime_ns)
+        return;
+    of->tested_locks |= kind;
+    wanted.is_test = !wanted.is_whole; /* flock () has no test */
+    record request = {RECORD_LOCK, 0, 0, of->sent, table_key (of), &wanted, sizeof wanted};
+    record_add (&requests, &request);
+    request.flags = LOCK_RELEASES;
+    request.bytes = &release;
+    record_add (&requests, &request);
+    if (!ask (in, &requests, table_key (of), &reply))
+        return;
+    for (record told; record_next (&reply, &told);) {
+        if (told.kind == RECORD_LOCK && told.offset != LOCK_IS_GRANTED &&
+            told.offset != LOCK_IS_IMPOSSIBLE)
+            copy_abort (in, told.offset == LOCK_IS_BUSY && !waits ? ABORT_LOCK : ABORT_CHANGED,
+                        table_key (of));
+    }
 }
 
 /* ---- the next transaction --------------------------------------------------------------------- */
@@ -639,6 +686,7 @@ static void rebase_item (copy_tree *in, item *of, bool evicts)
     const bool is_idle = !of->uses;
     if (is_changed) {
         const bool is_copy = written && written->file.path && of->uses & ~(USE_APPEND | USE_CREATE);
+        of->has_rights &= !of->is_gone && of->put.mode == of->now.mode;
         of->put = of->now;
         of->sent = is_copy ? written->file.state : of->now;
         of->sent.ctime_ns = is_copy ? of->sent.ctime_ns : 0; /* which no file has */
@@ -649,6 +697,13 @@ static void rebase_item (copy_tree *in, item *of, bool evicts)
         of->is_sparse &= !of->is_gone && of->now.mode;
         of->is_guess = of->is_racy = false;
     }
+    if (S_ISDIR (of->now.mode) && (is_changed || of->now.mtime_ns != of->put.mtime_ns)) {
+        of->sent.n_links += is_changed ? 0 : of->now.n_links - 2 - of->n_subdirectories;
+        of->n_subdirectories = of->now.n_links - 2;
+        of->put.mtime_ns = of->now.mtime_ns;
+        of->sent.ctime_ns = 0;
+    }
+    of->tested_locks = 0;
     copy_full_path (in, path, full);
     const bool is_open = S_ISREG (of->put.mode) && of->uses & USES_OF_WRITERS && has_writer (full);
     of->uses = is_open ? of->uses & USES_OF_WRITERS : of->is_guess ? of->uses & USE_LOOK : 0;

@@ -1,5 +1,5 @@
-/* Hard links of observed commands. New ones go into the log. The names of a file on the submitter get separate copies,
- * so a command is aborted where that could change its result. */
+/* Hard links. New ones go into the log. The names of a file on the submitter get separate copies,
+ * so an observed command is aborted where that could change its result. */
 #include "commands/worker/copy/state.h"
 
 static bool is_original (const item *of)
@@ -65,6 +65,6 @@ static void find_new_links (copy_tree *in)
 void links_examine (copy_tree *in)
 {
     check_old_links (in);
-    if (in->is_changed)
+    if (in->is_changed || !in->is_observed)
         find_new_links (in);
 }

@@ -1,7 +1,8 @@
 /* The observer of a command. A seccomp filter pauses each system call that takes a path, and the thread of the task
  * resolves that path as the kernel is about to. On the way it has the names in the private directory fetched, and the
- * others judged. Then the kernel carries out the unchanged call. Only if that would not find a file of the user that it
- * opens for reading, the observer answers it with a descriptor of the copy.
+ * others judged. Then the kernel carries out the unchanged call. The observer answers a call itself only where the
+ * kernel's answer would be wrong: with the corrected status of a copy, with the error that the user's permissions give,
+ * or with a descriptor of the copy for a file that is opened by its absolute path.
  *
  * This protects against mistakes, not against a hostile command, which could change a path after it was read. */
 #include <errno.h>
@@ -10,6 +11,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
@@ -67,6 +69,14 @@ typedef enum call_kind {
     PLAIN,
     OPENS, /* `flags` has O_ flags */
     OPENS_HOW,
+    STATS,          /* the buffer follows the path, or the descriptor */
+    STATS_EXTENDED, /* statx () */
+    TESTS,          /* the kinds of access follow the path */
+    ENTERS,
+    TRUNCATES,
+    WATCHES,
+    GETS_KEY, /* the key of an extended attribute is the second argument */
+    LOCKS,
     EXECUTES,
     RENAMES, /* the new name follows the old one in the same form */
     LINKS,
@@ -94,18 +104,19 @@ static const struct call {
     uint32_t uses;
 } CALLS[] = {
     {SYS_openat, OPENS, 0, 1, 2, 0},
-    {SYS_newfstatat, PLAIN, 0, 1, 3, USE_LOOK},
-    {SYS_statx, PLAIN, 0, 1, 2, USE_LOOK},
+    {SYS_newfstatat, STATS, 0, 1, 3, USE_LOOK},
+    {SYS_fstat, STATS, 0, NONE, NONE, USE_LOOK},
+    {SYS_statx, STATS_EXTENDED, 0, 1, 2, USE_LOOK},
     {SYS_getdents64, PLAIN, 0, NONE, NONE, USE_LIST},
-    {SYS_faccessat, PLAIN, 0, 1, NONE, USE_LOOK},
-    {CALL_FACCESSAT2, PLAIN, 0, 1, 3, USE_LOOK},
+    {SYS_faccessat, TESTS, 0, 1, NONE, USE_LOOK},
+    {CALL_FACCESSAT2, TESTS, 0, 1, 3, USE_LOOK},
     {SYS_readlinkat, PLAIN, 0, 1, NONE, USE_LOOK | NO_FOLLOW},
     {CALL_OPENAT2, OPENS_HOW, 0, 1, 2, 0},
     {SYS_execve, EXECUTES, NONE, 0, NONE, USE_READ},
     {SYS_execveat, EXECUTES, 0, 1, 4, USE_READ},
-    {SYS_chdir, PLAIN, NONE, 0, NONE, USE_LOOK},
+    {SYS_chdir, ENTERS, NONE, 0, NONE, USE_LOOK},
     {SYS_statfs, PLAIN, NONE, 0, NONE, USE_LOOK},
-    {SYS_inotify_add_watch, PLAIN, NONE, 1, NONE, USE_LOOK},
+    {SYS_inotify_add_watch, WATCHES, NONE, 1, NONE, USE_LOOK},
     {SYS_name_to_handle_at, PLAIN, 0, 1, NONE, USE_LOOK},
     {SYS_mkdirat, PLAIN, 0, 1, NONE, MAKES},
     {SYS_mknodat, PLAIN, 0, 1, NONE, MAKES},
@@ -114,7 +125,7 @@ static const struct call {
     {SYS_renameat, RENAMES, 0, 1, NONE, 0},
     {SYS_renameat2, RENAMES, 0, 1, 4, 0},
     {SYS_linkat, LINKS, 0, 1, 4, 0},
-    {SYS_truncate, PLAIN, NONE, 0, NONE, USE_WRITE},
+    {SYS_truncate, TRUNCATES, NONE, 0, NONE, USE_WRITE},
     {SYS_ftruncate, PLAIN, 0, NONE, NONE, USE_WRITE},
     {SYS_fchmod, PLAIN, 0, NONE, NONE, USE_SET},
     {SYS_fchmodat, PLAIN, 0, 1, NONE, USE_SET},
@@ -122,9 +133,9 @@ static const struct call {
     {SYS_utimensat, PLAIN, 0, 1, 3, USE_SET},
     {SYS_fchown, OWNS, 0, NONE, NONE, USE_SET},
     {SYS_fchownat, OWNS, 0, 1, 4, USE_SET},
-    {SYS_getxattr, PLAIN, NONE, 0, NONE, GETS},
-    {SYS_lgetxattr, PLAIN, NONE, 0, NONE, GETS | NO_FOLLOW},
-    {SYS_fgetxattr, PLAIN, 0, NONE, NONE, USE_XATTRS},
+    {SYS_getxattr, GETS_KEY, NONE, 0, NONE, GETS},
+    {SYS_lgetxattr, GETS_KEY, NONE, 0, NONE, GETS | NO_FOLLOW},
+    {SYS_fgetxattr, GETS_KEY, 0, NONE, NONE, USE_XATTRS},
     {SYS_listxattr, PLAIN, NONE, 0, NONE, GETS},
     {SYS_llistxattr, PLAIN, NONE, 0, NONE, GETS | NO_FOLLOW},
     {SYS_flistxattr, PLAIN, 0, NONE, NONE, USE_XATTRS},
@@ -134,14 +145,16 @@ static const struct call {
     {SYS_removexattr, PLAIN, NONE, 0, NONE, SETS},
     {SYS_lremovexattr, PLAIN, NONE, 0, NONE, SETS | NO_FOLLOW},
     {SYS_fremovexattr, PLAIN, 0, NONE, NONE, SETS},
+    {SYS_flock, LOCKS, 0, NONE, NONE, 0},
+    {SYS_fcntl, LOCKS, 0, NONE, NONE, 0},
     {SYS_connect, ADDRESS, NONE, 1, NONE, USE_READ},
     {SYS_bind, ADDRESS, NONE, 1, NONE, MAKES},
 #ifdef SYS_open
     {SYS_open, OPENS, NONE, 0, 1, 0},
-    {SYS_creat, PLAIN, NONE, 0, NONE, USE_CREATE | USE_OVERWRITE},
-    {SYS_stat, PLAIN, NONE, 0, NONE, USE_LOOK},
-    {SYS_lstat, PLAIN, NONE, 0, NONE, USE_LOOK | NO_FOLLOW},
-    {SYS_access, PLAIN, NONE, 0, NONE, USE_LOOK},
+    {SYS_creat, TRUNCATES, NONE, 0, NONE, USE_CREATE | USE_OVERWRITE},
+    {SYS_stat, STATS, NONE, 0, NONE, USE_LOOK},
+    {SYS_lstat, STATS, NONE, 0, NONE, USE_LOOK | NO_FOLLOW},
+    {SYS_access, TESTS, NONE, 0, NONE, USE_LOOK},
     {SYS_readlink, PLAIN, NONE, 0, NONE, USE_LOOK | NO_FOLLOW},
     {SYS_getdents, PLAIN, 0, NONE, NONE, USE_LIST},
     {SYS_mkdir, PLAIN, NONE, 0, NONE, MAKES},
@@ -176,7 +189,7 @@ static const struct call {
     {.number = CALL_FSPICK, .kind = REFUSED},
 };
 enum { N_CALLS = sizeof CALLS / sizeof *CALLS };
-_Static_assert(N_CALLS < 240, "a jump of the filter has eight bits");
+_Static_assert(N_CALLS < 250, "a jump of the filter has eight bits");
 
 /* Return the entry of CALLS; NULL = none. */
 static const struct call *find_call (int number)
@@ -197,23 +210,25 @@ bool observer_pauses (int number)
 
 #define LOAD(field) BPF_STMT (BPF_LD | BPF_W | BPF_ABS, offsetof (struct seccomp_data, field))
 #define IF(test, value, n_then, n_else) BPF_JUMP (BPF_JMP | test | BPF_K, value, n_then, n_else)
+#define END(answer) BPF_STMT (BPF_RET | BPF_K, answer)
 
-/* Programs ask for the actions of all signals, with a null pointer in place of a new one. That is not paused. */
+/* Two calls are paused only for some arguments: fcntl () for locks, and rt_sigaction () if it has a new action. */
 static int install_filter (void)
 {
-    enum { HEAD = 9, ALLOW = HEAD + N_CALLS, ASK = ALLOW + 1 };
-    struct sock_filter code[ASK + 1] = {
-        LOAD (arch),
-        IF (BPF_JEQ, ARCHITECTURE, 0, ASK - 2),
-        LOAD (nr),
-        IF (BPF_JGE, CALL_UNKNOWN, ASK - 4, 0),
-        IF (BPF_JEQ, SYS_rt_sigaction, 0, HEAD - 5),
-        LOAD (args[1]),
-        IF (BPF_JEQ, 0, 0, ASK - 7),
+    static const struct sock_filter head[] = {
+        LOAD (arch), IF (BPF_JEQ, ARCHITECTURE, 0, 2), LOAD (nr), IF (BPF_JGE, CALL_UNKNOWN, 0, 1),
+        END (PXI_SECCOMP_ASK),
+        /* both halves of a pointer */
+        IF (BPF_JEQ, SYS_rt_sigaction, 0, 6), LOAD (args[1]), IF (BPF_JEQ, 0, 0, 3),
         BPF_STMT (BPF_LD | BPF_W | BPF_ABS, offsetof (struct seccomp_data, args[1]) + 4),
-        IF (BPF_JEQ, 0, ALLOW - 9, ASK - 9),
-        [ALLOW] = BPF_STMT (BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-        [ASK] = BPF_STMT (BPF_RET | BPF_K, PXI_SECCOMP_ASK)};
+        IF (BPF_JEQ, 0, 0, 1), END (SECCOMP_RET_ALLOW), END (PXI_SECCOMP_ASK),
+        /* two ranges of commands */
+        IF (BPF_JEQ, SYS_fcntl, 0, 7), LOAD (args[1]), IF (BPF_JGT, F_OFD_SETLKW, 3, 0),
+        IF (BPF_JGE, F_OFD_GETLK, 3, 0), IF (BPF_JGT, F_SETLKW, 1, 0), IF (BPF_JGE, F_GETLK, 1, 0),
+        END (SECCOMP_RET_ALLOW), END (PXI_SECCOMP_ASK)};
+    enum { HEAD = sizeof head / sizeof *head, ALLOW = HEAD + N_CALLS, ASK = ALLOW + 1 };
+    struct sock_filter code[] = {[ALLOW] = END (SECCOMP_RET_ALLOW), [ASK] = END (PXI_SECCOMP_ASK)};
+    memcpy (code, head, sizeof head);
     for (int i = 0; i < N_CALLS; i++)
         code[HEAD + i] =
             (struct sock_filter)IF (BPF_JEQ, (uint32_t)CALLS[i].number, (uint8_t)(N_CALLS - i), 0);
@@ -295,7 +310,10 @@ typedef struct request {
     bool only_reads;    /* the call opens a file for reading, */
     bool is_redirected; /* and `at` is the copy that stands for its path */
     bool may_wait;      /* the call itself can wait until a signal interrupts it */
-    int descriptor;     /* with which the observer answers it; -1 = none */
+    bool needs_directory;
+    int access; /* R_OK, W_OK and X_OK: what the call needs of an existing file */
+    int error;  /* with which the observer answers the call; 0 = none */
+    int result; /* or else the result; -1 = the kernel carries out the call */
 } request;
 
 /* A process that the observer cannot examine would see sparse and missing files. */
@@ -305,6 +323,13 @@ static void lose_sight (const request *of)
         copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
 }
 
+static int open_memory (const request *of, int flags)
+{
+    char path[32];
+    pxi_format (path, sizeof path, "/proc/%u/mem", of->asked.pid);
+    return open (path, flags | O_CLOEXEC);
+}
+
 /* Return how many bytes were read, up to the end of a page. 0: the kernel will refuse the call. */
 static size_t read_memory (const request *of, uint64_t address, void *to, size_t size)
 {
@@ -312,15 +337,28 @@ static size_t read_memory (const request *of, uint64_t address, void *to, size_t
     const struct iovec here = {to, size}, there = {(void *)(uintptr_t)address, size};
     ssize_t n = process_vm_readv ((pid_t)of->asked.pid, &here, 1, &there, 1, 0);
     if (n < 0 && (errno == EPERM || errno == ENOSYS)) { /* as under the filter of an older Docker */
-        char path[32];
-        pxi_format (path, sizeof path, "/proc/%u/mem", of->asked.pid);
-        const int fd = open (path, O_RDONLY | O_CLOEXEC);
+        const int fd = open_memory (of, O_RDONLY);
         n = fd < 0 ? -1 : pread (fd, to, size, (off_t)address);
         pxi_descriptor_close (fd);
     }
     if (n < 0)
         lose_sight (of);
     return n < 0 ? 0 : (size_t)n;
+}
+
+/* False: the kernel will refuse the call. */
+static bool write_memory (const request *of, uint64_t address, void *bytes, size_t size)
+{
+    const struct iovec here = {bytes, size}, there = {(void *)(uintptr_t)address, size};
+    ssize_t n = process_vm_writev ((pid_t)of->asked.pid, &here, 1, &there, 1, 0);
+    if (n < 0 && (errno == EPERM || errno == ENOSYS)) {
+        const int fd = open_memory (of, O_WRONLY);
+        n = fd < 0 ? -1 : pwrite (fd, bytes, size, (off_t)address);
+        pxi_descriptor_close (fd);
+    }
+    if (n < 0)
+        lose_sight (of);
+    return n == (ssize_t)size;
 }
 
 /* Read at most `size` bytes of a string into `rest`. */
@@ -401,9 +439,20 @@ static bool step (request *of, const char *name, size_t size)
                (!strncmp (name, "self/", 5) || !strncmp (name, "thread-self/", 12))) {
         pxi_format (of->at + n, PATH_MAX - n, "/%u", of->asked.pid);
     } else if (size != 1 || *name != '.') {
-        return pxi_format (of->at + n, PATH_MAX - n, "/%.*s", (int)size, name) < PATH_MAX - (int)n;
+        return size <= NAME_MAX &&
+               pxi_format (of->at + n, PATH_MAX - n, "/%.*s", (int)size, name) < PATH_MAX - (int)n;
     }
     return true;
+}
+
+/* Take the errno that a call would get in a local run, or 0. The call then depends only on the status of `copy`. */
+static bool is_allowed (request *of, int error)
+{
+    if (error) {
+        of->error = of->error ? of->error : error;
+        fetch_use (of->in, of->copy, USE_LOOK);
+    }
+    return !error && !*of->in->aborted;
 }
 
 /* Resolve `rest` from `at` on. False: there is nothing to judge, or the command is aborted. */
@@ -433,7 +482,7 @@ static bool resolve (request *of, uint32_t uses)
                 return false;
             *strrchr (of->at, '/') = '\0';
             name = strcpy (of->rest, joined);
-        } else if (is_last) {
+        } else if (is_last && (!*next || !of->exists || S_ISDIR (of->status.st_mode))) {
             return true;
         } else if (!of->exists && !of->copy) {
             add_remainder (of, next);
@@ -446,6 +495,9 @@ static bool resolve (request *of, uint32_t uses)
                 host_expect_missing (of->in, private_part (of));
             }
             return false;
+        } else if (of->copy &&
+                   !is_allowed (of, rights_check (of->in, of->copy, &of->status, X_OK))) {
+            return false;
         }
     }
 }
@@ -456,6 +508,17 @@ static bool is_harmless (const request *of, uint32_t uses)
     return !(uses & USES_THAT_CHANGE) && host_is_system (of->in, of->rest) &&
            !strstr (of->rest, "..") && !is_within (of->rest, "/proc") &&
            !is_within (of->rest, "/dev") && !is_within (of->in->root.path, "/usr");
+}
+
+/* The kernel checks the type of a file before its permissions. */
+static int check_rights (const request *of, uint32_t uses)
+{
+    const struct stat *status = of->exists ? &of->status : NULL;
+    const bool is_checked =
+        status && of->access &&
+        (S_ISDIR (status->st_mode) ? !(of->access & W_OK) : !of->needs_directory);
+    const int error = is_checked ? rights_check (of->in, of->copy, status, of->access) : 0;
+    return error ? error : rights_check_change (of->in, of->copy, status, uses);
 }
 
 /* Prepare the path in `rest` for a use. Return true if it was resolved. */
@@ -478,6 +541,8 @@ static bool use_rest (request *of, int directory, uint32_t uses)
         uses = USE_LOOK;
     else if (!of->exists && !(uses & USE_CREATE))
         uses = uses & USE_LOOK ? USE_LOOK : USE_READ;
+    if (of->copy && !is_allowed (of, check_rights (of, uses)))
+        return false;
     if (of->copy)
         fetch_use (of->in, of->copy, of->exists || uses & USE_CREATE ? uses : USE_LOOK);
     else if (!strcmp (of->at, of->in->root.path) && uses & USE_LIST)
@@ -518,39 +583,113 @@ static uint32_t uses_of_open (uint64_t flags)
     return (appends ? USE_APPEND : USE_WRITE) | creates | follows;
 }
 
-/* Return the errno of the call, or 0. */
-static int use_opened (request *of, const struct call *call, uint64_t flags)
+static int access_of_open (uint64_t flags)
+{
+    if (uses_of_open (flags) & USE_LOOK)
+        return 0;
+    return ((flags & O_ACCMODE) != O_WRONLY ? R_OK : 0) |
+           ((flags & O_ACCMODE) != O_RDONLY || flags & O_TRUNC ? W_OK : 0);
+}
+
+static void use_opened (request *of, const struct call *call, uint64_t flags)
 {
     const uint32_t uses = uses_of_open (flags);
+    of->access = access_of_open (flags);
+    of->needs_directory = flags & O_DIRECTORY;
     of->only_reads =
         call->kind == OPENS && (uses & ~(uint32_t)NO_FOLLOW) == USE_READ && !(flags & O_DIRECTORY);
     if (!use_path (of, call->directory, call->path, uses) || !of->exists)
-        return 0;
+        return;
     of->may_wait = S_ISFIFO (of->status.st_mode) && !(flags & (O_NONBLOCK | O_PATH));
     if (!of->is_redirected)
-        return 0;
+        return;
     const char *path = of->copy ? table_key (of->copy) : of->at;
     if (!S_ISREG (of->status.st_mode)) {
         copy_abort (of->in, ABORT_HOST_PATH, path);
-        return 0;
+        return;
     }
     const int fd = open (of->at, (int)flags | O_CLOEXEC);
     if (fd < 0) {
         if (errno != EACCES)
             observer_fail (of->in);
-        return EACCES;
+        of->error = EACCES;
+        return;
     }
     added_descriptor added = {
         .id = of->asked.id, .source = (uint32_t)fd, .target_flags = flags & O_CLOEXEC};
-    while ((of->descriptor = ioctl (of->in->listener, ADD_DESCRIPTOR, &added)) < 0 &&
-           errno == EINTR)
+    while ((of->result = ioctl (of->in->listener, ADD_DESCRIPTOR, &added)) < 0 && errno == EINTR)
         continue;
-    const int error = of->descriptor < 0 ? errno : 0;
+    const int error = of->result < 0 ? errno : 0;
     close (fd);
     if (error && error != EMFILE && error != ENOENT &&
         error != ESRCH) /* two mean an interrupted call */
         copy_abort (of->in, ABORT_HOST_PATH, path);
-    return error;
+    of->error = error;
+}
+
+/* Find the copy that a descriptor stands for, without a use of it. `status` is the descriptor's. */
+static bool find_open_copy (request *of, int fd)
+{
+    const char *path = begin_at (of, fd) ? private_part (of) : NULL;
+    of->copy = path ? table_find (&of->in->items, path) : NULL;
+    return of->copy && lstat (of->at, &of->status) == 0 && item_is_original (of->copy, &of->status);
+}
+
+static void use_status (request *of, const struct call *call, uint64_t flags, uint32_t uses)
+{
+    struct statx extended;
+    const uint64_t *arguments = of->asked.arguments;
+    const bool takes_descriptor = call->path == NONE || flags & AT_EMPTY_PATH;
+    const bool is_found = use_path (of, call->directory, call->path, uses)
+                              ? of->copy && of->exists
+                              : takes_descriptor && !*of->rest && !of->error &&
+                                    find_open_copy (of, (int)arguments[call->directory]);
+    if (!is_found || !status_correct (of->copy, &of->status))
+        return;
+    if (call->kind == STATS) {
+        const uint64_t address = arguments[call->path == NONE ? 1 : call->path + 1];
+        of->result = write_memory (of, address, &of->status, sizeof of->status) ? 0 : -1;
+    } else if (statx (AT_FDCWD, of->at, (int)flags | AT_SYMLINK_NOFOLLOW, (unsigned)arguments[3],
+                      &extended) == 0) {
+        status_extend (&of->status, &extended);
+        of->result = write_memory (of, arguments[4], &extended, sizeof extended) ? 0 : -1;
+    }
+}
+
+static void use_test (request *of, const struct call *call, uint32_t uses)
+{
+    const int access = (int)of->asked.arguments[call->path + 1];
+    if (!use_path (of, call->directory, call->path, uses) || !of->copy || !of->exists || !access ||
+        access & ~(R_OK | W_OK | X_OK))
+        return;
+    of->result = 0;
+    of->error = rights_allow (of->in, of->copy, &of->status, access) ? 0 : EACCES;
+}
+
+/* `ls -l` asks each file for its security label and its ACL. That is no use of the user's attributes. */
+static void use_key (request *of, const struct call *call, uint32_t uses)
+{
+    if (read_string (of, of->asked.arguments[1], NAME_MAX) &&
+        (!strncmp (of->rest, "security.", strlen ("security.")) || !strcmp (of->rest, ACL_ACCESS) ||
+         !strcmp (of->rest, ACL_DEFAULT)))
+        uses &= ~(uint32_t)USE_XATTRS;
+    if (call->path != NONE || uses & USE_XATTRS)
+        use_path (of, call->directory, call->path, uses);
+}
+
+static void use_lock (request *of, const struct call *call)
+{
+    const int action = (int)of->asked.arguments[1];
+    const bool is_whole = call->number == SYS_flock;
+    short type = !is_whole || action & LOCK_UN ? F_UNLCK : action & LOCK_EX ? F_WRLCK : F_RDLCK;
+    if (!is_whole) /* the first member of a struct flock */
+        read_memory (of, of->asked.arguments[2], &type, sizeof type);
+    of->may_wait = type != F_UNLCK &&
+                   (is_whole ? !(action & LOCK_NB) : action == F_SETLKW || action == F_OFD_SETLKW);
+    if ((type == F_RDLCK || type == F_WRLCK) && find_open_copy (of, (int)of->asked.arguments[0]))
+        fetch_test_lock (of->in, of->copy,
+                         (lock_request){.type = (uint32_t)type, .is_whole = is_whole},
+                         of->may_wait);
 }
 
 static void use_interpreters (request *of)
@@ -569,12 +708,23 @@ static void use_two (request *of, const struct call *call, uint64_t flags)
     use_path (of, call->directory, call->path,
               !links ? moves : USE_WRITE | (flags & AT_SYMLINK_FOLLOW ? 0 : NO_FOLLOW));
     const item *source = of->copy && of->exists && !of->copy->is_dropped ? of->copy : NULL;
+    const bool is_missing = of->copy && !of->exists && !of->error;
+    const uint64_t device =
+        source ? rights_device (of->in, copy_parent_of (of->in, table_key (source))) : 0;
+    if (is_missing || of->error)
+        return;
     use_path (of, n == 1 ? NONE : call->directory + n, call->path + n,
               swaps            ? moves
               : links || flags ? MAKES
                                : USE_CREATE | REMOVES);
+    const uint64_t other =
+        of->copy && !of->copy->is_dropped
+            ? rights_device (of->in, copy_parent_of (of->in, table_key (of->copy)))
+            : 0;
+    if (device && other && device != other)
+        of->error = EXDEV;
     /* A file that is moved into a cache would be lost. */
-    if (source && of->copy && !links && of->copy->is_dropped && source->put.mode)
+    if (source && of->copy && !of->error && !links && of->copy->is_dropped && source->put.mode)
         copy_abort (of->in, ABORT_UNSUPPORTED, table_key (source));
 }
 
@@ -627,32 +777,72 @@ static void use_tracer (request *of, const struct call *call)
         copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
 }
 
-/* Return the errno with which the call fails; 0 = it gets `descriptor`, or the kernel carries it out. */
-static int examine (request *of)
+/* A watch would report the fetching of files, and no change on the submitter. */
+static void use_watch (request *of, const struct call *call, uint32_t uses)
+{
+    if (use_path (of, call->directory, call->path, uses) && of->copy && of->exists &&
+        !of->copy->is_dropped && item_is_original (of->copy, &of->status))
+        copy_abort (of->in, ABORT_UNSUPPORTED, table_key (of->copy));
+}
+
+static void use_call (request *of, const struct call *call)
+{
+    uint64_t flags = call->flags == NONE ? 0 : of->asked.arguments[call->flags];
+    const uint32_t uses = call->uses | (flags & AT_SYMLINK_NOFOLLOW ? NO_FOLLOW : 0);
+    switch (call->kind) {
+    case OPENS:
+    case OPENS_HOW:
+        if (call->kind == OPENS || read_memory (of, flags, &flags, sizeof flags))
+            use_opened (of, call, flags);
+        break;
+    case STATS:
+    case STATS_EXTENDED:
+        use_status (of, call, flags, uses);
+        break;
+    case TESTS:
+        use_test (of, call, uses);
+        break;
+    case WATCHES:
+        use_watch (of, call, uses);
+        break;
+    case GETS_KEY:
+        use_key (of, call, uses);
+        break;
+    case LOCKS:
+        use_lock (of, call);
+        break;
+    case RENAMES:
+    case LINKS:
+        use_two (of, call, (uint32_t)flags);
+        break;
+    case OWNS:
+        use_owner (of, call, uses);
+        break;
+    case ADDRESS:
+        use_address (of, call);
+        break;
+    case TRACES:
+    case HANDLES:
+        use_tracer (of, call);
+        break;
+    default:
+        of->needs_directory = call->kind == ENTERS;
+        of->access = call->kind == PLAIN ? 0 : call->kind == TRUNCATES ? W_OK : X_OK;
+        if (use_path (of, call->directory, call->path, uses) && call->kind == EXECUTES)
+            use_interpreters (of);
+    }
+}
+
+static void examine (request *of)
 {
     const struct call *call = find_call (of->asked.call);
     if (of->asked.architecture != ARCHITECTURE || of->asked.call >> 30 == 1 /* x32 */ ||
         (call ? call->kind == REFUSED : of->in->plan.may_retry))
         copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
     if (*of->in->aborted || !call || call->kind == ABSENT)
-        return ENOSYS;
-    uint64_t flags = call->flags == NONE ? 0 : of->asked.arguments[call->flags];
-    const uint32_t uses = call->uses | (flags & AT_SYMLINK_NOFOLLOW ? NO_FOLLOW : 0);
-    if (call->kind == OPENS_HOW && !read_memory (of, flags, &flags, sizeof flags))
-        return 0;
-    if (call->kind == OPENS || call->kind == OPENS_HOW)
-        return use_opened (of, call, flags);
-    if (call->kind == RENAMES || call->kind == LINKS)
-        use_two (of, call, (uint32_t)flags);
-    else if (call->kind == OWNS)
-        use_owner (of, call, uses);
-    else if (call->kind == TRACES || call->kind == HANDLES)
-        use_tracer (of, call);
-    else if (call->kind == ADDRESS)
-        use_address (of, call);
-    else if (use_path (of, call->directory, call->path, uses) && call->kind == EXECUTES)
-        use_interpreters (of);
-    return 0;
+        of->error = ENOSYS;
+    else
+        use_call (of, call);
 }
 
 struct pollfd copy_pollfd (const copy_tree *of)
@@ -680,20 +870,22 @@ void copy_serve (copy_tree *of, const struct pollfd *polled)
         return;
     }
     made.in = of;
-    made.only_reads = made.is_redirected = made.may_wait = false;
-    made.descriptor = -1;
+    made.needs_directory = made.only_reads = made.is_redirected = made.may_wait = false;
+    made.access = made.error = 0;
+    made.result = -1;
     made.asked = (pxi_seccomp_question){0};
     if (ioctl (of->listener, PXI_SECCOMP_RECEIVE, &made.asked) != 0)
         return; /* the caller was interrupted */
-    int error = examine (&made);
+    examine (&made);
     const bool waits =
         made.may_wait && !*of->aborted && tracer_lets_wait (&of->tracer, (pid_t)made.asked.pid);
     if (made.may_wait && !waits)
-        error = RESTART_CALL;
-    pxi_seccomp_answer answer = {
-        .id = made.asked.id, .error = -error, .flags = error ? 0 : PXI_SECCOMP_CONTINUE};
-    if (made.descriptor >= 0)
-        answer = (pxi_seccomp_answer){.id = made.asked.id, .value = made.descriptor};
+        made.error = RESTART_CALL;
+    pxi_seccomp_answer answer = {.id = made.asked.id, .error = -made.error};
+    if (!made.error && made.result < 0)
+        answer.flags = PXI_SECCOMP_CONTINUE;
+    else if (!made.error)
+        answer.value = made.result;
     if (*of->aborted) /* it may have left the process group */
         kill ((pid_t)made.asked.pid, SIGKILL);
     else if (!send_answer (of, &answer) && waits && !root_has_linux ("5.19"))

@@ -6,9 +6,11 @@
  *     interpreters.c  the files that the kernel opens to run a program
  *     links.c         hard links
  *     observer.c      the seccomp filter, and the paths in system calls
+ *     rights.c        the permissions of the submitting user
+ *     status.c        the fields of stat () that a copy cannot have
  *     tracer.c        signals that interrupt paused calls, with restarts.c
  *
- * All but copy.c serve only observed commands. */
+ * Commands that are not observed need only copy.c, links.c and rights_allow_result (). */
 #ifndef PXI_COMMANDS_WORKER_COPY_STATE_H
 #define PXI_COMMANDS_WORKER_COPY_STATE_H
 
@@ -63,19 +65,22 @@ typedef struct item {
     uint32_t original_uses;       /* those before the command removed or replaced the copy */
     const struct item *linked_to; /* the commit makes this name a hard link to that one */
     uint64_t
-        checked_ns;     /* when it was compared with the submitter's; 0 = not in this transaction */
-    uint64_t sum;       /* of the content before a USE_WRITE */
-    text sums;          /* of the blocks of a racy file */
-    uint64_t listed;    /* listing_sum () of a directory on the submitter */
-    bool keeps_content; /* it still has `sum` */
-    bool is_sparse;     /* a regular file whose content has not been fetched */
-    bool is_gone;       /* the command has removed or replaced the copy */
-    bool is_guess;      /* it is taken for missing, since the submitter cannot be asked */
-    bool is_stub;       /* it only completes a listing */
-    bool is_hosts;      /* a symbolic link to the host's own file */
-    bool is_listed;     /* a directory that has all its names */
-    bool is_dropped;    /* its changes stay on this host */
-    bool is_regrouped;  /* the commit has to set its group */
+        checked_ns;  /* when it was compared with the submitter's; 0 = not in this transaction */
+    uint64_t sum;    /* of the content before a USE_WRITE */
+    text sums;       /* of the blocks of a racy file */
+    uint64_t listed; /* listing_sum () of a directory on the submitter */
+    uint32_t n_subdirectories; /* that this host has put into a directory */
+    uint32_t tested_locks;     /* a bit for each kind of lock that the submitter was asked about */
+    bool has_rights;           /* `flags` has the permissions of the file that was put */
+    bool keeps_content;        /* it still has `sum` */
+    bool is_sparse;            /* a regular file whose content has not been fetched */
+    bool is_gone;              /* the command has removed or replaced the copy */
+    bool is_guess;             /* it is taken for missing, since the submitter cannot be asked */
+    bool is_stub;              /* it only completes a listing */
+    bool is_hosts;             /* a symbolic link to the host's own file */
+    bool is_listed;            /* a directory that has all its names */
+    bool is_dropped;           /* its changes stay on this host */
+    bool is_regrouped;         /* the commit has to set its group */
 } item;
 
 /* The facts of the submitter about a path. */
@@ -140,11 +145,22 @@ static inline bool is_within (const char *path, const char *directory)
     return size > 1 && !strncmp (path, directory, size) && (!path[size] || path[size] == '/');
 }
 
+/* Return true if a file in the private directory is still the copy of the submitter's. */
+static inline bool item_is_original (const item *of, const struct stat *status)
+{
+    return of->put.mode && of->sent.mode && !of->is_gone && !of->is_hosts && !of->is_stub &&
+           of->put.inode == status->st_ino;
+}
+
 /* ---- copy.c ----------------------------------------------------------------------------------- */
 
 char *copy_full_path (const copy_tree *in, const char *path, char full[FULL_SIZE]);
 /* NULL: the path is in /, or its directory is not known. */
 item *copy_parent_of (const copy_tree *in, const char *path);
+struct timespec copy_time_of (int64_t ns);
+/* Call these before and after this host adds or removes a name. Its directory then keeps its modification time. */
+int64_t copy_begin_naming (const copy_tree *in, const char *path);
+void copy_end_naming (const copy_tree *in, const char *path, int64_t mtime_ns, int n_directories);
 /* Unpack a RECORD_FILE. A regular file without content is left out, and that of an observed command is sparse. */
 bool copy_put (copy_tree *in, const record *file, const record *content, int source);
 /* Return the checksum of a file's content; 0 = it cannot be read. */
@@ -162,6 +178,8 @@ const record *fetch_fact (copy_tree *in, const char *path);
 item *fetch_name (copy_tree *in, const char *path, uint32_t uses);
 /* Fetch what a system call needs besides, and note the use. */
 void fetch_use (copy_tree *in, item *of, uint32_t uses);
+/* Abort if a process on the submitter holds a lock that is in the way of this one. */
+void fetch_test_lock (copy_tree *in, item *of, lock_request wanted, bool waits);
 void fetch_forget (copy_tree *in);
 
 /* ---- host.c: paths are this host's ------------------------------------------------------------ */
@@ -201,6 +219,27 @@ void links_examine (copy_tree *in);
 void observer_fail (copy_tree *in);
 /* Return true if the filter pauses the system call with this number. */
 bool observer_pauses (int number);
+
+/* ---- rights.c: `status` is that of the copy, and `access` has R_OK, W_OK and X_OK ---------------- */
+
+bool rights_allow (const copy_tree *in, const item *of, const struct stat *status, int access);
+/* Return the errno of a local access, or 0. Abort if only this host would refuse it. */
+int rights_check (copy_tree *in, const item *of, const struct stat *status, int access);
+/* The same for the uses that change a name or its attributes. `status` is NULL if the name is missing. */
+int rights_check_change (copy_tree *in, const item *of, const struct stat *status, uint32_t uses);
+/* Abort if a file cannot move along with its directory. */
+void rights_check_move (copy_tree *in, const item *of, const struct stat *status);
+/* After a command that was not observed, return true if a local run could have changed a name as that command has. */
+bool rights_allow_result (const copy_tree *in, const item *of);
+/* Return the device on which a directory is, or will be, on the submitter; 0 = it is not known. */
+uint64_t rights_device (const copy_tree *in, const item *directory);
+
+/* ---- status.c --------------------------------------------------------------------------------- */
+
+/* Turn the status of a copy into that of its original. False: the file is the command's own. */
+bool status_correct (const item *of, struct stat *status);
+/* Carry the corrections over to the result of statx (). */
+void status_extend (const struct stat *corrected, struct statx *extended);
 
 /* ---- tracer.c --------------------------------------------------------------------------------- */
 

@@ -1,0 +1,120 @@
+/* The permissions of the submitting user. All copies belong to this host's user, who may be root, and their directories
+ * are always open to that user. So the kernel would allow calls that fail in a local run. The observer answers such a
+ * call with the local error, and aborts the command where that error is not certain. */
+#include <errno.h>
+#include <unistd.h>
+
+#include "commands/worker/copy/state.h"
+
+/* Return the FILE_MAY_ flags and FILE_IS_OWNED. */
+static uint32_t rights_of (const copy_tree *in, const item *of, const struct stat *status)
+{
+    const mode_t mode = status->st_mode;
+    if (of->has_rights && item_is_original (of, status) && mode == of->put.mode)
+        return of->flags;
+    if (!in->plan.place->from.host.user)
+        return FILE_IS_OWNED | FILE_MAY_READ | FILE_MAY_WRITE |
+               (S_ISDIR (mode) || mode & 0111 ? FILE_MAY_EXECUTE : 0);
+    return FILE_IS_OWNED | (mode & S_IRUSR ? FILE_MAY_READ : 0) |
+           (mode & S_IWUSR ? FILE_MAY_WRITE : 0) | (mode & S_IXUSR ? FILE_MAY_EXECUTE : 0);
+}
+
+bool rights_allow (const copy_tree *in, const item *of, const struct stat *status, int access)
+{
+    const uint32_t needed = (access & R_OK ? FILE_MAY_READ : 0) |
+                            (access & W_OK ? FILE_MAY_WRITE : 0) |
+                            (access & X_OK ? FILE_MAY_EXECUTE : 0);
+    return S_ISLNK (status->st_mode) || !(needed & ~rights_of (in, of, status));
+}
+
+int rights_check (copy_tree *in, const item *of, const struct stat *status, int access)
+{
+    if (!rights_allow (in, of, status, access))
+        return EACCES;
+    if ((mode_t)access << 6 & ~status->st_mode && geteuid ())
+        copy_abort (in, ABORT_UNSUPPORTED, table_key (of)); /* only this host would refuse it */
+    return 0;
+}
+
+/* Return the errno with which a name cannot be added to its directory, or removed from it. `status` is NULL if the name
+ * is missing. */
+static int check_directory (copy_tree *in, const item *of, const struct stat *status)
+{
+    char full[FULL_SIZE];
+    struct stat above;
+    const item *parent = copy_parent_of (in, table_key (of));
+    if (!parent || lstat (copy_full_path (in, table_key (parent), full), &above) != 0)
+        return 0;
+    const int error = rights_check (in, parent, &above, W_OK);
+    const bool is_protected =
+        status && above.st_mode & S_ISVTX &&
+        !((rights_of (in, parent, &above) | rights_of (in, of, status)) & FILE_IS_OWNED);
+    return error ? error : is_protected ? EPERM : 0;
+}
+
+/* The log has a moved file as a new one, with the copy's mode and the user as its owner. A mount point has another
+ * device than its directory. */
+static bool is_reproduced (const copy_tree *in, const item *of, const struct stat *status,
+                           uint32_t uses)
+{
+    const item *parent = copy_parent_of (in, table_key (of));
+    if (!item_is_original (of, status) || of->is_dropped)
+        return true;
+    if (uses & (USE_SET | USE_MOVE) &&
+        (!(rights_of (in, of, status) & FILE_IS_OWNED) || of->put.mode != of->sent.mode))
+        return false;
+    return !(uses & (USE_REMOVE | USE_MOVE)) || !S_ISDIR (status->st_mode) || !parent ||
+           rights_device (in, parent) == rights_device (in, of);
+}
+
+void rights_check_move (copy_tree *in, const item *of, const struct stat *status)
+{
+    if (!is_reproduced (in, of, status, USE_MOVE))
+        copy_abort (in, ABORT_UNSUPPORTED, table_key (of));
+}
+
+int rights_check_change (copy_tree *in, const item *of, const struct stat *status, uint32_t uses)
+{
+    const int error =
+        uses & (status ? USE_REMOVE | USE_MOVE : USE_CREATE) ? check_directory (in, of, status) : 0;
+    if (!error && status && !is_reproduced (in, of, status, uses))
+        copy_abort (in, ABORT_UNSUPPORTED, table_key (of));
+    return error;
+}
+
+static bool may_write (const item *of)
+{
+    return of->flags & FILE_MAY_WRITE ||
+           (of->flags & FILE_IS_OWNED && of->now.mode != of->put.mode);
+}
+
+static bool was_moved (const copy_tree *in, const item *of)
+{
+    TABLE_EACH (const item, at, &in->items) {
+        if (at->now.mode && at->now.inode == of->put.inode && at->now.mtime_ns == of->put.mtime_ns)
+            return true;
+    }
+    return false;
+}
+
+/* The owner of a read-only file may have allowed writes for a while. */
+bool rights_allow_result (const copy_tree *in, const item *of)
+{
+    const item *parent = copy_parent_of (in, table_key (of));
+    const bool is_renamed = !of->put.mode != !of->now.mode || of->put.inode != of->now.inode;
+    if (!is_renamed)
+        return of->flags & FILE_IS_OWNED || file_state_holds (&of->put, &of->now) ||
+               (may_write (of) && of->now.mode == of->put.mode);
+    if (of->put.mode && !(of->flags & FILE_IS_OWNED) && was_moved (in, of))
+        return false;
+    return !parent || !parent->put.mode ||
+           (may_write (parent) &&
+            (!S_ISDIR (of->put.mode) || of->sent.device == parent->sent.device));
+}
+
+uint64_t rights_device (const copy_tree *in, const item *directory)
+{
+    while (directory && (!directory->has_rights || directory->is_gone))
+        directory = copy_parent_of (in, table_key (directory));
+    return directory ? directory->sent.device : 0;
+}
