@@ -105,6 +105,8 @@ test('cluster-numbers', pytest, args: files('commands/test_numbers.py'), protoco
   timeout: 600, depends: [cluster_fixture_needs, peer_tune])
 test('cluster-old-programs', pytest, args: files('commands/test_old_programs.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: cluster_fixture_needs)
+test('cluster-file-observations', pytest, args: files('commands/test_file_observations.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: cluster_fixture_needs)
 test('cluster-file-times', pytest, args: files('commands/test_file_times.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: cluster_fixture_needs)
 test('cluster-file-server', pytest, args: files('commands/test_file_server.py'), protocol: 'tap', suite: 'cluster',
