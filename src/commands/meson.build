@@ -45,6 +45,7 @@ commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'c
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', 'worker/gate.c', 'worker/sampling.c',
   'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/links.c', 'worker/copy/observer.c',
+  'worker/copy/calls.c', 'worker/copy/request.c',
   'worker/copy/interpreters.c', 'worker/copy/restarts.c', 'worker/copy/rights.c', 'worker/copy/status.c', 'worker/copy/tracer.c',
   'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
   'worker/download.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
@@ -58,7 +59,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',
-  input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/restarts.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
+  input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/request.h', 'worker/copy/restarts.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
     'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/estimate.h', 'protocol/outage.h',
     'protocol/pacing.c', 'protocol/pacing.h', 'protocol/rerun.c', 'protocol/rerun.h', 'protocol/modes.h',
     'protocol/system.c', 'protocol/system.h',

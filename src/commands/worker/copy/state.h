@@ -1,11 +1,13 @@
 /* The state of copy mode.
  *
+ *     calls.c         the seccomp filter, and what each system call uses
  *     copy.c          the private directory, and its log
  *     fetch.c         facts about the submitter's files, and copies on demand
  *     host.c          paths outside the private directory
  *     interpreters.c  the files that the kernel opens to run a program
  *     links.c         hard links
- *     observer.c      the seccomp filter, and the paths in system calls
+ *     observer.c      the start of a command, and its paused calls
+ *     request.c       the paths in a paused call
  *     rights.c        the permissions of the submitting user
  *     status.c        the fields of stat () that a copy cannot have
  *     tracer.c        signals that interrupt paused calls, with restarts.c
@@ -217,8 +219,6 @@ void links_examine (copy_tree *in);
 
 /* Kill the command after a fault of this host, which errno has. */
 void observer_fail (copy_tree *in);
-/* Return true if the filter pauses the system call with this number. */
-bool observer_pauses (int number);
 
 /* ---- rights.c: `status` is that of the copy, and `access` has R_OK, W_OK and X_OK ---------------- */
 

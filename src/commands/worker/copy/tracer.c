@@ -29,8 +29,8 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "base/wait.h"
+#include "commands/worker/copy/request.h"
 #include "commands/worker/copy/restarts.h"
-#include "commands/worker/copy/state.h"
 
 enum {
     THREADS_MAX = 1 << 22,        /* the kernel's limit of thread ids */
@@ -97,7 +97,7 @@ static bool is_ignored (pid_t thread, int signal)
 static int deliver (tracer_memory *shared, pid_t thread, int signal, int *status)
 {
     const stopped_call call = restarts_examine (thread);
-    if (call.how == INTERRUPTED && observer_pauses (call.number) &&
+    if (call.how == INTERRUPTED && calls_is_paused (call.number) &&
         shared->marks[thread] != MAY_WAIT &&
         (!restarts_need_handler || handles_any (thread, SIGNAL (signal))))
         return restarts_repeat (thread, signal, status);
