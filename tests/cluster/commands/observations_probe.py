@@ -91,7 +91,7 @@ def evaluate(step, names):
 
 
 class Descriptor(int):
-    """Its number is no result."""
+    """A file descriptor, whose number differs between runs."""
 
 
 if __name__ == '__main__':

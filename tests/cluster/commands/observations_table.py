@@ -1,4 +1,4 @@
-"""What a command can observe of files, in each file mode. test_file_observations.py checks every cell.
+"""The observations of files that a command can make, in each file mode. test_file_observations.py checks every cell.
 
     python3 observations_table.py      rewrites the table in docs/reference/observations.md
 

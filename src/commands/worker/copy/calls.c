@@ -1,7 +1,7 @@
-/* The system calls that the observer pauses, and what each of them uses. The kernel then carries out the unchanged call.
- * The observer answers a call itself only where the kernel's answer would be wrong: with the corrected status of a copy,
- * with the error that the user's permissions give, or with a descriptor of the copy for a file that is opened by its
- * absolute path. */
+/* The system calls that the observer pauses, and what each of them uses. The kernel then carries out the unchanged
+ * call. The observer answers a call itself only where the kernel's answer would be wrong: with the corrected status
+ * of a copy, with the error that the user's permissions give, or with a descriptor of the copy for a file that is
+ * opened by its absolute path. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>

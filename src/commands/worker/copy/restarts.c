@@ -1,6 +1,7 @@
-/* The registers of an interrupted thread. On x86-64, the kernel decides about a restart after the tracer's turn, by the
- * result of the call, which the tracer can change. On AArch64, the kernel has rewound the call before the tracer's turn,
- * and undoes that for a handler without SA_RESTART. The tracer then corrects the context that the handler returns to. */
+/* The registers of an interrupted thread. On x86-64, the kernel decides about a restart after the tracer's turn, by
+ * the result of the call, which the tracer can change. On AArch64, the kernel has rewound the call before the
+ * tracer's turn, and undoes that for a handler without SA_RESTART. The tracer then corrects the context that the
+ * handler returns to. */
 #include "commands/worker/copy/restarts.h"
 
 #include <elf.h>

@@ -29,8 +29,8 @@ int restarts_repeat (pid_t thread, int signal, int *status);
 bool restarts_continue (pid_t thread, interruption how);
 /* Return true if the thread is in a continued write (), and so has to stop at the entry and the end of that call. */
 bool restarts_is_writing (pid_t thread);
-/* Complete the result of a continued write (). Call this first at a thread's end, and at each of its stops but the entry
- * of a call. */
+/* Complete the result of a continued write (). Call this first at a thread's end, and at each of its stops but the
+ * entry of a call. */
 void restarts_update (pid_t thread);
 
 #endif

@@ -1,7 +1,8 @@
-/* The tracer keeps signals from interrupting paused calls. The kernel lets any signal end the wait for the observer, and
- * a handler without SA_RESTART then turns a stat () into EINTR. So a process traces all threads of the command, with
- * stops only for signals and new threads, and has such a call repeated after the handler. To the command, the signal
- * has arrived just before the call. The tracer is no thread, since a wait for the command would then report its stops.
+/* The tracer keeps signals from interrupting paused calls. The kernel lets any signal end the wait for the observer,
+ * and a handler without SA_RESTART then turns a stat () into EINTR. So a process traces all threads of the command,
+ * with stops only for signals and new threads, and has such a call repeated after the handler. To the command, the
+ * signal has arrived just before the call. The tracer is no thread, since a wait for the command would then report
+ * its stops.
  *
  * A call that waits by itself, as for a FIFO, must keep its EINTR. The observer has such a call restarted with stops at
  * its entry and its end, and marks the thread when it resumes the call. The mark lasts until the thread's next call.
