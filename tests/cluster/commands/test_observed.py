@@ -387,10 +387,10 @@ def test_a_file_that_is_left_in_a_temporary_directory_is_named(site):
 
 
 def test_paths_are_read_without_process_vm_readv(bare):
-    bare.add_worker(bare.build / 'tests/cluster/deny', 'eperm', 'process_vm_readv', '--')
+    bare.add_worker(bare.build / 'tests/cluster/deny', 'eperm', 'process_vm_readv', 'process_vm_writev', '--')
     (bare.work / 'scale').write_text('10\n')
     require_observer(bare)
-    assert bare.script('cat scale').stdout == '10\n'
+    assert bare.script('stat -c %b scale; cat scale').stdout == '8\n10\n'
 
 
 def test_a_host_that_cannot_observe_works_as_released(bare):

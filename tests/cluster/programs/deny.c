@@ -28,6 +28,7 @@ static const struct {
     {"inotify_init1", SYS_inotify_init1},
     {"flock", SYS_flock},
     {"process_vm_readv", SYS_process_vm_readv},
+    {"process_vm_writev", SYS_process_vm_writev},
     {"ptrace", SYS_ptrace},
     {"unshare", SYS_unshare},
 };
