@@ -43,7 +43,7 @@ stopped_call restarts_examine (pid_t thread)
 {
     struct user_regs_struct all;
     if (ptrace (PTRACE_GETREGS, thread, NULL, &all) != 0 || (int)all.orig_rax < 0)
-        return (stopped_call){NOT_INTERRUPTED};
+        return (stopped_call){.how = NOT_INTERRUPTED};
     const long result = (long)all.rax;
     const bool is_short = all.orig_rax == SYS_write && result > 0 && all.rax < all.rdx;
     return (stopped_call){result == RESTART_BY_FLAG                       ? INTERRUPTED
@@ -123,7 +123,7 @@ stopped_call restarts_examine (pid_t thread)
 {
     struct user_regs_struct all;
     if (!get_registers (thread, &all))
-        return (stopped_call){NOT_INTERRUPTED};
+        return (stopped_call){.how = NOT_INTERRUPTED};
     const unsigned long long *x = all.regs;
     const bool is_short =
         x[8] == SYS_write && x[0] && x[0] < x[2] && is_call_at (thread, all.pc - 4);
@@ -155,7 +155,7 @@ int restarts_repeat (pid_t thread, int signal, int *status)
 
 stopped_call restarts_examine (pid_t thread)
 {
-    return (stopped_call){NOT_INTERRUPTED};
+    return (stopped_call){.how = NOT_INTERRUPTED};
 }
 
 int restarts_repeat (pid_t thread, int signal, int *status)
