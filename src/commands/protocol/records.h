@@ -151,10 +151,11 @@ enum {
     /* Checksums cover all that it read, and `offset` is the ownership. For a symbolic link, `offset` is half the
      * checksum of its target. */
     SAW_IS_SUMMED = 1 << 12,
-    SAW_IS_STAMPED = 1 << 13, /* the checksums need no comparison while the ctime is the same */
-    SAW_IS_REREAD = 1 << 14,  /* the command has also read an earlier version */
+    SAW_IS_STAMPED = 1 << 13,   /* the checksums need no comparison while the ctime is the same */
+    SAW_IS_REREAD = 1 << 14,    /* the command has also read an earlier version */
+    SAW_IS_PUBLISHED = 1 << 20, /* a live file, as the command has left it */
     SAW_ONLY_DIRECTORIES = 1 << 21, /* of a listing: other names do not count */
-    SAW_IS_PUBLISHED = 1 << 20,     /* a live file, as the command has left it */
+    SAW_SIZE = 1 << 22,             /* with SAW_EMPTINESS: -j 1 validates the exact size */
 };
 
 /* The optional bytes of a SAW_EMPTINESS: the file may have stopped being empty, unless it begins with the line that the

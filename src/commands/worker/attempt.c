@@ -218,6 +218,10 @@ bool attempt_open_copy (work *of)
         variables_get ((char *const *)(uintptr_t)of->place.ambient, "HOME", strlen ("HOME"));
     if (!of->copy && !(of->copy = copy_new (plan->server != COMMAND_ENDS)))
         return false;
+    const bool may_retry = plan->has_fallback && !plan->has_need && !plan->is_detached;
+    const system_use system = of->setup->system > SYSTEM_WARNS
+                                  ? (may_retry ? SYSTEM_ABORTS : SYSTEM_WARNS)
+                                  : of->setup->system;
     if (attempt_is_observed (of))
         copy_observe (of->copy, &(copy_plan){.place = &of->place,
                                              .home = home ? home : "",
@@ -225,8 +229,8 @@ bool attempt_open_copy (work *of)
                                              .ask = attempt_can_ask (of) ? attempt_look : NULL,
                                              .context = of,
                                              .store = of->store,
-                                             .may_retry = plan->has_fallback && !plan->has_need &&
-                                                          !plan->is_detached,
+                                             .system = system,
+                                             .may_retry = may_retry,
                                              .is_once = plan->once,
                                              .is_detached = plan->is_detached,
                                              .is_driven = plan->is_driven});

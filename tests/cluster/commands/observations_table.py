@@ -78,7 +78,10 @@ ROWS = {'Reading': [
     Row('`getxattr`, `listxattr`, without attributes', "listxattr('file'); getxattr('file', 'user.a')"),
     Row('`getxattr`, `listxattr`, with attributes', "listxattr('noted'); getxattr('noted', 'user.a')", ABORTS,
         copy=COPIES),
-    Row('reading an ACL', "getxattr('listed', key := 'system.posix_acl_access'); getxattr('file', key)",
+    Row('reading an ACL as the first use of a file with one', "getxattr('listed', 'system.posix_acl_access')",
+        root=ABORTS, observed=OWNERS, copy=OWNERS),
+    Row('reading an ACL', "stat('listed').st_size; getxattr('listed', key := 'system.posix_acl_access'); "
+        "getxattr('file', key)",
         observed=OWNERS, copy=OWNERS),
     Row('opening an existing FIFO, socket or device', "open('fifo', O_RDWR)", ABORTS, copy=COPIES),
     Row('`inotify`, for own changes', """(n := c('inotify_init')) and 0; c('inotify_add_watch', n, 'tree', 0x300);

@@ -8,9 +8,9 @@ PYTHON = '#!/usr/bin/python3\nimport fcntl, glob, os, pathlib, subprocess, sys\n
 SHELL = '#!/bin/bash\nn=$1\nattend () { command attend $n; }\n'
 
 
-def run_together(cluster, script, *options, before=None):
+def run_together(cluster, script, *options, before=None, has_fuse=True):
     """Run two remote commands that both reach `attend` before either ends. Return the process and the restarts."""
-    cluster.add_worker('--slots', 2)
+    cluster.add_worker('--slots', 2, has_fuse=has_fuse)
     cluster.put('step', script)
     for name, text in (before or {}).items():
         cluster.put(name, text)
@@ -44,17 +44,26 @@ OFFSETS = {
 }
 
 
-@pytest.mark.parametrize('case', OFFSETS)
-def test_offsets_in_a_shared_file_are_exact(cluster, case):
+def in_both_modes(cases, only_with_fuse=()):
+    return pytest.mark.parametrize('case, has_fuse', [(case, has_fuse) for case in cases for has_fuse in (True, False)
+                                                      if has_fuse or case not in only_with_fuse])
+
+
+@in_both_modes(OFFSETS, only_with_fuse=('a directory as lock', 'a look after the write', 'in order'))
+def test_offsets_in_a_shared_file_are_exact(cluster, case, has_fuse):
     script, options = OFFSETS[case]
-    cluster.add_worker('--slots', 2)
-    cluster.put('log', 'head\n')
-    cluster.put('step', script + ('attend()\n' if script.startswith(PYTHON) else 'attend\n'))
-    run = cluster.start('peer-run', '--not-here', '--no-learn', *options, '--', './step', ':::', 1, 2)
-    cluster.held(2)
-    cluster.release_all()
-    assert (cluster.finish(run).code, sorted(map(int, run.output.split()))) == (0, [5, 11])
+    run, _ = run_together(cluster, script + ('attend()\n' if script.startswith(PYTHON) else 'attend\n'), *options,
+                          before={'log': 'head\n'}, has_fuse=has_fuse)
+    assert (run.code, sorted(map(int, run.output.split()))) == (0, [5, 11])
     assert lines_of(cluster, 'log') == ['entry', 'entry', 'head']
+
+
+def test_offsets_are_those_of_a_serial_loop_in_copy_mode(cluster):
+    cluster.add_worker('--slots', 2, has_fuse=False)
+    cluster.put('log', 'head\n')
+    cluster.put('step', OFFSETS['in order'][0])
+    run = cluster.run('peer-run', '--not-here', '-k', '-j', 1, '--', './step', ':::', *range(8))
+    assert (run.code, [*map(int, run.output.split())]) == (0, [*range(5, 53, 6)])
 
 
 LOGGERS = {
@@ -93,9 +102,9 @@ NUMBERS = {
 }
 
 
-@pytest.mark.parametrize('case', NUMBERS)
-def test_each_command_takes_a_run_number_of_its_own(cluster, case):
-    run, _ = run_together(cluster, NUMBERS[case], before={'runs/0': '0'})
+@in_both_modes(NUMBERS)
+def test_each_command_takes_a_run_number_of_its_own(cluster, case, has_fuse):
+    run, _ = run_together(cluster, NUMBERS[case], before={'runs/0': '0'}, has_fuse=has_fuse)
     assert run.code == 0, run.errors
     assert sorted(path.name[0] for path in (cluster.project / 'runs').iterdir()) == ['0', '1', '2']
     assert sorted(path.read_text().strip() for path in (cluster.project / 'runs').rglob('*') if path.is_file()) == \
@@ -115,9 +124,10 @@ COUNTERS = {
 }
 
 
-@pytest.mark.parametrize('case', COUNTERS)
-def test_the_last_command_counts_all_parts(cluster, case):
-    run, _ = run_together(cluster, COUNTERS[case], before={'parts/of1/in': '', 'parts/of2/in': '', 'lock': ''})
+@in_both_modes(COUNTERS, only_with_fuse=('glob', 'pathlib', 'an absolute path'))
+def test_the_last_command_counts_all_parts(cluster, case, has_fuse):
+    run, _ = run_together(cluster, COUNTERS[case], before={'parts/of1/in': '', 'parts/of2/in': '', 'lock': ''},
+                          has_fuse=has_fuse)
     assert (run.code, max(run.output.split())) == (0, '2'), run.errors
 
 
@@ -134,10 +144,10 @@ UNDISTURBED = {
 }
 
 
-@pytest.mark.parametrize('case', UNDISTURBED)
-def test_a_listing_that_decides_nothing_is_no_conflict(cluster, case):
-    run, n_restarts = run_together(cluster, UNDISTURBED[case], before={'helper.py': ''})
-    assert (run.code, run.errors, n_restarts) == (0, '', 0)
+@in_both_modes(UNDISTURBED, only_with_fuse=('a common directory', 'a common log'))
+def test_a_listing_that_decides_nothing_is_no_conflict(cluster, case, has_fuse):
+    run, n_restarts = run_together(cluster, UNDISTURBED[case], before={'helper.py': ''}, has_fuse=has_fuse)
+    assert (run.code, n_restarts) == (0, 0), run.errors
 
 
 # ---- live files

@@ -134,6 +134,27 @@ def test_a_command_that_may_not_borrow_gets_a_warning(cluster, options):
     assert 'warning: a command on far1 does not find /usr/bin/shout, which this host has' in run.errors
 
 
+def test_copy_mode_warns_of_a_missing_program(cluster):
+    cluster.add_worker(has_fuse=False)
+    install_shout(cluster.near)
+    run = run_step(cluster, 'echo a | shout 2>/dev/null | cat', '--not-here')
+    assert (run.code, run.output) == (0, '') and 'does not find /usr/bin/shout' in run.errors
+
+
+def test_copy_mode_moves_a_call_that_misses_a_program_to_the_submitter(cluster):
+    worker = cluster.add_worker(has_fuse=False)
+    install_shout(cluster.near)
+    cluster.put('main.py', 'import subprocess\nfrom peerexecutor import PeerExecutor\n'
+                           'def call(n):\n    return subprocess.getoutput(f"attend {n}; echo a | shout")\n'
+                           'if __name__ == "__main__":\n    with PeerExecutor("-j", "2") as pool:\n'
+                           '        print(*pool.map(call, range(6)))\n')
+    run = cluster.start('python3', 'main.py')
+    cluster.held(on=worker)
+    cluster.release_all()
+    assert (cluster.finish(run).code, run.output) == (0, 'A A A A A A\n')
+    assert '/usr/bin/shout, which that host lacks' in run.errors
+
+
 def test_another_architecture_gets_a_warning(cluster):
     cluster.add_worker()
     install_shout(cluster.near)

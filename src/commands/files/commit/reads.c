@@ -36,11 +36,16 @@ static commit_answer take_locks (transaction *in, const record *saw)
     return COMMIT_DONE;
 }
 
-/* Commands that link one input do not conflict, but a serial loop would see the links of the earlier ones. */
-static bool has_other_links (const transaction *in, const record *saw, const file_state *now)
+/* Commands that link one input, or append to one log, do not conflict. But a serial loop would see what the earlier ones
+ * have added. */
+static bool is_out_of_order (const transaction *in, const record *saw, const file_state *now)
 {
-    return in->plan->is_ordered && S_ISREG (saw->state.mode) && saw->state.inode == now->inode &&
-           !(saw->flags & (SAW_EMPTINESS | SAW_IDENTITY)) && saw->state.n_links != now->n_links;
+    if (!in->plan->is_ordered || (saw->flags & SAW_IDENTITY))
+        return false;
+    if (saw->flags & SAW_EMPTINESS)
+        return (saw->flags & SAW_SIZE) && saw->state.size != now->size;
+    return S_ISREG (saw->state.mode) && saw->state.inode == now->inode &&
+           saw->state.n_links != now->n_links;
 }
 
 static commit_answer check_saw (transaction *in, const record *saw)
@@ -52,7 +57,7 @@ static commit_answer check_saw (transaction *in, const record *saw)
     commit_answer answer =
         saw->flags & (SAW_LOCKED | SAW_FLOCKED) ? take_locks (in, saw) : COMMIT_DONE;
     if (!answer &&
-        (changes_since (&in->facts, saw, &now) == CHANGES_REAL || has_other_links (in, saw, &now)))
+        (changes_since (&in->facts, saw, &now) == CHANGES_REAL || is_out_of_order (in, saw, &now)))
         return transaction_refuse (
             in, saw->flags & SAW_IS_PUBLISHED ? ABORT_SHARED_LIVE : ABORT_CHANGED, saw->path);
     return answer;

@@ -331,6 +331,9 @@ static void use_lock (request *of, const struct call *call)
         fetch_test_lock (of->in, of->copy,
                          (lock_request){.type = (uint32_t)type, .is_whole = is_whole},
                          of->may_wait);
+    /* A new file with data is the command's own output. */
+    of->in->has_locked |= type == F_WRLCK && of->copy && !of->copy->is_dropped &&
+                          (of->copy->put.mode || !of->status.st_size);
 }
 
 static void use_interpreters (request *of)

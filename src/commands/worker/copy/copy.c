@@ -700,6 +700,7 @@ static void add_emptiness (const copy_tree *in, const item *of, int fd, text *to
         saw.bytes = &first;
         saw.size = sizeof first;
     }
+    saw.flags |= in->plan.ask && !in->plan.is_once ? SAW_SIZE : 0;
     if (has_looked || !in->plan.is_once)
         record_add (to, &saw);
 }
@@ -711,13 +712,17 @@ static void add_observed_reads (const copy_tree *in, const item *of, change how,
     const bool is_replaced = how == REPLACED && of->put.mode;
     if (of->is_dropped && !(of->is_guess && (of->is_hosts || !of->now.mode)))
         return;
-    if (how == APPENDED && !has_read)
+    /* The observer does not see which lock guards which file, or whether a program asks for its position. */
+    const bool needs_size = how == APPENDED && in->has_locked && in->plan.ask && !in->plan.is_once;
+    if (how == APPENDED && !has_read && !needs_size)
         add_emptiness (in, of, fd, to);
-    else if (of->uses & (USE_LOOK | USE_READ | USE_WRITE | USE_SET) || is_replaced || of->is_hosts)
+    else if (needs_size || of->uses & (USE_LOOK | USE_READ | USE_WRITE | USE_SET) || is_replaced ||
+             of->is_hosts)
         record_add (to, &(record){RECORD_SAW, has_read ? SAW_CONTENT : 0, 0, of->sent, path,
                                   of->sums.bytes, has_read ? of->sums.size : 0});
     /* The listing in a snapshot may be older than the command. */
-    const bool is_strict = is_replaced || (!in->plan.ask && !in->plan.is_detached);
+    const bool is_strict =
+        is_replaced || of->is_binding || (!in->plan.ask && !in->plan.is_detached);
     if (of->is_listed && (of->uses & USE_LIST || is_replaced))
         record_add (to, &(record){RECORD_SAW_LISTING, is_strict ? SAW_STRICT : 0, of->listed,
                                   .path = path});
@@ -980,6 +985,8 @@ bool copy_collect (copy_tree *from, char *const *returns, int log)
     if (*from->aborted)
         record_add (&records, &(record){RECORD_ABORT, from->cause, .path = from->aborted});
     add_absent (from, &records);
+    if (!*from->aborted)
+        listings_add_claims (from, &records);
     for (const part *which = parts; !*from->aborted && which < parts + 5; which++) {
         for (size_t i = 0; is_done && i < n; i++)
             is_done =

@@ -61,6 +61,7 @@ typedef struct copy_plan {
     vroot_ask_fn *ask; /* NULL = there are only snapshots */
     void *context;
     int store;                            /* commands/worker/store.h; 0 = none */
+    system_use system;                    /* no more than SYSTEM_ABORTS */
     bool may_retry;                       /* an aborted command runs on the submitter */
     bool is_once, is_detached, is_driven; /* as in command_plan */
 } copy_plan;

@@ -139,6 +139,12 @@ static void ask_for (copy_tree *in, record_kind kind, const char *path)
     ask_for_facts (in, &request, path);
 }
 
+bool fetch_was_listed (const copy_tree *in, const char *directory, const char *leaf)
+{
+    const fact *known = table_find (&in->facts, directory);
+    return known && table_find (&known->names, leaf);
+}
+
 const record *fetch_fact (copy_tree *in, const char *path)
 {
     const fact *of = table_find (&in->facts, path);
@@ -623,6 +629,8 @@ void fetch_use (copy_tree *in, item *of, uint32_t uses)
     of->uses |= uses;
     of->original_uses |= is_original ? uses : 0;
     in->is_changed |= (uses & USES_THAT_CHANGE) != 0;
+    if (uses & USES_THAT_CHANGE)
+        listings_note_change (in, of);
 }
 
 /* The submitter takes no lock for a copy, so a change that another holder makes later is a conflict. A command that
@@ -655,7 +663,7 @@ void fetch_test_lock (copy_tree *in, item *of, lock_request wanted, bool waits)
 /* ---- the next transaction --------------------------------------------------------------------- */
 
 /* A read lease is refused while a descriptor or a mapping can write to the file. */
-static bool has_writer (const char *full)
+bool fetch_has_writer (const char *full)
 {
     const int fd = open (full, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     const bool has = fd >= 0 && fcntl (fd, F_SETLEASE, F_RDLCK) != 0;
@@ -705,7 +713,8 @@ static void rebase_item (copy_tree *in, item *of, bool evicts)
     }
     of->tested_locks = 0;
     copy_full_path (in, path, full);
-    const bool is_open = S_ISREG (of->put.mode) && of->uses & USES_OF_WRITERS && has_writer (full);
+    const bool is_open =
+        S_ISREG (of->put.mode) && of->uses & USES_OF_WRITERS && fetch_has_writer (full);
     of->uses = is_open ? of->uses & USES_OF_WRITERS : of->is_guess ? of->uses & USE_LOOK : 0;
     of->original_uses = is_open ? of->uses : 0;
     of->linked_to = NULL;
@@ -731,6 +740,7 @@ void copy_rebase (copy_tree *of, record_reader written)
     table_clear (&of->warnings);
     if (!was_used)
         return;
+    listings_rebase (of);
     for (record told; record_next (&written, &told);)
         learn (of, &told);
     of->is_used = of->is_changed = false;

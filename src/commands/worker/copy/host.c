@@ -9,6 +9,7 @@
 
 #include "base/print.h"
 #include "commands/worker/copy/state.h"
+#include "commands/worker/misses.h"
 
 enum { WARNINGS_MAX = 16 /* of one transaction */ };
 
@@ -303,6 +304,16 @@ static void use_present (copy_tree *in, const char *path, const struct stat *sta
         host_warn (in, COMMAND_WARNS_OF_PATH, path);
 }
 
+void host_miss_software (copy_tree *in, const char *path)
+{
+    abort_cause cause;
+    const copy_plan *plan = &in->plan;
+    const misses all = {plan->system, &plan->place->from, plan->ask, plan->context};
+    if (plan->system && plan->ask && system_has (system_software, path) &&
+        !misses_note (&all, path, &cause))
+        copy_abort (in, cause, path);
+}
+
 void host_use (copy_tree *in, const char *path, const struct stat *status, uint32_t uses)
 {
     if (host_is_system (in, path)) {
@@ -311,6 +322,8 @@ void host_use (copy_tree *in, const char *path, const struct stat *status, uint3
                              !strstr (path, "/__pycache__") && !is_within (path, "/var/cache");
         if (changes && in->plan.may_retry)
             copy_abort (in, ABORT_NOT_WRITABLE, path);
+        else if (!status && !changes)
+            host_miss_software (in, path);
     } else if (is_provided (in, path)) {
         return;
     } else if (host_is_own (in, path)) {

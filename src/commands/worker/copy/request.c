@@ -196,7 +196,7 @@ static bool resolve (request *of, uint32_t uses)
     }
 }
 
-/* Most calls only read the system, and need no system call of the observer. */
+/* Most calls only read the system, and need not be resolved. */
 static bool is_harmless (const request *of, uint32_t uses)
 {
     return !(uses & USES_THAT_CHANGE) && host_is_system (of->in, of->rest) &&
@@ -218,7 +218,12 @@ static int check_rights (const request *of, uint32_t uses)
 bool request_use_rest (request *of, int directory, uint32_t uses)
 {
     of->copy = NULL;
-    if (is_harmless (of, uses) || (*of->rest != '/' && !request_begin_at (of, directory)))
+    if (is_harmless (of, uses)) {
+        if (of->in->plan.system && access (of->rest, F_OK) != 0 && errno == ENOENT)
+            host_miss_software (of->in, of->rest);
+        return false;
+    }
+    if (*of->rest != '/' && !request_begin_at (of, directory))
         return false;
     const bool is_descriptor = !*of->rest;
     if (!resolve (of, uses))
@@ -242,6 +247,8 @@ bool request_use_rest (request *of, int directory, uint32_t uses)
         copy_abort (of->in, ABORT_NOT_EXPORTED, "/");
     else if (strcmp (of->at, of->in->root.path) && (!is_descriptor || uses & USE_LIST))
         host_use (of->in, *of->at ? of->at : "/", of->exists ? &of->status : NULL, uses);
+    if (of->copy && of->copy->is_listed && uses & USE_LIST)
+        listings_note_use (of->in, of->copy, (pid_t)of->asked.pid);
     return !*of->in->aborted;
 }
 

@@ -83,6 +83,11 @@ typedef struct item {
     bool is_listed;            /* a directory that has all its names */
     bool is_dropped;           /* its changes stay on this host */
     bool is_regrouped;         /* the commit has to set its group */
+
+    /* For listings.c: */
+    const struct item *changed_before; /* in the list that in->last_changed begins */
+    bool is_in_changes;
+    bool is_shown, is_binding; /* the command has listed this directory, and relies on that */
 } item;
 
 /* The facts of the submitter about a path. */
@@ -137,8 +142,10 @@ struct copy_tree {
     uint64_t n_fetched; /* bytes since the last eviction */
     bool is_used;       /* the log of this transaction may have records, */
     bool is_changed;    /* and changes */
-    bool is_outdated;   /* a guess has turned out wrong */
-    bool has_spooled;   /* the program has used the directory of --spool, so it has started up */
+    const item *last_changed; /* of this transaction; NULL = none */
+    bool has_locked;          /* in this transaction */
+    bool is_outdated;         /* a guess has turned out wrong */
+    bool has_spooled; /* the program has used the directory of --spool, so it has started up */
 };
 
 static inline bool is_within (const char *path, const char *directory)
@@ -184,6 +191,20 @@ void fetch_use (copy_tree *in, item *of, uint32_t uses);
 void fetch_test_lock (copy_tree *in, item *of, lock_request wanted, bool waits);
 void fetch_forget (copy_tree *in);
 
+/* Return true if the listing that was fetched for a directory has this name. */
+bool fetch_was_listed (const copy_tree *in, const char *directory, const char *leaf);
+/* Return true if a process can still write to a copy. */
+bool fetch_has_writer (const char *full);
+
+/* ---- listings.c ------------------------------------------------------------------------------- */
+
+void listings_note_change (copy_tree *in, item *changed);
+/* Call this when a process lists a directory. */
+void listings_note_use (copy_tree *in, item *directory, pid_t caller);
+/* Add the numbered files that the command has created after a listing, and make a listing binding for a directory. */
+void listings_add_claims (copy_tree *in, text *to);
+void listings_rebase (copy_tree *in);
+
 /* ---- host.c: paths are this host's ------------------------------------------------------------ */
 
 /* Return true for a path of the host's system, or of its software. */
@@ -197,6 +218,8 @@ bool host_has_keys_at (const char *path);
 bool host_is_own (const copy_tree *in, const char *path);
 /* Allow a use of a canonical path outside the private directory, or abort. `status` is NULL if it is missing. */
 void host_use (copy_tree *in, const char *path, const struct stat *status, uint32_t uses);
+/* Note that a path in the host's system directories is missing. */
+void host_miss_software (copy_tree *in, const char *path);
 /* Return true if a path that this host lacks is a regular file of the user, of which the command may get a copy. */
 bool host_lacks_file (copy_tree *in, const char *path);
 /* Look for outputs that the command has left outside the private directory. */

@@ -182,13 +182,16 @@ static int set (vroot *in, const request *of, node *file, bool is_default)
     return -error;
 }
 
-/* While no file has an ACL, the kernel's refusal is as good as the truth, unless the call may add one, or its path may
- * lead to the first. A program that has set an ACL takes a refusal to remove one for an error. */
+/* While no file has an ACL, the kernel's refusal is as good as the truth, unless the call may add one. A program
+ * that has set an ACL takes a refusal to remove one for an error. */
 static int answer (vroot *in, request *of)
 {
-    bool may_add = of->call->action == SETS && of->asked.arguments[3] > ACL_PLAIN_SIZE;
-    if (!in->acls.n && !may_add && of->call->by == BY_DESCRIPTOR && of->call->action != REMOVES)
+    bool may_add = of->call->action == SETS &&
+                   (of->call->by != BY_DESCRIPTOR || of->asked.arguments[3] > ACL_PLAIN_SIZE);
+    if (!in->acls.n && !may_add && of->call->action != REMOVES) {
+        in->unanswered = of->asked.pid;
         return FOR_KERNEL;
+    }
     if (!proxy_run (in, read_arguments, of) || !of->is_copied)
         return -root_abort_at (in, ABORT_UNSUPPORTED, in->top, NULL);
     bool is_default = !strncmp (of->key, ACL_DEFAULT, sizeof of->key);
@@ -208,6 +211,15 @@ static int answer_chown (vroot *in, request *of)
     const node *file = find_file (in, of);
     const uint64_t *ids = &of->asked.arguments[1 + (of->call->by == BY_DIRECTORY)];
     return file ? -groups_refuse_chown (in, file, (uint32_t)ids[0], (uint32_t)ids[1]) : FOR_KERNEL;
+}
+
+/* Answering each read of an ACL would make `ls -l` three times as slow. */
+void acls_note_first (vroot *in, const char *path)
+{
+    const long number =
+        in->unanswered == in->caller && in->caller ? caller_read_call (in).number : -1;
+    if (number == SYS_getxattr || number == SYS_lgetxattr)
+        vroot_abort (in, ABORT_UNSUPPORTED, path);
 }
 
 void acls_serve (vroot *in)

@@ -84,8 +84,11 @@ static bool learn (vroot *in, const record *told)
         refresh_stamp (in, known, is_same);
         if (told->flags & FILE_IS_RESERVED)
             catalog_promise (in, known);
+        const size_t n_acls = in->acls.n;
         if (!permissions_read (&in->acls, told, &known->permissions))
             return false;
+        if (!n_acls && in->acls.n)
+            acls_note_first (in, told->path);
     }
     bool has_bytes = told->kind == RECORD_FILE
                          ? S_ISLNK (told->state.mode)

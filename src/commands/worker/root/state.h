@@ -302,6 +302,7 @@ struct vroot {
     text changes;             /* an array */
     view view;
     lock_state locks;
+    uint32_t unanswered; /* the thread whose call on an ACL was last left to the kernel */
     uint32_t n_mappable; /* of all nodes */
     uint32_t n_reservations;
     bool must_settle;  /* the commit needs locks, or directories that others have reserved */
@@ -646,6 +647,8 @@ void filter_translate (struct pxi_seccomp_question *asked);
 
 /* Answer the system call that waits at in->listener. */
 void acls_serve (vroot *in);
+/* Note the first file with an ACL. The command is aborted if the kernel is about to deny that ACL. */
+void acls_note_first (vroot *in, const char *path);
 
 /* ---- writeback.c ------------------------------------------------------------------------------ */
 
