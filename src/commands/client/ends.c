@@ -429,7 +429,7 @@ static bool move_hungry (judging *of, rerun_case judged)
 }
 
 /* Return true if the end of a command on another host does not count, or not yet. A failure says nothing about the host
- * if the files that the command read have changed since. One of the --retries leaves its files, as it would in place. */
+ * if the files that the command read have changed. One of the --retries leaves its files, as it would in place. */
 static bool doubt (struct run *in, struct command *command, fleet_end *ended)
 {
     char why[LIMITS_WHY_SIZE];

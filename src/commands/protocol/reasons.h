@@ -34,7 +34,7 @@ typedef struct reason {
     char advice[REASON_SIZE];     /* begins with "; "; "" = none */
 } reason;
 
-/* Set the code of a reason whose `shown` is set, and word it. `detail` is the host or the error, if the code has one. */
+/* Set the code of a reason whose `shown` is set, and word it. `detail` is the host or the error, if there is one. */
 void reason_word (reason *of, uint32_t code, const char *detail);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-/* What happens if a command misses a name in the host's software that the submitter has. */
+/* The result if a command misses a name in the host's software that the submitter has. */
 typedef enum system_use {
     SYSTEM_UNOBSERVED,
     SYSTEM_WARNS,

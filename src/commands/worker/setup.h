@@ -61,7 +61,7 @@ typedef enum setup_answer {
 /* Decide whether this host runs the command, and in which file mode. `why` says why it does not, or else why it has no
  * virtual root. */
 setup_answer setup_admit (work *of, char why[PX_WHY_SIZE]);
-/* Return whose system software a command gets in a virtual root. If it is the submitter's, write what this host lacks. */
+/* Return whose system software a command gets in a virtual root. For the submitter's, write what this host lacks. */
 system_use setup_choose_system (const work *of, char lack[LIMITS_WHY_SIZE]);
 /* Let the commands of this kind borrow the submitter's system software from now on. */
 void setup_borrow (const work *of, const char *lack);

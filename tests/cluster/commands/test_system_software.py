@@ -103,7 +103,8 @@ def test_python_calls_borrow_a_module(cluster):
     cluster.add_worker()
     change(cluster.near, '/usr/lib/python3/dist-packages', 'echo "VALUE = 7" >optional.py')
     cluster.put('main.py', 'import socket\nfrom peerexecutor import PeerExecutor\n'
-                           'def call(_):\n    try:\n        import optional\n    except ImportError:\n        return 0\n'
+                           'def call(_):\n    try:\n        import optional\n'
+                            '    except ImportError:\n        return 0\n'
                            '    return optional.VALUE, socket.gethostname()\n'
                            'if __name__ == "__main__":\n    with PeerExecutor("--not-here") as pool:\n'
                            '        print(set(pool.map(call, range(9))))\n')

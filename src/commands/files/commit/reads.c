@@ -36,7 +36,7 @@ static commit_answer take_locks (transaction *in, const record *saw)
     return COMMIT_DONE;
 }
 
-/* Commands that link one input, or append to one log, do not conflict. But a serial loop would see what the earlier ones
+/* Commands that link one input, or append to one log, do not conflict. But a serial loop would see what earlier ones
  * have added. */
 static bool is_out_of_order (const transaction *in, const record *saw, const file_state *now)
 {

@@ -1,4 +1,4 @@
-/* What /proc shows of the thread whose request the kernel has sent. That thread is still in its system call.
+/* The facts in /proc about the thread whose request the kernel has sent. That thread is still in its system call.
  *
  * Do not call these for a request of execve (), during which some kernels lock those files. */
 #include <fnmatch.h>

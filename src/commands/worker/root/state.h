@@ -226,7 +226,7 @@ struct node {
     uint32_t locks;          /* the SAW_ flags of its locks in this transaction */
     char *lock_path;         /* by which the submitter has locked it; NULL = none */
     /* appends.c's own: */
-    bool is_lock_target;        /* flock (1) has opened it, which counts as no look */
+    bool is_lock_target;        /* the program flock has opened it, which counts as no look */
     bool was_opened_under_lock; /* for appending, the last time */
     uint32_t appender;          /* the thread that has last written since then; 0 = none */
     uint64_t size_shown; /* n_nodes when its size may have been used under a lock name; 0 = never */
@@ -546,7 +546,7 @@ void buffer_release (write_buffer *of);
 
 /* ---- appends.c -------------------------------------------------------------------------------- */
 
-/* Return true if an open () with these flags is that of flock (1), which only locks the file. */
+/* Return true if an open () with these flags is that of the program flock, which only locks the file. */
 bool appends_is_for_lock (const vroot *in, int flags);
 void appends_note_open (const vroot *in, node *file);
 /* Note that the command may see the size of a file, perhaps as the result of lseek (). */
@@ -587,7 +587,7 @@ int caller_read_byte (const vroot *in, uint64_t address);
 
 /* ---- live.c ----------------------------------------------------------------------------------- */
 
-/* Note that the command reads a file. If it has published the file, and another process has changed it, it is aborted. */
+/* Note that the command reads a file. Abort it if it has published the file, and another process has changed it. */
 void live_note_read (vroot *in, node *file);
 
 /* ---- streams.c -------------------------------------------------------------------------------- */
