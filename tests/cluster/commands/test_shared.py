@@ -84,11 +84,14 @@ class Site:
         return harness.run(*self.words('peer-run', *self.options, *words), host=self.near, env=self.environment)
 
     def count(self, *words):
-        """Return the bytes that have passed peer-run."""
-        ran = harness.run(*self.words('sh', '-c', COUNTED, 'sh', 'peer-run', *self.options, *words), host=self.near,
-                          env=self.environment)
-        assert (ran.returncode, ran.stderr) == (0, '')
-        return int((self.scratch / 'count').read_text())
+        """Return how many more bytes have passed peer-run than for a trivial command. The first run ships our code."""
+        counts = []
+        for command in [('--', 'true', ':::', 'x')] * 2 + [words]:
+            ran = harness.run(*self.words('sh', '-c', COUNTED, 'sh', 'peer-run', *self.options, *command),
+                              host=self.near, env=self.environment)
+            assert (ran.returncode, ran.stderr) == (0, '')
+            counts.append(int((self.scratch / 'count').read_text()))
+        return counts[2] - counts[1]
 
     def start(self, *words):
         process = self.stack.enter_context(harness.start(
@@ -143,7 +146,7 @@ def test_inputs_and_outputs_do_not_pass_the_submitter(any_site):
     (site.disk / 'reference/table').write_bytes(os.urandom(16 * MIB))
     job = site.script('cat ~/reference/table >$1.out; mkdir -p ~/results; head -c 300000 $1.out >~/results/$1')
     for _ in 'new', 'rewritten':
-        assert site.count(*job, 'a', 'b') < 4 * MIB
+        assert site.count(*job, 'a', 'b') < 2 * MIB
         assert digest(site.work / 'a.out') == digest(site.work / 'b.out') == digest(site.disk / 'reference/table')
         assert (site.disk / 'results/b').stat().st_size == 300000 and (site.work / 'a.out').stat().st_nlink == 1
     assert not site.left() and not list(site.disk.glob('.cache/peerexec/blocks/*'))
@@ -255,7 +258,7 @@ def test_a_shared_project_does_not_open_the_home(site):
     site.add_worker('far', f'mount -t tmpfs none {site.home}', f'mkdir {site.home}/project',
                     f'mount --bind {site.work} {site.home}/project')
     (site.work / 'input').write_bytes(os.urandom(16 * MIB))
-    assert site.count('--', 'cp input {}', ':::', 'output') < 4 * MIB
+    assert site.count('--', 'cp input {}', ':::', 'output') < 2 * MIB
     assert digest(site.work / 'input') == digest(site.work / 'output')
     ran = site.run(*site.script('echo >~/reference/new'), 'x')
     assert ran.returncode != 0 and not (site.disk / 'reference/new').exists() and not site.left()
