@@ -130,6 +130,18 @@ TreeTest (commands_tenants, a_commit_waits_for_its_locks_but_not_forever)
     tenants_free (&all);
 }
 
+TreeTest (commands_tenants, a_commit_does_not_wait_for_its_own_lock_on_a_published_file)
+{
+    begin ();
+    for (int i = 0; i < 2; i++) {
+        cr_expect_eq (ask_lock (visit (1, 1, 0), "log", F_WRLCK, RECORD_LOCK), LOCK_IS_GRANTED);
+        ask_lock (visit (1, 1, 0), "log", F_UNLCK, RECORD_LOCK);
+        cr_assert (tree_shell ("touch log"));
+    }
+    cr_expect (settle (visit (1, 1, 1)));
+    tenants_free (&all);
+}
+
 TreeTest (commands_tenants, only_the_oldest_ordered_command_locks_and_only_exported_files)
 {
     begin ();

@@ -82,14 +82,18 @@ static lock_holder *add_holder (tenants *all, tenant *of, cursor *at, size_t ind
     return &holders_of (of)[n_holders_of (of) - 1];
 }
 
-/* Return the index of a locked file. SIZE_MAX: out of memory. */
+/* Return the index of a locked file. SIZE_MAX: out of memory. A file that was missing at its first lock keeps its
+ * entry once it is published, since two entries would block each other at the commit. */
 static size_t find_file (tenant *of, const record *request, bool is_whole)
 {
     size_t n = of->files.size / sizeof (locked_file);
     for (size_t i = 0; i < n; i++) {
-        const locked_file *at = &files_of (of)[i];
-        if (at->is_whole == is_whole && !strcmp (at->path, request->path) &&
-            (!request->state.inode || is_same_file (&at->state, &request->state)))
+        locked_file *at = &files_of (of)[i];
+        if (at->is_whole != is_whole || strcmp (at->path, request->path) != 0)
+            continue;
+        if (!at->state.inode)
+            at->state = request->state;
+        if (!request->state.inode || is_same_file (&at->state, &request->state))
             return i;
     }
     const locked_file made = {
