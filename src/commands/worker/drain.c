@@ -60,6 +60,11 @@ void drain_read (drain *from)
         drain_read_one (from, i);
 }
 
+bool drain_has_writer (const drain *of)
+{
+    return of->from[0] >= 0 || of->from[1] >= 0;
+}
+
 /* Without a reader, a background process would die of SIGPIPE. This reader ends with the last writer, and is an orphan
  * like it, so it needs nothing of this module. */
 static void discard_rest (int fd)

@@ -22,6 +22,8 @@ void drain_begin (drain *of);
 /* Move what is in one pipe, or in all, to the files. */
 void drain_read_one (drain *from, int which);
 void drain_read (drain *from);
+/* Return true if a pipe was still open at the last read. */
+bool drain_has_writer (const drain *of);
 /* Read the rest, and close the pipes. What background processes print later is discarded. `of` may be all zeros. */
 void drain_close (drain *of);
 

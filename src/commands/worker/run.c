@@ -44,6 +44,7 @@ enum {
 #define REFUSAL_NS UINT64_C (500000000)  /* less than the pause after px_task_cannot () */
 #define LINGER_NS                                                                                  \
     UINT64_C (2000000000)          /* for processes that a command leaves in its virtual root */
+#define FLUSH_NS (500 * PXI_MS)    /* for processes that keep its output open */
 #define LOOK_OVER_NS (50 * PXI_MS) /* between two looks at the host, by any command */
 #define LOOK_RESERVED_NS (2 * PXI_MS)
 
@@ -165,6 +166,17 @@ static void wait_for_others (work *of, int errors)
                  of->result.peer);
 }
 
+/* A background process may still pass on output, as after `exec > >(tee log)`. */
+static void wait_for_output (work *of)
+{
+    const uint64_t until_ns = pxi_clock_ns () + FLUSH_NS;
+    drain_read (of->drain);
+    while (drain_has_writer (of->drain) && !of->result.was_ended && !px_task_cancelled (of->task) &&
+           pxi_clock_ns () < until_ns)
+        watch_poll (of, NULL, 0, until_ns);
+    watch_resign (of);
+}
+
 /* Return what to do about a program that cannot be started. blame.c splits such lines at ": ", so none is added. */
 static const char *advise_on_start (const char *program, int error)
 {
@@ -213,6 +225,7 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
         blame_memory (of, result, pid, mark, &death);
         gate_leave (of);
         wait_for_others (of, streams[2]);
+        wait_for_output (of);
     }
     of->drain = NULL;
     drain_close (&pipes);
