@@ -261,6 +261,8 @@ void vroot_take_published (vroot *of, record_reader changed)
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
         if (at->is_selected || (at->origin && is_below_moved (&paths, at->origin)))
             rebase (of, at, &states);
+        else if (at->origin && table_find (&paths.changed, at->origin))
+            at->is_consulted = false; /* the command has replaced it itself */
     }
     selection_clear (&paths);
     table_clear (&states);
