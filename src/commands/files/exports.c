@@ -23,13 +23,6 @@ bool path_is_within (const char *path, const char *directory)
     return !strncmp (path, directory, size) && (!path[size] || path[size] == '/');
 }
 
-void path_parent (const char *path, char parent[PATH_MAX])
-{
-    size_t size = (size_t)(strrchr (path, '/') - path);
-    memmove (parent, path, size + 1);
-    parent[size ? size : 1] = '\0';
-}
-
 static bool is_of_kernel (const char *path)
 {
     return path_is_within (path, "/proc") || path_is_within (path, "/sys") ||
@@ -307,8 +300,8 @@ static bool reaches (const exports *of, const char *path)
 uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
 {
     uint32_t verdict = judge_exported (of, path, mode);
-    if (!(verdict & (ALLOWS_READ | IS_NEVER | IS_SECRET)) && !of->job->saved_fault)
-        verdict |= lending_judge (of, path);
+    if (!(verdict & (IS_NEVER | IS_SECRET)))
+        verdict = lending_judge (of, path, verdict);
     if (!reaches (of, path) || (verdict & (IS_NEVER | IS_PRIVATE)))
         return verdict;
     if (!(verdict & (IS_BARRED | IS_LISTED)))

@@ -35,30 +35,39 @@ bool lending_serve (const exports *command, const record *request, text *to)
     return exists;
 }
 
-/* Some settings are large files of defaults, with words that look like those of secrets. */
-uint32_t lending_judge (const exports *of, const char *path)
+/* Return true if a path in a system directory is exported for a reason of its own. */
+static bool is_exported_itself (const exports *of, const char *path, uint32_t verdict)
 {
+    return (verdict & (ALLOWS_WRITE | IS_LISTED | IS_REACHED)) ||
+           (rules_at (of, path) & RULE_SERVED) || rules_is_below_served (of, path);
+}
+
+/* Some settings are large files of defaults, with words that look like those of secrets. */
+uint32_t lending_judge (const exports *of, const char *path, uint32_t verdict)
+{
+    static const char *const among_software[] = {"/usr/etc", "/usr/local/etc", NULL};
     char copy[PATH_MAX], *rest = strcpy (copy, path) + 1;
     const char *leaf = strrchr (path, '/') + 1;
-    if (!of->job->is_lending || !system_has (system_settings, path) ||
-        system_has (system_identity, path))
-        return 0;
+    if (verdict & ALLOWS_READ
+            ? !system_has (among_software, path) || is_exported_itself (of, path, verdict)
+            : !of->job->is_lending || of->job->saved_fault || !system_has (system_settings, path) ||
+                  system_has (system_identity, path))
+        return verdict;
     while (rest) {
         if (listed_matches (of, PATTERNS_SECRET, strsep (&rest, "/")))
-            return IS_SECRET;
+            return (verdict & ~(uint32_t)ALLOWS_READ) | IS_SECRET;
     }
     const bool is_standard = !strcmp (leaf, "ld.so.cache") || !strcmp (leaf, "openssl.cnf") ||
                              !strcmp (leaf, "java.security");
-    return ALLOWS_READ | (is_standard ? 0 : IS_EXAMINED);
+    return verdict | ALLOWS_READ | (is_standard ? 0 : IS_EXAMINED);
 }
 
 bool lending_withholds (const exports *of, const char *path, uint32_t verdict)
 {
     char at[PATH_MAX];
     struct stat status;
-    if ((verdict & (ALLOWS_WRITE | IS_LISTED | IS_REACHED)) ||
-        (!system_has (system_software, path) && !system_has (system_settings, path)) ||
-        (rules_at (of, path) & RULE_SERVED) || rules_is_below_served (of, path))
+    if ((!system_has (system_software, path) && !system_has (system_settings, path)) ||
+        is_exported_itself (of, path, verdict))
         return false;
     mode_t needed = S_IROTH;
     for (strcpy (at, path); at[1]; path_parent (at, at), needed = S_IXOTH) {

@@ -3,6 +3,7 @@
 #define PXI_COMMANDS_FILES_RULES_H
 
 #include "commands/files/facts.h"
+#include "commands/protocol/paths.h"
 #include "commands/protocol/variables.h"
 
 enum {
@@ -123,8 +124,6 @@ const char *rules_variable (const exports *of, const char *name);
 
 /* Return true if `path` is `directory` or lies below it. Both are canonical. */
 bool path_is_within (const char *path, const char *directory);
-/* Write the directory that holds a canonical path. `parent` may be `path`. */
-void path_parent (const char *path, char parent[PATH_MAX]);
 
 /* The resolution of a spelled path, as by realpath (), but its end may be missing. */
 typedef struct way {
@@ -166,8 +165,8 @@ void listed_add_companions (exports *to, const char *path, mode_t mode);
 void listed_add_pytest (exports *command, const char *word);
 bool listed_matches (const exports *of, pattern_list which, const char *name);
 
-/* lending.c: return the flags that lending adds to those of rules_judge (). */
-uint32_t lending_judge (const exports *of, const char *path);
+/* lending.c: apply the rules for system settings to a verdict of rules_judge (). */
+uint32_t lending_judge (const exports *of, const char *path, uint32_t verdict);
 /* Return true for a file or a listing of the system that not every user may read, unless the user has exported it. */
 bool lending_withholds (const exports *of, const char *path, uint32_t verdict);
 

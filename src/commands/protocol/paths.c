@@ -6,6 +6,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+void path_parent (const char *path, char parent[PATH_MAX])
+{
+    size_t size = (size_t)(strrchr (path, '/') - path);
+    memmove (parent, path, size + 1);
+    parent[size ? size : 1] = '\0';
+}
+
 /* Return the size of the first name, and go to it over slashes. 0 = there is none. */
 static size_t next_name (const char **at)
 {

@@ -13,5 +13,7 @@ bool path_shorten (const char *home, const char *path, char shortest[PATH_MAX]);
 bool path_is_of_kernel (const char *path);
 /* The same, and for programs and libraries of the system. */
 bool path_is_of_host (const char *path);
+/* Write the directory that holds a canonical path. `parent` may be `path`. */
+void path_parent (const char *path, char parent[PATH_MAX]);
 
 #endif

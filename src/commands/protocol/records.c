@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <limits.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <sodium/core.h>
@@ -192,6 +193,34 @@ static void choose_instructions (void)
     (void)error;
 }
 
+#define DIGITS "0123456789"
+
+uint64_t listing_number (const char *name)
+{
+    const char *digits = strpbrk (name, DIGITS);
+    const uint64_t number = digits ? strtoull (digits, NULL, 10) : 0;
+    return digits ? number + (number < UINT64_MAX) : 0;
+}
+
+bool listing_is_next (const table *listed, const char *name)
+{
+    char before[NAME_MAX + 1];
+    for (const char *at = name; (at = strpbrk (at, DIGITS));) {
+        const int start = (int)(at - name), width = (int)strspn (at, DIGITS);
+        const unsigned long long number = strtoull (at, NULL, 10);
+        at += width;
+        if (number <= 1)
+            return true;
+        for (int padded = 0; padded < 2; padded++) {
+            pxi_format (before, sizeof before, "%.*s%0*llu%s", start, name, padded * width,
+                        number - 1, at);
+            if (table_find (listed, before))
+                return true;
+        }
+    }
+    return false;
+}
+
 bool listing_sum_for (const record *saw, const text *listing, uint64_t *sum)
 {
     table ignored = {0};
@@ -206,6 +235,7 @@ bool listing_sum_for (const record *saw, const text *listing, uint64_t *sum)
             (*entry == DT_DIR || *entry == DT_UNKNOWN) && strcmp (entry + 1, "__pycache__") != 0;
         size = strlen (entry + 1) + 2;
         if ((is_directory || !(saw->flags & SAW_ONLY_DIRECTORIES)) &&
+            (!saw->state.size || listing_number (entry + 1) == saw->state.size) &&
             !table_find (&ignored, entry + 1))
             *sum += listing_sum (entry, size);
     }

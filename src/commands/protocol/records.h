@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "commands/protocol/shell.h"
+#include "commands/protocol/table.h"
 
 enum {
     BLOCK_BYTES = 1 << 20, /* files are fetched and cached in blocks of this size */
@@ -47,7 +48,7 @@ typedef enum record_kind {
      * it must still have, or 0. */
     RECORD_SAW, /* `state` must still hold. flags: SAW_ */
     /* `offset` is listing_sum_for (). flags: SAW_STRICT, SAW_ONLY_DIRECTORIES. bytes: names that do not count, each
-     * with a NUL byte. */
+     * with a NUL byte. If `state.size` is not 0, only names with this listing_number () count. */
     RECORD_SAW_LISTING,
     /* The virtual root cannot present this path. flags: an abort_cause. `offset` is the errno with which the file
      * could not be written to a shared file system, or 0. */
@@ -311,6 +312,11 @@ bool file_state_is_too_new (const file_state *state, int64_t now_ns);
 uint64_t listing_sum (const char *listing, size_t size);
 /* Write the same for the names that count in a RECORD_SAW_LISTING. False: out of memory, or its bytes are malformed. */
 bool listing_sum_for (const record *saw, const text *listing, uint64_t *sum);
+/* Return 1 plus the first number in a name, or 0 if it has no digit. */
+uint64_t listing_number (const char *name);
+/* Return true if a name could be the next of a series: one of its numbers is 0 or 1, or the name with that number less
+ * one is among the keys of `listed`. */
+bool listing_is_next (const table *listed, const char *name);
 /* Compute the BLAKE2b digest by which a block is cached. */
 void block_digest (const void *bytes, size_t size, uint8_t digest[BLOCK_DIGEST_SIZE]);
 

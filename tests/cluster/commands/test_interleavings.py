@@ -102,6 +102,23 @@ NUMBERS = {
 }
 
 
+SERIES = {
+    'an absolute path': 'mine = f"run{len(glob.glob(os.getcwd() + \'/run*\'))}"\nattend()\n'
+                        'os.makedirs(mine, exist_ok=True)\nopen(mine + "/result", "w").write(n)\n',
+    'a file': 'mine = f"run{len(glob.glob(\'run*\'))}"\nattend()\nopen(mine, "w").write(n)\n',
+    'a log': 'mine = f"run{len(glob.glob(\'run*\'))}"\nattend()\nopen(mine, "a").write(n + "\\n")\n',
+}
+
+
+@in_both_modes(SERIES)
+@pytest.mark.parametrize('options', [(), ('--once',)])
+def test_a_run_number_beside_python_modules_is_not_taken_twice(cluster, case, has_fuse, options):
+    run, _ = run_together(cluster, PYTHON + SERIES[case], *options, has_fuse=has_fuse,
+                          before={'helper.py': '', 'run0': '', 'run1': ''})
+    taken = sorted(path.name for path in cluster.project.glob('run*'))
+    assert (bool(run.code), taken) == (bool(options), [f'run{n}' for n in range(3 if options else 4)]), run.errors
+
+
 @in_both_modes(NUMBERS)
 def test_each_command_takes_a_run_number_of_its_own(cluster, case, has_fuse):
     run, _ = run_together(cluster, NUMBERS[case], before={'runs/0': '0'}, has_fuse=has_fuse)
@@ -119,6 +136,7 @@ COUNTERS = {
     'pathlib': PYTHON + 'open("part" + n, "w").close()\nprint(len(list(pathlib.Path().glob("part[12]"))))\nattend()\n',
     'an absolute path': PYTHON + 'open("part" + n, "w").close()\n'
                                  'print(len(glob.glob(os.getcwd() + "/part[12]")))\nattend()\n',
+    'directories': SHELL + 'mkdir part$n; set -- part[12]; echo $#; attend\n',
     'a lock': SHELL + 'flock lock sh -c "ls parts | grep -c ^[ab] | xargs expr 1 +; touch parts/$(tr 12 ab <<<$n)"\n'
                       'attend\n',
 }
@@ -135,6 +153,9 @@ UNDISTURBED = {
     'a redirection': SHELL + '{ ls; attend; } >out$n\n',
     'a pattern before the output': SHELL + 'cat *.py >/dev/null; attend; echo $n >out$n\n',
     'a common directory': SHELL + 'ls >/dev/null; mkdir -p results; attend; echo $n >results/$n\n',
+    'a sweep': SHELL + 'mkdir case$n; cp *.py case$n; attend\n',
+    'a numbered directory': SHELL + 'cat *.py >/dev/null; attend; mkdir out$n\n',
+    'a common directory with a number': PYTHON + 'import helper\nattend()\nos.makedirs("resnet50", exist_ok=True)\n',
     'a common log': SHELL + 'echo $n >>log; ls >/dev/null; attend\n',
     'an import after a write': PYTHON + 'open("out" + n, "w").close()\nimport helper\nattend()\n',
     'an import before mkdir': PYTHON + 'import helper\nattend()\nos.mkdir("out" + n)\n',
@@ -144,10 +165,18 @@ UNDISTURBED = {
 }
 
 
-@in_both_modes(UNDISTURBED, only_with_fuse=('a common directory', 'a common log'))
+@in_both_modes(UNDISTURBED,
+               only_with_fuse=('a common directory', 'a common directory with a number', 'a common log'))
 def test_a_listing_that_decides_nothing_is_no_conflict(cluster, case, has_fuse):
     run, n_restarts = run_together(cluster, UNDISTURBED[case], before={'helper.py': ''}, has_fuse=has_fuse)
     assert (run.code, n_restarts) == (0, 0), run.errors
+
+
+@pytest.mark.parametrize('has_fuse', [True, False])
+def test_a_listing_after_a_write_does_not_fail_a_command_that_starts_once(cluster, has_fuse):
+    run, _ = run_together(cluster, SHELL + 'echo $n >in$n; cat *.py; attend; mkdir out$n\n', '--once',
+                          before={'helper.py': ''}, has_fuse=has_fuse)
+    assert run.code == 0, run.errors
 
 
 # ---- live files
@@ -173,6 +202,15 @@ def test_a_live_file_that_another_process_has_changed_is_not_read(cluster, later
     cluster.release_all()
     assert cluster.finish(run).code != 0 and 'it reads or updates the --live file out/summary' in run.errors
     assert (lines_of(cluster, 'out/summary'), len(cluster.witness.attempts)) == (['other', 'started'], 1)
+
+
+def test_a_command_reads_and_then_replaces_its_own_checkpoint(cluster):
+    run = start_live(cluster, SHELL + 'echo first >out; attend; sed -i s/first/second/ out; command attend 2\n', 1)
+    for text in 'first', 'second':
+        attempts = cluster.held()
+        await_text(cluster, 'out', text)
+        cluster.release(*attempts)
+    assert (cluster.finish(run).code, lines_of(cluster, 'out')) == (0, ['second']), run.errors
 
 
 def test_commands_append_to_one_live_file_and_reread_their_own(cluster):
@@ -230,6 +268,12 @@ def test_a_persistent_worker_may_open_standard_error_by_name(cluster):
     run = cluster.run('peer-run', '--cluster', 'none', '-j', 1, '--persistent', '--', 'sh', '-c',
                       'while read n; do echo long line $n >&2; echo $n >/dev/stderr; echo; done', ':::', 1, 2)
     assert (run.code, run.errors) == (0, 'long line 1\n1\nlong line 2\n2\n')
+
+
+def test_output_that_passes_through_a_background_process_is_kept(cluster):
+    cluster.put('step', SHELL + 'exec > >(tee log$n) 2>&1\necho $n\n')
+    run = cluster.run('peer-run', '--cluster', 'none', '-k', '--', './step', ':::', *range(20))
+    assert (run.code, run.output.split()) == (0, [*map(str, range(20))])
 
 
 def test_a_background_process_may_print_after_its_command_has_ended(cluster):

@@ -139,12 +139,6 @@ static void ask_for (copy_tree *in, record_kind kind, const char *path)
     ask_for_facts (in, &request, path);
 }
 
-bool fetch_was_listed (const copy_tree *in, const char *directory, const char *leaf)
-{
-    const fact *known = table_find (&in->facts, directory);
-    return known && table_find (&known->names, leaf);
-}
-
 const record *fetch_fact (copy_tree *in, const char *path)
 {
     const fact *of = table_find (&in->facts, path);

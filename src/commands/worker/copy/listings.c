@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/print.h"
+#include "commands/protocol/paths.h"
 #include "commands/worker/copy/state.h"
 
 static bool is_import (const copy_tree *in, const item *directory, pid_t caller)
@@ -21,13 +22,22 @@ static bool is_import (const copy_tree *in, const item *directory, pid_t caller)
     return has_script;
 }
 
+/* A new directory is judged at the end, since the command may fill it later. */
 static bool is_finished (const copy_tree *in, const item *changed)
 {
     char full[FULL_SIZE];
     struct stat status;
     if (lstat (copy_full_path (in, table_key (changed), full), &status) != 0)
         return changed->put.mode != 0;
-    return S_ISREG (status.st_mode) ? !fetch_has_writer (full) : !changed->put.mode;
+    return S_ISREG (status.st_mode) ? !fetch_has_writer (full)
+                                    : !changed->put.mode && !S_ISDIR (status.st_mode);
+}
+
+static item *find_parent (const copy_tree *in, const item *of)
+{
+    char parent[PATH_MAX];
+    path_parent (table_key (of), parent);
+    return strcmp (parent, table_key (of)) ? table_find (&in->items, parent) : NULL;
 }
 
 void listings_note_change (copy_tree *in, item *changed)
@@ -38,41 +48,65 @@ void listings_note_change (copy_tree *in, item *changed)
     changed->is_in_changes = true;
     changed->changed_before = in->last_changed;
     in->last_changed = changed;
+    in->n_changed++;
+    for (item *at = changed; at && at->is_in_changes; at = find_parent (in, at))
+        at->filled_at = in->n_changed;
 }
 
 void listings_note_use (copy_tree *in, item *directory, pid_t caller)
 {
-    if (directory->is_binding || (directory->flags & FILE_IS_UNVALIDATED) ||
-        is_import (in, directory, caller))
+    if (directory->is_binding || (directory->flags & FILE_IS_UNVALIDATED))
         return;
     directory->is_shown = true;
+    if (in->plan.is_once || is_import (in, directory, caller))
+        return;
+    directory->listed_at = in->n_changed + 1;
     directory->is_binding = in->has_locked;
     for (const item *at = in->last_changed; at && !directory->is_binding; at = at->changed_before)
         directory->is_binding = is_finished (in, at);
 }
 
+static void add_claim (const copy_tree *in, item *above, const item *made, text *to)
+{
+    const char *path = table_key (made), *leaf = strrchr (path, '/') + 1;
+    const fact *listed = table_find (&in->facts, table_key (above));
+    const bool is_weak = !above->listed_at || (made->uses & USE_APPEND);
+    record saw = {RECORD_SAW_LISTING, SAW_STRICT | SAW_ONLY_DIRECTORIES,
+                  .state.size = listing_number (leaf), .path = table_key (above)};
+    if (!listed || !saw.state.size || table_find (&listed->names, leaf) ||
+        (is_weak && !listing_is_next (&listed->names, leaf)))
+        return;
+    if (is_weak || !S_ISDIR (made->now.mode)) {
+        record_add (to, &(record){RECORD_SAW, .path = path});
+    } else if (above->has_claimed_directory) {
+        above->is_binding = true;
+    } else {
+        above->has_claimed_directory = true;
+        to->failed |= !listing_sum_for (&saw, &listed->listing, &saw.offset);
+        record_add (to, &saw);
+    }
+}
+
 void listings_add_claims (copy_tree *in, text *to)
 {
-    char parent[PATH_MAX];
+    size_t finished_at = SIZE_MAX;
     for (const item *at = in->last_changed; at; at = at->changed_before) {
-        const char *path = table_key (at), *leaf = strrchr (path, '/');
-        pxi_format (parent, sizeof parent, "%.*s", (int)(leaf - path), path);
-        item *above = table_find (&in->items, parent);
-        if (!above || !above->is_shown || !at->now.mode ||
-            fetch_was_listed (in, parent, leaf + 1) || !strpbrk (leaf, "0123456789") ||
-            (at->uses & USE_APPEND))
-            continue;
-        if (S_ISDIR (at->now.mode))
-            above->is_binding = true;
-        else
-            record_add (to, &(record){RECORD_SAW, .path = path});
+        item *above = find_parent (in, at);
+        if (above && above->is_shown && at->now.mode)
+            add_claim (in, above, at, to);
+        if (S_ISDIR (at->now.mode) && !at->put.mode && at->filled_at < finished_at)
+            finished_at = at->filled_at;
     }
+    TABLE_EACH (item, at, &in->items)
+        at->is_binding |= at->listed_at > finished_at;
 }
 
 void listings_rebase (copy_tree *in)
 {
-    TABLE_EACH (item, at, &in->items)
-        at->is_in_changes = at->is_shown = at->is_binding = false;
+    TABLE_EACH (item, at, &in->items) {
+        at->is_in_changes = at->is_shown = at->is_binding = at->has_claimed_directory = false;
+        at->listed_at = 0;
+    }
     in->last_changed = NULL;
     in->has_locked = false;
 }

@@ -88,6 +88,9 @@ typedef struct item {
     const struct item *changed_before; /* in the list that in->last_changed begins */
     bool is_in_changes;
     bool is_shown, is_binding; /* the command has listed this directory, and relies on that */
+    bool has_claimed_directory;
+    size_t filled_at; /* in->n_changed after the last change of it, or below it */
+    size_t listed_at; /* 1 + in->n_changed at its last listing that may be binding; 0 = none */
 } item;
 
 /* The facts of the submitter about a path. */
@@ -143,8 +146,9 @@ struct copy_tree {
     bool is_used;       /* the log of this transaction may have records, */
     bool is_changed;    /* and changes */
     const item *last_changed; /* of this transaction; NULL = none */
-    bool has_locked;          /* in this transaction */
-    bool is_outdated;         /* a guess has turned out wrong */
+    size_t n_changed;
+    bool has_locked;  /* in this transaction */
+    bool is_outdated; /* a guess has turned out wrong */
     bool has_spooled; /* the program has used the directory of --spool, so it has started up */
 };
 
@@ -191,8 +195,6 @@ void fetch_use (copy_tree *in, item *of, uint32_t uses);
 void fetch_test_lock (copy_tree *in, item *of, lock_request wanted, bool waits);
 void fetch_forget (copy_tree *in);
 
-/* Return true if the listing that was fetched for a directory has this name. */
-bool fetch_was_listed (const copy_tree *in, const char *directory, const char *leaf);
 /* Return true if a process can still write to a copy. */
 bool fetch_has_writer (const char *full);
 

@@ -2,18 +2,21 @@
  * a directory in which others write, so a listing is binding only in these cases:
  *
  * - It follows a finished write or a lock, so it may decide which command is the last one (as reads do in refresh.c).
- *   A file that is still open, such as that of `> out`, is no finished write.
- * - The command then uses a numbered name that the listing lacked, as when it takes the next run number. For a file,
- *   that name must still be missing. For a directory, all subdirectories must be the same.
+ *   A file that is still open, such as that of `> out`, is no finished write. Nor is a directory that is filled later.
+ * - The command then *claims* a numbered name that the listing lacked, as when it takes the next run number. For a
+ *   file, that name must still be missing. For a directory, so must all subdirectories with the same number.
  *
- * Python's search for modules is never binding, and neither is a listing for whose change the command has waited.
- * Names that the command has changed itself do not count, since they are validated like any file. */
+ * With weaker evidence, only the next name of a series is a claim, and only that name must be missing. That applies to
+ * a file that the command appends to, to a listing that may be Python's search for modules, and to a command that
+ * cannot start again. A listing for whose change the command has waited is not binding. Names that the command has
+ * changed itself do not count, since they are validated like any file. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "commands/worker/root/state.h"
 
 typedef struct sight {
@@ -26,12 +29,14 @@ typedef struct sight {
 struct shown {
     node *directory;
     sight first, last;
-    uint32_t n_sights;
+    sight first_import, last_import; /* those that may be Python's search for modules */
+    uint32_t n_sights, n_imports;
     bool is_awaited;
     /* While the read set is written: */
-    table known;   /* the names of `first` */
-    table claimed; /* numbered names that it lacks */
+    table known, latest; /* the names of the first and the last listing */
+    table claimed;       /* numbered names that the first one lacks */
     bool has_claimed_directory;
+    uint64_t number; /* of the claimed directories; 0 = they have several */
 };
 
 static bool has_script (const text *listing)
@@ -74,15 +79,27 @@ static uint64_t sum_of (const text *names)
 int listings_show (vroot *in, node *directory, bool may_be_import)
 {
     const fact *known = directory->origin ? table_find (&in->facts, directory->origin) : NULL;
-    if (!known || (directory->flags & FILE_IS_UNVALIDATED) ||
-        (may_be_import &&
-         (has_script (&known->listing) || !strcmp (directory->origin, in->plan.place->home))))
+    if (!known || (directory->flags & FILE_IS_UNVALIDATED))
+        return 0;
+    const bool is_home = !strcmp (directory->origin, in->plan.place->home),
+               has_modules = may_be_import && has_script (&known->listing),
+               is_import = has_modules || (may_be_import && is_home);
+    if (is_import && !(directory->flags & FILE_TAKES_NEW))
         return 0;
     shown *of = table_get (&in->shown, directory->origin, sizeof *of);
     if (!of)
         return root_fail (in);
     directory->shown = of;
     of->directory = directory;
+    errno = ENOMEM;
+    if (is_import) {
+        /* A script in the start directory lists it once for its imports. */
+        if (!of->n_imports++ && is_home && has_modules)
+            return 0;
+        sight *kept = of->first_import.seen_ns ? &of->last_import : &of->first_import;
+        copy_sight (kept, &known->listing, false);
+        return kept->names.failed ? root_fail (in) : 0;
+    }
     const bool is_first = !of->n_sights++;
     copy_sight (is_first ? &of->first : &of->last, &known->listing, in->view.has_locked);
     if (!is_first && sum_of (&of->first.names) != sum_of (&of->last.names) &&
@@ -92,22 +109,26 @@ int listings_show (vroot *in, node *directory, bool may_be_import)
         of->first.seen_ns = first_ns;
         of->is_awaited = true;
     }
-    errno = ENOMEM;
     return of->first.names.failed || of->last.names.failed ? root_fail (in) : 0;
 }
 
 /* ---- the read set ----------------------------------------------------------------------------- */
 
-/* Return true if a name is numbered, and the first listing lacks it. */
-static bool is_claim (shown *in, const char *leaf, text *to)
+static void add_names (table *to, const text *all, text *log)
 {
-    const text *all = &in->first.names;
-    if (!strpbrk (leaf, "0123456789"))
+    for (size_t at = to->n ? all->size : 0; at < all->size; at += strlen (all->bytes + at + 1) + 2)
+        log->failed |= !table_get (to, all->bytes + at + 1, 0);
+}
+
+/* Return true if a node has a numbered name that an earlier listing lacks. */
+static bool is_unlisted (shown *in, const node *made, text *to)
+{
+    const sight *basis = in->n_sights ? &in->first : &in->first_import;
+    if (!basis->seen_ns || made->made_ns < basis->seen_ns || !listing_number (made->leaf))
         return false;
-    for (size_t at = in->known.n ? all->size : 0; at < all->size;
-         at += strlen (all->bytes + at + 1) + 2)
-        to->failed |= !table_get (&in->known, all->bytes + at + 1, 0);
-    return !table_find (&in->known, leaf);
+    add_names (&in->known, &basis->names, to);
+    add_names (&in->latest, in->n_sights ? &in->last.names : &in->last_import.names, to);
+    return !table_find (&in->known, made->leaf);
 }
 
 /* Find the claims among the names that lead to a changed node. */
@@ -116,16 +137,23 @@ static void add_claims (const vroot *in, const change *step, text *to)
     char path[PATH_MAX];
     for (node *at = step->node; at->parent; at = at->parent) {
         shown *above = at->parent->shown;
-        if (!above || at->made_ns < above->first.seen_ns || !is_claim (above, at->leaf, to) ||
-            table_find (&above->claimed, at->leaf))
-            continue;
         const bool is_directory = S_ISDIR (at->state.mode);
-        if (!is_directory && (at->only_appends || !log_is_blind (at)))
+        if (!above || (!is_directory && !at->only_appends && !log_is_blind (at)) ||
+            !is_unlisted (above, at, to) || table_find (&above->claimed, at->leaf))
+            continue;
+        const bool is_weak =
+            !above->n_sights || in->plan.is_once || (!is_directory && at->only_appends);
+        if (is_weak && !listing_is_next (&above->known, at->leaf) &&
+            !listing_is_next (&above->latest, at->leaf))
             continue;
         to->failed |= !table_get (&above->claimed, at->leaf, 0);
-        above->has_claimed_directory |= is_directory;
-        if (!is_directory && tree_path (in, at, NULL, path))
+        if (is_directory && !is_weak) {
+            const uint64_t number = listing_number (at->leaf);
+            above->number = !above->has_claimed_directory || above->number == number ? number : 0;
+            above->has_claimed_directory = true;
+        } else if (tree_path (in, at, NULL, path)) {
             record_add (to, &(record){RECORD_SAW, .path = path});
+        }
     }
 }
 
@@ -138,9 +166,29 @@ static void add_sight (const shown *of, const sight *seen, uint32_t flags, text 
     }
     record saw = {RECORD_SAW_LISTING, SAW_STRICT | flags, .path = table_key (of),
                   .bytes = own.bytes, .size = own.size};
+    saw.state.size = flags & SAW_ONLY_DIRECTORIES ? of->number : 0;
     to->failed |= own.failed || !listing_sum_for (&saw, &seen->names, &saw.offset);
     record_add (to, &saw);
     free (own.bytes);
+}
+
+/* Return when the command last added a name to a new directory, or below it. */
+static uint64_t find_last_name (const node *of)
+{
+    uint64_t last_ns = of->made_ns;
+    TABLE_EACH (const name, at, &of->names) {
+        if (at->node && at->node->parent == of)
+            last_ns = pxi_max (last_ns, find_last_name (at->node));
+    }
+    return last_ns;
+}
+
+/* Return when a change was finished, or 0. */
+static uint64_t find_end (const change *step)
+{
+    return step->kind == RECORD_WRITE   ? step->node->closed_ns
+           : step->kind == RECORD_MKDIR ? pxi_max (step->made_ns, find_last_name (step->node))
+                                        : step->made_ns;
 }
 
 /* A heartbeat has only the claims, since the command may be about to poll the other listings. */
@@ -153,7 +201,7 @@ void listings_add_reads (vroot *in, bool is_heartbeat, text *to)
         if (!log_is_kept (at->node) || (at->node->flags & FILE_IS_CACHE))
             continue;
         add_claims (in, at, to);
-        const uint64_t at_ns = at->kind == RECORD_WRITE ? at->node->closed_ns : at->made_ns;
+        const uint64_t at_ns = at->made_ns < finished_ns ? find_end (at) : 0;
         if (at_ns && at_ns < finished_ns)
             finished_ns = at_ns;
     }
@@ -161,11 +209,12 @@ void listings_add_reads (vroot *in, bool is_heartbeat, text *to)
         const sight *const both[] = {&at->first, &at->last};
         if (at->has_claimed_directory)
             add_sight (at, &at->first, SAW_ONLY_DIRECTORIES, to);
-        for (int i = 0; i < 2 && !is_heartbeat && !at->is_awaited; i++) {
+        for (int i = 0; i < 2 && !is_heartbeat && !at->is_awaited && !in->plan.is_once; i++) {
             if (both[i]->follows_lock || both[i]->seen_ns > finished_ns)
                 add_sight (at, both[i], 0, to);
         }
         table_clear (&at->known);
+        table_clear (&at->latest);
         table_clear (&at->claimed);
         at->has_claimed_directory = false;
     }
@@ -175,6 +224,8 @@ void listings_forget (shown *of)
 {
     free (of->first.names.bytes);
     free (of->last.names.bytes);
+    free (of->first_import.names.bytes);
+    free (of->last_import.names.bytes);
     if (of->directory)
         of->directory->shown = NULL;
     *of = (shown){0};
