@@ -125,6 +125,8 @@ static fact look (facts *of, const char *path, bool with_rights)
     fact found = {.state = is_there ? file_state_of (&status) : (file_state){0}};
     if ((verdict & IS_NEVER) || (is_there && is_withheld (of, path, verdict, &found.state)))
         return hidden;
+    if (S_ISDIR (found.state.mode) && lending_withholds (of->command, path, verdict))
+        verdict &= ~(uint32_t)ALLOWS_READ;
     found.flags = (verdict & ALLOWS_READ ? FILE_READS : 0) |
                   (verdict & IS_CACHE ? FILE_IS_CACHE : 0) |
                   (verdict & IS_DISPOSABLE ? FILE_IS_DISPOSABLE : 0);

@@ -104,7 +104,7 @@ def test_python_calls_borrow_a_module(cluster):
     change(cluster.near, '/usr/lib/python3/dist-packages', 'echo "VALUE = 7" >optional.py')
     cluster.put('main.py', 'import socket\nfrom peerexecutor import PeerExecutor\n'
                            'def call(_):\n    try:\n        import optional\n'
-                            '    except ImportError:\n        return 0\n'
+                           '    except ImportError:\n        return 0\n'
                            '    return optional.VALUE, socket.gethostname()\n'
                            'if __name__ == "__main__":\n    with PeerExecutor("--not-here") as pool:\n'
                            '        print(set(pool.map(call, range(9))))\n')
@@ -175,16 +175,26 @@ def test_a_program_that_only_the_host_has_still_runs(cluster):
 @pytest.mark.parametrize('path, installs', [
     ('/usr/share/kept', 'echo hidden >/usr/share/kept; chown alice /usr/share/kept; chmod 640 /usr/share/kept'),
     ('/usr/share/closed/kept', 'mkdir -m 700 closed; echo hidden >closed/kept; chown alice closed'),
+    ('/usr/local/etc/kept', 'echo password=hidden >/usr/local/etc/kept'),
     ('/etc/default/kept', 'echo password=hidden >/etc/default/kept'),
     ('/etc/default/token', 'echo hidden >/etc/default/token')])
 def test_private_files_of_the_system_are_not_sent(cluster, path, installs):
     worker = cluster.add_worker()
     install_shout(cluster.near)
     change(cluster.near, '/etc/default', 'true')
+    change(cluster.near, '/usr/local', 'mkdir -p etc')
     change(cluster.near, '/usr/share', installs)
     run = run_step(cluster, f'shout </dev/null; cat {path}', '--not-here')
     assert run.code != 0 and f'it uses {path}, which is not exported' in run.errors and not run.output
     assert harness.run('grep', '-rqxE', '(password=)?hidden', worker.root / 'home').returncode == 1
+
+
+def test_listing_a_private_directory_of_the_system_aborts(cluster):
+    cluster.add_worker()
+    install_shout(cluster.near)
+    change(cluster.near, '/usr/share', 'mkdir -m 700 closed; touch closed/kept; chown alice closed')
+    run = run_step(cluster, 'ls /usr/share/closed | shout', '--not-here')
+    assert run.code != 0 and 'it uses /usr/share/closed, which is not exported' in run.errors and not run.output
 
 
 def test_name_resolution_and_gpu_drivers_stay_those_of_the_host(cluster):
