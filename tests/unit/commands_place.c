@@ -103,11 +103,11 @@ Test (commands_place, programs_of_a_command_are_found)
 {
     skip_if_emulated (); /* the programs in /usr are those of another architecture */
     static const struct {
-        const char *words[4], *programs;
+        const char *words[4], *programs; /* "?" marks a word that is no program on this host */
     } rows[] = {
         {{"sort", "wc"}, "sort|"},
-        {{"sort {} | wc -l; no-such-program"}, "sort|wc|"},
-        {{"if A=1 cmp {} && ./sh; then sh -c 'sort'; fi"}, "cmp|sh|"},
+        {{"sort {} | wc -l; no-such-program"}, "sort|wc|no-such-program?|"},
+        {{"if A=1 cmp {} && ./sh; then sh -c 'sort'; fi"}, "if?|cmp|./sh?|then?|sh|fi?|"},
         {{"cat <<E\nwc\nE"}, "cat|"},
         {{"sh", "-c", "sort; wc"}, "sh|sort|wc|"},
         {{"grep", "-c", "sort"}, "grep|"},
@@ -117,7 +117,12 @@ Test (commands_place, programs_of_a_command_are_found)
         origin made = {0};
         origin_plan plan = {.words = rows[i].words, .n_words = text_count (rows[i].words)};
         cr_assert (origin_open (&made, &plan));
-        expect_list (made.place.programs, rows[i].programs);
+        char found[400] = "";
+        for (size_t k = 0; made.place.programs[k]; k++) {
+            const bool is_absent = !strcmp (made.place.versions[k], PROGRAM_ABSENT);
+            strcat (strcat (found, made.place.programs[k]), is_absent ? "?|" : "|");
+        }
+        cr_expect_str_eq (found, rows[i].programs);
         origin_close (&made);
     }
 }

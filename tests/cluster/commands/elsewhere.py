@@ -21,7 +21,7 @@ from harness import Lan, Masked, Peerd, Tap  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RUN = BUILD / 'tools/peer-run'
-COMMON = pathlib.Path('/usr/src')
+COMMON = pathlib.Path('/etc/opt')
 INPUTS = [str(number) for number in range(8)]
 ALL = ''.join(f'{number}\n' for number in INPUTS)
 
@@ -154,7 +154,9 @@ def surroundings(scene):
     yield 'two  words' not in scene.far.log.read_text(), 'no value is in a log'
     bare = scene.add('bare', Masked(scene.lan.host(), '/usr/lib/locale'))
     done = scene.there('--', 'printf {} | wc -m', ':::', '\u00fc', env=mine, peer=bare)
-    yield done.returncode == 255 and 'C.UTF-8' in done.stderr, 'a host without the locale runs no command', done
+    yield done.stdout == '1\n' and 'lacks the locale C.UTF-8' in done.stderr, 'a host borrows the locale', done
+    done = scene.there('--software', 'host', '--', 'printf {} | wc -m', ':::', '\u00fc', env=mine, peer=bare)
+    yield done.returncode == 255 and 'C.UTF-8' in done.stderr, 'or else it runs no command', done
 
 
 def mounted_zones(scene):

@@ -455,8 +455,9 @@ def without_files(build, scratch):
             return Peerd(build, scratch, name, '--key', key, '--listen', f'tcp://{far.address}:*', *words, host=host,
                          slots=2, modules=(), cwd='/', env=harness.without_programs(scratch))
 
-        def python(*words, cwd=home, here=False, **more):
-            user['env'].update(OPTIONS=f'{"-j 1" if here else "--not-here"} --key {key} --join {peer.address}',
+        def python(*words, cwd=home, here=False, borrows=True, **more):
+            options = ('-j 1' if here else '--not-here') + ('' if borrows else ' --software host')
+            user['env'].update(OPTIONS=f'{options} --key {key} --join {peer.address}',
                                PATH=f'{build}/tools:/usr/bin')
             return harness.run(DEBIANS, *words, cwd=cwd, **user, **more)
 
@@ -477,15 +478,18 @@ def without_files(build, scratch):
             yield done.stdout.splitlines() == wanted, 'a session: functions and modules change, data goes once', done
         with start('bare', host=Masked(far, '/usr/lib/python3/dist-packages')) as peer:
             done = python('needs.py')
+            yield done.returncode == 0 and "uses this host's system software" in done.stderr, \
+                'a host without a system package borrows it', done
+            done = python('needs.py', borrows=False)
             yield "bare was not used: its Python says: No module named 'cloudpickle'" in done.stderr, \
-                'a host without a system package does not help', done
+                'with --software host, it does not help', done
         with start('newer', host=Masked(far, script=f'mount --bind {other} {custom}')) as peer:
             done = python('-c', f'import os\nfrom peerexecutor import *\n{OPEN}\nwith executor: '
                                 'print(*executor.map(abs, [-1]))')
             yield done.stdout == '' and 'newer was not used: it has Python 3.99, and the script' in done.stderr, \
                 'a host with another Python is not used', done
         with start('bare2', host=Masked(far, '/usr/lib/python3/dist-packages')) as peer:
-            done = python('remote.py', 'imports', here=True)
+            done = python('remote.py', 'imports', here=True, borrows=False)
             yield done.stdout == 'ModuleNotFoundError\nTrue\n' and done.stderr.count('bare2 gets no more') == 1, \
                 'a call that cannot import on its host runs here; if it fails here too, the host stays in use', done
             done = python('remote.py', 'cancels')

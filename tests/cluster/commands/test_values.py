@@ -112,8 +112,8 @@ def test_the_data_of_a_tree_stays_on_the_workers(cluster):
         if __name__ == '__main__':
             with start() as executor:
                 assert executor.submit(root).result()
-                assert crossed() < 6, crossed()  # the programs that the hosts need; the values have 50 MB
-        ''')
+                assert crossed() < SHIPPED + 2, crossed()  # the values have 50 MB
+        '''.replace('SHIPPED', f'{2 * (cluster.build / "tools/px_command.so").stat().st_size} / MB'))
 
 
 def test_a_value_that_is_passed_down_a_tree_is_stored_once(build, scratch):
