@@ -154,9 +154,10 @@ def test_a_withheld_variable_of_a_script_is_reported(site, remote):  # noqa: F81
 
 BIND = 'mkdir -p ~/bound; mount --bind ~/bound ~/bound; export TMPDIR=~/bound'
 TEAM = 'chgrp 50 .; chmod g+s .; export TMPDIR=/dev/shm'
+GO = 'go build -buildvcs=false -o'  # the test's directory may be inside a repository
 
 
-@pytest.mark.parametrize('setup, command', [(BIND, 'sh job'), (BIND, 'go build -o'), (TEAM, 'sh job')])
+@pytest.mark.parametrize('setup, command', [(BIND, 'sh job'), (BIND, GO), (TEAM, 'sh job')])
 def test_a_move_from_a_temporary_directory_gets_advice_that_works(site, remote, setup, command):  # noqa: F811
     if not shutil.which(command.split()[0], path='/usr/bin:/bin'):
         pytest.skip('go is not installed')
