@@ -501,10 +501,11 @@ static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, 
     vroot *in = root_of (request);
     node *directory = node_of (request, parent);
     const int flags = appends_is_for_lock (in, file->flags) ? O_WRONLY | O_APPEND : file->flags;
-    int error =
-        mode & (S_ISUID | S_ISGID)
-            ? root_abort_at (in, ABORT_UNSUPPORTED, directory, leaf)
-            : tree_make (in, directory, leaf, mask (request, parent, mode), NULL, flags, &made);
+    if (mode & (S_ISUID | S_ISGID)) {
+        fuse.reply_err (request, root_abort_at (in, ABORT_UNSUPPORTED, directory, leaf));
+        return;
+    }
+    int error = tree_make (in, directory, leaf, mask (request, parent, mode), NULL, flags, &made);
     if (error) {
         fuse.reply_err (request, error);
         return;
