@@ -73,7 +73,7 @@ int overlay_lookup (vroot *in, const node *parent, const char *leaf, node **foun
         return root_fail (in);
     if (!(*found)->is_lower)
         **found = (node){.number = UINT32_MAX - in->lower.n,
-                         .state = {S_IFDIR | 0755, 2},
+                         .state = {.mode = S_IFDIR | 0755, .n_links = 2},
                          .flags = FILE_MAY_READ | FILE_MAY_EXECUTE,
                          .is_lower = true};
     return 0;
