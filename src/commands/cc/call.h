@@ -7,11 +7,15 @@
 #ifndef PXI_COMMANDS_CC_CALL_H
 #define PXI_COMMANDS_CC_CALL_H
 
+#include <errno.h>
+#include <poll.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "commands/protocol/channel.h"
 
 #define CALL_DISPATCHER "px_dispatch"
@@ -73,6 +77,26 @@ static inline bool call_is_ours (int fd)
     struct ucred other;
     socklen_t size = sizeof other;
     return getsockopt (fd, SOL_SOCKET, SO_PEERCRED, &other, &size) == 0 && other.uid == geteuid ();
+}
+
+/* Start the server of a socket name. Return 0 or an errno; EADDRINUSE = another process has the name. */
+typedef int call_start_fn (const void *context, const struct sockaddr_un *address, socklen_t size);
+
+/* Connect to a server of this user, and start it if needed. Another caller may have the name, and not listen yet, so
+ * the call is repeated up to `tries_max` times, a millisecond apart. -1: errno says why. */
+static inline int call_connect (const struct sockaddr_un *address, socklen_t size, int tries_max,
+                                call_start_fn *start, const void *context)
+{
+    const int fd = pxi_standard_avoid (socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    for (int i = 0; fd >= 0 && connect (fd, (const struct sockaddr *)address, size) != 0; i++) {
+        const int error = errno == ECONNREFUSED ? start (context, address, size) : errno;
+        errno = error ? error : ETIMEDOUT;
+        if ((error && error != EADDRINUSE) || i == tries_max)
+            return pxi_descriptor_close (fd);
+        poll (NULL, 0, error != 0);
+    }
+    errno = fd >= 0 ? EACCES : errno;
+    return fd >= 0 && call_is_ours (fd) ? fd : pxi_descriptor_close (fd);
 }
 
 #endif

@@ -89,9 +89,9 @@ static socklen_t name_socket (const text *arguments, const place_host *host, con
 
 /* The client that gets the name starts the dispatcher, which finds all calls waiting at its socket. The dispatcher has
  * no output, or a reader of ours would wait for its end. Return 0 or an errno. */
-static int start_dispatcher (const text *arguments, const struct sockaddr_un *address,
-                             socklen_t size)
+static int start_dispatcher (const void *context, const struct sockaddr_un *address, socklen_t size)
 {
+    const text *arguments = context;
     pxi_child child;
     size_t n = 0;
     for (size_t i = 0; i < arguments->size; i++)
@@ -116,23 +116,13 @@ static int start_dispatcher (const text *arguments, const struct sockaddr_un *ad
     return error;
 }
 
-/* Another client may have the name, and not listen yet. -1: errno says why. */
+/* -1: errno says why. */
 static int reach_dispatcher (const text *arguments, const place_host *host, const char *cluster)
 {
     enum { LOOKS_MAX = 2000 };
     struct sockaddr_un address;
     socklen_t size = name_socket (arguments, host, cluster, &address);
-    int fd = pxi_standard_avoid (socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    for (int look = 0; fd >= 0 && connect (fd, (const struct sockaddr *)&address, size) != 0;
-         look++) {
-        int error = errno == ECONNREFUSED ? start_dispatcher (arguments, &address, size) : errno;
-        errno = error ? error : ETIMEDOUT;
-        if ((error && error != EADDRINUSE) || look == LOOKS_MAX)
-            return pxi_descriptor_close (fd);
-        poll (NULL, 0, error != 0);
-    }
-    errno = fd >= 0 ? EACCES : errno;
-    return fd >= 0 && call_is_ours (fd) ? fd : pxi_descriptor_close (fd);
+    return call_connect (&address, size, LOOKS_MAX, start_dispatcher, arguments);
 }
 
 /* ccache would keep the line with the object, and print it in later builds. */

@@ -102,9 +102,9 @@ static _Noreturn void serve (const make_process *make, int listener)
 
 /* The caller that gets the name starts the process, as a grandchild: a recipe that waits for all of its children must
  * not find it among them. Return 0 or an errno. */
-static int start_serving (const make_process *make, const struct sockaddr_un *address,
-                          socklen_t size)
+static int start_serving (const void *context, const struct sockaddr_un *address, socklen_t size)
 {
+    const make_process *make = context;
     int status = 0;
     const int listener = socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const bool listens = listener >= 0 &&
@@ -126,24 +126,15 @@ static int start_serving (const make_process *make, const struct sockaddr_un *ad
 
 /* ---- its callers ------------------------------------------------------------------------------ */
 
-/* Another caller may have the name, and not listen yet. -1: errno says why. */
+/* -1: errno says why. */
 static int reach (const make_process *make)
 {
-    enum { TRIES_MAX = 10000 /* of a millisecond each */ };
+    enum { TRIES_MAX = 10000 };
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     pxi_format (address.sun_path + 1, sizeof address.sun_path - 1, "peerexec-make-%s", make->name);
     const socklen_t size =
         (socklen_t)(offsetof (struct sockaddr_un, sun_path) + 1 + strlen (address.sun_path + 1));
-    const int fd = pxi_standard_avoid (socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    for (int i = 0; fd >= 0 && connect (fd, (const struct sockaddr *)&address, size) != 0; i++) {
-        const int error = errno == ECONNREFUSED ? start_serving (make, &address, size) : errno;
-        errno = error ? error : ETIMEDOUT;
-        if ((error && error != EADDRINUSE) || i == TRIES_MAX)
-            return pxi_descriptor_close (fd);
-        poll (NULL, 0, error != 0);
-    }
-    errno = fd >= 0 ? EACCES : errno;
-    return fd >= 0 && call_is_ours (fd) ? fd : pxi_descriptor_close (fd);
+    return call_connect (&address, size, TRIES_MAX, start_serving, make);
 }
 
 bool lookup_shell (const make_process *make, const char *command, text *to, int *connection)
