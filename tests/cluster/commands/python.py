@@ -482,7 +482,7 @@ def without_files(build, scratch):
                 'a host without a system package borrows it', done
             done = python('needs.py', borrows=False)
             yield "bare was not used: its Python says: No module named 'cloudpickle'" in done.stderr, \
-                'with --software host, it does not help', done
+                'with --software host, it is not used', done
         with start('newer', host=Masked(far, script=f'mount --bind {other} {custom}')) as peer:
             done = python('-c', f'import os\nfrom peerexecutor import *\n{OPEN}\nwith executor: '
                                 'print(*executor.map(abs, [-1]))')
