@@ -340,6 +340,8 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
                     const control_death *death)
 {
     in->n_sent_home += command->was_sent_home;
+    if (ended->accesses && in->settings.driver)
+        driver_report_files (in, command, ended);
     forget_files (ended);
     const command_result *result = ended->result;
     const bool is_counted = !driver_is_exit (in, &command->item);

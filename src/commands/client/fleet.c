@@ -22,6 +22,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/client/wakeup.h"
+#include "commands/files/accesses.h"
 #include "commands/protocol/causes.h"
 #include "commands/protocol/describe.h"
 #include "commands/protocol/detached.h"
@@ -701,9 +702,30 @@ static desk_verdict commit_piece (fleet *by, px_job *job, uint64_t serial, const
     return found;
 }
 
-/* `verdict` is that of a persistent worker's piece; NULL = there is none. */
+/* Return the end of a received result. It gets a copy of the accesses of its piece if the driver needs them: if the
+ * answer leaves a value or a suspended task on its host, or if the piece has created a temporary file. */
+static fleet_end end_with_accesses (command_result *result, const text *accesses)
+{
+    driven_answer head;
+    const bool stays =
+        driven_read_answer ((const char *)(result + 1), result->output_size, &head) &&
+        (head.value.id || (head.flags & DRIVEN_IS_SUSPENDED));
+    const bool has_accesses = !accesses->failed && (stays || accesses_have_temporary (accesses));
+    const size_t size = command_result_size (result), n_added = has_accesses ? accesses->size : 0;
+    char *grown = n_added ? realloc (result, size + n_added) : (char *)result;
+    if (!grown)
+        fail ("output");
+    if (n_added)
+        memcpy (grown + size, accesses->bytes, n_added);
+    fleet_end made = fleet_end_of ((command_result *)(void *)grown);
+    made.accesses = has_accesses ? grown + size : NULL;
+    made.accesses_size = n_added;
+    return made;
+}
+
+/* `verdict` is that of a persistent worker's piece; NULL = there is none. `accesses` is the summary of its log. */
 static void add_results (const lane *from, const char *at, const char *end,
-                         const desk_verdict *verdict)
+                         const desk_verdict *verdict, const text *accesses)
 {
     fleet *to = from->in;
     for (command_result told; outputs_next (at, end, &told) && !(told.flags & RESULT_IS_RECEIPT);
@@ -718,7 +740,8 @@ static void add_results (const lane *from, const char *at, const char *end,
             command_result *result = desk_receive (to->desk, from->job, &told, at + sizeof told);
             if (!result)
                 fail ("output");
-            fleet_end added = fleet_end_of (result);
+            fleet_end added = to->plan.head.is_driven ? end_with_accesses (result, accesses)
+                                                      : fleet_end_of (result);
             added.job = from->job;
             added.is_decided = verdict != NULL;
             if (verdict)
@@ -738,7 +761,11 @@ static bool take_finished (void *context, uint64_t serial, const void *results, 
     desk_verdict verdict = {.answer = COMMIT_DONE};
     if (of->plan.head.server)
         verdict = commit_piece (of, from->job, serial, at, end);
-    add_results (from, at, end, of->plan.head.server ? &verdict : NULL);
+    const text accesses = of->plan.head.is_driven && verdict.answer == COMMIT_DONE
+                              ? desk_take_accesses (of->desk, serial)
+                              : (text){.failed = true};
+    add_results (from, at, end, of->plan.head.server ? &verdict : NULL, &accesses);
+    free (accesses.bytes);
     return verdict.answer == COMMIT_DONE;
 }
 
@@ -853,7 +880,7 @@ static void *hear_all (void *context)
         if (is_answer && first.files_size)
             take_finished (of, serial, bytes, size);
         else if (!is_answer || !first.slot || desk_accept (of->desk, serial))
-            add_results (own, bytes, end, NULL);
+            add_results (own, bytes, end, NULL, &(text){0});
     }
     own->is_over = true;
     if (own != of->lanes)
@@ -1103,10 +1130,9 @@ static void note_end (fleet *of, const fleet_end *end)
     lane *from = &of->lanes[end->serial >> COMMAND_LANE_SHIFT];
     of->has_roots |= (end->result->flags & RESULT_HAD_ROOT) != 0;
     from->n_ended += !(end->serial % COMMAND_BATCH_MAX);
-    if (of->plan.head.is_driven && end->result->output_size >= COMMAND_PACKET_HEAD + sizeof head) {
-        memcpy (&head, end->output + COMMAND_PACKET_HEAD, sizeof head);
+    if (of->plan.head.is_driven &&
+        driven_read_answer (end->output, end->result->output_size, &head))
         from->has_state |= head.value.id || head.n_suspended;
-    }
 }
 
 /* Stage the next batch of queued ends, unless one is staged. Only this thread removes ends. */
@@ -1175,6 +1201,7 @@ static bool begin (fleet *made)
                                .claims_max = made->local_peer ? local_slots (plan) : 0,
                                .is_ordered = plan->is_ordered,
                                .is_persistent = plan->head.server != COMMAND_ENDS,
+                               .summarizes = plan->head.is_driven && plan->head.has_driver,
                                .wake = wakeup_ring,
                                .note_resumed = has_live_files (plan) ? tell_resumed : NULL,
                                .note_heartbeat = add_heartbeat,

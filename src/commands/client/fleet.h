@@ -87,6 +87,8 @@ typedef struct fleet_end {
     const char *output, *errors;
     const char *files;    /* its log */
     const char *note;     /* of the result */
+    const char *accesses; /* for the driver (files/accesses.h); NULL = it needs none */
+    size_t accesses_size;
     px_job *job;          /* which has its large files */
     void *memory;         /* of all these: the caller frees it */
     bool is_decided;      /* about its files, */

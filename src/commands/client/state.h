@@ -319,6 +319,8 @@ void driver_notify (struct run *in, driver_kind kind, uint64_t id, const void *b
 bool driver_is_exit (const struct run *in, const queue_item *item);
 /* Return true for that, and for other requests that only manage the workers and their values. */
 bool driver_is_upkeep (const struct run *in, const queue_item *item);
+/* Send the accesses of a final end, before its completion. */
+void driver_report_files (struct run *in, const struct command *of, const fleet_end *ended);
 /* Send the completion for the final end of a command, which has a result. */
 void driver_complete (struct run *in, const struct command *of, const fleet_end *ended,
                       const control_death *death);

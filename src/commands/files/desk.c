@@ -79,6 +79,7 @@ void ticket_release (desk *in, ticket *of)
     publications_clear (&of->live);
     upload_free (&of->log);
     free (of->written.bytes);
+    free (of->accesses.bytes);
     free (of->published_facts.bytes);
     free (of->strings.bytes);
     free (of);

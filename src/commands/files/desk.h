@@ -32,6 +32,7 @@ typedef struct desk_plan {
     bool is_ordered; /* a command starts in place only in its turn, and listings are validated */
     bool
         is_persistent; /* `finish` commits, and the worker gets the new state of the files that it wrote */
+    bool summarizes; /* commits keep a summary of their log for desk_take_accesses () */
     void (*wake) (void *context); /* asks for a desk_tick (); may be NULL */
     /* Notified when a command starts again after a publication from `before`; NULL = there are no live files. */
     void (*note_resumed) (void *context, uint64_t number, const char *peer, const char *before);
@@ -110,7 +111,9 @@ void desk_stage (desk *by, uint64_t serial, const command_result *told, const ch
 /* Commit the log in the files of a result of `job`: its bytes, or with `is_large` a px_file. */
 void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                   px_job *job, desk_verdict *found);
-/* The same without changing anything. The log can be committed later. */
+/* Return the summary of the log that was committed (accesses.h). The caller frees its bytes. */
+text desk_take_accesses (desk *from, uint64_t serial);
+/* Like desk_commit (), without changing anything. The log can be committed later. */
 void desk_validate (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                     px_job *job, desk_verdict *found);
 

@@ -73,11 +73,22 @@ enum {
         2, /* it keeps a task that should not have to wait for another one to end */
 };
 
+/* Why the host has ended the previous worker of a slot. */
+typedef enum driven_restart {
+    DRIVEN_RESTART_NONE,
+    DRIVEN_RESTART_UNWANTED, /* its task was cancelled, or another attempt has finished first */
+    DRIVEN_RESTART_CRASH,
+    DRIVEN_RESTART_TIMEOUT,
+    DRIVEN_RESTART_FILES, /* a conflict or an abort */
+    DRIVEN_RESTART_MEMORY,
+} driven_restart;
+
 typedef struct driven_answer {
     driven_worker worker; /* set by the host */
     /* The worker names a new file by `id`, or leaves it 0. The host publishes it, and completes the reference. */
     px_data value;
-    uint32_t flags;
+    uint16_t flags;
+    uint16_t restart;     /* set by the host: a driven_restart */
     uint32_t n_suspended; /* tasks that it keeps */
 } driven_answer;
 
@@ -97,6 +108,15 @@ static inline const char *driven_read (const char *packet, size_t size, driven_t
         return packet + front;
     *head = (driven_task){0};
     return packet + size;
+}
+
+/* Read the head of an answer. Return false if the packet is too short for it. */
+static inline bool driven_read_answer (const char *packet, size_t size, driven_answer *head)
+{
+    if (size < COMMAND_PACKET_HEAD + sizeof *head)
+        return false;
+    memcpy (head, packet + COMMAND_PACKET_HEAD, sizeof *head);
+    return true;
 }
 
 /* Read one of the files of a task. Return false if its name is malformed. */

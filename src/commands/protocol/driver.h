@@ -23,6 +23,7 @@ typedef enum driver_kind {
     DRIVER_WARNING,         /* text */
     DRIVER_WAITING,         /* text: why no request starts */
     DRIVER_GRANT, /* the driver has a local slot, runs the request itself, and sends the completion */
+    DRIVER_FILES, /* u32 of DRIVER_IS_ flags; for each access a driver_access, its path and a NUL byte */
 } driver_kind;
 
 typedef struct driver_header {
@@ -73,6 +74,28 @@ typedef struct driver_completion {
     uint64_t run_ns, cpu_ns, memory_bytes; /* 0 = unknown */
     char peer[PX_NAME_SIZE_MAX + 1];
 } driver_completion;
+
+enum {
+    DRIVER_IS_OBSERVED = 1, /* the host has reported which files the request used */
+    DRIVER_IS_HERE = 2,     /* the request ran on the submitting host */
+};
+
+typedef enum driver_access_kind {
+    DRIVER_READ = 1,
+    DRIVER_LOOKED_UP,
+    /* These have no state. */
+    DRIVER_LISTED,
+    DRIVER_CREATED,           /* a directory */
+    DRIVER_CREATED_TEMPORARY, /* a name directly in /tmp or the like, which did not exist before */
+} driver_access_kind;
+
+typedef struct driver_access {
+    uint32_t kind; /* driver_access_kind */
+    /* The state that the request saw. */
+    uint32_t mode; /* 0 = the name was missing */
+    uint64_t inode, size;
+    int64_t mtime_ns, ctime_ns;
+} driver_access;
 
 typedef struct driver_hosts {
     uint32_t slots, hosts;

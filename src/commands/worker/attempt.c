@@ -61,6 +61,7 @@ reply_kind attempt_ask (work *of, question_kind kind, const void *bytes, size_t 
             has_reply ? records_of ((const char *)answer + sizeof reply, answer_size - sizeof reply)
                       : records_of ("", 0);
     of->submitter_ns = reply.now_ns;
+    of->is_unwanted |= reply.kind == REPLY_DONE;
     return (reply_kind)reply.kind;
 }
 

@@ -82,6 +82,7 @@ typedef struct place {
     char *answer; /* as far as it has come */
     size_t size, room;
     uint64_t exit_number;      /* of the task at which its program has exited; 0 = none */
+    driven_restart restart;    /* why its previous program was ended */
     atomic_bool has_suspended; /* its program keeps tasks that will be resumed */
     atomic_bool is_impatient;  /* see DRIVEN_IS_IMPATIENT; only with has_suspended */
 } place;
@@ -495,6 +496,21 @@ static bool blame_copy_mode (const exchange *of, command_result *result)
     return true;
 }
 
+/* Return why a worker is ended whose files are discarded. */
+static driven_restart explain_discard (const work *of)
+{
+    return of->is_unwanted || px_task_cancelled (of->task) ? DRIVEN_RESTART_UNWANTED
+                                                           : DRIVEN_RESTART_FILES;
+}
+
+static driven_restart explain_end (const work *of, end_kind how)
+{
+    return work_is_aborted (of)   ? explain_discard (of)
+           : how == END_CANCELLED ? DRIVEN_RESTART_UNWANTED
+           : how == END_LATE      ? DRIVEN_RESTART_TIMEOUT
+                                  : DRIVEN_RESTART_CRASH;
+}
+
 /* The program has not answered: say why the task has failed, and end the program. */
 static void give_up (exchange *of, end_kind how, command_result *result)
 {
@@ -505,6 +521,7 @@ static void give_up (exchange *of, end_kind how, command_result *result)
     const bool is_unstarted =
         how == END_SILENT && !in->program->n_answers && unread (of) == of->sent;
     const pid_t pid = in->program->child.pid;
+    in->restart = explain_end (of->work, how);
     end (of, how == END_SILENT || how == END_UNREAD, &death);
     of->work->gate.has_finished = false;
     if (how == END_SILENT)
@@ -621,9 +638,9 @@ static void complete_answer (const exchange *of, const command_result *result)
     driven_answer head;
     px_data value;
     char *at = of->place->answer + COMMAND_PACKET_HEAD;
-    if (of->place->size < COMMAND_PACKET_HEAD + sizeof head)
+    if (!driven_read_answer (of->place->answer, of->place->size, &head))
         return;
-    memcpy (&head, at, sizeof head);
+    head.restart = (uint16_t)of->place->restart;
     const size_t n_values = pxi_min (
         head.worker.n_values, (of->place->size - COMMAND_PACKET_HEAD - sizeof head) / sizeof value);
     head.worker =
@@ -753,6 +770,8 @@ static bool read_request (const char **at, const char *end, command_request *req
 static void discard (work *from, place *in)
 {
     pxi_child_death death;
+    if (in->program)
+        in->restart = explain_discard (from);
     if (in->root)
         vroot_abort (in->root, ABORT_CHANGED, "/");
     if (copy_is_observed (in->copy))
@@ -876,6 +895,7 @@ static bool end_idle (work *from)
             continue;
         if (places[i].program && !places[i].has_suspended) {
             discard (from, &places[i]);
+            places[i].restart = DRIVEN_RESTART_MEMORY;
             has_ended = true;
         }
         slots_return (i + 1);
@@ -891,6 +911,7 @@ static size_t take_kill (work *from, place *in, text *results, size_t last)
     if (in->root || in->copy)
         last = give_back (results, last);
     discard (from, in);
+    in->restart = DRIVEN_RESTART_MEMORY;
     memcpy (&result, results->bytes + last, sizeof result);
     const bool was_alone = from->plan->learns && !gate_has_shared (from);
     if (was_alone)

@@ -5,6 +5,7 @@
 
 #include "base/delay.h"
 #include "base/print.h"
+#include "commands/files/accesses.h"
 #include "commands/files/desk/state.h"
 #include "commands/files/facts.h"
 #include "commands/protocol/outputs.h"
@@ -95,6 +96,9 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     PXI_DELAY ("desk.commit");
     pthread_mutex_lock (&of->receiving);
     pthread_mutex_lock (&by->committing);
+    of->accesses.size = 0;
+    if (by->plan.summarizes)
+        accesses_summarize (policy, log, size, &of->accesses);
     tenant *settled = tenants_enter (by->tenants, of->told.serial);
     const commit_plan plan = {policy,
                               log,
@@ -205,6 +209,19 @@ void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, boo
                   px_job *job, desk_verdict *found)
 {
     take_log (by, serial, files, size, is_large, job, true, found);
+}
+
+text desk_take_accesses (desk *from, uint64_t serial)
+{
+    ticket *of = ticket_find (from, serial);
+    if (!of)
+        return (text){.failed = true};
+    pthread_mutex_lock (&of->receiving);
+    const text taken = of->accesses;
+    of->accesses = (text){0};
+    pthread_mutex_unlock (&of->receiving);
+    ticket_release (from, of);
+    return taken;
 }
 
 void desk_validate (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,

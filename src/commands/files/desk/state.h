@@ -43,6 +43,7 @@ typedef struct ticket {
     bool is_stale; /* the finished attempt was overtaken by another's publication */
     upload *log;   /* a large one between its validation and its commit */
     text written;  /* facts for the reply to a persistent worker */
+    text accesses; /* the summary of its log, if the plan asks for one */
     uint32_t n_users;
     bool is_done;
     uint64_t claimant; /* the attempt that runs in place; 0 = none */
