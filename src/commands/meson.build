@@ -19,7 +19,7 @@ commands = static_library('pxcommands', 'protocol/channel.c', 'protocol/reasons.
   'files/commit.c', 'files/cursor.c', 'files/explain.c', 'files/exports.c',
   'files/facts.c', 'files/grants.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c', 'files/publications.c', 'files/streams.c', 'files/marks.c', 'files/staging.c',
-  'files/unnamed.c', 'files/lending.c', 'files/accesses.c',
+  'files/unnamed.c', 'files/lending.c', 'files/accesses.c', 'files/temporaries.c',
   'files/changes.c', 'files/tenants.c', 'files/tenants/locks.c', 'files/tenants/reservations.c', 'files/tenants/versions.c',
   'files/credentials.c', 'files/listed.c', 'files/lookups.c', 'files/lists.c', default_exports,
   'files/attributes.c', 'files/clocks.c', 'files/commit/early.c', 'files/commit/sync.c', 'files/commit/times.c',

@@ -22,7 +22,6 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/client/wakeup.h"
-#include "commands/files/accesses.h"
 #include "commands/protocol/causes.h"
 #include "commands/protocol/describe.h"
 #include "commands/protocol/detached.h"
@@ -702,15 +701,15 @@ static desk_verdict commit_piece (fleet *by, px_job *job, uint64_t serial, const
     return found;
 }
 
-/* Return the end of a received result. It gets a copy of the accesses of its piece if the driver needs them: if the
- * answer leaves a value or a suspended task on its host, or if the piece has created a temporary file. */
+/* Return the end of a received result. It gets a copy of the accesses of its piece if the answer leaves a
+ * value or a suspended task on its host. */
 static fleet_end end_with_accesses (command_result *result, const text *accesses)
 {
     driven_answer head;
     const bool stays =
         driven_read_answer ((const char *)(result + 1), result->output_size, &head) &&
         (head.value.id || (head.flags & DRIVEN_IS_SUSPENDED));
-    const bool has_accesses = !accesses->failed && (stays || accesses_have_temporary (accesses));
+    const bool has_accesses = !accesses->failed && stays;
     const size_t size = command_result_size (result), n_added = has_accesses ? accesses->size : 0;
     char *grown = n_added ? realloc (result, size + n_added) : (char *)result;
     if (!grown)
@@ -1201,7 +1200,7 @@ static bool begin (fleet *made)
                                .claims_max = made->local_peer ? local_slots (plan) : 0,
                                .is_ordered = plan->is_ordered,
                                .is_persistent = plan->head.server != COMMAND_ENDS,
-                               .summarizes = plan->head.is_driven && plan->head.has_driver,
+                               .has_driver = plan->head.is_driven && plan->head.has_driver,
                                .wake = wakeup_ring,
                                .note_resumed = has_live_files (plan) ? tell_resumed : NULL,
                                .note_heartbeat = add_heartbeat,

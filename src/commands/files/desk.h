@@ -32,7 +32,7 @@ typedef struct desk_plan {
     bool is_ordered; /* a command starts in place only in its turn, and listings are validated */
     bool
         is_persistent; /* `finish` commits, and the worker gets the new state of the files that it wrote */
-    bool summarizes; /* commits keep a summary of their log for desk_take_accesses () */
+    bool has_driver; /* commits serve desk_take_accesses (), and note their temporaries.h */
     void (*wake) (void *context); /* asks for a desk_tick (); may be NULL */
     /* Notified when a command starts again after a publication from `before`; NULL = there are no live files. */
     void (*note_resumed) (void *context, uint64_t number, const char *peer, const char *before);

@@ -11,6 +11,7 @@
 #include "base/print.h"
 #include "commands/files/clocks.h"
 #include "commands/files/rules.h"
+#include "commands/files/temporaries.h"
 #include "commands/protocol/system.h"
 
 enum { LINKS_MAX = 40 /* as in Linux */ };
@@ -251,6 +252,8 @@ static uint32_t judge_exported (const exports *of, const char *path, mode_t mode
         if ((own & RULE_NEVER) || rules_is_redo (name) ||
             (*name == '.' && (!strcasecmp (name, ".ssh") || !strcasecmp (name, ".gnupg"))))
             return IS_NEVER | IS_BARRED;
+        if ((above & RULE_TEMPORARY) && temporaries_have (of->job->temporaries, at))
+            own |= RULE_NAMED;
         if (is_last && (above & RULE_TAKES_NEW) && !now.writes && !S_ISDIR (mode) &&
             has_named_stem (of, at, name, RULE_STEM))
             own |= RULE_NAMED;
@@ -479,7 +482,8 @@ exports *exports_new (const exports_plan *plan)
         variables_put (&job->environment, *variable);
     if ((job->directory = add_place (job, *plan->directory == '/' ? plan->directory : NULL, 0)))
         add_home (job);
-    job->failed |= !job->home;
+    job->temporaries = temporaries_new ();
+    job->failed |= !job->home || !job->temporaries;
     if (!job->failed) {
         add_project (job);
         add_places (job, plan);
@@ -555,6 +559,7 @@ void exports_free (exports **of)
     free (freed->project);
     free (freed->home);
     free (freed->temporary);
+    temporaries_free (freed->temporaries);
     free (freed);
     *of = NULL;
 }

@@ -74,7 +74,8 @@ struct exports {
     table *lookups; /* lookups.c's own, only while the lists are applied; else NULL */
     uid_t user;
     bool is_compiler, has_options, may_lend;
-    _Atomic bool is_lending; /* the only field that changes; see lending.h */
+    _Atomic bool is_lending;         /* the only field that changes; see lending.h */
+    struct temporaries *temporaries; /* that requests have created; it has its own lock */
     /* A worker may have planted the links and files that are newer, so those never widen the policy. */
     int64_t start_ns;
     uint64_t device; /* of the directory */

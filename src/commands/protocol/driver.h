@@ -85,8 +85,7 @@ typedef enum driver_access_kind {
     DRIVER_LOOKED_UP,
     /* These have no state. */
     DRIVER_LISTED,
-    DRIVER_CREATED,           /* a directory */
-    DRIVER_CREATED_TEMPORARY, /* a name directly in /tmp or the like, which did not exist before */
+    DRIVER_CREATED, /* a directory */
 } driver_access_kind;
 
 typedef struct driver_access {

@@ -8,6 +8,7 @@
 #include "commands/files/accesses.h"
 #include "commands/files/desk/state.h"
 #include "commands/files/facts.h"
+#include "commands/files/temporaries.h"
 #include "commands/protocol/outputs.h"
 
 /* ---- large outputs ---------------------------------------------------------------------------- */
@@ -88,6 +89,7 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
                     desk_verdict *found)
 {
     commit_fault fault = {0};
+    text temporary_names = {0};
     const exports *policy = ticket_policy (by, of, of->proof);
     if (!policy)
         return;
@@ -97,8 +99,10 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     pthread_mutex_lock (&of->receiving);
     pthread_mutex_lock (&by->committing);
     of->accesses.size = 0;
-    if (by->plan.summarizes)
-        accesses_summarize (policy, log, size, &of->accesses);
+    if (by->plan.has_driver) {
+        accesses_summarize (log, size, &of->accesses);
+        temporaries_begin (policy, log, size, &temporary_names);
+    }
     tenant *settled = tenants_enter (by->tenants, of->told.serial);
     const commit_plan plan = {policy,
                               log,
@@ -118,6 +122,8 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     found->answer = of->is_stale ? COMMIT_CONFLICT
                     : replays    ? commit_run (&plan, &fault)
                                  : commit_validate (&plan, &fault);
+    temporaries_end (policy, &temporary_names, replays && found->answer == COMMIT_DONE);
+    free (temporary_names.bytes);
     tenants_leave (by->tenants, of->told.serial, settled);
     pthread_mutex_unlock (&by->committing);
     pthread_mutex_unlock (&of->receiving);
