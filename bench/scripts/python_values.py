@@ -1,9 +1,12 @@
 """Large values and task trees of the Python executor. The hosts are network namespaces.
 
-    python_values.py BUILD_DIRECTORY [search] [huge] [tree] [--slots N] [--sleep SECONDS]
+    python_values.py BUILD_DIRECTORY [search] [huge] [tiny] [rows] [many] [tree] [--slots N] [--sleep SECONDS]
 
 search  GridSearchCV on a DataFrame of 100 MB, on two hosts: the copies that each receives. It needs scikit-learn
 huge    an argument and a result of 3 GB, on this host and on another, beside ProcessPoolExecutor. It needs numpy
+tiny    5,000 tiny joblib calls on one array of 200 MB, beside loky, including the start of the workers
+rows    the peak memory of each host while calls read single rows of a sparse memmap of 20 GB
+many    one call with 10,000 results of 1 MiB under a limit of 1,024 open files. It needs 25 GB of disk space
 tree    the mean number of busy slots for a flat map and for two trees, whose leaves sleep"""
 
 import argparse
@@ -12,6 +15,10 @@ import contextlib
 import importlib
 import os
 import pathlib
+import pickle
+import resource
+import statistics
+import subprocess
 import sys
 import tempfile
 import time
@@ -81,6 +88,71 @@ def huge(options: argparse.Namespace) -> None:
     measure('ProcessPoolExecutor', concurrent.futures.ProcessPoolExecutor(1))
 
 
+TINY = """import sys, time, joblib, numpy, peerexecutor
+table = numpy.arange(25_000_000, dtype='f8')
+began = time.monotonic()
+with joblib.parallel_backend(sys.argv[1], **({} if sys.argv[1] == 'loky' else {'cluster': 'none'})):
+    found = joblib.Parallel(-1)(joblib.delayed(numpy.take)(table, at) for at in range(5000))
+assert found == list(range(5000))
+print(time.monotonic() - began)"""
+
+
+def tiny(_: argparse.Namespace) -> None:
+    seconds: dict[str, list[float]] = {'peerexec': [], 'loky': []}
+    for backend in [*seconds] * 7:
+        seconds[backend].append(float(subprocess.check_output(
+            [sys.executable, '-c', TINY, backend], env={**os.environ, 'PYTHONPATH': str(ROOT / 'tools/python')})))
+    ours, loky = (statistics.median(each) for each in seconds.values())
+    print(f'5,000 calls on 200 MB: {ours:.2f} s, loky {loky:.2f} s, ratio {ours / loky:.2f}; medians of 7 runs')
+
+
+def sum_row(table: Any, row: int) -> int:
+    return int(table[row].sum())
+
+
+def peak_mb(pid: int) -> int:
+    """Return the sum of the peaks of a process and its descendants."""
+    pids = [pid, *importlib.import_module('harness').descendants_of(pid)]
+    return sum(int(line.split()[1]) for one in pids for line in pathlib.Path(f'/proc/{one}/status').open()
+               if line.startswith('VmHWM')) >> 10
+
+
+def rows(options: argparse.Namespace) -> None:
+    numpy, chosen = importlib.import_module('numpy'), range(0, 200_000, 200)
+    with tempfile.TemporaryDirectory() as directory, cluster(options.build, 2, 2) as (words, peers):
+        numpy.lib.format.open_memmap(f'{directory}/table.npy', 'w+', 'u1', (200_000, 100_000))[chosen, 0] = 1
+        table, began = numpy.load(f'{directory}/table.npy', mmap_mode='r'), time.monotonic()
+        with PeerExecutor(*words) as executor:
+            assert sum(executor.map(sum_row, [table] * len(chosen), chosen)) == len(chosen)
+            print(f'{len(chosen)} rows of 20 GB: {time.monotonic() - began:.1f} s; peak MB of all processes of each '
+                  'host:', *(peak_mb(peer.process.pid) for peer in peers), '; MB received:',
+                  *(received(peer) >> 20 for peer in peers))
+
+
+def tile(number: int) -> pickle.PickleBuffer:
+    return pickle.PickleBuffer(bytearray([number % 251]) * (1 << 20))
+
+
+def combine(tiles: list[Any]) -> int:
+    return sum(one[-1] for one in tiles)
+
+
+def many(options: argparse.Namespace) -> None:
+    """The hard limit stays low for the rest of this process."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (1024, 1024))
+
+    def measure(name: str, executor: PeerExecutor) -> None:
+        with executor:
+            began = time.monotonic()
+            total = executor.submit(combine, [executor.submit(tile, number) for number in range(10_000)]).result()
+            assert total == sum(number % 251 for number in range(10_000))
+            print(f'10,000 values in one call, {name}: {time.monotonic() - began:.1f} s', flush=True)
+
+    measure('this host', PeerExecutor(cluster='none'))
+    with cluster(options.build, 1, 2) as (words, _):
+        measure('another host', PeerExecutor(*words))
+
+
 def leaves(n: int, width: int, seconds: float) -> int:
     if n == 1:
         time.sleep(seconds)
@@ -110,7 +182,7 @@ def tree(options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    cases = {case.__name__: case for case in (search, huge, tree)}
+    cases = {case.__name__: case for case in (search, huge, tiny, rows, tree, many)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('build', type=lambda name: pathlib.Path(name).resolve())
     parser.add_argument('cases', nargs='*', type=cases.__getitem__)

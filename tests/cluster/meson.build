@@ -68,7 +68,8 @@ foreach directory, names : {
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems',
     'system-software'],
-  'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'loop-items', 'options', 'python'],
+  'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'loop-items', 'options', 'python',
+    'python-state'],
   'coming-from': ['README', 'dask', 'gnu-parallel', 'multiprocessing', 'openmp', 'ray'],
 }
   foreach name : names
@@ -94,8 +95,11 @@ test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeo
   args: [files('tools/manual_mistakes.py'), meson.project_build_root()])
 test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, priority: 1, depends: [peerd, peer_run, px_command, px_exec])
-test('cluster-process-pool', pytest, args: files('commands/test_process_pool.py'), protocol: 'tap', suite: 'cluster',
-  timeout: 600, depends: [peerd, peer_run, px_command, px_exec])
+foreach name : ['process_pool', 'state', 'futures', 'arrays']
+  test('cluster-' + (name == 'process_pool' ? 'process-pool' : 'python-' + name), pytest, protocol: 'tap',
+    args: files('python/test_' + name + '.py'), suite: 'cluster', timeout: 900,
+    depends: [peerd, peer_run, px_command, px_exec])
+endforeach
 test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, peer_top, px_command, px_exec])
 test('cluster-power-cuts', pytest, args: files('commands/test_power_cuts.py'), protocol: 'tap', suite: 'cluster',

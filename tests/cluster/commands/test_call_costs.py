@@ -31,9 +31,10 @@ def open_executor(build, *options, **keywords):
 
 @pytest.fixture(scope='module')
 def executor(build, no_process_is_left_behind):
-    """Has one worker. All its functions count as short enough for a chain, and too long for other batches."""
+    """Has one worker. All its functions count as short enough for a chain, and too long for other batches. The
+    first call that uses a global variable would end a chain, since the workers are told of that variable."""
     with pytest.MonkeyPatch.context() as patches, \
-            open_executor(build, 1, cluster='none', initializer=ignore_time) as opened:
+            open_executor(build, 1, cluster='none', initializer=ignore_time, inherit=False) as opened:
         patches.setattr(chains, 'CHAIN_S', math.inf)
         patches.setattr(window.Window, 'expect', lambda *_: 1)
         yield opened

@@ -9,7 +9,7 @@ import textwrap
 import pytest
 
 import harness
-from test_process_pool import PRELUDE, PYTHON, Site, need
+from python_site import PRELUDE, PYTHON, Site, need
 
 MORE = '''
 import zlib

@@ -1,85 +1,10 @@
 """Python workers behave like the processes of a pool, on this host and on another: the state of a waiting call, modules
-that change in place, the exit of a worker, what can be pickled, and services on localhost.
-
-The scripts run with Debian's Python, or with the one that PX_TEST_PYTHON names."""
-
-import contextlib
-import functools
-import os
-import pathlib
-import textwrap
+that change in place, the exit of a worker, what can be pickled, and services on localhost."""
 
 import pytest
 
 import harness
-
-PACKAGES = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
-PYTHON = os.environ.get('PX_TEST_PYTHON', '/usr/bin/python3')
-PRELUDE = '''import atexit, functools, glob, os, pathlib, sys, threading, time
-import peerexecutor
-from peerexecutor import PeerExecutor, current_executor
-OPTIONS = sys.argv[1:]
-start = functools.partial(PeerExecutor, *OPTIONS, exit_timeout=None)
-def lines(pattern):
-    return sorted(line for name in glob.glob(pattern) for line in pathlib.Path(name).read_text().split())
-'''
-
-
-@functools.lru_cache(None)
-def need(*modules):
-    if harness.run(PYTHON, '-c', f'import {", ".join(modules)}').returncode:
-        pytest.skip(f'{PYTHON} lacks one of {modules}')
-
-
-class Site:
-    """A user with a project, which another host does not have."""
-
-    def __init__(self, build, scratch, host, options):
-        self.work, self.options = scratch / 'home/project', options
-        self.user = harness.user_at(host, scratch / 'home')
-        self.user['env'].update(PATH=f'{build}/tools:/usr/bin:/bin', PYTHONPATH=str(PACKAGES),
-                                PYTHONDONTWRITEBYTECODE='1')
-        self.work.mkdir()
-
-    def write(self, name, text):
-        (self.work / name).write_text(textwrap.dedent(text))
-
-    def run(self, text):
-        """Run a script that asserts what it finds, and return its standard error."""
-        self.write('main.py', PRELUDE + textwrap.dedent(text))
-        done = harness.run(PYTHON, 'main.py', *self.options, cwd=self.work, timeout_s=120, **self.user)
-        assert done.returncode == 0, done.stderr
-        return done.stderr
-
-
-@contextlib.contextmanager
-def two_hosts(build, scratch, lan, script=':'):
-    if not harness.has_virtual_root():
-        pytest.skip('no virtual root here: it needs user namespaces and /dev/fuse')
-    harness.run(build / 'tools/peerd', '--new-key', scratch / 'key')
-    options, there = ['--key', scratch / 'key'], lan.host()
-    site = Site(build, scratch, lan.host(), options)
-    with harness.Peerd(build, scratch, 'far', *options, '--listen', f'tcp://{there.address}:*', slots=2, cwd='/',
-                       modules=(), host=harness.Masked(there, scratch / 'home', script=script),
-                       env=harness.without_programs(scratch)) as peer:
-        options += '--join', peer.address, '--not-here'
-        yield site
-
-
-@pytest.fixture
-def local(build, scratch):
-    return Site(build, scratch, None, ['--cluster', 'none', '-j', '2'])
-
-
-@pytest.fixture
-def remote(build, scratch, lan):
-    with two_hosts(build, scratch, lan) as site:
-        yield site
-
-
-@pytest.fixture(params=['local', 'remote'])
-def site(request):
-    return request.getfixturevalue(request.param)
+from python_site import need, two_hosts
 
 
 # ---- calls that wait ------------------------------------------------------------------------------------

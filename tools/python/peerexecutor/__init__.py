@@ -4,7 +4,7 @@ Each worker runs your script again, so protect the main program with `if __name_
 
 from typing import TYPE_CHECKING
 
-from . import joblib_hook
+from . import bundle, joblib_hook  # noqa: F401
 from .executor import PeerExecutor
 from .messages import RemoteTraceback
 from .notices import PeerExecutorWarning

@@ -78,6 +78,9 @@ class BaseExecutor(concurrent.futures.Executor):
     def expect(self, n_more: int) -> None:
         """Tell the monitors that the job is complete with so many further calls."""
 
+    def note_local_work(self, text: str) -> None:
+        """Warn once that some work stays in this process, if other hosts could have done it."""
+
     def take(self, ended: 'queue.SimpleQueue[T]') -> T:
         """Wait for an item that a callback of a future adds."""
         return ended.get()
@@ -187,3 +190,6 @@ class View(BaseExecutor):
 
     def expect(self, n_more: int) -> None:
         self.executor.expect(n_more)
+
+    def note_local_work(self, text: str) -> None:
+        self.executor.note_local_work(text)

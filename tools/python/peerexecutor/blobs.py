@@ -9,16 +9,19 @@ import heapq
 import io
 import pickle
 import threading
+import time
 import weakref
 from typing import Any, BinaryIO, Callable, Generic, Iterable, Iterator, Optional, Protocol, Sequence, TypeVar
 
 from .pickles import Part, Pickled, dump, loads, pickling
+from .trust import Trust
 
 B = TypeVar('B')
 BLOBS_MAX = 64           # of one call, besides two for the remaining parts
 FRAME_MAX = 1 << 18      # bytes; a larger part of the pickle's stream is the contents of one object
 SAMPLES, WAYS = 512, 4   # bytes of a sample; blobs with one sample
 CHUNK = 1 << 16
+HALF_MIN = 16 << 20      # bytes that a second thread compares
 FRESH_MAX = 256 << 20    # bytes of blobs that are kept after one use, besides those of the last call
 ENTRIES_MAX = 1024
 Key = tuple[int, bytes, int]  # the size, the sample, the way
@@ -47,6 +50,11 @@ def chunks_of(parts: Sequence[Part]) -> Iterator[memoryview]:
     for view in map(memoryview, parts):
         for at in range(0, len(view), CHUNK):
             yield view[at:at + CHUNK]
+
+
+def has_parts(file: BinaryIO, parts: Sequence[Part]) -> bool:
+    """Return whether a file goes on with these bytes."""
+    return all(file.read(len(chunk)).startswith(chunk) for chunk in chunks_of(parts))
 
 
 def sample_of(parts: Sequence[Part], size: int) -> bytes:
@@ -90,15 +98,31 @@ class Blobs(Generic[B]):
         self.known: weakref.WeakValueDictionary[Key, B] = weakref.WeakValueDictionary()  # also those that calls hold
         self.fresh, self.reused = Tier[B](), Tier[B]()
         self.seen: collections.OrderedDict[int, None] = collections.OrderedDict()  # hashes of the latest samples
+        self.trust: Optional[Trust] = None  # lets some comparisons wait
 
     def adopt(self, blob: B, contents: memoryview) -> None:
         """Make a blob known for as long as the caller holds it."""
         self.known[len(contents), sample_of([contents], len(contents)), 0] = blob
 
-    def has(self, blob: B, parts: Sequence[Part]) -> bool:
+    def has_at(self, blob: B, parts: Sequence[Part], offset: int) -> bool:
         with contextlib.suppress(OSError), self.shelf.open(blob) as file:
-            return all(file.read(len(chunk)).startswith(chunk) for chunk in chunks_of(parts))
+            file.seek(offset)
+            return has_parts(file, parts)
         return False
+
+    def has(self, blob: B, parts: Sequence[Part]) -> bool:
+        """Most of the time goes into reading, which two threads can do at once."""
+        if len(parts) > 1 or (half := len(parts[0]) // 2) < HALF_MIN:
+            return self.has_at(blob, parts, 0)
+        view, found = memoryview(parts[0]), list[bool]()
+        other = threading.Thread(target=lambda: found.append(self.has_at(blob, [view[half:]], half)), daemon=True)
+        try:
+            other.start()
+        except RuntimeError:  # as when Python exits
+            return self.has_at(blob, parts, 0)
+        is_equal = self.has_at(blob, [view[:half]], 0)
+        other.join()
+        return is_equal and found == [True]
 
     def is_seen(self, sample: bytes) -> bool:
         is_old = self.seen.pop(hash(sample), False) is None
@@ -112,7 +136,8 @@ class Blobs(Generic[B]):
         sample = sample_of(parts, size)
         keys, is_seen = [(size, sample, way) for way in range(WAYS)], self.is_seen(sample)
         for key in keys:
-            if (blob := self.known.get(key)) is not None and self.has(blob, parts):
+            if (blob := self.known.get(key)) is not None and (
+                    self.trust.has(blob, parts, self.has) if self.trust else self.has(blob, parts)):
                 self.fresh.pop(key)
                 self.reused.pop(key)
                 self.reused.add(key, blob)
@@ -124,10 +149,18 @@ class Blobs(Generic[B]):
         for replaced in self.fresh.pop(key), self.reused.pop(key):
             if replaced is not None:
                 self.shelf.forget(replaced)
+        began = time.monotonic()
         if (blob := self.shelf.write(parts, size)) is not None:
+            if self.trust:
+                self.trust.add(blob, parts, began)
             self.known[key] = blob
             self.fresh.add(key, blob)
         return blob
+
+    def end_trust(self) -> None:
+        with self.lock:
+            if self.trust:
+                self.trust.confirm(self.has, everything=True)
 
     def trim(self, fresh_max: int, reused_max: int, spared: Sequence[B] = ()) -> None:
         with self.lock:
@@ -157,6 +190,8 @@ class Blobs(Generic[B]):
         with self.lock:
             buffers = cut(pieces, shelf.least, BLOBS_MAX)
             stream = cut(frames, FRAME_MAX, max(BLOBS_MAX - len(taken), 0))
+            if self.trust:
+                self.trust.confirm(self.has)
             self.trim(FRESH_MAX, shelf.room() if self.reused.size > FRESH_MAX else FRESH_MAX, taken)
         return b''.join(Reduced(load_split, stream, buffers).parts() if taken else pickled.parts), taken
 

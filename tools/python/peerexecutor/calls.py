@@ -3,6 +3,7 @@
 import pickle
 from typing import TYPE_CHECKING, Any, Optional
 
+from .memmaps import Mapped
 from .memo import Code
 from .messages import CALL, FILE, FILES_MAX, INSIDE_MAX, IS_ANCHORED, NOBODY, SUBTASK_LARGE, TASK, Input, Resumption
 from .protocol import CALL_HEAD
@@ -37,7 +38,11 @@ class Call:
     is_local = False                       # it runs on this host only
     fits_here = True                       # False once this host has lacked its memory or GPU
     memmaps: list[Any] = []                # that it may write to; their files stay open as long as they exist
+    mapped: list[Mapped] = []              # read-only memmaps, which are passed as files
     number = request = 0                   # in the job; the id of its last request
+    first_number = 0                       # in a copy: the number of the original call
+    epoch = 0                              # of the values when it was last sent
+    used: list[Value] = []                 # resident values that the present attempt has read
     cpu_seconds = 0.0                      # that were measured before its last answer
     n_awaited = 0                          # inputs that are not ready
     n_failures = n_restarts = 0
@@ -45,6 +50,7 @@ class Call:
     seconds = 0.0                          # that the present attempt has run
     key = ''                               # under which it is memoized
     doubt: Optional[tuple[str, str]] = None  # a host on which it has failed, and how
+    verdict: Optional[BaseException] = None  # replaces the outcome of the present attempt
     children: Optional['Children'] = None
     # While the call is suspended:
     worker = NOBODY
@@ -71,6 +77,7 @@ class Call:
         made = Call(self.code, self.files, self.by_value, self.kind, self.options, False)
         made.pickle, made.n_blobs, made.digest, made.is_urgent = self.pickle, self.n_blobs, self.digest, True
         made.name, made.paths, made.is_subtask = self.name, self.paths, self.is_subtask
+        made.mapped, made.first_number = self.mapped, self.first_number or self.number
         return made
 
     def may_share(self) -> bool:
@@ -92,7 +99,8 @@ class Call:
 
     def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
         body = b'' if self.resumption else self.pickle
-        details = pickle.dumps((barred, inputs, self.resumption)) if barred or inputs or self.resumption else b''
+        details = pickle.dumps((barred, inputs, self.resumption, '', self.first_number > 0)) \
+            if barred or inputs or self.resumption or self.first_number else b''
         stays_from = INSIDE_MAX if self.is_wanted else SUBTASK_LARGE if self.is_subtask else LARGE
         return CALL.pack(by_value or self.by_value, self.n_blobs, stays_from, len(details), len(body)) + details + body
 

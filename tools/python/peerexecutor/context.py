@@ -1,7 +1,8 @@
 """The state of the process that a call keeps while it waits for subtasks, and other calls run in its worker.
 
 A call that starts meanwhile must not see that state either. It gets the directory and the environment with which the
-waiting call started, and newly seeded generators: with the old state, both calls would draw the same numbers."""
+waiting call started, and newly seeded generators: with the old state, both calls would draw the same numbers.
+threads.py does the same for the settings of the interpreter."""
 
 import contextlib
 import os
@@ -56,11 +57,17 @@ def reseed_numpy() -> None:
         numpy_random.seed(memoryview(os.urandom(16)).cast('I').tolist())
 
 
+def find_torch_generator() -> Any:
+    return getattr(sys.modules.get('torch'), 'default_generator', None)
+
+
 def start_afresh(origin: Origin) -> None:
     set_directory(origin.directory)
     set_variables(origin.variables)
     random.seed(os.urandom(16))
     reseed_numpy()
+    if generator := find_torch_generator():
+        generator.seed()
 
 
 class Context:
@@ -76,6 +83,8 @@ class Context:
         numpy_random = find_numpy_random()
         self.numpy_state = numpy_random and numpy_random.get_state(legacy=False)
         self.bit_generator = numpy_random.get_bit_generator() if hasattr(numpy_random, 'get_bit_generator') else None
+        generator = find_torch_generator()
+        self.torch_state = generator and generator.get_state()
 
     def restore(self) -> None:
         if self.descriptor < 0:
@@ -86,6 +95,8 @@ class Context:
             os.close(self.descriptor)
         set_variables(self.variables)
         random.setstate(self.random)
+        if self.torch_state is not None:
+            find_torch_generator().set_state(self.torch_state)
         if not self.numpy_state:  # another call may have imported and seeded it
             return reseed_numpy()
         numpy_random = find_numpy_random()

@@ -5,8 +5,10 @@ cache has the future of a resident result instead, which the executor replaces b
 
 import importlib
 import weakref
+from concurrent.futures import Future
 from typing import Any, Callable
 
+from .dask_stores import store_here
 from .futures import Result, Watcher
 
 # Callbacks that are given the result of each task, and are known to ignore it.
@@ -43,7 +45,7 @@ class Outcome:
             self.future.add_done_callback(Watcher(report))
 
     def result(self) -> list[Any]:
-        value = self.future if self.future.is_resident() and not self.is_output else self.future.result()
+        value = self.future if self.future.is_resident and not self.is_output else self.future.result()
         return [(self.key, (value, None), False)]
 
 
@@ -57,7 +59,9 @@ def compute(executor: Any, graph: Any, keys: Any, keywords: dict[str, Any]) -> A
     outputs = set(importlib.import_module('dask.core').flatten([keys]))
     futures: weakref.WeakSet[Result[Any]] = weakref.WeakSet()
 
-    def submit(execute: Callable[[list[Any]], list[Any]], batch: list[Any]) -> Outcome:
+    def submit(execute: Callable[[list[Any]], list[Any]], batch: list[Any]) -> Any:
+        if stored := store_here(executor, execute, batch, lambda value: isinstance(value, Future)):
+            return stored
         futures.add(future := executor.submit(run_task, execute, batch))
         return Outcome(batch[0][0], future, batch[0][0] in outputs)
     try:

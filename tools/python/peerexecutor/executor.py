@@ -5,24 +5,26 @@ import contextlib
 import functools
 import os
 import pickle
+import resource
 import subprocess
 import sys
 import threading
 import time
 import weakref
+from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 
-from . import bundle, logs, worker
+from . import bundle, logs, memmaps, worker
 from .base import BaseExecutor, is_chunk, name_of_function
 from .blobs import Blobs
 from .callee import find_callee
 from .calls import Call
 from .cluster import Logins, ask_peers, cluster_options, find_page, keeps_host_free, values_of
 from .dispatcher import Dispatcher
-from .futures import Result
 from .hosts import Hosts
+from .interpreter import read_umask
 from .memo import Code, digest_call
-from .paths import PathFinder
+from .paths import FUNCTION, PathFinder, encode
 from .pickles import Main, Pickled, dumps, dumps_call
 from .programs import find_program
 from .scheduler import Rules
@@ -32,6 +34,7 @@ from .spool import LARGE, Shared, Spool, make_spool, remove
 from .subtasks import current_executor
 from .transport import OWN_NAME, START, Client, Runner
 from .values import Handle, SpoolShelf
+from .variables import Inherit, Variables, check_inherit
 from .window import KINDS_MAX, kind_of
 from .worker import MIB
 
@@ -77,6 +80,12 @@ def worker_environment(more: Mapping[str, str]) -> dict[str, str]:
     return variables
 
 
+def read_process_state() -> object:
+    """Return what workers inherit through `peer-run`."""
+    limits = [resource.getrlimit(which) for name, which in vars(resource).items() if name.startswith('RLIMIT_')]
+    return dict(os.environ), limits, read_umask()
+
+
 def find_version(python: Optional[str]) -> tuple[int, ...]:
     """Return the minor version of this program; empty = this host cannot run it."""
     if not python:
@@ -113,14 +122,19 @@ class PeerExecutor(BaseExecutor):
         import_main: Whether workers run the script. With `False`, the script needs no main guard, and its functions are
             serialised with `cloudpickle`.
         max_tasks_per_child: The number of calls after which a worker is replaced. By default, there is no limit.
-        mp_context: Ignored. Workers always start as with the `spawn` method of `multiprocessing`.
+        mp_context: Workers always start as with the `spawn` method of `multiprocessing`. A context with the method
+            `spawn` or `forkserver` only changes the default of `inherit` to `False`.
         ssh: Logins on which to start a temporary cluster, as in `'alice@lab1,lab2'`, or a list of logins. `':'` is the
             local host.
         launcher: A command that replaces ssh, such as `'docker exec -i {}'`.
         priority: The priority among your own jobs, from -1000 to 1000. Hosts run jobs of higher priority first.
         job_name: The name that monitors show. By default, it is that of the script, or of the first function.
         exit_timeout: The seconds that an exiting worker gets for its threads and `atexit` handlers, or `None` for no
-            limit."""
+            limit.
+        inherit: The global variables that workers get from this process, as `fork` would pass them on: a list of names
+            such as `['table', 'config.scale']`, or `True` for all that the called functions use, and for settings such
+            as the precision of `decimal`. By default, a warning names each of these that differs in the workers.
+            `False` turns that warning off."""
 
     @explain_keywords
     def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
@@ -131,7 +145,7 @@ class PeerExecutor(BaseExecutor):
                  max_tasks_per_child: Optional[int] = None, mp_context: object = None,
                  ssh: Union[str, Iterable[str], None] = None, launcher: Optional[str] = None,
                  priority: Optional[int] = None, job_name: Optional[str] = None,
-                 exit_timeout: Optional[float] = 10) -> None:
+                 exit_timeout: Optional[float] = 10, inherit: Inherit = None) -> None:
         if worker.current and worker.current.is_loading:
             raise RuntimeError("each worker runs the script again: "
                                "create the PeerExecutor under if __name__ == '__main__':")
@@ -152,6 +166,7 @@ class PeerExecutor(BaseExecutor):
             raise ValueError(f'exit_timeout must be a positive number of seconds, or None, not {exit_timeout!r}')
         if initializer is not None and not callable(initializer):
             raise TypeError('initializer must be a callable')
+        inherit = check_inherit(inherit, mp_context)
         if not (found := find_program(program)):
             raise FileNotFoundError(f'{program} is not in PATH: install peerexec, or name it with program=...')
         if ssh is not None and cluster is not None or launcher and ssh is None:
@@ -166,13 +181,18 @@ class PeerExecutor(BaseExecutor):
         self.max_workers, self.result_max = max_workers, (result_mib or 0) * MIB
         self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
         remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())  # if this constructor fails
-        bundle.write(os.path.join(self.spool, OWN_NAME))
+        bundle.write(os.path.join(self.spool, OWN_NAME), is_for_workers=True)
         self.files, self.main, self.sources = Spool(self.spool), find_main() if import_main else ('', ''), Sources()
         main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
         self.main_file = main_file if os.path.isfile(main_file) else ''
-        self.names = Main(find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None)
+        guarded = find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None
+        self.inherited = Variables(inherit, any(self.main), self.send_variable)
+        self.names = self.inherited.names = Main(guarded, memmaps.reduce_input,
+                                                 None if inherit is False else self.inherited.meet)
+        self.common_paths = b''  # that all calls may read
         self.finder, self.blobs = PathFinder(os.getcwd(), os.getcwd()), Blobs(SpoolShelf(self.files))
         self.function_names: dict[object, bytes] = {}  # by kind
+        self.has_mapped = False
         self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
         self.calls_max, self.worker_version, self.pid = max_tasks_per_child or 0, find_version(python), os.getpid()
         self.lock = threading.RLock()  # protects the script
@@ -182,13 +202,12 @@ class PeerExecutor(BaseExecutor):
         self.last_kind: object = None
         self.last_call: Callable[[], Optional[Call]] = lambda: None
         self.check_at = 0.0
-        self.comparing_s = 0.0  # of CPU time that the last call took to find that its large arguments were known
         sys.modules['__mp_main__'] = sys.modules['__main__']  # the workers' name for the script, as in multiprocessing
         self.limit = ['-j', str(max_workers)] if max_workers and max_workers < len(os.sched_getaffinity(0)) else []
         self.found, self.progress, self.cwd = os.path.abspath(found), progress, os.getcwd()
         flags: list[str] = [] if python else getattr(subprocess, '_args_from_interpreter_flags', list)()  # as -O
         self.python = [python or sys.executable, *flags, '-c', START]
-        self.more_variables, self.own_variables = dict(environment or {}), dict(os.environ)
+        self.more_variables, self.own_state = dict(environment or {}), read_process_state()
         self.variables, self.workers_cwd = worker_environment(self.more_variables), self.cwd
         is_bound = keeps_host_free(self.options) or bool(values_of(self.options, '--need'))
         counts = progress or not {'--bar', '--eta', '--progress'}.isdisjoint(self.options)  # peer-run counts requests
@@ -206,6 +225,10 @@ class PeerExecutor(BaseExecutor):
 
     def expect(self, n_more: int) -> None:
         self.dispatcher.expect(n_more)
+
+    def note_local_work(self, text: str) -> None:
+        if self.rules.is_bound or self.runner.n_hosts > 1:
+            self.dispatcher.scheduler.hosts.note(text)
 
     def end(self) -> None:
         remove(self.spool, self.pid)
@@ -226,7 +249,16 @@ class PeerExecutor(BaseExecutor):
             raise pickle.PicklingError('a shared object cannot contain futures: pass them as arguments of submit()')
         shared = self.files.share(pickled)
         shared.paths = self.finder.find(pickled, None, (value,), {})
+        if pickled.mapped:  # workers keep these files open
+            self.common_paths += encode([one.file.path for one in pickled.mapped])
+            self.has_mapped = True
         return shared
+
+    def send_variable(self, pickled: Pickled, value: Any, needs_file: bool) -> Optional[Shared[Any]]:
+        """Let all calls read the paths in a value that the workers inherit."""
+        self.common_paths += self.finder.find(pickled, None, (value,), {})
+        self.has_mapped |= bool(pickled.mapped)
+        return self.files.add(pickled) if needs_file else None
 
     if not TYPE_CHECKING:  # or else type checkers would accept any attribute
         def __getattr__(self, name: str) -> object:
@@ -242,7 +274,7 @@ class PeerExecutor(BaseExecutor):
         """The workers of a ProcessPoolExecutor start with the first call, and inherit what was changed until then."""
         self.workers_cwd = os.getcwd()
         self.finder = PathFinder(self.workers_cwd, self.cwd)
-        if dict(os.environ) != self.own_variables:
+        if read_process_state() != self.own_state:
             self.variables = worker_environment(self.more_variables)
             self.dispatcher.restart()
 
@@ -256,9 +288,15 @@ class PeerExecutor(BaseExecutor):
                 is_new |= self.sources.take_patches()
                 self.last_kind, self.check_at = kind, now + SERIES_S * n_modules
             if not self.script:
+                self.inherited.fix()
                 self.take_environment()
+            if self.sources.edited:
+                self.inherited.forget(self.sources.edited)
+                self.sources.edited = set()
+            if self.inherited.unread or self.inherited.has_news:
+                is_new |= self.inherited.update()
             has_managers = 'multiprocessing.managers' in sys.modules
-            state = sys.path, logs.glance(), has_managers
+            state = sys.path, logs.glance(), has_managers, self.common_paths
             if is_new or state != self.state:
                 self.state = None  # so an interrupt loses no news
                 if has_managers and not os.path.exists(path := os.path.join(self.spool, AUTHKEY)):
@@ -268,11 +306,15 @@ class PeerExecutor(BaseExecutor):
                                 sys.argv, '' if values_of(self.options, '--workdir', '--wd') else self.workers_cwd,
                                 *self.main, self.spool, sys.version_info[:2], self.worker_version, self.result_max,
                                 self.initializer[0].name if self.initializer else '', self.calls_max,
-                                self.rules.exit_timeout, logs.find_levels(), has_managers)
-                self.code = Code((self.main, self.workers_cwd, self.worker_version), dict(self.sources.files),
-                                 list(sys.argv), self.more_variables, not name_script())
-                self.script = [self.files.add(dumps(tuple(script))),
-                               *(file for own in self.initializer for file in (own, *own.shared))]
+                                self.rules.exit_timeout, tuple(logs.find_loggers()),
+                                {key: tuple(known) for key, known in self.inherited.expected.items()}, has_managers)
+                self.code = Code((self.main, self.workers_cwd, self.worker_version, *self.inherited.digest()),
+                                 dict(self.sources.files), list(sys.argv), self.more_variables, not name_script())
+                first = self.files.add(dumps(tuple(script)))
+                first.paths, first.by_value = self.common_paths, self.inherited.by_value
+                self.script = [first, *(file for own in self.initializer for file in (own, *own.shared)),
+                               *self.inherited.list_files()]
+                self.dispatcher.scheduler.has_mapped |= self.has_mapped
                 self.state = list(sys.path), *state[1:]
             return self.script
 
@@ -284,12 +326,15 @@ class PeerExecutor(BaseExecutor):
         return name
 
     def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
-                    options: Options) -> Result[T]:
+                    options: Options) -> 'Future[T]':
         if self not in executors and self.pid != os.getpid():
             raise RuntimeError('a forked process cannot use the executor of its parent: create a new one')
         self.dispatcher.refuse_if_shut()
-        # The key of a memoized call depends on the form of its pickle.
-        pickled, kind = dumps_call((fn, args, kwargs), self.names, not options.memoize), kind_of(fn)
+        if isinstance(fn, FUNCTION) and fn.__name__ == 'batch_execute_tasks':  # from dask.config.set (pool=...)
+            from . import dask_stores
+            if future := dask_stores.store_here(self, fn, args[0]):
+                return future
+        pickled, kind = dumps_call((fn, args, kwargs), self.names, options.memoize), kind_of(fn)
         if pickled.awaited and any(other.owner is not self.dispatcher for other in pickled.awaited):
             raise pickle.PicklingError('a future of another executor cannot be an argument: pass its result() instead')
         files = self.find_script(kind)
@@ -305,15 +350,15 @@ class PeerExecutor(BaseExecutor):
             call.arguments = [future.as_input(self.names) for future in pickled.awaited]
         if pickled.memmaps:  # recomputing a resident result would write to them again
             call.memmaps, call.is_local, call.is_wanted = pickled.memmaps, True, True
+        if pickled.mapped:
+            call.mapped, self.dispatcher.scheduler.has_mapped = pickled.mapped, True
         if options.memoize:
             call.digest = digest_call(pickled, options)
         if pickled.size < SpoolShelf.least:
-            call.pickle, self.comparing_s = b''.join(pickled.parts), 0
+            call.pickle = b''.join(pickled.parts)
             return self.dispatcher.add(call, 0)
-        began = time.thread_time()
         call.pickle, blobs = self.split(pickled)
         n_new = sum(blob.value.weight for blob in blobs)
-        self.comparing_s = time.thread_time() - began if n_new < pickled.size / 8 else 0
         call.arguments, call.n_blobs = call.arguments + blobs, len(blobs)
         return self.dispatcher.add(call, n_new)
 

@@ -7,6 +7,8 @@ import re
 import traceback
 from typing import Optional
 
+from .memmaps import UnmappedError
+from .messages import Answer, Restart
 from .notices import notify
 from .settings import Options
 
@@ -14,6 +16,11 @@ COMBINATIONS_MAX = 8  # of need, priority and once, for which peer-run keeps its
 DISK_ERRORS = errno.ENOSPC, errno.EDQUOT, errno.EROFS
 LOOPBACK = r'localhost|\b127\.\d+\.\d+\.\d+|(?<![\da-f:])::1?(?![\da-f:])|\b0\.0\.0\.0'
 REFUSED = 'a service on localhost has refused its connection'  # a suspicion that is no fault of the host
+UNMAPPED = 'it cannot open the file of a memmap'                # another one
+NOTICES_MAX = 32
+RESTART_CAUSES: dict[int, str] = {Restart.CRASH: 'a crash', Restart.TIMEOUT: 'a timeout',
+                                  Restart.FILES: 'a conflict over a file, or a file that it could not use',
+                                  Restart.MEMORY: 'a lack of memory'}
 
 
 def find_suspect(error: Optional[BaseException], sees_files: bool) -> Optional[BaseException]:
@@ -62,6 +69,8 @@ def was_refused(error: BaseException) -> bool:
 
 
 def find_suspicion(error: BaseException, sees_files: bool) -> str:
+    if isinstance(error, UnmappedError):
+        return UNMAPPED
     suspect = find_suspect(error, sees_files)
     return describe(suspect) if suspect else REFUSED if was_refused(error) else ''
 
@@ -87,32 +96,32 @@ class Hosts:
         self.refused: set[bytes] = set()  # names of functions
         self.reports_restarts = reports_restarts
         self.combinations: set[object] = {(None, None, False)}
-        self.has_reported_loss = self.has_reported_memmap = self.has_timed_out = False
+        self.notices: set[str] = set()
+        self.has_reported_loss = self.has_reported_memmap = False
 
     def note_options(self, options: Options) -> None:
         if len(self.combinations) <= COMBINATIONS_MAX:
             self.combinations.add((options.need, options.priority, options.once))
 
-    def list_restart_causes(self, n_hosts: int, is_bound: bool, has_cancelled: bool) -> str:
-        """`peer-run` does not report why it has replaced a worker, so name the causes that are possible in this run."""
-        causes = {'a crash': True, 'a timeout': self.has_timed_out, 'a cancelled call': has_cancelled,
-                  'a conflict with another call over a file': is_bound or n_hosts > 1,
-                  'speculative execution, which kills the slower attempt of a call': n_hosts > 1,
-                  f'more than {COMBINATIONS_MAX} combinations of the options need, priority and once':
-                      len(self.combinations) > COMBINATIONS_MAX}
-        return ', or '.join(cause for cause, is_possible in causes.items() if is_possible)
-
-    def meet(self, token: bytes, host: str, slot: object, n_hosts: int, is_bound: bool, has_cancelled: bool) -> None:
-        """A second worker in a slot has replaced the first."""
+    def meet(self, answer: Answer, slot: object) -> None:
+        """A second worker in a slot has replaced the first. Cancellation and speculation do so by design."""
         if not self.reports_restarts:
             return
-        self.workers.add(token)
-        if slot in self.slots and host not in self.reported:
-            self.reported.add(host)
-            causes = self.list_restart_causes(n_hosts, is_bound, has_cancelled)
-            notify(f'a worker on {host} was restarted because of {causes}: it ran the script and the initializer '
+        self.workers.add(answer.token)
+        cause = RESTART_CAUSES.get(answer.restart)
+        if not answer.restart and len(self.combinations) > COMBINATIONS_MAX:
+            cause = f'more than {COMBINATIONS_MAX} combinations of the options need, priority and once'
+        if cause and slot in self.slots and answer.host not in self.reported:
+            self.reported.add(answer.host)
+            notify(f'a worker on {answer.host} was restarted because of {cause}: it ran the script and the initializer '
                    'again, and lost its other state')
         self.slots.add(slot)
+
+    def note(self, text: str) -> None:
+        """Report a notice that many workers or calls may have."""
+        if text not in self.notices and len(self.notices) < NOTICES_MAX:
+            self.notices.add(text)
+            notify(text)
 
     def note_loss(self, host: str) -> None:
         if not self.has_reported_loss:

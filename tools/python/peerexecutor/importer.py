@@ -1,12 +1,13 @@
-"""Imports the user's modules in a worker, from the sources that were sent."""
+"""Imports the user's modules in a worker, from the sources that were sent, and tells the worker of each import."""
 
+import contextlib
 import importlib.machinery
 import importlib.util
 import io
 import linecache
 import os
 import sys
-from typing import Any, NoReturn, Optional
+from typing import Any, Callable, ContextManager, NoReturn, Optional
 
 from .sources import is_installed
 
@@ -54,6 +55,8 @@ class SentFinder(importlib.machinery.FileFinder):
 
 class SentFirst:
     """Gives the sent source to modules that other finders locate, such as those of `pip install -e`."""
+    # Returns a context in which to run a module; None = the import is part of another one, or on a foreign thread.
+    surround: Callable[[], Optional[ContextManager[object]]] = type(None)
 
     @classmethod
     def find_spec(cls, name: str, path: Any = None, target: Any = None) -> Optional[importlib.machinery.ModuleSpec]:
@@ -61,5 +64,17 @@ class SentFirst:
             if spec := hasattr(finder, 'find_spec') and finder.find_spec(name, path, target):
                 if type(spec.loader) is importlib.machinery.SourceFileLoader and spec.origin in sent:
                     spec.loader = SentLoader(name, str(spec.origin))
+                if isinstance(spec.loader, importlib.machinery.SourceFileLoader) and cls.surround():
+                    cls.wrap(spec.loader)
                 return spec
         return None
+
+    @classmethod
+    def wrap(cls, loader: Any) -> None:
+        execute = loader.exec_module
+
+        def exec_module(module: Any) -> None:
+            loader.exec_module = execute
+            with cls.surround() or contextlib.nullcontext():
+                execute(module)
+        loader.exec_module = exec_module

@@ -17,6 +17,7 @@ from . import memmaps, worker
 from .outcomes import AsyncResult, Callback
 from .pickles import Main, dumps
 from .pool import Pool
+from .trust import Trust
 
 
 # Scripts for release 0.4.0 expect a TypeError, and those for loky a PicklingError.
@@ -35,6 +36,7 @@ def fail_as_loky(pickler: Any) -> Any:
 
 class Names(Main):
     """Raises PicklingError for any task that cannot be pickled, as joblib's users expect."""
+    sends_registered = True
 
     @functools.cached_property
     def pickler(self) -> Any:
@@ -45,9 +47,10 @@ class Names(Main):
         return fail_as_loky(super().cloud_pickler())
 
 
-NAMES = Names(None, memmaps.reduce)  # workers do not run the script
+NAMES = Names(None, memmaps.reduce_any)  # workers do not run the script
 lock = threading.RLock()  # protects `idle`, and the pool of each backend
 idle: list[tuple[object, Pool]] = []  # the last pools with their keys; the next Parallel reuses their workers
+WARM_BYTES = 32 << 20
 FRESH_S = 10  # for which a count of slots is reused
 counted: dict[str, tuple[float, int]] = {}  # by the choice of hosts: until when, and their slots
 
@@ -87,9 +90,16 @@ class Polled:
             raise sys.modules['joblib.my_exceptions'].WorkerInterrupt() from error
 
 
+def warm_up() -> None:
+    """Have a worker start and import joblib, while the script stores the arrays of its first call."""
+
+
 def start_pool(settings: dict[str, Any]) -> Pool:
+    settings = {'inherit': False, **settings}  # like loky
     pool = Pool(**settings)
-    pool.executor.names, pool.dispatcher.exits_in_order = NAMES, True  # nobody closes the last pool
+    pool.executor.names = Names(None, memmaps.reduce_any, pool.executor.names.meet)
+    pool.executor.blobs.trust = Trust()
+    pool.dispatcher.exits_in_order = True  # nobody closes the last pool
     return pool
 
 
@@ -189,11 +199,13 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
 
     def protect(self, value: Any, views: dict[int, Any]) -> Any:
         """Make a large array read-only, as joblib's own process backends do, so that a write fails as it does there."""
+        if id(value) in views:
+            return views[id(value)]
         if self.protect_above is None or type(value) is not getattr(sys.modules.get('numpy'), 'ndarray', None) or \
                 value.nbytes <= self.protect_above or value.dtype.hasobject or not value.flags.forc or \
                 memmaps.find_memmap(value) is not None:
             return value
-        view = views.setdefault(id(value), value.view())
+        view = views[id(value)] = value.view()
         view.flags.writeable = False
         return view
 
@@ -202,12 +214,16 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         func.items = [(function, tuple(self.protect(value, views) for value in arguments),
                        {name: self.protect(value, views) for name, value in keywords.items()})
                       for function, arguments, keywords in func.items]
+        if views and not pool.executor.script and not pool.executor.calls_max and \
+                sum(view.nbytes for view in views.values()) >= WARM_BYTES:
+            for _ in range(self.n_slots):
+                pool.executor.submit(warm_up)
         return pool.apply_async(func, callback=callback, error_callback=callback)
 
-    def batch_completed(self, batch_size: int, duration: float) -> None:
-        """Each batch compares its arrays with those that were sent. Let batches grow until that keeps no slot idle."""
-        least = 4 * pool.executor.comparing_s * self.n_slots if (pool := self.pool) else 0
-        super().batch_completed(batch_size, duration / max(least / self.MIN_IDEAL_BATCH_DURATION, 1))
+    def stop_call(self) -> None:
+        """The loop is over, so the script may change its arrays."""
+        if pool := self.pool:
+            pool.executor.blobs.end_trust()
 
     def apply_async(self, func: Any, callback: Callback = None) -> Any:
         """The name of submit () before joblib 1.5."""
@@ -221,6 +237,7 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
 
     def terminate(self) -> None:
         """Keep the pool for the next Parallel."""
+        self.stop_call()
         with lock:
             if self.pool:
                 park(self.key, self.pool)

@@ -1,33 +1,57 @@
-"""Passes writable NumPy memmaps by reference, as joblib's process backends do, so that calls can fill them.
+"""Passes NumPy memmaps by reference.
 
-Only processes of one host can share pages, so such a call runs on the submitting host. Its worker opens the file
-through a descriptor of the script, which also works if the file has been renamed or has no name."""
+A large read-only memmap is passed as its file, of which each host reads only what its calls touch. A writable one is
+passed by reference only for joblib, whose process backends do so too. Only processes of one host can share pages, so
+such a call runs on the submitting host.
+
+A worker on that host opens the file through a descriptor of the script, which also works if the file has been renamed
+or has no name."""
 
 import contextlib
 import mmap
 import os
 import sys
 import weakref
-from typing import Any, Optional
+from typing import Any, Callable, Iterable, NamedTuple, Optional
 
-from .pickles import pickling
+from .pickles import checksum_of, pickling
 
+INPUT_MIN = 4 << 20  # bytes of a read-only memmap; a smaller one is copied
+SAMPLES = 16
 descriptors: 'weakref.WeakKeyDictionary[mmap.mmap, int]' = weakref.WeakKeyDictionary()
+# In a worker:
+received: 'weakref.WeakKeyDictionary[mmap.mmap, File]' = weakref.WeakKeyDictionary()
+opened: 'weakref.WeakValueDictionary[File, Any]' = weakref.WeakValueDictionary()  # memmaps of whole files
+is_worker = is_elsewhere = False
+root = ''  # stands for / in copy mode
+
+
+class UnmappedError(OSError):
+    """The worker does not find the file of a memmap as the submitter has it."""
+
+
+class File(NamedTuple):
+    path: str
+    link: str  # in /proc of the submitting host; empty = a worker has opened the file
+    inode: int
+    size: int
+    mtime_ns: int
 
 
 def address_of(array: Any) -> int:
     return array.__array_interface__['data'][0]
 
 
-def find_memmap(value: Any) -> Optional[Any]:
-    """Return the memmap whose file a write to this value changes. Subclasses with state of their own are copied."""
+def find_memmap(value: Any, modes: tuple[str, ...] = ('r+', 'w+')) -> Optional[Any]:
+    """Return the memmap with one of these modes whose file has this value. Subclasses with state of their own are
+    copied, and so are read-only views of a writable memmap."""
     numpy: Any = sys.modules.get('numpy')
-    if not isinstance(value, getattr(numpy, 'ndarray', ())) or not value.flags.writeable or not value.size or \
-            value.dtype.hasobject or type(value).__reduce__ is not numpy.ndarray.__reduce__:
+    if not isinstance(value, getattr(numpy, 'ndarray', ())) or value.flags.writeable == ('r' in modes) or \
+            not value.size or value.dtype.hasobject or type(value).__reduce__ is not numpy.ndarray.__reduce__:
         return None
     while (base := value.obj if isinstance(value, memoryview) else getattr(value, 'base', None)) is not None:
         if isinstance(base, mmap.mmap):
-            return value if isinstance(value, numpy.memmap) and value.mode in ('r+', 'w+') else None
+            return value if isinstance(value, numpy.memmap) and value.mode in modes else None
         value = base
     return None
 
@@ -47,6 +71,16 @@ def open_mapped_file(memmap: Any) -> int:
                   'create the memmap again')
 
 
+def find_link(memmap: Any) -> str:
+    """Return a path of the memmap's file that is valid on this host while the mapping exists."""
+    if (mapping := memmap.base) not in descriptors:
+        descriptor = descriptors[mapping] = open_mapped_file(memmap)
+        weakref.finalize(mapping, os.close, descriptor).atexit = False
+    return f'/proc/{os.readlink("/proc/self")}/fd/{descriptors[mapping]}'
+
+
+# ---- writable ----
+
 def load_memmap(link: str, kind: Any, filename: Any, offset: int, dtype: Any, shape: Any, order: str) -> Any:
     with open(link, 'r+b') as file:
         memmap = sys.modules['numpy'].memmap.__new__(kind, file, dtype, 'r+', offset, shape, order)
@@ -62,17 +96,118 @@ def load_view(memmap: Any, kind: Any, offset: int, dtype: Any, shape: Any, strid
     return view
 
 
-def reduce(value: Any) -> Any:
+def reduce_output(value: Any) -> Any:
     """A reducer_override of a pickler. All views of a memmap in one pickle share one mapping in the worker."""
     if (memmap := find_memmap(value)) is None:
         return NotImplemented
     if value is not memmap:
         return load_view, (memmap, type(value), address_of(value) - address_of(memmap), value.dtype, value.shape,
                            value.strides)
-    if (mapping := memmap.base) not in descriptors:
-        descriptor = descriptors[mapping] = open_mapped_file(memmap)
-        weakref.finalize(mapping, os.close, descriptor).atexit = False
     assert pickling.named
     pickling.named[2].append(memmap)
-    return load_memmap, (f'/proc/{os.readlink("/proc/self")}/fd/{descriptors[mapping]}', type(memmap), memmap.filename,
-                         memmap.offset, memmap.dtype, memmap.shape, 'C' if memmap.flags.c_contiguous else 'F')
+    return load_memmap, (find_link(memmap), type(memmap), memmap.filename, memmap.offset, memmap.dtype, memmap.shape,
+                         'C' if memmap.flags.c_contiguous else 'F')
+
+
+# ---- read-only ----
+
+def sample_of(array: Any) -> int:
+    plain = array.view(sys.modules['numpy'].ndarray)
+    return checksum_of([plain.flat[[(plain.size - 1) * at // (SAMPLES - 1) for at in range(SAMPLES)]].tobytes()])
+
+
+class Mapped(NamedTuple):
+    """An array that a call gets as a file, in its state at that time. It keeps the file open."""
+    array: Any
+    file: File
+    sample: int
+
+
+def find_change(all_mapped: Iterable[Mapped], warn: Callable[[str], None]) -> Optional[BaseException]:
+    """A call has ended. Return an error if one of its arrays was overwritten since it was submitted. Other parts of the
+    file may change, but only a sample of the array is known, so that causes a warning."""
+    for array, file, sample in all_mapped:
+        try:
+            now = os.stat(file.link)
+        except OSError:  # the script has closed it
+            continue
+        if (now.st_size, now.st_mtime_ns) == (file.size, file.mtime_ns):
+            continue
+        text = f'{file.path} was changed before a call that got a read-only memmap of it had finished'
+        advice = 'wait for the call before you write to the file, or pass a copy, as from numpy.array(memmap)'
+        if now.st_size < file.size or is_closed(array) or sample_of(array) != sample:
+            return OSError(f'{text}: {advice}')
+        warn(f'{text}, so the call may have read the new content: {advice}')
+    return None
+
+
+def is_closed(array: Any) -> bool:
+    return getattr(find_memmap(array, ('r',)), 'base').closed
+
+
+def describe_file(memmap: Any) -> Optional[File]:
+    """Return None if the file has no name."""
+    if file := received.get(memmap.base):
+        return file
+    with contextlib.suppress(OSError, StopIteration):
+        link = find_link(memmap)
+        status, path = os.stat(link), os.readlink(link)
+        if status.st_nlink and os.path.samestat(status, os.stat(path)):
+            return File(path.removeprefix(root), '' if is_worker else link, status.st_ino, status.st_size,
+                        status.st_mtime_ns)
+    return None
+
+
+def is_same(file: File, path: str) -> bool:
+    """The submitter notices changes of its own file. Remote hosts have other inodes, and a commit changes the time of a
+    file that a worker has written."""
+    status = os.stat(path)
+    if path == file.link:
+        return status.st_ino == file.inode
+    return status.st_size == file.size and (not file.link or status.st_mtime_ns == file.mtime_ns)
+
+
+def open_whole(file: File) -> Any:
+    import numpy
+    why = 'it has changed'
+    for path in [file.link] * bool(file.link and not is_elsewhere) + [root + file.path]:
+        try:
+            if is_same(file, path):
+                whole: Any = numpy.memmap(path, 'u1', 'r', shape=file.size)
+                received[whole.base] = file
+                return whole
+        except (OSError, ValueError) as error:
+            why = getattr(error, 'strerror', None) or str(error)
+    raise UnmappedError(f'the call cannot read the memmap of {file.path}: {why}; keep the file until the call has '
+                        'finished, or pass a copy, as from numpy.array(memmap)')
+
+
+def load_input(file: File, layout: tuple[Any, ...], attributes: dict[str, Any], sample: Optional[int]) -> Any:
+    if (whole := opened.get(file)) is None:
+        whole = opened[file] = open_whole(file)
+    view = load_view(whole, *layout)
+    for name, value in attributes.items():
+        setattr(view, name, value)
+    if sample is not None and sample != sample_of(view):
+        raise UnmappedError(f'{file.path} was changed after a subtask had got a read-only memmap of it: wait for the '
+                            'subtask before you write to the file, or pass a copy, as from numpy.array(memmap)')
+    return view
+
+
+def reduce_input(value: Any) -> Any:
+    """A reducer_override of a pickler."""
+    if not isinstance(value, getattr(sys.modules.get('numpy'), 'ndarray', ())) or value.nbytes < INPUT_MIN or \
+            pickling.is_key or (memmap := find_memmap(value, ('r',))) is None or not (file := describe_file(memmap)):
+        return NotImplemented
+    assert pickling.named
+    sample = sample_of(value)
+    pickling.named[3].append(Mapped(value, file, sample))
+    offset = memmap.offset + address_of(value) - address_of(memmap)
+    attributes = {name: getattr(value, name) for name in ('filename', 'offset') if hasattr(value, '_mmap')}
+    return load_input, (file, (type(value), offset, value.dtype, value.shape, value.strides), attributes,
+                        None if file.link else sample)
+
+
+def reduce_any(value: Any) -> Any:
+    reduced = reduce_input(value)
+    return reduce_output(value) if reduced is NotImplemented else reduced

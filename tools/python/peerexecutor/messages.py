@@ -10,6 +10,8 @@ import enum
 import struct
 from typing import Any, NamedTuple, Optional, Union
 
+from .accesses import UNOBSERVED, Accesses
+
 LENGTH = struct.Struct('>I')
 TASK = struct.Struct('<16sQIHH')  # driven_task: the worker, the timeout in ns, the number of values, flags, and files
 IS_ANCHORED, DROPS, RELEASES, EXITS = 1, 2, 4, 0x100  # its flags
@@ -25,9 +27,9 @@ STORE_FD, STORE_VARIABLE, FILE_PREFIX = 4, 'PEEREXEC_STORE', 'spool-'
 CALL = struct.Struct('<?BIII')
 INSIDE_MAX = 60 << 20  # bytes of a result inside an answer, within the default limit of peers
 # driven_answer: the worker, the number of blobs, the px_data of the last result, whether any of these calls is
-# suspended, and how many the worker keeps in all. Then the worker's token and host. The px_data of the blobs end the
-# packet.
-ANSWER = struct.Struct('<12sI64sII8s32s')
+# suspended, the Restart, and how many suspended calls the worker keeps in all. Then the worker's token and host. The
+# px_data of the blobs end the packet.
+ANSWER = struct.Struct('<12sI64sHHI8s32s')
 IS_IMPATIENT = 2         # beside the flag of a suspension
 SUBTASK_LARGE = 1 << 14  # bytes from which on the arguments and results of subtasks stay on the workers
 # The Status; the elapsed and CPU seconds; the peak memory in KiB, or 0 if neither was measured; and the sizes of the
@@ -46,6 +48,16 @@ class Status(enum.IntEnum):
     DEFERRED = 3   # the worker has not acted on the request, which is to be sent again
     MISSING = 4    # the same, since its host could not fetch some inputs
     UNKNOWN = 5    # the worker does not have the call that was to be resumed
+
+
+class Restart(enum.IntEnum):
+    """driven_restart: why the host has ended the previous worker of a slot."""
+    NONE = 0
+    UNWANTED = 1  # its call was cancelled, or a speculative attempt has finished first
+    CRASH = 2
+    TIMEOUT = 3
+    FILES = 4
+    MEMORY = 5
 
 
 class Stored(NamedTuple):
@@ -77,6 +89,7 @@ class RequestDetails(NamedTuple):
     inputs: list[Input] = []     # values of the futures among the arguments
     resumption: Optional[Resumption] = None
     released: str = ''           # in place of a call: a shared object that was freed
+    is_repeat: bool = False      # the call recomputes a lost result, so its checksum is needed
 
 
 class Subtask(NamedTuple):
@@ -89,6 +102,7 @@ class Subtask(NamedTuple):
     blobs: tuple[int, ...]   # their numbers: first come the parent's own, then those that it has published
     digest: int              # of the contents of the blobs
     memo: bytes              # as Call.digest
+    paths: bytes             # among its arguments, if its parent runs on the submitting host
 
 
 class Suspension(NamedTuple):
@@ -109,6 +123,8 @@ class AnswerDetails(NamedTuple):
     suspension: Optional[Suspension] = None
     missing: list[int] = []    # indices of inputs
     raised: str = ''           # the type of the exception
+    checksum: Optional[int] = None  # of a result in the store that can be lost, or that was recomputed
+    notices: list[str] = []    # for the user
 
 
 class Answer(NamedTuple):
@@ -123,6 +139,8 @@ class Answer(NamedTuple):
     details: AnswerDetails
     pickle: bytes
     blobs: list[bytes] = []  # their px_data
+    restart: int = 0
+    accesses: Accesses = UNOBSERVED  # of the whole request
 
 
 class InputLost(BaseException):

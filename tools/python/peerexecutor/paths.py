@@ -136,6 +136,10 @@ class PathFinder:
 
     def find(self, pickled: Pickled, function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         """Return the paths of a call, each with a NUL byte."""
+        found = self.search(pickled, function, args, kwargs)
+        return encode(list({one.file.path for one in pickled.mapped})) + found if pickled.mapped else found
+
+    def search(self, pickled: Pickled, function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         takes_names = self.takes_names
         if not takes_names and not may_have_paths(pickled):
             return b''

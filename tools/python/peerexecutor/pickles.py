@@ -9,7 +9,8 @@ import struct
 import sys
 import threading
 import types
-from typing import Any, Callable, NamedTuple, Optional, Union
+import zlib
+from typing import Any, Callable, Iterable, NamedTuple, Optional, Union
 
 Part = Union[bytes, memoryview]
 ADVICE = ('Functions, arguments and results are pickled, because they are sent between processes. Create objects such '
@@ -27,12 +28,20 @@ class Pickled(NamedTuple):
     by_value: bool
     shared: list[Any]   # instances of Shared
     awaited: list[Any]  # futures, which the pickle names by their index here
-    memmaps: list[Any] = []  # those that are passed by reference
+    memmaps: list[Any] = []  # writable ones that are passed by reference
+    mapped: list[Any] = []   # memmaps.Mapped of read-only ones that are passed as files
 
     def divide(self) -> tuple[list[Part], list[Part]]:
         """Return the parts of the pickle itself, and its buffers."""
         end = len(self.parts) - 2 * (PLAIN.unpack_from(self.parts[0])[0] - 1)
         return self.parts[1:end], self.parts[end + 1::2]
+
+
+def checksum_of(parts: Iterable[Part]) -> int:
+    checksum = 0
+    for part in parts:
+        checksum = zlib.crc32(part, checksum)
+    return checksum
 
 
 def is_text_column(array: Any) -> bool:
@@ -51,8 +60,12 @@ def is_registered(value: Any) -> bool:
 class Main:
     """Knows which functions and classes of __main__ a worker finds by their names."""
 
-    def __init__(self, guarded: Optional[frozenset[str]], reduce: Optional[Callable[[Any], Any]] = None) -> None:
+    sends_registered = False  # modules that were given to register_pickle_by_value () are sent by value
+
+    def __init__(self, guarded: Optional[frozenset[str]], reduce: Optional[Callable[[Any], Any]] = None,
+                 meet: Optional[Callable[[Any], None]] = None) -> None:
         self.reduce = reduce    # a reducer_override for other objects
+        self.meet = meet        # is given each function and class in a pickle
         self.guarded = guarded  # names that only the submitter defines; None = all, as in a session
         self.cloud: Optional[Callable[..., pickle.Pickler]] = None
 
@@ -67,6 +80,10 @@ class Main:
         return isinstance(value, (type, types.FunctionType)) and value.__module__ == '__main__'
 
     def reduce_other(self, value: Any) -> Any:
+        if callable(value):
+            if self.meet:
+                self.meet(value)
+            return NotImplemented
         if pickling.nests and type(value).__name__ == 'ndarray' and is_text_column(value):
             return pickle.loads, (pickle.dumps(value, 5),)  # which makes it one part, the same in every call
         return self.reduce(value) if self.reduce else NotImplemented
@@ -74,7 +91,7 @@ class Main:
     @functools.cached_property
     def pickler(self) -> Callable[..., pickle.Pickler]:
         def reducer_override(_: object, value: Any) -> Any:
-            if not self.is_in_workers(value) if self.owns(value) else self.reduce and is_registered(value):
+            if not self.is_in_workers(value) if self.owns(value) else self.sends_registered and is_registered(value):
                 raise pickle.PicklingError(f'workers cannot import {value.__qualname__}')
             return self.reduce_other(value)
         if self is WHOLE:
@@ -98,10 +115,11 @@ WHOLE = Main(frozenset())
 
 
 class Pickling(threading.local):
-    named: Optional[tuple[list[Any], ...]] = None  # the shared objects, futures and memmaps in the present pickle
+    named: Optional[tuple[list[Any], ...]] = None  # the four lists of the present Pickled
     load: Any = None                               # returns the value of such a future, by its index
     view: Any = None                               # returns the bytes of a blob, by its index
     nests = False                                  # the pickle will be split into blobs
+    is_key = False                                 # it identifies a memoized call, so it must have all contents
 
 
 pickling = Pickling()
@@ -117,21 +135,21 @@ def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> 
     frames = Frames()
     buffers: list[pickle.PickleBuffer] = []
     outer = pickling.named
-    shared, awaited, memmaps = pickling.named = [], [], []
+    named = pickling.named = [], [], [], []
     try:
         pickler(frames, 5, buffer_callback=buffers.append).dump(value)
     finally:
         pickling.named = outer
     if len(frames) == 1 and not buffers:
         size = len(frames[0])
-        return Pickled([PLAIN.pack(1, size), frames[0]], PLAIN.size + size, by_value, shared, awaited, memmaps)
+        return Pickled([PLAIN.pack(1, size), frames[0]], PLAIN.size + size, by_value, *named)
     first, pieces = sum(map(len, frames)), [buffer.raw() for buffer in buffers]
     parts: list[Part] = [struct.pack(f'>{len(pieces) + 2}Q', len(pieces) + 1, first, *map(len, pieces)), *frames]
     size = len(parts[0]) + first
     for piece in pieces:
         parts += bytes(-size % ALIGNMENT), piece
         size += -size % ALIGNMENT + len(piece)
-    return Pickled(parts, size, by_value, shared, awaited, memmaps)
+    return Pickled(parts, size, by_value, *named)
 
 
 def refer_to(future: object) -> tuple[Callable[[int], Any], tuple[int]]:
@@ -154,12 +172,14 @@ def find_cloudpickle() -> Optional[types.ModuleType]:
     return None
 
 
-def dumps_call(value: Any, main: Main, nests: bool) -> Pickled:
-    outer, pickling.nests = pickling.nests, nests
+def dumps_call(value: Any, main: Main, memoize: object, nests: bool = True) -> Pickled:
+    """The key of a memoized call depends on the form of its pickle, so that form stays plain."""
+    outer = pickling.nests, pickling.is_key
+    pickling.nests, pickling.is_key = nests and not memoize, bool(memoize)
     try:
         return dumps(value, main)
     finally:
-        pickling.nests = outer
+        pickling.nests, pickling.is_key = outer
 
 
 def advise(error: Exception) -> None:

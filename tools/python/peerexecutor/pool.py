@@ -165,9 +165,9 @@ class Pool:
         initializer: A function that each worker calls before its first call.
         initargs: The arguments of `initializer`.
         maxtasksperchild: The number of calls or chunks after which a worker is replaced.
-        context: Ignored. Workers always start as with the `spawn` method.
+        context: As `mp_context` of `PeerExecutor`. Workers always start as with the `spawn` method.
         options: Command-line options of `peer-run`, as in `Pool(options=['--retries', '3'])`.
-        keywords: Further keywords of `PeerExecutor`."""
+        keywords: Further keywords of `PeerExecutor`, such as `inherit`."""
 
     def __init__(self, processes: Optional[int] = None, initializer: Optional[Callable[..., object]] = None,
                  initargs: Iterable[Any] = (), maxtasksperchild: Optional[int] = None, context: object = None, *,
@@ -182,8 +182,14 @@ class Pool:
             raise TypeError('initializer must be a callable')
         if isinstance(options, str):
             raise TypeError(f'options must be a list of words, such as {options.split()}')
+        keywords.setdefault('mp_context', context)
         self.executor = PeerExecutor(*map(str, options), max_workers=processes, initializer=initializer,
                                      initargs=initargs, **keywords)
+        try:
+            self.executor.inherited.fix()  # multiprocessing forks now
+        except BaseException:
+            self.executor.shutdown()
+            raise
         self.dispatcher = Dispatcher(self.executor)
         weakref.finalize(self, self.dispatcher.close).atexit = False
 

@@ -15,9 +15,10 @@ from . import chains, logs
 from .calls import Call, describe
 from .exits import Exits
 from .futures import load
-from .hosts import REFUSED, Hosts, is_surely_hosts
+from .hosts import REFUSED, UNMAPPED, Hosts, is_surely_hosts
 from .lanes import Lane
 from .loop import Loop
+from .memmaps import find_change
 from .memo import Memo
 from .messages import NO_VALUE, NOBODY, PASSED, REFERENCE, Answer, InputLost, Status
 from .protocol import ONLY_CALL
@@ -58,6 +59,7 @@ class Scheduler:
         self.deeds: list[tuple[Any, ...]] = []  # functions that may run the user's code, with their arguments
         self.spooled: dict[Call, int] = {}      # bytes that the script's unfinished calls have added; it adds entries
         self.n_unspooled = 0                    # entries that were removed
+        self.has_mapped = False                 # a memmap was passed as a file, which must not change
 
     # ---- towards a worker ----
 
@@ -183,10 +185,10 @@ class Scheduler:
         """Return False if the call was cancelled."""
         has_begun, call.has_begun = call.has_begun, True
         if not has_begun and (future := call.future):
-            if not future.set_running_or_notify_cancel():
+            if not future.start():
                 self.finish(call, None, error=concurrent.futures.CancelledError())
                 return False
-            call.is_wanted |= future.has_callbacks()
+            call.is_wanted |= future.wants_result
         call.is_wanted |= bool(call.key) or call.options.once or self.values.is_full()
         return True
 
@@ -210,7 +212,7 @@ class Scheduler:
                 parts.append(call.encode_head(self.n_suspended > 0, files, references))
                 by_value = any(file.by_value for file in (*call.files, *files))
             parts.append(call.encode(by_value, self.hosts.barred, inputs))
-            call.request = request
+            call.request, call.epoch = request, self.values.epoch
             is_killed |= call.is_killed
         options = ONLY_CALL if first.options is DEFAULTS and not first.is_local else \
             first.options.encode(first.is_local)
@@ -233,8 +235,7 @@ class Scheduler:
     def answered(self, batch: list[Call], answers: list[Answer]) -> None:
         lane, first = self.count_out(batch), answers[0]
         if first.token not in self.hosts.workers:
-            self.hosts.meet(first.token, first.host, (lane.runner.process.pid, first.worker),
-                            lane.runner.n_hosts, self.rules.is_bound, lane.runner.has_cancelled)
+            self.hosts.meet(first, (lane.runner.process.pid, first.worker))
         self.exits.meet(lane.runner, first, batch)
         self.releases.meet((lane.runner, first.worker), batch[0])
         for call in reversed(batch[len(answers):]):
@@ -253,6 +254,8 @@ class Scheduler:
         status, details = answer.status, answer.details
         for line in details.records:
             self.deeds.append((self.records.handle, line))
+        for text in details.notices:
+            self.hosts.note(text)
         for index, handle in enumerate(call.inputs):
             if index in details.missing:
                 handle.value.is_relayed = True
@@ -260,6 +263,8 @@ class Scheduler:
                 self.values.add_place(handle.value, lane.runner, answer.worker)
         if status > SUSPENDED:
             return self.restart(call) if status == Status.UNKNOWN else self.defer(call)
+        if call.arguments or call.delivered:
+            self.count_uses(call)
         call.seconds += answer.seconds
         lane.window.learn(call.kind, answer.seconds, len(answer.pickle), not (call.children or details.suspension))
         if details.suspension:
@@ -271,12 +276,35 @@ class Scheduler:
         else:
             self.ended(call, lane, answer)
 
+    def count_uses(self, call: Call) -> None:
+        """The call has read its inputs. It will fail if one of them was lost and got another value meanwhile."""
+        used = {handle.value for handle in call.inputs if handle.value.checksum is not None}
+        for value in used:
+            value.n_uses += not call.first_number
+            if value.epoch > call.epoch and not call.verdict:
+                call.verdict = concurrent.futures.BrokenExecutor(
+                    f'an argument of this call, the result of {value.label}, was lost while the call ran, and its '
+                    'recomputation has given another value: submit this call again')
+        if used and not call.first_number:
+            call.used = call.used or []
+            call.used += used
+
+    def find_verdict(self, call: Call, answer: Answer) -> Optional[BaseException]:
+        """Return the error that replaces the outcome of a call, since its inputs have changed."""
+        if self.has_mapped and (error := find_change(
+                [*call.mapped, *(one for file in call.files for one in file.mapped)], self.hosts.note)):
+            return error
+        if call.first_number and not answer.details.trace and not call.verdict:
+            return self.values.judge_repeat(call.value, answer)
+        return call.verdict
+
     def suspend(self, call: Call, lane: Lane, answer: Answer) -> None:
         assert answer.details.suspension
         self.n_suspended += call.worker == NOBODY
         call.cpu_seconds += answer.cpu_seconds
         call.worker, call.resumption, call.delivered = answer.worker, None, []
         call.children = call.children or Children(call, self)
+        call.children.is_trusted = answer.accesses.is_here
         call.children.blobs += [self.values.of_blob(reference, lane.runner, answer) for reference in answer.blobs]
         try:
             call.children.suspend(answer.details.suspension)
@@ -292,8 +320,12 @@ class Scheduler:
         if call.doubt:
             self.hosts.judge(*call.doubt, trace)
             call.doubt = None
-        if answer.reference == NO_VALUE and answer.pickle == PASSED:
-            self.values.trace_back(call.value, call)
+        if (self.has_mapped or call.first_number or call.verdict) and (error := self.find_verdict(call, answer)):
+            if answer.reference != NO_VALUE:
+                self.values.discard(lane.runner, answer)
+            self.finish(call, None, error=error)
+        elif answer.reference == NO_VALUE and answer.pickle == PASSED:
+            self.values.trace_back(call.value, call, answer)
             self.values.wake(call.value)
             self.close(call)
         elif answer.reference == NO_VALUE:
@@ -312,7 +344,6 @@ class Scheduler:
     def failed(self, batch: list[Call], error: BaseException, is_late: bool) -> None:
         """Any call of a batch may have ended its worker or failed the commit, so each is sent again by itself."""
         self.count_out(batch)
-        self.hosts.has_timed_out |= is_late
         for call in reversed(batch):
             if len(batch) > 1 and isinstance(error, OSError):
                 call.is_alone = True
@@ -365,7 +396,9 @@ class Scheduler:
         self.leave_worker(call)
         if call.children:
             call.children.restart()
-        call.seconds, call.is_urgent = 0.0, True
+        for value in call.used:
+            value.n_uses -= 1
+        call.seconds, call.is_urgent, call.used, call.verdict = 0.0, True, [], None
         self.advance(call)
 
     def may_be_local(self, call: Call) -> bool:
@@ -395,7 +428,13 @@ class Scheduler:
     def moves(self, call: Call, lane: Lane, answer: Answer) -> bool:
         """Run a call again whose host may be at fault: on this host, which shows whether it is, if that is allowed."""
         host, suspicion, barred = answer.host, answer.details.suspicion, self.hosts.barred
-        if suspicion == REFUSED and not call.is_cancelled:  # the host stays in use, and each call may differ
+        if suspicion == UNMAPPED:  # the function has not run
+            if call.is_local or call.is_cancelled:
+                return False
+            self.hosts.note(f'{host} cannot open the file of a read-only memmap, or the file was replaced, so such '
+                            'calls run on this host; to send them a copy instead, pass numpy.array(memmap)')
+            call.is_local = True
+        elif suspicion == REFUSED and not call.is_cancelled:  # the host stays in use, and each call may differ
             is_retried = not call.options.once and not call.is_local and self.may_be_local(call)
             self.hosts.note_refusal(call.name, host, is_retried)
             if not is_retried:
@@ -451,13 +490,13 @@ class Scheduler:
         if call.n_blobs and self.spooled.pop(call, 0):
             self.n_unspooled += 1
         call.files, call.pickle, call.arguments, call.children = [], b'', [], None
-        call.memmaps, call.chain_inputs = [], []
+        call.memmaps, call.mapped, call.chain_inputs, call.used = [], [], [], []
         self.report(call)
 
     def report(self, call: Call, _: Optional[Handle] = None) -> None:
         """Memoize the outcome and complete the future, after fetching a resident result if either needs it."""
         value, future = call.value, call.future
-        if value.data is None and (call.is_wanted or future and future.has_callbacks()) and \
+        if value.data is None and (call.is_wanted or future and future.wants_result) and \
                 (future or call.key or value.handle()) and not self.values.prepare(value, True):
             return value.await_(functools.partial(self.report, call, self.values.hold(value)))
         if call.key and not value.has_failed():

@@ -3,7 +3,7 @@
 A call that waits for subtasks is suspended: the worker answers the request, which commits the call's files and frees
 its slot, and a later request resumes the call. Its thread is blocked meanwhile, so another thread reads. Only one call
 runs at a time, and the main thread takes each new call unless it is suspended itself. Each call keeps its own
-directory, environment and random generators (context.py).
+directory, environment, random generators (context.py) and settings of the interpreter (threads.py).
 
 A call that goes on computing after it has submitted subtasks is detached: a timer answers in its place, so that the
 subtasks start, and asks for the resumption at once. Until that arrives, other requests are deferred."""
@@ -27,14 +27,19 @@ from . import store
 from .chains import CHAIN_S
 from .cleanup import exit_worker, flush_files
 from .context import Context, Origin, find_origin, start_afresh
+from .interpreter import SWITCHED, read_settings, write_settings
 from .logs import Forwarder
 from .messages import (ANSWER, ANY, CALL, EXITS, FILE, INSIDE_MAX, IS_IMPATIENT, IS_ORDERLY, LENGTH, NO_VALUE, NOBODY,
                        OUTCOME, PASSED, REFERENCE, TASK, AnswerDetails, Input, RequestDetails, Status)
+from .overwrites import Watch
+from .paths import PathFinder
 from .pickles import Part, Pickled
 from .spool import unload_shared
+from .threads import Threads
 
 DETACH_S = 0.005  # for which submitted subtasks wait for further ones
 IDLE_MAX = 8      # threads that are kept
+STACK_MIN, STACK_MAX = 1 << 20, 256 << 20
 BATCH_S, BATCH_BYTES = 0.02, 1 << 20  # after so much time or output, the rest of a batch is given back
 MEASURE_S = 0.02  # between two measurements; the CPU time of shorter calls counts for the next measured one
 NO_DETAILS = RequestDetails()
@@ -62,9 +67,19 @@ class Reply(NamedTuple):
 PASSED_ON = Reply(Status.RETURNED)
 
 
+def start_like_main(thread: threading.Thread) -> None:
+    """Give a thread a stack as large as that of the main thread can grow."""
+    limit = resource.getrlimit(resource.RLIMIT_STACK)[0]
+    usual = threading.stack_size(STACK_MAX if limit < 0 else min(max(limit, STACK_MIN), STACK_MAX) & ~0xffff)
+    try:
+        thread.start()
+    finally:
+        threading.stack_size(usual)
+
+
 class Frame:
     """A call in progress."""
-    __slots__ = 'request', 'names', 'blobs', 'subtasks', 'key', 'mail', 'origin', 'context'
+    __slots__ = 'request', 'names', 'blobs', 'subtasks', 'key', 'mail', 'origin', 'context', 'call'
 
     def __init__(self, request: Request) -> None:
         self.request: Optional[Request] = request  # that awaits an answer; None = the call is suspended or detached
@@ -75,6 +90,7 @@ class Frame:
         self.mail: queue.SimpleQueue[Request]      # resumptions that the call has not read
         self.origin: Origin                        # set with `names`
         self.context: Context                      # while another call owns the state of the process
+        self.call: Any = None                      # its function, arguments and keywords
 
 
 class Server:
@@ -84,6 +100,9 @@ class Server:
         Server.instance = self
         self.host, self.token, self.pid = os.environ.get('PEEREXEC_PEER', ''), os.urandom(8), os.getpid()
         self.forwarder = Forwarder()
+        self.notices: list[str] = []  # for the next answer
+        self.threads = Threads(self.notices)
+        self.finder: Optional[PathFinder] = None  # on the submitting host
         self.has_answered, self.ready_at = False, 0.0
         self.measure_at, self.cpu_seconds = 0.0, time.process_time()
         self.n_calls = self.calls_max = self.result_max = 0
@@ -172,6 +191,9 @@ class Server:
         status, details, result, reference = reply
         if self.forwarder.lines:
             details = (details or AnswerDetails())._replace(records=self.forwarder.take())
+        if self.notices:
+            details = (details or AnswerDetails())._replace(notices=self.notices[:])
+            self.notices.clear()
         told, size, now = pickle.dumps(details) if details else b'', result.size if result else 0, time.monotonic()
         cpu, peak = self.measure(now) if now >= self.measure_at else (0, 0)
         self.parts += OUTCOME.pack(status, now - max(self.call_at, self.ready_at), cpu, peak, len(told), size), told
@@ -188,7 +210,7 @@ class Server:
             return
         self.flush_prints()
         self.answers.write(LENGTH.pack(ANSWER.size + self.size + len(self.blobs) * REFERENCE.size) + ANSWER.pack(
-            NOBODY, len(self.blobs), reference, self.has_suspended | IS_IMPATIENT * bool(self.impatient),
+            NOBODY, len(self.blobs), reference, self.has_suspended | IS_IMPATIENT * bool(self.impatient), 0,
             len(self.frames), self.token, self.host.encode()))
         self.answers.writelines(self.parts + self.blobs)
         self.answers.flush()
@@ -208,7 +230,7 @@ class Server:
             self.idle.pop(0).put(None)
         else:
             turn: queue.SimpleQueue[None] = queue.SimpleQueue()
-            threading.Thread(target=self.take_turns, args=[turn], daemon=True).start()
+            start_like_main(threading.Thread(target=self.take_turns, args=[turn], daemon=True))
             turn.put(None)
 
     def take_turns(self, turn: 'queue.SimpleQueue[None]') -> None:
@@ -258,18 +280,21 @@ class Server:
         frame.names = names
         frame.origin = self.origin = find_origin(self.origin)
 
-    def switch(self, frame: Frame) -> None:
-        """Give the state of the process to a call that resumes."""
-        if self.owner is not frame:
-            if self.owner:
-                self.owner.context = Context(self.owner.origin)
-            self.owner = frame
-            frame.context.restore()
+    def switch(self, frame: Frame) -> bool:
+        """Give the state of the process to a call that resumes. Return whether other calls have had it."""
+        if self.owner is frame:
+            return False
+        if self.owner:
+            self.owner.context = Context(self.owner.origin)
+        self.owner = frame
+        frame.context.restore()
+        return True
 
     def execute(self, request: Request) -> None:
         if waiting := self.owner:
             waiting.context = Context(waiting.origin)
             start_afresh(waiting.origin)
+        self.threads.begin_call(bool(waiting))
         frame = self.own.frame = self.running = self.owner = Frame(request)
         reply = self.run(frame, request)
         if os.getpid() != self.pid:  # a child that the call has forked
@@ -281,7 +306,7 @@ class Server:
         self.owner = None
         self.n_calls += reply.status is not DEFERRED
         self.write(reply, 0 < self.calls_max <= self.n_calls)
-        self.own.frame = self.running = frame.request = None
+        self.own.frame = self.running = frame.request = frame.call = None
 
     def work(self, turn: 'queue.SimpleQueue[None]') -> None:
         while not (turn is self.main and 0 < self.calls_max <= self.n_calls and not self.frames):
@@ -330,13 +355,16 @@ class Server:
 
     def suspend(self, frame: Frame, awaited: int, timeout: Optional[float]) -> Request:
         """Return the next resumption. It may have been caused by an earlier suspension, so the caller checks again."""
+        settings, watch = read_settings(SWITCHED), Watch(frame.call)
         with self.lock:
             if frame.mail.empty():
                 if frame.request:
                     self.detach(frame, awaited, timeout, False)
                 self.running = None if self.running is frame else self.running
         request = frame.mail.get()
-        self.switch(frame)
+        if self.switch(frame):
+            write_settings(settings)
+            self.notices += watch.find_changes()
         return request
 
     def start_timer(self, frame: Frame) -> None:

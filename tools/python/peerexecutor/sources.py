@@ -33,7 +33,9 @@ class Script(NamedTuple):
     initializer: str         # name of its file
     calls_max: int           # of a worker; 0 = any number
     exit_timeout: Optional[float]
-    levels: dict[str, int]   # of loggers
+    # Plain tuples, since a worker may be unable to import this package by its name yet:
+    loggers: tuple[Any, ...]               # logs.Loggers
+    variables: dict[Any, tuple[Any, ...]]  # variables.Expectation
     has_authkey: bool        # the file AUTHKEY has the key of multiprocessing's managers
 
 
@@ -97,6 +99,7 @@ class Sources:
         self.edits: dict[str, list[Edit]] = {}
         self.watches: dict[str, Watch] = {}  # by path
         self.specs: dict[str, object] = {}  # by module name; a reload makes a new one
+        self.edited: set[str] = set()       # modules that were reloaded or patched, until the executor takes them
         self.n_modules = 0
         self.update()
 
@@ -134,6 +137,7 @@ class Sources:
                 self.read_imported(path)
                 self.watches[path] = Watch(path, watch.saved, watch.module, watch.namespace)
                 self.add_edit(path, edit)
+                self.edited.add(watch.module)
         return is_new
 
     def update(self) -> bool:
@@ -153,6 +157,7 @@ class Sources:
                 self.read(file)
             if is_reload or before not in (None, self.files.get(file)):
                 self.add_edit(file, Edit(None, file in self.watches and self.watches[file].was_upgraded()))
+                self.edited.add(name)
             if file in self.files and file.endswith('.py') and module is not sys.modules['__main__']:
                 self.watches[file] = Watch(file, self.files[file], name, vars(module))
             is_new = True

@@ -10,6 +10,7 @@ import tempfile
 import weakref
 from typing import Any, BinaryIO, Callable, Generic, TypeVar
 
+from .mappings import map_whole
 from .messages import FILE_PREFIX, STORE_FD
 from .pickles import Part, Pickled, loads, pickling
 from .spares import SPARES_MAX, Spares
@@ -32,7 +33,7 @@ class Shared(Generic[T]):
     def __init__(self, path: str, pickled: Pickled, spares: Spares) -> None:
         """Without parts, the caller puts the file in place."""
         self.path, self.name, self.size = path, os.path.basename(path), pickled.size
-        self.by_value, self.shared = pickled.by_value, pickled.shared
+        self.by_value, self.shared, self.mapped = pickled.by_value, pickled.shared, pickled.mapped
         self.paths = b''  # in the object, each with a NUL byte
         removal = weakref.finalize(self, remove, path, os.getpid())
         removal.atexit = False  # calls that finish at exit still need it
@@ -114,10 +115,10 @@ def open_file(name: str) -> BinaryIO:
 
 def view_of(file: BinaryIO, access: int = mmap.ACCESS_COPY) -> memoryview:
     """Close the file, and return its bytes. Pages of a large one are copied only when they are written. A small one is
-    read, since each mapping keeps a descriptor."""
+    read, since the number of mappings is limited."""
     with file:
         if (size := os.fstat(file.fileno()).st_size) >= LARGE:
-            return memoryview(mmap.mmap(file.fileno(), 0, access=access))
+            return map_whole(file.fileno(), size, access)
         view = memoryview(bytearray(size))
         file.readinto(view)  # type: ignore[attr-defined]
         return view.toreadonly() if access == mmap.ACCESS_READ else view

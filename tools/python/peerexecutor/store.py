@@ -24,6 +24,13 @@ def attach() -> None:
             spool.has_store = True
 
 
+def is_spool() -> bool:
+    """Return whether the store is the submitter's own directory, whose values cannot be lost."""
+    with contextlib.suppress(OSError):
+        return os.path.samestat(os.fstat(STORE_FD), os.stat(spool.FOLDER))
+    return False
+
+
 def create(name: str) -> int:
     """Open the spare file under this name if nothing else uses it, since its pages exist already; or else a new one."""
     with contextlib.suppress(OSError):

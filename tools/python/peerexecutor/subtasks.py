@@ -4,18 +4,19 @@ import concurrent.futures
 import os
 import pickle
 import queue
+import sys
 import threading
 import time
 import weakref
 from concurrent.futures import Future
 from typing import Any, Callable, Optional, TypeVar
 
-from . import store
+from . import memmaps, store
 from .base import BaseExecutor, is_chunk
 from .blobs import Blobs
 from .memo import digest_call
 from .messages import ALL, ANY, INSIDE_MAX, RESIDENT, InputLost, Raised, Subtask, Suspension
-from .pickles import Pickled, dumps, refer_to
+from .pickles import WHOLE, Main, Pickled, dumps_call, refer_to
 from .server import Frame, Request, Server
 from .settings import Options
 from .shelf import Blob, StoreShelf
@@ -24,48 +25,21 @@ from .window import kind_of
 
 T = TypeVar('T')
 CROWD = 1024  # unfinished subtasks of a call, beyond which only large arguments are stored: a peer serves 32,768 files
+MAPPING = Main(frozenset(), memmaps.reduce_input)
 
 
 def identity(value: T) -> T:
     return value
 
 
-class Signal:
-    """Replaces the event on which concurrent.futures.wait () and as_completed () block."""
-
-    def __init__(self, owner: 'Subtasks', awaited: int) -> None:
-        self.owner, self.awaited, self.is_set = owner, awaited, False
-
-    def set(self) -> None:
-        self.is_set = True
-
-    def clear(self) -> None:
-        self.is_set = False
-
-    def wait(self, timeout: Optional[float] = None) -> bool:
-        return self.owner.wait_until(lambda: self.is_set, self.awaited, timeout)
-
-
-class Waiters(list):
-    __slots__ = ['owner']
-    owner: 'Subtasks'
-
-    def append(self, waiter: Any) -> None:
-        if not isinstance(waiter.event, Signal):
-            wants_all = not getattr(waiter, 'stop_on_exception', True) and \
-                waiter.num_pending_calls == len(self.owner.unfinished)
-            waiter.event = Signal(self.owner, ALL if wants_all else ANY)
-        super().append(waiter)
-
-
 class SubtaskFuture(Future[T]):
-    """It changes only while its call waits, so every way of waiting for it suspends the call."""
+    """It changes only while its call waits, so every way of waiting for it suspends the call (waits.py)."""
+    is_resident = False  # it has finished with the placeholder
+    fetched: Optional[tuple[Any, Optional[BaseException]]] = None  # the outcome that replaces the placeholder
 
     def __init__(self, owner: 'Subtasks', index: int) -> None:
         self.owner, self.index = owner, index
         super().__init__()
-        self._waiters = Waiters()  # type: ignore[misc]
-        self._waiters.owner = owner
 
     def __del__(self) -> None:
         self.owner.released.append(self.index)
@@ -79,7 +53,7 @@ class SubtaskFuture(Future[T]):
         return self.index not in self.owner.unfinished
 
     def is_loaded(self) -> bool:
-        return self.is_done() and self._result is not RESIDENT  # type: ignore[has-type]
+        return self.is_done() and not self.is_resident
 
     def done(self) -> bool:
         return self.owner.wait_until(self.is_done, ANY, 0)
@@ -87,12 +61,14 @@ class SubtaskFuture(Future[T]):
     def result(self, timeout: Optional[float] = None) -> T:
         if not self.owner.wait_until(self.is_loaded, self.index, timeout):
             raise concurrent.futures.TimeoutError
-        return super().result()
+        if self.fetched and self.fetched[1] is not None:
+            raise self.fetched[1]
+        return self.fetched[0] if self.fetched else super().result()
 
     def exception(self, timeout: Optional[float] = None) -> Optional[BaseException]:
         if not self.owner.wait_until(self.is_done, ANY, timeout):
             raise concurrent.futures.TimeoutError
-        return super().exception()
+        return self.fetched[1] if self.fetched else super().exception()
 
     def cancel(self, force: bool = False) -> bool:
         """Discard the subtask, which may have started. With `force`, its worker is killed if it has."""
@@ -101,6 +77,7 @@ class SubtaskFuture(Future[T]):
             self.owner.cancelled.append((self.index, force))
             super().cancel()
             self.set_running_or_notify_cancel()
+            self.announce()
             while force and self.owner.cancelled:  # others are reported at the next wait
                 self.owner.wait_until(lambda: False, ANY, 0)
         return self.cancelled()
@@ -109,11 +86,18 @@ class SubtaskFuture(Future[T]):
         raise RuntimeError('add_done_callback() is not supported for the future of a subtask, because it could '
                            'deadlock: use result(), concurrent.futures.wait() or as_completed()')
 
+    def announce(self) -> None:
+        for listener in list(self.owner.listeners):
+            listener.put(self)
+
     def receive(self, value: Any, error: Optional[BaseException]) -> None:
         if not super().done():
+            self.is_resident = value is RESIDENT
             self.set_result(value) if error is None else self.set_exception(error)
-        elif self._result is RESIDENT:  # type: ignore[has-type]
-            self._result, self._exception = value, error
+            self.owner.unfinished.discard(self.index)
+            self.announce()
+        elif self.is_resident and value is not RESIDENT:
+            self.fetched, self.is_resident = (value, error), False
 
 
 class Subtasks(BaseExecutor):
@@ -126,6 +110,7 @@ class Subtasks(BaseExecutor):
         self.unsent_at = 0.0  # when the first of these was submitted
         self.cancelled: list[tuple[int, bool]] = []
         self.released: list[int] = []
+        self.listeners: list[queue.SimpleQueue[Future[Any]]] = []  # each gets the futures that finish
         self.shelf = StoreShelf(frame.blobs)
         self.blobs: Optional[Blobs[Blob]] = None  # from the first large argument on
         self.has_returned = self.is_closed = self.is_void = False
@@ -153,7 +138,7 @@ class Subtasks(BaseExecutor):
             args = ([tuple(map(self.by_name, call)) for call in args[0]],) if is_chunk(fn) else \
                 tuple(map(self.by_name, args))
             kwargs = {name: self.by_name(value) for name, value in kwargs.items()}
-        pickled = dumps((fn, args, kwargs))
+        pickled = dumps_call((fn, args, kwargs), MAPPING if 'numpy' in sys.modules else WHOLE, options.memoize, False)
         if any(other.owner is not self for other in pickled.awaited):
             raise pickle.PicklingError('a future of another call cannot be an argument: pass its result() instead')
         if self.server.result_max and pickled.size > self.server.result_max // 2:
@@ -165,7 +150,11 @@ class Subtasks(BaseExecutor):
             return self.add(Subtask(pickle_, pickled.by_value, kind_of(fn, hash),
                                     tuple(other.index for other in pickled.awaited), options, is_chunk(fn),
                                     tuple(blob.number for blob in blobs), hash(tuple(blob.digest for blob in blobs)),
-                                    digest_call(pickled, options)))
+                                    digest_call(pickled, options), self.find_paths(pickled, fn, args, kwargs)))
+
+    def find_paths(self, pickled: Pickled, fn: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
+        finder = self.server.finder
+        return finder.find(pickled, fn, args, kwargs) if finder else b''
 
     def split(self, pickled: Pickled) -> tuple[bytes, list[Blob]]:
         if pickled.size < self.shelf.least:

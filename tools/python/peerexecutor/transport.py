@@ -19,6 +19,7 @@ import weakref
 from typing import Any, Callable, Optional, Protocol
 
 from . import logs, notices, protocol
+from .accesses import UNOBSERVED, Accesses
 from .interrupts import Sentinel
 from .loop import Loop, own_thread, start_thread
 from .messages import ANSWER, NO_VALUE, OUTCOME, REFERENCE, Answer, AnswerDetails, Status
@@ -27,7 +28,9 @@ from .protocol import COMPLETION, COMPLETION_HEAD, HEADER, REQUEST
 CHUNK = 1 << 18     # bytes of one read
 PRINTED_MAX = 1024  # texts that wait for sys.stderr, beyond which the executor waits too
 OWN_NAME = 'peerexecutor.py'
-START = f'''import importlib.util, os, sys
+START = f'''import sys
+sys.path[:] = filter(None, sys.path)  # or else the first call would depend on the names in its directory
+import importlib.util, os
 spec = importlib.util.spec_from_file_location({__package__!r}, os.environ["PEEREXEC_SPOOL"] + "/{OWN_NAME}")
 sys.modules[spec.name] = importlib.util.module_from_spec(spec)
 top = sys.modules.setdefault(spec.name.partition(".")[0], sys)  # a package around the copy is imported with the script
@@ -85,8 +88,8 @@ def read_some(source: int) -> bytes:
     return b''
 
 
-def read_answers(view: memoryview, at: int, end: int) -> list[Answer]:
-    worker, n_blobs, reference, _, _, token, name = ANSWER.unpack_from(view, at)
+def read_answers(view: memoryview, at: int, end: int, accesses: Accesses = UNOBSERVED) -> list[Answer]:
+    worker, n_blobs, reference, _, restart, _, token, name = ANSWER.unpack_from(view, at)
     at, host, answers = at + ANSWER.size, name.rstrip(b'\0').decode(), []
     worker += bytes(4)
     blob_at = end = end - n_blobs * REFERENCE.size
@@ -99,7 +102,7 @@ def read_answers(view: memoryview, at: int, end: int) -> list[Answer]:
             blobs.append(bytes(view[blob_at:blob_at + REFERENCE.size]))
             blob_at += REFERENCE.size
         answers.append(Answer(worker, NO_VALUE if at < end else reference, token, host, status, seconds, cpu, peak,
-                              details, bytes(view[at - size:at]), blobs))
+                              details, bytes(view[at - size:at]), blobs, restart, accesses))
     return answers
 
 
@@ -124,10 +127,11 @@ class Runner:
         self.chunk, self.events = memoryview(bytearray(CHUNK)), 0  # for reading; what the loop watches the socket for
         self.running: dict[int, list[Any]] = {}  # calls, by the id of their request
         self.fetches: dict[int, Fetched] = {}
+        self.accesses = 0, UNOBSERVED            # of the request with this id, whose completion follows
         self.exit_code: Optional[int] = None  # set once all output is read
         self.slots = self.n_hosts = 0         # of the cluster; 0 = not known
         self.is_settled = threading.Event()   # the initial search for hosts is over, or the process has exited
-        self.has_waited = self.has_cancelled = False
+        self.has_waited = False
         self.n_finished: dict[str, int] = collections.defaultdict(int)  # calls, by host
         self.printed: queue.Queue[Optional[tuple[int, bytes]]] = queue.Queue(PRINTED_MAX)  # with the request's id
         self.open_line: Optional[int] = None  # the request whose unfinished line was shown last
@@ -167,7 +171,6 @@ class Runner:
 
     def cancel(self, request: int) -> None:
         if request in self.running:
-            self.has_cancelled = True
             self.put(protocol.CANCEL, request)
 
     def fetch(self, reference: bytes, then: Fetched) -> None:
@@ -234,7 +237,7 @@ class Runner:
         status, errno, has_effects, size = COMPLETION_HEAD.unpack_from(view, at)
         at, calls = at + COMPLETION_HEAD.size, self.running.pop(number, None)
         if calls and not status:
-            answers = read_answers(view, at + size, end)
+            answers = read_answers(view, at + size, end, self.accesses[1] if self.accesses[0] == number else UNOBSERVED)
             self.n_finished[answers[0].host] += len([None for answer in answers if answer.status < SUSPENDED])
             return self.client.answered(calls, answers)
         why = str(view[at:at + size], errors='replace')
@@ -255,6 +258,8 @@ class Runner:
             self.slots, self.n_hosts, is_settled = protocol.HOSTS_BODY.unpack_from(body)
             if is_settled:
                 self.is_settled.set()
+        elif kind == protocol.FILES:
+            self.accesses = number, Accesses(body)
         elif kind in (protocol.ERRORS, protocol.WARNING):
             self.printed.put((number if kind == protocol.ERRORS else NOTICE, body))
         elif kind == protocol.WAITING and not self.has_waited:

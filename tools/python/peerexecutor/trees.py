@@ -63,12 +63,14 @@ class Children:
         self.all: list[Child] = []
         self.n_diverged = 0  # attempts that submitted other subtasks than the one before
         self.n_voids, self.is_void = 0, False
+        self.is_trusted = False  # the parent runs on this host
         self.restart()
 
     def restart(self) -> None:
         self.blobs: list[Optional[Handle]] = list(self.parent.blobs)  # by their numbers
         self.n_submitted, self.n_voids, self.is_void = 0, self.n_voids + self.is_void, False
         self.unfinished: set[int] = set()
+        self.renewed: set[int] = set()  # subtasks that this attempt runs anew, so their consumers cannot be reused
         self.news: list[int] = []
         self.suspension: Optional[Suspension] = None  # while the parent waits
 
@@ -84,8 +86,10 @@ class Children:
         call.arguments = [handle for index in subtask.inputs if (handle := self.all[index].handle)] + blobs
         call.pickle, call.n_blobs, call.digest = subtask.pickle, len(blobs), subtask.memo
         call.lanes, call.is_urgent, call.is_subtask = parent.lanes, True, True
-        # A worker must not choose what is exported to it, so a subtask gets the paths of its parent.
+        # A remote worker must not choose what is exported to it, so a subtask gets the paths of its parent.
         call.name, call.paths = parent.name.removesuffix(SUBTASK) + SUBTASK, parent.paths
+        if self.is_trusted and subtask.paths:
+            call.paths = b'\0'.join([*dict.fromkeys((call.paths + subtask.paths).split(b'\0')[:-1]), b''])
         return call
 
     def find_blobs(self, subtask: Subtask) -> tuple[Subtask, list[Handle]]:
@@ -106,13 +110,18 @@ class Children:
             self.cancel(index)
             del self.all[index:]
             self.n_diverged += 1
-        if index == len(self.all) or not (value := self.all[index].value) or value.is_void():
+        if index == len(self.all) or not (value := self.all[index].value) or value.is_void() or \
+                not self.renewed.isdisjoint(subtask.inputs):
+            if index < len(self.all):
+                self.renewed.add(index)
+                if outdated := self.all[index].call:
+                    self.owner.cancel(outdated, False)
             call = self.make_call(subtask, blobs)
             self.all[index:index + 1] = [Child(digest, call, subtask.is_wanted)]
         child = self.all[index]
         child.renew(blobs)
         assert child.value
-        child.handle = self.owner.values.hold(child.value)
+        child.handle, child.value.is_dropped = self.owner.values.hold(child.value), False
         self.n_submitted += 1
         self.unfinished.add(index)
         if child.call:

@@ -2,23 +2,27 @@
 
 A Value knows where its bytes are, and keeps its lineage: the call that made it, and that call's input values. Futures
 and unfinished calls hold Handles. With the last handle the bytes are dropped, and the lineage can recompute them.
+A value of this host cannot be lost, and nobody knows which files its call has read, so it is kept instead.
 
 The blobs of a call (blobs.py) are values, too. They have no lineage."""
 
 import collections
-import concurrent.futures
 import contextlib
 import functools
+import io
 import os
 import pickle
 import shutil
 import weakref
-from typing import TYPE_CHECKING, Any, BinaryIO, Callable, NamedTuple, Optional, Sequence
+from typing import TYPE_CHECKING, Any, BinaryIO, Callable, Optional, Sequence
 
+from .blobs import has_parts
 from .hosts import Hosts, describe
+from .lineage import Lineage
 from .loop import Loop
-from .messages import DROPS, IS_ANCHORED, PASSED, REFERENCE, TASK, Answer, Input, InputLost, Raised, Stored, name_of
-from .pickles import Part, Pickled, dumps
+from .messages import (DROPS, IS_ANCHORED, NO_VALUE, PASSED, REFERENCE, TASK, Answer, Input, InputLost, Raised, Stored,
+                       name_of)
+from .pickles import Part, Pickled, checksum_of, dumps
 from .protocol import LOST, NO_OPTIONS, SUCCEEDED
 from .spool import LARGE, Shared, Spool, remove
 from .transport import Runner
@@ -34,11 +38,6 @@ LOSSES_MAX = 20         # of one value
 Place = tuple[Runner, bytes]  # a store: its run, and a driven_worker without the slot
 
 
-class Lineage(NamedTuple):
-    call: 'Call'
-    inputs: list['Value']
-
-
 class Value:
     is_pending = True                     # it is being computed or fetched
     data: Optional[bytes] = None          # the pickle, if it is here
@@ -52,6 +51,13 @@ class Value:
     lineage: Optional[Lineage] = None
     weight = 0                            # bytes that the lineage keeps, or the value itself if it has none
     n_losses = 0
+    checksum: Optional[int] = None        # of the pickle, if it can be lost
+    epoch = 0                             # of Values, when a recomputation last changed the pickle
+    label = ''                            # names its call, from then on
+    n_uses = 0                            # calls that have read it
+    was_read = False                      # by the script
+    is_dropped = False                    # only lineages can still need it
+    is_local = False                      # it was computed on this host
     is_intermediate = False               # another call has got it while it was resident
     digest = b''                          # see memo.py
     handle: Callable[[], Optional['Handle']] = type(None)
@@ -67,6 +73,16 @@ class Value:
 
     def is_here(self) -> bool:
         return self.data is not None or self.error is not None or self.file is not None
+
+    def is_used(self) -> bool:
+        """Return whether anything that stays depends on the present bytes. A dropped value with one consumer is only
+        recomputed together with that consumer's result, which is judged itself."""
+        return self.was_read or self.n_uses > self.is_dropped
+
+    def has_parts(self, parts: Sequence[Part]) -> bool:
+        """Return whether this is the pickle, which is on this host."""
+        with io.BytesIO(self.data or b'') if not self.file else open(self.file.path, 'rb') as file:
+            return has_parts(file, parts) and not file.read(1)
 
     def read(self) -> bytes:
         """Return the pickle, which is on this host."""
@@ -125,6 +141,7 @@ class Values:
         self.loop, self.spool, self.hosts, self.recompute = loop, spool, hosts, recompute
         self.large: set[Value] = set()  # those with a lineage and a handle
         self.dropped: dict[Place, list[bytes]] = collections.defaultdict(list)
+        self.epoch = 0  # counts the recomputations that have changed a value
 
     def hold(self, value: Value) -> Handle:
         return value.handle() or Handle(value)
@@ -171,18 +188,25 @@ class Values:
         if value.reference and (place := (runner, worker[:8] + bytes(2) + worker[10:])) not in value.places:
             value.places = [*value.places, place]
 
-    def trace_back(self, value: Value, call: 'Call') -> None:
+    def trace_back(self, value: Value, call: 'Call', answer: Answer) -> None:
         """Give a value the lineage of the call that has made it."""
-        inputs = [handle.value for handle in call.arguments]
-        value.lineage = Lineage(call.copy(), inputs)
+        value.host, value.is_local = answer.host, answer.accesses.is_here
+        value.checksum, value.lineage = answer.details.checksum, Lineage(call, answer.accesses)
+        for handle in () if value.is_local else call.arguments:
+            if handle.value.is_local and handle.value.lineage:
+                with contextlib.suppress(OSError):  # then it keeps its lineage
+                    if not handle.value.file:
+                        self.adopt(handle.value, True)
+                    self.cut(handle)
+        inputs = value.lineage.inputs
         value.weight = LINEAGE_BYTES + len(call.pickle) + sum(one.weight for one in inputs if not one.lineage) + \
             max([one.weight for one in inputs if one.lineage], default=0)
 
     def keep(self, value: Value, call: 'Call', runner: Runner, answer: Answer) -> None:
         """The result is in a store. If its lineage costs more than two copies of it, one is made instead."""
-        value.reference, value.host, value.is_relayed, value.digest = answer.reference, answer.host, False, b''
+        value.reference, value.is_relayed, value.digest = answer.reference, False, b''
         self.add_place(value, runner, answer.worker)
-        self.trace_back(value, call)
+        self.trace_back(value, call, answer)
         self.large.add(value)
         handle = value.handle()
         self.release(value)
@@ -235,6 +259,7 @@ class Values:
             weakref.finalize(handle, self.loop.post, self.release, value).atexit = False
         else:
             self.large.discard(value)
+            value.is_dropped = True
             value.file = None if value.lineage else value.file
             self.drop(value)
 
@@ -279,12 +304,24 @@ class Values:
         call.value, call.arguments = value, list(map(self.hold, value.lineage.inputs))
         call.is_wanted = value.n_losses > 2
         value.is_pending = True
-        if call.options.once or value.n_losses > LOSSES_MAX or not self.recompute(call):
-            self.resolve(value, None, error=concurrent.futures.BrokenExecutor(
-                f'a result was lost with its worker on {value.host}, and cannot be computed again: submit its call '
-                'again if that is safe'))
+        why = value.lineage.forbid_repeat(self.spool.path) or \
+            (f'it was lost {LOSSES_MAX} times' if value.n_losses > LOSSES_MAX else '')
+        if why or not self.recompute(call):
+            self.resolve(value, None, error=value.lineage.fail(value.host, why or 'the executor has stopped'))
         elif value.n_losses:
             self.hosts.note_loss(value.host)
+
+    def judge_repeat(self, value: Value, answer: Answer) -> Optional[BaseException]:
+        """A call has recomputed a value. Return the error that replaces its result; None = the result counts. A value
+        that was only passed within a batch has no checksum, and is judged by the result of that batch."""
+        checksum = answer.details.checksum if answer.reference != NO_VALUE else checksum_of([answer.pickle])
+        if not value.lineage or value.checksum in (None, checksum):
+            return None
+        if why := value.lineage.reject_difference(value, self.spool.path, answer.accesses):
+            return value.lineage.fail(value.host, why)
+        value.epoch = self.epoch = self.epoch + 1
+        value.checksum, value.label = checksum, value.lineage.describe()
+        return None
 
     # ---- as inputs ----
 

@@ -5,19 +5,24 @@ import importlib
 import importlib.machinery
 import importlib.util
 import os
+import re
 import sys
 import tempfile
+import threading
 import time
 import traceback
 import types
-from typing import Any, Callable, NoReturn, Optional
+from typing import Any, Callable, ContextManager, Iterator, NoReturn, Optional
 
-from . import chains, store
+from . import chains, memmaps, store, threads, waits
 from .edits import Edit
 from .hosts import find_suspicion
 from .importer import SentFinder, SentFirst, SentLoader, sent
+from .inheritance import Inheritance
+from .logs import Loggers
 from .messages import NO_VALUE, PASSED, AnswerDetails, Input, Status
-from .pickles import Pickled, dumps, loads, pickling
+from .paths import PathFinder
+from .pickles import Pickled, checksum_of, dumps, loads, pickling
 from .server import PASSED_ON, Frame, Reply, Request, Server
 from .sources import AUTHKEY, Script, attribute, is_installed
 from .spool import FOLDER, load_copy, map_file
@@ -48,6 +53,13 @@ class Worker(Server):
         self.initializer_module = ''
         self.failure: Optional[BaseException] = None  # of the script or the initializer
         self.passed: list[Callable[[], Any]] = []     # returns the result of the last call, for the next one
+        self.inheritance = Inheritance(self.notices)
+        self.is_preparing = False  # the script or a call is being loaded, so variables are examined only afterwards
+        self.has_imported = False  # since they were examined last
+        self.importing = threading.local()  # `is_active` for each thread
+        self.may_lose_values = False
+        threads.install()
+        waits.install()
 
     def is_elsewhere(self) -> bool:
         return self.spool != self.script.spool
@@ -92,6 +104,30 @@ class Worker(Server):
             sys.path[:] = dict.fromkeys([*path, *hosts])
         self.path = path
 
+    def settle(self) -> None:
+        self.has_imported = False
+        if self.inheritance.list_due():
+            with self.threads.set_up():
+                self.inheritance.settle()
+
+    def surround_import(self) -> Optional[ContextManager[None]]:
+        """Only the outermost import of a call or of the initializer needs a context."""
+        is_inner = self.is_loading or getattr(self.importing, 'is_active', False)
+        return None if is_inner or not self.threads.runs_calls() else self.import_module()
+
+    @contextlib.contextmanager
+    def import_module(self) -> Iterator[None]:
+        self.importing.is_active = True
+        try:
+            with self.threads.set_up():
+                yield
+        finally:
+            self.importing.is_active = False
+        self.forwarder.end_import()
+        self.has_imported = True
+        if not self.is_preparing:
+            self.settle()
+
     def run_main(self) -> None:
         main = types.ModuleType('__mp_main__')
         code = None
@@ -113,13 +149,19 @@ class Worker(Server):
         if self.script.initializer:
             initializer, arguments = load_copy(self.script.initializer)
             self.initializer_module = getattr(getattr(initializer, 'func', initializer), '__module__', '')
-            initializer(*arguments)
+            with self.inheritance.initialize():
+                self.is_preparing = False
+                initializer(*arguments)
 
     def start(self) -> None:
         if not self.root or OBSERVED:
             with contextlib.suppress(OSError):
                 os.chdir(self.root + self.script.cwd)
         sys.argv[:] = self.script.argv
+        self.may_lose_values = self.is_elsewhere() or not store.is_spool()
+        self.finder = None if self.is_elsewhere() else PathFinder(self.script.cwd, '')
+        memmaps.is_worker, memmaps.is_elsewhere, memmaps.root = True, self.is_elsewhere(), OBSERVED
+        SentFirst.surround = self.surround_import
         sys.path_hooks.insert(0, SentFinder)
         sys.meta_path.insert(0, SentFirst)
         sys.path_importer_cache.clear()
@@ -135,6 +177,9 @@ class Worker(Server):
         from . import patches  # which most workers need not compile
         modules = {attribute(module, '__file__'): module for name, module in sys.modules.copy().items()
                    if name not in ('__main__', '__mp_main__')}
+        edited = {module.__name__ for path in changed if (module := modules.get(self.root + path))}
+        self.inheritance.forget(edited)
+        self.inheritance.expect(self.script.variables, self.root)
         reloaded = [module.__name__ for path, edits in changed.items()
                     if (module := modules.get(self.root + path)) and patches.apply(module, edits)]
         if self.initializer_module in reloaded:
@@ -160,6 +205,7 @@ class Worker(Server):
         self.unpack()
         self.follow_path()
         changed = self.take_edits()
+        self.inheritance.expect(self.script.variables, self.root)
         if self.script.has_authkey and not self.is_elsewhere():
             importlib.import_module('multiprocessing').current_process().authkey = bytes(map_file(AUTHKEY))
         if is_first:
@@ -171,12 +217,14 @@ class Worker(Server):
             self.initialize()
         elif changed:
             self.reload(changed)
-        self.forwarder.follow(self.script.levels)
+        self.forwarder.follow(Loggers(*self.script.loggers))
+        self.has_imported = True
 
     def prepare(self, script_name: str, by_value: bool) -> None:
         if script_name != self.script_name:
             try:
-                self.follow(script_name)
+                with self.threads.set_up():
+                    self.follow(script_name)
             except BaseException as error:
                 self.failure = error
             self.ready_at = time.monotonic()
@@ -185,16 +233,27 @@ class Worker(Server):
         if self.failure:
             raise self.failure
 
-    def pack(self, result: Pickled, stays_from: int) -> Reply:
+    def pack(self, result: Pickled, request: Request) -> Reply:
         if self.result_max and result.size > self.result_max - (1 << 12):  # peer-run adds some
             raise ValueError(f'the result has {result.size / MIB:.1f} MiB, and the limit is {self.result_max // MIB}'
                              ' MiB, including a small header: raise it with PeerExecutor(result_mib=...)')
-        if result.size >= stays_from and (reference := store.keep(result.parts, result.size)):
-            return Reply(RETURNED, reference=reference)
+        if result.size >= request.stays_from and (reference := store.keep(result.parts, result.size)):
+            needs_sum = self.may_lose_values or request.details.is_repeat
+            details = AnswerDetails(checksum=checksum_of(result.parts)) if needs_sum else None
+            return Reply(RETURNED, details, None, reference)
         self.check_inside('the result takes', result.size, self.result_max)
         return Reply(RETURNED, None, result, NO_VALUE)
 
+    def explain(self, error: BaseException) -> None:
+        """Name a difference from a process pool that may have caused an exception."""
+        self.inheritance.explain(error)
+        if threading.current_thread() is not threading.main_thread() and re.search('(main|same) thread', str(error)):
+            self.notices.append(threads.OTHER_THREAD + 'it cannot set signal handlers, or use objects that belong to '
+                                'that thread: use the option timeout, and open connections in the call')
+
     def pack_error(self, error: BaseException) -> Reply:
+        with contextlib.suppress(Exception):  # of its __str__ ()
+            self.explain(error)
         suspicion = find_suspicion(error, self.root == OBSERVED) if self.is_elsewhere() else ''
         details = AnswerDetails(trace=traceback.format_exc().replace(OBSERVED, ''), suspicion=suspicion,
                                 raised=type(error).__name__)
@@ -208,7 +267,7 @@ class Worker(Server):
         return self.passed.pop()() if value == PASSED else store.load(value)
 
     def run(self, frame: Frame, request: Request) -> Reply:
-        function = None
+        function, self.is_preparing = None, True
         try:
             self.prepare(request.names[1], request.by_value)
             if request.is_timed and not self.has_answered:  # peer-run times no first request, which includes the start
@@ -218,17 +277,22 @@ class Worker(Server):
                 frame.blobs = inputs[len(inputs) - request.n_blobs:]
                 pickling.load = lambda index: self.load(inputs[index])
                 pickling.view = lambda index: store.view(inputs[index])
-            function, arguments, keywords = loads(request.call)
+            self.is_preparing = True
+            function, arguments, keywords = frame.call = loads(request.call)
+            self.is_preparing = False
+            if self.has_imported:
+                self.settle()
             held = [function(*arguments, **keywords)]
             if frame.subtasks:
                 frame.subtasks.join()
             elif self.may_pass_on():
                 del arguments, keywords
+                frame.call = None
                 take, size = chains.pass_on(held)
                 self.passed[:] = [take]
                 store.reuse_memory(size)
                 return PASSED_ON
-            return self.pack(dumps(held[0]), request.stays_from)
+            return self.pack(dumps(held[0]), request)
         except BaseException as error:
             if not self.script_name or isinstance(error, ImportError) and not function and self.is_elsewhere():
                 self.leave(f'its Python says: {error}')
