@@ -106,6 +106,44 @@ def test_a_memmap_whose_file_changes_gives_the_old_content_or_an_error(site):
     assert ('far cannot open the file of a read-only memmap' in said) == ('--not-here' in site.options)
 
 
+def test_calls_that_write_to_memmaps_or_get_many_or_new_ones(site):
+    need('numpy')
+    assert site.run(TABLE + '''
+    def center(array):
+        array -= 1
+        return int(array[0, 0])
+    def count(arrays):
+        return sum(map(is_mapped, arrays))
+    if __name__ == '__main__':
+        import resource
+        with start() as executor:
+            for first in range(3):
+                table = create(first=first)
+                assert executor.submit(look, table).result() == (table[0].sum(), True, IS_REMOTE)
+            assert executor.submit(center, table).result() == table[0, 0] - 1 == 1
+            resource.setrlimit(resource.RLIMIT_NOFILE, (256, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+            assert executor.submit(count, [create(f'{n}.npy') for n in range(150)]).result() == 150
+    ''') == ''
+
+
+def test_a_shared_memmap_is_memoized_and_one_of_the_initializer_fails_no_call(local):
+    need('numpy')
+    script = TABLE + '''
+    @peerexecutor.options(memoize=True)
+    def total(array):
+        print('computed', file=sys.stderr)
+        return int(array.sum())
+    if __name__ == '__main__':
+        table = numpy.load('table.npy', mmap_mode='r') if os.path.exists('table.npy') else create()
+        with start() as executor:
+            assert executor.submit(total, executor.share(table)).result() == table.sum()
+        with start(initializer=len, initargs=[create('other.npy')]) as executor:
+            executor.submit(abs, 1).result(), create('other.npy', first=2), executor.submit(abs, 1).result()
+    '''
+    first, second = local.run(script), local.run(script)
+    assert 'from initargs or inherit' in second and first == 'computed\n' + second
+
+
 def test_a_memoized_call_depends_on_the_content_of_its_memmap(local):
     need('numpy')
     assert local.run(TABLE + '''
@@ -222,6 +260,8 @@ def test_xarray_writes_netcdf_and_zarr(site):
             for engine in 'netcdf4', 'scipy':
                 data.to_netcdf(f'{engine}.nc', engine=engine)
                 assert xarray.load_dataset(f'{engine}.nc').value.equals(wanted)
+            data.to_netcdf('later.nc', compute=False).compute()
+            assert xarray.load_dataset('later.nc').value.equals(wanted)
             with xarray.open_dataset('netcdf4.nc', chunks=512) as opened:
                 (opened * 2).to_netcdf('double.nc')
             assert xarray.load_dataset('double.nc').value.equals(wanted * 2)

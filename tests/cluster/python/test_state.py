@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from python_site import need
+from python_site import need, two_hosts
 
 STATE = '''
     import contextvars, decimal, locale, logging, os, resource, signal, sys, threading, warnings
@@ -212,6 +212,69 @@ def test_a_wrong_inherit_is_refused(local, inherit, said):
     ''')
 
 
+HIDDEN = '''
+    import functools, warnings
+    from os import environ
+    from random import randint, seed
+    class Proxy:
+        @property
+        def __class__(self):
+            raise RuntimeError('not set up')
+    def scaler(k):
+        return lambda x: k * x
+    CONFIG, MISSING, ORDER, transform, proxy = {'k': 1}, object(), {'a': 1, 'b': 2}, scaler(1), Proxy()
+    TABLE, WORDS, CUBE = {}, dict.fromkeys({str(n) for n in range(2000)}), [[[0] * 99] * 99 for _ in range(999)]
+    def with_default(config=CONFIG, marker=MISSING):
+        return config['k'], marker is MISSING
+    def with_attribute():
+        return with_attribute.k
+    with_attribute.k = 1
+    @functools.singledispatch
+    def dispatch(_):
+        return 'any'
+    def with_closure():
+        return transform(1)
+    def with_sentinel():
+        return TABLE.get('a') is MISSING, list(ORDER)
+    def with_libraries():
+        seed(7)
+        return randint(0, 1 << 30), 'HOME' in environ, type(proxy).__name__, len(WORDS), len(CUBE)
+    def with_registry():
+        return dispatch(1)
+    def call(function, inherit):
+        with warnings.catch_warnings(record=True) as said, start(inherit=inherit) as executor:
+            warnings.simplefilter('always')
+            return executor.submit(function).result() == function(), len(said)
+    '''
+
+
+def test_state_in_functions_is_named_or_sent_and_that_of_libraries_is_not(site):
+    need('cloudpickle')
+    assert site.run(HIDDEN + '''
+    if __name__ == '__main__':
+        CONFIG['k'], with_attribute.k, transform, TABLE['a'], ORDER = 5, 5, scaler(5), MISSING, {'b': 2, 'a': 1}
+        dispatch.register(int, str)
+        for function in with_default, with_attribute, with_closure, with_sentinel:
+            assert (call(function, None), call(function, True)) == ((False, 1), (True, 0)), function
+        assert call(with_libraries, None) == call(with_libraries, True) == (True, 0)
+        assert call(with_registry, None) == call(with_registry, True) == (False, 1)
+        with peerexecutor.Pool(options=OPTIONS, inherit=['ORDER', 'TABLE']) as pool:
+            ORDER.clear()
+            assert pool.apply(with_sentinel) == (True, ['b', 'a'])
+    ''') == ''
+
+
+def test_no_variable_differs_in_copy_mode(build, scratch, lan):
+    with two_hosts(build, scratch, lan, 'mount --bind /dev/null /dev/fuse') as site:
+        assert 'the variable' not in site.run('''
+            SQUARES, PATHS = [n * n for n in range(2000)], [__file__, __name__, os.getcwd()]
+            def count():
+                return len(SQUARES + PATHS)
+            if __name__ == '__main__':
+                assert start().submit(count).result() == 2003
+            ''')
+
+
 def test_objects_that_forked_workers_would_share_are_named(local):
     said = local.run('''
         import multiprocessing
@@ -370,3 +433,22 @@ def test_a_library_makes_its_logger_and_the_script_has_the_last_word(site):
             assert (lines('library.log'), lines('app.log')) == (['detail'], ['progress'])
             assert lines('own.log') == ['ERROR:root:own']
         ''') == 'detail\n'
+
+
+def test_the_logger_of_the_script_and_the_levels_of_the_initializer(site):
+    assert site.run('''
+        import logging
+        log = logging.getLogger(__name__)
+        logging.getLogger('app').setLevel('WARNING')
+        def work():
+            log.info('progress')
+            return logging.getLogger('app').level
+        def set_up():
+            logging.getLogger('app').setLevel('DEBUG')
+        if __name__ == '__main__':
+            log.setLevel('INFO'), log.addHandler(handler := logging.FileHandler('main.log'))
+            handler.setFormatter(logging.Formatter('%(name)s %(message)s'))
+            with start(initializer=set_up) as executor:
+                assert executor.submit(work).result() == logging.DEBUG
+            assert lines('main.log') == ['__main__', 'progress']
+        ''') == ''

@@ -160,7 +160,7 @@ class Blobs(Generic[B]):
     def end_trust(self) -> None:
         with self.lock:
             if self.trust:
-                self.trust.confirm(self.has, everything=True)
+                self.trust.confirm(self.has, is_over=True)
 
     def trim(self, fresh_max: int, reused_max: int, spared: Sequence[B] = ()) -> None:
         with self.lock:

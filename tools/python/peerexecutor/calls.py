@@ -39,6 +39,7 @@ class Call:
     fits_here = True                       # False once this host has lacked its memory or GPU
     memmaps: list[Any] = []                # that it may write to; their files stay open as long as they exist
     mapped: list[Mapped] = []              # read-only memmaps, which are passed as files
+    copies = False                         # it writes to these, so its worker copies them
     number = request = 0                   # in the job; the id of its last request
     first_number = 0                       # in a copy: the number of the original call
     epoch = 0                              # of the values when it was last sent
@@ -99,8 +100,8 @@ class Call:
 
     def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
         body = b'' if self.resumption else self.pickle
-        details = pickle.dumps((barred, inputs, self.resumption, '', self.first_number > 0)) \
-            if barred or inputs or self.resumption or self.first_number else b''
+        details = pickle.dumps((barred, inputs, self.resumption, '', self.first_number > 0, self.copies)) \
+            if barred or inputs or self.resumption or self.first_number or self.copies else b''
         stays_from = INSIDE_MAX if self.is_wanted else SUBTASK_LARGE if self.is_subtask else LARGE
         return CALL.pack(by_value or self.by_value, self.n_blobs, stays_from, len(details), len(body)) + details + body
 

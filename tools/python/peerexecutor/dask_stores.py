@@ -12,7 +12,7 @@ from typing import Any, Callable, Optional
 
 from .paths import FUNCTION, contents_of
 
-STORES = 'store_chunk', 'load_store_chunk'
+STORES = ('dask', 'store_chunk'), ('dask', 'load_store_chunk'), ('xarray', '_finalize_store')  # the last closes a file
 OBJECTS_MAX, ITEMS_MAX = 512, 32  # that are visited in one task, and in one container
 NOTICE = ("the tasks of dask.array.store() run in this process, together with the steps that Dask has fused into them, "
           'because other processes cannot write to their target; to write from all hosts, use to_zarr()')
@@ -47,7 +47,7 @@ def needs_script(task_info: Any) -> bool:
     if type(task_info) is not tuple:
         return False
     parts = list_parts(task_info[0])
-    if not any(type(part) is FUNCTION and part.__name__ in STORES and part.__module__.startswith('dask.')
+    if not any(type(part) is FUNCTION and (str(part.__module__).partition('.')[0], part.__name__) in STORES
                for part in parts):
         return False
     inputs = [value for value in task_info[1].values() if type(value) is not sys.modules['numpy'].ndarray]

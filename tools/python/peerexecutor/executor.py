@@ -186,9 +186,8 @@ class PeerExecutor(BaseExecutor):
         main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
         self.main_file = main_file if os.path.isfile(main_file) else ''
         guarded = find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None
-        self.inherited = Variables(inherit, any(self.main), self.send_variable)
-        self.names = self.inherited.names = Main(guarded, memmaps.reduce_input,
-                                                 None if inherit is False else self.inherited.meet)
+        self.inherited = Variables(inherit, guarded, self.send_variable)
+        self.names = Main(guarded, memmaps.reduce_input, None if inherit is False else self.inherited.meet)
         self.common_paths = b''  # that all calls may read
         self.finder, self.blobs = PathFinder(os.getcwd(), os.getcwd()), Blobs(SpoolShelf(self.files))
         self.function_names: dict[object, bytes] = {}  # by kind
@@ -304,7 +303,8 @@ class PeerExecutor(BaseExecutor):
                         file.write(sys.modules['multiprocessing'].current_process().authkey)
                 script = Script(self.sources.files, self.sources.edits, [os.path.abspath(path) for path in sys.path],
                                 sys.argv, '' if values_of(self.options, '--workdir', '--wd') else self.workers_cwd,
-                                *self.main, self.spool, sys.version_info[:2], self.worker_version, self.result_max,
+                                *self.main, self.spool, os.path.realpath('/proc/self'), sys.version_info[:2],
+                                self.worker_version, self.result_max,
                                 self.initializer[0].name if self.initializer else '', self.calls_max,
                                 self.rules.exit_timeout, tuple(logs.find_loggers()),
                                 {key: tuple(known) for key, known in self.inherited.expected.items()}, has_managers)
@@ -350,8 +350,9 @@ class PeerExecutor(BaseExecutor):
             call.arguments = [future.as_input(self.names) for future in pickled.awaited]
         if pickled.memmaps:  # recomputing a resident result would write to them again
             call.memmaps, call.is_local, call.is_wanted = pickled.memmaps, True, True
-        if pickled.mapped:
-            call.mapped, self.dispatcher.scheduler.has_mapped = pickled.mapped, True
+        if pickled.mapped or self.has_mapped:
+            call.mapped = [*pickled.mapped, *(one for shared in pickled.shared for one in shared.mapped)]
+            self.dispatcher.scheduler.has_mapped = True
         if options.memoize:
             call.digest = digest_call(pickled, options)
         if pickled.size < SpoolShelf.least:

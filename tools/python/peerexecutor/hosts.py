@@ -17,6 +17,7 @@ DISK_ERRORS = errno.ENOSPC, errno.EDQUOT, errno.EROFS
 LOOPBACK = r'localhost|\b127\.\d+\.\d+\.\d+|(?<![\da-f:])::1?(?![\da-f:])|\b0\.0\.0\.0'
 REFUSED = 'a service on localhost has refused its connection'  # a suspicion that is no fault of the host
 UNMAPPED = 'it cannot open the file of a memmap'                # another one
+WRITES = 'it writes to a read-only memmap'                      # and another
 NOTICES_MAX = 32
 RESTART_CAUSES: dict[int, str] = {Restart.CRASH: 'a crash', Restart.TIMEOUT: 'a timeout',
                                   Restart.FILES: 'a conflict over a file, or a file that it could not use',

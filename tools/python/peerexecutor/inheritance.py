@@ -11,6 +11,7 @@ from typing import Any, Iterator, Optional
 
 from .interpreter import RECURSION_LIMIT, SETTINGS, read_settings, write_settings
 from .outlines import Outline
+from .paths import FUNCTION
 from .pickles import loads
 from .reads import ABSENT, Key, label_of, look_up, name_of_module, namespace_of, resolve
 from .spool import load_copy
@@ -30,6 +31,18 @@ def describe(key: Key, expected: Expectation, is_missing: bool = False) -> str:
     if expected.obstacle:
         return f'{subject}, and yours cannot be sent ({expected.obstacle}); set it in an initializer'
     return f'{subject}, because {CAUSE}; to send yours, pass {advice}; if each is to keep its own, pass inherit=False'
+
+
+def fill(holder: Any, content: Any) -> None:
+    """The reverse of outlines.content_of ()."""
+    if type(holder) is FUNCTION:
+        holder.__defaults__, holder.__kwdefaults__, holder.__dict__, cells = content
+        for index, value in cells.items():
+            (holder.__closure__ or ())[index].cell_contents = value
+    elif not isinstance(holder, contextvars.ContextVar):
+        attributes_of(holder).update(content)
+    elif content:
+        holder.set(content[0])
 
 
 class Inheritance:
@@ -54,36 +67,37 @@ class Inheritance:
     def forget(self, modules: set[str]) -> None:
         self.known = {key: known for key, known in self.known.items() if key[0] not in modules}
 
-    def outline(self, key: Key) -> Optional[int]:
+    def outline(self, key: Key, outline: Optional[Outline] = None) -> Optional[int]:
         """Return None if the variable does not exist."""
+        outline = outline or Outline(self.root)
         if key[0] != SETTING:
-            return None if (value := look_up(key)) is ABSENT else Outline(self.root).of(value)
+            return None if (value := look_up(key)) is ABSENT else outline.of(value)
         found = read_settings([key[1]])
-        return Outline(self.root).of(SETTINGS[key[1]].outline(found[key[1]])) if found else None
+        return outline.of(SETTINGS[key[1]].outline(found[key[1]])) if found else None
 
     def take(self, key: Key, sent: Any) -> None:
         if isinstance(sent, str) and sent not in self.loaded:
             self.loaded[sent] = load_copy(sent)
-        is_content, value = self.loaded[sent] if isinstance(sent, str) else loads(memoryview(bytearray(sent)))
+        values, content = self.loaded[sent] if isinstance(sent, str) else loads(memoryview(bytearray(sent)))
         if key[0] == SETTING:
-            write_settings({key[1]: value})
-        elif not is_content:
-            setattr(*resolve(key), value)
-        elif not isinstance(holder := look_up(key), contextvars.ContextVar):
-            attributes_of(holder).update(value)
-        elif value:
-            holder.set(value[0])
+            return write_settings({key[1]: values[0]})
+        if values and look_up(key) is not values[0]:
+            setattr(*resolve(key), values[0])
+        if content is not None:
+            fill(look_up(key), content)
 
     def examine(self, key: Key, expected: Expectation) -> None:
-        ours = self.outline(key)
-        if expected.value and not (expected.is_exact and ours == expected.outline):
+        """Settings and functions are compared again after they were taken, since that may have no effect."""
+        ours = self.outline(key, outline := Outline(self.root))
+        if expected.value and (expected.proof is None or (ours, outline.proof()) != (expected.outline, expected.proof)):
             try:
                 self.take(key, expected.value)
-                if key[0] != SETTING:
+                if key[0] != SETTING and type(look_up(key)) is not FUNCTION:
                     return
-                ours = self.outline(key)
+                ours, obstacle = self.outline(key), 'a worker cannot take it'
             except Exception as error:
-                expected = self.known[key] = expected._replace(obstacle=f'{type(error).__name__}: {error}'[:200])
+                obstacle = f'{type(error).__name__}: {error}'[:200]
+            expected = self.known[key] = expected._replace(obstacle=obstacle)
         if ours is None:
             self.missing[key[1].rpartition('.')[2]] = key
         elif ours == expected.outline or not expected.matters:

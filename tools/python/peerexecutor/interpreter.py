@@ -70,11 +70,6 @@ def read_umask(_: object = None) -> int:
     return -1
 
 
-def swap_umask(_: object) -> int:
-    os.umask(mask := os.umask(0o077))
-    return mask
-
-
 def only_for(*names: str) -> frozenset[str]:
     return frozenset(names)
 
@@ -103,7 +98,7 @@ SETTINGS = {
     # Workers inherit these as processes do, or have their own.
     'the streams': Setting('sys', lambda _: (sys.stdout, sys.stderr),
                            lambda _, new: vars(sys).update(stdout=new[0], stderr=new[1]), is_sent=False),
-    'the umask': Setting('os', swap_umask, lambda _, new: os.umask(new), is_sent=False),
+    'the umask': Setting('os', read_umask, lambda _, new: os.umask(new), is_sent=False),
     'the limits': Setting('os', lambda _: [resource.getrlimit(which)[0] for which in LIMITS], write_limits,
                           is_sent=False),
 }

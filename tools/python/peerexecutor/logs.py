@@ -40,13 +40,13 @@ class Loggers(NamedTuple):
     has_root_handlers: bool = False
 
 
-def find_loggers() -> Loggers:
+def find_loggers(is_sent: bool = True) -> Loggers:
     loggers = {name: logger for name, logger in [('', logging.root), *logging.root.manager.loggerDict.items()]
                if isinstance(logger, logging.Logger)}
     handled = {name for name, logger in loggers.items()
                if not all(isinstance(handler, logging.NullHandler) for handler in logger.handlers)}
     levels = {name: logger.level for name, logger in loggers.items()
-              if (logger.level if name else handled or logger.level != logging.WARNING)}
+              if logger.level != (logging.NOTSET if name else logging.WARNING) or not name and is_sent and handled}
     return Loggers(levels, frozenset(name for name in levels if name and type(loggers[name]) is not logging.Logger),
                    bool(handled), '' in handled)
 
@@ -65,15 +65,22 @@ class Forwarder(logging.Handler):
         self.loggers = Loggers()
         self.forwards = False
         self.created: list[str] = []  # loggers with a level of the submitter, since the last import ended
+        self.initialized: set[str] = set()  # loggers whose level the initializer has set
         self.create = logging.root.manager.getLogger
+        setattr(logging.root.manager, 'getLogger', self.get_logger)
+
+    @contextlib.contextmanager
+    def initialize(self) -> Iterator[None]:
+        """The block runs the initializer."""
+        before = find_loggers(False).levels
+        yield
+        self.initialized.update(name for name, _ in find_loggers(False).levels.items() ^ before.items())
 
     def follow(self, loggers: Loggers) -> None:
         """A worker whose script or initializer has configured the root logger keeps that configuration."""
         if logging.root.handlers not in ([], [self]):
             return
         changed, self.loggers = loggers.levels.items() - self.loggers.levels.items(), loggers
-        if loggers.levels:
-            setattr(logging.root.manager, 'getLogger', self.get_logger)
         for name, _ in changed:
             self.set_level(name)
         if loggers.has_root_handlers:
@@ -91,10 +98,13 @@ class Forwarder(logging.Handler):
         found = logging.root.manager.loggerDict.get(name) if name else logging.root
         if found is not None and not isinstance(found, logging.Logger) and name not in self.loggers.special:
             found = self.create(name)
-        if isinstance(found, logging.Logger) and name in self.loggers.levels:
+        if isinstance(found, logging.Logger) and name in self.loggers.levels and name not in self.initialized:
             found.setLevel(self.loggers.levels[name])
 
     def get_logger(self, name: str) -> logging.Logger:
+        """The script's logger gets the name that it has in the submitter."""
+        if isinstance(name, str) and name.partition('.')[0] == '__mp_main__':
+            name = name.replace('__mp_main__', '__main__', 1)
         if isinstance(logging.root.manager.loggerDict.get(name), logging.Logger):
             return self.create(name)
         known = {above for above in itertools.accumulate(str(name).split('.'), '{}.{}'.format)

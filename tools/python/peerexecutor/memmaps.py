@@ -18,12 +18,18 @@ from .pickles import checksum_of, pickling
 
 INPUT_MIN = 4 << 20  # bytes of a read-only memmap; a smaller one is copied
 SAMPLES = 16
+DESCRIPTORS_MAX = 32  # for read-only memmaps; the files of further ones are opened by their paths
 descriptors: 'weakref.WeakKeyDictionary[mmap.mmap, int]' = weakref.WeakKeyDictionary()
+names: 'weakref.WeakKeyDictionary[mmap.mmap, tuple[str, int]]' = weakref.WeakKeyDictionary()  # the path and the inode
 # In a worker:
 received: 'weakref.WeakKeyDictionary[mmap.mmap, File]' = weakref.WeakKeyDictionary()
 opened: 'weakref.WeakValueDictionary[File, Any]' = weakref.WeakValueDictionary()  # memmaps of whole files
-is_worker = is_elsewhere = False
+is_worker = False
+submitter = ''  # its directory in /proc; empty on another host
 root = ''  # stands for / in copy mode
+copies = False  # the call that is being loaded gets copies, since it writes to its arrays
+n_loaded = 0
+NONE, OF_WORKER = -1, -2
 
 
 class UnmappedError(OSError):
@@ -32,7 +38,7 @@ class UnmappedError(OSError):
 
 class File(NamedTuple):
     path: str
-    link: str  # in /proc of the submitting host; empty = a worker has opened the file
+    descriptor: int  # of the submitter; NONE, or OF_WORKER if a worker has opened the file
     inode: int
     size: int
     mtime_ns: int
@@ -113,6 +119,7 @@ def reduce_output(value: Any) -> Any:
 
 def sample_of(array: Any) -> int:
     plain = array.view(sys.modules['numpy'].ndarray)
+    plain = plain.view(f'V{plain.itemsize}')  # which keeps the padding of structures
     return checksum_of([plain.flat[[(plain.size - 1) * at // (SAMPLES - 1) for at in range(SAMPLES)]].tobytes()])
 
 
@@ -123,21 +130,28 @@ class Mapped(NamedTuple):
     sample: int
 
 
-def find_change(all_mapped: Iterable[Mapped], warn: Callable[[str], None]) -> Optional[BaseException]:
-    """A call has ended. Return an error if one of its arrays was overwritten since it was submitted. Other parts of the
-    file may change, but only a sample of the array is known, so that causes a warning."""
-    for array, file, sample in all_mapped:
-        try:
-            now = os.stat(file.link)
-        except OSError:  # the script has closed it
-            continue
-        if (now.st_size, now.st_mtime_ns) == (file.size, file.mtime_ns):
-            continue
+def has_changed(file: File) -> bool:
+    """Return whether the submitter's file was changed in place."""
+    with contextlib.suppress(OSError):
+        now = os.stat(file.path if file.descriptor == NONE else file.descriptor)
+        return now.st_ino == file.inode and (now.st_size, now.st_mtime_ns) != (file.size, file.mtime_ns)
+    return False
+
+
+def find_change(own: Iterable[Mapped], common: Iterable[Mapped], warn: Callable[[str], None]) -> Optional[OSError]:
+    """A call has ended. Return an error if one of its own arrays was overwritten since it was submitted. Other parts of
+    the file may change, but only a sample of the array is known, so that causes a warning. So does a change of an array
+    that all calls have, since this call may not use it."""
+    for array, file, sample in [one for one in own if has_changed(one.file)]:
         text = f'{file.path} was changed before a call that got a read-only memmap of it had finished'
         advice = 'wait for the call before you write to the file, or pass a copy, as from numpy.array(memmap)'
-        if now.st_size < file.size or is_closed(array) or sample_of(array) != sample:
+        if is_closed(array) or getattr(find_memmap(array, ('r',)), 'base').size() < file.size or \
+                sample_of(array) != sample:
             return OSError(f'{text}: {advice}')
         warn(f'{text}, so the call may have read the new content: {advice}')
+    for _, file, _ in [one for one in common if has_changed(one.file) and all(one is not other for other in own)]:
+        warn(f'{file.path} was changed, and workers have a read-only memmap of it from initargs or inherit, so calls '
+             'may read the new content: pass a copy, as from numpy.array(memmap)')
     return None
 
 
@@ -150,29 +164,34 @@ def describe_file(memmap: Any) -> Optional[File]:
     if file := received.get(memmap.base):
         return file
     with contextlib.suppress(OSError, StopIteration):
-        link = find_link(memmap)
-        status, path = os.stat(link), os.readlink(link)
-        if status.st_nlink and os.path.samestat(status, os.stat(path)):
-            return File(path.removeprefix(root), '' if is_worker else link, status.st_ino, status.st_size,
-                        status.st_mtime_ns)
+        if (mapping := memmap.base) not in names:
+            if len(descriptors) < DESCRIPTORS_MAX and not is_worker:
+                find_link(memmap)
+            descriptor = open_mapped_file(memmap)
+            names[mapping] = os.readlink(f'/proc/self/fd/{descriptor}'), os.fstat(descriptor).st_ino
+            os.close(descriptor)
+        path, inode = names[mapping]
+        if (status := os.stat(path)).st_ino == inode:
+            return File(path.removeprefix(root), OF_WORKER if is_worker else descriptors.get(mapping, NONE), inode,
+                        status.st_size, status.st_mtime_ns)
     return None
 
 
-def is_same(file: File, path: str) -> bool:
+def is_same(file: File, status: os.stat_result) -> bool:
     """The submitter notices changes of its own file. Remote hosts have other inodes, and a commit changes the time of a
     file that a worker has written."""
-    status = os.stat(path)
-    if path == file.link:
-        return status.st_ino == file.inode
-    return status.st_size == file.size and (not file.link or status.st_mtime_ns == file.mtime_ns)
+    if file.descriptor == OF_WORKER:
+        return status.st_size == file.size
+    return bool(submitter) and status.st_ino == file.inode or \
+        (status.st_size, status.st_mtime_ns) == (file.size, file.mtime_ns)
 
 
 def open_whole(file: File) -> Any:
     import numpy
     why = 'it has changed'
-    for path in [file.link] * bool(file.link and not is_elsewhere) + [root + file.path]:
+    for path in [f'{submitter}/fd/{file.descriptor}'] * bool(submitter and file.descriptor >= 0) + [root + file.path]:
         try:
-            if is_same(file, path):
+            if is_same(file, os.stat(path)):
                 whole: Any = numpy.memmap(path, 'u1', 'r', shape=file.size)
                 received[whole.base] = file
                 return whole
@@ -182,16 +201,18 @@ def open_whole(file: File) -> Any:
                         'finished, or pass a copy, as from numpy.array(memmap)')
 
 
-def load_input(file: File, layout: tuple[Any, ...], attributes: dict[str, Any], sample: Optional[int]) -> Any:
+def load_input(file: File, layout: tuple[Any, ...], attributes: dict[str, Any], sample: int) -> Any:
+    global n_loaded
+    n_loaded += 1
     if (whole := opened.get(file)) is None:
         whole = opened[file] = open_whole(file)
     view = load_view(whole, *layout)
     for name, value in attributes.items():
         setattr(view, name, value)
-    if sample is not None and sample != sample_of(view):
+    if file.descriptor == OF_WORKER and sample != sample_of(view):
         raise UnmappedError(f'{file.path} was changed after a subtask had got a read-only memmap of it: wait for the '
                             'subtask before you write to the file, or pass a copy, as from numpy.array(memmap)')
-    return view
+    return view.copy('K') if copies and not pickling.is_shared else view
 
 
 def reduce_input(value: Any) -> Any:
@@ -204,8 +225,7 @@ def reduce_input(value: Any) -> Any:
     pickling.named[3].append(Mapped(value, file, sample))
     offset = memmap.offset + address_of(value) - address_of(memmap)
     attributes = {name: getattr(value, name) for name in ('filename', 'offset') if hasattr(value, '_mmap')}
-    return load_input, (file, (type(value), offset, value.dtype, value.shape, value.strides), attributes,
-                        None if file.link else sample)
+    return load_input, (file, (type(value), offset, value.dtype, value.shape, value.strides), attributes, sample)
 
 
 def reduce_any(value: Any) -> Any:

@@ -90,6 +90,7 @@ class RequestDetails(NamedTuple):
     resumption: Optional[Resumption] = None
     released: str = ''           # in place of a call: a shared object that was freed
     is_repeat: bool = False      # the call recomputes a lost result, so its checksum is needed
+    copies: bool = False         # it gets writable copies of its read-only memmaps
 
 
 class Subtask(NamedTuple):

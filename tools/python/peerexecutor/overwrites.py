@@ -35,7 +35,7 @@ def find_variables(call: Any) -> list[Key]:
             SCANNED.clear()
         (reads := Reads()).add(function)
         SCANNED[id(function.__code__)] = function.__code__, [
-            key for key, value in reads.found if not callable(value) and not isinstance(value, types.ModuleType)]
+            key for key, value in reads.found if not callable(value) and not issubclass(type(value), types.ModuleType)]
     return SCANNED[id(function.__code__)][1]
 
 

@@ -119,6 +119,7 @@ class Pickling(threading.local):
     load: Any = None                               # returns the value of such a future, by its index
     view: Any = None                               # returns the bytes of a blob, by its index
     nests = False                                  # the pickle will be split into blobs
+    is_shared = False                              # it is being loaded as a shared object, which is read-only
     is_key = False                                 # it identifies a memoized call, so it must have all contents
 
 

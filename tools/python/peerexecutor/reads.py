@@ -3,6 +3,7 @@
 The search reads bytecode and runs no code. It follows global names, and the attributes of the user's modules and
 classes that any of the reached code mentions. It does not enter installed packages."""
 
+import contextlib
 import functools
 import opcode
 import sys
@@ -140,13 +141,15 @@ class Reads:
 
     def add(self, value: Any, is_copied: bool = False) -> None:
         n_seen, n_owners = len(self.seen), len(self.owners)
-        self.visit(value, is_copied)
+        with contextlib.suppress(Exception):
+            self.visit(value, is_copied)
         while self.queue or (n_seen, n_owners) != (len(self.seen), len(self.owners)):
             while self.queue:
-                self.visit(self.queue.pop())
+                with contextlib.suppress(Exception):  # another thread has changed a namespace
+                    self.visit(self.queue.pop())
             n_seen, n_owners = len(self.seen), len(self.owners)
             for (module, prefix), owner in list(self.owners.items()):
-                own = vars(owner) if prefix else namespace_of(owner)
+                own = (vars(owner) if prefix else namespace_of(owner)).copy()
                 for name in self.mentioned & own.keys():
                     if not (prefix and is_descriptor(own[name])):
                         self.note((module, prefix + name), own[name])

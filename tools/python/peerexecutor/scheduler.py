@@ -15,7 +15,7 @@ from . import chains, logs
 from .calls import Call, describe
 from .exits import Exits
 from .futures import load
-from .hosts import REFUSED, UNMAPPED, Hosts, is_surely_hosts
+from .hosts import REFUSED, UNMAPPED, WRITES, Hosts, is_surely_hosts
 from .lanes import Lane
 from .loop import Loop
 from .memmaps import find_change
@@ -292,7 +292,7 @@ class Scheduler:
     def find_verdict(self, call: Call, answer: Answer) -> Optional[BaseException]:
         """Return the error that replaces the outcome of a call, since its inputs have changed."""
         if self.has_mapped and (error := find_change(
-                [*call.mapped, *(one for file in call.files for one in file.mapped)], self.hosts.note)):
+                call.mapped, [one for file in call.files for one in file.mapped], self.hosts.note)):
             return error
         if call.first_number and not answer.details.trace and not call.verdict:
             return self.values.judge_repeat(call.value, answer)
@@ -428,7 +428,11 @@ class Scheduler:
     def moves(self, call: Call, lane: Lane, answer: Answer) -> bool:
         """Run a call again whose host may be at fault: on this host, which shows whether it is, if that is allowed."""
         host, suspicion, barred = answer.host, answer.details.suspicion, self.hosts.barred
-        if suspicion == UNMAPPED:  # the function has not run
+        if suspicion == WRITES:
+            if call.copies or call.options.once or call.is_cancelled:
+                return False
+            call.copies = True
+        elif suspicion == UNMAPPED:  # the function has not run
             if call.is_local or call.is_cancelled:
                 return False
             self.hosts.note(f'{host} cannot open the file of a read-only memmap, or the file was replaced, so such '

@@ -306,7 +306,7 @@ class Server:
         self.owner = None
         self.n_calls += reply.status is not DEFERRED
         self.write(reply, 0 < self.calls_max <= self.n_calls)
-        self.own.frame = self.running = frame.request = frame.call = None
+        self.own.frame = self.running = frame.request = None
 
     def work(self, turn: 'queue.SimpleQueue[None]') -> None:
         while not (turn is self.main and 0 < self.calls_max <= self.n_calls and not self.frames):

@@ -27,6 +27,7 @@ class Script(NamedTuple):
     main_name: str           # as of python -m
     main_path: str
     spool: str
+    process: str             # the submitter's directory in /proc
     version: tuple[int, ...]         # of the submitter's Python
     worker_version: tuple[int, ...]  # of the Python that runs the calls here; empty = not known
     result_max: int

@@ -139,9 +139,17 @@ class Loaded:
         return load_shared, (self.name,)
 
 
+def load_read_only(name: str) -> Any:
+    outer, pickling.is_shared = pickling.is_shared, True
+    try:
+        return loads(map_file(name))
+    finally:
+        pickling.is_shared = outer
+
+
 def load_shared(name: str) -> Any:
     known = Loaded.known
-    loaded = next((one for one in known.values() if one.name == name), None) or Loaded(name, loads(map_file(name)))
+    loaded = next((one for one in known.values() if one.name == name), None) or Loaded(name, load_read_only(name))
     known.pop(id(loaded.value), None)
     known[id(loaded.value)] = loaded
     if len(known) > LOADED_MAX:

@@ -122,7 +122,7 @@ class Threads:
             self.own.n_taken = len(self.changes)
 
     def write_local(self, local: Local, name: str, value: Any) -> None:
-        """What the class makes for each thread stays, unless it is plain data."""
+        """An attribute that the class makes for each thread stays, unless it is plain data."""
         own = attributes_of(local)
         if type(value).__module__ == 'sqlite3':
             if name not in own:

@@ -1,5 +1,5 @@
-"""What a forked worker would inherit from the script: the global variables that its calls use, and the settings of
-the interpreter. inheritance.py is the worker's side.
+"""The state that a forked worker would inherit from the script: the global variables that its calls use, and the
+settings of the interpreter. inheritance.py is the worker's side.
 
 Our workers run the script again instead, so they miss what it does under its main guard. The script therefore sends an
 outline of each value, which workers compare with their own. With `inherit`, it sends the value too."""
@@ -7,13 +7,15 @@ outline of each value, which workers compare with their own. With `inherit`, it 
 import contextvars
 import functools
 import hashlib
+import importlib
 import sys
 import threading
 import types
 from typing import Any, Callable, Iterable, NamedTuple, Optional, Union
 
+from . import memmaps
 from .interpreter import SENT, SETTINGS, read_settings
-from .outlines import Outline, content_of
+from .outlines import Outline, content_of, find_singleton, is_holder
 from .paths import FUNCTION
 from .pickles import Main, Pickled, dumps
 from .reads import ABSENT, MAINS, Key, Reads, label_of, look_up, name_of_module, namespace_of
@@ -30,7 +32,7 @@ SETTING = ''  # in place of a module in a Key
 class Expectation(NamedTuple):
     outline: int
     value: Union[bytes, str] = b''   # a pickle, or the name of its file; empty = it is not sent
-    is_exact: bool = True            # a value with the same outline need not be replaced
+    proof: Optional[int] = None      # a value with this outline and this proof is not replaced
     obstacle: str = ''               # why the value is not sent
     matters: bool = True             # a difference is reported
 
@@ -60,20 +62,35 @@ def parse_name(name: str) -> Key:
     return key
 
 
+def load_variable(module: str, name: str) -> Any:
+    return getattr(importlib.import_module(module), name)
+
+
+class Referring(Main):
+    """Pickles by name the objects whose identity matters: those of libraries, and the user's sentinels."""
+
+    def reduce_other(self, value: Any) -> Any:
+        key = find_singleton(value) if not isinstance(value, type) else None
+        if type(value) is object:
+            key = next(((module, name) for module in sys.modules.copy() if name_of_module(module) == module
+                        for name, other in namespace_of(sys.modules[module]).items() if other is value), None)
+            key = None if key and key[0] == MAINS[0] and self.guarded is None else key
+        return (load_variable, key) if key else super().reduce_other(value)
+
+
 class Variables:
     """Only meet () may be called without the executor's lock."""
 
-    def __init__(self, inherit: Union[bool, list[str], None], runs_main: bool,
+    def __init__(self, inherit: Union[bool, list[str], None], guarded: Optional[frozenset[str]],
                  send: Callable[[Pickled, Any, bool], Optional[Shared[Any]]]) -> None:
-        """`send` exports the paths in a value, and writes its file if the last argument asks for one."""
-        self.inherit, self.runs_main, self.send = inherit, runs_main, send
-        self.names: Main
+        """`guarded` is as for Main. `send` exports the paths in a value, and writes its file if that is needed."""
+        self.inherit, self.runs_main, self.send = inherit, guarded is not None, send
+        self.names = Referring(guarded, memmaps.reduce_input, self.meet)
         self.met: dict[int, Any] = {}
         self.unread: list[Any] = []  # functions and classes in the pickles of calls
         self.reads = Reads()
         self.expected: dict[Key, Expectation] = {}
         self.files: dict[int, tuple[Shared[Any], Any]] = {}  # by the id of the value, which is kept
-        self.named: dict[Key, Any] = {}  # the values of the variables that `inherit` names
         self.by_value = self.is_fixed = self.has_news = False
         self.thread = threading.get_ident()
         self.capture()
@@ -96,8 +113,11 @@ class Variables:
             return
         if threading.get_ident() == self.thread:
             self.capture()
-        self.named = {key: look_up(key) for key in map(parse_name, self.inherit)} \
-            if isinstance(self.inherit, list) else {}
+        for key in map(parse_name, self.inherit) if isinstance(self.inherit, list) else ():
+            self.expect(key, value := look_up(key), value, True)
+            if obstacle := self.expected[key].obstacle:
+                raise TypeError(f'inherit names the variable {label_of(key)!r}, which cannot be sent: {obstacle}; set '
+                                'it in an initializer instead')
         self.is_fixed = self.has_news = True
 
     def meet(self, value: Any) -> None:
@@ -107,6 +127,7 @@ class Variables:
                 isinstance(known, (type, types.CodeType)) or is_wrapper(value)):
             if len(self.met) > MET_MAX:
                 self.met.clear()
+                self.reads.seen.clear()
             self.met[id(known)] = known
             self.unread.append(value)
 
@@ -122,11 +143,15 @@ class Variables:
         return '<' in value.__qualname__ or self.names.owns(value) and not self.names.is_in_workers(value)
 
     def pack(self, value: Any) -> Union[bytes, str]:
-        """Variables with the same large value share one file, and so one object in each worker."""
+        """Pickle the value unless the worker keeps its own, and its content if it is a holder. Variables with the same
+        large value share one file, and so one object in each worker."""
         if id(value) in self.files:
             return self.files[id(value)][0].name
-        is_holder = isinstance(value, (contextvars.ContextVar, LOCAL))
-        pickled = dumps((is_holder, self.content_of(value) if is_holder else value), self.names)
+        if type(value) is FUNCTION and is_holder(value) and not self.is_copied(value):
+            pickled = dumps(((value,), content_of(value)), self.names)
+        else:
+            has_content = is_holder(value) and type(value) is not FUNCTION
+            pickled = dumps(((), self.content_of(value)) if has_content else ((value,), None), self.names)
         if pickled.awaited:
             raise TypeError('it contains a future')
         self.by_value |= pickled.by_value
@@ -137,13 +162,10 @@ class Variables:
 
     def expect(self, key: Key, value: Any, outlined: Any, is_sent: bool) -> None:
         outline = Outline(meet=self.reads.add, content=self.content_of)
-        expectation = Expectation(outline.of(outlined), is_exact=outline.is_exact and outlined is value)
+        expectation = Expectation(outline.of(outlined), proof=outline.proof() if outlined is value else None)
         try:
             expectation = expectation._replace(value=self.pack(value)) if is_sent else expectation
         except Exception as error:
-            if key in self.named:
-                raise TypeError(f'inherit names the variable {label_of(key)!r}, which cannot be sent: {error}; set it '
-                                'in an initializer instead') from error
             expectation = expectation._replace(obstacle=str(error).partition('\n')[0][:200])
         self.expected[key] = expectation
 
@@ -157,7 +179,8 @@ class Variables:
 
     def forget(self, modules: set[str]) -> None:
         """These modules were reloaded or patched."""
-        self.expected = {key: known for key, known in self.expected.items() if key[0] not in modules}
+        self.expected = {key: known for key, known in self.expected.items()
+                         if key[0] not in modules or known.value and self.inherit is not True}
         self.namespaces = {name: own for name, own in self.namespaces.items() if name not in modules}
         self.met, self.reads = {}, Reads()
 
@@ -166,14 +189,14 @@ class Variables:
         if self.inherit is False:
             self.unread.clear()
             return False
-        before = dict(self.expected)
-        for key, value in self.named.items() if self.has_news else ():
-            self.expect(key, value, value, True)
-        self.has_news = False
+        before, self.has_news = {} if self.has_news else dict(self.expected), False
         while self.unread or self.reads.found:
             if self.unread:
                 value = self.unread.pop()
-                self.reads.add(value, self.is_copied(value))
+                self.reads.add(value, is_copied := self.is_copied(value))
+                if type(value) is FUNCTION and is_holder(value) and not is_copied and \
+                        look_up(own := (name_of_module(value.__module__), value.__qualname__)) is value:
+                    self.reads.note(own, value)  # for its defaults, closure and attributes
                 continue
             key, value = self.reads.found.pop()
             value = self.namespaces.get(key[0], {}).get(key[1], value)

@@ -16,7 +16,7 @@ from typing import Any, Callable, ContextManager, Iterator, NoReturn, Optional
 
 from . import chains, memmaps, store, threads, waits
 from .edits import Edit
-from .hosts import find_suspicion
+from .hosts import WRITES, find_suspicion
 from .importer import SentFinder, SentFirst, SentLoader, sent
 from .inheritance import Inheritance
 from .logs import Loggers
@@ -149,7 +149,7 @@ class Worker(Server):
         if self.script.initializer:
             initializer, arguments = load_copy(self.script.initializer)
             self.initializer_module = getattr(getattr(initializer, 'func', initializer), '__module__', '')
-            with self.inheritance.initialize():
+            with self.inheritance.initialize(), self.forwarder.initialize():
                 self.is_preparing = False
                 initializer(*arguments)
 
@@ -160,7 +160,8 @@ class Worker(Server):
         sys.argv[:] = self.script.argv
         self.may_lose_values = self.is_elsewhere() or not store.is_spool()
         self.finder = None if self.is_elsewhere() else PathFinder(self.script.cwd, '')
-        memmaps.is_worker, memmaps.is_elsewhere, memmaps.root = True, self.is_elsewhere(), OBSERVED
+        memmaps.is_worker, memmaps.root = True, OBSERVED
+        memmaps.submitter = '' if self.is_elsewhere() else self.script.process
         SentFirst.surround = self.surround_import
         sys.path_hooks.insert(0, SentFinder)
         sys.meta_path.insert(0, SentFirst)
@@ -251,10 +252,12 @@ class Worker(Server):
             self.notices.append(threads.OTHER_THREAD + 'it cannot set signal handlers, or use objects that belong to '
                                 'that thread: use the option timeout, and open connections in the call')
 
-    def pack_error(self, error: BaseException) -> Reply:
+    def pack_error(self, error: BaseException, has_mapped: bool) -> Reply:
         with contextlib.suppress(Exception):  # of its __str__ ()
             self.explain(error)
         suspicion = find_suspicion(error, self.root == OBSERVED) if self.is_elsewhere() else ''
+        if has_mapped and isinstance(error, (ValueError, TypeError)) and re.search('read-?only', str(error.args)):
+            suspicion = WRITES
         details = AnswerDetails(trace=traceback.format_exc().replace(OBSERVED, ''), suspicion=suspicion,
                                 raised=type(error).__name__)
         with contextlib.suppress(Exception):
@@ -267,7 +270,7 @@ class Worker(Server):
         return self.passed.pop()() if value == PASSED else store.load(value)
 
     def run(self, frame: Frame, request: Request) -> Reply:
-        function, self.is_preparing = None, True
+        function, has_mapped, self.is_preparing = None, False, True
         try:
             self.prepare(request.names[1], request.by_value)
             if request.is_timed and not self.has_answered:  # peer-run times no first request, which includes the start
@@ -278,8 +281,9 @@ class Worker(Server):
                 pickling.load = lambda index: self.load(inputs[index])
                 pickling.view = lambda index: store.view(inputs[index])
             self.is_preparing = True
+            memmaps.copies, n_loaded = request.details.copies, memmaps.n_loaded
             function, arguments, keywords = frame.call = loads(request.call)
-            self.is_preparing = False
+            self.is_preparing, memmaps.copies, has_mapped = False, False, n_loaded != memmaps.n_loaded
             if self.has_imported:
                 self.settle()
             held = [function(*arguments, **keywords)]
@@ -296,6 +300,6 @@ class Worker(Server):
         except BaseException as error:
             if not self.script_name or isinstance(error, ImportError) and not function and self.is_elsewhere():
                 self.leave(f'its Python says: {error}')
-            return self.pack_error(error)
+            return self.pack_error(error, has_mapped)
         finally:
-            pickling.load = pickling.view = None
+            pickling.load = pickling.view = frame.call = None  # files that stay open count as read by later calls
