@@ -17,6 +17,7 @@ from peerexecutor import PeerExecutor
 
 MAPPINGS = [None]  # a worker keeps its last mapping, as a cached numpy.memmap would
 BALLAST = bytearray(300_000)
+SEPARATOR = ' '  # until the main program sets it
 
 
 def change_files(number, answer):
@@ -57,7 +58,8 @@ def task(number, ballast, *tables):
         witness.recv(1)
     uses, home = os.environ['USES'], pathlib.Path.home()
     paths = ['settings'] * ('settings' in uses) + [home / '.gitconfig'] * ('dotfiles' in uses) + list(tables)
-    answer = '-'.join([str(number), *(path.read_text().strip() for path in map(pathlib.Path, paths) if path.exists())])
+    texts = [path.read_text().strip() for path in map(pathlib.Path, paths) if path.exists()]
+    answer = SEPARATOR.join([str(number), *texts])
     if 'caches' in uses:
         os.rmdir(tempfile.mkdtemp(dir=home / '.cache/tool'))
     assert ballast == ballast_for(number)
@@ -76,7 +78,7 @@ def main(settings, count, *tables):
             report(number, task(number, ballast_for(number), *tables))
         return code
     arguments, keywords, options = json.loads(settings)
-    with PeerExecutor(*arguments, **keywords) as executor:
+    with PeerExecutor(*arguments, **keywords, inherit=['SEPARATOR', 'BALLAST']) as executor:
         views = [executor.with_options(**each) for each in options]
         futures = {views[number % len(views)].submit(task, number, ballast_for(number), *tables): number
                    for number in numbers}
@@ -91,4 +93,5 @@ def main(settings, count, *tables):
 
 
 if __name__ == '__main__':
+    SEPARATOR = '-'
     sys.exit(main(*sys.argv[1:]))
