@@ -17,6 +17,7 @@
 #     parent   use peerexec as a meson subproject
 #     compat   peers, programs, scripts and files of earlier releases
 #     matrix   interfaces, hosts, users, options and accidents in combination; long runs
+#     pythons  the tests of the Python package with the oldest and the newest supported Python; needs micromamba
 #     lint     clang-format, clang-tidy, shellcheck, flake8, mypy
 #     manual   the manual as HTML, its links and its search
 #     asan     clang with AddressSanitizer and UBSan: tests in one process, some cluster tests; clang's warnings
@@ -41,9 +42,10 @@ cd "$root" || exit 2
 . tools/check/lint.sh
 . tools/check/install.sh
 . tools/check/fuzz.sh
+. tools/check/pythons.sh
 out=$root/build-check
 records=$out/stages
-all_stages='gcc cluster install packages parent compat matrix lint manual asan tsan fuzz'
+all_stages='gcc cluster install packages parent compat matrix pythons lint manual asan tsan fuzz'
 
 # ---- what to run -------------------------------------------------------------------------------
 
@@ -76,7 +78,9 @@ for stage in $stages; do
     [ "$*" = resume ] && has_passed "$stage" && continue
     case "$waiting $computing " in *" $stage "*) continue ;; esac
     case $stage in
-    quick | gate | soak | machines | cluster | install | compat | matrix | manual | tsan) waiting="$waiting $stage" ;;
+    quick | gate | soak | machines | cluster | install | compat | matrix | pythons | manual | tsan)
+        waiting="$waiting $stage"
+        ;;
     gcc | packages | parent | lint | asan | fuzz) computing="$computing $stage" ;;
     all | resume)
         echo "check.sh: '$stage' chooses the stages itself, and takes no other argument" >&2

@@ -95,7 +95,7 @@ test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeo
   args: [files('tools/manual_mistakes.py'), meson.project_build_root()])
 test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, priority: 1, depends: [peerd, peer_run, px_command, px_exec])
-foreach name : ['process_pool', 'state', 'futures', 'arrays']
+foreach name : ['process_pool', 'state', 'futures', 'arrays', 'science']
   test('cluster-' + (name == 'process_pool' ? 'process-pool' : 'python-' + name), pytest, protocol: 'tap',
     args: files('python/test_' + name + '.py'), suite: 'cluster', timeout: 900,
     depends: [peerd, peer_run, px_command, px_exec])

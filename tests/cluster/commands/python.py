@@ -29,7 +29,7 @@ from peerexecutor import PeerExecutor, bundle  # noqa: E402
 
 N = 400
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-DEBIANS = '/usr/bin/python3'  # it has cloudpickle
+DEBIANS = os.environ.get('PX_TEST_PYTHON', '/usr/bin/python3')  # it has cloudpickle
 begun = []
 
 
@@ -256,7 +256,8 @@ def scripts(build, scratch):
 def package(build, scratch):
     python = scratch / 'venv/bin/python'
     harness.run(DEBIANS, '-m', 'venv', '--without-pip', scratch / 'venv')
-    pip = next(pathlib.Path('/usr/share/python-wheels').glob('pip-*.whl')) / 'pip'
+    own = pathlib.Path(DEBIANS).parents[1].glob('lib/python3*/ensurepip/_bundled/pip-*.whl')  # of another Python
+    pip = [*own, *pathlib.Path('/usr/share/python-wheels').glob('pip-*.whl')][0] / 'pip'
     done = harness.run(python, pip, 'install', '--no-index', '--config-settings', 'tools=false', ROOT)
     yield done.returncode == 0, 'pip installs the package', done
     done = harness.run(python, '-c', 'import peerexecutor as p, sys\nwith p.PeerExecutor(cluster="none", '

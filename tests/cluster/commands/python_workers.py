@@ -2,6 +2,7 @@
 
     python_workers.py BUILD_DIRECTORY      writes TAP"""
 
+import os
 import pathlib
 import sys
 import tempfile
@@ -10,7 +11,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 
 PACKAGE = pathlib.Path(__file__).resolve().parents[3] / 'tools/python'
-DEBIANS = '/usr/bin/python3'  # it has cloudpickle
+DEBIANS = os.environ.get('PX_TEST_PYTHON', '/usr/bin/python3')  # it has cloudpickle
 HEAD = f'''import importlib, itertools, logging, logging.handlers, os, pathlib, queue, sys, time
 sys.path.append({str(PACKAGE)!r})
 from peerexecutor import PeerExecutor
