@@ -79,7 +79,7 @@ void driver_report_files (struct run *in, const struct command *of, const fleet_
     const command_result *result = ended->result;
     const uint32_t flags =
         (result->flags & (RESULT_HAD_ROOT | RESULT_IS_OBSERVED) ? DRIVER_IS_OBSERVED : 0) |
-        (fleet_is_here (in->fleet, result->peer) ? DRIVER_IS_HERE : 0);
+        (ended->is_own ? DRIVER_IS_HERE : 0);
     channel_put (&in->driver.channel, DRIVER_FILES, of->item.number, &flags, sizeof flags,
                  ended->accesses, ended->accesses_size);
 }

@@ -703,8 +703,9 @@ static desk_verdict commit_piece (fleet *by, px_job *job, uint64_t serial, const
 
 /* Return the end of a received result. It gets a copy of the accesses of its piece if the answer leaves a
  * value or a suspended task on its host. */
-static fleet_end end_with_accesses (command_result *result, const text *accesses)
+static fleet_end end_with_accesses (command_result *result, const desk_accesses *told)
 {
+    const text *accesses = &told->summary;
     driven_answer head;
     const bool stays =
         driven_read_answer ((const char *)(result + 1), result->output_size, &head) &&
@@ -719,12 +720,13 @@ static fleet_end end_with_accesses (command_result *result, const text *accesses
     fleet_end made = fleet_end_of ((command_result *)(void *)grown);
     made.accesses = has_accesses ? grown + size : NULL;
     made.accesses_size = n_added;
+    made.is_own = told->is_own;
     return made;
 }
 
-/* `verdict` is that of a persistent worker's piece; NULL = there is none. `accesses` is the summary of its log. */
+/* `verdict` is that of a persistent worker's piece; NULL = there is none. */
 static void add_results (const lane *from, const char *at, const char *end,
-                         const desk_verdict *verdict, const text *accesses)
+                         const desk_verdict *verdict, const desk_accesses *accesses)
 {
     fleet *to = from->in;
     for (command_result told; outputs_next (at, end, &told) && !(told.flags & RESULT_IS_RECEIPT);
@@ -760,11 +762,11 @@ static bool take_finished (void *context, uint64_t serial, const void *results, 
     desk_verdict verdict = {.answer = COMMIT_DONE};
     if (of->plan.head.server)
         verdict = commit_piece (of, from->job, serial, at, end);
-    const text accesses = of->plan.head.is_driven && verdict.answer == COMMIT_DONE
-                              ? desk_take_accesses (of->desk, serial)
-                              : (text){.failed = true};
+    const desk_accesses accesses = of->plan.head.is_driven && verdict.answer == COMMIT_DONE
+                                       ? desk_take_accesses (of->desk, serial)
+                                       : (desk_accesses){.summary.failed = true};
     add_results (from, at, end, of->plan.head.server ? &verdict : NULL, &accesses);
-    free (accesses.bytes);
+    free (accesses.summary.bytes);
     return verdict.answer == COMMIT_DONE;
 }
 
@@ -879,7 +881,7 @@ static void *hear_all (void *context)
         if (is_answer && first.files_size)
             take_finished (of, serial, bytes, size);
         else if (!is_answer || !first.slot || desk_accept (of->desk, serial))
-            add_results (own, bytes, end, NULL, &(text){0});
+            add_results (own, bytes, end, NULL, &(desk_accesses){.is_own = !of->desk});
     }
     own->is_over = true;
     if (own != of->lanes)

@@ -67,6 +67,11 @@ typedef struct desk_verdict {
     reason why;        /* unless it is done */
 } desk_verdict;
 
+typedef struct desk_accesses {
+    text summary; /* of the log that was committed (accesses.h); `failed` = it is not known */
+    bool is_own;  /* the attempt ran on `own_peer`, whatever its result claims */
+} desk_accesses;
+
 /* The progress of a command, as far as its questions show it. */
 typedef struct desk_progress {
     bool is_in_place;
@@ -111,8 +116,8 @@ void desk_stage (desk *by, uint64_t serial, const command_result *told, const ch
 /* Commit the log in the files of a result of `job`: its bytes, or with `is_large` a px_file. */
 void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                   px_job *job, desk_verdict *found);
-/* Return the summary of the log that was committed (accesses.h). The caller frees its bytes. */
-text desk_take_accesses (desk *from, uint64_t serial);
+/* Return what a driver is told of a finished attempt. The caller frees the summary's bytes. */
+desk_accesses desk_take_accesses (desk *from, uint64_t serial);
 /* Like desk_commit (), without changing anything. The log can be committed later. */
 void desk_validate (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
                     px_job *job, desk_verdict *found);

@@ -217,13 +217,16 @@ void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, boo
     take_log (by, serial, files, size, is_large, job, true, found);
 }
 
-text desk_take_accesses (desk *from, uint64_t serial)
+desk_accesses desk_take_accesses (desk *from, uint64_t serial)
 {
     ticket *of = ticket_find (from, serial);
     if (!of)
-        return (text){.failed = true};
+        return (desk_accesses){.summary.failed = true};
+    pthread_mutex_lock (&from->lock);
+    desk_accesses taken = {.is_own = of->is_own};
+    pthread_mutex_unlock (&from->lock);
     pthread_mutex_lock (&of->receiving);
-    const text taken = of->accesses;
+    taken.summary = of->accesses;
     of->accesses = (text){0};
     pthread_mutex_unlock (&of->receiving);
     ticket_release (from, of);
