@@ -24,7 +24,7 @@ from .dispatcher import Dispatcher
 from .hosts import Hosts
 from .interpreter import read_umask
 from .memo import Code, digest_call
-from .paths import FUNCTION, PathFinder, encode
+from .paths import FUNCTION, PathFinder, encode, merge
 from .pickles import Main, Pickled, dumps, dumps_call
 from .programs import find_program
 from .scheduler import Rules
@@ -249,13 +249,16 @@ class PeerExecutor(BaseExecutor):
         shared = self.files.share(pickled)
         shared.paths = self.finder.find(pickled, None, (value,), {})
         if pickled.mapped:  # workers keep these files open
-            self.common_paths += encode([one.file.path for one in pickled.mapped])
+            self.add_common_paths(encode([one.file.path for one in pickled.mapped]))
             self.has_mapped = True
         return shared
 
+    def add_common_paths(self, paths: bytes) -> None:
+        self.common_paths = merge(self.common_paths, paths)
+
     def send_variable(self, pickled: Pickled, value: Any, needs_file: bool) -> Optional[Shared[Any]]:
         """Let all calls read the paths in a value that the workers inherit."""
-        self.common_paths += self.finder.find(pickled, None, (value,), {})
+        self.add_common_paths(self.finder.find(pickled, None, (value,), {}))
         self.has_mapped |= bool(pickled.mapped)
         return self.files.add(pickled) if needs_file else None
 

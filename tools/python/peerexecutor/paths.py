@@ -125,6 +125,11 @@ def encode(paths: list[str]) -> bytes:
     return data if len(data) <= BYTES_MAX else data[:data.rfind(0, 0, BYTES_MAX) + 1]
 
 
+def merge(old: bytes, new: bytes) -> bytes:
+    """Return the paths of both lists once each. The oldest ones are left out if there are too many."""
+    return b'\0'.join([*list(dict.fromkeys((old + new).split(b'\0')[:-1]))[-PATHS_MAX:], b''])
+
+
 class PathFinder:
     """`cwd` is the directory of the workers, and `start` that of `peer-run`."""
 

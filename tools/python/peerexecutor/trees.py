@@ -13,6 +13,7 @@ from .blobs import Reduced, load_whole
 from .calls import Call
 from .loop import Loop
 from .messages import ALL, ANY, REFERENCE, Resumption, Subtask, Suspension
+from .paths import merge
 from .spool import LARGE, Spool
 from .values import Handle, SpoolShelf, Value, Values
 
@@ -89,7 +90,7 @@ class Children:
         # A remote worker must not choose what is exported to it, so a subtask gets the paths of its parent.
         call.name, call.paths = parent.name.removesuffix(SUBTASK) + SUBTASK, parent.paths
         if self.is_trusted and subtask.paths:
-            call.paths = b'\0'.join([*dict.fromkeys((call.paths + subtask.paths).split(b'\0')[:-1]), b''])
+            call.paths = merge(call.paths, subtask.paths)
         return call
 
     def find_blobs(self, subtask: Subtask) -> tuple[Subtask, list[Handle]]:
