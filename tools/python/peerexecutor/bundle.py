@@ -2,10 +2,9 @@
 
     python3 -I bundle.py peerexecutor.py [DEPFILE]
 
-The file holds the source of each module, and imports them on demand. The copy for workers also has the bytecode of
-this process, since compiling the package would be half of a worker's start."""
+The file holds the source of each module, and imports them on demand. The copy for workers has the same parts in marshal
+format, and the bytecode of this process, since compiling the package would be half of a worker's start."""
 
-import binascii
 import importlib.machinery
 import importlib.util
 import marshal
@@ -39,8 +38,8 @@ class _Importer:
         import sys, importlib.util
         name = module.__name__.rpartition('.')[2]
         if cached := CODE.get((name, importlib.util.MAGIC_NUMBER, sys.flags.optimize)):
-            import binascii, marshal
-            code = _Importer.rename(marshal.loads(binascii.a2b_base64(cached)), module.__file__)
+            import marshal
+            code = _Importer.rename(marshal.loads(cached), module.__file__)
         else:
             code = compile(SOURCES[name], module.__file__, 'exec')
         LOADED[name] = code
@@ -77,15 +76,20 @@ class KeepingLoader(importlib.machinery.SourceFileLoader):
         return code
 
 
-def write(path: str, is_for_workers: bool = False) -> None:
+def write_for_workers(path: str) -> None:
+    """transport.START loads this. Every version of Python can read the outer format."""
+    code = {(name, importlib.util.MAGIC_NUMBER, sys.flags.optimize): marshal.dumps(one)
+            for name, one in list(loaded.items())}
+    with open(path, 'wb') as file:
+        file.write(marshal.dumps((LOADER, {'SOURCES': read_sources(), 'CODE': code, 'LOADED': {}}), 2))
+
+
+def write(path: str) -> None:
     with open(path, 'w', encoding='utf-8') as file:
         file.write(HEAD + 'CODE, LOADED = {}, {}\n')
         for name, source in read_sources().items():
             text = source.replace('\\', '\\\\').replace("'" * 3, "\\'" * 3)
             file.write(f"\nSOURCES[{name!r}] = '''\\\n{text}'''\n")
-            if is_for_workers and name in loaded:
-                key = name, importlib.util.MAGIC_NUMBER, sys.flags.optimize
-                file.write(f'CODE[{key!r}] = {binascii.b2a_base64(marshal.dumps(loaded[name]), newline=False)!r}\n')
         file.write(LOADER)
 
 

@@ -181,7 +181,7 @@ class PeerExecutor(BaseExecutor):
         self.max_workers, self.result_max = max_workers, (result_mib or 0) * MIB
         self.spool = make_spool(any(option.startswith('--shared') for option in self.options))
         remove_spool = weakref.finalize(self, remove, self.spool, os.getpid())  # if this constructor fails
-        bundle.write(os.path.join(self.spool, OWN_NAME), is_for_workers=True)
+        bundle.write_for_workers(os.path.join(self.spool, OWN_NAME))
         self.files, self.main, self.sources = Spool(self.spool), find_main() if import_main else ('', ''), Sources()
         main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
         self.main_file = main_file if os.path.isfile(main_file) else ''

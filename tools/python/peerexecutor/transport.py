@@ -27,14 +27,18 @@ from .protocol import COMPLETION, COMPLETION_HEAD, HEADER, REQUEST
 
 CHUNK = 1 << 18     # bytes of one read
 PRINTED_MAX = 1024  # texts that wait for sys.stderr, beyond which the executor waits too
-OWN_NAME = 'peerexecutor.py'
+OWN_NAME = 'peerexecutor.bundle'
 START = f'''import sys
 sys.path[:] = filter(None, sys.path)  # or else the first call would depend on the names in its directory
-import importlib.util, os
-spec = importlib.util.spec_from_file_location({__package__!r}, os.environ["PEEREXEC_SPOOL"] + "/{OWN_NAME}")
+import importlib.util, marshal, os
+spec = importlib.util.spec_from_loader({__package__!r}, None, origin=os.environ["PEEREXEC_SPOOL"] + "/{OWN_NAME}")
+spec.has_location = True
 sys.modules[spec.name] = importlib.util.module_from_spec(spec)
 top = sys.modules.setdefault(spec.name.partition(".")[0], sys)  # a package around the copy is imported with the script
-spec.loader.exec_module(sys.modules[spec.name])
+with open(spec.origin, "rb") as file:
+    loader, parts = marshal.loads(file.read())
+vars(sys.modules[spec.name]).update(parts)
+exec(loader, vars(sys.modules[spec.name]))
 if top is sys:
     del sys.modules[spec.name.partition(".")[0]]
 sys.modules[spec.name + ".worker"].Worker().serve()'''
