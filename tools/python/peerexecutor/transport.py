@@ -30,13 +30,13 @@ PRINTED_MAX = 1024  # texts that wait for sys.stderr, beyond which the executor 
 OWN_NAME = 'peerexecutor.bundle'
 START = f'''import sys
 sys.path[:] = filter(None, sys.path)  # or else the first call would depend on the names in its directory
-import importlib.util, marshal, os
+import importlib.util, marshal, os, zlib
 spec = importlib.util.spec_from_loader({__package__!r}, None, origin=os.environ["PEEREXEC_SPOOL"] + "/{OWN_NAME}")
 spec.has_location = True
 sys.modules[spec.name] = importlib.util.module_from_spec(spec)
 top = sys.modules.setdefault(spec.name.partition(".")[0], sys)  # a package around the copy is imported with the script
 with open(spec.origin, "rb") as file:
-    loader, parts = marshal.loads(file.read())
+    loader, parts = marshal.loads(zlib.decompress(file.read()))
 vars(sys.modules[spec.name]).update(parts)
 exec(loader, vars(sys.modules[spec.name]))
 if top is sys:
