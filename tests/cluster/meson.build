@@ -95,9 +95,9 @@ test('cluster-manual-mistakes', python, protocol: 'tap', suite: 'cluster', timeo
   args: [files('tools/manual_mistakes.py'), meson.project_build_root()])
 test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, priority: 1, depends: [peerd, peer_run, px_command, px_exec])
-foreach name : ['process_pool', 'state', 'futures', 'arrays', 'science']
-  test('cluster-' + (name == 'process_pool' ? 'process-pool' : 'python-' + name), pytest, protocol: 'tap',
-    args: files('python/test_' + name + '.py'), suite: 'cluster', timeout: 900,
+foreach name, file : {'process-pool': 'test_process_pool.py', 'python-state': 'test_state.py',
+  'python-futures': 'test_futures.py', 'python-arrays': 'test_arrays.py', 'python-science': 'test_science.py'}
+  test('cluster-' + name, pytest, args: files('python' / file), protocol: 'tap', suite: 'cluster', timeout: 900,
     depends: [peerd, peer_run, px_command, px_exec])
 endforeach
 test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
