@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from .callee import is_of_user
 from .paths import FUNCTION, contents_of
+from .sources import namespace_of
 
 Key = tuple[str, str]  # a module, and a dotted path in it
 LOAD_GLOBAL, STORE_GLOBAL, LOAD_NAME = (opcode.opmap[name] for name in ('LOAD_GLOBAL', 'STORE_GLOBAL', 'LOAD_NAME'))
@@ -46,13 +47,6 @@ def find_names(code: types.CodeType) -> Names:
 def name_of_module(name: object) -> str:
     """Return the name by which the submitter knows a module of the user; empty = it is none."""
     return '' if type(name) is not str else MAINS[0] if name in MAINS else name if is_of_user(name) else ''
-
-
-def namespace_of(value: Any) -> Any:
-    try:
-        return object.__getattribute__(value, '__dict__')
-    except AttributeError:
-        return {}
 
 
 def resolve(key: Key) -> tuple[Any, str]:

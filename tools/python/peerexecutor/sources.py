@@ -83,12 +83,16 @@ def find_guarded(source: bytes) -> frozenset[str]:
     return frozenset(names)
 
 
-def attribute(module: object, name: str) -> Any:
-    """Unlike getattr (), this does not load a lazy module."""
+def namespace_of(value: object) -> Any:
+    """Unlike vars (), this does not load a lazy module, and runs no code of the value."""
     try:
-        return object.__getattribute__(module, '__dict__').get(name)
+        return object.__getattribute__(value, '__dict__')
     except AttributeError:
-        return None
+        return {}
+
+
+def attribute(module: object, name: str) -> Any:
+    return namespace_of(module).get(name)
 
 
 class Sources:

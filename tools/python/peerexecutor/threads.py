@@ -12,10 +12,10 @@ import weakref
 from typing import Any, Iterator
 
 from .interpreter import FILTERS, HANDLERS, SWITCHED, TIMERS, is_equal, read_settings, write_settings
+from .reads import ABSENT
 
 COPIED_MAX = 4096  # items of a container; a larger one is shared between the threads
 ATOMS = frozenset([type(None), bool, int, float, complex, str, bytes])
-ABSENT: Any = object()
 LOCAL: Any = threading.local  # as it is before install ()
 all_locals: 'weakref.WeakValueDictionary[int, Local]' = weakref.WeakValueDictionary()
 

@@ -79,7 +79,7 @@ class Referring(Main):
 
 
 class Variables:
-    """Only meet () may be called without the executor's lock."""
+    """The executor's lock protects this object, except in meet (), and in a fix () before the first call."""
 
     def __init__(self, inherit: Union[bool, list[str], None], guarded: Optional[frozenset[str]],
                  send: Callable[[Pickled, Any, bool], Optional[Shared[Any]]]) -> None:
