@@ -193,18 +193,28 @@ static void note_full (pxi_core *core)
         core->had_root |= job->runs.root != 0;
 }
 
+/* Return the slots of the job's allowance beyond `n` and its threads. */
+static uint32_t n_unused (const pxi_job *job, uint32_t n)
+{
+    return job->slots.allowed == UINT32_MAX
+               ? 0
+               : pxi_above (job->slots.allowed, pxi_max (n, job->slots.active));
+}
+
 /* Return the slots for runs that have just come and that no thread has taken up. A run that waits for longer, because
- * its job has had its share, does not keep slots from others. But a job's first subtask keeps its slot while the
- * executor starts: if the slot were offered again, one of two subtasks would queue here while other peers are idle. */
+ * its job has had its share, does not keep slots from others. But a run that has a slot keeps it while its executor
+ * or thread starts: if the slot were offered again, one of two subtasks would queue here while other peers are idle. */
 static uint32_t n_arrived (const pxi_core *core, const pxi_job *job)
 {
     const uint64_t age_ns = core->now_ns - job->runs.came_ns;
     const uint32_t n_waiting = pxi_slots_busy (job) - job->slots.active;
     if (age_ns < core->config.quantum_ns)
         return n_waiting;
-    bool is_starting = !job->runs.root && !job->slots.taken && !job->slots.active;
-    bool has_slot = job->slots.allowed || job->runs.n_waiting; /* else it may have to preempt */
-    return is_starting && has_slot && age_ns < STARTUP_NS ? pxi_min (n_waiting, 1) : 0;
+    if (job->runs.root || age_ns >= STARTUP_NS)
+        return 0;
+    /* A job has no allowance while all its runs wait for their shared input. Other runs without one may preempt. */
+    const bool awaits_input = job->runs.n_waiting && !job->slots.taken && !job->slots.active;
+    return pxi_min (n_waiting, pxi_max (n_unused (job, 0), awaits_input));
 }
 
 /* Return whether a further thread of the job could resume a task with resources, and so needs a grant. */
@@ -235,14 +245,6 @@ uint32_t pxi_slots_promised (const pxi_core *core)
     PXI_LIST_EACH_OF (const pxi_job, job, in_core, &core->all_jobs)
         held += job->slots.active + promised (core, job);
     return held;
-}
-
-/* Return the slots of the job's allowance beyond `n` and its threads. */
-static uint32_t n_unused (const pxi_job *job, uint32_t n)
-{
-    return job->slots.allowed == UINT32_MAX
-               ? 0
-               : pxi_above (job->slots.allowed, pxi_max (n, job->slots.active));
 }
 
 static uint32_t n_revoked (const pxi_core *core)
@@ -297,10 +299,13 @@ static void add_threads (const pxi_core *core, pxi_claimant *one, uint32_t *n_sl
     const uint32_t n_due = pxi_above (n_granted, active);
     const uint32_t first = pxi_min (promised (core, job) - n_due, *n_slots);
     const uint32_t n_wanted = pxi_slots_busy (job) + job->slots.wanted + job->place.n_carried;
-    *n_slots -= first;
+    /* Until its new threads have started, a job keeps the others, too: its allowance covers both. */
+    const bool is_growing = first && !n_granted && !job->runs.root && n_unused (job, 0);
+    const uint32_t n_kept = pxi_min (first + (is_growing ? active : 0), *n_slots);
+    *n_slots -= n_kept;
     one->held += active + n_due + first;
     one->demand += pxi_max (pxi_min (n_wanted, n_threads_max (core, job)), active + n_due + first);
-    one->fill += n_granted + first;
+    one->fill += n_granted + n_kept;
 }
 
 uint32_t pxi_slots_claimants (pxi_core *core, pxi_claimant *all, uint32_t *n_slots)

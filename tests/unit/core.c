@@ -1937,17 +1937,21 @@ Test (core, a_shared_input_is_sent_while_something_away_may_need_it)
     rig_free (&rig);
 }
 
-/* The only slot goes to job 1, whose executor does not report yet. Then job 2 keeps asking for a slot. Return the time
- * of the first offer, or 0 if none comes before `until_ns`. */
-static uint64_t first_offer_ns (uint64_t until_ns)
+/* All slots go to job 1, whose executor starts only `n_started` of its subtasks. Then job 2 keeps asking for a slot.
+ * Return the time of the first offer, or 0 if none comes before `until_ns`. */
+static uint64_t first_offer_ns (uint32_t n_slots, uint32_t n_started, uint64_t until_ns)
 {
-    struct rig rig = rig_new (1);
-    const pxi_attempt first = attempt_of (1, 1);
-    uint64_t offer_ns = 0;
+    struct rig rig = rig_new (n_slots);
+    uint64_t offer_ns = 0, probe = 1;
     meet (&rig, THEM);
-    hear (&rig, probe_from (THEM, 1, &first, 1));
-    cr_assert_not_null (did (&rig, PXI_DO_RUN));
-    for (uint64_t probe = 2; !offer_ns && rig.now_ns < until_ns; probe++) {
+    for (; probe <= n_slots; probe++) {
+        const pxi_attempt accepted = attempt_of (probe, 1);
+        hear (&rig, probe_from (THEM, probe, &accepted, 1));
+        cr_assert_not_null (did (&rig, PXI_DO_RUN));
+    }
+    if (n_started)
+        active (&rig, THEM, 1, n_started, 0, n_started);
+    for (; !offer_ns && rig.now_ns < until_ns; probe++) {
         rig.now_ns += 10 * PXI_MS;
         hear (&rig, probe_from (THEM, probe, NULL, 2));
         offer_ns = sent (&rig, PXI_OFFER) ? rig.now_ns : 0;
@@ -1958,10 +1962,17 @@ static uint64_t first_offer_ns (uint64_t until_ns)
 
 Test (core, a_slot_is_not_offered_again_while_its_executor_starts)
 {
-    cr_assert_eq (first_offer_ns (9 * PXI_SECOND), 0);
+    cr_assert_eq (first_offer_ns (1, 0, 9 * PXI_SECOND), 0);
+    cr_assert_eq (first_offer_ns (3, 0, 9 * PXI_SECOND), 0);
+}
+
+Test (core, a_slot_is_not_offered_again_while_its_thread_starts)
+{
+    cr_assert_eq (first_offer_ns (3, 1, 9 * PXI_SECOND), 0);
 }
 
 Test (core, an_executor_that_never_starts_loses_its_slot)
 {
-    cr_assert_neq (first_offer_ns (11 * PXI_SECOND), 0);
+    cr_assert_neq (first_offer_ns (1, 0, 11 * PXI_SECOND), 0);
+    cr_assert_neq (first_offer_ns (3, 1, 11 * PXI_SECOND), 0);
 }
