@@ -145,19 +145,20 @@ def detached(build):
 
 
 def left_alone(build):
-    """Jobs that take no time: they would end, or begin twice, before their submitter has left."""
+    """Jobs that take no time: they would end, or begin twice, before their submitter has left. The root itself writes
+    the mark, because a subtask may be repeated if its worker is slow."""
     n_jobs = 8
     with Cluster(build, 2) as cluster:
         folder = cluster.directory / 'marks'
         folder.mkdir()
         work = cluster.build / 'tests/cluster/work.so'
         left = [cluster.run(cluster.peers[0], '--detach', work, *task)
-                for task in n_jobs * [('marks', f'1 0 {folder}')] + [('print', 'hello'), ('die', '')]]
+                for task in n_jobs * [('mark', f'0 0 {folder}')] + [('print', 'hello'), ('die', '')]]
         ids = [one.stdout.strip() for one in left]
         yield all(one.returncode == 0 for one in left) and {len(name) for name in ids} == {39}, \
             '--detach prints the id of a short job, also of one that prints or fails', left
         heard = [cluster.attach(cluster.peers[1], name) for name in ids]
-        yield [one.stdout for one in heard] == n_jobs * ['marked 1'] + ['hello', ''] and heard[-1].returncode == 3, \
+        yield [one.stdout for one in heard] == n_jobs * ['\1' + 7 * '\0'] + ['hello', ''] and heard[-1].returncode == 3, \
             'which leads to its outcome', heard
         yield runs(folder) == n_jobs, 'and its root begins once', f'{runs(folder)} runs of {n_jobs}'
         stays = run(cluster.build / 'tests/cluster/job', '--copies', 1, '--leave', 1, '--leave-ms', 200, 1,
