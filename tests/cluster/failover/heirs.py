@@ -158,7 +158,8 @@ def left_alone(build):
         yield all(one.returncode == 0 for one in left) and {len(name) for name in ids} == {39}, \
             '--detach prints the id of a short job, also of one that prints or fails', left
         heard = [cluster.attach(cluster.peers[1], name) for name in ids]
-        yield [one.stdout for one in heard] == n_jobs * ['\1' + 7 * '\0'] + ['hello', ''] and heard[-1].returncode == 3, \
+        marked = (1).to_bytes(8, sys.byteorder).decode()
+        yield [one.stdout for one in heard] == n_jobs * [marked] + ['hello', ''] and heard[-1].returncode == 3, \
             'which leads to its outcome', heard
         yield runs(folder) == n_jobs, 'and its root begins once', f'{runs(folder)} runs of {n_jobs}'
         stays = run(cluster.build / 'tests/cluster/job', '--copies', 1, '--leave', 1, '--leave-ms', 200, 1,
