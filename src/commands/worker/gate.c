@@ -33,6 +33,8 @@ static pxi_list queue = {&queue, &queue};          /* work, in the order of arri
 static pxi_list sleepers = {&sleepers, &sleepers}; /* the same, for wait_on () */
 static uint64_t wake_ns;                           /* of the thread; 0 = there is none */
 static uint64_t n_watches;
+static uint32_t
+    n_sending; /* tasks whose programs have ended, but whose outputs are still in memory */
 static uint64_t looked_ns, kernel_free_mib, own_mib;
 
 /* The persistent workers, by slot. */
@@ -191,7 +193,9 @@ static bool may_start (work *of)
     /* A call that its driver has cancelled is ended right after its start. */
     if (pacing_is_small (task) || work_is_killed (of->task, of->request->number))
         return true;
-    if (queue.next != &of->gate.in_queue)
+    /* A task that was killed beside outputs would be killed again. */
+    if (queue.next != &of->gate.in_queue ||
+        (n_sending && (task->expected.flags & ESTIMATE_WAS_KILLED)))
         return false;
     return pxi_list_is_empty (&host.running) ||
            pacing_admits (&host, task, find_free_mib (now_ns), now_ns);
@@ -248,6 +252,7 @@ bool gate_enter (work *of)
     own->is_small = pacing_is_small (&own->task) && !own->task.used_mib;
     if (own->is_running)
         pacing_start (&host, &own->task, pxi_clock_ns ());
+    own->task.has_shared |= n_sending > 0;
     pthread_mutex_unlock (&lock);
     return own->is_running;
 }
@@ -260,7 +265,20 @@ void gate_leave (work *of)
     pthread_mutex_lock (&lock);
     pacing_end (&own->task, own->task.peak_mib, own->has_finished);
     own->is_running = false;
+    own->is_sending = !of->plan->server;
+    n_sending += own->is_sending;
     looked_ns = own->task.used_mib > PACING_SMALL_MIB ? 0 : looked_ns;
+    wake_first ();
+    pthread_mutex_unlock (&lock);
+}
+
+void gate_end (work *of)
+{
+    gate_leave (of);
+    if (!of->gate.is_sending)
+        return;
+    pthread_mutex_lock (&lock);
+    n_sending--;
     wake_first ();
     pthread_mutex_unlock (&lock);
 }

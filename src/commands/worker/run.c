@@ -632,7 +632,7 @@ px_err run (px_task *task, const void *input, size_t input_size)
         snprintf (of.result.peer, sizeof of.result.peer, "%s", px_task_peer_name (task));
         err = setup_take (&of) ? run_in_turn (&of, &reserved) : PX_ENOMEM;
     }
-    gate_leave (&of);
+    gate_end (&of);
     reserve_end (&reserved);
     slots_release (&of);
     attempt_end (&of);

@@ -33,7 +33,7 @@ typedef struct publishing {
 typedef struct gated {
     pacing_task task;
     pxi_list in_queue;
-    bool is_paced, is_small, is_running, has_finished;
+    bool is_paced, is_small, is_running, is_sending, has_finished;
     pid_t pid;                    /* of the program that is being measured; 0 = none */
     uint64_t watch;               /* identifies that measurement */
     uint64_t watched_ns, cost_ns; /* its beginning, and the duration of a sample */

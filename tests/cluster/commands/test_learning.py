@@ -56,6 +56,11 @@ def outputs(cluster):
     return [path.read_text() for path in sorted(cluster.project.glob('*.out'))]
 
 
+def sent_bytes(host):
+    shown = harness.run(*'tc -s qdisc show dev eth0'.split(), host=host.network).stdout
+    return int(re.findall(r'Sent (\d+)', shown)[0])
+
+
 def learned(cluster):
     return [line.split() for line in cluster.run('peer-tune', '--learned').output.splitlines()[1:]]
 
@@ -111,6 +116,19 @@ def test_the_outputs_of_earlier_commands_leave_the_limit_to_later_ones(cluster):
     line = '[ {} = 0 ] && dd if=/dev/zero of=/dev/null bs=140M count=20 status=none || head -c {}M /dev/zero'
     done = cluster.run('peer-run', '--not-here', '--results', 'out', '--', line, ':::', *range(3, 15), 0)
     assert done.code == 0 and 'lost' not in done.errors, done.errors
+
+
+def test_a_command_is_not_too_large_while_the_outputs_of_ended_ones_are_being_sent(cluster):
+    far = cluster.add_worker('--slots', 4, '--job-memory', '200M')
+    harness.run(*'tc qdisc add dev eth0 root tbf rate 100mbit burst 64k latency 50ms'.split(), host=far.network,
+                check=True)
+    line = 'case {} in [123]) head -c 14M /dev/urandom;; 5) exec dd if=/dev/zero of=/dev/null bs=140M count=20;; ' \
+        'esac; attend {}'
+    job = cluster.start('peer-run', '--not-here', '--results', 'out', '--', line, ':::', 1, 2, 3, 4, 5)
+    cluster.release(*[attempt for attempt in cluster.held(4) if attempt.number < 4])
+    cluster.wait_for(lambda: sent_bytes(far) > 4 << 20)
+    cluster.release_all()
+    assert cluster.finish(job).code == 0, job.errors
 
 
 def test_a_command_with_once_fails_instead(cluster):
