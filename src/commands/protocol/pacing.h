@@ -41,7 +41,7 @@ typedef struct pacing_task {
     uint64_t started_ns, grown_ns, seen_ns, awake_ns;
     uint64_t calm_ns;
     bool is_asleep;
-    bool has_shared; /* another task has run beside it */
+    bool has_shared; /* another task, or its output, has taken memory beside it */
 } pacing_task;
 
 typedef struct pacing {

@@ -33,8 +33,7 @@ static pxi_list queue = {&queue, &queue};          /* work, in the order of arri
 static pxi_list sleepers = {&sleepers, &sleepers}; /* the same, for wait_on () */
 static uint64_t wake_ns;                           /* of the thread; 0 = there is none */
 static uint64_t n_watches;
-static uint32_t
-    n_sending; /* tasks whose programs have ended, but whose outputs are still in memory */
+static uint32_t n_sending; /* tasks that only have outputs left to send */
 static uint64_t looked_ns, kernel_free_mib, own_mib;
 
 /* The persistent workers, by slot. */
