@@ -149,11 +149,11 @@ def left_alone(build):
     the mark, because a subtask may be repeated if its worker is slow."""
     n_jobs = 8
     with Cluster(build, 2) as cluster:
-        folder = cluster.directory / 'marks'
-        folder.mkdir()
+        marks = cluster.directory / 'marks'
+        marks.mkdir()
         work = cluster.build / 'tests/cluster/work.so'
         left = [cluster.run(cluster.peers[0], '--detach', work, *task)
-                for task in n_jobs * [('mark', f'0 0 {folder}')] + [('print', 'hello'), ('die', '')]]
+                for task in n_jobs * [('mark', f'0 0 {marks}')] + [('print', 'hello'), ('die', '')]]
         ids = [one.stdout.strip() for one in left]
         yield all(one.returncode == 0 for one in left) and {len(name) for name in ids} == {39}, \
             '--detach prints the id of a short job, also of one that prints or fails', left
@@ -161,7 +161,7 @@ def left_alone(build):
         marked = (1).to_bytes(8, sys.byteorder).decode()
         yield [one.stdout for one in heard] == n_jobs * [marked] + ['hello', ''] and heard[-1].returncode == 3, \
             'which leads to its outcome', heard
-        yield runs(folder) == n_jobs, 'and its root begins once', f'{runs(folder)} runs of {n_jobs}'
+        yield runs(marks) == n_jobs, 'and its root begins once', f'{runs(marks)} runs of {n_jobs}'
         stays = run(cluster.build / 'tests/cluster/job', '--copies', 1, '--leave', 1, '--leave-ms', 200, 1,
                     cluster.peers[0].address, 2, work, 'work.lingers', '2 10')
         yield 'lingered 2' in stays.stdout, 'an application may stay after it has left its job alone', stays
