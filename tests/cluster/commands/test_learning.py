@@ -8,6 +8,7 @@ import signal
 import pytest
 
 import harness
+from loop_hosts import received_bytes
 
 LEARNED = 'home/alice/.local/share/peerexec/learned'
 # Reports as NUMBER while it is small, and as 100 + NUMBER when it has its memory.
@@ -54,11 +55,6 @@ def crowd(cluster):
 
 def outputs(cluster):
     return [path.read_text() for path in sorted(cluster.project.glob('*.out'))]
-
-
-def sent_bytes(host):
-    shown = harness.run(*'tc -s qdisc show dev eth0'.split(), host=host.network).stdout
-    return int(re.findall(r'Sent (\d+)', shown)[0])
 
 
 def learned(cluster):
@@ -126,7 +122,7 @@ def test_a_command_is_not_too_large_while_the_outputs_of_ended_ones_are_being_se
         'esac; attend {}'
     job = cluster.start('peer-run', '--not-here', '--results', 'out', '--', line, ':::', 1, 2, 3, 4, 5)
     cluster.release(*[attempt for attempt in cluster.held(4) if attempt.number < 4])
-    cluster.wait_for(lambda: sent_bytes(far) > 4 << 20)
+    cluster.wait_for(lambda: received_bytes(cluster.near.network) > 4 << 20)
     cluster.release_all()
     assert cluster.finish(job).code == 0, job.errors
 
