@@ -110,6 +110,13 @@ PX_API px_err px_peer_question (px_peer *peer, uint64_t deadline_ns, px_question
  *  Since:     0.4 */
 PX_API px_err px_question_answer (px_question **question, const void *bytes, size_t size);
 
+/** Work like px_question_answer (), but without copying the answer. Use this for answers of megabytes.
+ *  Ownership: `bytes` must come from malloc (). The library frees it, even after an error.
+ *  Errors:    The same as for px_question_answer ().
+ *  Threads:   Call it from any thread.
+ *  Since:     0.6 */
+PX_API px_err px_question_answer_owned (px_question **question, void *bytes, size_t size);
+
 /** Stop accepting questions. From now on px_peer_question () returns PX_EEND, also in threads that are already waiting.
  *  Tasks whose questions are still queued get PX_ESTATE. You must still answer the questions that you have already
  *  received.

@@ -1,6 +1,8 @@
 /* The application's side of questions of tasks: checks arguments, and hands over to the agent. */
 #include <peerexec/ask.h>
 
+#include <stdlib.h>
+
 #include "agent/transfer/transfer.h"
 #include "api/keep.h"
 #include "api/peer.h"
@@ -15,14 +17,26 @@ px_err px_peer_question (px_peer *peer, uint64_t deadline_ns, px_question **ques
     return pxi_questions_next (peer->agent, deadline_ns, question);
 }
 
-px_err px_question_answer (px_question **question, const void *bytes, size_t size)
+static px_err answer (px_question **question, const void *bytes, size_t size, void *owned)
 {
     PXI_KEEP_ERRNO;
-    if (!question || !*question)
+    if (!question || !*question) {
+        free (owned);
         return PX_EINVAL;
+    }
     px_question *answered = *question;
     *question = NULL;
-    return pxi_questions_answer (answered, bytes, size);
+    return pxi_questions_answer (answered, bytes, size, owned);
+}
+
+px_err px_question_answer (px_question **question, const void *bytes, size_t size)
+{
+    return answer (question, bytes, size, NULL);
+}
+
+px_err px_question_answer_owned (px_question **question, void *bytes, size_t size)
+{
+    return answer (question, bytes, size, bytes);
 }
 
 void px_peer_questions_end (px_peer *peer)

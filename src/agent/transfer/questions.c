@@ -295,13 +295,19 @@ void pxi_questions_answer_bytes (px_question *shown, px_err err, pxi_bytes *answ
     hand_back (question, err, answer);
 }
 
-px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size)
+px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size, void *owned)
 {
     pxi_question *question = (pxi_question *)shown;
-    if (!pxi_agent_is_here (question->agent))
+    if (!pxi_agent_is_here (question->agent)) {
+        free (owned);
         return PX_ESTATE;
+    }
     px_err err = size && !bytes ? PX_EINVAL : size > PXI_DIALOG_ANSWER_MAX ? PX_ETOOBIG : PX_OK;
-    pxi_bytes *answer = err == PX_OK ? pxi_bytes_copy (bytes, size) : NULL;
+    pxi_bytes *answer = err != PX_OK ? NULL
+                        : owned      ? pxi_bytes_borrow (owned, size, free, owned)
+                                     : pxi_bytes_copy (bytes, size);
+    if (!answer)
+        free (owned);
     if (err == PX_OK && !answer)
         err = PX_ENOMEM;
     pxi_questions_answer_bytes (shown, err, answer);

@@ -109,7 +109,8 @@ void pxi_asks_forget (pxi_agent *agent, uint64_t executor, uint64_t token);
 void pxi_asks_heard (pxi_agent *agent, uint64_t peer);
 /* On any thread but the loop's: as px_peer_question (), px_question_answer () and px_peer_questions_end (). */
 px_err pxi_questions_next (pxi_agent *agent, uint64_t deadline_ns, px_question **next);
-px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size);
+/* `owned` is `bytes` if that is to be freed, or else NULL. */
+px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size, void *owned);
 void pxi_questions_end (pxi_agent *agent);
 /* Answer without a copy. Takes the reference of `answer`; NULL = an empty one. */
 void pxi_questions_answer_bytes (px_question *shown, px_err err, pxi_bytes *answer);

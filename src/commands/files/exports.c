@@ -475,6 +475,7 @@ exports *exports_new (const exports_plan *plan)
         return NULL;
     job->job = job;
     job->user = geteuid ();
+    job->group = getegid ();
     job->has_options = plan->has_options;
     job->may_lend = plan->may_lend;
     job->start_ns = INT64_MAX; /* no worker has had a say yet */

@@ -13,8 +13,6 @@
 #include "commands/files/rules.h"
 #include "commands/protocol/permissions.h"
 
-enum { PIECE_SIZE = 1 << 15 };
-
 void facts_close (facts *of)
 {
     table_clear (&of->added);
@@ -83,10 +81,11 @@ static uint32_t permissions_of (uid_t user, int parent, const char *name, const 
            (mode & S_IXUSR ? FILE_MAY_EXECUTE : 0);
 }
 
-static uint64_t owner_of (uid_t user, const struct stat *status)
+static uint64_t owner_of (const exports *job, const struct stat *status)
 {
+    const uid_t user = job->user;
     uint64_t owner = !user && status->st_uid ? OWNER_OTHER_USER : 0;
-    if (status->st_gid == getegid ())
+    if (status->st_gid == job->group)
         return owner;
     return owner | status->st_gid | OWNER_OTHER_GROUP |
            (user && !group_member (status->st_gid) ? OWNER_NOT_MEMBER : 0);
@@ -142,7 +141,7 @@ static fact look (facts *of, const char *path, bool with_rights)
         return hidden;
     of->target[size] = '\0';
     found.flags |= permissions_of (of->command->job->user, parent, name, &status);
-    found.owner = owner_of (of->command->job->user, &status);
+    found.owner = owner_of (of->command->job, &status);
     found.flags |= changes_of (of, path, verdict, &found);
     if (S_ISREG (status.st_mode) && rules_at (of->command, path) & RULE_INPUT)
         found.flags |= FILE_IS_INPUT;
@@ -227,17 +226,12 @@ int facts_open (facts *of, const char *path, const file_state *then, uint32_t *w
 uint32_t facts_read (facts *of, const char *path, const file_state *then, uint64_t offset,
                      uint64_t size, text *to)
 {
-    char piece[PIECE_SIZE];
     size_t before = to->size;
     uint32_t why;
     int fd = facts_open (of, path, then, &why);
-    for (uint64_t done = 0; !why && done < size; done += sizeof piece) {
-        size_t n = size - done < sizeof piece ? (size_t)(size - done) : sizeof piece;
-        if (pxi_file_read_at (fd, piece, n, (off_t)(offset + done)) == (ssize_t)n)
-            text_add (to, piece, n);
-        else
-            why = BLOCK_REFUSED;
-    }
+    char *bytes = why ? NULL : text_grow (to, size);
+    if (bytes && pxi_file_read_at (fd, bytes, size, (off_t)offset) != (ssize_t)size)
+        why = BLOCK_REFUSED;
     if (fd >= 0 && !still_holds (fd, then))
         why = BLOCK_CHANGED;
     pxi_descriptor_close (fd);

@@ -73,6 +73,7 @@ struct exports {
     file_state saved_state;
     table *lookups; /* lookups.c's own, only while the lists are applied; else NULL */
     uid_t user;
+    gid_t group;
     bool is_compiler, has_options, may_lend;
     _Atomic bool is_lending;         /* the only field that changes; see lending.h */
     struct temporaries *temporaries; /* that requests have created; it has its own lock */

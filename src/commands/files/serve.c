@@ -165,6 +165,8 @@ bool serve_with_versions (const exports *command, const void *requests, size_t s
     if (from.at != from.end)
         return false;
     facts of = {.command = command, .to = to};
+    if (wanted > BLOCK_BYTES) /* growing the reply later would copy its blocks */
+        text_reserve (to, pxi_min (wanted, BLOCKS_REPLY_MAX) + 2 * size);
     for (from = records_of (requests, size); record_next (&from, &want);) {
         if (want.kind == RECORD_SAW)
             changes_report (&of, &want);

@@ -10,18 +10,25 @@
 #define LAST_TWO(a, b) ((uint32_t)(a) << 8 | (uint32_t)(b))
 #define LAST_CASE UINT32_C (0x63617365) /* the word `case` */
 
+bool text_reserve (text *to, size_t size)
+{
+    if (to->size + size < to->room)
+        return true;
+    size_t room = 2 * (to->size + size) + 64;
+    char *grown = to->failed ? NULL : realloc (to->bytes, room);
+    if (!grown) {
+        to->failed = true;
+        return false;
+    }
+    to->bytes = grown;
+    to->room = room;
+    return true;
+}
+
 char *text_grow (text *to, size_t size)
 {
-    if (to->size + size >= to->room) {
-        size_t room = 2 * (to->size + size) + 64;
-        char *grown = to->failed ? NULL : realloc (to->bytes, room);
-        if (!grown) {
-            to->failed = true;
-            return NULL;
-        }
-        to->bytes = grown;
-        to->room = room;
-    }
+    if (!text_reserve (to, size))
+        return NULL;
     to->size += size;
     to->bytes[to->size] = '\0';
     return to->bytes + to->size - size;

@@ -20,6 +20,8 @@ typedef struct text {
     bool failed; /* out of memory */
 } text;
 
+/* Make room for so many further bytes. False: out of memory. */
+bool text_reserve (text *to, size_t size);
 /* Append bytes that the caller fills in, and return them. NULL: out of memory. */
 char *text_grow (text *to, size_t size);
 void text_add (text *to, const char *bytes, size_t size);

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -53,9 +54,14 @@ static void answer (px_question *question, ask_order order)
     cr_assert (ask_is_filled (question->bytes, question->size, order.seed, sizeof order));
     unsigned char *bytes = malloc (order.answer_size + 1);
     ask_fill (bytes, order.answer_size, order.seed + 1);
-    cr_assert_eq (px_question_answer (&question, bytes, order.answer_size), PX_OK);
+    static atomic_uint n_answers;
+    if (n_answers++ % 2) {
+        cr_assert_eq (px_question_answer_owned (&question, bytes, order.answer_size), PX_OK);
+    } else {
+        cr_assert_eq (px_question_answer (&question, bytes, order.answer_size), PX_OK);
+        free (bytes);
+    }
     cr_assert_null (question);
-    free (bytes);
 }
 
 static void expect_no_question (const test_cluster *cluster)
@@ -163,6 +169,7 @@ static void refused (test_cluster *cluster)
     cr_assert_eq (px_question_answer (&question, "", 128 * MIB + 1), PX_ETOOBIG);
     cr_assert_null (question);
     cr_assert_eq (px_question_answer (&question, "", 0), PX_EINVAL);
+    cr_assert_eq (px_question_answer_owned (&question, malloc (1), 1), PX_EINVAL);
     expect (job, PX_ETOOBIG);
 }
 

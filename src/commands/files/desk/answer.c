@@ -172,8 +172,7 @@ static void answer_block (px_question *asked)
     size_t size = 0;
     void *block = grants_read ((const char *)asked->bytes + sizeof (question_head),
                                asked->size - sizeof (question_head), &size);
-    px_question_answer (&asked, block, size);
-    free (block);
+    px_question_answer_owned (&asked, block, size);
 }
 
 static void note_claim (const desk *in, const question_head *head, const px_question *asked)
@@ -255,10 +254,12 @@ static void answer (desk *in, px_question *asked)
         head.kind == QUESTION_BEGIN && of && of->told.job ? exports_now_ns (of->told.job) : 0;
     if (!bytes.failed)
         memcpy (bytes.bytes, &reply, sizeof reply);
-    if (!waits)
-        px_question_answer (&asked, bytes.failed ? (void *)&reply : bytes.bytes,
-                            bytes.failed ? sizeof reply : bytes.size);
-    free (bytes.bytes);
+    if (!waits && bytes.failed)
+        px_question_answer (&asked, &reply, sizeof reply);
+    if (waits || bytes.failed)
+        free (bytes.bytes);
+    else
+        px_question_answer_owned (&asked, bytes.bytes, bytes.size);
     ticket_release (in, of);
 }
 
