@@ -128,7 +128,7 @@ PX_API px_err px_data_copy (px_task *task, const px_data *data, size_t n, void *
     __attribute__ ((weak));
 
 /** Write the bytes of `n` data references to an open file, starting at the file's current offset. In all other respects
- *  the function works like px_data_copy ().
+ *  the function works like px_data_copy (), except that this host does not keep the bytes for later tasks.
  *  Errors:    PX_ESYSTEM if the file cannot be written. Also the errors of px_data_read ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */

@@ -120,7 +120,8 @@ typedef enum pxi_event_kind {
     /* job, taken (one), data (what it names): a subtask that makes or names data, or states resources. Its executor
      * never runs it by itself, and hands it over again after a PXI_DO_GIVE_BACK */
     PXI_EV_HANDED,
-    /* job, run, token, data: a task below that run wants these bytes. Answered by PXI_DO_READ. flag: no longer */
+    /* job, run, token, data: a task below that run wants these bytes. Answered by PXI_DO_READ. flag: no longer.
+     * is_stored: the task keeps them itself */
     PXI_EV_READ,
     PXI_EV_UNSPILLED, /* blob: a large outcome that no disk has taken, and that stays in memory */
     /* token (of the publisher), data, blob: serve these bytes, if pxi_core_may_publish (). blob 0: no longer; with data
@@ -235,7 +236,7 @@ typedef struct pxi_event {
     /* MESSAGE with records: where its sender was called; kind 0 = the sender called us. */
     pxi_address address;
     uint64_t peer;
-    bool flag;
+    bool flag, is_stored;
     bool refusals_last; /* of PXI_EV_SUBMIT: see pxi_job_bystanders */
     pxi_job_id job;
     uint64_t module;

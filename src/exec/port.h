@@ -363,6 +363,7 @@ typedef struct pxi_note_read {
     uint64_t run;
     uint64_t token;  /* names the question; an id as those of subtasks */
     bool forget;     /* the task does not wait any longer */
+    bool is_stored;  /* the task writes the bytes to a file, so the agent need not keep them */
     uint32_t advice; /* a pxi_data_advice in place of a question; 0 = none */
     px_data data;
 } pxi_note_read;

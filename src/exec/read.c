@@ -26,6 +26,7 @@ typedef struct ask {
     pxi_fiber *fiber;
     px_data data;
     uint32_t advice;
+    bool is_stored;
     pxi_cmd_read answer;
     bool is_answered;
     _Atomic uintptr_t word; /* 0, WAITING or NEWS */
@@ -66,16 +67,17 @@ void pxi_read_wake (pxi_pool *pool, const pxi_pool_run *run)
 /* With the lock. */
 static void tell (pxi_pool *pool, const ask *one, bool forget)
 {
-    pxi_notice notice =
-        PXI_NOTICE (READ, read, .run = one->fiber->run->id, .token = one->answer.token,
-                    .forget = forget, .advice = forget ? 0 : one->advice, .data = one->data);
+    pxi_notice notice = PXI_NOTICE (
+        READ, read, .run = one->fiber->run->id, .token = one->answer.token, .forget = forget,
+        .is_stored = one->is_stored, .advice = forget ? 0 : one->advice, .data = one->data);
     pxi_pool_notify (pool, &notice);
 }
 
-static void begin (const px_task *task, ask *one, px_data data, uint32_t advice)
+/* The caller has set what is wanted. */
+static void begin (const px_task *task, ask *one)
 {
     pxi_pool *pool = task->fiber->pool;
-    *one = (ask){.fiber = task->fiber, .data = data, .advice = advice};
+    one->fiber = task->fiber;
     pxi_wait_init_condition (&one->news);
     pthread_mutex_lock (&pool->lock);
     one->answer.token = pool->config.id_base + ++pool->next_id;
@@ -159,10 +161,10 @@ void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice)
 
 pxi_bytes *pxi_data_device_hosts (px_task *task)
 {
-    ask one;
+    ask one = {.advice = PXI_ASK_DEVICE_HOSTS};
     if (!task->fiber->pool->config.has_kernels)
         return NULL;
-    begin (task, &one, (px_data){0}, PXI_ASK_DEVICE_HOSTS);
+    begin (task, &one);
     await (task, &one);
     return end (&one);
 }
@@ -185,11 +187,11 @@ bool pxi_data_lend (px_task *task, pxi_bytes *bytes)
 
 px_err px_data_read (px_task *task, const px_data *data, const void **bytes, size_t *size)
 {
-    ask one;
     px_err err = bytes ? check (task, data, 1) : PX_EINVAL;
     if (err != PX_OK)
         return err;
-    begin (task, &one, *data, 0);
+    ask one = {.data = *data};
+    begin (task, &one);
     err = await (task, &one);
     pxi_bytes *came = end (&one);
     pxi_bytes *aligned = err == PX_OK ? pxi_bytes_aligned (came) : NULL;
@@ -261,8 +263,11 @@ static px_err copy_all (px_task *task, copying *copy)
     px_err err = PX_OK;
     px_data piece;
     for (uint64_t n_begun = 0, n_ended = 0;;) {
-        while (err == PX_OK && n_begun - n_ended < PIECES_MAX && next_piece (task, copy, &piece))
-            begin (task, &asks[n_begun++ % PIECES_MAX], piece, 0);
+        while (err == PX_OK && n_begun - n_ended < PIECES_MAX && next_piece (task, copy, &piece)) {
+            ask *next = &asks[n_begun++ % PIECES_MAX];
+            *next = (ask){.data = piece, .is_stored = !copy->to};
+            begin (task, next);
+        }
         if (n_ended == n_begun)
             return err;
         ask *oldest = &asks[n_ended++ % PIECES_MAX];

@@ -179,6 +179,7 @@ static const frame_layout notices[] = {
     [PXI_NOTE_READ] = {{{NOTE (read.run, run)},
                         {NOTE (read.token, token)},
                         {NOTE (read.forget, flag)},
+                        {NOTE (read.is_stored, wanted)},
                         {NOTE (read.advice, count)},
                         {NOTE (read.data.size, done)},
                         {NOTE (read.data.offset, known)},

@@ -212,6 +212,7 @@ void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const p
                                         .run = read->run,
                                         .token = read->token,
                                         .data = data,
+                                        .is_stored = read->is_stored,
                                         .flag = read->forget});
 }
 

@@ -9,8 +9,8 @@
  * Bytes are asked for by id and checksum, so those of two computations never mix. Only the owner may replace the
  * checksum in a question, and only if the whole result is wanted.
  *
- * Tasks that want the same bytes share one question, and bytes that have come are kept for a while as a copy. Reads on
- * behalf of workers share nothing, since two peers can be masters of each other.
+ * Tasks that want the same bytes share one question, and bytes that have come are kept for a while as a copy, unless
+ * the task writes them to a file. Reads on behalf of workers share nothing, since two peers can be masters of each other.
  *
  * Invariants: a read follows another one, or has its timer set; copy_bytes is the size of all copies. */
 #include <stdlib.h>
@@ -61,6 +61,7 @@ typedef struct pxi_read {
     uint64_t wanted_ns; /* time when that worker last asked */
     uint64_t failed;    /* holder that has not delivered; 0 = none */
     bool waits;         /* the result is being computed again */
+    bool is_stored;     /* by its task, so it leaves no copy */
     read_state state;
     uint64_t asked, asked_ns;
     uint32_t n_asked;
@@ -462,8 +463,11 @@ void pxi_read_event (pxi_core *core, const pxi_event *event)
             read_free (core, read);
         return;
     }
-    const pxi_read what = {
-        .data = *event->data, .run = event->run, .job = event->job, .token = event->token};
+    const pxi_read what = {.data = *event->data,
+                           .run = event->run,
+                           .job = event->job,
+                           .token = event->token,
+                           .is_stored = event->is_stored};
     if (pxi_map_get (&core->runs, event->run, NULL) && !begin (core, &what))
         tell (core, &what, (pxi_message){.word = PXI_DATA_GONE, .err = PX_ENOMEM});
 }
@@ -539,7 +543,7 @@ static void came (pxi_core *core, pxi_read *read, const pxi_message *part)
                                .blob = part->blob,
                                .offset = other->data.offset - part->data.offset});
     }
-    bool is_kept = keep_copy (core, read->of, &part->data, part->blob);
+    bool is_kept = !read->is_stored && keep_copy (core, read->of, &part->data, part->blob);
     end (core, read, what);
     if (!is_kept)
         pxi_core_forget (core, part->blob);
