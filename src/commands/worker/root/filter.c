@@ -66,12 +66,20 @@ static const struct call {
     {NONE, 182, OWNS_PATH, true},
     {NONE, 16, OWNS_LINK, true},
 };
-enum { N_CALLS = sizeof CALLS / sizeof *CALLS, STEPS_PER_CALL = 11 };
+enum {
+    N_CALLS = sizeof CALLS / sizeof *CALLS,
+    N_OWNING = 7, /* of those, which check the ids */
+    STEPS_PER_OWNING = 11,
+    STEPS_PER_OTHER = 2,
+    /* for one architecture, with a comparison and a default for each call */
+    STEPS_MAX =
+        N_OWNING * STEPS_PER_OWNING + (N_CALLS - N_OWNING) * STEPS_PER_OTHER + 2 * N_CALLS + 2,
+};
 
 /* ---- in the child ----------------------------------------------------------------------------- */
 
 typedef struct program {
-    struct sock_filter steps[2 * STEPS_PER_CALL * (N_CALLS + 1)];
+    struct sock_filter steps[2 * STEPS_MAX + 2];
     unsigned short n;
 } program;
 
@@ -96,36 +104,58 @@ static void add_call (program *to, const struct call *call, uint32_t number,
     const uint32_t user = (uint32_t)from->host.user, group = (uint32_t)from->group;
     const size_t first = call->kind == OWNS_AT ? 2 : 1;
     if (call->kind >= OWNS_PATH)
-        ADD (to, IF (number, 0, STEPS_PER_CALL - 1), LOAD (args[first]), AND (any), IF (any, 1, 0),
-             IF (user, 0, 5), LOAD (args[first + 1]), AND (any), IF (any, 1, 0), IF (group, 0, 1),
-             END (SECCOMP_RET_ALLOW), END (PXI_SECCOMP_ASK));
+        ADD (to, IF (number, 0, STEPS_PER_OWNING - 1), LOAD (args[first]), AND (any),
+             IF (any, 1, 0), IF (user, 0, 5), LOAD (args[first + 1]), AND (any), IF (any, 1, 0),
+             IF (group, 0, 1), END (SECCOMP_RET_ALLOW), END (PXI_SECCOMP_ASK));
     else if (call->kind == IS_ABSENT)
         ADD (to, IF (number, 0, 1), END (SECCOMP_RET_ERRNO | ENOSYS));
     else
         ADD (to, IF (number, 0, 1), END (PXI_SECCOMP_ASK));
 }
 
-/* The kernel runs a new filter for every number to fill its cache, so many numbers should leave it early. Of the calls
- * before SETXATTRAT, syncfs () is the newest. */
+typedef struct numbered {
+    uint32_t number;
+    const struct call *call;
+} numbered;
+
+/* Add a binary search among sorted calls. The kernel runs a new filter for every number to fill its cache, which takes
+ * most of the time of its installation. */
+static void add_search (program *to, const numbered *calls, size_t n, const place_process *from)
+{
+    if (n == 1) {
+        add_call (to, calls->call, calls->number, from);
+        ADD (to, END (SECCOMP_RET_ALLOW));
+        return;
+    }
+    const unsigned short at = to->n;
+    ADD (to, BPF_JUMP (BPF_JMP | BPF_JGE | BPF_K, calls[n / 2].number, 0, 0));
+    add_search (to, calls, n / 2, from);
+    to->steps[at].jt = (uint8_t)(to->n - at - 1);
+    add_search (to, calls + n / 2, n - n / 2, from);
+}
+
 static void add_calls (program *to, bool is_32, const place_process *from)
 {
     const bool can_resume = root_has_linux ("5.5");
-    ADD (to, LOAD (nr), AND (~(uint32_t)X32_BIT),
-         BPF_JUMP (BPF_JMP | BPF_JGE | BPF_K, SETXATTRAT, 2, 0),
-         BPF_JUMP (BPF_JMP | BPF_JGT | BPF_K, (uint32_t)(is_32 ? SYNCFS_32 : SYS_syncfs), 0, 1),
-         END (SECCOMP_RET_ALLOW));
+    numbered sorted[N_CALLS];
+    size_t n = 0;
     for (const struct call *call = CALLS; call < CALLS + N_CALLS; call++) {
         const int number = is_32 ? call->number_32 : call->number;
-        if (number != NONE && (call->kind != USES_XATTRS || can_resume))
-            add_call (to, call, (uint32_t)number, from);
+        if (number == NONE || (call->kind == USES_XATTRS && !can_resume))
+            continue;
+        size_t i = n++;
+        for (; i && sorted[i - 1].number > (uint32_t)number; i--)
+            sorted[i] = sorted[i - 1];
+        sorted[i] = (numbered){(uint32_t)number, call};
     }
-    ADD (to, END (SECCOMP_RET_ALLOW));
+    ADD (to, LOAD (nr), AND (~(uint32_t)X32_BIT));
+    add_search (to, sorted, n, from);
 }
 
 int filter_install (const place_process *from)
 {
     program made = {{LOAD (arch), IF (ARCHITECTURE_32, 0, 0)}, 2};
-    _Static_assert(STEPS_PER_CALL * (N_CALLS + 1) <= UINT8_MAX, "a jump has eight bits");
+    _Static_assert(STEPS_MAX <= UINT8_MAX, "a jump has eight bits");
     add_calls (&made, true, from);
     made.steps[1].jf = (uint8_t)(made.n - 2);
     add_calls (&made, false, from);
