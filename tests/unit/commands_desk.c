@@ -11,7 +11,7 @@
 #include "commands/files/desk.h"
 #include "commands/protocol/questions.h"
 
-enum { SERIAL = 7, CLAIMS_MAX = 4, WAITS = -1 /* in place of a reply_kind */ };
+enum { SERIAL = 7, CLAIMS_MAX = 8, WAITS = -1 /* in place of a reply_kind */ };
 
 typedef struct claim {
     px_question question;
@@ -50,22 +50,34 @@ px_err px_question_answer (px_question **question, const void *bytes, size_t siz
     return PX_OK;
 }
 
+px_err px_question_answer_owned (px_question **question, void *bytes, size_t size)
+{
+    const px_err err = px_question_answer (question, bytes, size);
+    free (bytes);
+    return err;
+}
+
 void px_peer_questions_end (px_peer *peer)
 {
     has_ended = true;
     sem_post (&posted);
 }
 
-/* Return the desk's immediate reply to a claim. */
-static int ask (const char *peer, pid_t pid, uint64_t attempt)
+/* Return the desk's immediate reply. */
+static int ask_about (question_kind kind, const char *peer, pid_t pid, uint64_t attempt)
 {
     claim *next = &claims[n_claims++];
     *next = (claim){{.peer_name = peer, .bytes = &next->head, .size = sizeof next->head},
-                    {QUESTION_CLAIM, (uint32_t)pid, SERIAL, attempt, 0},
+                    {kind, (uint32_t)pid, SERIAL, attempt, 0},
                     WAITS};
     sem_post (&posted);
     sem_wait (&handled);
     return next->reply;
+}
+
+static int ask (const char *peer, pid_t pid, uint64_t attempt)
+{
+    return ask_about (QUESTION_CLAIM, peer, pid, attempt);
 }
 
 static void open_desk (void)
@@ -105,4 +117,39 @@ Test (desk, only_the_own_peer_may_ask_about_a_private_ticket)
         desk_add (the_desk, &(desk_ticket){.serial = SERIAL, .number = 1, .is_private = true}));
     cr_assert_eq (ask ("other", getpid (), 10), REPLY_DONE);
     cr_assert_eq (ask ("own", getpid (), 20), REPLY_GO);
+}
+
+static void allow_direct (void)
+{
+    desk_remove (the_desk, SERIAL);
+    cr_assert (
+        desk_add (the_desk, &(desk_ticket){.serial = SERIAL, .number = 1, .allows_direct = true}));
+}
+
+/* A direct result would cancel the attempt in place, perhaps between two of its writes. */
+Test (desk, no_attempt_runs_in_place_while_another_may_return_a_direct_result)
+{
+    allow_direct ();
+    ask_about (QUESTION_BEGIN, "far", 0, 10);
+    ask_about (QUESTION_LOOK, "far", 0, 10);
+    ask_about (QUESTION_ALIVE, "other", 0, 15);
+    cr_assert_eq (ask ("own", getpid (), 20), REPLY_BACK);
+    ask_about (QUESTION_ALIVE, "far", 0, 10);
+    cr_assert_eq (ask ("own", getpid (), 30), REPLY_GO, "after its first heartbeat");
+}
+
+Test (desk, no_direct_result_is_allowed_after_a_claim)
+{
+    allow_direct ();
+    cr_assert_eq (ask ("own", getpid (), 10), REPLY_GO);
+    cr_assert_eq (ask_about (QUESTION_BEGIN, "far", 0, 20), WAITS);
+    cr_assert_eq (ask ("own", getpid (), 30), REPLY_GO);
+}
+
+Test (desk, a_direct_result_counts_only_if_it_is_the_first)
+{
+    allow_direct ();
+    ask_about (QUESTION_BEGIN, "far", 0, 10);
+    ask_about (QUESTION_FINISH, "own", getpid (), 20);
+    cr_assert_not (desk_accept (the_desk, SERIAL));
 }

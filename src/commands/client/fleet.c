@@ -592,7 +592,10 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
                                 .aborted_at = begun->aborted_at,
                                 .is_local = fleet_is_local_lane (of, begun->lane),
                                 .is_private = begun->is_private,
-                                .refuses_claims = head.flags & DRIVEN_IS_UNCLAIMED};
+                                .refuses_claims = head.flags & DRIVEN_IS_UNCLAIMED,
+                                .allows_direct = !server && !begun->is_repeated &&
+                                                 !of->plan.is_ordered &&
+                                                 !has_live_files (&of->plan)};
     if (of->desk && !of->n_waiting && !desk_add (of->desk, &ticket))
         fail ("inputs");
     text_add (piece, (const char *)&request, sizeof request);
@@ -873,14 +876,15 @@ static void *hear_all (void *context)
     while (px_job_hear (own->job, PX_FOREVER, &bytes, &size) == PX_OK) {
         command_result first = {0};
         const char *end = (const char *)bytes + size;
-        const bool is_answer = of->plan.head.server && of->desk &&
-                               outputs_next (bytes, end, &first) &&
-                               !(first.flags & RESULT_IS_RECEIPT);
+        const bool is_whole =
+            of->desk && outputs_next (bytes, end, &first) && !(first.flags & RESULT_IS_RECEIPT);
+        const bool is_answer = is_whole && of->plan.head.server;
+        const bool is_direct = is_answer ? first.slot : is_whole && (first.flags & RESULT_HAD_ROOT);
         const uint64_t serial = first.serial | (uint64_t)(own - of->lanes) << COMMAND_LANE_SHIFT;
         /* A persistent worker on a peer before 0.4.0 cannot hand in its log as a question. */
         if (is_answer && first.files_size)
             take_finished (of, serial, bytes, size);
-        else if (!is_answer || !first.slot || desk_accept (of->desk, serial))
+        else if (!is_direct || desk_accept (of->desk, serial))
             add_results (own, bytes, end, NULL, &(desk_accesses){.is_own = !of->desk});
     }
     own->is_over = true;

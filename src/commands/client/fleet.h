@@ -76,6 +76,7 @@ typedef struct fleet_command {
     exports_names names;
     const char *aborted_at; /* as in desk_ticket */
     bool is_private;        /* those are exported only to the slots of this process */
+    bool is_repeated;       /* it was sent before */
     driven_task driven;     /* the head of its packet; zero unless the plan is driven */
 } fleet_command;
 

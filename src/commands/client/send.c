@@ -198,7 +198,8 @@ void send_command (struct run *in, struct command *sent)
     text notes = {0};
     fleet_command command = {.number = sent->item.number,
                              .inputs = &sent->item.inputs,
-                             .timeout_ns = control_timeout (in->control)};
+                             .timeout_ns = control_timeout (in->control),
+                             .is_repeated = sent->has_started};
     sharing_names names;
     const template_values values = run_values (in, &sent->item, 1);
     if (!sharing_name (&in->sharing, in->template, &values, &names, &command.names))

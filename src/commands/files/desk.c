@@ -106,8 +106,10 @@ bool desk_accept (desk *by, uint64_t serial)
     pthread_mutex_lock (&by->lock);
     ticket *found = pxi_map_pointer (&by->by_serial, serial);
     const bool counts = found && !found->is_done;
-    if (counts)
+    if (counts) {
         found->is_done = true;
+        found->proof = found->direct ? found->direct_proof : found->proof;
+    }
     pthread_mutex_unlock (&by->lock);
     return counts;
 }

@@ -56,6 +56,7 @@ typedef struct desk_ticket {
     bool is_local;  /* only this host may run it */
     bool is_private;     /* its exports are for `own_peer` only, so no other peer gets an answer */
     bool refuses_claims; /* no attempt may run in place */
+    bool allows_direct;  /* its first attempt in a virtual root may return a direct result */
 } desk_ticket;
 
 /* The outcome of a commit. */

@@ -4,11 +4,15 @@
  * submitter decides which attempt counts: an attempt in place first claims its command, and every attempt hands in its
  * result as a question. Its task returns only after the submitter has a result, and then only a receipt.
  *
+ * A short command that changes no file saves that question, and returns a *direct result* as its task's own. Since that
+ * cancels all other attempts, it needs permission, and no attempt gets a claim while the permission holds.
+ *
  * A cancelled attempt cannot give its claim back. So a process claims a command for one attempt at a time, and a later
  * claim of that process takes over from the earlier one. */
 #ifndef PXI_COMMANDS_PROTOCOL_QUESTIONS_H
 #define PXI_COMMANDS_PROTOCOL_QUESTIONS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "commands/protocol/modes.h"
@@ -49,6 +53,12 @@ typedef enum question_kind {
     QUESTION_BLOCK,
 } question_kind;
 
+/* Return false if an attempt gives up its permission for a direct result by asking this. */
+static inline bool question_keeps_direct (uint32_t kind)
+{
+    return kind == QUESTION_BEGIN || kind == QUESTION_LOOK;
+}
+
 /* The directories that may get a mark: the user's home, the parent of the start directory, and that directory. */
 typedef enum mount_place { MOUNT_HOME, MOUNT_PARENT, MOUNT_START, MOUNT_PLACES } mount_place;
 
@@ -76,6 +86,7 @@ enum {
     CHUNK_PIPELINED_MAX =
         PXI_PART_BYTES - CHUNK_UNIT, /* a question of one frame is not copied on arrival */
     CHUNKS_AHEAD = 6,
+    DIRECT_MAX = 1 << 16, /* bytes of results that may pass through the root of the job */
 };
 
 /* While another attempt has the claim or sends chunks, or earlier commands come first, the reply waits. */

@@ -172,6 +172,7 @@ enum {
     TURN_IS_ORDERED = 1, /* -j 1 */
     TURN_IS_AHEAD = 2,   /* and an earlier command has not been committed yet */
     TURN_IS_STRICT = 4,  /* any change of what the command uses is a conflict, as for compilers */
+    TURN_ALLOWS_DIRECT = 8, /* in the reply to QUESTION_BEGIN: see questions.h */
 };
 
 /* The arguments of fcntl () or flock (). In the reply to a test, the lock that is in the way. */

@@ -32,6 +32,7 @@ void attempt_begin_question (work *of, question_kind kind, text *question)
     const question_head head = {
         kind, of->setup->is_own || of->setup->is_same_host ? (uint32_t)getpid () : 0,
         of->request->serial, of->attempt, of->setup->mounts.proof};
+    of->may_be_direct &= question_keeps_direct (kind);
     question->size = 0;
     text_add (question, (const char *)&head, sizeof head);
 }
@@ -197,6 +198,10 @@ reply_kind attempt_open_root (work *of)
     vroot_add_requests (&of->place, &requests);
     reply_kind reply = attempt_ask (of, QUESTION_BEGIN, requests.bytes, requests.size, &facts);
     free (requests.bytes);
+    record turn;
+    record_reader first = facts;
+    of->may_be_direct = record_next (&first, &turn) && turn.kind == RECORD_TURN &&
+                        (turn.flags & TURN_ALLOWS_DIRECT);
     if (reply == REPLY_GO && (of->root = vroot_new (&plan)))
         vroot_learn (of->root, facts, of->submitter_ns);
     return reply;
@@ -300,10 +305,16 @@ px_err attempt_leave (work *of)
     return of->err ? of->err : px_task_return (of->task, &receipt, sizeof receipt);
 }
 
+static bool is_direct (const work *of, size_t size)
+{
+    return of->may_be_direct && size <= DIRECT_MAX && (of->result.flags & RESULT_HAD_ROOT) &&
+           !of->err && !vroot_has_changes (of->root) && !vroot_must_settle (of->root);
+}
+
 px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply,
                        record_reader *written)
 {
-    bool asks = of->plan->has_desk && !of->plan->is_call && px_task_ask;
+    bool asks = of->plan->has_desk && !of->plan->is_call && px_task_ask && !is_direct (of, size);
     reply_kind found = asks ? attempt_ask (of, QUESTION_FINISH, results, size, written) : REPLY_GO;
     if (reply)
         *reply = found;

@@ -53,8 +53,7 @@ enum {
     PIPE_WIDE = 1 << 16, /* for the rest of a message that is larger than a page */
     ROOM_MIN = 4096,
     ROOM_KEPT = 1 << 20,
-    DIRECT_MAX = 1 << 16, /* bytes of results that may pass through the root of the job */
-    EXIT_NO_ANSWER = 1,   /* of a program that ends as if all were well */
+    EXIT_NO_ANSWER = 1, /* of a program that ends as if all were well */
 };
 #define GRACE_NS UINT64_C (200000000) /* for a program to end that has closed its output */
 #define QUICK_NS (50 * PXI_MS)        /* for a cancelled call to end by itself */

@@ -68,10 +68,11 @@ typedef struct work {
     int store;          /* commands/worker/store.h; 0 = none */
     drain *drain;       /* of the running program; NULL = none */
     command_result result;
-    int error;        /* the errno of LAUNCH_HOST_FAULT, if the virtual root has no fault */
-    bool is_unwanted; /* the submitter has answered REPLY_DONE */
-    bool is_lost;     /* this host shuts down: the result does not count */
-    text note;        /* of the result */
+    int error;          /* the errno of LAUNCH_HOST_FAULT, if the virtual root has no fault */
+    bool is_unwanted;   /* the submitter has answered REPLY_DONE */
+    bool may_be_direct; /* see protocol/questions.h */
+    bool is_lost;       /* this host shuts down: the result does not count */
+    text note;          /* of the result */
     struct {
         pid_t pid;                   /* of the program that works for it; 0 = none */
         uint64_t since_ns, total_ns; /* that it stands still; since_ns 0 = it runs */

@@ -77,15 +77,16 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
         return REPLY_GO;
     pthread_mutex_lock (&in->lock);
     const tenant_visit visit = decide_visit (in, of, head);
+    const bool allows_direct = head->kind == QUESTION_BEGIN && of->direct == head->attempt;
     pthread_mutex_unlock (&in->lock);
     if (head->kind == QUESTION_ALIVE && commit_validate (&check, &fault) == COMMIT_CONFLICT) {
         record_add (to, &(record){RECORD_ABORT, ABORT_CHANGED, .offset = head->attempt,
                                   .path = record_path_is_valid (fault.path) ? fault.path : "/"});
         return REPLY_CONFLICT;
     }
-    uint32_t turn = (visit.is_ordered ? TURN_IS_ORDERED : 0) |
-                    (visit.is_ahead ? TURN_IS_AHEAD : 0) |
-                    (policy->job->is_compiler ? TURN_IS_STRICT : 0);
+    uint32_t turn =
+        (visit.is_ordered ? TURN_IS_ORDERED : 0) | (visit.is_ahead ? TURN_IS_AHEAD : 0) |
+        (policy->job->is_compiler ? TURN_IS_STRICT : 0) | (allows_direct ? TURN_ALLOWS_DIRECT : 0);
     record_add (to, &(record){RECORD_TURN, turn, .offset = head->attempt, .path = "/"});
     record first = {0};
     record_reader requests = records_of (bytes, size);

@@ -90,6 +90,19 @@ tenant_visit decide_visit (const desk *in, const ticket *of, const question_head
                           .has_claimant = of->claimant != head->attempt && is_claimed (in, of)};
 }
 
+/* Only the attempt that asks first gets the permission for a direct result. It ends with that attempt's first
+ * heartbeat, so a long command can still be repeated in place. */
+static void note_direct (ticket *of, const question_head *head)
+{
+    if (of->told.allows_direct && head->kind == QUESTION_BEGIN) {
+        of->direct = head->attempt;
+        of->direct_proof = head->proof;
+    } else if (of->direct == head->attempt && !question_keeps_direct (head->kind)) {
+        of->direct = 0;
+    }
+    of->told.allows_direct &= head->kind == QUESTION_ALONE;
+}
+
 int decide_question (desk *in, ticket *of, const question_head *head, const char *peer)
 {
     bool is_own = in->plan.own_peer && !strcmp (peer, in->plan.own_peer);
@@ -100,7 +113,8 @@ int decide_question (desk *in, ticket *of, const question_head *head, const char
     if (head->kind == QUESTION_PATHS)
         return REPLY_GO;
     in->has_claims |= head->kind == QUESTION_CLAIM;
-    if (head->kind == QUESTION_CLAIM && of->told.refuses_claims)
+    note_direct (of, head);
+    if (head->kind == QUESTION_CLAIM && (of->told.refuses_claims || of->direct))
         return REPLY_BACK;
     const tenant_visit visit = decide_visit (in, of, head);
     tenants_renew (in->tenants, &visit);

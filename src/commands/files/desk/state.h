@@ -52,6 +52,7 @@ typedef struct ticket {
     uint64_t lost_ns;  /* by the desk's clock: when the claimant counts as lost */
     uint64_t quiet_ns; /* when a heartbeat is overdue */
     uint64_t runner, runner_lost_ns; /* the oldest living attempt, and when it counts as lost */
+    uint64_t direct, direct_proof;   /* the attempt that may return a direct result; 0 = none */
     desk_progress progress;
     int64_t sent_ns;                /* Unix time */
     uint64_t added_ns, expected_ns; /* the latter: when its outputs are overdue */
