@@ -443,7 +443,8 @@ static uint64_t pause_ns (const pxi_job *job, bool hurried)
 /* Ask silent workers out of turn if the job waits for only a few attempts. Returns true if it does. */
 static bool hurry (pxi_core *core, const pxi_job *job)
 {
-    if (!core->config.speculation || job->away.n_attempts > HURRY_MAX)
+    const bool has_other_host = !job->unfit_here || core->n_view > 1;
+    if (!core->config.speculation || job->away.n_attempts > HURRY_MAX || !has_other_host)
         return false;
     PXI_LIST_EACH_OF (const pxi_subtask, subtask, in_job, &job->away.subtasks) {
         const pxi_attempt_state *only = only_of (subtask);
