@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/descriptor.h"
+#include "base/digest.h"
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
@@ -51,13 +52,56 @@ void serve_start (const exports *command, recall *earlier, text *to)
     facts_close (&of);
 }
 
-/* A few misses do not pay for a huge listing: with one command for each of its files, that takes quadratic time. */
-static void add_siblings (facts *of, const char *path, size_t n_max)
+/* Add the states of all names in the listing of a directory. `repeated` is added even if the reply has it. */
+static void add_states (facts *of, const char *directory, const text *listing, const char *repeated)
 {
-    char at[PATH_MAX], sibling[PATH_MAX];
+    char sibling[PATH_MAX];
+    of->is_prefetching = true;
+    for (size_t i = 0; i < listing->size; i += 2 + strlen (listing->bytes + i + 1)) {
+        const char *name = listing->bytes + i + 1;
+        if (pxi_format (sibling, sizeof sibling, "%s/%s", directory[1] ? directory : "", name) >=
+            PATH_MAX)
+            continue;
+        if (!strcmp (sibling, repeated)) {
+            const fact again = facts_look (of, sibling);
+            facts_write (of, sibling, &again, 0);
+        }
+        facts_add_entry (of, sibling, 0);
+    }
+    of->is_prefetching = false;
+}
+
+/* A command that works slowly through a directory needs its states again and again, but they rarely change. The records
+ * include the requested name, so that their checksum does not depend on it. */
+static void renew_states (facts *of, const char *directory, const text *listing, const record *want)
+{
+    text *reply = of->to, all = {0};
+    of->to = &all;
+    add_states (of, directory, listing, want->path);
+    of->to = reply;
+    const uint64_t sum = pxi_checksum (all.bytes, all.size);
+    reply->failed |= all.failed;
+    record_add (reply,
+                &(record){RECORD_SIBLINGS, .state.inode = sum, .path = want->path,
+                          .bytes = all.bytes, .size = sum == want->state.inode ? 0 : all.size});
+    free (all.bytes);
+}
+
+static size_t siblings_max (const record *want)
+{
+    if (!(want->flags & WANT_ALL_SIBLINGS))
+        return SIBLINGS_MAX;
+    return want->state.size ? pxi_min (want->state.size, ALL_SIBLINGS_MAX) : ALL_SIBLINGS_MAX;
+}
+
+/* A few misses do not pay for a huge listing: with one command for each of its files, that takes quadratic time. */
+static void add_siblings (facts *of, const record *want)
+{
+    char at[PATH_MAX];
     text listing = {0};
+    const size_t n_max = siblings_max (want);
     size_t n = 0;
-    path_parent (path, at);
+    path_parent (want->path, at);
     fact *parent = facts_add_entry (of, at, 0);
     if (parent && !parent->has_siblings && (!parent->is_listed || n_max > SIBLINGS_MAX))
         facts_add_listing (of, parent,
@@ -67,23 +111,13 @@ static void add_siblings (facts *of, const char *path, size_t n_max)
                            &listing);
     for (size_t i = 0; i < listing.size; i += 2 + strlen (listing.bytes + i + 1))
         n++;
-    of->is_prefetching = true;
-    for (size_t i = 0; n <= n_max && i < listing.size; i += 2 + strlen (listing.bytes + i + 1)) {
-        const char *name = listing.bytes + i + 1;
-        if (pxi_format (sibling, sizeof sibling, "%s/%s", at[1] ? at : "", name) < PATH_MAX)
-            facts_add_entry (of, sibling, 0);
-    }
-    of->is_prefetching = false;
+    if (n && n <= n_max && (want->flags & WANT_RENEWAL))
+        renew_states (of, at, &listing, want);
+    else if (n <= n_max)
+        add_states (of, at, &listing, "");
     if (n && (n <= n_max || n_max > SIBLINGS_MAX))
         parent->has_siblings = true;
     free (listing.bytes);
-}
-
-static size_t siblings_max (const record *want)
-{
-    if (!(want->flags & WANT_ALL_SIBLINGS))
-        return SIBLINGS_MAX;
-    return want->state.size ? pxi_min (want->state.size, ALL_SIBLINGS_MAX) : ALL_SIBLINGS_MAX;
 }
 
 static uint64_t size_of_block (const record *want)
@@ -179,7 +213,7 @@ bool serve_with_versions (const exports *command, const void *requests, size_t s
         else if (file && want.kind == RECORD_WANT_LISTING)
             facts_add_listing (&of, file, SIZE_MAX, NULL);
         else if (want.flags & (WANT_SIBLINGS | WANT_ALL_SIBLINGS))
-            add_siblings (&of, want.path, siblings_max (&want));
+            add_siblings (&of, &want);
     }
     changes_report_added (&of);
     facts_close (&of);

@@ -82,6 +82,10 @@ typedef enum record_kind {
     /* System software (system.h). */
     RECORD_WANT_SYSTEM, /* does this path exist? flags: WANT_NAMES, WANT_WARNING, WANT_LIBRARY */
     RECORD_NOTICE,      /* for the user. flags: a system_notice. bytes: a string */
+
+    /* The reply to WANT_RENEWAL. bytes: a RECORD_FILE for each sibling, with their checksum in state.inode. There are
+     * no bytes if the request had that checksum. */
+    RECORD_SIBLINGS,
     RECORD_KINDS
 } record_kind;
 
@@ -95,6 +99,8 @@ enum {
     WANT_NAMES = 64,       /* the listing of that directory */
     WANT_WARNING = 128,    /* if it exists, the user is warned */
     WANT_LIBRARY = 256,    /* see system_has_library () */
+    WANT_RENEWAL =
+        512, /* siblings come in a RECORD_SIBLINGS. state.inode: the checksum of the last one */
 };
 
 enum {

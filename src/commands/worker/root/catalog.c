@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "commands/protocol/paths.h"
 #include "commands/worker/root/state.h"
 
 /* After so many round trips for names in one directory, its other names are requested, too. */
@@ -77,6 +78,7 @@ static bool learn (vroot *in, const record *told)
         if (!is_same || known->view.is_outdated) {
             free (known->bytes);
             known->bytes = NULL;
+            known->was_read_ahead = false;
         }
         known->is_known = true;
         known->state = told->state;
@@ -97,12 +99,35 @@ static bool learn (vroot *in, const record *told)
            !in->served.failed;
 }
 
+/* Records that have not changed are learned again, as if they had been sent. The requested name has a record of its
+ * own. False: out of memory. */
+static bool learn_siblings (vroot *in, const record *told)
+{
+    char path[PATH_MAX];
+    path_parent (told->path, path);
+    fact *above = table_get (&in->facts, path, sizeof *above);
+    if (!above)
+        return false;
+    text *kept = &above->siblings;
+    if (told->state.inode != above->siblings_sum) {
+        kept->size = 0;
+        text_add (kept, told->bytes, told->size);
+        above->siblings_sum = told->state.inode;
+    }
+    above->n_uses = 0;
+    bool is_learned = !kept->failed;
+    record_reader all = records_of (kept->bytes, kept->size);
+    for (record one; is_learned && record_next (&all, &one);)
+        is_learned = !strcmp (one.path, told->path) || learn (in, &one);
+    return is_learned;
+}
+
 void catalog_learn (vroot *in, record_reader facts)
 {
     in->view.n_replies++;
     for (record told; record_next (&facts, &told);) {
         errno = ENOMEM;
-        if (!learn (in, &told))
+        if (!(told.kind == RECORD_SIBLINGS ? learn_siblings : learn) (in, &told))
             root_fail (in);
     }
 }
@@ -127,19 +152,24 @@ static void fetch_listing (vroot *in, fact *directory)
     catalog_fetch (in, RECORD_WANT_LISTING, 0, table_key (directory));
 }
 
-/* Forget what was prefetched too long ago. The names in its directory are then requested as at first. */
+/* Forget what was prefetched too long ago. If the command is still working through that directory, all its names are
+ * renewed with the next one. Otherwise they are requested as at first. */
 static void expire (vroot *in, fact *above, fact *found)
 {
-    if (found->is_known && !found->is_used &&
+    const bool is_prefetched = found->is_known && !found->is_used;
+    if (is_prefetched &&
         (found->view.is_outdated || refresh_is_old (in, found, &found->view.known)))
         found->is_known = false;
     if (found->is_known)
         return;
     if (above->is_promised && has_old_listing (in, above))
         fetch_listing (in, above);
-    if (above->n_misses > MISSES_LARGE && above->listing.bytes &&
-        refresh_has_expired (in, above, &above->view.listed))
-        above->n_misses = 0;
+    if (above->n_misses <= MISSES_LARGE || !above->listing.bytes ||
+        !(is_prefetched ? refresh_has_expired (in, found, &found->view.known)
+                        : refresh_has_expired (in, above, &above->view.listed)))
+        return;
+    const uint32_t last_fetch = UINT32_C (1) << (31 - __builtin_clz (above->n_misses - 1));
+    above->n_misses = above->n_uses > MISSES_LARGE ? last_fetch : 0;
 }
 
 /* Fetch a name, and now and then all names of its directory. The submitter's work for those stays in proportion to what
@@ -151,7 +181,8 @@ static void fetch_name (vroot *in, fact *above, const char *path)
     record want = {
         .kind = RECORD_WANT_FILE, .flags = n == MISSES_SMALL ? WANT_SIBLINGS : 0, .path = path};
     if (n >= MISSES_LARGE && !(n & (n - 1))) {
-        want.flags = WANT_ALL_SIBLINGS;
+        want.flags = WANT_ALL_SIBLINGS | WANT_RENEWAL;
+        want.state.inode = above->siblings_sum;
         want.state.size =
             above->is_listed ? 0 : pxi_max (SIBLINGS_LEAST, (uint64_t)n * SIBLINGS_PER_MISS);
     }
@@ -239,6 +270,7 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
         if (!found->is_known)
             catalog_abort_hidden (in, path);
     }
+    above->n_uses += !found->is_used;
     found->is_known = found->is_used = true;
     return in->is_aborted ? NULL : found;
 }
@@ -271,7 +303,7 @@ static bool is_worth_fetching (const fact *of)
 {
     enum { READABLE = FILE_READS | FILE_MAY_READ };
     return of->is_known && is_small_file (&of->state) && !of->bytes && !(of->saw & SAW_CONTENT) &&
-           (of->flags & (READABLE | FILE_IS_RACY)) == READABLE;
+           !of->was_read_ahead && (of->flags & (READABLE | FILE_IS_RACY)) == READABLE;
 }
 
 /* The order of the command's reads does not matter: each round trip leaves fewer files to fetch. */
@@ -286,12 +318,14 @@ size_t catalog_read_ahead (vroot *in, const node *file, const fact *chosen[AHEAD
     while (n < AHEAD_FILES_MAX && above->ahead < above->listing.size) {
         const char *leaf = above->listing.bytes + above->ahead + 1;
         pxi_format (path, sizeof path, "%s/%s", directory[1] ? directory : "", leaf);
-        const fact *sibling = table_find (&in->facts, path);
+        fact *sibling = table_find (&in->facts, path);
         if (!sibling)
             break; /* the states of the names are still to come */
         above->ahead += strlen (leaf) + 2;
-        if (sibling != file->fact && is_worth_fetching (sibling))
-            chosen[n++] = sibling;
+        if (sibling == file->fact || !is_worth_fetching (sibling))
+            continue;
+        sibling->was_read_ahead = true;
+        chosen[n++] = sibling;
     }
     return n;
 }
@@ -300,9 +334,11 @@ void catalog_forget (fact *of)
 {
     free (of->bytes);
     free (of->listing.bytes);
+    free (of->siblings.bytes);
     table_clear (&of->listed);
     of->bytes = NULL;
-    of->listing = (text){0};
+    of->listing = of->siblings = (text){0};
+    of->siblings_sum = 0;
     of->is_known = of->is_used = of->is_listed = of->is_promised = false;
 }
 

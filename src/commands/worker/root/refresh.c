@@ -430,6 +430,7 @@ static void forget (vroot *in, fact *of)
     bool is_seen = of->n_lookups;
     unwatch (in, of);
     free (of->bytes);
+    free (of->siblings.bytes);
     *of = (fact){.listing = of->listing,
                  .listed = of->listed,
                  .view = {.listed = of->view.listed,

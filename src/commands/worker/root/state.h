@@ -97,20 +97,23 @@ typedef struct fact {
     bool is_known, is_used;
     file_state state;
     permissions permissions;
-    uint32_t flags;     /* FILE_ */
-    char *bytes;        /* the target of a link, or the content of a file; NULL = not known */
-    text listing;       /* bytes NULL = not known */
-    table listed;       /* the names of the listing; made at its first use */
-    uint32_t n_misses;  /* names in this directory that took a round trip */
-    uint32_t n_fetches; /* small files in it that took one */
-    size_t ahead;       /* the offset in `listing` at which read-ahead continues */
+    uint32_t flags;        /* FILE_ */
+    char *bytes;           /* the target of a link, or the content of a file; NULL = not known */
+    text listing;          /* bytes NULL = not known */
+    table listed;          /* the names of the listing; made at its first use */
+    uint32_t n_misses;     /* names in this directory that took a round trip */
+    uint32_t n_fetches;    /* small files in it that took one */
+    uint32_t n_uses;       /* names in it that were first used since `siblings` came */
+    text siblings;         /* the bytes of its last RECORD_SIBLINGS, */
+    uint64_t siblings_sum; /* and their checksum */
+    size_t ahead;          /* the offset in `listing` at which read-ahead continues */
     /* The kernel looks a name up once for each system call, until it may cache it. An open () that truncates or appends
      * takes its own lookup back. So 0 means that the command does not depend on what was there. */
     uint32_t n_lookups;
     uint32_t saw;                                                        /* SAW_ */
     enum { SIZE_IS_UNSEEN, SIZE_IS_SETTLED, SIZE_IS_BINDING } size_look; /* see appends.c */
     first_line first_line;
-    bool is_listed;
+    bool is_listed, was_read_ahead;
     bool is_live, has_live_names; /* it, or a name in it, was published, and is not validated */
     bool is_promised;             /* a directory that may be missing until a commit creates it */
     bool is_unsearchable;         /* a directory that has lost that permission since its use */
