@@ -54,7 +54,8 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
   'worker/root/acls.c', 'worker/root/filter.c', 'worker/root/groups.c', 'worker/root/streams.c', 'worker/root/scratch.c', 'worker/root/writeback.c',
   'worker/root/refresh.c', 'worker/root/reservations.c', 'worker/root/reuse.c', 'worker/root/binds.c', 'worker/root/search.c',
-  'worker/root/buffer.c', 'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c',
+  'worker/root/buffer.c', 'worker/root/bypass.c',
+  'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c',
   'worker/root/caller.c', 'worker/root/listings.c', 'worker/root/overlay.c', 'worker/misses.c',
   'worker/copy/listings.c')
 

@@ -102,6 +102,8 @@ foreach name, file : {'process-pool': 'test_process_pool.py', 'python-state': 't
 endforeach
 test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, peer_top, px_command, px_exec])
+test('cluster-bulk-costs', pytest, args: files('commands/test_bulk_costs.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 300, depends: cluster_fixture_needs)
 test('cluster-power-cuts', pytest, args: files('commands/test_power_cuts.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: cluster_fixture_needs)
 test('cluster-learning', pytest, args: files('commands/test_learning.py'), protocol: 'tap', suite: 'cluster',

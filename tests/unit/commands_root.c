@@ -9,8 +9,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "base/prng.h"
+#include "commands/files/stamps.h"
 #include "commands/files/serve.h"
 #include "commands/worker/root/state.h"
 
@@ -23,11 +25,13 @@ static vroot *root;
 static node *directory;
 static text reply;
 static size_t n_questions, n_replied;
+static uint32_t turn = TURN_IS_STRICT;
+static input_history inputs;
 
 static bool ask (void *context, const text *requests, record_reader *told)
 {
     reply.size = 0;
-    record_add (&reply, &(record){.kind = RECORD_TURN, .flags = TURN_IS_STRICT, .path = "/"});
+    record_add (&reply, &(record){.kind = RECORD_TURN, .flags = turn, .path = "/"});
     cr_assert (serve_requests (command, requests->bytes, requests->size, &reply));
     *told = records_of (reply.bytes, reply.size);
     n_questions++;
@@ -43,8 +47,26 @@ static node *look_up (node *parent, const char *leaf)
     return found;
 }
 
+static void begin_command (void)
+{
+    char path[PATH_MAX];
+    vroot_free (&root);
+    cr_assert ((root = vroot_new (&(vroot_plan){.place = &place, .ask = ask, .inputs = &inputs})));
+    directory = root->top;
+    for (char *rest = strcpy (path, project + 1), *leaf; (leaf = strsep (&rest, "/"));)
+        cr_assert ((directory = look_up (directory, leaf)));
+    n_questions = n_replied = 0;
+}
+
+static void await_settled (const char *path)
+{
+    for (const file_state last = file_state_at (path);
+         file_state_is_too_new (&last, (int64_t)pxi_clock_unix_ns ());)
+        usleep (1000);
+}
+
 /* Make a project with numbered files, of which the first `n_filled` contain their names, and a root for it. Its view is
- * strict, so no fact expires however slowly the test runs. */
+ * strict by default, so no fact expires however slowly the test runs. */
 static void begin (int n_files, int n_filled)
 {
     static const char *const none[] = {NULL};
@@ -59,19 +81,13 @@ static void begin (int n_files, int n_filled)
         FILE *file = fopen (path, "we");
         cr_assert (file && (i >= n_filled || fputs (path, file) >= 0) && !fclose (file));
     }
-    for (const file_state last = file_state_at (".");
-         file_state_is_too_new (&last, (int64_t)pxi_clock_unix_ns ());)
-        usleep (1000);
+    await_settled (".");
     place.software = none;
     place.from.host.user = getuid ();
     job = exports_new (&(exports_plan){
         .directory = project, .environment = (char *[]){NULL}, .words = none, .secrets = none});
     cr_assert (job && (command = exports_for_command (job, &(exports_names){.words = none})));
-    cr_assert ((root = vroot_new (&(vroot_plan){.place = &place, .ask = ask})));
-    directory = root->top;
-    for (char *rest = strcpy (path, project + 1), *leaf; (leaf = strsep (&rest, "/"));)
-        cr_assert ((directory = look_up (directory, leaf)));
-    n_questions = n_replied = 0;
+    begin_command ();
 }
 
 static int remove_one (const char *path, const struct stat *status, int kind, struct FTW *where)
@@ -138,6 +154,133 @@ Test (commands_root, small_files_are_fetched_in_batches)
             cr_skip_test ("files on this file system are not read ahead");
     }
     cr_expect_lt (n_questions, N / 6, "%zu questions", n_questions);
+}
+
+/* Let a minute pass for everything that the root has learned. */
+static void age_facts (void)
+{
+    TABLE_EACH (fact, at, &root->facts) {
+        at->view.known.checked_ns -= 60 * PXI_SECOND;
+        at->view.listed.checked_ns -= 60 * PXI_SECOND;
+    }
+}
+
+static void expect_content (int number, const char *wanted)
+{
+    char bytes[16] = "";
+    size_t size = sizeof bytes - 1;
+    node *file = look_up_number (number);
+    cr_assert (file && !content_open (root, file, O_RDONLY) &&
+               !content_read (root, file, bytes, &size, 0));
+    cr_assert_str_eq (bytes, wanted ? wanted : file->leaf);
+    if (file->flags & FILE_IS_RACY)
+        cr_skip_test ("files on this file system are not read ahead");
+}
+
+Test (commands_root, a_slow_reader_costs_little_more_than_a_fast_one)
+{
+    enum { N = 600, EACH = 50 };
+    turn = 0;
+    begin (N, N);
+    for (int i = 0; i < N; i++) {
+        if (i && i % EACH == 0)
+            age_facts ();
+        expect_content (i, NULL);
+    }
+    cr_expect_lt (n_questions, N / 6, "%zu questions", n_questions);
+    cr_expect_lt (n_replied, N * (4 * strlen (project) + 512), "%zu bytes", n_replied);
+}
+
+Test (commands_root, a_slow_reader_sees_what_has_changed_since_it_was_prefetched)
+{
+    enum { N = 600 };
+    turn = 0;
+    begin (N, N);
+    for (int i = 0; i < N - 100; i++) {
+        if (i == N / 2)
+            age_facts ();
+        expect_content (i, NULL);
+    }
+    FILE *changed = fopen ("598", "we");
+    cr_assert (changed && fputs ("new", changed) >= 0 && !fclose (changed) && !unlink ("599"));
+    await_settled (".");
+    age_facts ();
+    for (int i = N - 100; i < 598; i++)
+        expect_content (i, NULL);
+    expect_content (598, "new");
+    cr_expect_null (look_up_number (599));
+}
+
+enum { INPUT_BYTES = 3 * BLOCK_BYTES + 5, READ_BYTES = 100000 };
+
+static char byte_at (uint64_t offset)
+{
+    return (char)pxi_mix64 (offset / 512);
+}
+
+static void begin_with_inputs (void)
+{
+    static const char *const none[] = {NULL}, *const names[] = {"0", "1", NULL};
+    begin (2, 0);
+    for (const char *const *leaf = names; *leaf; leaf++) {
+        FILE *file = fopen (*leaf, "we");
+        for (uint64_t at = 0; file && at < INPUT_BYTES; at++)
+            putc (byte_at (at), file);
+        cr_assert (file && !fclose (file));
+    }
+    await_settled ("1");
+    vroot_free (&root);
+    exports_free (&command);
+    cr_assert (
+        (command = exports_for_command (job, &(exports_names){.words = none, .inputs = names})));
+}
+
+/* Read an input in a new command, and return whether its bytes had to be sent. */
+static bool is_fetched (int number)
+{
+    static char bytes[READ_BYTES];
+    begin_command ();
+    node *file = look_up_number (number);
+    cr_assert (file && (file->flags & FILE_IS_INPUT) && !content_open (root, file, O_RDONLY));
+    if (file->flags & FILE_IS_RACY)
+        cr_skip_test ("files on this file system are always cached");
+    for (uint64_t at = 0; at < INPUT_BYTES; at += READ_BYTES) {
+        size_t size = READ_BYTES, i = 0;
+        cr_assert (!content_read (root, file, bytes, &size, at));
+        while (i < size && bytes[i] == byte_at (at + i))
+            i++;
+        cr_assert_eq (i, pxi_min (READ_BYTES, INPUT_BYTES - at));
+    }
+    const record saw = refresh_describe (file->fact);
+    const int fd = open (saw.path, O_RDONLY | O_CLOEXEC);
+    cr_expect (saw.size == 4 * sizeof (uint64_t) && stamps_verify (fd, &saw), "its checksums");
+    close (fd);
+    return n_replied > INPUT_BYTES;
+}
+
+Test (commands_root, the_first_inputs_of_a_job_and_those_behind_a_slow_link_are_cached)
+{
+    begin_with_inputs ();
+    inputs.is_fast = true;
+    cr_expect (is_fetched (0) && !is_fetched (0));
+    inputs = (input_history){.fetched_bytes = UINT32_MAX};
+    cr_expect_not (bypass_applies (root, look_up_number (1)));
+}
+
+Test (commands_root, later_inputs_bypass_the_cache_until_one_is_fetched_twice)
+{
+    begin_with_inputs ();
+    inputs = (input_history){.fetched_bytes = UINT32_MAX, .is_fast = true};
+    cr_expect (is_fetched (0) && is_fetched (0) && !is_fetched (0));
+    cr_expect (is_fetched (1) && !is_fetched (1));
+}
+
+Test (commands_root, a_job_that_finds_an_input_in_the_cache_caches_all_others)
+{
+    begin_with_inputs ();
+    cr_expect (is_fetched (0));
+    inputs = (input_history){.fetched_bytes = UINT32_MAX, .is_fast = true};
+    cr_expect (!is_fetched (0) && is_fetched (1) && !is_fetched (1));
 }
 
 Test (commands_root, small_writes_reach_the_log_without_a_scratch_file)

@@ -184,6 +184,7 @@ reply_kind attempt_open_root (work *of)
                              .is_persistent = of->plan->server != COMMAND_ENDS,
                              .is_once = of->plan->once,
                              .live = of->live,
+                             .inputs = &of->setup->inputs,
                              .mounts = of->setup->mounts.proof ? &of->setup->mounts : NULL};
     if (of->plan->is_detached) {
         learn_snapshots (of, plan);

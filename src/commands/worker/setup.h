@@ -26,9 +26,10 @@ struct setup {
     sigset_t ignored;           /* signals that commands would inherit as ignored */
     char refusal[PX_WHY_SIZE];  /* why this host runs no commands; "" = it does */
     char differs[NAME_MAX + 1]; /* a program that has another version here; "" = none */
-    atomic_uint n_running;      /* commands of the job */
-    atomic_uint running_max;    /* that fit into --job-memory together; 0 = not known */
-    atomic_bool has_run;        /* a command has ended without a fault of this host */
+    input_history inputs;
+    atomic_uint n_running;   /* commands of the job */
+    atomic_uint running_max; /* that fit into --job-memory together; 0 = not known */
+    atomic_bool has_run;     /* a command has ended without a fault of this host */
     /* When this host last gave a command back for --load or --memfree; 0 = it has started one since. */
     _Atomic uint64_t limited_ns;
     /* setup.c's own: */

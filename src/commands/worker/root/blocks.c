@@ -253,9 +253,11 @@ typedef struct batch {
     int directory;
     text requests;
     uint64_t n_hits; /* blocks that were there under their digest */
+    uint64_t size;   /* of the blocks that were received */
     uint64_t added;  /* bytes that the budget does not know of yet */
     int needed;      /* that block, open so that no eviction takes it; -1 = none */
     bool is_input;   /* as FILE_IS_INPUT */
+    bool bypasses;   /* as bypass_applies () */
 } batch;
 
 static bool take (void *context, const record *wanted, const record *told)
@@ -263,6 +265,11 @@ static bool take (void *context, const record *wanted, const record *told)
     char hex[NAME_SIZE];
     batch *of = context;
     int fd;
+    of->size += told->size;
+    if (of->bypasses && told->kind == RECORD_BLOCK &&
+        told->size == size_at (&wanted->state, wanted->offset) &&
+        bypass_hold (of->in, wanted, told))
+        return true;
     if (told->kind == RECORD_DIGEST) {
         write_name (told->bytes, hex);
         fd = open_block (of->directory, NULL, hex, size_at (&wanted->state, wanted->offset));
@@ -343,24 +350,32 @@ static void want_siblings (vroot *in, int directory, const node *file, batch *to
     }
 }
 
+/* Return the cached block. -1: it has bypassed the cache, or else the command was aborted. */
 static int fetch_block (vroot *in, int directory, node *file, const file_state *base,
                         uint64_t offset)
 {
-    batch next = {in, directory, .needed = -1, .is_input = file->flags & FILE_IS_INPUT};
-    const uint64_t n = offset && offset == file->fetched ? file->n_ahead : 1,
+    batch next = {in, directory, .needed = -1, .is_input = file->flags & FILE_IS_INPUT,
+                  .bypasses = bypass_applies (in, file)};
+    const uint64_t n = !offset || offset != file->fetched ? 1
+                       : next.bypasses                    ? HELD_MAX
+                                                          : file->n_ahead,
                    began_ns = pxi_clock_ns ();
     file->fetched = pxi_min (offset + n * BLOCK_BYTES, base->size);
     for (uint64_t at = offset; at < file->fetched; at += BLOCK_BYTES) {
-        if (at == offset || !is_cached (in, directory, base, at))
+        if (at == offset || !(bypass_find (in, base, at) || is_cached (in, directory, base, at)))
             download_want (&next.requests, file->origin, base, at,
                            WANT_VERSION | (at == offset ? WANT_IS_NEEDED : 0) |
                                (file->skips_digests || next.is_input ? 0 : WANT_DIGEST));
     }
     want_siblings (in, directory, file, &next);
     const uint32_t refusal = fetch_all (&next);
-    file->n_ahead = count_ahead (n, pxi_clock_ns () - began_ns);
+    const uint64_t took_ns = pxi_clock_ns () - began_ns;
+    file->n_ahead = count_ahead (n, took_ns);
+    bypass_note_fetch (in, file, next.size, took_ns);
     file->skips_digests = !next.n_hits;
     int fd = next.needed;
+    if (bypass_find (in, base, offset))
+        return fd;
     if (fd < 0 && refusal == BLOCK_CHANGED && has_only_new_ctime (in, file)) {
         file_state touched = *base;
         touched.ctime_ns = file->base.ctime_ns;
@@ -376,8 +391,10 @@ static int open_at (vroot *in, int directory, node *file, uint64_t offset)
 {
     const file_state key = key_of (in, file->base, file->flags, file->number);
     int fd = open_linked (in, directory, &key, offset);
-    if (fd >= 0)
+    if (fd >= 0) {
+        bypass_note_hit (in, file);
         return fd;
+    }
     pthread_mutex_t *stripe = &fetching[file->base.inode % STRIPES];
     pthread_mutex_lock (stripe);
     fd = open_linked (in, directory, &key, offset);
@@ -438,10 +455,23 @@ static void remember_sum (const vroot *in, const node *file, uint64_t offset, ui
     pthread_mutex_unlock (&lock);
 }
 
-/* Return the checksum of a block, which `fd` has. */
-static uint64_t sum_block (const vroot *in, const node *file, uint64_t offset, int fd)
+/* The name of a block without a digest ends with its checksum. 0 = the block has another name. */
+static uint64_t read_named_sum (const vroot *in, int directory, const node *file, uint64_t offset)
 {
-    uint64_t sum = recall_sum (in, file, offset);
+    char link[NAME_SIZE], hex[NAME_SIZE] = "";
+    name_link (in, &file->base, offset, link);
+    const bool has_sum =
+        readlinkat (directory, link, hex, NAME_SIZE - 1) == NAME_SIZE - 1 && *hex == UNHASHED;
+    return has_sum ? strtoull (hex + NAME_SIZE - 1 - CHECKSUM_DIGITS, NULL, 16) : 0;
+}
+
+/* Return the checksum of a block, which `fd` has. */
+static uint64_t sum_block (const vroot *in, int directory, const node *file, uint64_t offset,
+                           int fd)
+{
+    uint64_t sum = (file->flags & (FILE_IS_INPUT | FILE_IS_RACY)) == FILE_IS_INPUT
+                       ? read_named_sum (in, directory, file, offset)
+                       : recall_sum (in, file, offset);
     if (!sum)
         remember_sum (in, file, offset, sum = pxi_checksum_file (fd));
     return sum;
@@ -477,6 +507,39 @@ static bool read_shared (vroot *in, node *file, char *to, size_t size, uint64_t 
     return is_read;
 }
 
+/* Read within one block. False: it is not in memory. */
+static bool read_held (vroot *in, node *file, char *to, size_t size, uint64_t offset)
+{
+    held_block *held = bypass_find (in, &file->base, offset - offset % BLOCK_BYTES);
+    if (!held)
+        return false;
+    if (needs_sum (file, offset))
+        blocks_set_sum (in, file, offset, pxi_checksum (held->bytes, held->size));
+    bypass_read (held, to, size, offset % BLOCK_BYTES);
+    return true;
+}
+
+/* Read within one block, which is fetched if necessary. */
+static int read_cached (vroot *in, int directory, node *file, char *to, size_t size,
+                        uint64_t offset)
+{
+    const uint64_t begin = offset - offset % BLOCK_BYTES;
+    const int fd = open_at (in, directory, file, begin);
+    int error = 0;
+    if (fd < 0 && read_held (in, file, to, size, offset))
+        return 0;
+    errno = EIO;
+    if (fd < 0 || pxi_file_read_at (fd, to, size, (off_t)(offset - begin)) != (ssize_t)size)
+        error = root_fail (in);
+    else if (needs_sum (file, offset))
+        sum_cached (in, file, offset,
+                    size == size_at (&file->base, begin)
+                        ? pxi_checksum (to, size)
+                        : sum_block (in, directory, file, begin, fd));
+    pxi_descriptor_close (fd);
+    return error;
+}
+
 int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
 {
     if (file->fact && file->fact->bytes) {
@@ -492,20 +555,13 @@ int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
         return root_abort_at (in, ABORT_NOT_IN_SNAPSHOT, file, NULL);
     if (read_shared (in, file, to, size, offset))
         return 0;
-    int directory = open_cache (in), error = directory < 0 ? root_fail (in) : 0;
+    int directory = -1, error = 0;
     for (size_t n; size && !error; to += n, offset += n, size -= n) {
-        uint64_t within = offset % BLOCK_BYTES;
-        int fd = open_at (in, directory, file, offset - within);
-        n = pxi_min (size, BLOCK_BYTES - within);
-        errno = EIO;
-        if (fd < 0 || pxi_file_read_at (fd, to, n, (off_t)within) != (ssize_t)n)
-            error = root_fail (in);
-        else if (needs_sum (file, offset))
-            sum_cached (in, file, offset,
-                        n == size_at (&file->base, offset - within)
-                            ? pxi_checksum (to, n)
-                            : sum_block (in, file, offset - within, fd));
-        pxi_descriptor_close (fd);
+        n = pxi_min (size, BLOCK_BYTES - offset % BLOCK_BYTES);
+        if (read_held (in, file, to, n, offset))
+            continue;
+        directory = directory < 0 ? open_cache (in) : directory;
+        error = directory < 0 ? root_fail (in) : read_cached (in, directory, file, to, n, offset);
     }
     pxi_descriptor_close (directory);
     return error;

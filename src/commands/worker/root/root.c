@@ -311,6 +311,7 @@ void vroot_free (vroot **of)
     if (freed->written)
         pxi_descriptor_close (freed->written_fd);
     buffer_release (&freed->unwritten);
+    bypass_release (freed);
     blocks_drop_consumed (freed);
     tree_close (freed);
     catalog_clear (freed);

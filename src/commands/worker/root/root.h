@@ -24,6 +24,12 @@ typedef struct vroot vroot;
 /* The origin of facts. The reply is valid until the next call. Return false if the submitter is lost. */
 typedef bool vroot_ask_fn (void *context, const text *requests, record_reader *reply);
 
+/* The large inputs that a job has read on this host so far; see bypass.c. */
+typedef struct input_history {
+    _Atomic uint64_t fetched_bytes;
+    _Atomic bool is_fast, is_reused;
+} input_history;
+
 typedef struct vroot_plan {
     const command_place *place; /* valid during each call, like `context` */
     vroot_ask_fn *ask;          /* NULL = there is only a snapshot */
@@ -35,6 +41,7 @@ typedef struct vroot_plan {
     char *const *live;  /* patterns of absolute paths, valid like `place`; NULL = none */
     mounts *
         mounts; /* that this host shares under the user's own account, valid like `place`; NULL = none */
+    input_history *inputs; /* valid like `place`; NULL = all inputs are cached */
 } vroot_plan;
 
 /* Return true if this host has libfuse3. Otherwise write what it lacks, with the cure. */

@@ -2,7 +2,8 @@
  *
  *     catalog.c   facts: what the submitter said about its paths, and which of them the command relied on
  *     blocks.c    the content of the submitter's files, in this host's cache
- *     direct.c    the same on a shared file system
+ *     bypass.c    large inputs that are not cached
+ *     direct.c    the submitter's files on a shared file system
  *     tree.c      nodes and names: the file system as the command has changed it
  *     content.c   reading and writing regular files
  *     buffer.c    the latest writes, in memory
@@ -159,6 +160,15 @@ typedef struct write_buffer {
     uint64_t begin; /* their offset in the file */
     size_t size, room;
 } write_buffer;
+
+/* A block that bypasses the cache. */
+typedef struct held_block {
+    char *bytes; /* NULL = none */
+    file_state file;
+    uint64_t offset, size, n_unread;
+} held_block;
+
+enum { HELD_MAX = BLOCKS_REPLY_MAX / BLOCK_BYTES };
 
 /* How a root waits for the next request after a small write; see fuse.c. */
 typedef struct spinning {
@@ -325,6 +335,7 @@ struct vroot {
     const node *written; /* last, whose scratch file is still open; NULL = none */
     int written_fd;
     write_buffer unwritten;
+    held_block held[HELD_MAX];
     spinning spinning;
     int fuse, listener;  /* descriptors; -1 = none */
     int mount;           /* a descriptor of the top directory; -1 = none */
@@ -452,6 +463,21 @@ bool blocks_are_summed (const node *file);
 void blocks_prefetch (vroot *in);
 /* Remove the blocks of the inputs that the command has changed or removed: nothing will read them again. */
 void blocks_drop_consumed (vroot *in);
+
+/* ---- bypass.c --------------------------------------------------------------------------------- */
+
+/* Return true if the next blocks of a file should not be cached. */
+bool bypass_applies (const vroot *in, const node *file);
+/* Note that bytes of a file were fetched, or that a block of it was in the cache. */
+void bypass_note_fetch (const vroot *in, const node *file, uint64_t size, uint64_t took_ns);
+void bypass_note_hit (const vroot *in, const node *file);
+/* Keep a block of such a file in memory. False: it has to be cached after all. */
+bool bypass_hold (vroot *in, const record *wanted, const record *told);
+/* NULL = the block is not in memory. */
+held_block *bypass_find (vroot *in, const file_state *file, uint64_t offset);
+/* Copy from a block, and free it once all its bytes were read. */
+void bypass_read (held_block *from, char *to, size_t size, uint64_t within);
+void bypass_release (vroot *in);
 
 /* ---- direct.c --------------------------------------------------------------------------------- */
 
