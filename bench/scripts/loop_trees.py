@@ -36,11 +36,11 @@ class Step(NamedTuple):
 
 
 class Cluster(contextlib.ExitStack):
-    def __init__(self, given: argparse.Namespace) -> None:
+    def __init__(self, given: argparse.Namespace, lan: Any = None) -> None:
         super().__init__()
         self.given = given
         self.scratch = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
-        self.lan = self.enter_context(harness.Lan())
+        self.lan = lan or self.enter_context(harness.Lan())
         self.home = self.lan.host()
         self.user = harness.user_at(self.home, self.scratch / 'home')
         self.workers: list[Any] = []

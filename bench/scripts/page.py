@@ -52,14 +52,20 @@ SECTIONS = {
     'uts': Section(5, 80, 'uts --executors --local 1', '-- -t 1 -a 3 -d 5 -b 4 -r 19'),
     'true': Section(3, 60),
     'python-peerexec': Section(3, 120),
-    'python-Dask': Section(3, 120),
-    'python-Ray': Section(3, 120),
-    'python-TaskVine': Section(1, 120),
-    'commands-peerexec': Section(3, 120),
-    'commands-TaskVine': Section(3, 120),
+    'python-Dask': Section(3, 180),
+    'python-Ray': Section(3, 240),
+    'python-TaskVine': Section(1, 240),
+    'python-Dask+TLS': Section(3, 180),
+    'python-Ray+TLS': Section(3, 240),
+    'python-TaskVine+TLS': Section(1, 240),
+    'commands-peerexec': Section(3, 180),
+    'commands-TaskVine': Section(3, 180),
+    'commands-TaskVine+TLS': Section(3, 180),
     'wide': Section(3, 70),
     'spread': Section(2, 200),
     'loops': Section(3, 120),
+    'nested': Section(3, 120),
+    'steps': Section(3, 240),
     'faults-peerexec': Section(3, 90),
     'faults-Dask': Section(3, 110),
     'compile': Section(3, 100),
@@ -150,7 +156,7 @@ def main() -> int:
                         help='a further program for peer-bench rivals')
     parser.add_argument('--only', action='append', choices=SECTIONS, metavar='SECTION',
                         help=f'run this section, and keep the results of the others: {", ".join(SECTIONS)}')
-    parser.add_argument('--limit', type=float, default=1200, help='seconds for the whole run (default 1200)')
+    parser.add_argument('--limit', type=float, default=3600, help='seconds for the whole run (default 3600)')
     parser.add_argument('--smoke', action='store_true', help='use tiny sizes; the results are marked as placeholders')
     parser.add_argument('--print', action='store_true', help='print the tables, and change no file')
     parser.add_argument('--render', action='store_true', help='run nothing, and use the stored results')

@@ -26,6 +26,7 @@ from typing import Any
 
 import commands
 import compile as compiling
+import loop_trees
 import python as pools
 import rival_systems
 import rivals
@@ -46,7 +47,7 @@ class Run:
     def __init__(self, options: argparse.Namespace, scratch: pathlib.Path, lan: Any) -> None:
         self.build, self.rounds, self.scratch, self.lan = options.build, range(options.repeats), scratch, lan
         self.sizes = {case: max(2, n // SMOKE_SHARE) if options.smoke else n for case, n in SIZES.items()}
-        self.program = str(self.build / 'tools/peer-run')
+        self.program, self.is_smoke = str(self.build / 'tools/peer-run'), options.smoke
         self.figures: dict[str, list[float]] = collections.defaultdict(list)
         self.versions: dict[str, str] = {}
 
@@ -74,7 +75,7 @@ class Run:
         for _ in self.rounds:
             done = harness.run(self.build / 'bench/kernels', '--px-cluster', 'none', '--px-devices', 0,
                                self.sizes['matrix'], self.sizes['grid'], 1, env=harness.with_devices(), check=True)
-            for case, times in zip(('matrix', 'grid'), re.findall(r'([\d.]+) ms +([\d.]+) ms', done.stdout)):
+            for case, times in zip(('matrix', 'grid', 'resident'), re.findall(r'([\d.]+) ms +([\d.]+) ms', done.stdout)):
                 for system, took_ms in zip(('plain OpenCL', 'peerexec'), times):
                     self.figures[f'{case}|{system}|'].append(float(took_ms))
 
@@ -99,8 +100,8 @@ class Run:
         if name == 'peerexec':
             self.versions['Python'] = platform.python_version()
         else:
-            module = importlib.import_module('ndcctools.taskvine' if name == 'TaskVine' else needs)
-            self.versions[name] = module.__version__
+            module = importlib.import_module('ndcctools.taskvine' if needs == 'ndcctools' else needs)
+            self.versions[name.removesuffix('+TLS')] = module.__version__
 
     def commands(self, name: str) -> None:
         opened = next(row[2] for row in rival_systems.ALL if row[0] == name)
@@ -138,6 +139,22 @@ class Run:
             for case, other, *sides in rows:
                 times = snapshots.alternate(case, len(self.rounds), run, *sides)
                 self.figures[f'{case}|peerexec|'], self.figures[f'{case}|{other}|'] = times
+
+    def time_steps(self, n_steps: int, *workloads: str) -> None:
+        given = argparse.Namespace(build=self.build, repeats=len(self.rounds), steps=2 * self.is_smoke)
+        with loop_trees.Cluster(given, self.lan) as cluster:
+            for _ in range(3):
+                cluster.add(self.lan.host(), 5)
+            for workload in workloads:
+                for run in cluster.repeat(workload, n_steps):
+                    for case, seconds in zip(('first', 'later'), loop_trees.first_and_later([run])):
+                        self.figures[f'{case}|{workload}|'].append(round(seconds, 5))
+
+    def nested(self) -> None:
+        self.time_steps(5, '80', '2x40', '4x4x5', 'phases')
+
+    def steps(self) -> None:
+        self.time_steps(10, 'slices', 'scattered', 'whole', 'stencil')
 
     def pool(self) -> None:
         pools.N = max(100, self.sizes['pool'])

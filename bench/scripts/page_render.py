@@ -17,8 +17,12 @@ RIVAL = re.compile('OpenMP|oneTBB|Lace|libfork|libzmq|Dask|Ray|TaskVine|xargs|GN
 BASELINE = re.compile('(?i)serial|ideal|radix|gcc|one TLS|one local|one transfer|plain OpenCL')
 OVER_ZEROMQ = 'peerexec over ZeroMQ'
 WIDTH, LABEL_WIDTH, BAR_WIDTH, ROW_HEIGHT = 400, 160, 155, 21
-PYTHON = 'python-peerexec python-Dask python-Ray python-TaskVine'
-COMMANDS = 'commands-peerexec commands-TaskVine'
+PYTHON = 'python-peerexec python-Dask python-Dask+TLS python-Ray python-Ray+TLS python-TaskVine python-TaskVine+TLS'
+COMMANDS = 'commands-peerexec commands-TaskVine commands-TaskVine+TLS'
+NESTS = {'80': '80 items in one loop', '2x40': '2 x 40 items', '4x4x5': '4 x 4 x 5 items',
+         'phases': '4 x 20 items, with serial phases'}
+STEPS = {'slices': '1 % of 1 GB, in slices', 'scattered': '1 % of 1 GB, scattered', 'whole': 'every page of 1 GB',
+         'stencil': 'a stencil over 64 MB'}
 Rows = dict[str, list[float]]  # the values of all runs, by label
 
 
@@ -54,21 +58,26 @@ def median(values: list[float], unit: str) -> str:
     return f'{number(statistics.median(values), values)} {unit}'.strip()
 
 
-def ratio_row(panel: Panel) -> list[str]:
-    """Return the row that divides the first row by the best rival, or else by the first baseline. Its range runs from
-    the smallest to the largest quotient of any two runs."""
+def ratio_row(label: str, ours: list[float], theirs: list[float]) -> str:
+    """The range runs from the smallest to the largest quotient of any two runs."""
+    quotients = [mine / their for mine in ours for their in theirs]
+    ratio, low, high = (number(value, quotients) for value in (statistics.median(ours) / statistics.median(theirs),
+                                                               min(quotients), max(quotients)))
+    span = f'*{low}–{high}*' if len(quotients) > 1 else ''
+    return f'| *ratio: {label}* | *{ratio}* | {span} | |'
+
+
+def ratio_rows(panel: Panel) -> list[str]:
+    """Return the row that divides the first row by the best rival, or else by the first baseline. Another row does the
+    same for the best rival that encrypts."""
     (label, ours), *others = panel.rows.items()
     rivals = sorted((row for row in others if RIVAL.match(row[0])), key=lambda row: statistics.median(row[1]),
                     reverse=panel.better == 'higher')
     candidates = rivals or [row for row in others if BASELINE.match(row[0])]
     if not candidates or RIVAL.match(label) or BASELINE.match(label) or min(candidates[0][1]) <= 0:
         return []
-    other, theirs = candidates[0]
-    quotients = [mine / their for mine in ours for their in theirs]
-    ratio, low, high = (number(value, quotients) for value in (statistics.median(ours) / statistics.median(theirs),
-                                                               min(quotients), max(quotients)))
-    span = f'*{low}–{high}*' if len(quotients) > 1 else ''
-    return [f'| *ratio: {label} / {other}* | *{ratio}* | {span} | |']
+    compared = dict(candidates[:1] + [row for row in rivals if row[0].endswith('+TLS')][:1])
+    return [ratio_row(f'{label} / {other}', ours, theirs) for other, theirs in compared.items()]
 
 
 def blocks(results: dict[str, Any]) -> dict[str, Block]:
@@ -99,6 +108,10 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
         return Panel(title, 'µs', ours_first({
             **rows('call', f'call-curve,(.*) {percentile},{size}'),
             **rows('call-zeromq', f'call-curve,peerexec {percentile},{size}', OVER_ZEROMQ)}))
+
+    def steps(section: str, labels: dict[str, str]) -> Block:
+        return Block(section, [Panel(title, 's', named(section, {f'{which}|{key}|': text for key, text in labels.items()}))
+                               for which, title in (('first', 'First step'), ('later', 'Later steps'))], False)
 
     faults = 'faults-peerexec faults-Dask'
     return {
@@ -134,6 +147,8 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
                                  case('loops', 'local stencil', '{} stencil steps, one host', size='stencil'),
                                  case('loops', 'remote mandelbrot', 'Mandelbrot, one remote slot'),
                                  case('loops', 'remote table', '{} MB table, one remote slot', size='table')]),
+        'nested': steps('nested', NESTS),
+        'steps': steps('steps', STEPS),
         'faults': Block(faults, [case(faults, 'none', 'No fault'), case(faults, 'killed', 'One worker killed'),
                                  case(faults, 'frozen', 'One worker frozen')]),
         'tail': Block('tail', [Panel(f'One peer {fault}', 's', named('tail', {
@@ -145,6 +160,7 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
                                case('sort', 'sort-hosts', '{} MB, three hosts')]),
         'kernels': Block('kernels', [case('kernels', 'matrix', 'Matrix product, n = {}', 'ms'),
                                      case('kernels', 'grid', 'Stencil step, n = {}', 'ms')]),
+        'resident': Block('kernels', [case('kernels', 'resident', '100 steps, n = {}', 'ms', size='grid')], False),
         'startup': Block('startup', [Panel('Time from the start until', 'ms', {**named('startup', {
             'startup|one process|peer has joined': 'a program has joined the cluster',
             'startup|one process|first remote result': 'it has its first remote result'}),
@@ -165,7 +181,7 @@ def table(panels: list[Panel]) -> str:
         for label, values in panel.rows.items():
             span = f'{number(min(values), values)}–{number(max(values), values)}' if len(values) > 1 else ''
             lines.append(f'| {label} | {median(values, panel.unit)} | {span} | {len(values)} |')
-        lines += ratio_row(panel)
+        lines += ratio_rows(panel)
     return '\n'.join(lines)
 
 
@@ -215,8 +231,8 @@ def machine_text(results: dict[str, Any], gaps: list[str]) -> str:
     others = ''.join(f'; the benchmark `{name}` was measured at commit {commit}'
                      for name, commit in zip(results, commits) if commit != usual)
     times = sorted(result['began'] for result in results.values())
-    versions = [f'{name} {version}' for result in results.values()
-                for name, version in result.get('versions', {}).items() if version]
+    versions = {f'{name} {version}' for result in results.values()
+                for name, version in result.get('versions', {}).items() if version}
     # tests/unit/documents.py fails on the path in this warning, which does not exist.
     warning = f'**These figures are placeholders.** `docs/figures/a-real-run` is missing for: {", ".join(gaps)}.\n\n'
     return warning * bool(gaps) + '\n'.join(textwrap.fill(line, 120, subsequent_indent='  ') for line in [

@@ -1,11 +1,12 @@
 """peerexec, Dask, Ray and TaskVine behind one interface, for rivals.py. Each has two slots on another host.
 
-The client and the rivals' schedulers are on the first host. peerexec runs a default peerd with a key; the rivals do not
-encrypt."""
+The client and the rivals' schedulers are on the first host. peerexec runs a default peerd with a key. Each rival runs
+in its default configuration, which does not encrypt, and with its own encryption."""
 
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib
 import os
 import pathlib
@@ -15,6 +16,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Optional
+from unittest import mock
 
 from rival_isolation import isolate
 
@@ -95,6 +97,14 @@ def started(*command: object, host: Any = None) -> Iterator[None]:
         process.wait()
 
 
+def certify(scratch: pathlib.Path, far: Any) -> tuple[str, str]:
+    """Return the files of a new key and of its self-signed certificate, which is valid for both hosts."""
+    key, certificate = str(scratch / 'tls.key'), str(scratch / 'tls.pem')
+    harness.run(*'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=near'.split(), '-keyout', key, '-out', certificate,
+                '-addext', f'subjectAltName=IP:{NEAR},IP:{far.address},IP:127.0.0.1,DNS:localhost', check=True)
+    return key, certificate
+
+
 @contextlib.contextmanager
 def ours(build: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
     key, program = ('--key', str(scratch / 'key')), str(build / 'tools/peer-run')
@@ -113,13 +123,18 @@ def ours(build: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
 
 
 @contextlib.contextmanager
-def dask(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
+def dask(_: pathlib.Path, scratch: pathlib.Path, far: Any, encrypts: bool = False) -> Iterator[System]:
     isolate()
-    address = f'tcp://{NEAR}:8786'
-    with started(sys.executable, '-m', 'distributed.cli.dask_scheduler', '--host', NEAR, '--no-dashboard'), \
+    distributed, (key, certificate) = importlib.import_module('distributed'), certify(scratch, far)
+    address = f'{"tls" if encrypts else "tcp"}://{NEAR}:8786'
+    options = ['--no-dashboard'] + encrypts * ['--protocol', 'tls', '--tls-ca-file', certificate,
+                                               '--tls-cert', certificate, '--tls-key', key]
+    security = distributed.Security(tls_ca_file=certificate, tls_client_cert=certificate, tls_client_key=key,
+                                    require_encryption=True) if encrypts else None
+    with started(sys.executable, '-m', 'distributed.cli.dask_scheduler', '--host', NEAR, *options), \
             started(sys.executable, '-m', 'distributed.cli.dask_worker', address, '--host', far.address,
-                    '--nworkers', 2, '--nthreads', 1, '--no-dashboard', '--local-directory', scratch, host=far), \
-            importlib.import_module('distributed').Client(address, timeout=GIVE_UP_S) as client:
+                    '--nworkers', 2, '--nthreads', 1, '--local-directory', scratch, *options, host=far), \
+            distributed.Client(address, timeout=GIVE_UP_S, security=security) as client:
         def map_calls(function: Callable[[Any], Any], items: list[Any]) -> list[Any]:
             """Arrays go directly to the workers, as Dask advises. In the task graph, they take longer."""
             if hasattr(items[0], 'nbytes'):
@@ -133,9 +148,12 @@ def dask(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
 
 
 @contextlib.contextmanager
-def ray(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
+def ray(_: pathlib.Path, scratch: pathlib.Path, far: Any, encrypts: bool = False) -> Iterator[System]:
     """Ray starts a process for each call that waits, so its tree is smaller."""
     isolate()
+    key, certificate = certify(scratch, far)
+    os.environ.update(RAY_USE_TLS=str(int(encrypts)), RAY_TLS_SERVER_KEY=key, RAY_TLS_SERVER_CERT=certificate,
+                      RAY_TLS_CA_CERT=certificate)
     os.environ['RAY_TMPDIR'] = str(scratch)
     module, address = importlib.import_module('ray'), f'{NEAR}:6379'
     start = pathlib.Path(sys.executable).with_name('ray'), 'start', '--block', '--disable-usage-stats'
@@ -164,13 +182,16 @@ def ray(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
 
 
 @contextlib.contextmanager
-def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[System]:
+def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any, encrypts: bool = False) -> Iterator[System]:
     """Calls run in a library, which is its fastest way."""
     isolate()
     vine, numpy = importlib.import_module('ndcctools.taskvine'), importlib.import_module('numpy')
     os.chdir(scratch)
-    executor = vine.FuturesExecutor(port=0, factory=False)
+    make_manager = functools.partial(vine.Manager, ssl=certify(scratch, far) if encrypts else None)
+    with mock.patch('ndcctools.taskvine.futures.Manager', make_manager):  # its executor has no such option
+        executor = vine.FuturesExecutor(port=0, factory=False)
     manager = executor.manager
+    assert manager.using_ssl == encrypts
     shared: dict[str, Any] = {}
     library = executor.create_library_from_functions('calls', nothing, zeros, step, sample, add_env=False,
                                                      hoisting_modules=[numpy])
@@ -210,7 +231,7 @@ def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
         return task
 
     with started(pathlib.Path(sys.executable).with_name('vine_worker'), '--cores', 2, '--workspace', scratch / 'worker',
-                 NEAR, manager.port, host=far):
+                 *['--ssl'] * encrypts, NEAR, manager.port, host=far):
         yield System(submit, get, lambda function, items: list(map(get, [submit(function, item) for item in items])),
                      share, filter_files=lambda paths: run(map(filter_task, paths)),
                      run_true=lambda n: run(vine.Task(f'true {number}') for number in range(n)))
@@ -219,5 +240,8 @@ def taskvine(_: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
 
 
 # The name, the module that it needs, and how it is started.
-ALL = [('peerexec', 'numpy', ours), ('Dask', 'distributed', dask), ('Ray', 'ray', ray),
-       ('TaskVine', 'ndcctools', taskvine)]
+ALL: list[tuple[str, str, Callable[..., contextlib.AbstractContextManager[System]]]] = [
+    ('peerexec', 'numpy', ours),
+    ('Dask', 'distributed', dask), ('Dask+TLS', 'distributed', functools.partial(dask, encrypts=True)),
+    ('Ray', 'ray', ray), ('Ray+TLS', 'ray', functools.partial(ray, encrypts=True)),
+    ('TaskVine', 'ndcctools', taskvine), ('TaskVine+TLS', 'ndcctools', functools.partial(taskvine, encrypts=True))]

@@ -126,7 +126,7 @@ class Suite:
             numbers = list(range(self.size('empty')))
             with self.timed('empty', name):
                 assert system.map(nothing, numbers) == numbers
-        for _ in self.rounds('python-metg') if name != 'TaskVine' else ():
+        for _ in self.rounds('python-metg') if not name.startswith('TaskVine') else ():
             metg_ms = 1000 * metg_s(lambda length_s: efficiency(system, length_s, self.size('python-metg') / 1000))
             self.figures['python-metg'].setdefault(name, []).append((metg_ms, math.nan))
         for round_ in self.rounds('arguments'):
@@ -172,10 +172,8 @@ class Suite:
                            for path in paths)
 
     def measure_tls(self, far: Any) -> None:
-        certificate, context = self.scratch / 'tls.pem', ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        harness.run(*'openssl req -x509 -newkey ed25519 -nodes -subj /CN=near'.split(), '-keyout', f'{certificate}.key',
-                    '-out', certificate, check=True)
-        context.load_cert_chain(certificate, f'{certificate}.key')
+        (key, certificate), context = rival_systems.certify(self.scratch, far), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate, key)
         block = os.urandom(8 * MB)
         for _ in self.rounds('arguments'):
             with socket.create_server((NEAR, 0)) as door, \
