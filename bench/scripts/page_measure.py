@@ -75,7 +75,8 @@ class Run:
         for _ in self.rounds:
             done = harness.run(self.build / 'bench/kernels', '--px-cluster', 'none', '--px-devices', 0,
                                self.sizes['matrix'], self.sizes['grid'], 1, env=harness.with_devices(), check=True)
-            for case, times in zip(('matrix', 'grid', 'resident'), re.findall(r'([\d.]+) ms +([\d.]+) ms', done.stdout)):
+            rows = re.findall(r'([\d.]+) ms +([\d.]+) ms', done.stdout)
+            for case, times in zip(('matrix', 'grid', 'resident'), rows):
                 for system, took_ms in zip(('plain OpenCL', 'peerexec'), times):
                     self.figures[f'{case}|{system}|'].append(float(took_ms))
 

@@ -110,8 +110,9 @@ def blocks(results: dict[str, Any]) -> dict[str, Block]:
             **rows('call-zeromq', f'call-curve,peerexec {percentile},{size}', OVER_ZEROMQ)}))
 
     def steps(section: str, labels: dict[str, str]) -> Block:
-        return Block(section, [Panel(title, 's', named(section, {f'{which}|{key}|': text for key, text in labels.items()}))
-                               for which, title in (('first', 'First step'), ('later', 'Later steps'))], False)
+        return Block(section, [
+            Panel(title, 's', named(section, {f'{which}|{key}|': text for key, text in labels.items()}))
+            for which, title in (('first', 'First step'), ('later', 'Later steps'))], False)
 
     faults = 'faults-peerexec faults-Dask'
     return {

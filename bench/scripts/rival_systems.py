@@ -26,6 +26,7 @@ import harness  # noqa: E402
 from peerexecutor import PeerExecutor, current_executor  # noqa: E402
 
 VALUE_BYTES, DEPTH, RAY_DEPTH, GIVE_UP_S = 50_000_000, 9, 5, 60
+TLS_BATCH = 10  # arrays that Dask scatters at once
 NEAR = '10.9.0.40'
 FILTER = 'tr a b <{} >{}.out'
 
@@ -100,8 +101,9 @@ def started(*command: object, host: Any = None) -> Iterator[None]:
 def certify(scratch: pathlib.Path, far: Any) -> tuple[str, str]:
     """Return the files of a new key and of its self-signed certificate, which is valid for both hosts."""
     key, certificate = str(scratch / 'tls.key'), str(scratch / 'tls.pem')
-    harness.run(*'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=near'.split(), '-keyout', key, '-out', certificate,
-                '-addext', f'subjectAltName=IP:{NEAR},IP:{far.address},IP:127.0.0.1,DNS:localhost', check=True)
+    harness.run(*'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=near'.split(), '-keyout', key,
+                '-out', certificate, '-addext', f'subjectAltName=IP:{NEAR},IP:{far.address},IP:127.0.0.1,DNS:localhost',
+                check=True)
     return key, certificate
 
 
@@ -136,9 +138,12 @@ def dask(_: pathlib.Path, scratch: pathlib.Path, far: Any, encrypts: bool = Fals
                     '--nworkers', 2, '--nthreads', 1, '--local-directory', scratch, *options, host=far), \
             distributed.Client(address, timeout=GIVE_UP_S, security=security) as client:
         def map_calls(function: Callable[[Any], Any], items: list[Any]) -> list[Any]:
-            """Arrays go directly to the workers, as Dask advises. In the task graph, they take longer."""
+            """Arrays go directly to the workers, as Dask advises. In the task graph, they take longer. With TLS, the
+            client loses its connection to the scheduler if it scatters all arrays at once."""
             if hasattr(items[0], 'nbytes'):
-                items = client.scatter(items, direct=True, hash=False)
+                size = TLS_BATCH if encrypts else len(items)
+                items = [future for first in range(0, len(items), size)
+                         for future in client.scatter(items[first:first + size], direct=True, hash=False)]
             return client.gather(client.map(function, items, pure=False))
 
         client.wait_for_workers(2)

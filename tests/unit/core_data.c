@@ -101,6 +101,51 @@ Test (data, of_a_short_subtask_is_followed_by_the_next_one_before_its_slot_is_fr
     rig_free (&rig);
 }
 
+/* ---- copies ----------------------------------------------------------------------------------- */
+
+/* Let a task read another peer's data. Return true if that peer was asked for it. */
+static bool is_fetched (struct rig *rig, uint64_t run, const px_data *data, bool is_stored)
+{
+    step (rig, (pxi_event){.kind = PXI_EV_READ,
+                           .job = {ME, 1},
+                           .run = run,
+                           .token = 1,
+                           .data = data,
+                           .is_stored = is_stored});
+    const pxi_message *question = sent (rig, PXI_DATA);
+    if (question) {
+        pxi_message part = from (data->holder, PXI_DATA);
+        part.word = PXI_DATA_PART;
+        part.sequence = question->sequence;
+        part.data = *data;
+        part.blob = 100;
+        hear (rig, part);
+    }
+    cr_assert_not_null (did (rig, PXI_DO_READ));
+    return question != NULL;
+}
+
+Test (data, that_a_task_writes_to_a_file_leaves_no_copy)
+{
+    enum { HOLDER = 7 };
+    const px_data data = {
+        .size = 9, .result_size = 9, .mark = PXI_DATA_MARK, .id = 11, .sum = 5, .holder = HOLDER};
+    const pxi_attempt root = {.key = {0, 1}, .job = {ME, 1}, .module = MODULE, .blob = 500};
+    struct rig rig = rig_configured (pxi_core_config_default ());
+    pxi_peer_record record = record_of (HOLDER);
+    record.flags |= PXI_PEER_DATA;
+    pxi_message hello = from (HOLDER, PXI_HELLO);
+    hello.records = &record;
+    hello.n_records = 1;
+    hear (&rig, hello);
+    step (&rig, (pxi_event){.kind = PXI_EV_SUBMIT, .attempt = root});
+    const uint64_t run = did (&rig, PXI_DO_RUN)->run;
+    cr_expect (is_fetched (&rig, run, &data, true));
+    cr_expect (is_fetched (&rig, run, &data, false));
+    cr_expect_not (is_fetched (&rig, run, &data, true));
+    rig_free (&rig);
+}
+
 /* ---- published files -------------------------------------------------------------------------- */
 
 static void publish (struct rig *rig, uint64_t publisher, const px_data *data, uint64_t blob)

@@ -238,7 +238,7 @@ static void take_one (struct rig *rig, uint64_t subtask)
 }
 
 /* The peer was asked when the job began. */
-static void helps (struct rig *rig, uint64_t id)
+static void takes_subtask (struct rig *rig, uint64_t id)
 {
     pxi_message offer = from (id, PXI_OFFER);
     offer.probe = probe_to (rig, id);
@@ -249,9 +249,35 @@ static void helps (struct rig *rig, uint64_t id)
     step (rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 2});
     hear (rig, offer);
     take_one (rig, 70);
+}
+
+static void helps (struct rig *rig, uint64_t id)
+{
+    takes_subtask (rig, id);
     hear (rig,
           result_from (id, &(pxi_returned){.key = {70, 1}, .blob = 71, .run_ns = 20 * PXI_MS}));
     cr_assert_eq (did (rig, PXI_DO_COMPLETE)->subtask, 70);
+}
+
+Test (fit, no_worker_is_asked_out_of_turn_if_no_other_host_could_take_its_work)
+{
+    uint32_t n_handshakes[2] = {0};
+    for (int has_other = 0; has_other < 2; has_other++) {
+        struct rig rig = rig_of (NULL);
+        meet_at (&rig, 11, PXI_LEVEL);
+        submit (&rig, "gpu=a100");
+        takes_subtask (&rig, 11);
+        nothing_left (&rig);
+        if (has_other)
+            meet_at (&rig, 12, PXI_LEVEL);
+        for (const uint64_t end_ns = rig.now_ns + PXI_SECOND; rig.now_ns < end_ns;) {
+            rig.now_ns = pxi_core_wake_ns (rig.core);
+            step (&rig, (pxi_event){.kind = PXI_EV_TICK});
+            n_handshakes[has_other] += sent (&rig, PXI_HANDSHAKE) != NULL;
+        }
+        rig_free (&rig);
+    }
+    cr_expect_lt (n_handshakes[0], n_handshakes[1]);
 }
 
 /* Let time pass, while further subtasks wait and the peer refuses each. */

@@ -27,6 +27,8 @@ def test_a_median_has_the_digits_that_its_range_supports(runs, text):
     ({'peerexec': [6, 6], 'Dask': [4, 4], 'Ray': [2, 2]}, 'higher',
      '| *ratio: peerexec / Dask* | *1.50* | *1.50–1.50* | |'),
     ({'peerexec': [9, 10, 11], 'ideal': [8]}, 'lower', '| *ratio: peerexec / ideal* | *1.2* | *1.1–1.4* | |'),
+    ({'peerexec': [6], 'Dask': [2], 'Dask+TLS': [8], 'Ray+TLS': [4]}, 'lower',
+     '| *ratio: peerexec / Ray+TLS* | *1.5* |  | |'),
     ({'Dask': [4], 'Ray': [2]}, 'lower', '| Ray | 2.0 s |  | 1 |')])
 def test_the_ratio_is_to_the_best_rival_or_else_to_the_baseline(rows, better, last):
     assert page_render.table([page_render.Panel('title', 's', rows, better)]).splitlines()[-1] == last

@@ -10,7 +10,8 @@
  * checksum in a question, and only if the whole result is wanted.
  *
  * Tasks that want the same bytes share one question, and bytes that have come are kept for a while as a copy, unless
- * the task writes them to a file. Reads on behalf of workers share nothing, since two peers can be masters of each other.
+ * the task writes them to a file. Reads on behalf of workers share nothing, since two peers can be masters of each
+ * other.
  *
  * Invariants: a read follows another one, or has its timer set; copy_bytes is the size of all copies. */
 #include <stdlib.h>
