@@ -162,6 +162,7 @@ static void age_facts (void)
     TABLE_EACH (fact, at, &root->facts) {
         at->view.known.checked_ns -= 60 * PXI_SECOND;
         at->view.listed.checked_ns -= 60 * PXI_SECOND;
+        at->view.siblings.checked_ns -= 60 * PXI_SECOND;
     }
 }
 
@@ -209,6 +210,26 @@ Test (commands_root, a_slow_reader_sees_what_has_changed_since_it_was_prefetched
         expect_content (i, NULL);
     expect_content (598, "new");
     cr_expect_null (look_up_number (599));
+}
+
+Test (commands_root, names_that_were_removed_meanwhile_do_not_each_renew_their_directory)
+{
+    enum { N = 1000, USED = 100 };
+    char leaf[16];
+    turn = 0;
+    begin (N, 0);
+    for (int i = 0; i < USED; i++)
+        cr_assert (look_up_number (i));
+    for (int i = USED; i < N; i += 2) {
+        pxi_format (leaf, sizeof leaf, "%d", i);
+        cr_assert (!unlink (leaf));
+    }
+    await_settled (".");
+    age_facts ();
+    n_replied = 0;
+    for (int i = USED; i < N; i++)
+        cr_assert_eq (look_up_number (i) != NULL, i % 2);
+    cr_expect_lt (n_replied, N * (2 * strlen (project) + 256), "%zu bytes", n_replied);
 }
 
 enum { INPUT_BYTES = 3 * BLOCK_BYTES + 5, READ_BYTES = 100000 };

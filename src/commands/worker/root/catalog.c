@@ -165,8 +165,7 @@ static void expire (vroot *in, fact *above, fact *found)
     if (above->is_promised && has_old_listing (in, above))
         fetch_listing (in, above);
     if (above->n_misses <= MISSES_LARGE || !above->listing.bytes ||
-        !(is_prefetched ? refresh_has_expired (in, found, &found->view.known)
-                        : refresh_has_expired (in, above, &above->view.listed)))
+        !refresh_has_expired (in, is_prefetched ? found : above, &above->view.siblings))
         return;
     const uint32_t last_fetch = UINT32_C (1) << (31 - __builtin_clz (above->n_misses - 1));
     above->n_misses = above->n_uses > MISSES_LARGE ? last_fetch : 0;
@@ -188,6 +187,8 @@ static void fetch_name (vroot *in, fact *above, const char *path)
     }
     record_add (&request, &want);
     refresh_ask (in, &request);
+    if (want.flags & WANT_RENEWAL)
+        above->view.siblings.checked_ns = pxi_clock_ns ();
 }
 
 /* Return true if the listing of a directory is known, and lacks this name. */

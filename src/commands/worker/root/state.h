@@ -60,6 +60,7 @@ typedef struct period {
 /* How a fact was used; see refresh.c. */
 typedef struct fact_view {
     period known, listed;
+    period siblings; /* when the states of all its names were last requested */
     uint32_t needed; /* the clock at its last use */
     uint32_t sent;   /* the number of replies when it was last in a heartbeat */
     uint32_t n_looks, n_opens, n_rounds;
