@@ -357,7 +357,7 @@ static int fetch_block (vroot *in, int directory, node *file, const file_state *
     batch next = {in, directory, .needed = -1, .is_input = file->flags & FILE_IS_INPUT,
                   .bypasses = bypass_applies (in, file)};
     const uint64_t n = !offset || offset != file->fetched ? 1
-                       : next.bypasses                    ? HELD_MAX
+                       : next.bypasses                    ? bypass_count_room (in)
                                                           : file->n_ahead,
                    began_ns = pxi_clock_ns ();
     file->fetched = pxi_min (offset + n * BLOCK_BYTES, base->size);

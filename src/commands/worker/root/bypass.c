@@ -36,6 +36,15 @@ bool bypass_applies (const vroot *in, const node *file)
     return job && job->is_fast && !job->is_reused && job->fetched_bytes >= FIRST_BYTES;
 }
 
+/* Half of the free places are left for the other files that the command may be reading. */
+uint64_t bypass_count_room (const vroot *in)
+{
+    uint64_t n_free = 0;
+    for (size_t i = 0; i < HELD_MAX; i++)
+        n_free += !in->held[i].bytes;
+    return pxi_max (n_free / 2, 1);
+}
+
 void bypass_note_fetch (const vroot *in, const node *file, uint64_t size, uint64_t took_ns)
 {
     input_history *job = history_for (in, file);

@@ -169,7 +169,7 @@ typedef struct held_block {
     uint64_t offset, size, n_unread;
 } held_block;
 
-enum { HELD_MAX = BLOCKS_REPLY_MAX / BLOCK_BYTES };
+enum { HELD_MAX = 2 * BLOCKS_REPLY_MAX / BLOCK_BYTES };
 
 /* How a root waits for the next request after a small write; see fuse.c. */
 typedef struct spinning {
@@ -469,6 +469,8 @@ void blocks_drop_consumed (vroot *in);
 
 /* Return true if the next blocks of a file should not be cached. */
 bool bypass_applies (const vroot *in, const node *file);
+/* Return how many of them to fetch at once, which is at least one. */
+uint64_t bypass_count_room (const vroot *in);
 /* Note that bytes of a file were fetched, or that a block of it was in the cache. */
 void bypass_note_fetch (const vroot *in, const node *file, uint64_t size, uint64_t took_ns);
 void bypass_note_hit (const vroot *in, const node *file);
