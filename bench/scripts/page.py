@@ -70,7 +70,7 @@ SECTIONS = {
     'faults-Dask': Section(3, 110),
     'compile': Section(3, 100),
     'sort': Section(3, 70),
-    'kernels': Section(5, 100),
+    'kernels': Section(5, 200),
     'startup': Section(11, 20, 'startup --local 4'),
     'memory': Section(3, 60, 'memory --seconds 2', '--seconds 1'),
     'metg': Section(3, 70, 'metg --hosts 2 --work 4096,1024,256,128,64,32,16', '--work 256,32'),
