@@ -15,14 +15,14 @@ import harness
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / 'tools/python'))
-from peerexecutor import PeerExecutor, chains, current_executor, server, spares, window  # noqa: E402
+from peerexecutor import PeerExecutor, chains, current_executor, spares, window  # noqa: E402
 
 T, MB = harness.TIMEOUT_S, 1 << 20
 kept = []
 
 
 def ignore_time():
-    server.CHAIN_S = math.inf
+    chains.CHAIN_S = math.inf
 
 
 def open_executor(build, *options, **keywords):
@@ -152,6 +152,14 @@ def test_a_chain_survives_a_crash_of_its_batch(executor, scratch):
 def test_a_call_in_a_chain_can_have_subtasks(executor, scratch):
     future, _ = run_chain(executor, scratch, numpy.zeros(MB), [increment, increment_in_subtask, increment, increment])
     assert future.result(T)[0] == 4
+
+
+@pytest.mark.parametrize('size, n_batches', [(MB, 4), (64 * MB, 1)])
+def test_a_chain_of_large_results_has_longer_batches(executor, scratch, monkeypatch, size, n_batches):
+    monkeypatch.setattr(chains, 'CHAIN_S', 0.2)
+    monkeypatch.setattr(window.Window, 'expect', lambda *_: 0.15)
+    future, n_answers = run_chain(executor, scratch, numpy.zeros(size, 'u1'), [increment] * 4)
+    assert (future.result(T)[0], n_answers) == (4, n_batches)
 
 
 def test_a_worker_may_end_a_chain_after_any_call(build, scratch, monkeypatch):

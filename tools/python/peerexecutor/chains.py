@@ -10,6 +10,7 @@ import sys
 import weakref
 from typing import TYPE_CHECKING, Any, Callable, Optional
 
+from .messages import REFERENCE
 from .pickles import dumps, loads
 from .settings import DEFAULTS
 from .window import SMALL, Window
@@ -18,7 +19,14 @@ if TYPE_CHECKING:
     from .calls import Call
 
 CHAIN_S, CHAIN_MAX = 0.2, 128  # the run time and the calls of one batch
+S_PER_BYTE, EXTRA_S_MAX = 20e-9, 2  # ten times what it takes to store a result, to checksum it and to load it
 count_references: Callable[[object], int] = getattr(sys, 'getrefcount', lambda _: 0)  # includes its own argument
+
+
+def limit_for(size: int) -> float:
+    """Return how long a batch may run if its results have this size. The end of a batch is expensive for a large
+    result. That cost also counts as run time, so under a fixed limit such calls would never seem short enough."""
+    return CHAIN_S + min(size * S_PER_BYTE, EXTRA_S_MAX)
 
 
 # ---- at the submitter ----
@@ -50,9 +58,11 @@ def extend(batch: list['Call'], window: Window, start: Callable[['Call'], bool])
     `start` returns False for a call that was cancelled."""
     first = batch[0]
     seconds = window.expect(first.kind)
+    limit = limit_for(max((REFERENCE.unpack(handle.value.reference)[0] for handle in first.arguments
+                           if handle.value.reference), default=0))
     while is_plain(first) and len(batch) < CHAIN_MAX and (consumer := find_consumer(batch[-1])):
         seconds += window.expect(consumer.kind)
-        if seconds > CHAIN_S or not start(consumer):
+        if seconds > limit or not start(consumer):
             return
         batch[-1].value.waiters = batch[-1].value.consumer = None
         consumer.n_awaited, consumer.weight, consumer.chain_inputs = 0, 0, first.arguments
@@ -61,9 +71,13 @@ def extend(batch: list['Call'], window: Window, start: Callable[['Call'], bool])
 
 # ---- in the worker ----
 
+def is_array(value: Any) -> bool:
+    return type(value) is getattr(sys.modules.get('numpy'), 'ndarray', None)
+
+
 def is_private_array(held: list[Any]) -> bool:
     """Return whether only this list refers to its item, and whether that is an array which equals its own copy."""
-    if type(held[0]) is not getattr(sys.modules.get('numpy'), 'ndarray', None) or held[0].dtype.hasobject:
+    if not is_array(held[0]) or held[0].dtype.hasobject:
         return False
     return held[0].flags.owndata and held[0].flags.forc and count_references(held[0]) == 2 and \
         not weakref.getweakrefcount(held[0])

@@ -24,7 +24,7 @@ import time
 from typing import Any, NamedTuple, NoReturn, Optional
 
 from . import store
-from .chains import CHAIN_S
+from .chains import is_array, limit_for
 from .cleanup import exit_worker, flush_files
 from .context import Context, Origin, find_origin, start_afresh
 from .interpreter import SWITCHED, read_settings, write_settings
@@ -172,9 +172,9 @@ class Server:
         """Return whether the next call of the batch needs the result of the last one that was read."""
         return bool(self.batch) and PASSED in self.batch[0].details.inputs
 
-    def may_pass_on(self) -> bool:
-        return self.is_chained() and time.monotonic() - self.batch_at < CHAIN_S and not self.calls_max and \
-            not self.result_max
+    def may_pass_on(self, result: Any) -> bool:
+        return self.is_chained() and not self.calls_max and not self.result_max and \
+            time.monotonic() - self.batch_at < limit_for(result.nbytes if is_array(result) else 0)
 
     def measure(self, now: float) -> tuple[float, int]:
         """Return the CPU time since the last measurement, and the peak memory of this worker or a child in KiB."""

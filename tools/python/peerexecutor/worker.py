@@ -289,7 +289,7 @@ class Worker(Server):
             held = [function(*arguments, **keywords)]
             if frame.subtasks:
                 frame.subtasks.join()
-            elif self.may_pass_on():
+            elif self.may_pass_on(held[0]):
                 del arguments, keywords
                 frame.call = None
                 take, size = chains.pass_on(held)
