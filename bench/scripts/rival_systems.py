@@ -11,6 +11,7 @@ import importlib
 import os
 import pathlib
 import signal
+import ssl
 import subprocess
 import sys
 import time
@@ -26,7 +27,6 @@ import harness  # noqa: E402
 from peerexecutor import PeerExecutor, current_executor  # noqa: E402
 
 VALUE_BYTES, DEPTH, RAY_DEPTH, GIVE_UP_S = 50_000_000, 9, 5, 60
-TLS_BATCH = 10  # arrays that Dask scatters at once
 NEAR = '10.9.0.40'
 FILTER = 'tr a b <{} >{}.out'
 
@@ -126,24 +126,22 @@ def ours(build: pathlib.Path, scratch: pathlib.Path, far: Any) -> Iterator[Syste
 
 @contextlib.contextmanager
 def dask(_: pathlib.Path, scratch: pathlib.Path, far: Any, encrypts: bool = False) -> Iterator[System]:
+    """With TLS 1.3, the client often loses the connection to its scheduler."""
     isolate()
     distributed, (key, certificate) = importlib.import_module('distributed'), certify(scratch, far)
     address = f'{"tls" if encrypts else "tcp"}://{NEAR}:8786'
     options = ['--no-dashboard'] + encrypts * ['--protocol', 'tls', '--tls-ca-file', certificate,
                                                '--tls-cert', certificate, '--tls-key', key]
     security = distributed.Security(tls_ca_file=certificate, tls_client_cert=certificate, tls_client_key=key,
-                                    require_encryption=True) if encrypts else None
+                                    require_encryption=True, tls_max_version=ssl.TLSVersion.TLSv1_2) if encrypts else None
     with started(sys.executable, '-m', 'distributed.cli.dask_scheduler', '--host', NEAR, *options), \
             started(sys.executable, '-m', 'distributed.cli.dask_worker', address, '--host', far.address,
                     '--nworkers', 2, '--nthreads', 1, '--local-directory', scratch, *options, host=far), \
             distributed.Client(address, timeout=GIVE_UP_S, security=security) as client:
         def map_calls(function: Callable[[Any], Any], items: list[Any]) -> list[Any]:
-            """Arrays go directly to the workers, as Dask advises. In the task graph, they take longer. With TLS, the
-            client loses its connection to the scheduler if it scatters all arrays at once."""
+            """Arrays go directly to the workers, as Dask advises. In the task graph, they take longer."""
             if hasattr(items[0], 'nbytes'):
-                size = TLS_BATCH if encrypts else len(items)
-                items = [future for first in range(0, len(items), size)
-                         for future in client.scatter(items[first:first + size], direct=True, hash=False)]
+                items = client.scatter(items, direct=True, hash=False)
             return client.gather(client.map(function, items, pure=False))
 
         client.wait_for_workers(2)
