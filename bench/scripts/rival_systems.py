@@ -133,7 +133,8 @@ def dask(_: pathlib.Path, scratch: pathlib.Path, far: Any, encrypts: bool = Fals
     options = ['--no-dashboard'] + encrypts * ['--protocol', 'tls', '--tls-ca-file', certificate,
                                                '--tls-cert', certificate, '--tls-key', key]
     security = distributed.Security(tls_ca_file=certificate, tls_client_cert=certificate, tls_client_key=key,
-                                    require_encryption=True, tls_max_version=ssl.TLSVersion.TLSv1_2) if encrypts else None
+                                    tls_max_version=ssl.TLSVersion.TLSv1_2,
+                                    require_encryption=True) if encrypts else None
     with started(sys.executable, '-m', 'distributed.cli.dask_scheduler', '--host', NEAR, *options), \
             started(sys.executable, '-m', 'distributed.cli.dask_worker', address, '--host', far.address,
                     '--nworkers', 2, '--nthreads', 1, '--local-directory', scratch, *options, host=far), \
