@@ -208,6 +208,8 @@ if host_machine.cpu_family() == 'x86_64'
   test('cluster-loop-levels', pytest, args: files('monitoring/test_loop_levels.py'), protocol: 'tap', suite: 'cluster', timeout: 200,
     depends: [peerd, peer_top, px_exec, px_program, executable('loop-levels', 'programs/loop_levels.c', dependencies: peerexec_dep)])
   iterates = executable('iterates', 'programs/iterates.c', dependencies: [peerexec_dep, thread_dep])
+  test('cluster-features', pytest, args: files('failover/test_features.py'), protocol: 'tap', suite: 'cluster', timeout: 300,
+    depends: cluster_fixture_needs + [iterates])
   test('cluster-snapshot-memory', pytest, args: files('library/test_snapshot_memory.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, px_program, iterates])
   cluster_loop_threads = {'protocol': 'tap', 'suite': 'cluster', 'timeout': 400, 'depends': [peerd, px_exec, px_program, peerexec_shared,
