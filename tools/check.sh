@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds peerexec and runs its tests:
 #
-#     sh tools/check.sh                  the quick check: the tests of tests/quick.txt, which cover every feature
+#     sh tools/check.sh                  the quick check: the tests of tests/quick.txt, a sample of each part
 #     sh tools/check.sh gate lint        what CI adds to the quick check: the tests of tests/gate.txt, and the linters
 #     sh tools/check.sh all              every stage below, and so every test except those of "machines"
 #     sh tools/check.sh resume           the stages below that have not passed since the last "all" began

@@ -33,10 +33,10 @@ static const option_entry common[] = {
         "slots", AT (slots), "N", 1, 1024,
         "slots of the local peer, except in one-slot measurements (default: the number of CPUs)")},
     {FLAG ("executors", AT (executors),
-           "run the local peer's tasks in separate executor processes, as peerd does, instead of "
+           "run the local peer's tasks in separate task processes, as peerd does, instead of "
            "inside this process")},
     {FLAG ("in-process", AT (in_process),
-           "make the other peers run tasks inside peerd itself, instead of in separate executor "
+           "make the other peers run tasks inside peerd itself, instead of in separate task "
            "processes")},
     {FLAG ("no-key", AT (no_key),
            "start the other peers without a key, so that nothing is encrypted")},

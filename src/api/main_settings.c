@@ -29,7 +29,7 @@ static const struct {
 #define NUMBER(unit_, min_, max_) .unit = unit_, .min = min_, .max = max_
     [HELP] = {OPTION ("--px-help", "", "list these options")},
     [BAR] = {OPTION ("--px-bar", "", "show the progress of jobs on standard error")},
-    [REPORT] = {OPTION ("--px-report", "", "print the overhead and each loop's worker limit")},
+    [REPORT] = {OPTION ("--px-report", "", "print where the work ran, and the overhead")},
     [TUNE] = {OPTION ("--px-tune", "", "tune each loop's worker limit over repeated runs")},
     [PROFILE] = {OPTION ("--px-profile", "FILE", "use this tuning profile; 'none' = no profile")},
     [NO_LEARN] = {OPTION ("--px-no-learn", "", "neither use nor save task costs of earlier runs")},

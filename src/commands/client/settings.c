@@ -163,7 +163,7 @@ static const option_entry ENTRIES[] = {
     {LIST ("return", AT (returns), "NAME",
            "copy back only the files that match NAME, such as '{.}.*' (repeatable)")},
     {LIST ("live", AT (live), "NAME",
-           "copy back the files that match NAME, such as logs and checkpoints, while a remote "
+           "copy back the files that match NAME, such as logs and restart files, while a remote "
            "command is still running (repeatable)")},
     {LIST ("env", AT (environment), "NAME",
            "send this environment variable to remote hosts even if it looks like a secret; _ sends "
