@@ -32,7 +32,7 @@ extern "C" {
  *  `--px-job-name NAME` names the program's jobs for monitors.
  *  Units:     Returns the exit code of `run`, except in these cases. It returns 1 if the peer cannot be opened, 2 for
  *             an invalid option, and 5 if --px-want is not met. It returns 6 if `run` returned 0 but --px-verify found
- *             an impure task. docs/guides/purity.md has the exit codes of --px-try.
+ *             an impure task. docs/reference/purity.md has the exit codes of --px-try.
  *  Threads:   Call it from the program's main thread. px_main () handles SIGTERM and SIGINT while it serves. While it
  *             serves or `run` has jobs, it also handles SIGSEGV to name a task that overflows its stack, unless the
  *             program has its own handler. A parallel loop installs such a handler for good.

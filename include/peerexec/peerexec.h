@@ -9,16 +9,19 @@
  *     {
  *         return n < 2 ? n : fib (n - 1) + fib (n - 2);
  *     }
- *     PX_FUNCTION (fib, long, long)
  *
- *     static int run (px_peer *peer, int argc, char **argv)
+ *     static void fill (size_t i, void *found)
  *     {
- *         long n[] = {38, 39, 40, 41}, found[4];
- *         PX_TRY (PX_MAP (peer, fib, n, 4, found));
- *         printf ("%ld %ld %ld %ld\n", found[0], found[1], found[2], found[3]);
- *         return 0;
+ *         ((long *)found)[i] = fib (38 + (long)i);
  *     }
- *     PX_PROGRAM ("first", run)
+ *
+ *     int main (int argc, char **argv)
+ *     {
+ *         px_start (&argc, &argv);
+ *         long found[4];
+ *         PX_TRY (px_parallel_for (0, 4, fill, found, PX_WRITES (found)));
+ *         printf ("%ld %ld %ld %ld\n", found[0], found[1], found[2], found[3]);
+ *     }
  *
  *     cc first.c $(pkg-config --cflags --libs peerexec) && ./a.out
  *

@@ -16,8 +16,8 @@
  * overwrites the array that refers to it.
  *
  * The library records the lineage of each result: the function and input that produced it. If a host is lost, the
- * library uses the lineage to recompute that host's results. docs/guides/data.md has complete programs and all
- * rules. */
+ * library uses the lineage to recompute that host's results. docs/guides/data.md has a complete program, and
+ * docs/reference/data.md all rules. */
 #ifndef PEEREXEC_STEPS_H
 #define PEEREXEC_STEPS_H
 

@@ -1,7 +1,7 @@
 """Make a wheel or an sdist of tools/python/peerexecutor, with the tools of peerexec (PEP 517).
 
 A new virtual environment has no tool that makes wheels, and hosts of a cluster often have no index to get one from.
-docs/guides/install.md describes the settings: tools, setup-args and build-dir.
+docs/reference/building.md describes the settings: tools, setup-args and build-dir.
 
     backend.py wheel DIRECTORY BUNDLE_DIRECTORY      makes a wheel that contains the unpacked bundle
     backend.py sdist DIRECTORY"""

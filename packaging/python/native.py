@@ -72,7 +72,7 @@ def run(*command: object) -> None:
     words = list(map(str, command))
     if subprocess.run(words, env=outside_pip(), check=False).returncode:
         sys.exit(f'peerexecutor: cannot build the tools of peerexec: "{shlex.join(words)}" has failed; see above. '
-                 'docs/guides/install.md lists the oldest versions of the dependencies that work.')
+                 'docs/reference/building.md lists the oldest versions of the dependencies that work.')
 
 
 def name_package(library: str) -> str:

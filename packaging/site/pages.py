@@ -1,7 +1,8 @@
 """Collects the pages of the site: docs/README.md, and everything that links lead to from there.
 
-The lists of docs/README.md are the navigation, and their bold words are keywords for the search. A link that leaves
-docs/ leads to a copy of its target under repository/, and a link to a public header leads to a page made by api.py."""
+The lists of docs/README.md and docs/development.md are the navigation, and their bold words are keywords for the
+search. A link that leaves docs/ leads to a copy of its target under repository/, and a link to a public header leads to
+a page made by api.py."""
 
 import os
 import pathlib
@@ -13,7 +14,7 @@ import api
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 DOCS, HEADERS = ROOT / 'docs', ROOT / 'include/peerexec'
-INDEX = DOCS / 'README.md'
+INDEX, CONTRIBUTORS_INDEX = DOCS / 'README.md', ROOT / 'docs/development.md'
 IMAGES = ('.png', '.svg')
 LANGUAGES = {'.c': 'c', '.h': 'c', '.cpp': 'cpp', '.hpp': 'cpp', '.py': 'python', '.sh': 'sh'}
 FENCE_OR_COMMENT = re.compile(r'(^ *(`{3,}).*?^ *\2$|^<!--.*?-->$)', re.M | re.S)
@@ -74,16 +75,20 @@ def convert(source: pathlib.Path, targets: list[pathlib.Path], faults: list[str]
     return ''.join(text + block for text, block in zip(prose, blocks + ['']))
 
 
+def index_text() -> str:
+    return '\n'.join(path.read_text(encoding='utf-8') for path in (INDEX, CONTRIBUTORS_INDEX))
+
+
 def keywords() -> dict[str, list[str]]:
     """Return the keywords of each page that docs/README.md lists."""
     return {place_of(target_of(INDEX, link)): re.findall(r'\*\*(.+?)\*\*', ' '.join(text.split()))
-            for _, _, link, text in ENTRY.findall(INDEX.read_text(encoding='utf-8'))}
+            for _, _, link, text in ENTRY.findall(index_text())}
 
 
 def navigation() -> list[dict[str, Any]]:
     """Return a section for each heading of docs/README.md, and a subsection for each nested list."""
     sections: list[dict[str, Any]] = [{'Overview': 'README.md'}]
-    parts = re.split(r'^## (.*)', INDEX.read_text(encoding='utf-8'), flags=re.M)
+    parts = re.split(r'^## (.*)', index_text(), flags=re.M)
     for heading, text in zip(parts[1::2], parts[2::2]):
         groups: list[list[dict[str, str]]] = []
         for indent, title, link, _ in ENTRY.findall(text):

@@ -300,7 +300,7 @@ typedef struct pxi_exceptions {
 
 /* Data that the C and C++ runtimes keep for each thread, and that tasks expect to be their own: errno, and the
  * exceptions that are being handled. A task takes it along when it leaves its thread. Everything else of a thread stays
- * there, as docs/guides/purity.md says. */
+ * there, as docs/reference/purity.md says. */
 typedef struct pxi_own {
     pxi_exceptions exceptions;
     int error;

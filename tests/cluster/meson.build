@@ -64,12 +64,13 @@ manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', '
 foreach directory, names : {
   'tutorials': ['commands', 'python', 'c', 'cpp'],
   'guides': ['benchmarking', 'builds', 'cache', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys', 'learning',
-    'long-commands', 'long-jobs', 'loop-libraries', 'loop-outputs', 'loops', 'nested-loops', 'memoization', 'monitoring', 'network', 'porting', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
+    'long-commands', 'long-jobs', 'loops', 'nested-loops', 'memoization', 'monitoring', 'network', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
   'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems',
     'system-software'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'loop-items', 'options', 'python',
-    'python-state'],
+    'python-state', 'building', 'commands', 'copy-mode', 'cpp', 'data', 'embedding', 'files', 'jobs', 'kernels', 'loop-libraries', 'loop-outputs',
+    'monitoring', 'nested-loops', 'purity', 'python-calls', 'scheduling', 'tasks', 'tuning'],
   'coming-from': ['README', 'dask', 'gnu-parallel', 'multiprocessing', 'openmp', 'ray'],
 }
   foreach name : names

@@ -9,8 +9,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'tests/lib'))
 from harness import Tap, run  # noqa: E402
 
-PATH = pathlib.Path('docs/protocol.md')
-INDEX = f'# Manual\n\n## Guides\n\n- [Page]({PATH.name})\n'
+PATH, SECOND_INDEX = pathlib.Path('docs/protocol.md'), pathlib.Path('docs/development.md')
+INDEXES = {'docs/README.md': f'# Manual\n\n## For contributors\n\n- [Development]({SECOND_INDEX.name})\n',
+           SECOND_INDEX: f'# Development\n\n## Pages\n\n- [Page]({PATH.name})\n'}
 PAGE = '# Page\n\n## C++: `px::map ()` and `--a_b <T>`\n\n## Limits\n\n## Limits\n\n'
 # what is tested, the end of the page, a further file, the message
 CASES = [
@@ -29,7 +30,8 @@ def builds(root):
         (root / directory).mkdir()
     for name in ('tools/manual.sh', 'tools/install-deps.sh'):
         shutil.copy(ROOT / name, root / name)
-    (root / 'docs/README.md').write_text(INDEX)
+    for name, text in INDEXES.items():
+        (root / name).write_text(text)
     for what, end, further, message in CASES:
         (root / PATH).write_text(PAGE + end)
         if further:

@@ -29,20 +29,20 @@ CLAIMS = [
     ('docs/concepts/fault-tolerance.md', 'killed after {} s', 'src/agent/jobs.c', 'STOP_NS', SECOND),
     ('docs/concepts/fault-tolerance.md', 'waiting work within {} s', 'src/sim/sweep.c', 'IDLE_NS', SECOND),
     ('docs/guides/data.md', 'is limited to [{} MiB]', LIMITS, 'PXI_SIZE_MAX_DEFAULT', MIB),
-    ('docs/guides/data.md', 'keeps up to {} GiB of resident results in memory', LIMITS, 'PXI_DATA_BYTES', GIB),
-    ('docs/guides/data.md', 'at most {} results', LIMITS, 'PXI_DATA_MAX', 1),
-    ('docs/guides/network.md', 'results of {} MiB at most', LIMITS, 'PXI_SIZE_MAX_DEFAULT', MIB),
+    ('docs/reference/data.md', 'keeps up to {} GiB of resident results in memory', LIMITS, 'PXI_DATA_BYTES', GIB),
+    ('docs/reference/data.md', 'at most {} results', LIMITS, 'PXI_DATA_MAX', 1),
+    ('docs/reference/daemon.md', 'results of {} MiB at most', LIMITS, 'PXI_SIZE_MAX_DEFAULT', MIB),
     ('docs/protocol.md', 'all others up to {}', LIMITS, 'PXI_VIEW_MAX', 1),
     ('docs/guides/memoization.md', 'by default {} MiB', LIMITS, 'PXI_KNOWN_BYTES', MIB),
     ('docs/guides/memoization.md', 'by default {} GiB', 'src/api/peer.c', 'KEEP_SIZE', GIB),
-    ('docs/guides/memoization.md', 'hangs for {} s', 'src/agent/recall.c', 'LATE_NS', SECOND),
-    ('docs/guides/long-jobs.md', 'took {} ms or more', 'src/exec/keep.c', 'WORTH_NS', MS),
-    ('docs/guides/long-jobs.md', 'up to {} KiB | in memory', LIMITS, 'PXI_OUTCOME_SMALL_BYTES', 1 << 10),
-    ('docs/guides/long-jobs.md', 'on disk | {} GiB', LIMITS, 'PXI_OUTCOMES_BYTES', GIB),
-    ('docs/guides/long-jobs.md', 'in memory | {} results', LIMITS, 'PXI_OUTCOMES_MAX', 1),
-    ('docs/guides/long-jobs.md', 'keeps up to {} MiB', LIMITS, 'PXI_OUTCOMES_MEMORY_BYTES', MIB),
-    ('docs/guides/tasks.md', 'up to {} names', 'src/base/best.h', 'PXI_BESTS_MAX', 1),
-    ('docs/guides/tuning.md', 'begins at {}', 'src/api/peer.c', 'BRANCH_NUMBER', 1),
+    ('docs/reference/tasks.md', 'hangs for {} s', 'src/agent/recall.c', 'LATE_NS', SECOND),
+    ('docs/reference/jobs.md', 'took {} ms or more', 'src/exec/keep.c', 'WORTH_NS', MS),
+    ('docs/reference/jobs.md', 'up to {} KiB | in memory', LIMITS, 'PXI_OUTCOME_SMALL_BYTES', 1 << 10),
+    ('docs/reference/jobs.md', 'on disk | {} GiB', LIMITS, 'PXI_OUTCOMES_BYTES', GIB),
+    ('docs/reference/jobs.md', 'in memory | {} results', LIMITS, 'PXI_OUTCOMES_MAX', 1),
+    ('docs/reference/jobs.md', 'keeps up to {} MiB', LIMITS, 'PXI_OUTCOMES_MEMORY_BYTES', MIB),
+    ('docs/reference/tasks.md', 'up to {} names', 'src/base/best.h', 'PXI_BESTS_MAX', 1),
+    ('docs/reference/tuning.md', 'begins at {}', 'src/api/peer.c', 'BRANCH_NUMBER', 1),
     ('docs/guides/long-jobs.md', 'together are limited to {} MiB', 'src/commands/protocol/detached.h',
      'DETACHED_SIZE_MAX', MIB),
     ('docs/reference/limits.md', 'other peers that one peer knows | {} |', LIMITS, 'PXI_VIEW_MAX', 1),
@@ -276,10 +276,31 @@ def examples_are_tested(project):
         yield f'tests/cluster/meson.build names {page}, which is not there'
 
 
+def features_have_pages_and_tests(project):
+    page = 'docs/concepts/features.md'
+    rows = re.findall(r'^\| [a-z ]+ \|(.*)\|$', project.read(page), re.M)
+    if not rows:
+        yield f'{page} has no table'
+    for cell in {cell.strip() for row in rows for cell in row.split('|')} - {'no'}:
+        found = re.fullmatch(r'\[yes.*\]\(.+\) <!-- (?:(\w+)\.)?(\w+) -->', cell)
+        if not found:
+            yield f'{page}: {cell} needs a link, and a comment that names its test'
+        elif (f'Test ({found[1]}, {found[2]})' if found[1] else f'def {found[2]}(') not in project.text:
+            yield f'{page}: no test {found[2]}'
+
+
+def directories_are_on_the_map(project):
+    named = set(re.findall(r'^\| `([\w/-]+)/` \|.*\| `[\w/.-]+` \|$', project.read('src/README.md'), re.M))
+    for directory in {path.parent for path in project.source.glob('src/**/*.c')}:
+        if (name := str(directory.relative_to(project.source / 'src'))) not in named:
+            yield f'src/README.md names no entry file for {name}/'
+
+
 CHECKS = [files_exist, links_lead_somewhere, tests_exist, constants_exist, constants_have_their_values, checkers_exist,
           mutants_exist, options_exist, names_in_the_source_exist, comments_cite_what_is_there, commands_exist,
           numbers_are_those_of_the_code, headlines_are_those_of_the_measurements,
-          messages_are_those_of_the_code, examples_are_tested]
+          messages_are_those_of_the_code, examples_are_tested, features_have_pages_and_tests,
+          directories_are_on_the_map]
 
 
 def main():

@@ -1,4 +1,4 @@
-/* snapshot/payoff: the thresholds that docs/guides/loops.md states, and the bounds of a chunk. */
+/* snapshot/payoff: the thresholds that docs/reference/loops.md states, and the bounds of a chunk. */
 #include <criterion/criterion.h>
 
 #include "snapshot/payoff.h"

@@ -1,4 +1,4 @@
-/* Export lists as text: the default one, and the one that the user saves (docs/concepts/exports.md). */
+/* Export lists as text: the default one, and the one that the user saves (docs/reference/exports.md). */
 #ifndef PXI_COMMANDS_FILES_LISTS_H
 #define PXI_COMMANDS_FILES_LISTS_H
 

@@ -2,7 +2,7 @@
 
     python_cpython.py BUILD_DIRECTORY [timed]      writes TAP; `timed` adds those that need an idle machine
 
-docs/guides/python.md has the differences that this file allows."""
+docs/reference/python-calls.md has the differences that this file allows."""
 
 import gc
 import os

@@ -8,7 +8,7 @@ import pytest
 
 import harness
 
-PAGE = pathlib.Path(__file__).resolve().parents[3] / 'docs/guides/commands.md'
+PAGE = pathlib.Path(__file__).resolve().parents[3] / 'docs/reference/commands.md'
 
 
 @pytest.mark.skipif(not shutil.which('Rscript'), reason='not installed: R')
