@@ -10,7 +10,7 @@ import sys
 import weakref
 from typing import TYPE_CHECKING, Any, Callable, Optional
 
-from .messages import REFERENCE
+from .messages import size_of
 from .pickles import dumps, loads
 from .settings import DEFAULTS
 from .window import SMALL, Window
@@ -58,8 +58,8 @@ def extend(batch: list['Call'], window: Window, start: Callable[['Call'], bool])
     `start` returns False for a call that was cancelled."""
     first = batch[0]
     seconds = window.expect(first.kind)
-    limit = limit_for(max((REFERENCE.unpack(handle.value.reference)[0] for handle in first.arguments
-                           if handle.value.reference), default=0))
+    limit = limit_for(max((size_of(handle.value.reference) for handle in first.arguments if handle.value.reference),
+                          default=0))
     while is_plain(first) and len(batch) < CHAIN_MAX and (consumer := find_consumer(batch[-1])):
         seconds += window.expect(consumer.kind)
         if seconds > limit or not start(consumer):

@@ -162,6 +162,11 @@ def with_trace(error: BaseException, trace: str) -> BaseException:
     return error
 
 
+def size_of(reference: bytes) -> int:
+    """Return the size of a value, which is 0 until it is published."""
+    return int(REFERENCE.unpack(reference)[0])
+
+
 def name_of(reference: bytes) -> str:
     """Return the name of a value's file in a store."""
     return f'{REFERENCE.unpack(reference)[1]:016x}'

@@ -20,7 +20,7 @@ from .lanes import Lane
 from .loop import Loop
 from .memmaps import find_change
 from .memo import Memo
-from .messages import NO_VALUE, NOBODY, PASSED, REFERENCE, Answer, InputLost, Status
+from .messages import NO_VALUE, NOBODY, PASSED, Answer, InputLost, Status, size_of
 from .protocol import ONLY_CALL
 from .releases import Releases
 from .settings import DEFAULTS
@@ -331,7 +331,7 @@ class Scheduler:
         elif answer.reference == NO_VALUE:
             if not trace or not (self.moves(call, lane, answer) or self.retries(call)):
                 self.finish(call, answer.pickle, trace, None, answer)
-        elif not REFERENCE.unpack(answer.reference)[0]:
+        elif not size_of(answer.reference):
             self.finish(call, None, error=OSError(f'{answer.host} could not store the result of this call: check '
                                                   'the free memory and disk space of that host'))
         elif call.is_cancelled:

@@ -12,7 +12,7 @@ from typing import Optional, Protocol
 from .blobs import Reduced, load_whole
 from .calls import Call
 from .loop import Loop
-from .messages import ALL, ANY, REFERENCE, Resumption, Subtask, Suspension
+from .messages import ALL, ANY, Resumption, Subtask, Suspension, size_of
 from .paths import merge
 from .spool import LARGE, Spool
 from .values import Handle, SpoolShelf, Value, Values
@@ -55,7 +55,7 @@ class Child:
         """Return whether the outcome is sent before the parent asks for it."""
         value = self.handle and self.handle.value
         return bool(value and (self.is_wanted or value.data is not None or value.has_failed() or
-                               value.reference and REFERENCE.unpack(value.reference)[0] < LARGE))
+                               value.reference and size_of(value.reference) < LARGE))
 
 
 class Children:

@@ -20,8 +20,8 @@ from .blobs import has_parts
 from .hosts import Hosts, describe
 from .lineage import Lineage
 from .loop import Loop
-from .messages import (DROPS, IS_ANCHORED, NO_VALUE, PASSED, REFERENCE, TASK, Answer, Input, InputLost, Raised, Stored,
-                       name_of)
+from .messages import (DROPS, IS_ANCHORED, NO_VALUE, PASSED, TASK, Answer, Input, InputLost, Raised, Stored, name_of,
+                       size_of)
 from .pickles import Part, Pickled, checksum_of, dumps
 from .protocol import LOST, NO_OPTIONS, SUCCEEDED
 from .spool import LARGE, Shared, Spool, remove
@@ -210,7 +210,7 @@ class Values:
         self.large.add(value)
         handle = value.handle()
         self.release(value)
-        if handle and value.weight > 2 * REFERENCE.unpack(value.reference)[0] and not call.is_wanted:
+        if handle and value.weight > 2 * size_of(value.reference) and not call.is_wanted:
             value.await_(functools.partial(self.cut, handle))
             return self.fetch(value)
         self.wake(value)
@@ -219,7 +219,7 @@ class Values:
         """Return a blob that a suspended call has left on its host."""
         handle = Handle(value := Value())
         value.is_pending, value.host = False, answer.host
-        if REFERENCE.unpack(reference)[0]:  # otherwise it could not be published, and counts as lost
+        if size_of(reference):  # otherwise it could not be published, and counts as lost
             value.reference = reference
             self.add_place(value, runner, answer.worker)
             self.release(value)
