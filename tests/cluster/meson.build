@@ -66,7 +66,7 @@ foreach directory, names : {
   'guides': ['benchmarking', 'builds', 'cache', 'commands', 'containers', 'cpp', 'data', 'debugging', 'embedding', 'gpus', 'hosts', 'install', 'keys', 'learning',
     'long-commands', 'long-jobs', 'loops', 'nested-loops', 'memoization', 'monitoring', 'network', 'purity', 'python', 'sandbox', 'service', 'sharing', 'slurm', 'ssh', 'tasks',
     'troubleshooting', 'tuning'],
-  'concepts': ['cost-model', 'exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems',
+  'concepts': ['exports', 'fault-tolerance', 'files', 'scheduling', 'security', 'shared-file-systems',
     'system-software'],
   'reference': ['api', 'compatibility', 'configuration', 'driver', 'glossary', 'http-api', 'limits', 'loop-items', 'options', 'python',
     'python-state', 'building', 'commands', 'copy-mode', 'cpp', 'data', 'embedding', 'files', 'jobs', 'kernels', 'loop-libraries', 'loop-outputs',
