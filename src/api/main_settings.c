@@ -50,7 +50,7 @@ static const struct {
     [LAUNCHER] = {OPTION ("--px-launcher", "COMMAND",
                           "use COMMAND in place of ssh; {} is the host")},
     [NOT_HERE] = {OPTION ("--px-not-here", "",
-                          "run subtasks only on other peers (local or remote)")},
+                          "use only other peers, unless a loop needs this one")},
     [NO_SNAPSHOT] = {OPTION ("--px-no-snapshot", "",
                              "run parallel loops locally, so no memory is shipped")},
     [NEST_LOOPS] = {OPTION ("--px-nest-loops", "", "also run nested parallel loops in parallel")},
