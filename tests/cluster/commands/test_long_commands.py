@@ -151,6 +151,16 @@ def test_a_live_log_grows_in_place_while_other_files_wait_for_the_commit(site):
     (['new/*.log'], ['mkdir new; echo 1 > new/a.log; echo > new/r', 'rm new/a.log; echo 2 > new/b.log', 'ls new > n']),
     (['saved'], ['mkdir t; echo 1 > t/a; mv t saved', 'mkdir t; echo 2 > t/b; mv saved o; mv t saved; rm -r o', ':']),
     (['big', 'old'], ['seq 2000000 > big; ln -s big link', 'seq 2000000 >> old; seq 5 300000 > big', 'wc old > sum']),
+    (['new'], ['echo 1 > new', 'ln -f old new', 'cat old > copy; rm old', 'cat new >> copy']),
+    (['new'], ['ln old new', 'mv new t; mv t new; rm old', 'mkdir old; cat new > copy']),
+    (['old'], ['ln old backup; chmod 600 old', 'echo 1 > t; mv t old', 'cat backup old > copy']),
+    (['linked'], ['echo 1 >> linked', 'cat twin > copy; echo 2 >> linked', 'cat twin >> copy']),
+    (['linked'], ['test -s twin; echo 1 >> linked', 'echo 2 >> linked', 'cat twin > copy']),
+    (['linked'], ['test -s twin; echo 1 >> linked; rm linked', 'cat twin > copy']),
+    (['linked'], ['ls -l deep > /dev/null; echo 1 > t; mv t linked', 'cat twin linked > copy']),
+    (['linked'], ['test -s twin; echo 1 > t; mv t linked', 'cat twin linked > copy']),
+    (['linked'], ['echo 1 >> linked', 'rm linked', 'echo 2 >> twin; cat twin > copy']),
+    (['new'], ['echo 1 > new; flock -s new true', 'echo 2 > t; mv t new', 'echo 3 >> new']),
     (['deep'], ['mv deep/er deep/moved', 'cat deep/moved/file > deep/copy', 'cat deep/moved/other > copy']),
 ])
 def test_live_files_follow_a_local_run_step_by_step(site, scratch, patterns, steps, options):
@@ -162,8 +172,10 @@ def test_live_files_follow_a_local_run_step_by_step(site, scratch, patterns, ste
     (local := scratch / 'local').mkdir()
     for directory in local, site.project:
         (directory / 'deep/er').mkdir(parents=True)
-        for name in 'old', 'deep/er/file', 'deep/er/other':
+        for name in 'old', 'linked', 'deep/er/file', 'deep/er/other':
             (directory / name).write_text(f'{name} of an earlier run\n')
+        for name in 'twin', 'deep/triplet':
+            (directory / name).hardlink_to(directory / 'linked')
     gates = [site.gate() for _ in steps]
     run = site.start(*options, *[f'--live={each}' for each in patterns], '-N0', '--',
                      'set -e' + ''.join(f'; {step}; {wait}' for step, (wait, _) in zip(steps, gates)), ':::', 'x')

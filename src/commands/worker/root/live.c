@@ -5,6 +5,8 @@
  * instant. From then on the command keeps its own view of these paths, and cannot run again without repeating what
  * it has published. So it fails if it reads such a file that another process has changed.
  *
+ * A published file is live under all its hard links, since a change under one name shows under the others.
+ *
  * Names that may be locks are not published, because a discarded attempt would never release them. */
 #include <errno.h>
 #include <fnmatch.h>
@@ -51,11 +53,26 @@ static void add_path (selection *to, const change *step, const char *path)
     }
 }
 
+/* A change has the path of only one link of its file, which need not be the one that the command has opened. */
+static void find_live_links (vroot *in)
+{
+    char path[PATH_MAX];
+    PXI_LIST_EACH_OF (node, directory, in_root, &in->nodes) {
+        TABLE_EACH (name, at, &directory->names) {
+            node *file = at->node;
+            if (file && S_ISREG (file->state.mode) && file->state.n_links > 1 &&
+                tree_path (in, directory, table_key (at), path))
+                file->has_live_link |= log_matches (in->plan.live, path);
+        }
+    }
+}
+
 static bool is_live (vroot *in, const change *step)
 {
     char path[PATH_MAX];
     char *const *patterns = in->plan.live;
-    return step->node->is_published || log_matches (patterns, step->path) ||
+    return step->node->is_published || step->node->has_live_link ||
+           log_matches (patterns, step->path) ||
            (step->old_path && log_matches (patterns, step->old_path)) ||
            (tree_path (in, step->node, NULL, path) && log_matches (patterns, path));
 }
@@ -94,11 +111,22 @@ static bool select_parents (const change *step)
     return has_any;
 }
 
+/* Select a file that a selected rename has replaced. It may have other names, or a lock. Return true if there is one. */
+static bool select_replaced (const change *step)
+{
+    node *old = step->replaced;
+    if (!step->node->is_selected || !old || old->is_selected || old->is_new)
+        return false;
+    old->is_selected = true;
+    return true;
+}
+
 /* Set `is_selected` of the nodes whose changes are published. */
 static void select_all (vroot *in, selection *made)
 {
     PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
-        at->is_selected = false;
+        at->is_selected = at->has_live_link = false;
+    find_live_links (in);
     EACH_CHANGE (at, in)
         at->node->is_selected |=
             !(at->node->flags & FILE_IS_DISPOSABLE) && is_live (in, at) && !is_withheld (at->node);
@@ -116,6 +144,7 @@ static void select_all (vroot *in, selection *made)
                 !is_withheld (at->node))
                 has_more = at->node->is_selected = true;
             has_more |= select_parents (at);
+            has_more |= select_replaced (at);
         }
     }
     errno = ENOMEM;
@@ -204,6 +233,56 @@ static void release_facts (vroot *in, const selection *paths)
     }
 }
 
+/* The publication has outdated the facts about all names of its files. */
+static void release_links (vroot *in)
+{
+    char key[FILE_KEY_SIZE];
+    TABLE_EACH (fact, at, &in->facts) {
+        node *const *file = at->state.mode && !S_ISDIR (at->state.mode)
+                                ? table_find (&in->inodes, file_state_key (&at->state, key))
+                                : NULL;
+        if (!file || !*file || !(*file)->is_selected)
+            continue;
+        if (at->is_used) {
+            at->is_live = true;
+            refresh_pin (in, at);
+        } else {
+            catalog_forget (at);
+        }
+    }
+}
+
+/* Return the state of a file on the submitter; zeros if it is missing, or if the command was aborted. */
+static file_state ask_state (vroot *in, const node *file)
+{
+    text request = {0};
+    record_reader reply = {0};
+    record told = {0};
+    record_add (&request, &(record){RECORD_WANT_FILE, .path = file->origin});
+    const bool is_told = root_ask (in, &request, &reply) && record_next (&reply, &told);
+    free (request.bytes);
+    return is_told ? told.state : (file_state){0};
+}
+
+/* The reply to a publication lacks a file that was only changed under another name, if only by the loss of that name. */
+static void renew_base (vroot *in, node *file)
+{
+    const file_state now = ask_state (in, file);
+    const bool is_modified = file->dirty != NOWHERE || file->cut != NOWHERE || file->sets;
+    if (now.inode == file->base.inode &&
+        (is_modified || (now.mtime_ns == file->base.mtime_ns && now.size == file->base.size)))
+        file->base = now;
+}
+
+/* If the command finds another name of this file, it gets a new node with the submitter's state. */
+static void forget_inode (vroot *in, const node *file)
+{
+    char key[FILE_KEY_SIZE];
+    node **shared = table_find (&in->inodes, file_state_key (&file->base, key));
+    if (shared && *shared == file)
+        *shared = NULL;
+}
+
 static void rebase (vroot *in, node *of, const table *states)
 {
     char path[PATH_MAX];
@@ -221,15 +300,19 @@ static void rebase (vroot *in, node *of, const table *states)
         of->lock_path = NULL;
         of->locks = 0;
     }
-    if (!has_path)
+    if (!has_path) {
+        forget_inode (in, of);
         return;
+    }
     free (of->origin);
     if (!(of->origin = strdup (path)))
         root_fail (in);
-    tree_forget_changes (of);
     const file_state *now = table_find (states, path);
     if (now && of->is_published)
         of->base = *now;
+    else if (of->is_published && of->is_selected && of->origin)
+        renew_base (in, of);
+    tree_forget_changes (of);
 }
 
 static void remove_selected_changes (vroot *in)
@@ -258,11 +341,10 @@ void vroot_take_published (vroot *of, record_reader changed)
     }
     select_all (of, &paths);
     release_facts (of, &paths);
+    release_links (of);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
         if (at->is_selected || (at->origin && is_below_moved (&paths, at->origin)))
             rebase (of, at, &states);
-        else if (at->origin && table_find (&paths.changed, at->origin))
-            at->is_consulted = false; /* the command has replaced it itself */
     }
     selection_clear (&paths);
     table_clear (&states);
@@ -272,19 +354,14 @@ void vroot_take_published (vroot *of, record_reader changed)
 /* The size differs if the publication has appended behind other commands. */
 void live_note_read (vroot *in, node *file)
 {
-    text request = {0};
-    record_reader reply = {0};
-    record told = {0};
     if (!file->is_published || file->is_consulted || !file->origin || !file->state.n_links ||
         !file->cut || !in->plan.ask)
         return;
     file->is_consulted = true;
-    record_add (&request, &(record){RECORD_WANT_FILE, .path = file->origin});
-    if (root_ask (in, &request, &reply) &&
-        (!record_next (&reply, &told) || told.state.inode != file->base.inode ||
-         told.state.mtime_ns != file->base.mtime_ns || told.state.size != file->published_size))
+    const file_state now = ask_state (in, file);
+    if (!in->is_aborted && (now.inode != file->base.inode || now.mtime_ns != file->base.mtime_ns ||
+                            now.size != file->published_size))
         vroot_abort (in, ABORT_SHARED_LIVE, file->origin);
-    free (request.bytes);
 }
 
 /* A directory that another command has reserved may appear later. */

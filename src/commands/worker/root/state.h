@@ -232,6 +232,7 @@ struct node {
     bool is_lock_file;       /* and locked while it was empty, so others may have created it, too */
     bool is_reserved;        /* a new directory whose name the submitter has reserved */
     bool is_selected;        /* for the next publication of live files */
+    bool has_live_link;      /* at that selection, it had several names, and one was live */
     bool is_published;       /* a regular file that was in one, */
     uint64_t published_size; /* with this size */
     bool is_consulted;       /* and was read since */
