@@ -340,11 +340,11 @@ def output(site, member, sizes):
 
 
 def append(site, member, of):
-    """If there is too little room for a line, nothing is lost."""
+    """If there is too little room for a line, nothing is lost. Without --isolate, this host would append in place."""
     line = of['line']
     if of['room'] is not None:
         site.fill(site.home, int(of['room'] * line))
-    done = site.commands(member, '--', 'head -c {} /dev/zero | tr "\\0" x >> table', ':::', line)
+    done = site.commands(member, '--isolate', '--', 'head -c {} /dev/zero | tr "\\0" x >> table', ':::', line)
     site.table += 'x' * line if done.returncode == 0 else ''
     is_full = (site.home / 'filler').exists()
     if (site.home / 'table').read_text() != site.table or (done.returncode and not is_full):
