@@ -161,6 +161,7 @@ def test_a_live_log_grows_in_place_while_other_files_wait_for_the_commit(site):
     (['linked'], ['test -s twin; echo 1 > t; mv t linked', 'cat twin linked > copy']),
     (['linked'], ['echo 1 >> linked', 'rm linked', 'echo 2 >> twin; cat twin > copy']),
     (['new'], ['echo 1 > new; flock -s new true', 'echo 2 > t; mv t new', 'echo 3 >> new']),
+    (['linked'], ['echo 1 > linked; sed -i d linked', 'echo 2 >> linked', 'cat twin linked > copy']),
     (['deep'], ['mv deep/er deep/moved', 'cat deep/moved/file > deep/copy', 'cat deep/moved/other > copy']),
 ])
 def test_live_files_follow_a_local_run_step_by_step(site, scratch, patterns, steps, options):

@@ -88,11 +88,11 @@ static bool is_empty (const node *of)
     return S_ISDIR (of->state.mode) || !of->state.size;
 }
 
-/* Return true for a lock that the command may hold, and for the files in it. */
+/* Return true for a lock that the command may hold, and for the files in it. To replace a file takes no lock. */
 static bool is_withheld (const node *of)
 {
     for (const node *at = of; at->is_new && at->parent; at = at->parent) {
-        if (at->is_exclusive &&
+        if (at->is_exclusive && !at->is_replacement &&
             (is_empty (at) || fnmatch (LOCK_NAME, at->leaf, FNM_EXTMATCH | FNM_CASEFOLD) == 0))
             return true;
     }

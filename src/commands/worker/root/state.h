@@ -229,6 +229,7 @@ struct node {
     bool was_written_under_lock; /* the command held any lock at that change */
     bool is_untested;            /* it was created without O_EXCL, and without a look at the name */
     bool is_exclusive;           /* it was created so that no other command can create it, too */
+    bool is_replacement;         /* it was renamed over a file that the submitter has */
     bool is_lock_file;       /* and locked while it was empty, so others may have created it, too */
     bool is_reserved;        /* a new directory whose name the submitter has reserved */
     bool is_selected;        /* for the next publication of live files */

@@ -596,6 +596,7 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
     if (blind && !(replaced && replaced->has_change))
         blind->n_lookups = 0;
     moved->overwritten = blind;
+    moved->is_replacement |= replaced && !replaced->is_new;
     moved->was_rewritten |= replaced || (to->fact && to->fact->state.mode);
     moved->state.ctime_ns = root_now_ns (in);
     set_name (in, parent, from, NULL);
