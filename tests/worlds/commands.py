@@ -267,7 +267,7 @@ def is_reason(step, line, number=None):
 def read_messages(step, said):
     """Return the numbers of the commands that peer-run has failed with good reason, and all unexpected messages."""
     refused, others, options = set(), [], step['options']
-    notes = ['w2 (was not used: it )?lacks the locale', r'(.*: )?discarded \S+ s of work',
+    notes = ['w2 (was not used: it )?lacks (the locale|/usr/lib/locale/)', r'(.*: )?discarded \S+ s of work',
              r'warning: several commands use .* as a scratch file',
              *([r'w. was .*: it (did not respond|does not accept in)'] if step['fault'] else []),
              *([r'w. was .* and ran again locally'] if '--retries' in options else [])]  # where the next try succeeded
