@@ -162,6 +162,9 @@ def test_a_live_log_grows_in_place_while_other_files_wait_for_the_commit(site):
     (['linked'], ['echo 1 >> linked', 'rm linked', 'echo 2 >> twin; cat twin > copy']),
     (['new'], ['echo 1 > new; flock -s new true', 'echo 2 > t; mv t new', 'echo 3 >> new']),
     (['linked'], ['echo 1 > linked; sed -i d linked', 'echo 2 >> linked', 'cat twin linked > copy']),
+    (['saved'], ['mkdir t t/empty; echo 1 > t/a; mv t saved', 'echo 2 > saved/b']),
+    (['deep'], ['mkdir deep/er/empty; mv deep/er deep/moved; mkdir deep/er; echo 1 > deep/er/a', 'echo 2 > deep/b']),
+    (['new'], ['mkdir new; mv new empty; echo 1 > new', 'echo 2 >> new']),
     (['deep'], ['mv deep/er deep/moved', 'cat deep/moved/file > deep/copy', 'cat deep/moved/other > copy']),
 ])
 def test_live_files_follow_a_local_run_step_by_step(site, scratch, patterns, steps, options):
@@ -186,6 +189,17 @@ def test_live_files_follow_a_local_run_step_by_step(site, scratch, patterns, ste
         release()
     assert finish(run) == ('', '')
     assert tree(site.project) == tree(local)
+
+
+def test_a_lock_in_a_published_directory_is_withheld(site):
+    wait, release = site.gate()
+    run = site.start('--live', 'run', '-N0', '--', 'mkdir t; echo 1 > t/log; mv t run; mkdir run/busy; rmdir run/busy; '
+                     f'mkdir run/busy; echo 2 >> run/log; {wait}', ':::', 'x')
+    harness.wait_for(lambda: text_of(site.project / 'run/log') == '1\n2\n')
+    assert not (site.project / 'run/busy').exists()
+    release()
+    assert finish(run) == ('', '')
+    assert (site.project / 'run/busy').is_dir()
 
 
 def test_a_retry_after_a_lost_host_continues_from_the_checkpoint(site, build):

@@ -34,10 +34,20 @@ static bool is_below_moved (const selection *in, const char *path)
     return moves && *moves;
 }
 
+static bool is_changed (const selection *in, const char *path)
+{
+    return path && (table_find (&in->changed, path) || is_below_moved (in, path));
+}
+
 static bool is_related (const selection *in, const char *path)
 {
-    return path && (table_find (&in->changed, path) || table_find (&in->above, path) ||
-                    is_below_moved (in, path));
+    return is_changed (in, path) || (path && table_find (&in->above, path));
+}
+
+static void selection_clear (selection *of)
+{
+    table_clear (&of->changed);
+    table_clear (&of->above);
 }
 
 static void add_path (selection *to, const change *step, const char *path)
@@ -51,6 +61,13 @@ static void add_path (selection *to, const change *step, const char *path)
         *strrchr (at, '/') = '\0';
         to->failed |= !table_get (&to->above, at, 0);
     }
+}
+
+static void add_paths (selection *to, const change *step)
+{
+    add_path (to, step, step->path);
+    if (step->old_path)
+        add_path (to, step, step->old_path);
 }
 
 /* A change has the path of only one link of its file, which need not be the one that the command has opened. */
@@ -121,6 +138,26 @@ static bool select_replaced (const change *step)
     return true;
 }
 
+/* Select the withheld changes whose paths a later, selected change reuses or moves, because they cannot be committed
+ * after it. Return true if there are any. */
+static bool select_overtaken (vroot *in, bool *failed)
+{
+    const change *all = (const void *)in->changes.bytes;
+    selection later = {0};
+    bool has_any = false;
+    for (size_t i = in->changes.size / sizeof *all; i--;) {
+        node *changed = all[i].node;
+        if (!changed->is_selected &&
+            (is_changed (&later, all[i].path) || is_changed (&later, all[i].old_path)))
+            has_any = changed->is_selected = true;
+        if (changed->is_selected && (log_is_kept (changed) || S_ISDIR (changed->state.mode)))
+            add_paths (&later, &all[i]);
+    }
+    *failed |= later.failed;
+    selection_clear (&later);
+    return has_any;
+}
+
 /* Set `is_selected` of the nodes whose changes are published. */
 static void select_all (vroot *in, selection *made)
 {
@@ -131,31 +168,27 @@ static void select_all (vroot *in, selection *made)
         at->node->is_selected |=
             !(at->node->flags & FILE_IS_DISPOSABLE) && is_live (in, at) && !is_withheld (at->node);
     for (bool has_more = true; has_more;) {
+        bool has_withheld = false;
         has_more = false;
         EACH_CHANGE (at, in) {
             if (at->node->is_selected)
-                add_path (made, at, at->path);
-            if (at->node->is_selected && at->old_path)
-                add_path (made, at, at->old_path);
+                add_paths (made, at);
         }
         EACH_CHANGE (at, in) {
             if (!at->node->is_selected &&
-                (is_related (made, at->path) || is_related (made, at->old_path)) &&
-                !is_withheld (at->node))
-                has_more = at->node->is_selected = true;
+                (is_related (made, at->path) || is_related (made, at->old_path))) {
+                at->node->is_selected = !is_withheld (at->node);
+                has_more |= at->node->is_selected;
+                has_withheld |= !at->node->is_selected;
+            }
             has_more |= select_parents (at);
             has_more |= select_replaced (at);
         }
+        has_more = has_more || (has_withheld && select_overtaken (in, &made->failed));
     }
     errno = ENOMEM;
     if (made->failed)
         root_fail (in);
-}
-
-static void selection_clear (selection *of)
-{
-    table_clear (&of->changed);
-    table_clear (&of->above);
 }
 
 /* ---- before a publication --------------------------------------------------------------------- */
