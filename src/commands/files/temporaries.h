@@ -1,5 +1,6 @@
 /* The temporary files and directories that the remote requests of a driver have created. They are exported to all later
- * requests, so a subtask can use those of its parent, and a worker can keep one open between two calls.
+ * requests, so a subtask can use those of its parent, and a worker can keep one open between two calls. So are
+ * those of a command that publishes live files, since it goes on using them after a commit.
  *
  * The submitter derives them from its own commits, so a worker cannot claim a name that another program has made. A
  * name counts only while it has the inode that the last commit left there. Any thread may call these functions. */

@@ -191,6 +191,29 @@ def test_live_files_follow_a_local_run_step_by_step(site, scratch, patterns, ste
     assert tree(site.project) == tree(local)
 
 
+@pytest.mark.parametrize('change, left', [('rm old', None), ('echo new > t; mv t old', 'new\n')])
+def test_an_open_file_stays_readable_after_its_removal_was_published(site, change, left):
+    wait, release = site.gate()
+    (old := site.project / 'old').write_text(text := harness.run('seq', 500000).stdout)
+    run = site.start('--live', 'old', '-N0', '--', f'exec 3< old; {change}; {wait}; cat <&3', ':::', 'x')
+    harness.wait_for(lambda: text_of(old) == left)
+    release()
+    assert finish(run) == (text, '')
+
+
+def test_a_live_file_may_pass_through_a_temporary_directory(site):
+    (temporary := site.project.with_name('tmp')).mkdir()
+    (first, release_first), (second, release_second) = site.gate(), site.gate()
+    run = site.start('--tmpdir', temporary, '--live', 'state', '-N0', '--',
+                     f'set -e; t=$(mktemp -d); echo 1 > $t/a; mv $t/a state; {first}; '
+                     f'echo 2 > $t/b; ls $t; mv $t/b state; {second}; rm -r $t', ':::', 'x')
+    for text, release in ('1\n', release_first), ('2\n', release_second):
+        harness.wait_for(lambda: run.poll() is not None or text_of(site.project / 'state') == text)
+        release()
+    assert finish(run) == ('b\n', '')
+    assert not list(temporary.iterdir())
+
+
 def test_a_lock_in_a_published_directory_is_withheld(site):
     wait, release = site.gate()
     run = site.start('--live', 'run', '-N0', '--', 'mkdir t; echo 1 > t/log; mv t run; mkdir run/busy; rmdir run/busy; '

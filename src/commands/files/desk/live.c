@@ -1,9 +1,11 @@
 /* Commits of live files, while their command runs (worker/root/live.c). */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/print.h"
 #include "commands/files/desk/state.h"
 #include "commands/files/facts.h"
+#include "commands/files/temporaries.h"
 #include "commands/protocol/outputs.h"
 
 /* Return the name of the peer that has last published live files of a command, which may have had another ticket then.
@@ -60,7 +62,11 @@ static reply_kind commit_live (desk *in, ticket *of, const exports *policy, uint
     pthread_mutex_lock (&in->lock);
     bool is_granted = !of->is_done && publications_grant (&of->live, attempt);
     pthread_mutex_unlock (&in->lock);
+    text temporary_names = {0};
+    temporaries_begin (policy, plan.log, plan.size, &temporary_names);
     commit_answer answer = is_granted ? commit_run (&plan, &fault) : COMMIT_CONFLICT;
+    temporaries_end (policy, &temporary_names, answer == COMMIT_DONE);
+    free (temporary_names.bytes);
     pthread_mutex_unlock (&in->committing);
     if (answer == COMMIT_DONE)
         return REPLY_GO;

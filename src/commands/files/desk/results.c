@@ -99,10 +99,10 @@ static void commit (desk *by, ticket *of, const void *log, size_t size, bool rep
     pthread_mutex_lock (&of->receiving);
     pthread_mutex_lock (&by->committing);
     of->accesses.size = 0;
-    if (by->plan.has_driver) {
+    if (by->plan.has_driver)
         accesses_summarize (log, size, &of->accesses);
+    if (by->plan.has_driver || of->published[1])
         temporaries_begin (policy, log, size, &temporary_names);
-    }
     tenant *settled = tenants_enter (by->tenants, of->told.serial);
     const commit_plan plan = {policy,
                               log,

@@ -255,6 +255,16 @@ static int copy_up (vroot *in, node *file, uint64_t offset)
     return error;
 }
 
+void content_keep_if_unnamed (vroot *in, node *file)
+{
+    char path[PATH_MAX];
+    if (!file->n_open || !file->is_read || !file->kept || !S_ISREG (file->state.mode) ||
+        tree_path (in, file, NULL, path))
+        return;
+    file->has_scratch = true;
+    copy_up (in, file, 0);
+}
+
 static int by_begin (const void *one, const void *other)
 {
     uint64_t left = ((const extent *)one)->begin, right = ((const extent *)other)->begin;

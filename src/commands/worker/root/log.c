@@ -490,6 +490,10 @@ bool vroot_write_live_log (vroot *of, int fd)
 {
     writer by = {.root = of, .fd = fd};
     copy_staged_back (of, true);
+    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+        if (at->is_selected)
+            content_keep_if_unnamed (of, at);
+    }
     add_locks (of, &by.pending);
     add_published (of, true, &by.pending);
     if (of->live.has_new_paths)

@@ -563,6 +563,8 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
 /* Overwrite a range with zeros, as far as the file reaches. */
 int content_zero (vroot *in, node *file, uint64_t offset, uint64_t end);
 int content_resize (vroot *in, node *file, uint64_t size);
+/* Fetch the rest of a file that is open but has no known name, before the submitter removes it. */
+void content_keep_if_unnamed (vroot *in, node *file);
 void content_add_extent (node *file, uint64_t begin, uint64_t end);
 /* Sort and merge the extents of a file, and return their number. */
 size_t content_merge_extents (node *file);
