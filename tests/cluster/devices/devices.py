@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
@@ -21,6 +22,7 @@ from harness import Peerd, Tap, wait_for  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 TOOLS, MODULE = BUILD / 'tools', 'tests/cluster/kernels.so'
 SMALL, LARGE = 100000, 400000  # indices: a device gets some of them all the same
+COMPILE_S = 120  # the longest wait for a kernel
 
 
 class Host:
@@ -83,12 +85,14 @@ def done_of(peer, task):
 def until(condition, host, task, n, n_right, *arguments):
     """The job again and again, until the device had its part in it: who is idle does not wait for a kernel that is
     compiled for the first time. Its answer is right every time, or this is the last."""
-    for _ in range(30):
+    deadline = time.monotonic() + COMPILE_S
+    while True:
         found = ended(host.start(task, n, *arguments))
         good, detail = right(found, n_right)
         if not good or condition(found):
             return good, detail, found
-    return False, f'not in 30 jobs, the last: {found[2]}', found
+        if time.monotonic() > deadline:
+            return False, f'not within {COMPILE_S} s, the last job: {found[2]}', found
 
 
 # ---- who has a device ----------------------------------------------------------------------------------

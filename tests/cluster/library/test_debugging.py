@@ -77,7 +77,9 @@ def test_thread_sanitizer_accepts_cpp_calls(build, scratch, compiler):
     program = compile_program(build, scratch, compiler, 'sanitized.cpp', '-fsanitize=thread', '-std=c++17')
     for options in ALONE, ('--px-local', 1):
         done = run(program, *options, '--px-slots', 3)
-        assert (done.stderr, done.stdout, done.returncode) == ('', '26750 26750\n', 0), options
+        # The program runs two jobs at once, and one of them may keep the worker busy.
+        errors = done.stderr.replace(f'{program}: 1 of 1 other peers was not used: 1 was busy\n', '')
+        assert (errors, done.stdout, done.returncode) == ('', '26750 26750\n', 0), options
 
 
 @pytest.fixture
