@@ -146,7 +146,7 @@ test('cluster-advice', pytest, args: files('tools/test_advice.py'), protocol: 't
 test('cluster-bench-own', pytest, args: files('tools/test_bench_own.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peer_bench, bench_module, manual_needs, example_apps['queens'], example_apps.get('render', [])])
 test('cluster-long-commands', pytest, args: files('commands/test_long_commands.py'), protocol: 'tap', suite: 'cluster',
-  timeout: 400, depends: [peerd, peer_run, peer_top, px_command, px_exec])
+  timeout: 600, depends: [peerd, peer_run, peer_top, px_command, px_exec])
 test('cluster-system-calls', pytest, args: files('commands/test_system_calls.py'), protocol: 'tap', suite: 'cluster',
   timeout: 200, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-interleavings', pytest, args: files('commands/test_interleavings.py'), protocol: 'tap', suite: 'cluster',

@@ -165,6 +165,7 @@ def test_a_live_log_grows_in_place_while_other_files_wait_for_the_commit(site):
     (['saved'], ['mkdir t t/empty; echo 1 > t/a; mv t saved', 'echo 2 > saved/b']),
     (['deep'], ['mkdir deep/er/empty; mv deep/er deep/moved; mkdir deep/er; echo 1 > deep/er/a', 'echo 2 > deep/b']),
     (['new'], ['mkdir new; mv new empty; echo 1 > new', 'echo 2 >> new']),
+    (['deep'], ['echo 1 > early; ls deep/er > names; mv deep/er deep/moved', 'echo 2 > deep/moved/new']),
     (['deep'], ['mv deep/er deep/moved', 'cat deep/moved/file > deep/copy', 'cat deep/moved/other > copy']),
 ])
 def test_live_files_follow_a_local_run_step_by_step(site, scratch, patterns, steps, options):

@@ -236,16 +236,21 @@ bool vroot_has_closed_live (const vroot *of)
 
 /* ---- after it --------------------------------------------------------------------------------- */
 
+static void forget_shown (vroot *in, const fact *directory)
+{
+    shown *listed = table_find (&in->shown, table_key (directory));
+    if (listed)
+        listings_forget (listed);
+}
+
 /* A publication with new names has validated the listings so far. Later ones must have those names. */
 static void release_listing (vroot *in, fact *directory)
 {
-    shown *listed = table_find (&in->shown, table_key (directory));
     directory->has_live_names = true;
     if (!in->live.has_new_paths)
         return;
     directory->view.listed.checked_ns = 0;
-    if (listed)
-        listings_forget (listed);
+    forget_shown (in, directory);
 }
 
 /* Below a moved directory the submitter now has other files, so those facts are fetched again. */
@@ -261,8 +266,10 @@ static void release_facts (vroot *in, const selection *paths)
             continue;
         at->is_live = at->has_live_names = true;
         refresh_pin (in, at);
-        if (is_below || *moves)
+        if (is_below || *moves) {
             catalog_forget (at);
+            forget_shown (in, at);
+        }
     }
 }
 
