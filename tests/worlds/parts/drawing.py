@@ -262,8 +262,12 @@ def draw(rng):
               'has_locales': number < 2 or rng.random() < 0.5, 'uid': rng.choice((0, 0, 2000)),
               'limits': [rng.choice((4, 5, 64)), rng.choice((2, 65, 65))]}
              for number in range(rng.choice((1, 2, 2, 3)))]
-    return {'locale': rng.choice(LOCALES), 'uid': rng.choice((0, 1000)), 'peers': peers, 'files': files,
-            'has_neighbour': rng.random() < 0.2,  # a peerd of another user on the user's host
-            'steps': [step for _ in range(rng.randrange(4, 9))
-                      for step in [draw_step(rng, files, len(peers))] * rng.choice((1, 1, 1, 1, 2))] +
-            [draw_live(rng, files) for _ in range(rng.random() < 0.3)]}
+    world = {'locale': rng.choice(LOCALES), 'uid': rng.choice((0, 1000)), 'peers': peers, 'files': files,
+             'has_neighbour': rng.random() < 0.2,  # a peerd of another user on the user's host
+             'steps': [step for _ in range(rng.randrange(4, 9))
+                       for step in [draw_step(rng, files, len(peers))] * rng.choice((1, 1, 1, 1, 2))] +
+             [draw_live(rng, files) for _ in range(rng.random() < 0.3)]}
+    if any(option.startswith('--live') for option in world['steps'][-1]['options']):
+        for peer in peers:
+            peer['has_locales'] = True  # a command that restarts to borrow one would keep its published files
+    return world
