@@ -128,7 +128,7 @@ static bool select_parents (const change *step)
     return has_any;
 }
 
-/* Select a file that a selected rename has replaced. It may have other names, or a lock. Return true if there is one. */
+/* Select a file that a selected rename has replaced: it may have other names, or a lock. False: there is none. */
 static bool select_replaced (const change *step)
 {
     node *old = step->replaced;
@@ -304,7 +304,7 @@ static file_state ask_state (vroot *in, const node *file)
     return is_told ? told.state : (file_state){0};
 }
 
-/* The reply to a publication lacks a file that was only changed under another name, if only by the loss of that name. */
+/* The reply to a publication lacks a file that has only changed under another name, or has lost that name. */
 static void renew_base (vroot *in, node *file)
 {
     const file_state now = ask_state (in, file);
