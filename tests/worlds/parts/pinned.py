@@ -14,6 +14,12 @@ def serial(first, *later, options=('--not-here',)):
             'form': 'file', 'scripts': [f'sleep 0.2; {first}', *later]}
 
 
+def overtaken(slow, change, **more):
+    """The change is committed while the other command sleeps."""
+    return world({'order': 'transactions', 'options': ['--not-here'], 'fault': None, 'has_ledger': True,
+                  'form': 'file', 'scripts': [f'sleep 0.5; {change}', slow]}, **more)
+
+
 def worker(*calls):
     return {'order': 'transactions', 'options': ['--not-here'], 'fault': None, 'has_ledger': True, 'form': 'worker',
             'requests': [[call, '.', '.'] for call in calls * (24 // len(calls))]}
@@ -59,7 +65,11 @@ PINNED = {
         worker('use(0,"list.sorted",O_RDWR);count(H[0])', 'read(keep("list.sorted",O_RDONLY),9,0)')),
     'a directory loses its search permission after names in it were used': world(
         serial('echo x > d/x; cat d/x d/x; chmod 0 d; cat d/x'), uid=1000),
-    'a lookup in a directory that another command has made unsearchable is a conflict': world(
-        {'order': 'transactions', 'options': ['--not-here'], 'fault': None, 'has_ledger': True, 'form': 'file',
-         'scripts': ['sleep 0.5; chmod 666 d', 'ls -d d; sleep 1; rm -f d/x']}, uid=1000),
+    'a lookup in a directory that another command has made unsearchable is a conflict':
+        overtaken('ls -d d; sleep 1; rm -f d/x', 'chmod 666 d', uid=1000),
+    'a lookup in a directory that has become a symbolic link is a conflict':
+        overtaken('ls -d d; sleep 1; cat d/fixed | cksum', 'rmdir d; ln -s shared d'),
+    'a read below a directory that has become a symbolic link is a conflict':
+        {**overtaken('exec 3< d/x; sleep 1; cksum <&3', 'mv d moved; ln -s moved d'),
+         'files': [('d/x', 'file', 0o644, 5 << 20)]},
 }

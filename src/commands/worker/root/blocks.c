@@ -381,9 +381,10 @@ static int fetch_block (vroot *in, int directory, node *file, const file_state *
         touched.ctime_ns = file->base.ctime_ns;
         return fetch_block (in, directory, file, &touched, offset);
     }
-    if (fd < 0)
-        vroot_abort (in, refusal == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
-                     file->origin);
+    if (fd < 0 && refusal == BLOCK_REFUSED)
+        catalog_abort_hidden (in, file->origin);
+    else if (fd < 0)
+        vroot_abort (in, ABORT_CHANGED, file->origin);
     return fd;
 }
 

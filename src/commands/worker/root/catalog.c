@@ -71,8 +71,10 @@ static bool learn (vroot *in, const record *told)
         refresh_learn_change (in, known, told);
     if (told->kind == RECORD_FILE && (told->flags & known->flags & FILE_IS_RESERVED))
         known->view.is_outdated = false; /* it is missing on the disk, but still reserved */
-    if (told->kind == RECORD_FILE && S_ISDIR (told->state.mode))
-        known->is_unsearchable = known->is_used && (known->flags & ~told->flags & FILE_MAY_EXECUTE);
+    if (told->kind == RECORD_FILE && known->is_used && S_ISDIR (known->state.mode))
+        known->is_unsearchable =
+            S_ISLNK (told->state.mode) ||
+            (S_ISDIR (told->state.mode) && (known->flags & ~told->flags & FILE_MAY_EXECUTE));
     if (told->kind == RECORD_FILE && !known->is_used) {
         bool is_same = known->is_known && file_state_holds (&known->state, &told->state);
         if (!is_same || known->view.is_outdated) {
@@ -217,8 +219,8 @@ static const fact *next_above (vroot *in, char *path)
     return NULL;
 }
 
-/* The submitter also hides the names in a directory that has lost its search permission since the command used it. That
- * is a conflict: a retry sees the new mode, and gets the error that a local command would get. */
+/* The submitter also hides the names in a directory that has lost its search permission, or has become a symbolic link,
+ * since the command used it. That is a conflict: a retry sees the change, and gets what a local command would get. */
 void catalog_abort_hidden (vroot *in, const char *path)
 {
     char directory[PATH_MAX];

@@ -118,7 +118,7 @@ typedef struct fact {
     bool is_listed, was_read_ahead;
     bool is_live, has_live_names; /* it, or a name in it, was published, and is not validated */
     bool is_promised;             /* a directory that may be missing until a commit creates it */
-    bool is_unsearchable;         /* a directory that has lost that permission since its use */
+    bool is_unsearchable;         /* a used directory has lost that permission, or become a link */
     node *file;                   /* that was made from it; NULL = none */
     fact_view view;
 } fact;
