@@ -3,7 +3,7 @@ serial loop runs them in a twin of the tree, at the same path. Outputs, exit cod
 
 Where the order of the commands is open, each first appends its number to a ledger, and the loop follows that. With
 --once or --not-here, peer-run may fail a command that needs this host, or whose host is lost. It must then say so, for
-a reason that the command gives, and nothing of the command may be in the tree.
+a reason that the command gives, and only the live files of the command may be in the tree.
 
 parts/drawing.py draws the worlds, and parts/cluster.py has their hosts."""
 
@@ -23,7 +23,7 @@ import worlds
 
 import harness
 from parts.cluster import Cluster
-from parts.drawing import SINKS, draw
+from parts.drawing import SINKS, draw, is_live
 from parts.pinned import PINNED
 
 BUILD = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else '.').resolve()
@@ -36,7 +36,8 @@ COUNTS: collections.Counter = collections.Counter()
 
 # Why peer-run may keep a command from other hosts, and what the step must have for that.
 REASONS = {'it locks ': 'flock|lockf', r'it (uses|changes) \S*(beside|home/tmp|~/tmp)': 'beside|TMPDIR',
-           'which is a socket, FIFO': 'mkfifo', 'that only works locally': 'chmod (0|[46]..) ',
+           'which is a socket, FIFO': 'mkfifo',
+           'that only works locally': r'chmod (0|[46]..) |(unlink|rename)\(.*H\[|exec 3>>',
            'which changed while it ran': '', 'changes the owner': 'tar x',
            'lost with peer': "'how'", 'ended without a result.*signal 9': "'how': 'executors'"}
 ONLY_ONCE = 'while it ran|lost with|without a result'  # without --once, such a command runs again
@@ -107,9 +108,9 @@ def look(home, step):
     return found
 
 
-def only_returned(step, before, tree):
+def only_returned(returns, before, tree):
     """Return what becomes of a tree if only the files that match --return come back."""
-    patterns = [os.path.normpath(f'start/{name}'.replace('{#}', '*')).split('/') for name in step['return']]
+    patterns = [os.path.normpath(f'start/{name}'.replace('{#}', '*')).split('/') for name in returns]
     found = dict(before)
     for path in tree:
         names = path.split('/')
@@ -269,6 +270,7 @@ def read_messages(step, said):
     refused, others, options = set(), [], step['options']
     notes = ['w2 (was not used: it )?lacks (the locale|/usr/lib/locale/)', r'(.*: )?discarded \S+ s of work',
              r'warning: several commands use .* as a scratch file',
+             *(['warning: a command on w2 does not find /usr/lib/locale/'] if '--once' in options else []),
              *([r'w. was .*: it (did not respond|does not accept in)'] if step['fault'] else []),
              *([r'w. was .* and ran again locally'] if '--retries' in options else [])]  # where the next try succeeded
     for line in said:
@@ -353,11 +355,14 @@ def check_loop(cluster, step):
     with twin_in_place(cluster.home):
         starts = loop(cluster, step, numbers)
         here = look(cluster.home, step)
-    here = only_returned(step, before, here) if before else here
-    wrong = [*others, *judge_starts(step, found, numbers, starts, refused),
-             *judge_outputs(found, printed, starts, refused),
-             *(f'{name!r}: {here.get(name)}\n    became {there.get(name)}'
-               for name in sorted({*here, *there}) if here.get(name) != there.get(name))]
+    unmatched = tuple(f"warning: --return '{name}' matches no file" for name in step.get('return', ())
+                      if only_returned([name], before, here) == before)
+    here = only_returned(step['return'], before, here) if before else here
+    published = tuple(f'start/w{number}/' for number in refused if is_live(step))  # and they stay after an abort
+    wrong = [*(line for line in others if not line.startswith(unmatched)),
+             *judge_starts(step, found, numbers, starts, refused), *judge_outputs(found, printed, starts, refused),
+             *(f'{name!r}: {here.get(name)}\n    became {there.get(name)}' for name in sorted({*here, *there})
+               if here.get(name) != there.get(name) and not name.startswith(published))]
     n_remote = sum(end.host != ':' and number not in refused for number, end in found.ends.items())
     COUNTS.update({'commands': len(found.ends), 'committed from a virtual root': n_remote, 'refused': len(refused),
                    f'{step["order"]} ones': len(found.ends), f'of form {step["form"]}': len(found.ends),

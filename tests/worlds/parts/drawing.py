@@ -52,7 +52,7 @@ LISTS = ('find -H @A 2>&1 | LC_ALL=C sort', 'find -H @A -type f -printf "%m %s %
          'cat d/* | cksum', 'wc -c o*/[a-c]*', 'ls -d *.txt', 'rm -f d/*.txt', 'rm -rf @A 2>&-', 'ls -A d',
          'cp -a d copy-{#} 2>&-', 'mkdir -p tar-{#} && tar c --sort=name d | tar xC tar-{#}')
 SHARES = ('echo {#} >> ../shared/log', 'echo {#} >> "$HOME/start/shared/log"', 'cksum ../shared/fixed',
-          'mkdir -p ../shared/out/deep && echo @W > ../shared/out/deep/{#}',
+          '(mkdir -p ../shared/out/deep && echo @W > ../shared/out/deep/{#})',
           "flock ../shared/lock sh -c 'n=$(cat ../shared/a); echo x$n > ../shared/a; echo x$n > ../shared/b'",
           'flock -s ../shared/lock cmp ../shared/a ../shared/b')
 LINGERS = '( (sleep 0.05; echo late > late-{#}) & )'  # in place, it would race with the next command
@@ -125,6 +125,8 @@ class Drawer:
     def calls(self, *more):
         known = [*CALLS, *LOCKS * (self.rng.random() < 0.2), *['sorted(listdir(@P))'] * (self.order != 'transactions'),
                  *more]
+        if self.order == 'transactions':  # a lock may be busy, as under xargs -P. Shared ones cannot deadlock
+            known = [re.sub(r'LOCK_..\|LOCK_NB', 'LOCK_SH', call) for call in known]
         return expand(self.rng, ';'.join(['use(0,A,@F)', *self.rng.choices(known, k=self.rng.randrange(1, 9))]))
 
     def script(self, has_inputs, *first, deeds=None):
@@ -243,13 +245,17 @@ def draw_step(rng, files, n_peers):
 
 
 def draw_live(rng, files):
-    """Commands pause, so that some of their files are published on the way. None aborts, which would leave those."""
+    """Commands pause, so that some of their files are published on the way."""
     by = Drawer(rng, files, 'independent', [])
     deeds = [deed for deed in by.deeds if not re.search('mkfifo|TMPDIR|tar |shared|flock', deed)]
     patterns = rng.sample(LIVE, rng.choice((1, 2, 3)))
     return {'order': by.order, 'fault': None, 'has_ledger': False, 'form': 'file',
             'options': ['--not-here', *(f'--live={pattern}' for pattern in patterns)],
             'scripts': ['\nsleep 0.25\n'.join(by.script(False, deeds=deeds) for _ in range(4)) for _ in range(4)]}
+
+
+def is_live(step):
+    return any(option.startswith('--live') for option in step['options'])
 
 
 def draw(rng):
@@ -267,7 +273,7 @@ def draw(rng):
              'steps': [step for _ in range(rng.randrange(4, 9))
                        for step in [draw_step(rng, files, len(peers))] * rng.choice((1, 1, 1, 1, 2))] +
              [draw_live(rng, files) for _ in range(rng.random() < 0.3)]}
-    if any(option.startswith('--live') for option in world['steps'][-1]['options']):
+    if is_live(world['steps'][-1]):
         for peer in peers:
             peer['has_locales'] = True  # a command that restarts to borrow one would keep its published files
     return world
