@@ -736,10 +736,22 @@ static bool take_due (struct run *in)
     return has_taken;
 }
 
+static bool is_any_away (struct run *in)
+{
+    EACH_COMMAND (at, in)
+    {
+        if (at->is_away)
+            return true;
+    }
+    return false;
+}
+
 void ends_take_due (struct run *in)
 {
     while (in->sharing.is_ordered && take_due (in))
         continue;
+    if (control_halts (in->control) && !is_any_away (in))
+        release_all (in); /* a trial that was given back does not start again */
 }
 
 void ends_take_all (struct run *in)

@@ -414,7 +414,7 @@ void replay_commit (struct run *in, struct command *command, fleet_end *ended);
 void ends_take (struct run *in, struct command *command, fleet_end *ended);
 /* The same for what a fleet has returned. */
 void ends_take_next (struct run *in, const fleet_end *ended);
-/* With -j 1, take the ends whose turn has come. */
+/* Take held ends: with -j 1 those whose turn has come, and after --halt those that wait for a trial in vain. */
 void ends_take_due (struct run *in);
 /* The job has ended, and all commands with it. */
 void ends_take_all (struct run *in);

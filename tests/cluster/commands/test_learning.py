@@ -199,6 +199,21 @@ def test_no_delayed_command_starts_after_a_halt(cluster):
     assert cluster.finish(job).code == 1 and len(cluster.witness.attempts) <= 2
 
 
+def test_a_failure_does_not_wait_for_a_local_rerun_that_a_halt_has_withdrawn(cluster):
+    far = cluster.add_worker('--slots', 3)
+    job = cluster.start('peer-run', '-j', 2, '--verbose', '--halt', 'soon,success=1', '--',
+                        'echo {}; attend {} || exit 3', ':::', 1, 2, 3, 4, 5)
+    cluster.held(5)
+    *failing, succeeding = cluster.held(3, on=far)
+    for attempt in failing:
+        cluster.witness.forget(attempt.connection)  # attend fails without an answer
+    cluster.wait_for(lambda: job.errors.count('exit 3') == 6)  # one is queued for a local slot, and the other waits
+    cluster.release(succeeding)
+    cluster.wait_for(lambda: str(succeeding.number) in job.output)
+    cluster.release_all()
+    assert cluster.finish(job).code == 0 and len(job.output.split()) >= 4
+
+
 @pytest.mark.parametrize('line', ['P=${PW:-a hunter2} true', 'T=`echo hunter2` true', '</dev/null hunter2=1 true'])
 def test_a_value_is_not_taken_for_the_program(cluster, line):
     assert cluster.run('peer-run', '--cluster', 'none', '--', line, ':::', 1).code == 0
