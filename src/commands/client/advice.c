@@ -123,7 +123,8 @@ static void tell_unmatched (struct run *in)
     }
 }
 
-static void check_returns (struct run *in, const queue_item *item, uint32_t slot)
+/* A failed command may have ended before its output, so it counts only for the patterns that it matches. */
+static void check_returns (struct run *in, const queue_item *item, uint32_t slot, bool has_failed)
 {
     const list_option *patterns = &in->settings.returns;
     template_values values = run_values (in, item, slot);
@@ -136,7 +137,7 @@ static void check_returns (struct run *in, const queue_item *item, uint32_t slot
             table_get (&in->advice.matched, patterns->items[i], 1);
         free (pattern);
     }
-    if (++in->advice.n_checked == CHECKED_MAX)
+    if (!has_failed && ++in->advice.n_checked == CHECKED_MAX)
         tell_unmatched (in);
 }
 
@@ -170,9 +171,9 @@ void advice_take_end (struct run *in, const queue_item *item, const command_resu
     if (command && checks_variables)
         check_variables (in, command);
     free (command);
-    if (!has_failed && (result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)) &&
-        in->sharing.exports && in->advice.n_checked < CHECKED_MAX)
-        check_returns (in, item, result->slot);
+    if ((result->flags & (RESULT_HAD_ROOT | RESULT_WAS_COPIED)) && in->sharing.exports &&
+        in->advice.n_checked < CHECKED_MAX)
+        check_returns (in, item, result->slot, has_failed);
 }
 
 void advice_finish (struct run *in)

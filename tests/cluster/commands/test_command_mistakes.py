@@ -132,6 +132,10 @@ def test_a_return_pattern_without_a_match_is_reported(remote, options):
     assert remote(f"$REMOTE {options} --return '{{}}.out' {command[:-2]} && ls *.out") == (0, 'a[1].out\n', '')
 
 
+def test_a_return_pattern_that_only_a_failed_command_matches_is_not_reported(remote):
+    assert remote("$REMOTE --return log -- ::: true 'echo failed > log; false'; cat log") == (0, 'failed\n', '')
+
+
 def test_a_return_pattern_is_reported_once_in_a_long_run(remote):
     code, _, errors = remote("seq 20 | $REMOTE --return '*.txt' -- 'echo > {}.out'")
     assert code == 0 and errors.count("--return '*.txt' matches no file") == 1
