@@ -247,8 +247,9 @@ def has_failed(end):
 
 
 def plain(errors):
-    """Remove what differs between two runs of one command: temporary names, and the name of the shell."""
-    return re.sub(rb'(/bin/)?sh:|(?<=/sed)\w{6}\b|(?<=/tmp\.)\w{10}\b', b'', errors)
+    """Remove what differs between two runs of one command: temporary names, and the shell's name and line number,
+    which counts the line ends in an input."""
+    return re.sub(rb'(/bin/)?sh:( \d+:)?|(?<=/sed)\w{6}\b|(?<=/tmp\.)\w{10}\b', b'', errors)
 
 
 def own_words(errors):

@@ -52,7 +52,7 @@ LISTS = ('find -H @A 2>&1 | LC_ALL=C sort', 'find -H @A -type f -printf "%m %s %
          'cat d/* | cksum', 'wc -c o*/[a-c]*', 'ls -d *.txt', 'rm -f d/*.txt', 'rm -rf @A 2>&-', 'ls -A d',
          'cp -a d copy-{#} 2>&-', 'mkdir -p tar-{#} && tar c --sort=name d | tar xC tar-{#}')
 SHARES = ('echo {#} >> ../shared/log', 'echo {#} >> "$HOME/start/shared/log"', 'cksum ../shared/fixed',
-          '(mkdir -p ../shared/out/deep && echo @W > ../shared/out/deep/{#})',
+          '(umask 022; mkdir -p ../shared/out/deep && echo @W > ../shared/out/deep/{#})',
           "flock ../shared/lock sh -c 'n=$(cat ../shared/a); echo x$n > ../shared/a; echo x$n > ../shared/b'",
           'flock -s ../shared/lock cmp ../shared/a ../shared/b')
 LINGERS = '( (sleep 0.05; echo late > late-{#}) & )'  # in place, it would race with the next command
