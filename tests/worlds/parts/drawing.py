@@ -116,6 +116,8 @@ class Drawer:
         self.own = 'w{#}/' if order == 'independent' else ''
         self.deeds = [*DEEDS, *LISTS * (order != 'transactions'), *SHARES * 3 * (order == 'independent'),
                       *[LINGERS] * ('--not-here' in options), *['act'] * 30]
+        self.shares_directories = order == 'transactions' and '--once' in options  # several can succeed with mkdir
+        self.deeds = [deed for deed in self.deeds if not (self.shares_directories and re.search('mkdir [@s]', deed))]
 
     def word(self, has_inputs):
         if has_inputs and self.rng.random() < 0.4:
@@ -127,6 +129,8 @@ class Drawer:
                  *more]
         if self.order == 'transactions':  # a lock may be busy, as under xargs -P. Shared ones cannot deadlock
             known = [re.sub(r'LOCK_..\|LOCK_NB', 'LOCK_SH', call) for call in known]
+        if self.shares_directories:
+            known.remove('mkdir(@P)')
         return expand(self.rng, ';'.join(['use(0,A,@F)', *self.rng.choices(known, k=self.rng.randrange(1, 9))]))
 
     def script(self, has_inputs, *first, deeds=None):
