@@ -652,6 +652,7 @@ void pxi_mail_unreachable (void *context, const pxi_address *address, pxi_link l
     if (address && address->kind)
         pxi_address_print (address, text);
     pxi_log (&agent->log, PX_LOG_DEBUG, "net", "%s cannot be reached now", text);
+    pxi_executors_trim (agent);
 }
 
 void pxi_mail_unreached (void *context, const pxi_address *address, bool refused)

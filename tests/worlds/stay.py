@@ -646,6 +646,10 @@ def play(world, scratch):
     return None
 
 
+PINNED = {'results that outlive their executor leave no memory behind': {**draw(random.Random(179887034926)), 'steps': [
+    ['loads', 0, {'n': 1, 'us': 0, 'in': 0, 'out': 0, 'input-mib': 2, 'result-mib': 2}],
+    *[['loads', 1, {'n': 5, 'us': 0, 'in': 4097, 'out': (20 << 20) - 1, 'input-mib': 2, 'result-mib': 20}]] * 3]}}
+
 if __name__ == '__main__':
     BUILD = pathlib.Path(sys.argv[1]).resolve()
     harness.enter_own_network()
@@ -653,4 +657,4 @@ if __name__ == '__main__':
         os.environ['PX_TEST_DISKS'] = '1'
         os.execvp('unshare', ['unshare', '-m', sys.executable, *sys.argv])
     harness.ip('link set lo up')
-    sys.exit(worlds.main(draw, play, SEEDS))
+    sys.exit(worlds.main(draw, play, SEEDS, PINNED))

@@ -8,6 +8,7 @@
  * the job's peer leaves or is lost. */
 #include "agent/process/executors.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "agent/event_loop.h"
@@ -388,6 +389,12 @@ void pxi_executors_free (pxi_agent_executor *executor)
     pxi_list_remove (&executor->in_agent);
     pxi_map_remove (&agent->executors, executor->number, NULL);
     free (executor);
+}
+
+void pxi_executors_trim (pxi_agent *agent)
+{
+    if (agent->config.executor && !pxi_map_size (&agent->executors))
+        malloc_trim (0);
 }
 
 /* ---- best values ----------------------------------------------------------------------------- */

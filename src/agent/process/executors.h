@@ -68,6 +68,9 @@ void pxi_executors_alarm (pxi_agent *agent, void *executor);
 void pxi_executors_close (pxi_agent_executor *executor);
 /* Free an executor that has said its last word. */
 void pxi_executors_free (pxi_agent_executor *executor);
+/* A link has closed: an idle peerd returns its free memory. Results that were still queued on that link have outlived
+ * their executor, at whose end the heap is trimmed. */
+void pxi_executors_trim (pxi_agent *agent);
 
 /* Add the values that tasks have found to a message that is about to be sent. `values` is room for them. */
 void pxi_best_tell (pxi_agent *agent, pxi_message *message, pxi_best values[PXI_BESTS_MAX]);
