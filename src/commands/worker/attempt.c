@@ -32,7 +32,9 @@ void attempt_begin_question (work *of, question_kind kind, text *question)
     const question_head head = {
         kind, of->setup->is_own || of->setup->is_same_host ? (uint32_t)getpid () : 0,
         of->request->serial, of->attempt, of->setup->mounts.proof};
-    of->may_be_direct &= question_keeps_direct (kind);
+    /* It is stored only once, since other threads begin the heartbeats of a waiting attempt. */
+    if (of->may_be_direct && !question_keeps_direct (kind))
+        of->may_be_direct = false;
     question->size = 0;
     text_add (question, (const char *)&head, sizeof head);
 }
