@@ -28,6 +28,7 @@ JOB_S, IDLE_S, LEAVE_S = 40, 15, 15
 TIMED_OUT = 4  # exit code of peer-run
 FAULTS = ('kill', 'freeze', 'leave', 'unplug', 'crash')
 FILE_MAX = 20 * MIB
+HASHED_MAX = 2 << 30  # each subtask hashes the whole shared input
 SIGNS = '#~^%=+*&'  # of the lines that tasks print
 NOWHERE = '10.7.0'  # no host has a way to this network
 WRONG = re.compile(r'this is a bug|Sanitizer'), re.compile(r'ended by signal|PX_ECRASH')
@@ -64,8 +65,10 @@ def draw_plan(rng, input_max, result_max, bytes_max, kind, way=None):
         grain = rng.choice([79, 1000, 4095, rng.randrange(20, 5000)])
     if WAYS[way] in ('SHARED', 'VERSION') and most:
         n = min(n, 50)  # each asks another host for its result, and only so many do at once
+    shared = shared if rng.random() < 0.5 else 0
+    n = min(n, HASHED_MAX // (shared + 1) + 1)
     return ' '.join(map(str, [
-        way, n, depth, us, size, result, shared if rng.random() < 0.5 else 0, most, rng.choice([0, 0, 0, 0, 1, 2, 5]),
+        way, n, depth, us, size, result, shared, most, rng.choice([0, 0, 0, 0, 1, 2, 5]),
         rng.choice([0, 0, 0, 0, 3, 100, 1000]), rng.choice([0, 0, 1, 3]), grain]))
 
 
