@@ -37,7 +37,7 @@ COUNTS: collections.Counter = collections.Counter()
 # Why peer-run may keep a command from other hosts, and what the step must have for that.
 REASONS = {'it locks ': 'flock|lockf', r'it (uses|changes) \S*(beside|home/tmp|~/tmp)': 'beside|TMPDIR',
            'which is a socket, FIFO': 'mkfifo',
-           'that only works locally': r'chmod (0|[46]..) |(unlink|rename)\(.*H\[|exec 3>>',
+           'that only works locally': r'chmod (0|[46]..) |(unlink|rename)\(.*H\[',
            'which changed while it ran': '', 'changes the owner': 'tar x',
            'lost with peer': "'how'", 'ended without a result.*signal 9': "'how': 'executors'"}
 ONLY_ONCE = 'while it ran|lost with|without a result'  # without --once, such a command runs again
