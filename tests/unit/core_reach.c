@@ -329,6 +329,57 @@ Test (core, a_peer_that_nobody_answers_tries_later_incarnations)
     rig_free (&rig);
 }
 
+/* Peer 2 has joined this one, whose own join at peer 3 has no answer. */
+static struct rig joined_while_joining (void)
+{
+    struct rig rig = clocked_rig (ME, 5);
+    step (&rig, (pxi_event){.kind = PXI_EV_JOIN, .address = record_of (3).address});
+    meet (&rig, 2);
+    return rig;
+}
+
+/* Peer 2 would take a new incarnation for a restart, and abandon its work. */
+Test (core, a_peer_that_another_has_joined_guesses_no_incarnation)
+{
+    struct rig rig = joined_while_joining ();
+    uint32_t n_hellos = 0;
+    while (rig.now_ns < 10 * PXI_SECOND) {
+        rig.now_ns = pxi_core_wake_ns (rig.core);
+        step (&rig, (pxi_event){.kind = PXI_EV_TICK});
+        const pxi_message *hello = sent (&rig, PXI_HELLO);
+        cr_assert (!hello || hello->from_incarnation == 5);
+        n_hellos += hello != NULL;
+    }
+    cr_assert_geq (n_hellos, 16);
+    rig_free (&rig);
+}
+
+/* Return the incarnation of the peer after it has heard, in both ways, that its name is known with a higher one. */
+static uint64_t hear_of_former_self (struct rig *rig)
+{
+    pxi_peer_record records[] = {record_of (3), record_of (ME)};
+    records[1].incarnation = 900;
+    records[1].flags |= PXI_PEER_FORMER;
+    hear_of (rig, PXI_GOSSIP, 3, records, 2, (pxi_address){0});
+    cr_assert_null (sent (rig, PXI_REFUSED));
+    pxi_message stale = from (3, PXI_GOSSIP);
+    stale.to_incarnation = 900;
+    hear (rig, stale);
+    return sent (rig, PXI_WELCOME)->from_incarnation;
+}
+
+Test (core, a_peer_keeps_its_incarnation_while_it_shares_a_job)
+{
+    struct rig idle = joined_while_joining (), busy = joined_while_joining ();
+    const pxi_attempt attempt = attempt_of (7, 1);
+    hear (&busy, probe_from (2, 1, &attempt, 1));
+    cr_assert_not_null (did (&busy, PXI_DO_RUN));
+    cr_assert_eq (hear_of_former_self (&idle), 901);
+    cr_assert_eq (hear_of_former_self (&busy), 5);
+    pxi_core_free (&idle.core);
+    rig_free (&busy);
+}
+
 Test (core, guests_that_have_left_hide_no_peer_from_the_next_one)
 {
     struct rig rig = rig_new (1);

@@ -12,7 +12,8 @@
  *
  * An incarnation is the reading of a wall clock, which may have been set back since the last start. A newcomer that
  * is taken for its former self hears the incarnation that is known of its name, and rises above it. Release 0.1.0
- * does not answer such a HELLO: without any answer, the newcomer tries higher incarnations.
+ * does not answer such a HELLO: without any answer, the newcomer tries higher incarnations. Meanwhile other peers may
+ * have joined the newcomer. They take any rise for a restart, and abandon the work that they share with it.
  *
  * Invariants: in_view is set for each peer in the view; a peer is freed only when it is in no view and in no
  * relation. */
@@ -464,12 +465,15 @@ static bool view_make_room (pxi_core *core, uint32_t *n_new)
     return true;
 }
 
-/* Return true if our own incarnation was the lower one, which nobody has welcomed yet. */
+/* Return true if our own incarnation was the lower one, which nobody has welcomed yet. A peer that may share a job
+ * keeps it until the job has ended, or until the others accept it (is_over ()). */
 static bool rise_above (pxi_core *core, uint64_t incarnation)
 {
     if (!core->config.clocked || core->members->welcomed || incarnation <= core->self.incarnation ||
         incarnation == UINT64_MAX)
         return false;
+    if (core->members->is_joined && core->n_jobs)
+        return true;
     SAY (core, "our name is known from later -> later still");
     core->self.incarnation = incarnation + 1;
     if (core->members->n_joins)
@@ -843,7 +847,8 @@ static void say_hello (pxi_core *core, const pxi_pending_join *join)
 /* Release 0.1.0 does not tell a former self why it gets no answer. */
 static void guess_incarnation (pxi_core *core)
 {
-    if (!core->config.clocked || core->members->welcomed || core->members->n_raised == GUESSES ||
+    if (!core->config.clocked || core->members->welcomed || core->members->is_joined ||
+        core->members->n_raised == GUESSES ||
         core->members->join_rounds < GUESS_EVERY * (core->members->n_raised + 2))
         return;
     SAY (core, "no answer -> from later, in case our name is known from there");
@@ -1111,6 +1116,7 @@ void pxi_view_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
     switch (message->kind) {
     case PXI_HELLO:
         merge (core, message);
+        core->members->is_joined = true;
         pxi_view_send (core, from, PXI_WELCOME, message->sequence);
         break;
     case PXI_WELCOME:

@@ -448,3 +448,19 @@ if importlib.util.find_spec('pandas'):
     for dtype in object, 'string', 'category':
         assert find(pandas.Series(['/a', None, '/b'], dtype=dtype), pandas.Series([1])) == [b'/a', b'/b']
 ''', modules=['numpy'])
+
+
+@pytest.mark.parametrize('interface', ['commands', 'once', 'python'])
+def test_work_starts_once_while_no_peer_of_the_cluster_file_answers(site, interface):
+    """The tasks outlast the first seconds, in which the submitter repeats its request to join."""
+    assert site.run('peerd', '--new-cluster', '--devices', 'none', '--idle-exit', 1).returncode == 0
+    task = 'echo {} >> starts; sleep 2'
+    if interface == 'python':
+        site.script(f'''if __name__ == '__main__':
+    with PeerExecutor('-j', '2') as executor:
+        assert list(executor.map(os.system, map({task!r}.format, 'ab'))) == [0, 0]''')
+        done = site.run(PYTHON, 'main.py')
+    else:
+        done = site.run('peer-run', '-j', 2, *['--once'] * (interface == 'once'), '--', task, ':::', 'a', 'b')
+    assert done.returncode == 0 and 'run locally until a peer answers' in done.stderr, done.stderr
+    assert sorted((site.work / 'starts').read_text().split()) == ['a', 'b']
