@@ -317,7 +317,8 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
                    ? "Each item may write only its own output: correct the row length, or declare "
                      "the array with PX_WRITES_ANYWHERE () or writes_anywhere ()"
                    : "Declare that memory as an output of the loop or as scratch (temporary) "
-                     "memory, or use a reduction. If it is declared, check the declared size";
+                     "memory, or use a reduction. If it is declared, check the declared size: an "
+                     "item that writes a row needs PX_WRITES_ROWS () or writes (array, length)";
     case PXI_STOP_FREE:
         pxi_print (to, "frees ");
         print_memory (to, stop->address, loop);

@@ -13,7 +13,7 @@ REMOTE = ['objects', 'allocations', 'rows', 'containers', 'scratch', 'text', 'ne
 STOPS = {
     'counter': r"item \d+ changes the variable 'hits', in the loop's body at snapshots\+0x",
     'local': "changes a local variable of the loop's caller",
-    'undeclared': "changes the heap memory of the variable 'extra'",
+    'undeclared': "changes the heap memory of the variable 'extra'.*a row needs PX_WRITES_ROWS",
     'neighbour': r"changes the output of item \d+ in the heap memory of the variable 'values'.*correct the row",
     'push': 'frees memory',
     'random_numbers': 'calls rand, which changes .*libc',
