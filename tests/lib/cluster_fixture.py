@@ -33,11 +33,14 @@ class Host(namespaces.Host):
         return {pid for parent in (self.init, *self.parents()) for pid in harness.descendants_of(parent)}
 
     def kill(self):
-        """Kill all processes of the host. Its files and its network stay."""
+        """Kill all processes of the host. Its files and its network stay.
+
+        They are stopped first, or one of them could report the death of another before its own signal arrives."""
         def all_are_dead():
             harness.signal_all(self.pids(), signal.SIGKILL)
             return not self.processes()
 
+        self.freeze()
         harness.wait_for(all_are_dead)
         self.reap()
 

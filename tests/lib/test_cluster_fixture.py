@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import signal
 import sys
 
 import pytest
@@ -178,6 +179,22 @@ def test_kill_and_restart(cluster):
     worker.restart()
     assert (worker.root / 'tmp/mark').exists()
     assert host_of_a_new_job(cluster, '--need', 'kept=yes') == 'far1'
+
+
+def test_a_killed_host_cannot_report_the_death_of_its_task(cluster, monkeypatch):
+    """The task dies first, and the other processes get as long as they can run."""
+    def kill_task_first(pids, number):
+        if number == signal.SIGKILL:
+            signal_all([pid for pid in pids if namespaces.read(f'/proc/{pid}/comm') == 'attend\n'], number)
+            harness.wait_for(lambda: 'attend' not in states(worker) and not worker.is_busy())
+        signal_all(pids, number)
+
+    worker, signal_all = cluster.add_worker(), harness.signal_all
+    job = cluster.start('peer-run', '--not-here', '--once', '--', WHERE, ':::', 1)
+    cluster.held(on=worker)
+    monkeypatch.setattr(harness, 'signal_all', kill_task_first)
+    worker.kill()
+    assert cluster.finish(job).code != 0 and 'lost with peer far1' in job.errors
 
 
 def test_freeze_and_thaw(cluster):
