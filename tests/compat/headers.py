@@ -199,8 +199,9 @@ def functions(today, builds, scratch):
     yield from releases.skips(builds)
     for build in releases.built(builds) if installed('abidiff') else ():
         version = build.parent.name
-        done = run('abidiff', '--no-added-syms', '--suppressions', suppressions, '--headers-dir1', HERE / version,
-                   '--headers-dir2', TODAY, build / 'src/libpeerexec.so', today, timeout_s=300)
+        done = run('abidiff', '--exported-interfaces-only', '--no-added-syms', '--suppressions', suppressions,
+                   '--headers-dir1', HERE / version, '--headers-dir2', TODAY, build / 'src/libpeerexec.so', today,
+                   timeout_s=300)
         yield done.returncode == 0, f'abidiff finds every function of {version}', done.stdout + done.stderr
 
 
