@@ -23,7 +23,7 @@ class Host(namespaces.Host):
     def __init__(self, site, name, **more):
         super().__init__(site, name, **more)
         self.address = f'tcp://{self.network.address}:{PORT}'
-        site.stack.callback(self.kill)
+        site.stack.callback(self.end_processes)
 
     def parents(self):
         return [parent.pid for parent in self.started if parent.poll() is None]
@@ -36,11 +36,14 @@ class Host(namespaces.Host):
         """Kill all processes of the host. Its files and its network stay.
 
         They are stopped first, or one of them could report the death of another before its own signal arrives."""
+        self.freeze()
+        self.end_processes()
+
+    def end_processes(self):
         def all_are_dead():
             harness.signal_all(self.pids(), signal.SIGKILL)
             return not self.processes()
 
-        self.freeze()
         harness.wait_for(all_are_dead)
         self.reap()
 
