@@ -472,7 +472,7 @@ static bool rise_above (pxi_core *core, uint64_t incarnation)
     if (!core->config.clocked || core->members->welcomed || incarnation <= core->self.incarnation ||
         incarnation == UINT64_MAX)
         return false;
-    if (core->members->is_joined && core->n_jobs)
+    if (core->members->has_joiners && core->n_jobs)
         return true;
     SAY (core, "our name is known from later -> later still");
     core->self.incarnation = incarnation + 1;
@@ -847,7 +847,7 @@ static void say_hello (pxi_core *core, const pxi_pending_join *join)
 /* Release 0.1.0 does not tell a former self why it gets no answer. */
 static void guess_incarnation (pxi_core *core)
 {
-    if (!core->config.clocked || core->members->welcomed || core->members->is_joined ||
+    if (!core->config.clocked || core->members->welcomed || core->members->has_joiners ||
         core->members->n_raised == GUESSES ||
         core->members->join_rounds < GUESS_EVERY * (core->members->n_raised + 2))
         return;
@@ -1116,7 +1116,7 @@ void pxi_view_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
     switch (message->kind) {
     case PXI_HELLO:
         merge (core, message);
-        core->members->is_joined = true;
+        core->members->has_joiners = true;
         pxi_view_send (core, from, PXI_WELCOME, message->sequence);
         break;
     case PXI_WELCOME:

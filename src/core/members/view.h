@@ -34,7 +34,7 @@ typedef struct pxi_members {
     uint32_t n_joins, join_rounds;
     uint64_t join_sequence;
     bool welcomed;     /* a peer has welcomed this incarnation */
-    bool is_joined;    /* this peer has welcomed another one */
+    bool has_joiners;  /* this peer has welcomed another one */
     uint32_t n_raised; /* times that the incarnation was raised without an answer */
     uint32_t n_gone;
     pxi_timer join;
