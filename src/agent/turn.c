@@ -84,11 +84,13 @@ void pxi_turn_call (const pxi_turn *turn)
     touch (turn->call);
 }
 
+/* The timer is relative: a preloaded library may shift the process's clock, which then differs from the kernel's. */
 static void set_timer (const pxi_turn *turn, uint64_t at_ns)
 {
-    /* 0 would be never */
-    const struct itimerspec at = {.it_value = pxi_clock_timespec (at_ns ? at_ns : 1)};
-    timerfd_settime (turn->timer, TFD_TIMER_ABSTIME, &at, NULL);
+    const uint64_t now_ns = pxi_clock_ns ();
+    const uint64_t wait_ns = at_ns > now_ns ? at_ns - now_ns : 1; /* 0 would disarm the timer */
+    const struct itimerspec wait = {.it_value = pxi_clock_timespec (wait_ns)};
+    timerfd_settime (turn->timer, 0, &wait, NULL);
 }
 
 /* Two threads may set the timer at once, the later time last. Each thread therefore repeats until alarm_ns is what it

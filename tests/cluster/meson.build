@@ -487,7 +487,8 @@ scripts = {
      bench_module, example_apps['uts'], example_modules['uts']]],
   # one configuration for all hosts, on a network of the test's own
   'seeds': [['network/seeds.py'], 300,
-    [cluster_work, peerd, peer_run, peer_top, px_exec, px_program, example_modules['uts'], example_programs['fold']]],
+    [cluster_work, cluster_wrong_clock, peerd, peer_run, peer_top, px_exec, px_program, example_modules['uts'],
+      example_programs['fold']]],
   # what people see of a cluster
   'activity': [['monitoring/activity.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec]],
   'top': [['monitoring/top.py'], 120, [cluster_work, peerd, peer_run, peer_top, px_exec, example_modules['pricing'], example_modules['uts']]],

@@ -1,5 +1,5 @@
 """One configuration for all hosts: lists of addresses that name the peer itself, or a thousand hosts that are down;
-the port of a cluster file after a restart; too few file descriptors.
+the port of a cluster file after a restart; a seed that stops answering; too few file descriptors.
 
     seeds.py BUILD_DIRECTORY      writes TAP; skipped where network namespaces are not permitted
 
@@ -144,6 +144,22 @@ def restarts(site):
                     'a peer waits for the port of one that still finishes its work', waits + began
 
 
+def shifted_clock(site):
+    """A stopped seed causes no event, so only the other peer's timers can notice its silence."""
+    cluster = site.cluster(site.addresses[:1])
+    (clock := site.scratch / 'clock').write_text('7200')
+    environment = dict(harness.ENVIRONMENT, LD_PRELOAD=str(BUILD / 'tests/cluster/wrong_clock.so'),
+                       PX_TEST_CLOCK=str(clock), PX_TEST_MONOTONIC='1')
+    with site.peerd('seed', 0, *cluster) as seed, \
+            site.peerd('shifted', 1, *cluster, '--log-level', 'info', env=environment) as peer:
+        yield peer.says('joined the cluster'), 'a peer with a shifted monotonic clock joins', peer.log.read_text()
+        seed.signal(signal.SIGSTOP)
+        yield peer.says('is unresponsive'), 'and notices that the seed has stopped', peer.log.read_text()
+        seed.kill()
+        with site.peerd('seed', 0, *cluster):
+            yield peer.says('is back'), 'and finds it again after a restart', peer.log.read_text()
+
+
 def six(site):
     for number in 0, 2:
         ip(f'addr add fd00::{number + 1}/64 dev eth0 nodad', host=site.hosts[number])
@@ -172,7 +188,7 @@ def main():
     socket.setdefaulttimeout(harness.TIMEOUT_S)
     with tempfile.TemporaryDirectory() as directory, Lan() as lan:
         site = Site(pathlib.Path(directory), lan)
-        tap.run(*(part(site) for part in (own_address, long_lists, restarts, six, few_descriptors)))
+        tap.run(*(part(site) for part in (own_address, long_lists, restarts, shifted_clock, six, few_descriptors)))
     return tap.end()
 
 

@@ -1,4 +1,5 @@
-/* Preloaded into a program: its wall clock is ahead by as many seconds as the file PX_TEST_CLOCK says. */
+/* Preloaded into a program: its wall clock is ahead by as many seconds as the file PX_TEST_CLOCK says. If
+ * PX_TEST_MONOTONIC is set, so is its monotonic clock. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -21,7 +22,7 @@ static long ahead_s (void)
 int clock_gettime (clockid_t clock, struct timespec *time)
 {
     int result = (int)syscall (SYS_clock_gettime, clock, time);
-    if (clock == CLOCK_REALTIME)
+    if (clock == CLOCK_REALTIME || (clock == CLOCK_MONOTONIC && getenv ("PX_TEST_MONOTONIC")))
         time->tv_sec += ahead_s ();
     return result;
 }
