@@ -165,6 +165,22 @@ Test (requests, that_wait_for_themselves_fail_within_a_second)
     TEST_NO_LEAKS ();
 }
 
+/* The limits on the steps of a message, and on the needs that a peer tells of, must grow for this. */
+Test (requests, that_wait_for_themselves_fail_in_a_cycle_of_thousands)
+{
+    pxi_world_report report;
+    for (uint32_t n_peers = 1; n_peers <= 3; n_peers++) {
+        pxi_tree chain = recurrence (n_peers);
+        chain.kind = PXI_TREE_RANDOM;
+        chain.depth_max = n_peers == 1 ? 6000 : 1200;
+        chain.fan_min = chain.fan_max = chain.n_distinct = 1;
+        chain.leaf.mean_ns = chain.inner.mean_ns = PXI_MS / 10;
+        const pxi_tree tree = pxi_workload_close (&chain, 0);
+        play (n_peers, &tree, n_peers, 2, NULL, &report);
+    }
+    TEST_NO_LEAKS ();
+}
+
 /* Lost messages are sent again six times within the detection time. */
 Test (requests, that_wait_for_themselves_fail_though_messages_are_lost)
 {

@@ -20,15 +20,17 @@
 #include "core/state.h"
 
 enum {
-    NEEDERS_MAX = 64, /* requests that a peer remembers as waiting for the same one */
-    NEEDS_MAX = 4096, /* that a peer tells of at a time */
+    NEEDERS_MAX = 64,  /* requests that a peer remembers as waiting for the same one */
+    NEEDS_MORE = 2048, /* that a peer tells of at a time, beyond one for each request */
     /* begun by a home in one interval of handshakes, for requests that have not waited for longer */
     CHASES = 4,
-    STEPS_MOST = 1 << 10,
+    STEPS_FIRST = 1 << 10, /* of a message for a request that has just begun to wait */
+    STEPS_MOST = 1 << 22,
     KEPT = 2, /* times that a peer has not repeated what it needs, before the home forgets it */
 };
 
 #define PAUSE_MAX_NS (10 * PXI_SECOND)
+#define STEP_NS (PXI_MS / 10) /* a message may take one more step for each such time of waiting */
 
 /* ---- at the peer whose subtasks wait -------------------------------------------------------- */
 
@@ -92,18 +94,12 @@ static bool is_due (const pxi_core *core, pxi_request *request)
     return true;
 }
 
-/* Return how many needs there may be to tell of. */
+/* Return how many needs there may be to tell of, at two homes each. Homes forget what is not repeated, so the limit
+ * grows with the number of requests: a cycle is found only while all of it is known. */
 static uint32_t count_needs (const pxi_core *core)
 {
-    uint32_t n = 0;
-    PXI_LIST_EACH_OF (const pxi_request, request, in_all, &core->requests->all) {
-        PXI_LIST_EACH (needer, &request->needers) {
-            n += 2; /* one for each home */
-            if (n == NEEDS_MAX)
-                return n;
-        }
-    }
-    return n;
+    const uint64_t n_requests = pxi_map_size (&core->requests->requests);
+    return 2 * (uint32_t)pxi_min (core->requests->n_needers, NEEDS_MORE + n_requests);
 }
 
 static uint32_t collect_needs (pxi_core *core, need *needs, uint32_t n_most)
@@ -266,7 +262,7 @@ static void name_step (char steps[PXI_REQUEST_STEPS_SIZE], const char *before, c
     size_t size = strlen (before), more = strlen (step),
            most = PXI_REQUEST_STEPS_SIZE - sizeof arrow - more;
     size = size < PXI_REQUEST_STEPS_SIZE ? size : PXI_REQUEST_STEPS_SIZE - 1;
-    memcpy (steps, before, size);
+    memmove (steps, before, size);
     if (size > most) {
         size = PXI_REQUEST_STEPS_SIZE / 2;
         while (size && memcmp (steps + size, arrow, strlen (arrow)))
@@ -281,12 +277,11 @@ static void name_step (char steps[PXI_REQUEST_STEPS_SIZE], const char *before, c
     memcpy (steps + size, step, more + 1);
 }
 
-/* Return the home of the request; 0 = the message ends here. */
-static uint64_t go_home (pxi_core *core, chase *at)
+/* Return the home of the request; 0 = the message ends here. `steps` is room for the names, if it gathers them. */
+static uint64_t go_home (pxi_core *core, chase *at, char *steps)
 {
     pxi_request *request = pxi_request_find (core, &at->at);
-    char *steps = request && at->names ? pxi_core_scratch (core, PXI_REQUEST_STEPS_SIZE) : NULL;
-    if (!request || (at->names && !steps))
+    if (!request)
         return 0;
     at->is_home = true;
     if (!at->names)
@@ -299,11 +294,16 @@ static uint64_t go_home (pxi_core *core, chase *at)
     return 0;
 }
 
-/* Go on with the message as far as this peer can. */
+/* Go on with the message as far as this peer can. The longer its first request has waited, the further it may go. So a
+ * long cycle is found in the end, while a long chain costs a bounded number of steps per second. */
 static void go_on (pxi_core *core, chase at)
 {
-    while (at.n < STEPS_MOST) {
-        uint64_t to = at.is_home ? leave_home (core, &at) : go_home (core, &at);
+    const uint64_t n_most = pxi_min (STEPS_FIRST + at.every_ns / STEP_NS, STEPS_MOST);
+    char *steps = NULL;
+    while (at.n < n_most) {
+        if (at.names && !steps && !(steps = pxi_core_scratch (core, PXI_REQUEST_STEPS_SIZE)))
+            return;
+        uint64_t to = at.is_home ? leave_home (core, &at) : go_home (core, &at, steps);
         if (to && to != core->self.id)
             send (core, to, &at);
         if (to != core->self.id)
