@@ -7,7 +7,8 @@ import json
 
 import pytest
 
-from python_site import need, two_hosts
+import harness
+from python_site import PYTHON, need, two_hosts
 
 STATE = '''
     import contextvars, decimal, locale, logging, os, resource, signal, sys, threading, warnings
@@ -195,6 +196,43 @@ def test_inherited_values_are_those_at_the_start_of_the_pool_and_part_of_the_mem
                 wanted, data = data, None
                 assert pool.apply(remembered, [0]) == wanted
     ''') == ''
+
+
+@pytest.mark.parametrize('file, statement', [
+    ('lib/far.py', 'from far import VALUE'),
+    ('lib/far.py', 'import os, far as module; VALUE = module.VALUE'),
+    ('lib/far.py', 'from middle import VALUE'),
+    ('lib/far.py', "import importlib; VALUE = importlib.import_module('far').VALUE"),
+    ('space/inner.py', 'from space import (  # (no __init__.py)\n inner); VALUE = inner.VALUE'),
+    ('space/inner.py', 'from space.relative import VALUE')])
+@pytest.mark.parametrize('is_session', [False, True], ids=['script', 'session'])
+def test_a_module_that_only_a_call_imports_is_part_of_the_memo_key(local, file, statement, is_session):
+    for directory in 'lib', 'space':
+        (local.work / directory).mkdir()
+    local.write('lib/middle.py', 'from far import VALUE')
+    local.write('space/relative.py', 'from .inner import VALUE')
+    script = f'''import os, sys, peerexecutor
+sys.path.append('lib')
+def read():
+    {statement}
+    return VALUE, os.urandom(8).hex()
+if __name__ == '__main__':
+    with peerexecutor.PeerExecutor(*sys.argv[1:]) as executor:
+        print(*executor.with_options(memoize=True).submit(read).result())'''
+    local.write('main.py', script)
+
+    def run(value, unrelated):
+        local.write(file, f'VALUE = {value}')
+        local.write('lib/unrelated.py', f'VALUE = {unrelated}')
+        done = harness.run(PYTHON, *(['-c', script] if is_session else ['main.py']), *local.options, cwd=local.work,
+                           **local.user)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.split()
+
+    first = run(1, 1)
+    assert first[0] == '1'
+    assert run(1, 2) == first
+    assert run(2, 2)[0] == '2'
 
 
 @pytest.mark.parametrize('inherit, said', [

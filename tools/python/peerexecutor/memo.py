@@ -18,6 +18,7 @@ import weakref
 from typing import TYPE_CHECKING, Any, Optional, Union
 
 from .fingerprints import Fingerprint, find_fingerprint
+from .imports import Imports
 from .notices import notify
 from .pickles import Pickled, split
 from .settings import Options
@@ -58,14 +59,11 @@ class Code:
         self.origin, self.sources, self.argv, self.variables = origin, sources, argv, variables
         self.is_session = is_session
         self.words: dict[str, set[str]] = {}  # of the sources, by path
-
-    @functools.cached_property
-    def files(self) -> list[tuple[str, bytes]]:
-        return sorted((path, hashlib.sha256(source).digest()) for path, source in self.sources.items())
+        self.imports = Imports(sources)
 
     @functools.cached_property
     def digest(self) -> bytes:
-        return digest_of((self.argv, self.variables), self.files)
+        return digest_of((self.argv, self.variables), self.imports.follow(self.sources))
 
     def find_mentioned(self, words: set[str]) -> set[str]:
         """Return the sources whose modules these words name, and those that their words name."""
@@ -85,9 +83,8 @@ class Code:
         if not self.is_session:
             return self.digest
         is_kernel = 'ipykernel' in sys.modules and any(re.match('--?f(=|$)', word) for word in self.argv)
-        mentioned = self.find_mentioned(words)
         return digest_of(([] if is_kernel else self.argv, self.variables),
-                         [file for file in self.files if file[0] in mentioned])
+                         self.imports.follow(self.find_mentioned(words), frozenset(words)))
 
 
 class Key(str):
