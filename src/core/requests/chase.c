@@ -163,6 +163,7 @@ typedef struct chase {
     uint64_t n, id;
     uint64_t every_ns; /* until another one follows: those that it passes need not look meanwhile */
     const char *steps;
+    char *room; /* for `steps`, once this peer has added a name */
 } chase;
 
 static void send (pxi_core *core, uint64_t to, const chase *next)
@@ -277,20 +278,22 @@ static void name_step (char steps[PXI_REQUEST_STEPS_SIZE], const char *before, c
     memcpy (steps + size, step, more + 1);
 }
 
-/* Return the home of the request; 0 = the message ends here. `steps` is room for the names, if it gathers them. */
-static uint64_t go_home (pxi_core *core, chase *at, char *steps)
+/* Return the home of the request; 0 = the message ends here. */
+static uint64_t go_home (pxi_core *core, chase *at)
 {
     pxi_request *request = pxi_request_find (core, &at->at);
-    if (!request)
+    if (request && at->names && !at->room)
+        at->room = pxi_core_scratch (core, PXI_REQUEST_STEPS_SIZE);
+    if (!request || (at->names && !at->room))
         return 0;
     at->is_home = true;
     if (!at->names)
         return pxi_request_home (core, &at->at);
-    name_step (steps, at->steps ? at->steps : "", request->step);
-    at->steps = steps;
+    name_step (at->room, at->steps ? at->steps : "", request->step);
+    at->steps = at->room;
     if (!at->n || !pxi_same_request (&at->at, &at->kept))
         return pxi_request_home (core, &at->at);
-    pxi_request_fail (core, request, steps);
+    pxi_request_fail (core, request, at->steps);
     return 0;
 }
 
@@ -299,11 +302,8 @@ static uint64_t go_home (pxi_core *core, chase *at, char *steps)
 static void go_on (pxi_core *core, chase at)
 {
     const uint64_t n_most = pxi_min (STEPS_FIRST + at.every_ns / STEP_NS, STEPS_MOST);
-    char *steps = NULL;
     while (at.n < n_most) {
-        if (at.names && !steps && !(steps = pxi_core_scratch (core, PXI_REQUEST_STEPS_SIZE)))
-            return;
-        uint64_t to = at.is_home ? leave_home (core, &at) : go_home (core, &at, steps);
+        uint64_t to = at.is_home ? leave_home (core, &at) : go_home (core, &at);
         if (to && to != core->self.id)
             send (core, to, &at);
         if (to != core->self.id)
