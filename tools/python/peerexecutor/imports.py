@@ -56,7 +56,7 @@ def locate_words(words: frozenset[str], path: Optional[list[str]], seen: set[str
     for word in sorted(words):
         files, directories = find_module(word, path)
         yield from files
-        if unseen := set(map(os.path.realpath, directories)) - seen:
+        if unseen := {os.path.realpath(directory) for directory in directories} - seen:
             seen.update(unseen)
             yield from locate_words(words, directories, seen)
 
