@@ -241,6 +241,8 @@ enum {
     SET_MTIME = 2,   /* the command chose this time */
     SET_WRITTEN = 4, /* the time of its last write, which files/commit/times.c moves */
     SET_GROUP = 8,   /* the group id is in `offset` */
+    /* With SET_WRITTEN: the command has only created the file. If another one has done so first, its time stays. */
+    SET_CREATED = 16,
 };
 
 typedef enum abort_cause {

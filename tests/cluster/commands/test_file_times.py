@@ -9,9 +9,9 @@ def mtime_of(cluster, name):
     return (cluster.project / name).stat().st_mtime_ns
 
 
-def run_with_edit(cluster, script, edit, *options):
+def run_with_edit(cluster, script, edit, *options, has_fuse=True):
     """Run a script, and the edit while the script waits in `attend 1`."""
-    cluster.add_worker()
+    cluster.add_worker(has_fuse=has_fuse)
     for name in 'source', 'header':
         cluster.put(name, 'old\n')
     job = cluster.start('peer-run', '--not-here', *options, '--', f': {{}}; {script}', ':::', 'x')
@@ -101,6 +101,17 @@ def test_without_an_edit_an_output_has_the_time_of_the_commit(cluster):
     run_with_edit(cluster, READ + 'echo "$text" >out; attend 1', 'echo new >unrelated; chmod 600 header')
 
     assert mtime_of(cluster, 'out') >= mtime_of(cluster, 'during')
+
+
+@pytest.mark.parametrize('has_fuse', [True, False], ids=['virtual root', 'automatic copy mode'])
+@pytest.mark.parametrize('content', ['', 'a'], ids=['empty', 'filled'])
+@pytest.mark.parametrize('script, keeps_time', [
+    (': >>lock', True), ('flock lock true', True), ('exec 3>>lock; flock 3', True),
+    (': >lock', False), ('echo b >>lock', False), (': >>lock; touch lock', False), ('flock lock touch lock', False)])
+def test_opening_a_file_that_another_has_just_created_keeps_its_time(cluster, script, keeps_time, content, has_fuse):
+    run_with_edit(cluster, f'{script}; attend 1', f'printf "{content}" >lock; touch -d @24 lock', has_fuse=has_fuse)
+
+    assert (mtime_of(cluster, 'lock') == 24 * 10**9) == keeps_time
 
 
 def test_a_time_that_the_command_sets_stays(cluster):

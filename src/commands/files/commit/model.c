@@ -305,6 +305,8 @@ static commit_answer play_set (transaction *in, const record *change, step *made
     node *file = made->to->file;
     mode_t mode = file->state.mode;
     uint32_t sets = change->flags & (SET_MODE | SET_MTIME | SET_WRITTEN | SET_GROUP);
+    if ((change->flags & SET_CREATED) && !file->is_new)
+        sets &= ~(uint32_t)SET_WRITTEN;
     if ((sets & SET_MODE) &&
         (S_ISLNK (mode) || (!S_ISDIR (mode) && (change->state.mode & (S_ISUID | S_ISGID)))))
         return transaction_refuse (in, ABORT_UNSUPPORTED, change->path);

@@ -770,6 +770,8 @@ static void add_attributes (const copy_tree *in, const item *of, change how, tex
     if (S_ISREG (now->mode) ? how != ATTRIBUTES || now->mtime_ns != of->put.mtime_ns
                             : is_dated (in, of))
         flags |= has_time_of_write (in, of) ? SET_WRITTEN : SET_MTIME;
+    if (how == APPENDED && !now->size && !(of->uses & USE_SET))
+        flags |= SET_CREATED;
     if (of->is_regrouped)
         record_add (
             to, &(record){RECORD_SET, SET_GROUP,

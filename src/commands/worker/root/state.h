@@ -215,7 +215,7 @@ struct node {
     bool has_atime;
     text xattrs;            /* see xattrs.c */
     table names;            /* of a directory */
-    uint32_t sets;          /* SET_MTIME or SET_WRITTEN, for the end of the log */
+    uint32_t sets;          /* the SET_ flags of its time, for the end of the log */
     bool is_new, is_needed; /* in this transaction; see log.c */
     bool stays;             /* in the next transaction */
     bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */

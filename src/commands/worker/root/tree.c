@@ -486,7 +486,7 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
     (*made)->is_read = (flags & (O_ACCMODE | O_APPEND)) != (O_WRONLY | O_APPEND);
     (*made)->only_appends = (flags & (O_APPEND | O_TRUNC | O_EXCL)) == O_APPEND;
     (*made)->cut = (*made)->only_appends ? NOWHERE : 0;
-    (*made)->sets = S_ISREG (mode) ? SET_WRITTEN : 0;
+    (*made)->sets = S_ISREG (mode) ? SET_WRITTEN | (flags & O_TRUNC ? 0 : SET_CREATED) : 0;
     entry->fact = (*made)->only_appends ? missing : NULL;
     return tree_change (in, *made, kind_of (mode),
                         is_shared         ? MKDIR_IF_MISSING
