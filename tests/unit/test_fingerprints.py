@@ -2,6 +2,7 @@
 
 import collections
 import functools
+import hashlib
 import pathlib
 import shutil
 import sys
@@ -119,3 +120,24 @@ def test_a_result_under_a_released_key_is_found(tmp_path):
     stored.directory = tmp_path
     shutil.copy(pathlib.Path(__file__).parents[1] / 'compat/stored/memoized-call-1', tmp_path / key.released)
     assert b'answer' in stored.read(key)
+
+
+@pytest.mark.parametrize('is_imported', [False, True], ids=['only by the call', 'also by the session'])
+def test_a_released_key_is_used_only_if_it_covers_the_modules_of_the_call(tmp_path, monkeypatch, is_imported):
+    monkeypatch.setenv('CACHE_DIRECTORY', str(tmp_path))
+    monkeypatch.syspath_prepend(tmp_path)
+    function, module = cell('def f():\n import far\n return far.VALUE'), tmp_path / 'far.py'
+
+    def find_key(value):
+        module.write_text(f'VALUE = {value}')
+        return key_of(function, sources={str(module): module.read_bytes()} if is_imported else {})
+
+    # The name under which 0.4.0 stored the call: it knew only the modules that the session had imported.
+    key = find_key(1)
+    files = [(str(module), hashlib.sha256(module.read_bytes()).digest())] if is_imported else []
+    name = memo.digest_of('origin', memo.digest_of((['argv'], {}), files),
+                          hashlib.sha256(b''.join(dumps(function).parts)).digest(), [], []).hex()
+    (tmp_path / 'calls').mkdir()
+    (tmp_path / 'calls' / name).write_bytes(memo.HEAD + hashlib.sha256(b'old').digest() + b'old')
+    assert memo.Memo().read(find_key(2)) is None
+    assert memo.Memo().read(key) == (b'old' if is_imported else None)

@@ -76,6 +76,11 @@ class Imports:
                 self.located[wanted] = list(locate(wanted))
             yield from self.located[wanted]
 
+    def find_named(self, words: frozenset[str]) -> list[str]:
+        if words not in self.named:
+            self.named[words] = list(locate_words(words, None, set()))
+        return self.named[words]
+
     def read(self, path: str) -> tuple[bytes, set[Import]]:
         if path not in self.files:
             source = self.sources.get(path, b'')
@@ -88,10 +93,8 @@ class Imports:
     def follow(self, paths: Iterable[str], words: frozenset[str] = frozenset()) -> list[tuple[str, bytes]]:
         """Return the sorted paths and digests of these files, of the modules that these words name, and of all that
         they import."""
-        if words not in self.named:
-            self.named[words] = list(locate_words(words, None, set()))
         digests: dict[str, bytes] = {}
-        pending = [*paths, *self.named[words]]
+        pending = [*paths, *self.find_named(words)]
         while pending:
             if (path := pending.pop()) not in digests:
                 digests[path], imports = self.read(path)

@@ -4,7 +4,7 @@ A file has HEAD, which ends with the version of the format, then the SHA-256 of 
 its name when it is complete. One that is damaged, or has another version, counts as missing.
 
 A call is stored under a key that is the same in every session (fingerprints.py). Release 0.4.0 digested the bytes of
-the pickles instead. That key is looked up too, and for most calls the two are equal."""
+the pickles instead. That key is looked up too if it covers the call's modules, and for most calls the two are equal."""
 
 import contextlib
 import functools
@@ -65,6 +65,10 @@ class Code:
     def digest(self) -> bytes:
         return digest_of((self.argv, self.variables), self.imports.follow(self.sources))
 
+    def covers(self, words: set[str]) -> bool:
+        """Whether `digest` depends on all modules that a call may import. The cells of a session are in no source."""
+        return not self.is_session or all(path in self.sources for path in self.imports.find_named(frozenset(words)))
+
     def find_mentioned(self, words: set[str]) -> set[str]:
         """Return the sources whose modules these words name, and those that their words name."""
         found: set[str] = set()
@@ -89,7 +93,7 @@ class Code:
 
 class Key(str):
     """The name of a call's file."""
-    released: str           # that name in release 0.4.0
+    released: str = ''      # that name in release 0.4.0, unless it could give an outdated result
     class_ids: list[bytes]  # see Fingerprint
 
 
@@ -156,12 +160,14 @@ class Memo:
         of_files = list(map(examine_file, files))
         of_values = [examine(value, value.data or value.file or b'', self.digest_value(value)) for value in values]
         parts = [of_call, *of_files, *of_values]
-        code = call.code.digest_for({word for part in parts for word in part.words}) if version is None else version
+        words = {word for part in parts for word in part.words}
+        code = call.code.digest_for(words) if version is None else version
         key = Key(digest_of(call.code.origin, code, of_call.digest, [part.digest for part in of_files],
                             [part.digest for part in of_values]).hex())
         key.class_ids = list(dict.fromkeys(own_id for part in parts for own_id in part.class_ids))
-        key.released = digest_of(call.code.origin, call.code.digest if version is None else version, own,
-                                 list(map(self.digest_file, files)), list(map(self.digest_value, values))).hex()
+        if version is not None or call.code.covers(words):
+            key.released = digest_of(call.code.origin, call.code.digest if version is None else version, own,
+                                     list(map(self.digest_file, files)), list(map(self.digest_value, values))).hex()
         return key
 
     def read(self, key: str) -> Optional[bytes]:
@@ -169,7 +175,7 @@ class Memo:
             return None
         if (data := self.read_file(key)) is not None:
             return convert_ids(data, key, False)
-        return self.read_file(key.released) if isinstance(key, Key) and key.released != key else None
+        return self.read_file(key.released) if isinstance(key, Key) and key.released not in ('', key) else None
 
     def read_file(self, name: str) -> Optional[bytes]:
         for directory in dict.fromkeys([self.directory, self.usual]):
