@@ -235,6 +235,43 @@ if __name__ == '__main__':
     assert run(2, 2)[0] == '2'
 
 
+@pytest.mark.parametrize('memoize', [False, True], ids=['plain', 'memoized'])
+@pytest.mark.parametrize('is_session', [False, True], ids=['script', 'session'])
+def test_a_call_leaves_the_imports_of_the_script_as_they_are(local, memoize, is_session):
+    (local.work / 'site-packages').mkdir()
+    local.write('site-packages/heavy.py', 'import an_optional_dependency')
+    script = f'''import importlib.util, os, sys, peerexecutor
+def add(x):
+    if x < 0:
+        import distutils, heavy, later, pip
+    return x + 1
+if __name__ == '__main__':
+    sys.path.append(os.path.abspath('site-packages'))
+    spec = importlib.util.find_spec('heavy')
+    spec.loader = importlib.util.LazyLoader(spec.loader)
+    heavy = sys.modules['heavy'] = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(heavy)
+    lazy, asked = type(heavy), []
+
+    class Finder:  # as that of setuptools, which replaces modules when it is asked for pip or distutils
+        __module__ = '_distutils_hack'
+        def find_spec(self, name, path, target=None):
+            asked.append(name)
+    sys.meta_path.insert(0, Finder())
+    with peerexecutor.PeerExecutor(*sys.argv[1:]) as executor:
+        executor.submit(abs, 1).result()
+        sys.path.append(os.path.abspath('generated'))
+        assert executor.with_options(memoize={memoize}).submit(add, 1).result() == 2
+        os.mkdir('generated')
+        open('generated/later.py', 'w').close()
+        import later
+    assert type(heavy) is lazy and not {{'pip', 'distutils'}} & set(asked)'''
+    local.write('main.py', script)
+    done = harness.run(PYTHON, *(['-c', script] if is_session else ['main.py']), *local.options, cwd=local.work,
+                       **local.user)
+    assert (done.returncode, done.stderr) == (0, '')
+
+
 @pytest.mark.parametrize('inherit, said', [
     ("['typo']", "ValueError: inherit names the variable 'typo', which does not exist"),
     ("'LOCK'", 'TypeError: inherit must be True, False or a list of names'),

@@ -10,6 +10,7 @@ from typing import Any
 
 from .base import is_chunk
 from .paths import FUNCTION, SCALARS, contents_of
+from .sources import attribute
 
 OBJECTS_MAX, ITEMS_MAX = 64, 16  # that are visited for one call, and in one container
 LEAVES, METHOD = SCALARS | {str, bytes}, types.MethodType
@@ -19,7 +20,7 @@ LIBRARIES = os.path.dirname(os.__file__) + '/', os.path.dirname(__file__) + '/'
 @functools.lru_cache(1024)
 def is_of_user(module: str) -> bool:
     """Installed packages and the standard library are not the user's."""
-    path = str(getattr(sys.modules.get(module), '__file__', None) or '')
+    path = str(attribute(sys.modules.get(module), '__file__') or '')
     return module == '__main__' or bool(path) and not path.startswith(LIBRARIES) and '-packages/' not in path
 
 

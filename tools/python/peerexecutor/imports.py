@@ -4,12 +4,12 @@ memoized call. Nothing is imported for this, so a module whose name is computed 
 import contextlib
 import hashlib
 import importlib.machinery
-import importlib.util
 import os
 import re
-from typing import Iterable, Iterator, NamedTuple, Optional
+import sys
+from typing import Any, Iterable, Iterator, NamedTuple, Optional
 
-from .sources import OWN, is_installed
+from .sources import OWN, attribute, is_installed
 
 # A match in a comment or a string does no harm: at worst, it adds a file to the key.
 STATEMENT = re.compile(r'(?:\bfrom\b[ \t]*(\.*)([\w.]*)[ \t]*)?\bimport\b[ \t]*(\((?:#.*|[^)#])*|[^;#\n]*)')
@@ -31,11 +31,30 @@ def find_imports(path: str, source: bytes) -> Iterator[Import]:
             yield Import(f'{package}.{name}' if package else name, directory)
 
 
+def find_spec(name: str) -> Any:
+    """Unlike importlib.util.find_spec (), this loads no lazy module. Nor does it ask the finder of setuptools, which
+    replaces modules in response."""
+    if name in sys.modules:
+        return attribute(sys.modules[name], '__spec__')
+    finders = [finder for finder in sys.meta_path
+               if hasattr(finder, 'find_spec') and finder.__module__ != '_distutils_hack']
+    return next(filter(None, (finder.find_spec(name, None) for finder in finders)), None)
+
+
+def search(files: Iterator[str]) -> list[str]:
+    """Run a search, and remove what it adds to Python's cache of directories: the script may fill them later."""
+    cached = set(sys.path_importer_cache)
+    found = list(files)
+    for directory in set(sys.path_importer_cache) - cached:
+        sys.path_importer_cache.pop(directory, None)
+    return found
+
+
 def find_module(name: str, path: Optional[list[str]]) -> tuple[list[str], list[str]]:
     """Return the file of one of the user's modules, if it has one, and the directories of its submodules. `path` has
     those of its package; None = it is in no package."""
     with contextlib.suppress(Exception):  # of any finder
-        spec = importlib.util.find_spec(name) if path is None else importlib.machinery.PathFinder.find_spec(name, path)
+        spec = find_spec(name) if path is None else importlib.machinery.PathFinder.find_spec(name, path)
         if spec:
             files = [os.path.abspath(spec.origin)] if spec.has_location and spec.origin else []
             if not any(is_installed(file) or f'{file}/'.startswith(OWN) for file in files):
@@ -73,12 +92,12 @@ class Imports:
     def find_files(self, imports: Iterable[Import]) -> Iterator[str]:
         for wanted in imports:
             if wanted not in self.located:
-                self.located[wanted] = list(locate(wanted))
+                self.located[wanted] = search(locate(wanted))
             yield from self.located[wanted]
 
     def find_named(self, words: frozenset[str]) -> list[str]:
         if words not in self.named:
-            self.named[words] = list(locate_words(words, None, set()))
+            self.named[words] = search(locate_words(words, None, set()))
         return self.named[words]
 
     def read(self, path: str) -> tuple[bytes, set[Import]]:
