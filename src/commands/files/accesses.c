@@ -27,6 +27,8 @@ void accesses_summarize (const void *log, size_t size, text *to)
     for (record_reader from = records_of (log, size); record_next (&from, &at);) {
         if (at.kind == RECORD_MKDIR)
             add (to, DRIVER_CREATED, at.path, &none);
+        else if (at.kind == RECORD_WRITE && (at.flags & WRITE_APPENDS))
+            add (to, DRIVER_APPENDED, at.path, &none);
         else if (at.kind == RECORD_SAW_LISTING)
             add (to, DRIVER_LISTED, at.path, &none);
         else if (at.kind == RECORD_SAW && !(at.flags & (SAW_EMPTINESS | SAW_IDENTITY | SAW_TAKEN)))

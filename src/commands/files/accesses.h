@@ -1,5 +1,6 @@
-/* A summary of a command's log for a driver: the files on which its result depends. The summary is a sequence of
- * driver_access (protocol/driver.h), each followed by its path and a NUL byte. */
+/* A summary of a command's log for a driver: the files on which its result depends, and those to which it has
+ * appended. The summary is a sequence of driver_access (protocol/driver.h), each followed by its path and a NUL
+ * byte. */
 #ifndef PXI_COMMANDS_FILES_ACCESSES_H
 #define PXI_COMMANDS_FILES_ACCESSES_H
 

@@ -86,6 +86,7 @@ typedef enum driver_access_kind {
     /* These have no state. */
     DRIVER_LISTED,
     DRIVER_CREATED, /* a directory */
+    DRIVER_APPENDED,
 } driver_access_kind;
 
 typedef struct driver_access {

@@ -119,6 +119,10 @@ LOSSES = '''
         return bytes([os.path.exists(name)]) * SIZE
     def reverse(data):
         return data[::-1]
+    def append(name):
+        with open(name, 'a') as file:
+            file.write('B')
+        return bytes(SIZE)
     def below(name):
         return current_executor().submit(pathlib.Path(name).read_bytes).result() * SIZE
     def done(function, *arguments, on=None):
@@ -184,6 +188,19 @@ STEPS = {
         future = done(reverse, done(reverse, done(draw)))
         lose(future)
         assert len(future.result()) == SIZE''',
+    **{f'an append to {kind} file': f'''
+        future = done(reverse, done(append, {name!r}))
+        lose(future)
+        assert future.result() == bytes(SIZE) and lines({name!r}) == [{content!r}]'''
+       for kind, name, content in [('an old', 'input', 'AB'), ('a new', 'log', 'B')]},
+    'an append whose result is lost at once': '''
+        done(abs, 1)
+        values = executor.dispatcher.scheduler.values
+        def fetch(value, fetch=values.fetch):
+            os.kill(int(os.environ['PID_' + value.host]), signal.SIGKILL), fetch(value)
+        values.fetch = fetch
+        fails(executor.submit(append, 'input'), 'call 2 (append)', 'has appended to', 'project/input')
+        assert lines('input') == ['AB']''',
 }
 
 

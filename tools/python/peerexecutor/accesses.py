@@ -4,7 +4,7 @@ import os
 import stat
 from typing import Iterator, NamedTuple, Optional
 
-from .protocol import ACCESS, CREATED, FILES_HEAD, IS_HERE, IS_OBSERVED, LISTED, READ
+from .protocol import ACCESS, APPENDED, CREATED, FILES_HEAD, IS_HERE, IS_OBSERVED, LISTED, READ
 
 
 class Access(NamedTuple):
@@ -36,7 +36,7 @@ def look_up(path: bytes) -> Optional[os.stat_result]:
 
 
 class Accesses:
-    """The message is parsed on demand, since most results are never lost."""
+    """The message is parsed on demand, since it takes less memory than its entries."""
     __slots__ = 'body', 'is_observed', 'is_here'
 
     def __init__(self, body: bytes) -> None:
@@ -56,6 +56,12 @@ class Accesses:
         own = os.fsencode(spool)
         return [access for access in self if access.path not in created and b'/__pycache__' not in access.path and
                 not access.path.startswith(own)]
+
+    def find_appended(self, spool: str) -> str:
+        """Return a file to which the request has appended; empty = there is none."""
+        own = os.fsencode(spool)
+        return next((os.fsdecode(access.path) for access in self
+                     if access.kind == APPENDED and not access.path.startswith(own)), '')
 
     def find_overwritten(self, spool: str) -> str:
         """Return a file that the request has read, and that has other content now; empty = there is none."""

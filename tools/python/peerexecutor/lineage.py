@@ -1,7 +1,8 @@
 """How a resident result was computed, and whether a second computation may replace it after a loss.
 
 A future has one value. So a call is not repeated if a file that it has read has changed, and a result that differs from
-the lost one is accepted only if nothing has used the lost one, and if the call's files cannot be the cause."""
+the lost one is accepted only if nothing has used the lost one, and if the call's files cannot be the cause.
+Nor is a call repeated if it has appended to a file, which would then have the data twice."""
 
 import concurrent.futures
 import time
@@ -17,17 +18,20 @@ ADVICE = 'submit the call again if that is safe; to prevent this, read such resu
 
 
 class Lineage:
-    __slots__ = 'call', 'inputs', 'accesses', 'finished_ns'
+    __slots__ = 'call', 'inputs', 'accesses', 'appended', 'finished_ns'
 
-    def __init__(self, call: 'Call', accesses: Accesses) -> None:
+    def __init__(self, call: 'Call', accesses: Accesses, spool: str) -> None:
         self.call, self.inputs = call.copy(), [handle.value for handle in call.arguments]
         self.accesses = UNOBSERVED if call.children else accesses  # nobody has kept those of its subtasks
+        self.appended = accesses.find_appended(spool)
         self.finished_ns = time.time_ns()
 
     def forbid_repeat(self, spool: str) -> str:
         """Return why the call must not run again; empty = it may. A repeat would also overwrite the call's outputs."""
         if self.call.options.once:
             return 'its call may run only once'
+        if self.appended:
+            return f'the call has appended to {self.appended}'
         path = self.accesses.find_overwritten(spool)
         return path and f'the call has read {path}, which has changed since'
 

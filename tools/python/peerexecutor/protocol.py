@@ -9,7 +9,7 @@ FILES = 22
 ONCE, LOCAL, HAS_PRIORITY, HAS_CALL = 1, 2, 4, 8
 SUCCEEDED, FAILED, TIMED_OUT, CANCELLED, UNPLACED, LOST, UNCOMMITTED, REFUSED = range(8)
 IS_OBSERVED, IS_HERE = 1, 2
-READ, LOOKED_UP, LISTED, CREATED = range(1, 5)
+READ, LOOKED_UP, LISTED, CREATED, APPENDED = range(1, 6)
 
 HEADER = struct.Struct('<IIQ')  # the size of the body, the kind, the id
 REQUEST_HEAD = struct.Struct('<IIQiHH')  # CPUs, GPUs, memory, priority, flags, and the size of the constraint

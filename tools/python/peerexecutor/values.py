@@ -191,7 +191,7 @@ class Values:
     def trace_back(self, value: Value, call: 'Call', answer: Answer) -> None:
         """Give a value the lineage of the call that has made it."""
         value.host, value.is_local = answer.host, answer.accesses.is_here
-        value.checksum, value.lineage = answer.details.checksum, Lineage(call, answer.accesses)
+        value.checksum, value.lineage = answer.details.checksum, Lineage(call, answer.accesses, self.spool.path)
         for handle in () if value.is_local else call.arguments:
             if handle.value.is_local and handle.value.lineage:
                 with contextlib.suppress(OSError):  # then it keeps its lineage
@@ -203,14 +203,16 @@ class Values:
             max([one.weight for one in inputs if one.lineage], default=0)
 
     def keep(self, value: Value, call: 'Call', runner: Runner, answer: Answer) -> None:
-        """The result is in a store. If its lineage costs more than two copies of it, one is made instead."""
+        """The result is in a store. A copy replaces its lineage if that costs more than two copies, or if the call
+        cannot be repeated because it has appended to a file."""
         value.reference, value.is_relayed, value.digest = answer.reference, False, b''
         self.add_place(value, runner, answer.worker)
         self.trace_back(value, call, answer)
         self.large.add(value)
         handle = value.handle()
         self.release(value)
-        if handle and value.weight > 2 * size_of(value.reference) and not call.is_wanted:
+        has_appended = value.lineage and value.lineage.appended
+        if handle and (has_appended or value.weight > 2 * size_of(value.reference) and not call.is_wanted):
             value.await_(functools.partial(self.cut, handle))
             return self.fetch(value)
         self.wake(value)
