@@ -236,7 +236,7 @@ def on_two_slots(here, scratch):
 # ---- resident results ----
 
 def make(path, size=4 * MB):
-    note(path, peer())
+    pathlib.Path(f'{path}-{os.urandom(8).hex()}').touch()  # counts the runs; an append would fetch the result
     return bytearray(random.Random(size).randbytes(size))
 
 
@@ -303,7 +303,7 @@ def resident(here, scratch):
         yield executor.submit(zlib.crc32, earlier).result(T) == turned(2), 'a local result outlives peer-run'
         unread = chain(executor, scratch / 'made', 5)
     yield zlib.crc32(unread.result()) == turned(5), 'and the executor'
-    yield len(lines_of(scratch / 'made')) == 5, 'nothing was computed twice', lines_of(scratch / 'made')
+    yield len(runs := list(scratch.glob('made-*'))) == 5, 'nothing was computed twice', runs
 
 
 # ---- options ----
