@@ -316,6 +316,26 @@ def test_shutdown_does_not_wait_for_a_lost_host(remote):
         ''')
 
 
+def test_shutdown_waits_for_a_host_that_is_silent_for_a_moment(remote):
+    """The host resumes once the executor has seen, during the shutdown, that no host responds."""
+    assert remote.run('''
+        import signal
+        def work():
+            atexit.register(pathlib.Path('rows').write_text, 'kept')
+        if __name__ == '__main__':
+            peerd, watch = int(os.environ['PID_far']), peerexecutor.exits.Exits.watch
+            def resume_after(exits):
+                watch(exits)
+                if not executor.runner.n_hosts:
+                    os.kill(peerd, signal.SIGCONT)
+            peerexecutor.exits.Exits.watch = resume_after
+            with start() as executor:
+                executor.submit(work).result()
+                os.kill(peerd, signal.SIGSTOP)
+            assert lines('rows') == ['kept']
+        ''') == ''
+
+
 # ---- max_workers ----------------------------------------------------------------------------------------
 
 def test_max_workers_limits_batches_and_not_their_calls(local):

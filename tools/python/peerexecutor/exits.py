@@ -15,6 +15,7 @@ from .transport import Runner
 
 NAME = b'atexit'  # in the warnings of peer-run, in place of a function
 QUEUE_S = 15      # beyond the time limit of an exit: for a free slot, and for the commit
+SILENT_S = 10     # without a responsive host; one late answer of a loaded host makes it unresponsive
 LOOK_S = 0.5
 LOST = 'a worker on %s did not confirm its exit, so its buffered output, or what it writes at exit, may be lost: %s'
 
@@ -24,7 +25,7 @@ class Exits:
         self.loop, self.timeout = loop, timeout
         self.is_wanted = self.is_orderly = True  # terminate_workers () changes these
         self.workers: dict[tuple[Runner, bytes], tuple[str, bytes]] = {}  # the host, and the last exported paths
-        self.changed_at = 0.0
+        self.changed_at = self.heard_at = 0.0
 
     def meet(self, runner: Runner, answer: Answer, batch: list[Call]) -> None:
         """The worker may keep files open that only these calls have exported."""
@@ -41,7 +42,7 @@ class Exits:
             strings = NAME + b'\0' + paths
             runner.ask(ONLY_CALL + CALL_HEAD.pack(0, len(strings)) + strings,
                        TASK.pack(worker, timeout_ns, 0, flags, 0) + b'\0', functools.partial(self.end, runner, worker))
-        self.changed_at = time.monotonic()
+        self.changed_at = self.heard_at = time.monotonic()
         self.watch()
 
     def end(self, runner: Runner, worker: bytes, status: int, why: str) -> None:
@@ -53,8 +54,11 @@ class Exits:
         """An exit needs a slot, which another job may hold for hours, and a host that is still there."""
         if not self.workers:
             return
-        is_late = self.timeout is not None and time.monotonic() > self.changed_at + self.timeout + QUEUE_S
-        if not is_late and any(runner.n_hosts or not runner.is_settled.is_set() for runner, _ in self.workers):
+        now = time.monotonic()
+        if any(runner.n_hosts or not runner.is_settled.is_set() for runner, _ in self.workers):
+            self.heard_at = now
+        is_late = self.timeout is not None and now > self.changed_at + self.timeout + QUEUE_S
+        if not is_late and now < self.heard_at + SILENT_S:
             return self.loop.later(LOOK_S, self.watch)
         notify(LOST % (', '.join(sorted({host for host, _ in self.workers.values()})),
                        'the host is busy; to wait longer, set exit_timeout' if is_late else 'the host is lost'))
