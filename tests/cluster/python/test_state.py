@@ -241,7 +241,8 @@ def test_a_call_leaves_the_imports_of_the_script_as_they_are(local, memoize, is_
     (local.work / 'site-packages').mkdir()
     local.write('site-packages/heavy.py', 'import an_optional_dependency')
     script = f'''import importlib.util, os, sys, peerexecutor
-import copy  # in Python 3.9 it looks for Jython in all of sys.path, which would cache the missing directory
+if {is_session}:
+    import cloudpickle  # it searches all of sys.path for optional modules, which would cache the missing directory
 def add(x):
     if x < 0:
         import distutils, heavy, later, pip
