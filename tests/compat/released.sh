@@ -52,3 +52,5 @@ build 0.3.0 72aac0ea9a44465a48478b96cc1bce6c46831663 tools/peer-cc tools/px_disp
 build 0.4.0 024304c866ee6387a626c35b8222266050dc7d2a tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs
 build 0.5.0 ad474e847e8624d13bcf144db6d4335e108ea7ab tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs \
     tools/peer-sh tools/peer-cache
+build 0.6.0 58c36b656fcba2c15832939d9e26725a9eaddc07 tools/peer-cc tools/px_dispatch tools/peer-up tools/peer-jobs \
+    tools/peer-sh tools/peer-cache
