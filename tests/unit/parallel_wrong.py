@@ -4,9 +4,11 @@
 
 import concurrent.futures
 import pathlib
+import pathlib
 import re
 import subprocess
 import sys
+import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 from harness import Tap, installed  # noqa: E402
@@ -57,8 +59,22 @@ def check(compiler, name):
     return is_right, f'{compiler}: {name}', done.stderr
 
 
+def check_without_builtin_test(compiler):
+    """GCC 8 and 9 lack __has_builtin. The standard library may need it, so only a copy of our headers loses it."""
+    headers = pathlib.Path(sys.argv[1], 'include')
+    with tempfile.TemporaryDirectory() as copy:
+        for header in headers.rglob('*.h*'):
+            to = copy / header.relative_to(headers)
+            to.parent.mkdir(parents=True, exist_ok=True)
+            to.write_text(header.read_text().replace('__has_builtin', '__absent_before_gcc_10'))
+        done = subprocess.run([compiler, '-std=c++17', '-fsyntax-only', f'-I{copy}', '-xc++', '-'],
+                              input=PROGRAM % MISTAKES['no mistake'][0], capture_output=True, text=True)
+    return done.returncode == 0, f'{compiler}: the headers need no __has_builtin', done.stderr
+
+
 tap = Tap()
 with concurrent.futures.ThreadPoolExecutor(2) as pool:
     cases = [(compiler, name) for compiler in ('g++', 'clang++') if installed(compiler) for name in MISTAKES]
     tap.run(pool.map(check, *zip(*cases)))
+    tap.run(pool.map(check_without_builtin_test, filter(installed, ['g++'])))
 sys.exit(tap.end())

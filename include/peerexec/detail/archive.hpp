@@ -233,12 +233,13 @@ template <class T, size_t... index>
 void load_variant (reader &from, T &value, std::index_sequence<index...>)
 {
     const uint64_t held = load<uint64_t> (from);
-    if (!((held == index &&
-           (value.template emplace<index> (load<std::variant_alternative_t<index, T>> (from)),
-            true)) ||
-          ...))
+    if (held >= sizeof...(index))
         throw std::runtime_error ("the serialized input is malformed: check that serialize () "
                                   "reads and writes the same members");
+    ((held == index
+          ? void (value.template emplace<index> (load<std::variant_alternative_t<index, T>> (from)))
+          : void ()),
+     ...);
 }
 
 /* A table is handled as a closure that has captured only that table. */

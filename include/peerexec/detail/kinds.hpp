@@ -54,7 +54,12 @@ template <class T> using prioritized = typename T::value_compare;
 
 /* A constant expression cannot make a pointer, a reference or a union from bytes. So a type that it can make has none.
  * Only a closure or a literal type can be tested; beyond some size the test would slow down the compiler. */
-#if defined(__has_builtin) && __has_builtin(__builtin_bit_cast)
+#if defined(__has_builtin)
+#if __has_builtin(__builtin_bit_cast)
+#define PX_HAS_BIT_CAST
+#endif
+#endif
+#ifdef PX_HAS_BIT_CAST
 template <class T>
 constexpr bool is_testable = std::is_trivially_copyable_v<T> &&__is_literal_type(T) &&
                              sizeof (T) <= 4096;

@@ -52,7 +52,7 @@ template <class T> struct declared {
         return to;
     }
 
-    template <class F> void for_each (int64_t begin, int64_t end, F function) const
+    template <class F> void for_each (int64_t begin, int64_t end, [[maybe_unused]] F function) const
     {
         if constexpr (!std::is_void_v<T>) {
             const int64_t length = int64_t (memory.size / sizeof (T));
@@ -240,7 +240,7 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
 
 template <class Total, class Outputs, class Run, class Combine>
 void run_loop (const located &first, int64_t last, Outputs outputs, const Run &run, Combine combine,
-               std::optional<Total> *result)
+               [[maybe_unused]] std::optional<Total> *result)
 {
     using Loop = looping<Total, Outputs, Run, Combine>;
     std::apply ([&] (auto &...all) { ((all = all.from (first.index)), ...); }, outputs);

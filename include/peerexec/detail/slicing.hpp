@@ -53,7 +53,10 @@ template <class T> constexpr auto serialized_class ()
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wattributes"
 #pragma GCC diagnostic ignored "-Winvalid-offsetof"
-template <class T, bool = std::is_abstract_v<T>> struct followed {
+/* GCC 8 ignores the attribute, and uses only the tail padding of a base class. */
+template <class T, bool = std::is_abstract_v<T> || (!__has_cpp_attribute (no_unique_address) &&
+                                                    std::is_class_v<T> && !std::is_final_v<T>)>
+struct followed {
     [[no_unique_address]] T value;
     char px_end;
 };
