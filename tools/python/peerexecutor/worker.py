@@ -14,7 +14,7 @@ import traceback
 import types
 from typing import Any, Callable, ContextManager, Iterator, NoReturn, Optional
 
-from . import chains, memmaps, store, threads, waits
+from . import chains, memmaps, patterns, store, threads, waits
 from .edits import Edit
 from .hosts import WRITES, find_suspicion
 from .importer import SentFinder, SentFirst, SentLoader, sent
@@ -60,6 +60,7 @@ class Worker(Server):
         self.may_lose_values = False
         threads.install()
         waits.install()
+        patterns.install()
 
     def is_elsewhere(self) -> bool:
         return self.spool != self.script.spool
