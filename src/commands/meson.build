@@ -57,7 +57,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
   'worker/root/buffer.c', 'worker/root/bypass.c',
   'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c',
   'worker/root/caller.c', 'worker/root/listings.c', 'worker/root/overlay.c', 'worker/misses.c',
-  'worker/copy/listings.c')
+  'worker/copy/listings.c', 'worker/patterns.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',

@@ -1,5 +1,6 @@
 #include "commands/protocol/records.h"
 
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <dirent.h>
 #include <limits.h>
@@ -221,13 +222,25 @@ bool listing_is_next (const table *listed, const char *name)
     return false;
 }
 
+static bool matches_any (const char *patterns, const char *name)
+{
+    char one[PATH_MAX];
+    for (size_t size; *patterns == '/'; patterns += size) {
+        size = strcspn (++patterns, "/");
+        if (pxi_format (one, sizeof one, "%.*s", (int)size, patterns) >= PATH_MAX ||
+            fnmatch (one, name, 0) != FNM_NOMATCH)
+            return true;
+    }
+    return false;
+}
+
 bool listing_sum_for (const record *saw, const text *listing, uint64_t *sum)
 {
     table ignored = {0};
-    const char *names = saw->bytes;
+    const char *names = saw->bytes, *last = "";
     bool is_whole = !saw->size || !names[saw->size - 1];
     for (size_t at = 0; is_whole && at < saw->size; at += strlen (names + at) + 1)
-        is_whole = table_get (&ignored, names + at, 0) != NULL;
+        is_whole = table_get (&ignored, last = names + at, 0) != NULL;
     *sum = 0;
     for (size_t at = 0, size; at < listing->size; at += size) {
         const char *entry = listing->bytes + at;
@@ -236,11 +249,24 @@ bool listing_sum_for (const record *saw, const text *listing, uint64_t *sum)
         size = strlen (entry + 1) + 2;
         if ((is_directory || !(saw->flags & SAW_ONLY_DIRECTORIES)) &&
             (!saw->state.size || listing_number (entry + 1) == saw->state.size) &&
-            !table_find (&ignored, entry + 1))
+            !table_find (&ignored, entry + 1) && (*last != '/' || matches_any (last, entry + 1)))
             *sum += listing_sum (entry, size);
     }
     table_clear (&ignored);
     return is_whole;
+}
+
+void listing_add_record (text *to, record saw, const text *patterns, const text *listing)
+{
+    text bytes = {0};
+    text_add (&bytes, saw.size ? saw.bytes : "", saw.size);
+    if (patterns && patterns->size && !patterns->failed && !strstr (patterns->bytes, LISTING_ALL))
+        text_push (&bytes, patterns->bytes);
+    saw.bytes = bytes.bytes;
+    saw.size = bytes.size;
+    to->failed |= bytes.failed || !listing_sum_for (&saw, listing, &saw.offset);
+    record_add (to, &saw);
+    free (bytes.bytes);
 }
 
 void block_digest (const void *bytes, size_t size, uint8_t digest[BLOCK_DIGEST_SIZE])

@@ -48,7 +48,9 @@ typedef enum record_kind {
      * it must still have, or 0. */
     RECORD_SAW, /* `state` must still hold. flags: SAW_ */
     /* `offset` is listing_sum_for (). flags: SAW_STRICT, SAW_ONLY_DIRECTORIES. bytes: names that do not count, each
-     * with a NUL byte. If `state.size` is not 0, only names with this listing_number () count. */
+     * with a NUL byte. If `state.size` is not 0, only names with this listing_number () count. If the last string begins
+     * with a slash, only names count that match one of its patterns, each of which stands between slashes. Release
+     * 0.6.0 takes that string for a name, and so finds a conflict unless the patterns match all names. */
     RECORD_SAW_LISTING,
     /* The virtual root cannot present this path. flags: an abort_cause. `offset` is the errno with which the file
      * could not be written to a shared file system, or 0. */
@@ -164,6 +166,8 @@ enum {
     SAW_ONLY_DIRECTORIES = 1 << 21, /* of a listing: other names do not count */
     SAW_SIZE = 1 << 22,             /* with SAW_EMPTINESS: -j 1 validates the exact size */
 };
+
+#define LISTING_ALL "/*/" /* as the patterns of a RECORD_SAW_LISTING */
 
 /* The optional bytes of a SAW_EMPTINESS: the file may have stopped being empty, unless it begins with the line that the
  * command appended first. Size 0 = it appended nothing. */
@@ -321,6 +325,8 @@ bool file_state_is_too_new (const file_state *state, int64_t now_ns);
 uint64_t listing_sum (const char *listing, size_t size);
 /* Write the same for the names that count in a RECORD_SAW_LISTING. False: out of memory, or its bytes are malformed. */
 bool listing_sum_for (const record *saw, const text *listing, uint64_t *sum);
+/* Add a RECORD_SAW_LISTING, with the patterns after its bytes and with its checksum. `patterns` NULL or empty = all. */
+void listing_add_record (text *to, record saw, const text *patterns, const text *listing);
 /* Return 1 plus the first number in a name, or 0 if it has no digit. */
 uint64_t listing_number (const char *name);
 /* Return true if a name could be the next of a series: one of its numbers is 0 or 1, or the name with that number less

@@ -77,8 +77,10 @@ void copy_free (copy_tree **of)
     scratch_remove (&(*of)->root);
     pxi_descriptor_close ((*of)->listener);
     fetch_forget (*of);
-    TABLE_EACH (item, at, &(*of)->items)
+    TABLE_EACH (item, at, &(*of)->items) {
         free (at->sums.bytes);
+        free (at->patterns.bytes);
+    }
     table_clear (&(*of)->items);
     table_clear (&(*of)->absent);
     table_clear (&(*of)->own);
@@ -723,9 +725,13 @@ static void add_observed_reads (const copy_tree *in, const item *of, change how,
     /* The listing in a snapshot may be older than the command. */
     const bool is_strict =
         is_replaced || of->is_binding || (!in->plan.ask && !in->plan.is_detached);
-    if (of->is_listed && (of->uses & USE_LIST || is_replaced))
-        record_add (to, &(record){RECORD_SAW_LISTING, is_strict ? SAW_STRICT : 0, of->listed,
-                                  .path = path});
+    const record saw = {RECORD_SAW_LISTING, is_strict ? SAW_STRICT : 0, of->listed, .path = path};
+    const bool has_patterns = of->patterns.size && !is_replaced && !of->is_gone;
+    const fact *known = has_patterns ? table_find (&in->facts, path) : NULL;
+    if (known && listing_sum (known->listing.bytes, known->listing.size) == of->listed)
+        listing_add_record (to, saw, &of->patterns, &known->listing);
+    else if (of->is_listed && (of->uses & USE_LIST || is_replaced))
+        record_add (to, &saw);
 }
 
 static bool add_change (const copy_tree *in, const item *of, change how, int fd, text *to, int log)

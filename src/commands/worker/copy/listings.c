@@ -7,6 +7,7 @@
 #include "base/print.h"
 #include "commands/protocol/paths.h"
 #include "commands/worker/copy/state.h"
+#include "commands/worker/patterns.h"
 
 static bool is_import (const copy_tree *in, const item *directory, pid_t caller)
 {
@@ -55,6 +56,7 @@ void listings_note_change (copy_tree *in, item *changed)
 
 void listings_note_use (copy_tree *in, item *directory, pid_t caller)
 {
+    patterns_add (&directory->patterns, caller);
     if (directory->is_binding || (directory->flags & FILE_IS_UNVALIDATED))
         return;
     directory->is_shown = true;
@@ -82,8 +84,7 @@ static void add_claim (const copy_tree *in, item *above, const item *made, text 
         above->is_binding = true;
     } else {
         above->has_claimed_directory = true;
-        to->failed |= !listing_sum_for (&saw, &listed->listing, &saw.offset);
-        record_add (to, &saw);
+        listing_add_record (to, saw, NULL, &listed->listing);
     }
 }
 
@@ -105,7 +106,7 @@ void listings_rebase (copy_tree *in)
 {
     TABLE_EACH (item, at, &in->items) {
         at->is_in_changes = at->is_shown = at->is_binding = at->has_claimed_directory = false;
-        at->listed_at = 0;
+        at->listed_at = at->patterns.size = 0;
     }
     in->last_changed = NULL;
     in->has_locked = false;

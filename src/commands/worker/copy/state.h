@@ -89,6 +89,7 @@ typedef struct item {
     bool is_in_changes;
     bool is_shown, is_binding; /* the command has listed this directory, and relies on that */
     bool has_claimed_directory;
+    text patterns;    /* of all its listings */
     size_t filled_at; /* in->n_changed after the last change of it, or below it */
     size_t listed_at; /* 1 + in->n_changed at its last listing that may be binding; 0 = none */
 } item;
