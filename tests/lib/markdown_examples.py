@@ -25,7 +25,7 @@ TRANSIENT = re.compile(rf'\S+: (?:\d+ of \d+ other peers (?:was|were) not used: 
                        r'warning: \S+ was not used: it was still starting when the cluster stopped|'
                        r'job \S+ waits for hosts, which are busy.*|'
                        r'commands wait: hosts that can run them are busy.*|'
-                       r'.*discarded .* of work .*(?:another attempt finished first|which changed while it ran))')
+                       r'.*discarded .* of work .*(?:another attempt finished first|which changed while it ran.*))')
 
 
 @dataclasses.dataclass

@@ -360,6 +360,9 @@ void commit_explain (const exports *command, const commit_fault *fault, reason *
         code = explain_refusal (command, path, cause, &advice);
     } else if (cause == ABORT_OTHER_MOUNT || cause == ABORT_OWNER) {
         advise_temporary (command, path, cause, &advice);
+    } else if (cause == ABORT_CHANGED && path[1] && S_ISDIR (file_state_at (path).mode)) {
+        text_put (&advice, "; if it lists that directory to find its own files, name them without "
+                           "wildcards, or keep them in a directory of their own");
     }
     pxi_format (made->shown, sizeof made->shown, "%s", shown.size ? shown.bytes : "");
     reason_word (made, code, detail);

@@ -74,7 +74,9 @@ static void tell_sum (waste *by, waste_cause cause)
 void waste_add (waste *to, const waste_loss *loss, uint64_t now_ns)
 {
     waste_sum *sum = &to->sums[loss->cause];
-    const bool advises = loss->cause == WASTE_ABORT && waste_take_advice (to, loss->reason);
+    const bool has_advice = loss->cause == WASTE_CONFLICT && loss->reason && *loss->reason->advice;
+    const bool advises =
+        (loss->cause == WASTE_ABORT || has_advice) && waste_take_advice (to, loss->reason);
     const bool is_long = loss->run_ns >= WASTE_LONG_NS && sum->run_ns < WASTE_PERIOD_NS;
     if (advises || (is_long && take_line (to, now_ns))) {
         tell_loss (to, loss, advises);
