@@ -1,10 +1,14 @@
 /* peer-sh: a shell that uses all hosts. Like peer-cc, it is a client of commands/cc/call.h, and links no peer, to start
  * quickly. */
 #include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/names.h"
+#include "commands/cc/make.h"
 #include "commands/cc/shell.h"
 #include "cli/cluster.h"
 #include "cli/output.h"
@@ -67,7 +71,7 @@ static int skip_own_options (int argc, char **argv)
     if (argc == 2 && !strcmp (argv[1], "-h")) /* before a command, it is an option of the shell */
         return argc;
     int i = 1;
-    bool names_shell = false; /* which may have an option -S */
+    bool names_shell = getenv (MAKE_DEFAULT_SHELL) != NULL; /* which may have an option -S */
     while (i < argc && pxi_names_find (of_bash, argv[i]) < 0) {
         const char *word = argv[i];
         names_shell |= !strncmp (word, "--s", 3);
@@ -96,6 +100,14 @@ static bool check_with (const list_option *with)
     return true;
 }
 
+/* make ignores the exit code of a $(shell ...), and would go on with an empty value. */
+static int fail (int code)
+{
+    if (make_is_parent () && make_calls_function ())
+        kill (getppid (), SIGTERM);
+    return code;
+}
+
 int main (int argc, char **argv)
 {
     static struct settings settings;
@@ -104,18 +116,20 @@ int main (int argc, char **argv)
     options_end end =
         options_parse (&TABLE, skip_own_options (argc, argv), argv, true, &settings, &first);
     if (end != OPTIONS_RUN)
-        return end == OPTIONS_SHOWN ? 0 : EXIT_USAGE;
+        return end == OPTIONS_SHOWN ? 0 : fail (EXIT_USAGE);
     first += plan->is_program && first < argc && !strcmp (argv[first], "--");
     if (plan->is_program && first == argc) {
         output_complain ("--exec", "a program must follow, as in peer-sh --exec ./test");
-        return EXIT_USAGE;
+        return fail (EXIT_USAGE);
     }
-    if (!check_with (&settings.with))
+    /* A $(shell ...) runs locally, and may be what creates the path. */
+    if (settings.with.n && !(make_is_parent () && make_calls_function ()) &&
+        !check_with (&settings.with))
         return EXIT_USAGE;
     plan->arguments = argv + first;
     plan->with = settings.with.items;
     plan->variables = settings.variables.items;
     plan->cluster.join = settings.join.items;
     int status = shell_run (plan);
-    return status < 0 ? EXIT_OTHER : status;
+    return status < 0 ? fail (EXIT_OTHER) : status;
 }

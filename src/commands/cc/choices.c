@@ -93,12 +93,15 @@ static bool matches (const choices *of, const char *shell, const char *logged, c
     return true;
 }
 
+/* A command that contains the dry run's own options was made from $(MAKEFLAGS), so only its first word is compared. */
 bool choices_find_last (const choices *of, const char *command, text *to)
 {
     if (!of->shell_at || !of->command_at)
         return false;
-    const char *shell = of->log.bytes + of->shell_at;
-    if (!matches (of, shell, of->log.bytes + of->command_at, command, false))
+    const char *shell = of->log.bytes + of->shell_at, *logged = of->log.bytes + of->command_at;
+    const bool has_flags = strstr (logged, PRELOAD_VARIABLE) || strstr (logged, "-j1");
+    if (!matches (of, shell, logged, command, false) &&
+        (!has_flags || strncmp (logged, command, strcspn (logged, " ") + 1) != 0))
         return false;
     text_add (to, shell, line_size (shell));
     return true;
@@ -135,7 +138,7 @@ bool choices_find (const choices *of, const char *command, text *to)
     int n = of->varies ? find_shells (of, command, false, &shell) : 1;
     if (!n)
         n = find_shells (of, command, true, &shell);
-    if (n == 1)
-        text_add (to, shell, line_size (shell));
+    shell = n == 1 ? shell : of->log.bytes + of->global_at;
+    text_add (to, shell, line_size (shell));
     return n == 1;
 }

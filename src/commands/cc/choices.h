@@ -28,7 +28,8 @@ void choices_scan (choices *of);
 void choices_end (choices *of, bool is_complete);
 /* Add the shell of the dry run's last command. False: `command` of the real make is not that command. */
 bool choices_find_last (const choices *of, const char *command, text *to);
-/* After choices_end (): add the shell for a command of the real make. False: the log does not tell. */
+/* After choices_end (): add the shell for a command of the real make. False: the log does not tell, and
+ * the global shell was added. */
 bool choices_find (const choices *of, const char *command, text *to);
 
 #endif

@@ -9,17 +9,17 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "commands/cc/preload.h"
 #include "commands/cc/recipe.h"
 #include "commands/protocol/variables.h"
 #include "cli/executor.h"
 
-#define REMEDY "Name the shell yourself, as in make SHELL='peer-sh --shell /bin/bash'"
 /* The empty reference keeps the text of a hook, which -p prints, from looking like a record. */
 #define PRINT_SHELL(letter) "$(info " PRELOAD_RECORD "$(strip )" letter "$(SHELL))"
 
-enum { DETAIL_MAX = 300 /* bytes of a name or an error in a refusal */ };
+enum { DETAIL_MAX = 300 /* bytes of a name or an error in a warning */ };
 
 /* make expands IFS for each command, with the variables of its target. A value that is not blank keeps it from
  * splitting simple commands into words. It expands GPATH once, after the last makefile. It also reads GNUMAKEFLAGS only
@@ -33,16 +33,14 @@ static const char *const HOOKS[] = {
     "--eval=unexport IFS GPATH",
 };
 
-static void refuse (dry_run *of, const char *cause, const char *detail, const char *remedy)
+static void give_up (dry_run *of, const char *cause, const char *detail)
 {
-    text *to = &of->refusal;
+    text *to = &of->doubt;
     if (to->size)
         return;
-    text_put (to, "cannot tell which shell make would use: ");
     text_put (to, cause);
-    text_add (to, detail, strnlen (detail, DETAIL_MAX));
-    text_put (to, ". ");
-    text_put (to, remedy);
+    text_add (to, detail, pxi_min (strlen (detail), DETAIL_MAX));
+    text_put (to, ". " MAKE_REMEDY);
 }
 
 /* ---- the start -------------------------------------------------------------------------------- */
@@ -122,17 +120,17 @@ void dry_run_start (dry_run *made, const make_process *real)
 {
     char path[PATH_MAX];
     *made = (dry_run){PXI_CHILD_NONE, -1, -1, -1, -1, .chosen.own_shell = real->shell.bytes};
-    if (real->reads_input) {
-        refuse (made, "the makefile comes from standard input", "", REMEDY);
+    if (real->reads_input || !real->arguments.size) {
+        give_up (made, "the makefile comes from standard input", "");
         return;
     }
     module_find (PRELOAD_LIBRARY, path);
     const int library = pxi_child_fd (open (path, O_RDONLY | O_CLOEXEC));
     const int error = library < 0 ? errno : start_make (made, real, library);
     if (error)
-        refuse (made,
-                library < 0 ? "cannot open " PRELOAD_LIBRARY ": " : "cannot start a dry run: ",
-                strerror (error), REMEDY);
+        give_up (made,
+                 library < 0 ? "cannot open " PRELOAD_LIBRARY ": " : "cannot start a dry run: ",
+                 strerror (error));
     pxi_descriptor_close (library);
 }
 
@@ -147,17 +145,17 @@ static void read_rest (dry_run *of, int fd, text *to)
     const size_t size = (size_t)status.st_size > at ? (size_t)status.st_size - at : 0;
     char *rest = text_grow (to, size);
     if (!rest || pxi_file_read_at (fd, rest, size, (off_t)at) != (ssize_t)size)
-        refuse (of, "cannot read the output of a dry run: ", strerror (errno), REMEDY);
+        give_up (of, "cannot read the output of a dry run: ", strerror (errno));
 }
 
-static void refuse_with_last_error (dry_run *of)
+static void give_up_with_last_error (dry_run *of)
 {
     text errors = {0};
     read_rest (of, of->errors, &errors);
     while (errors.size && strchr ("\n.", errors.bytes[errors.size - 1]))
         errors.bytes[--errors.size] = '\0';
     const char *line = errors.size ? strrchr (errors.bytes, '\n') : "\nit printed no error";
-    refuse (of, "a dry run without SHELL=peer-sh failed: ", line ? line + 1 : errors.bytes, REMEDY);
+    give_up (of, "a dry run without SHELL=peer-sh failed: ", line ? line + 1 : errors.bytes);
     free (errors.bytes);
 }
 
@@ -173,13 +171,13 @@ static void take_end (dry_run *of)
     choices_end (chosen, death.code == 0);
     if (chosen->pipe_at) {
         *strchrnul (chosen->log.bytes + chosen->pipe_at, '\n') = '\0';
-        refuse (of, "only make itself can read ", chosen->log.bytes + chosen->pipe_at, REMEDY);
+        give_up (of, "only make itself can read ", chosen->log.bytes + chosen->pipe_at);
     } else if (death.signal) {
-        refuse (of, "a dry run was killed by ", death.text, REMEDY);
+        give_up (of, "a dry run was killed by ", death.text);
     } else if (!chosen->n_read && death.code) {
-        refuse_with_last_error (of);
+        give_up_with_last_error (of);
     } else if (chosen->n_read != 1) {
-        refuse (of, "a makefile reads or overrides GPATH", "", REMEDY);
+        give_up (of, "a makefile reads or overrides GPATH", "");
     }
 }
 
@@ -187,7 +185,7 @@ static void take_end (dry_run *of)
 static void advance (dry_run *of)
 {
     char byte;
-    while (of->make.pid && !of->refusal.size) {
+    while (of->make.pid && !of->doubt.size) {
         if (pxi_file_read (of->control, &byte, 1) != 1) {
             take_end (of);
             return;
@@ -201,44 +199,41 @@ static void advance (dry_run *of)
 }
 
 /* With .ONESHELL and a POSIX shell, the dry run prints the lines of a recipe without their prefixes. */
-static bool find_recipe (const dry_run *of, const char *command, text *to)
+static bool find_recipe (const dry_run *of, char *command, text *to)
 {
     if (choices_find (&of->chosen, command, to))
         return true;
-    char *stripped = strdup (command);
-    if (stripped)
-        make_strip_prefixes (stripped);
-    const bool is_found = stripped && choices_find (&of->chosen, stripped, to);
-    free (stripped);
-    return is_found;
+    to->size = 0;
+    make_strip_prefixes (command);
+    return choices_find (&of->chosen, command, to);
 }
 
-dry_run_answer dry_run_ask (dry_run *of, const char *command, text *to)
+dry_run_answer dry_run_ask (dry_run *of, char *command, text *to)
 {
     char shown[64];
     advance (of);
-    if (!of->refusal.size && of->make.pid && choices_find_last (&of->chosen, command, to))
+    if (!of->doubt.size && of->make.pid && choices_find_last (&of->chosen, command, to))
         return DRY_RUN_WAITS;
-    if (!of->refusal.size && !of->make.pid && find_recipe (of, command, to))
-        return DRY_RUN_KNOWN;
     recipe_describe (command, shown, sizeof shown);
     if (of->make.pid)
-        refuse (of, "without SHELL=peer-sh, the makefiles call another $(shell ...) before ", shown,
-                REMEDY);
-    else
-        refuse (of, "SHELL differs between targets, and a dry run does not show the target of ",
-                shown,
-                "Write 'override' before each SHELL that is set for a target or pattern; those "
-                "recipes then run locally");
-    text_add (to, of->refusal.bytes, of->refusal.size);
-    return DRY_RUN_REFUSED;
+        give_up (of, "without SHELL=peer-sh, the makefiles call another $(shell ...) before ",
+                 shown);
+    if (!of->doubt.size && find_recipe (of, command, to))
+        return DRY_RUN_KNOWN;
+    text_push (to, "");
+    text_put (to, of->doubt.size
+                      ? of->doubt.bytes
+                      : "SHELL differs between targets, and a dry run does not show the "
+                        "target of each command. Write 'override' before each SHELL that "
+                        "is set for a target or pattern; those recipes then run locally");
+    return DRY_RUN_UNKNOWN;
 }
 
 void dry_run_resume (dry_run *of, const char *output, size_t size, uint8_t code)
 {
     if (ftruncate (of->replay, 0) != 0 || !pxi_file_write (of->replay, output, size) ||
         send (of->control, &code, 1, MSG_NOSIGNAL) != 1)
-        refuse (of, "cannot continue a dry run: ", strerror (errno), REMEDY);
+        give_up (of, "cannot continue a dry run: ", strerror (errno));
 }
 
 void dry_run_end (dry_run *of)
@@ -250,5 +245,5 @@ void dry_run_end (dry_run *of)
     pxi_descriptor_close (of->log);
     pxi_descriptor_close (of->errors);
     free (of->chosen.log.bytes);
-    free (of->refusal.bytes);
+    free (of->doubt.bytes);
 }

@@ -3,8 +3,10 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 
 #include "base/compat.h"
@@ -15,7 +17,6 @@
 #include "commands/cc/dry_run.h"
 #include "commands/cc/foreground.h"
 #include "commands/protocol/protocol.h"
-#include "cli/output.h"
 
 /* A connection carries the command, the answer, and after DRY_RUN_WAITS the command's output. */
 typedef struct message_head {
@@ -126,30 +127,48 @@ static int start_serving (const void *context, const struct sockaddr_un *address
 
 /* ---- its callers ------------------------------------------------------------------------------ */
 
-/* -1: errno says why. */
-static int reach (const make_process *make)
+static socklen_t name_socket (const make_process *make, struct sockaddr_un *to)
 {
-    enum { TRIES_MAX = 10000 };
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    pxi_format (address.sun_path + 1, sizeof address.sun_path - 1, "peerexec-make-%s", make->name);
-    const socklen_t size =
-        (socklen_t)(offsetof (struct sockaddr_un, sun_path) + 1 + strlen (address.sun_path + 1));
-    return call_connect (&address, size, TRIES_MAX, start_serving, make);
+    *to = (struct sockaddr_un){.sun_family = AF_UNIX};
+    pxi_format (to->sun_path + 1, sizeof to->sun_path - 1, "peerexec-make-%s", make->name);
+    return (socklen_t)(offsetof (struct sockaddr_un, sun_path) + 1 + strlen (to->sun_path + 1));
 }
 
-bool lookup_shell (const make_process *make, const char *command, text *to, int *connection)
+const char *lookup_shell (const make_process *make, const char *command, text *to, int *connection)
 {
-    const int fd = reach (make);
+    enum { TRIES_MAX = 10000 };
+    struct sockaddr_un address;
+    const socklen_t size = name_socket (make, &address);
+    const int fd = call_connect (&address, size, TRIES_MAX, start_serving, make);
     const int kind =
         fd >= 0 && send_message (fd, 0, command, strlen (command)) ? receive_message (fd, to) : -1;
-    if (kind < 0)
-        output_tell ("peer-sh: cannot ask make for its shell: %s. Name the shell yourself, as in "
-                     "make SHELL='peer-sh --shell /bin/bash'\n",
-                     strerror (errno));
-    else if (kind == DRY_RUN_REFUSED)
-        output_tell ("peer-sh: %s\n", to->bytes);
     *connection = kind == DRY_RUN_WAITS ? fd : pxi_descriptor_close (fd);
-    return kind == DRY_RUN_KNOWN || kind == DRY_RUN_WAITS;
+    to->size = kind < 0 ? 0 : strlen (to->bytes);
+    if (kind < 0)
+        return "the process that asks make is not running. " MAKE_REMEDY;
+    return kind == DRY_RUN_UNKNOWN ? to->bytes + to->size + 1 : NULL;
+}
+
+/* The caller that gets the name prints, and a background process without a dry run keeps the name. A pipe in place of
+ * the standard error of an inner make may lead into the result of a $(shell ...). */
+void lookup_warn (pid_t outermost, const char *shell, const char *doubt)
+{
+    char path[64];
+    struct stat errors;
+    struct sockaddr_un address;
+    make_process build = {.pid = outermost};
+    pxi_format (build.name, sizeof build.name, "warned-%u-%d", (unsigned)geteuid (),
+                (int)outermost);
+    const socklen_t size = name_socket (&build, &address);
+    if (start_serving (&build, &address, size) == EADDRINUSE)
+        return;
+    pxi_format (path, sizeof path, "/proc/%d/fd/2", (int)outermost);
+    const bool is_piped = fstat (STDERR_FILENO, &errors) == 0 && S_ISFIFO (errors.st_mode);
+    const int fd = is_piped ? open (path, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC) : -1;
+    dprintf (fd < 0 ? STDERR_FILENO : fd,
+             "peer-sh: warning: cannot tell which shell make would use, so %s is used: %s\n", shell,
+             doubt);
+    pxi_descriptor_close (fd);
 }
 
 /* Like make, this reads until all writers have closed the pipe, and only then waits for the shell. */
@@ -170,10 +189,8 @@ int lookup_run (int connection, const char *const *words)
         }
         close (ends[0]);
     }
-    if (error) {
-        output_complain (words[0], strerror (error));
-        return -1;
-    }
+    if (error)
+        foreground_become (words);
     while (!pxi_child_reap (&child, &death))
         poll (&(struct pollfd){.fd = child.fd, .events = POLLIN}, 1, -1);
     pxi_child_close (&child);

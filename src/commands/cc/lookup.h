@@ -6,10 +6,11 @@
 #include "commands/cc/make.h"
 
 /* Add the shell that make would use for the command. `connection` becomes -1, or a descriptor if the command must be
- * run with lookup_run (). False: the shell is not known, and the cause was printed. */
-bool lookup_shell (const make_process *make, const char *command, text *to, int *connection);
-/* Run a $(shell ...) locally, and give its result to both makes. Return its exit code; -1 = it has not run, and the
- * cause was printed. */
+ * run with lookup_run (). Return NULL, or else why the shell is a guess or empty, until `to` changes. */
+const char *lookup_shell (const make_process *make, const char *command, text *to, int *connection);
+/* Warn that a shell is a guess, once during the life of the outermost make. */
+void lookup_warn (pid_t outermost, const char *shell, const char *doubt);
+/* Run a $(shell ...) locally, and give its result to both makes. Return its exit code. */
 int lookup_run (int connection, const char *const *words);
 
 #endif

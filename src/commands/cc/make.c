@@ -15,7 +15,10 @@
 #include "base/print.h"
 #include "base/secrets.h"
 
-enum { NAME_SIZE = 48 };
+enum {
+    NAME_SIZE = 48,
+    MAKEFILES_MAX = 16 /* that are searched, since each recipe pays for that */
+};
 
 static const char *path_of_parent (const char *name, char path[NAME_SIZE])
 {
@@ -39,6 +42,13 @@ bool make_shares_output (void)
     return fstat (STDOUT_FILENO, &own) != 0 ||
            stat (path_of_parent ("fd/1", path), &parents) != 0 ||
            (own.st_dev == parents.st_dev && own.st_ino == parents.st_ino);
+}
+
+bool make_calls_function (void)
+{
+    struct stat output;
+    return fstat (STDOUT_FILENO, &output) == 0 && S_ISFIFO (output.st_mode) &&
+           !make_shares_output ();
 }
 
 /* ---- the process ------------------------------------------------------------------------------ */
@@ -113,7 +123,12 @@ static void take_arguments (make_process *to, const text *all, const char *outer
     for (const char *at = all->bytes; at < all->bytes + all->size; at += strlen (at) + 1) {
         const char *value = follows_eval ? NULL : shell_assigned (at);
         follows_eval = fnmatch ("-@(*([a-zA-Z])E|-ev?(a|al))", at, FNM_EXTMATCH) == 0;
-        to->reads_input |= fnmatch ("?(-*([a-zA-Z])f|--[fm]*([a-z])=)-", at, FNM_EXTMATCH) == 0;
+        if (fnmatch ("-@(*([bBdeikLmnpqrRsStvw])f|-f|-mak)*", at, FNM_EXTMATCH) == 0) {
+            const char *end = strchrnul (at, at[1] == '-' ? '=' : 'f');
+            const char *name = *end && end[1] ? end + 1 : at + strlen (at) + 1;
+            to->reads_input |= !strcmp (name, "-");
+            text_push (&to->makefiles, name);
+        }
         if (value && is_inherited && outer_shell && !strcmp (value, to->shell.bytes)) {
             text_put (&to->arguments, "SHELL=");
             text_push (&to->arguments, outer_shell);
@@ -150,15 +165,13 @@ bool make_process_read (make_process *to, const char *outer_shell)
 {
     text status = {0}, environment = {0}, arguments = {0};
     *to = (make_process){.pid = getppid ()};
-    const bool is_read = read_of_parent ("stat", &status) &&
-                         read_of_parent ("environ", &environment) &&
-                         read_of_parent ("cmdline", &arguments);
-    if (is_read) {
-        take_environment (to, &environment);
-        take_arguments (to, &arguments, outer_shell);
+    const bool is_read = read_of_parent ("cmdline", &arguments) &&
+                         read_of_parent ("stat", &status) &&
+                         read_of_parent ("environ", &environment);
+    take_environment (to, &environment);
+    take_arguments (to, &arguments, outer_shell);
+    if (is_read)
         name_process (to, &status, &environment);
-        errno = ENOMEM;
-    }
     free (status.bytes);
     free (environment.bytes);
     free (arguments.bytes);
@@ -169,7 +182,85 @@ void make_process_free (make_process *of)
 {
     variables_free (&of->environment);
     free (of->arguments.bytes);
+    free (of->makefiles.bytes);
     free (of->shell.bytes);
+}
+
+/* ---- the text of the makefiles ---------------------------------------------------------------- */
+
+/* Only the usual shells count: any other program may be a wrapper of peer-sh. */
+static void take_shell (char *line, text *to)
+{
+    line[strcspn (line, "#\r\n")] = '\0';
+    const char *value = shell_assigned (line + (strncmp (line, "export ", 7) ? 0 : 7));
+    if (!value || line[strcspn (line, "+?=")] != '=')
+        return;
+    if (strchr (value, '$'))
+        text_put (to, strstr (value, "bash") || strstr (value, "BASH") ? "bash" : "");
+    else if (fnmatch ("?(*([! ])/)?(env+( ))?(ba|da|k|z)sh?([ \t]*)", value, FNM_EXTMATCH) == 0)
+        text_put (to, value);
+}
+
+/* Dependency files are many, and set no shell. False: the line may include a file that was not added. */
+static bool take_includes (char *line, text *to)
+{
+    if (fnmatch ("?([-s])include[ \t]*", line, FNM_EXTMATCH) != 0)
+        return true;
+    const bool is_literal = !strpbrk (line, "$\\");
+    strsep (&line, " \t");
+    for (char *name; (name = strsep (&line, " \t"));) {
+        if (*name && !strchr (name, '$') && fnmatch ("*.d", name, 0) != 0)
+            text_push (to, name);
+    }
+    return is_literal;
+}
+
+static bool may_set_shell (const char *bytes, size_t size)
+{
+    return memmem (bytes, size, "SHELL", strlen ("SHELL")) ||
+           memmem (bytes, size, "eval", strlen ("eval"));
+}
+
+/* A makefile may be a pipe, which only make may read. */
+static FILE *open_makefile (const char *name)
+{
+    char input[NAME_SIZE];
+    struct stat status;
+    if (!strcmp (name, "-") || !strcmp (name, "/dev/stdin"))
+        name = path_of_parent ("fd/0", input);
+    return stat (name, &status) == 0 && S_ISREG (status.st_mode) ? fopen (name, "re") : NULL;
+}
+
+bool make_guess_shell (const make_process *of, text *to)
+{
+    static const char *const names[] = {"GNUmakefile", "makefile", "Makefile", NULL};
+    text files = {0};
+    char *line = NULL;
+    size_t room = 0, at = 0;
+    const char *flags = getenv ("MAKEFLAGS");
+    bool is_unset = of->arguments.size &&
+                    !may_set_shell (of->arguments.bytes, of->arguments.size) &&
+                    !getenv ("MAKEFILES") && !(flags && strstr (flags, "--eval"));
+    text_add (&files, of->makefiles.size ? of->makefiles.bytes : "", of->makefiles.size);
+    for (const char *const *name = names; *name && !files.size; name++) {
+        if (access (*name, F_OK) == 0)
+            text_push (&files, *name);
+    }
+    for (int n = 0; at < files.size && n < MAKEFILES_MAX;
+         at += strlen (files.bytes + at) + 1, n++) {
+        FILE *file = open_makefile (files.bytes + at);
+        is_unset &= file != NULL;
+        while (file && !to->size && getline (&line, &room, file) > 0) {
+            take_shell (line + strspn (line, " "), to);
+            is_unset &= !may_set_shell (line, strlen (line));
+            is_unset &= take_includes (line + strspn (line, " "), &files);
+        }
+        if (file)
+            fclose (file);
+    }
+    free (line);
+    free (files.bytes);
+    return is_unset && at == files.size && !files.failed;
 }
 
 /* ---- the value of SHELL ----------------------------------------------------------------------- */

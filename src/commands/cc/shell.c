@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -77,7 +78,7 @@ static bool asks_for_bash (const invocation *of)
 
 /* The value of RECIPE_VARIABLE. */
 typedef struct outer_recipe {
-    long make;                   /* process id; 0 = none */
+    long make, outermost; /* process ids of its make, and of the build's first one; 0 = none */
     unsigned long long checksum; /* of its command */
     const char *shell;           /* NULL = this process is not part of a recipe */
 } outer_recipe;
@@ -88,6 +89,7 @@ static outer_recipe read_outer_recipe (void)
     char *at = getenv (RECIPE_VARIABLE);
     if (at) {
         read.make = strtol (at, &at, 10);
+        read.outermost = strtol (at, &at, 10);
         read.checksum = strtoull (at, &at, 16);
         read.shell = *at == ' ' ? at + 1 : NULL;
     }
@@ -97,36 +99,48 @@ static outer_recipe read_outer_recipe (void)
 static bool note_recipe (const outer_recipe *recipe)
 {
     char *value;
-    if (asprintf (&value, "%ld %llx %s", recipe->make, recipe->checksum, recipe->shell) < 0)
+    if (asprintf (&value, "%ld %ld %llx %s", recipe->make, recipe->outermost, recipe->checksum,
+                  recipe->shell) < 0)
         return false;
     const bool is_set = setenv (RECIPE_VARIABLE, value, 1) == 0;
     free (value);
     return is_set;
 }
 
-/* Add the shell that make would use. Nothing is added unless make's command line has replaced it by peer-sh. */
-static bool ask_make (const char *command, const char *outer_shell, text *to, int *connection)
+static const char *default_shell (void)
+{
+    const char *named = getenv (MAKE_DEFAULT_SHELL);
+    return named && *named ? named : "/bin/sh";
+}
+
+/* Add the shell that make would use. Nothing is added unless make's command line has replaced it by peer-sh. A command
+ * whose shell is not known still runs: make ignores the failure of a $(shell ...), and could keep a stale target. */
+static void ask_make (const char *command, const char *outer_shell, pid_t outermost, text *to,
+                      int *connection)
 {
     make_process make;
-    bool is_known = make_process_read (&make, outer_shell) ||
-                    output_complain ("cannot read the command line of make", strerror (errno));
-    const bool is_replaced =
-        is_known && make.shell.size &&
-        (strchr (make.shell.bytes, ' ') || !make_knows_shell (make.shell.bytes));
-    if (is_replaced && make.reads_input && outer_shell) { /* as in config.status of Automake */
-        output_tell ("peer-sh: warning: a makefile comes from standard input, so its SHELL is not "
-                     "known; using %s, as the outer make does\n",
-                     outer_shell);
-        text_put (to, outer_shell);
-    } else if (is_replaced) {
-        is_known = lookup_shell (&make, command, to, connection);
-    }
+    text guess = {0};
+    const char *doubt = NULL;
+    if (!make_process_read (&make, outer_shell))
+        doubt = "the command line or the environment of make cannot be read. " MAKE_REMEDY;
+    else if (make.shell.size &&
+             (strchr (make.shell.bytes, ' ') || !make_knows_shell (make.shell.bytes)))
+        doubt = lookup_shell (&make, command, to, connection);
+    if (doubt && !to->size && make_guess_shell (&make, &guess))
+        doubt = NULL;
+    if (doubt && !to->size &&
+        !guess.size) /* as for config.status of Automake, which pipes into make */
+        text_put (&guess, outer_shell ? outer_shell : default_shell ());
+    if (doubt)
+        lookup_warn (outermost, guess.size ? guess.bytes : to->bytes, doubt);
+    if (guess.size)
+        text_put (to, guess.bytes);
     /* The dry run starts with the default shell of make's environment. A makefile may also export one. */
     if (to->size && !strcmp (to->bytes, "/bin/sh") &&
         !variables_get (make.environment.all, MAKE_DEFAULT_SHELL, strlen (MAKE_DEFAULT_SHELL)))
         to->size = 0;
+    free (guess.bytes);
     make_process_free (&make);
-    return is_known;
 }
 
 /* Add the value of SHELL for the command. False: the cause was printed.
@@ -139,16 +153,17 @@ static bool choose_shell (const shell_plan *plan, const char *command, bool is_o
     const outer_recipe outer = read_outer_recipe ();
     outer_recipe own = {.make = is_of_make ? getppid () : outer.make,
                         .checksum = pxi_checksum (command, strlen (command))};
-    const char *usual = getenv (MAKE_DEFAULT_SHELL);
+    own.outermost =
+        outer.outermost > 0 && kill ((pid_t)outer.outermost, 0) == 0 ? outer.outermost : own.make;
     if (plan->shell)
         text_put (to, plan->shell);
-    else if (own.make != outer.make && !ask_make (command, outer.shell, to, connection))
-        return false;
-    else if (own.make == outer.make && outer.shell && own.checksum != outer.checksum)
+    else if (own.make != outer.make)
+        ask_make (command, outer.shell, (pid_t)own.outermost, to, connection);
+    else if (outer.shell && own.checksum != outer.checksum)
         text_put (to, outer.shell);
     const bool is_passed_on = to->size || is_of_make || outer.shell;
     if (!to->size)
-        text_put (to, usual && *usual ? usual : "/bin/sh");
+        text_put (to, default_shell ());
     own.shell = to->bytes;
     return (!to->failed && (!is_passed_on || note_recipe (&own))) ||
            output_complain ("command", strerror (ENOMEM));
@@ -214,14 +229,6 @@ static uint32_t describe_streams (bool is_of_make)
     return flags | (is_log ? CALL_STREAMS_OUTPUT : 0);
 }
 
-/* Return true for $(shell), for which make itself waits, and which often asks about this host. */
-static bool is_function_of_make (void)
-{
-    struct stat output;
-    return fstat (STDOUT_FILENO, &output) == 0 && S_ISFIFO (output.st_mode) &&
-           !make_shares_output ();
-}
-
 /* Recipes of a recursive make may use the whole tree in which the build has begun. */
 static void note_project (void)
 {
@@ -283,7 +290,14 @@ static int run (const shell_plan *plan, const invocation *of, bool is_of_make,
 {
     text script = {0};
     struct stat here;
-    if (of->reads_input || call_is_inside () || (is_of_make && is_function_of_make ()) ||
+    const bool is_function = is_of_make && make_calls_function ();
+    if (is_function &&
+        plan->shell) { /* a misspelled --shell is a failure of peer-sh, not of the command */
+        execvp (words[0], (char *const *)(uintptr_t)words);
+        output_complain (words[0], strerror (errno));
+        return -1;
+    }
+    if (of->reads_input || call_is_inside () || is_function ||
         (stat (".", &here) == 0 && !here.st_nlink))
         foreground_become (words);
     add_script (plan, of, &script);

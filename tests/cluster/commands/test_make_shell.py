@@ -1,6 +1,8 @@
-"""With SHELL=peer-sh, each command gets the shell that a plain make gives it, or peer-sh refuses."""
+"""With SHELL=peer-sh, each command gets the shell that a plain make gives it, or peer-sh warns."""
 
+import os
 import shutil
+import signal
 
 import pytest
 
@@ -49,6 +51,10 @@ CASES = {
     'functions-in-order': ('A := $(shell echo {1..2})\n' + BASH + 'B != echo {1..2}\nall:\n\techo "$(A)" $(B)\n',),
     'status': ('X := $(shell exit 3)\nifeq ($(.SHELLSTATUS),3)\n' + BASH + 'endif\n' + ALL,),
     'tests-flags': ('ifeq ($(findstring n,$(firstword $(MAKEFLAGS))),)\n' + BASH + 'endif\n' + ALL,),
+    'reads-flags': ("X := $(shell echo ' $(MAKEFLAGS)' | grep -c ' -j')\n" + ALL,),
+    'reads-flags-with-shell': ('MAKEFLAGS += -r\nX := $(shell echo ran >> log; : $(MAKEFLAGS) $(MFLAGS); which bash)\n'
+                               'SHELL := $(X) -o pipefail\n' + ALL,),
+    'reads-gpath': ('X := $(GPATH)\n' + ALL,),
     'effects': ('X := $(shell echo function >> log; wc -l < log)\n$(file >>log,file)\nifeq ($(X),1)\n' + BASH +
                 'endif\n' + ALL + '\t+echo plus >> log $(shell echo inner >> log)$(file >>log,recipe)\n',),
     'large-output': ('X := $(shell seq 100000)\nifeq ($(lastword $(X)),100000)\n' + BASH + 'endif\n' + ALL,),
@@ -99,36 +105,74 @@ def test_a_very_long_shell_is_only_an_error(alone):  # noqa: F811
     assert code == 2 and 'Error 126' in errors
 
 
-@pytest.mark.parametrize('makefile, words, cause', [
-    (ALL, ['-f', '-'], 'the makefile comes from standard input'),
-    (ALL, ['-f', '/dev/stdin'], 'only make itself can read /dev/stdin'),
-    ('SHELL = $(shell which bash)\n' + ALL, [], "Recursive variable 'SHELL' references itself"),
-    ('ifeq ($(SHELL),/bin/sh)\nSHELL := $(shell which bash)\nendif\n' + ALL, [], 'call another $(shell ...) before'),
-    ('X := $(GPATH)\n' + ALL, [], 'reads or overrides GPATH')])
-def test_an_unknown_shell_is_refused_with_a_remedy(alone, makefile, words, cause):  # noqa: F811
-    more = {'stdin': None, 'input': BASH + ALL}
-    code, output, errors, _ = outcome(alone, makefile, f'SHELL={alone.shell}', *words, **more)
-    assert (code, output) == (2, '') and cause in errors and "SHELL='peer-sh --shell /bin/bash'" in errors
+WARNING = 'peer-sh: warning: cannot tell which shell make would use, so '
+PIPED = {'stdin': None, 'input': TWO}
+
+
+@pytest.mark.parametrize('makefile, words, shell, cause', [
+    ('', ['-f', '-'], '/bin/sh', 'the makefile comes from standard input'),
+    ('', ['-f', '/dev/stdin'], '/bin/sh', 'only make itself can read /dev/stdin'),
+    ('', ['-f', '-', '-fbash.mk'], '/bin/bash', 'the makefile comes from standard input'),
+    ('', ['-f', '-', 'env:PEEREXEC_SHELL=bash'], 'bash', 'the makefile comes from standard input'),
+    ('SHELL = $(shell which bash)\n' + TWO, [], 'bash', "Recursive variable 'SHELL' references itself"),
+    ('ifeq ($(SHELL),/bin/sh)\nSHELL := $(shell which bash)\nendif\n' + TWO, [], 'bash', 'call another $(shell ...)'),
+    ('X := $(GPATH)\ninclude bash.mk\n' + TWO, [], '/bin/bash', 'reads or overrides GPATH'),
+    ('X := $(GPATH)\nNAME = bash\ninclude $(NAME).mk\n' + TWO, [], '/bin/sh', 'reads or overrides GPATH')])
+def test_an_unknown_shell_is_guessed_with_one_warning(alone, makefile, words, shell, cause):  # noqa: F811
+    def shown(name):
+        return ''.join(f'{target} {name}0\n' for target in ('c', 'a', 'b', 'all'))
+
+    code, output, errors, _ = outcome(alone, makefile, f'SHELL={alone.shell}', *words, **PIPED)
+    assert (code, output) == (0, shown('bash ' * ('bash' in shell))) and errors.count('\n') == 1
+    assert errors.startswith(f'{WARNING}{shell} is used') and cause in errors
+    assert "SHELL='peer-sh --shell /bin/bash'" in errors
     remedy = f'SHELL={alone.shell} --shell /bin/bash'
-    assert outcome(alone, makefile, remedy, *words, **more) == (0, 'all bash 0\n', '', '')
+    assert outcome(alone, makefile, remedy, *words, **PIPED) == (0, shown('bash '), '', '')
+
+
+@pytest.mark.parametrize('start, warnings', [
+    ('cat Makefile | make -s -j4 -f -', 1), ('make -s -j4 -f <(cat Makefile)', 1), ('make -s -j4 -f - <Makefile', 0),
+    ('make -s -j4 -f /dev/stdin <Makefile', 0), ('make -s -j4', 0)])
+def test_a_stale_target_is_remade_wherever_the_makefile_comes_from(alone, start, warnings):  # noqa: F811
+    alone.write(Makefile='IN := $(shell echo ran >> log; : $(MAKEFLAGS); ls *.in)\nout: $(IN)\n\tcat $^ | cat >$@\n',
+                out='stale\n', a_in='new\n')
+    os.utime(alone.work / 'out', (1, 1))
+    code, output, errors = alone.run('bash', '-c', f'{start} SHELL={alone.shell}')
+    assert (code, output, alone.read('out'), alone.read('log')) == (0, '', 'new\n', 'ran\n')
+    assert errors.count(WARNING) == errors.count('\n') == warnings
 
 
 @pytest.mark.parametrize('rules', [
     'all: a b\na b:\n\techo {1..2}\n', 'all: b a\nb:\n\techo "{1..2}"; touch made.c\na: made.c\n\techo {1..2}\n'])
-def test_a_recipe_of_an_unknown_target_is_refused_with_a_remedy(alone, rules):  # noqa: F811
+def test_a_recipe_of_an_unknown_target_gets_the_global_shell_and_a_warning(alone, rules):  # noqa: F811
     code, output, errors, _ = outcome(alone, 'a: ' + BASH + rules, f'SHELL={alone.shell}')
-    assert code == 2 and '1 2' not in output and "Write 'override' before each SHELL" in errors
+    assert (code, output) == (0, '{1..2}\n' * 2) and errors.count("Write 'override' before each SHELL") == 1
     assert outcome(alone, 'a: override ' + BASH + rules, f'SHELL={alone.shell}') == outcome(alone, 'a: ' + BASH + rules)
 
 
-def test_an_inner_make_that_reads_a_pipe_gets_the_outer_shell_and_a_warning(alone):  # noqa: F811
-    code, output, errors, _ = outcome(alone, BASH + 'all:\n\tcat plain.mk | $(MAKE) -f -\n', f'SHELL={alone.shell}')
-    assert (code, output) == (0, 'all bash 0\n') and 'using /bin/bash, as the outer make does' in errors
+def test_inner_makes_that_read_pipes_get_the_outer_shell_and_one_warning(alone):  # noqa: F811
+    inner = 'cat plain.mk | $(MAKE) -s -f - SHELL=$(SHELL)'
+    makefile = BASH + f'X := $(shell {inner} 2>&1)\nall: a b\n\techo "$(X)"\na b:\n\t{inner}\n'
+    code, output, errors, _ = outcome(alone, makefile, f'SHELL={alone.shell}')
+    assert (code, output) == (0, 'all bash 0\n' * 3)
+    assert errors.startswith(WARNING + '/bin/bash is used') and errors.count('\n') == 1
+    harness.wait_for(lambda: not any('peer-sh' in command for command in harness.marked().values()))
 
 
-def test_a_missing_library_is_refused(alone, build, scratch):  # noqa: F811
+@pytest.mark.parametrize('head', ['', BASH])
+def test_without_its_library_peer_sh_reads_the_makefile(alone, build, scratch, head):  # noqa: F811
     shutil.copy(build / 'tools/peer-sh', scratch)
     (scratch / 'px_make.so').write_text('no library')
-    code, output, errors, log = outcome(alone, 'X := $(shell echo ran >> log)\n' + ALL,
+    code, output, errors, log = outcome(alone, head + 'X := $(shell echo {1..2} >> log)\nall: ;\n',
                                         f'SHELL={scratch}/peer-sh')
-    assert (code, output, log) == (2, '', '') and 'cannot preload px_make.so' in errors
+    assert (code, output, log) == (0, '', '1 2\n' if head else '{1..2}\n')
+    assert 'cannot preload px_make.so' in errors if head else not errors
+
+
+@pytest.mark.parametrize('option, code', [('--jbos 2', -signal.SIGTERM), ('--shell /absent', -signal.SIGTERM),
+                                          ('--with /absent', 2)])
+def test_a_wrong_option_in_a_function_does_not_let_make_succeed(alone, option, code):  # noqa: F811
+    alone.write(Makefile='out: $(shell ls *.in)\n\tcat $^ >$@\n', out='stale\n', a_in='new\n')
+    os.utime(alone.work / 'out', (1, 1))
+    done = alone.run('make', f'SHELL={alone.shell} {option}')
+    assert done[0] == code and option.split('/')[-1].split()[0] in done[2]
