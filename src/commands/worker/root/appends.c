@@ -16,6 +16,7 @@
 #include <ctype.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <unistd.h>
 
 #include "base/digest.h"
 #include "commands/worker/root/state.h"
