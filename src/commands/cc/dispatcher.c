@@ -325,7 +325,8 @@ static void expect_signals (void)
 
 void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_quiet)
 {
-    const desk_plan plan = {.peer = with->peer, .context = with, .wake = hosts_wake};
+    const desk_plan plan = {
+        .peer = with->peer, .context = with, .wake = hosts_wake, .note_system = hosts_note_system};
     with->policy.tries_all = true;
     dispatcher own = {.hosts = with,
                       .counts = PX_REPORT_INIT,

@@ -1,5 +1,6 @@
 #include "commands/cc/hosts.h"
 
+#include <stdatomic.h>
 #include <string.h>
 #include <sys/eventfd.h>
 
@@ -16,6 +17,15 @@ void hosts_wake (void *context)
 {
     const hosts *of = context;
     eventfd_write (of->bell, 1);
+}
+
+void hosts_note_system (void *context, system_notice kind, const char *peer, const char *about)
+{
+    hosts *of = context;
+    if (kind != NOTICE_UNOBSERVED || atomic_exchange (&of->is_warning_begun, true))
+        return;
+    system_explain_unobserved (peer, about, of->warning);
+    of->has_warning = true;
 }
 
 void hosts_take_log (void *context, px_log_level level, const char *scope, const char *line)

@@ -5,6 +5,7 @@
 #include <peerexec/job.h>
 
 #include "commands/protocol/rerun.h"
+#include "commands/protocol/system.h"
 #include "core/need.h"
 
 enum { HOSTS_MAX = 1024 };
@@ -30,10 +31,14 @@ typedef struct hosts {
     call_host known[HOSTS_MAX];
     size_t n;
     rerun_policy policy;
+    char warning[PX_WHY_SIZE]; /* about the first NOTICE_UNOBSERVED */
+    _Atomic bool is_warning_begun, has_warning;
 } hosts;
 
 /* Ring the bell. Any thread may call this. */
 void hosts_wake (void *context);
+/* The note_system of the desk, in any thread. */
+void hosts_note_system (void *context, system_notice kind, const char *peer, const char *about);
 /* The log of the peer, which rings when a host comes or goes. */
 void hosts_take_log (void *context, px_log_level level, const char *scope, const char *line);
 void hosts_look (hosts *of);

@@ -17,9 +17,10 @@ bool lending_begin (const exports *command)
 bool lending_serve (const exports *command, const record *request, text *to)
 {
     char real[PATH_MAX];
-    struct stat status;
+    struct stat status = {0};
     const char *path = request->path;
-    const bool is_software = system_has (system_software, path);
+    const bool is_software =
+        system_has (system_software, path) || system_has (system_settings, path);
     const bool exists =
         is_software && (stat (path, &status) == 0 ||
                         ((request->flags & WANT_LIBRARY) && system_has_library (path)));
@@ -27,8 +28,9 @@ bool lending_serve (const exports *command, const record *request, text *to)
     facts with = {.command = command};
     text names = {0};
     if (exists && (request->flags & WANT_NAMES) && realpath (path, real) &&
-        system_has (system_software, real) && facts_list (&with, real, SIZE_MAX, &names) > 0)
-        told = (record){RECORD_LISTING, .path = path, .bytes = names.bytes, .size = names.size};
+        system_has (system_software, real) && facts_list (&with, real, SIZE_MAX, &names) >= 0)
+        told = (record){RECORD_LISTING, .state = file_state_of (&status), .path = path,
+                        .bytes = names.bytes, .size = names.size};
     record_add (to, &told);
     facts_close (&with);
     free (names.bytes);

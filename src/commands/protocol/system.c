@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/print.h"
+
 const char *const system_software[] = {"/usr",   "/bin",   "/sbin",   "/lib",
                                        "/lib32", "/lib64", "/libx32", NULL};
 
@@ -45,4 +47,15 @@ bool system_has_library (const char *path)
         fclose (cache);
     free (string);
     return has_it;
+}
+
+char *system_explain_unobserved (const char *peer, const char *directory, char to[PX_WHY_SIZE])
+{
+    pxi_format (to, PX_WHY_SIZE,
+                "warning: %s cannot detect files that are missing from its %s, since %s; install "
+                "the same files on that host",
+                peer, directory,
+                strcmp (directory, "/usr") ? "commands may write there"
+                                           : "that needs overlayfs and Linux 5.11");
+    return to;
 }

@@ -5,6 +5,8 @@
 
 #include <stdbool.h>
 
+#include <peerexec/peer.h>
+
 /* The result if a command misses a name in the host's software that the submitter has. */
 typedef enum system_use {
     SYSTEM_UNOBSERVED,
@@ -32,5 +34,7 @@ bool system_has (const char *const *list, const char *path);
 /* Return true if `path` is the last place in which the dynamic loader looks for a library, and this host's
  * ld.so.cache has that library elsewhere. */
 bool system_has_library (const char *path);
+/* Write and return the warning for a NOTICE_UNOBSERVED. */
+char *system_explain_unobserved (const char *peer, const char *directory, char to[PX_WHY_SIZE]);
 
 #endif

@@ -180,6 +180,7 @@ reply_kind attempt_open_root (work *of)
     char lack[LIMITS_WHY_SIZE];
     const vroot_plan plan = {.place = &of->place,
                              .system = setup_choose_system (of, lack),
+                             .keeps_software = of->setup->system == SYSTEM_WARNS,
                              .ask = attempt_look,
                              .task = of->task,
                              .context = of,

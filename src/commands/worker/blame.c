@@ -198,7 +198,14 @@ void blame_host (work *of, int errors_fd)
     for (size_t i = 0; i < sizeof disk_errors / sizeof *disk_errors; i++) {
         if (!status || of->result.fault || !strstr (errors, pxi_error_english (disk_errors[i])))
             continue;
-        blame_note (of, FAULT_MAYBE, "it had a disk error: %s", pxi_error_english (disk_errors[i]));
+        if (of->root && disk_errors[i] == EROFS)
+            blame_note (of, FAULT_MAYBE,
+                        "its system directories, such as /usr, are read-only for commands; write "
+                        "to /tmp or your project, or add --software host to write to a file system "
+                        "that is mounted there");
+        else
+            blame_note (of, FAULT_MAYBE, "it had a disk error: %s",
+                        pxi_error_english (disk_errors[i]));
         is_transient = !of->root && outage_is_shortage (disk_errors[i]);
     }
     if (is_transient && of->note.size)

@@ -10,6 +10,7 @@
 
 #include "base/descriptor.h"
 #include "base/digest.h"
+#include "base/disk.h"
 #include "base/print.h"
 #include "commands/protocol/table.h"
 
@@ -128,6 +129,30 @@ bool misses_list (const misses *of, const char *directory, text *to)
     pxi_descriptor_close (fd);
     free (names.bytes);
     return true;
+}
+
+/* Local disks that were cloned from one image have equal inode numbers and times, too. */
+bool misses_are_possible (const misses *of, const char *path)
+{
+    char key[KEY_SIZE];
+    record told;
+    place_host here;
+    make_key (of, 'p', path, key);
+    if (recall (key, NULL))
+        return true;
+    make_key (of, 'i', path, key);
+    if (recall (key, NULL) || !ask (of, path, WANT_NAMES, &told))
+        return false;
+    const file_state own = file_state_at (path);
+    place_host_read (&here);
+    const bool is_same = own.inode == told.state.inode && own.ctime_ns == told.state.ctime_ns &&
+                         (pxi_disk_is_networked (path) ||
+                          !strncmp (here.boot, of->from->host.boot, sizeof here.boot));
+    const bool has_files =
+        told.kind == RECORD_LISTING ? told.size && !is_same : told.state.mode != 0;
+    make_key (of, has_files ? 'p' : 'i', path, key);
+    remember (key, "", 0);
+    return has_files;
 }
 
 void misses_add_notice (text *to, system_notice kind, const char *about)

@@ -19,6 +19,9 @@ bool misses_note (const misses *of, const char *path, abort_cause *cause);
 /* Add the names that only the submitter has in a directory, as in RECORD_LISTING. Programs such as Python look only for
  * the names that a listing shows. False: the submitter is lost. */
 bool misses_list (const misses *of, const char *directory, text *to);
+/* Return false if the submitter has no files of its own at a path: it has nothing there, an empty directory, or the
+ * very directory that this host has. */
+bool misses_are_possible (const misses *of, const char *path);
 /* Add a RECORD_NOTICE. */
 void misses_add_notice (text *to, system_notice kind, const char *about);
 

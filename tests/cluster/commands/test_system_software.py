@@ -208,3 +208,104 @@ def test_name_resolution_and_gpu_drivers_stay_those_of_the_host(cluster):
                             'python3 -c "import ctypes; print(ctypes.CDLL(\'libcuda.so.1\').version())"', '--not-here')
     assert (run.code, run.output.split()) == (0, ['10.0.0.2', 'DATABASE', 'alice', '2']), run.errors
     assert NOTICE in run.errors
+
+
+# ---- writable mounts below the system directories ----
+
+def mount_disks(host, *paths):
+    """Mount an empty file system, in which everyone may write, at each path."""
+    for path in paths:
+        as_root(host, f'mkdir -p {path}; mount -n -t tmpfs none {path}')
+
+
+def read_on(host, path):
+    return harness.run('nsenter', '-t', host.init, '-m', 'cat', path).stdout
+
+
+@pytest.mark.parametrize('user', ['alice', 'peerexec'])
+@pytest.mark.parametrize('borrows', [False, True])
+def test_a_command_writes_to_the_mounts_of_the_host(cluster, user, borrows):
+    worker = cluster.add_worker(user=user)
+    disks = ['/usr/games', '/usr/share/misc/disk', '/usr/share/misc/disk/inner', '/etc/default/disk']
+    change(worker, '/usr/share/misc', 'touch log; install -m 666 /dev/null /run/log')
+    change(worker, '/etc/default', 'true')
+    mount_disks(worker, *disks)
+    as_root(worker, 'mount -n --bind /run/log /usr/share/misc/log')
+    install_shout(cluster.near)
+    files = [f'{disk}/log' for disk in disks] + ['/usr/share/misc/log']
+    script = f'set -e; word=$(echo A$1 | {"shout" if borrows else "cat"})\n'
+    script += ''.join(f'echo $word >>{file}\n' for file in files)
+    run = run_step(cluster, script, '--not-here', inputs=(1, 2))
+    assert (run.code, run.errors.count('\n'), NOTICE in run.errors) == (0, borrows, borrows), run.errors
+    assert [sorted(read_on(worker, file).split()) for file in files] == [['A1', 'A2']] * len(files)
+
+
+def test_a_command_writes_to_a_mount_that_both_hosts_have(cluster):
+    """It is in a place for software, and not empty."""
+    worker = cluster.add_worker(shares_home=True)
+    for host in cluster.near, worker:
+        as_root(host, 'mkdir -p /srv/games; mount -n --bind /srv/games /usr/games')
+    as_root(worker, 'echo old >/usr/games/log; chmod 666 /usr/games/log')
+    run = run_step(cluster, 'echo new >>/usr/games/log', '--not-here')
+    assert (run.code, run.errors, read_on(cluster.near, '/usr/games/log')) == (0, '', 'old\nnew\n')
+
+
+@pytest.mark.parametrize('directory, prepares', [
+    ('/usr/src', 'true'), ('/usr/src/alice', 'chmod 755 /usr/src; install -d -o alice /usr/src/alice')])
+def test_scratch_space_with_other_files_on_each_host_is_writable_with_a_warning(cluster, directory, prepares):
+    worker = cluster.add_worker()
+    for host in cluster.near, worker:
+        mount_disks(host, '/usr/src')
+        as_root(host, f'{prepares}; touch {directory}/{host.name}')
+    run = run_step(cluster, f'echo a >{directory}/new$1', '--not-here', inputs=(1, 2, 3))
+    assert (run.code, read_on(worker, f'{directory}/new3'), run.errors.count('\n')) == (0, 'a\n', 1), run.errors
+    assert f'missing from its {directory}, since commands may write there' in run.errors
+
+
+def test_a_recipe_writes_to_scratch_space_with_a_warning(cluster):
+    worker = cluster.add_worker()
+    for host in cluster.near, worker:
+        mount_disks(host, '/usr/src')
+        as_root(host, f'touch /usr/src/{host.name}')
+    cluster.put('step', '#!/bin/sh\necho a >>/usr/src/log; attend 1\n')
+    cluster.put('Makefile', 'all: a b c\na b c:\n\t./step $@\n')
+    run = cluster.start('make', '-s', '-j', 3, 'SHELL=peer-sh -j 1')
+    cluster.held(on=worker)
+    cluster.release_all()
+    assert cluster.finish(run).code == 0 and read_on(worker, '/usr/src/log').startswith('a\n')
+    assert run.errors.count('far1 cannot detect files that are missing from its /usr/src') == 1
+
+
+def test_a_project_in_a_writable_mount_is_still_the_submitters(cluster):
+    worker = cluster.add_worker()
+    install_shout(cluster.near)
+    for host in cluster.near, worker:
+        mount_disks(host, '/usr/src')
+        as_root(host, f'install -d -o alice /usr/src/study; echo {host.name} >/usr/src/study/in')
+    for program, output in ('cat', 'near\n'), ('shout', 'NEAR\n'):
+        run = cluster.run('env', '-C', '/usr/src/study', 'peer-run', '--not-here', '--', program + ' <{} >out',
+                          ':::', 'in')
+        assert (run.code, read_on(cluster.near, '/usr/src/study/out')) == (0, output), run.errors
+
+
+@pytest.mark.parametrize('directory', ['/usr/games', '/usr/src'])
+def test_a_miss_in_a_writable_mount_for_programs_is_noticed(cluster, directory):
+    worker = cluster.add_worker()
+    for host in cluster.near, worker:
+        mount_disks(host, directory)
+    as_root(cluster.near, f'echo echo found >{directory}/tool; chmod 755 {directory}/tool')
+    cluster.put('step', '#!/bin/sh\ntool 2>/dev/null | cat\n')
+    run = cluster.run('sh', '-c', f'PATH=$PATH:{directory} peer-run --not-here -- ./step ::: 1')
+    assert (run.code, run.output) == (0, 'found\n'), run.errors
+
+
+def test_a_refused_write_names_its_cause_and_a_remedy(cluster):
+    worker = cluster.add_worker()
+    for host in cluster.near, worker:
+        mount_disks(host, '/usr/games')
+    as_root(cluster.near, 'touch /usr/games/tool')
+    run = run_step(cluster, 'echo a >/usr/games/new', '--not-here')
+    assert run.code and 'disk error' not in run.errors
+    assert 'read-only for commands' in run.errors and '--software host' in run.errors
+    run = run_step(cluster, 'echo a >/usr/games/new', '--not-here', '--software', 'host')
+    assert (run.code, read_on(worker, '/usr/games/new')) == (0, 'a\n'), run.errors

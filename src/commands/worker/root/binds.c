@@ -57,10 +57,6 @@ static void list_host (const vroot *in, const char *const *lists[HOST_LISTS])
     lists[3] = in->plan.place->software;
 }
 
-#define EACH_DRIVER(at, in)                                                                        \
-    for (const char *at = (in)->drivers.bytes;                                                     \
-         at && at < (in)->drivers.bytes + (in)->drivers.size; at += strlen (at) + 1)
-
 void binds_find_drivers (vroot *in)
 {
     glob_t found;
@@ -85,8 +81,7 @@ static const char *find_driver (const vroot *in, const char *path)
     bool is_common = false;
     for (const char *const *place = DRIVER_PLACES; *place && leaf[1] == 'l'; place++)
         is_common |= path + strlen (*place) == leaf && !strncmp (path, *place, strlen (*place));
-    EACH_DRIVER (at, in)
-    {
+    EACH_PATH (at, in->drivers) {
         if (is_common ? !strcmp (strrchr (at, '/'), leaf) : !strcmp (at, path))
             return at;
     }
@@ -120,6 +115,8 @@ host_part mount_host_part (const vroot *in, const char *path)
     list_host (in, lists);
     for (int i = 0; i < HOST_LISTS; i++)
         found = (host_part)pxi_max (found, part_among (lists[i], path));
+    EACH_PATH (at, in->writable)
+        found = (host_part)pxi_max (found, part_among ((const char *[]){at, NULL}, path));
     return found;
 }
 
@@ -185,8 +182,7 @@ static bool bind_list (const vroot *in, const char *const *paths)
 static bool bind_drivers (const vroot *in)
 {
     char path[PATH_MAX];
-    EACH_DRIVER (at, in)
-    {
+    EACH_PATH (at, in->drivers) {
         for (const char *const *place = DRIVER_PLACES;; place++) {
             pxi_format (path, sizeof path, "%s%s", *place ? *place : "",
                         *place ? strrchr (at, '/') : at);
@@ -263,6 +259,10 @@ bool binds_make (const vroot *in, bool *is_observed)
         is_bound = bind_list (in, lists[i]);
     is_bound = is_bound && bind_drivers (in) &&
                (!overlay_is_observing (in) || overlay_mount_all (is_observed));
+    EACH_PATH (at, in->writable)
+        is_bound &=
+            mount (at, at + 1, NULL, MS_BIND | MS_REC, NULL) == 0 || !outage_is_shortage (errno);
+    *is_observed &= !in->unobserved;
     is_bound = is_bound && bind_entry ("/etc/passwd", place->user, &has_tmpfs) &&
                bind_entry ("/etc/group", place->group, &has_tmpfs);
     for (size_t i = 0; is_bound && i < n; i++)
@@ -311,8 +311,10 @@ uint64_t binds_key (const vroot *in)
         for (const char *const *path = lists[i]; path && *path; path++)
             describe_path (*path, &all);
     }
-    for (size_t at = 0; at < in->served.size; at += strlen (in->served.bytes + at) + 1)
-        describe_path (in->served.bytes + at, &all);
+    EACH_PATH (at, in->writable)
+        describe_path (at, &all);
+    EACH_PATH (at, in->served)
+        describe_path (at, &all);
     const uint64_t key = all.failed ? pxi_clock_ns () : pxi_checksum (all.bytes, all.size);
     free (all.bytes);
     return key;

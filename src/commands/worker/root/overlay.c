@@ -5,9 +5,15 @@
  * A user namespace cannot make a layer of a directory that has mounts below it. Such a directory gets a skeleton in
  * its place, with a mount on each entry.
  *
+ * No overlay can write into its host's directory, so the host's writable mounts are bound over it where that is safe.
+ *
  * The nodes of the lower layer live as long as the mount, and belong to no transaction. */
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
+#include <glob.h>
+#include <mntent.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/statfs.h>
@@ -15,6 +21,7 @@
 #include <sys/syscall.h>
 
 #include "base/descriptor.h"
+#include "base/names.h"
 #include "base/print.h"
 #include "commands/worker/root/state.h"
 
@@ -92,8 +99,83 @@ int overlay_list (vroot *in, const node *directory, text *to)
 void overlay_tell_unobserved (vroot *in)
 {
     text request = {0};
-    misses_add_notice (&request, NOTICE_UNOBSERVED, "/usr");
+    misses_add_notice (&request, NOTICE_UNOBSERVED,
+                       in->unobserved ? in->writable.bytes + in->unobserved - 1 : "/usr");
     refresh_ask (in, &request);
+}
+
+/* ---- writable mounts -------------------------------------------------------------------------- */
+
+static bool is_below (const char *const *list, const char *path)
+{
+    return system_has (list, path) && pxi_names_find (list, path) < 0;
+}
+
+/* Without an overlay, the binds of the host's directories already include these mounts. */
+void overlay_find_writable (vroot *in)
+{
+    char line[2 * PATH_MAX];
+    struct mntent entry;
+    FILE *all = in->system && in->plan.ask ? setmntent ("/proc/self/mounts", "re") : NULL;
+    while (all && getmntent_r (all, &entry, line, sizeof line)) {
+        if (hasmntopt (&entry, MNTOPT_RW) &&
+            (is_below (system_software, entry.mnt_dir) ||
+             (vroot_borrows (in) && is_below (system_settings, entry.mnt_dir))))
+            text_push (&in->writable, entry.mnt_dir);
+    }
+    if (all)
+        endmntent (all);
+}
+
+/* Return true if a path is a place for software rather than for the data of commands. */
+static bool holds_software (const vroot *in, const char *path)
+{
+    char programs[PATH_MAX];
+    const char *searched = in->plan.place->path;
+    pxi_format (programs, sizeof programs, "%s/bin", path);
+    return fnmatch ("*/@(?(s)bin|games|lib?(32|x32|64|exec)|share|include|etc|man)?(/*)", path,
+                    FNM_EXTMATCH) == 0 ||
+           access (programs, F_OK) == 0 || (searched && strstr (searched, path));
+}
+
+/* Add a path if its bind hides no miss, if commands may keep data there, or if the job never borrows. Return
+ * true if it was added. */
+static bool choose (vroot *in, const char *path, bool is_mount)
+{
+    struct stat status;
+    const misses all = misses_of (in);
+    const bool is_wanted =
+        in->plan.keeps_software ? is_mount : !holds_software (in, path) && access (path, W_OK) == 0;
+    if ((!is_mount && !is_wanted) || lstat (path, &status) != 0 || S_ISLNK (status.st_mode))
+        return false;
+    const bool hides =
+        (S_ISDIR (status.st_mode) || vroot_borrows (in)) && misses_are_possible (&all, path);
+    if (hides && is_wanted)
+        in->unobserved = in->writable.size + 1;
+    if (!hides || is_wanted)
+        text_push (&in->writable, path);
+    return !hides || is_wanted;
+}
+
+/* A mount that stays read-only may have writable entries, as /usr/local may have /usr/local/scratch. */
+void overlay_choose_writable (vroot *in)
+{
+    char pattern[PATH_MAX];
+    const text found = in->writable;
+    in->writable = (text){.failed = found.failed};
+    EACH_PATH (at, found) {
+        glob_t entries;
+        pxi_format (pattern, sizeof pattern, "%s/*", at);
+        if (choose (in, at, true) || glob (pattern, GLOB_ONLYDIR, NULL, &entries) != 0)
+            continue;
+        for (size_t i = 0; i < entries.gl_pathc; i++)
+            choose (in, entries.gl_pathv[i], false);
+        globfree (&entries);
+    }
+    free (found.bytes);
+    errno = ENOMEM;
+    if (in->writable.failed)
+        root_fail (in);
 }
 
 /* ---- in the child ----------------------------------------------------------------------------- */

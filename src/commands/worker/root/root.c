@@ -258,6 +258,7 @@ vroot *vroot_new (const vroot_plan *plan)
     made->plan = *plan;
     made->system = plan->system;
     binds_find_drivers (made);
+    overlay_find_writable (made);
     pxi_format (made->scratch, sizeof made->scratch, "%s/root-%06x",
                 within && *within == '/' ? within : "/tmp", (unsigned)pxi_clock_ns () & 0xffffff);
     if (((made->reuse && !plan->is_once) || root_make_scratch (made)) && tree_open (made))
@@ -286,6 +287,7 @@ void vroot_learn (vroot *of, record_reader facts, int64_t now_ns)
     if (now_ns)
         of->skew_ns = now_ns - (int64_t)pxi_clock_unix_ns ();
     catalog_learn (of, facts);
+    overlay_choose_writable (of);
     const fact *start = table_find (&of->facts, of->plan.place->home);
     of->device = start ? start->state.device : 0;
     if (of->plan.ask)
@@ -320,6 +322,7 @@ void vroot_free (vroot **of)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
     free (freed->served.bytes);
     free (freed->drivers.bytes);
+    free (freed->writable.bytes);
     free (freed->closings.bytes);
     free (freed->dropped_streams.bytes);
     free (freed->locks.holders.bytes);

@@ -34,11 +34,12 @@ typedef struct vroot_plan {
     const command_place *place; /* valid during each call, like `context` */
     vroot_ask_fn *ask;          /* NULL = there is only a snapshot */
     void *context;
-    px_task *task;      /* that asks */
-    system_use system;  /* a persistent root keeps its first one */
-    bool is_persistent; /* several transactions follow each other */
-    bool is_once;       /* the command cannot run again, so only real conflicts may count */
-    char *const *live;  /* patterns of absolute paths, valid like `place`; NULL = none */
+    px_task *task;       /* that asks */
+    system_use system;   /* a persistent root keeps its first one */
+    bool keeps_software; /* no command of the job borrows, as with --software host */
+    bool is_persistent;  /* several transactions follow each other */
+    bool is_once;        /* the command cannot run again, so only real conflicts may count */
+    char *const *live;   /* patterns of absolute paths, valid like `place`; NULL = none */
     mounts *
         mounts; /* that this host shares under the user's own account, valid like `place`; NULL = none */
     input_history *inputs; /* valid like `place`; NULL = all inputs are cached */

@@ -301,6 +301,8 @@ struct vroot {
     disk_state disk;
     text served; /* paths of RECORD_SERVED, each with a NUL byte */
     system_use system;
+    text writable;     /* the host's paths that commands may write, each with a NUL byte */
+    size_t unobserved; /* 1 + the offset there of a path in which misses go unnoticed; 0 = none */
     text drivers; /* the host's GPU drivers, if the command borrows; each path with a NUL byte */
     table lower;  /* the nodes of overlay.c, by the host's paths; they last as long as the mount */
     table facts, inodes, acls, shown;
@@ -603,6 +605,8 @@ bool listings_is_import (const vroot *in, const node *directory);
 void listings_prepare (vroot *in, const node *directory);
 int listings_show (vroot *in, node *directory, bool may_be_import);
 void listings_add_reads (vroot *in, bool is_heartbeat, text *to);
+/* Add the record of any listed directory, which -j 1 validates. */
+void listings_add_fact (const vroot *in, const fact *of, text *to);
 /* Take the listings of one directory, or of all, out of the read set. */
 void listings_forget (shown *of);
 void listings_clear (vroot *in);
@@ -782,6 +786,10 @@ void reuse_end (vroot *in);
 
 typedef enum host_part { HOST_NONE, HOST_ABOVE, HOST_BELOW, HOST_ITSELF } host_part;
 
+#define EACH_PATH(at, list)                                                                        \
+    for (const char *at = (list).bytes; at && at < (list).bytes + (list).size;                     \
+         at += strlen (at) + 1)
+
 /* Return whether this path shows the host's own file, or lies above or below such a path. */
 host_part mount_host_part (const vroot *in, const char *path);
 /* Abort the command if the submitter serves too many paths below the host's. */
@@ -809,6 +817,9 @@ int overlay_list (vroot *in, const node *directory, text *to);
 /* Mount the host's software, as binds_make () does with other paths. */
 bool overlay_mount_all (bool *is_whole);
 void overlay_tell_unobserved (vroot *in);
+/* Put the host's writable mounts into in->writable. Then, once the submitter can be asked, choose among them. */
+void overlay_find_writable (vroot *in);
+void overlay_choose_writable (vroot *in);
 
 /* ---- mount.c ---------------------------------------------------------------------------------- */
 
