@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/un.h>
 
 #include "base/compat.h"
@@ -149,12 +148,11 @@ const char *lookup_shell (const make_process *make, const char *command, text *t
     return kind == DRY_RUN_UNKNOWN ? to->bytes + to->size + 1 : NULL;
 }
 
-/* The caller that gets the name prints, and a background process without a dry run keeps the name. A pipe in place of
- * the standard error of an inner make may lead into the result of a $(shell ...). */
+/* The caller that gets the name prints, and a background process without a dry run keeps the name. The standard error
+ * of an inner make may be discarded, or lead into the result of a $(shell ...). make itself only appends to its own. */
 void lookup_warn (pid_t outermost, const char *shell, const char *doubt)
 {
     char path[64];
-    struct stat errors;
     struct sockaddr_un address;
     make_process build = {.pid = outermost};
     pxi_format (build.name, sizeof build.name, "warned-%u-%d", (unsigned)geteuid (),
@@ -163,8 +161,7 @@ void lookup_warn (pid_t outermost, const char *shell, const char *doubt)
     if (start_serving (&build, &address, size) == EADDRINUSE)
         return;
     pxi_format (path, sizeof path, "/proc/%d/fd/2", (int)outermost);
-    const bool is_piped = fstat (STDERR_FILENO, &errors) == 0 && S_ISFIFO (errors.st_mode);
-    const int fd = is_piped ? open (path, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC) : -1;
+    const int fd = open (path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     dprintf (fd < 0 ? STDERR_FILENO : fd,
              "peer-sh: warning: cannot tell which shell make would use, so %s is used: %s\n", shell,
              doubt);

@@ -159,6 +159,13 @@ def test_inner_makes_that_read_pipes_get_the_outer_shell_and_one_warning(alone):
     harness.wait_for(lambda: not any('peer-sh' in command for command in harness.marked().values()))
 
 
+def test_the_warning_of_an_inner_make_reaches_the_log_of_the_build(alone):  # noqa: F811
+    alone.write(Makefile='all:\n\techo before; cat plain.mk | $(MAKE) -f - 2>/dev/null; echo after\n', plain_mk=ALL)
+    assert alone.run('sh', '-c', f'make -s SHELL={alone.shell} >log 2>&1')[0] == 0
+    before, warning, *rest = alone.read('log').splitlines()
+    assert (before, rest) == ('before', ['all 0', 'after']) and warning.startswith(WARNING)
+
+
 @pytest.mark.parametrize('head', ['', BASH])
 def test_without_its_library_peer_sh_reads_the_makefile(alone, build, scratch, head):  # noqa: F811
     shutil.copy(build / 'tools/peer-sh', scratch)
