@@ -7,6 +7,7 @@ A program is a string of steps on the files a and b, such as 'wa rb':
     r  read     e  test for existence     w  overwrite     m  mkdir     d  rmdir     L, U  take and release one lock
     p  append   t  append, and tell the position            s  size   W  wait until the file exists
     l  list the directory of both files                     o  create a file that stays open, as `> a` does
+    g  list the directory for a known pattern that matches only this file
     n  take the next run number: list the directory, and make a, or else b, as `mkdir -p` does
 
 An outcome is the final files, and all that each command has seen."""
@@ -73,7 +74,9 @@ class Model:
             return
         kind, *name = self.programs[i][command.at]
         command = command._replace(at=command.at + 1)
-        if name:
+        if kind == 'g':
+            yield self.list(world, i, command, kind, name)
+        elif name:
             step = self.remotely if command.is_remote else self.in_place
             yield from step(world, i, command, kind, 'ab'.index(name[0]))
         elif kind in 'ln':
@@ -110,7 +113,7 @@ class Model:
             command, new = self.effect(i, command, kind, world.files[f])
             yield self.change(world._replace(files=put(world.files, f, new[0]) if new else world.files), i, command)
 
-    def list(self, world, i, command, kind):
+    def list(self, world, i, command, kind, matching='ab'):
         """A listing is fetched anew. The names that the command has changed itself are not validated with it."""
         names = tuple(bool(value) for value in world.files)
         if command.is_remote:
@@ -119,10 +122,12 @@ class Model:
                           for own, name, tail in zip(command.writes, names, command.tails))
             rules = {'listings': command.has_finished, 'locked listings': command.has_locked, 'numbers': kind == 'n'}
             if self.is_ordered or any(holds for rule, holds in rules.items() if rule != self.without):
-                shown = tuple(None if own or tail else name
-                              for own, name, tail in zip(command.writes, names, command.tails))
+                counted = 'ab' if self.without == 'patterns' else \
+                    '' if self.without == 'matches' and kind == 'g' else matching
+                shown = tuple(None if own or tail or f not in counted else name
+                              for f, own, name, tail in zip('ab', command.writes, names, command.tails))
                 command = command._replace(listings=(*command.listings, shown))
-        command = command._replace(seen=(*command.seen, names))
+        command = command._replace(seen=(*command.seen, tuple(name for f, name in zip('ab', names) if f in matching)))
         if kind == 'n' and command.is_remote:
             command = command._replace(writes=put(command.writes, int(names[0]), (DIRECTORY,)), has_finished=True)
         elif kind == 'n':
@@ -296,6 +301,7 @@ NEEDED = [('order', ('wa wb', 'ra rb ra')),  # a new marker beside old data
           ('offsets', ('L ta U', 'L ta U')),
           ('sizes', ('pa sa', 'pa sa')),
           ('listings', ('wa l', 'wb l')),  # the last one to finish counts the parts
+          ('matches', ('wa ga gb', 'wb gb ga')),  # and also lists its own files
           ('locked listings', ('L l wa U', 'L l wb U'))]
 
 
@@ -345,6 +351,22 @@ def test_two_commands_never_take_one_run_number(remote):
     def shares_a_number(without):
         return any(first == second for _, (first, second) in Model(('n', 'n'), without).outcomes((None, None), remote))
     assert shares_a_number(without='numbers') and not shares_a_number(without=None)
+
+
+def test_all_pairs_with_patterns():
+    programs = [f'{first} {" ".join(steps)}' for first in ('wa', 'wb')
+                for steps in itertools.product(('ga', 'gb', 'l'), repeat=2)]
+    for pair in itertools.combinations_with_replacement(programs, 2):
+        assert not impossible(pair), pair
+        assert not impossible(pair, is_ordered=True), pair
+
+
+@pytest.mark.parametrize('without, may_commit', [(None, True), ('patterns', False)])
+def test_a_name_that_matches_no_pattern_is_no_conflict(without, may_commit):
+    model, world = Model(('wa ga',), without), World((None, None), None, (Command(True),))
+    for _ in range(2):
+        *_, world = model.moves(world, 0)
+    assert model.may_commit(world._replace(files=(None, 'new')), 0) == may_commit
 
 
 def test_an_open_output_is_a_known_limit():

@@ -179,6 +179,136 @@ def test_a_listing_after_a_write_does_not_fail_a_command_that_starts_once(cluste
     assert run.code == 0, run.errors
 
 
+# ---- listings for a known pattern
+
+def run_both(cluster, *words, has_fuse=True, **environment):
+    """Like run_together (), for a whole command line."""
+    cluster.add_worker('--slots', 2, has_fuse=has_fuse)
+    run = cluster.start(*words, **environment)
+    cluster.held(2)
+    cluster.release_all()
+    return cluster.finish(run), len(cluster.witness.attempts) - 2
+
+
+def run_line(cluster, line, *options, inputs=('1', '2'), has_fuse=True):
+    cluster.put('sub/in', '')
+    return run_both(cluster, 'peer-run', '--not-here', '--no-learn', *options, '--', line + '; attend {#}', ':::',
+                    *inputs, has_fuse=has_fuse, SHELL='/bin/bash')
+
+
+def names_of(cluster, pattern):
+    return sorted(path.name for path in cluster.project.rglob(pattern))
+
+
+SCRATCH = 'echo a >{}.tmp1; echo b >{}.tmp2; cat {}.tmp1 {}.tmp2 >{}.out; '
+OWN_FILES = {
+    'rm': SCRATCH + 'rm -f {}.tmp*',
+    'a loop': SCRATCH + 'for f in {}.tmp[12]; do rm "$f"; done',
+    'a pipeline': SCRATCH + 'cat {}.tmp? | sort >{}.out && rm {}.tmp?',
+    'cd': 'cd sub && ' + SCRATCH + 'cd .. && rm sub/{}.tmp*',
+    'an absolute path': SCRATCH + 'rm "$PWD"/{}.tmp*',
+    'a trap': '(trap "rm {#}.tmp*" EXIT; ' + SCRATCH.replace('{}.tmp', '{#}.tmp') + ')',
+    'bash': SCRATCH + '[[ -s {}.out ]] && cat {}.tmp* | sort >{}.out; rm {}.{tmp,log}* 2>&-',
+    'no extension': SCRATCH.replace('{}.tmp', '{.}.tmp') + 'rm {.}.tmp*',
+    'the same with -j 1': SCRATCH + 'rm {}.tmp*',
+}
+
+
+@in_both_modes(OWN_FILES, only_with_fuse=('the same with -j 1',))
+def test_a_pattern_for_its_own_files_restarts_no_command(cluster, case, has_fuse):
+    run, n_restarts = run_line(cluster, OWN_FILES[case], *('-j', 1) * ('-j 1' in case), inputs=('a *.x', 'a b.x'),
+                               has_fuse=has_fuse)
+    assert (run.code, n_restarts, names_of(cluster, '*.tmp*')) == (0, 0, []), run.errors
+    assert [path.read_text() for path in cluster.project.rglob('*.out')] == ['a\nb\n'] * 2
+
+
+PART = 'echo {} >{}.tmp1; cat {}.tmp* >part{}; '
+MERGERS = {
+    'both patterns': PART + 'cat part* | wc -l; rm {}.tmp*',
+    'a character of two bytes': PART + 'mv part{} \u00fc{}; LC_ALL=C.UTF-8; [[ 1 ]] && cat ?[12] | wc -l',
+    'another program': PART + 'ls | grep -c ^part; rm {}.tmp*',
+    'a variable': PART + 'p="part*"; cat $p | wc -l',
+    'a sourced file': PART + '. ./count',
+    'a script that bash runs itself': PART + '[[ -e part{} ]] && cp count run{} && chmod +x run{} && ./run{}',
+}
+
+
+@in_both_modes(MERGERS)
+def test_the_last_command_merges_all_parts_beside_its_own_pattern(cluster, case, has_fuse):
+    cluster.put('count', 'cat part* | wc -l\n')
+    run, _ = run_line(cluster, MERGERS[case], has_fuse=has_fuse)
+    assert (run.code, sorted(run.output.split())) == (0, ['1', '2']), run.errors
+
+
+def test_a_serial_loop_sees_the_matching_files_of_earlier_commands(cluster):
+    run, _ = run_line(cluster, 'echo part*; echo >part{}', '-j', 1)
+    assert (run.code, run.output) == (0, 'part*\npart1\n'), run.errors
+
+
+@pytest.mark.parametrize('line, n_restarts', [(SCRATCH + 'rm {}.tmp*', 0), (MERGERS['both patterns'], 1)])
+def test_a_detached_command_runs_again_only_for_matching_names(cluster, line, n_restarts):
+    left, _ = run_line(cluster, line, '--detach')
+    run = cluster.run('peer-run', '--attach', left.output.strip())
+    assert (run.code, run.errors.count('must run again'), run.output.count('2')) == (0, n_restarts, n_restarts)
+
+
+def test_a_recipe_with_a_pattern_for_its_own_files_runs_once(cluster):
+    cluster.put('Makefile', 'all: 1.out 2.out 3.out\n%.out:\n\techo a >$*.tmp1; cat $*.tmp* >$@; \\\n'
+                            '\trm $*.tmp*; attend $*; echo >$*.log\n')
+    worker = cluster.add_worker('--slots', 2)
+    run = cluster.start('make', '-j', 3, 'SHELL=peer-sh -j 1')
+    cluster.held(2, on=worker)
+    cluster.release_all()
+    assert (cluster.finish(run).code, len(cluster.witness.attempts), names_of(cluster, '*.tmp*')) == (0, 3, [])
+
+
+@pytest.mark.parametrize('removal, is_restarted', [
+    ('touch $n.tmp1 out$n; rm $n.tmp*', True), ('touch $n.tmp1 out$n; rm $n.tmp1', False),
+    ('mkdir $n.tmp; touch $n.tmp/1 out$n; rm $n.tmp/*; rm -r $n.tmp', False)])
+def test_the_remedies_for_an_unknown_pattern_work(cluster, removal, is_restarted):
+    run, n_restarts = run_together(cluster, SHELL + removal + '; attend\n')
+    assert (run.code, n_restarts) == (0, is_restarted), run.errors
+    assert ('name them without wildcards, or keep them in a directory' in run.errors) == is_restarted
+
+
+CALLER = """import glob, os, pathlib, subprocess
+from peerexecutor import PeerExecutor
+def call(n, folder):
+    os.chdir(folder)
+    for name in f'{n}.tmp1', f'{n}.tmp2', f'part{n}':
+        open(name, 'w').close()
+    found = len(%s)
+    for name in glob.glob(f'{n}.tmp*'):
+        os.remove(name)
+    subprocess.run(['attend', str(n)], check=True)
+    os.chdir('.' if folder == '.' else '..')
+    return found
+if __name__ == '__main__':
+    with PeerExecutor('--not-here', '--no-learn') as executor:
+        futures = [executor.submit(call, n, os.environ['FOLDER']) for n in (1, 2)]
+        print(*sorted(future.result() for future in futures))
+"""
+CALLS = {  # with the two results
+    'glob': ('glob.glob(f"{n}.tmp[12]")', '2 2'),
+    'iglob': ('list(glob.iglob(f"{n}.tmp?".encode()))', '2 2'),
+    'pathlib': ('list(pathlib.Path().glob(f"{n}.tmp*"))', '2 2'),
+    'all parts': ('glob.glob(f"{n}.tmp1*") * 0 + glob.glob("part*")', '1 2'),
+    'all parts with pathlib': ('list(pathlib.Path().glob("part?"))', '1 2'),
+    'listdir inside iglob': ('[x for _ in glob.iglob(f"{n}.*1") for x in os.listdir() if "part" in x]', '1 2'),
+}
+
+
+@in_both_modes(CALLS)
+def test_only_the_names_that_match_restart_a_python_call(cluster, case, has_fuse):
+    """The files are in a directory without modules, since copy mode validates no other listing of Python."""
+    expression, expected = CALLS[case]
+    cluster.put('script.py', CALLER % expression)
+    cluster.put('sub/in', '')
+    run, n_restarts = run_both(cluster, 'python3', 'script.py', has_fuse=has_fuse,
+                               FOLDER='.' if has_fuse else 'sub')
+    assert (run.code, run.output.strip(), n_restarts) == (0, expected, expected == '1 2'), run.errors
+
+
 # ---- live files
 
 def start_live(cluster, script, *inputs):

@@ -9,7 +9,8 @@
  * With weaker evidence, only the next name of a series is a claim, and only that name must be missing. That applies to
  * a file that the command appends to, to a listing that may be Python's search for modules, and to a command that
  * cannot start again. A listing for whose change the command has waited is not binding. Names that the command has
- * changed itself do not count, since they are validated like any file. */
+ * changed itself do not count, since they are validated like any file. Nor do names that match none of the patterns for
+ * which it has listed the directory (worker/patterns.h). */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,10 +18,12 @@
 
 #include "base/clock.h"
 #include "base/number.h"
+#include "commands/worker/patterns.h"
 #include "commands/worker/root/state.h"
 
 typedef struct sight {
     text names;
+    text patterns; /* also of the listings between the first and the last, which are not kept */
     uint64_t seen_ns;
     bool follows_lock;
 } sight;
@@ -101,6 +104,9 @@ int listings_show (vroot *in, node *directory, bool may_be_import)
         return kept->names.failed ? root_fail (in) : 0;
     }
     const bool is_first = !of->n_sights++;
+    patterns_add (&of->first.patterns, (pid_t)in->caller);
+    if (!is_first)
+        patterns_add (&of->last.patterns, (pid_t)in->caller);
     copy_sight (is_first ? &of->first : &of->last, &known->listing, in->view.has_locked);
     if (!is_first && sum_of (&of->first.names) != sum_of (&of->last.names) &&
         refresh_is_polling (of->n_sights, of->n_sights, of->first.seen_ns)) {
@@ -167,8 +173,8 @@ static void add_sight (const shown *of, const sight *seen, uint32_t flags, text 
     record saw = {RECORD_SAW_LISTING, SAW_STRICT | flags, .path = table_key (of),
                   .bytes = own.bytes, .size = own.size};
     saw.state.size = flags & SAW_ONLY_DIRECTORIES ? of->number : 0;
-    to->failed |= own.failed || !listing_sum_for (&saw, &seen->names, &saw.offset);
-    record_add (to, &saw);
+    to->failed |= own.failed;
+    listing_add_record (to, saw, &seen->patterns, &seen->names);
     free (own.bytes);
 }
 
@@ -220,10 +226,21 @@ void listings_add_reads (vroot *in, bool is_heartbeat, text *to)
     }
 }
 
+/* A search for modules is not noted in a directory that takes no new names. */
+void listings_add_fact (const vroot *in, const fact *of, text *to)
+{
+    const shown *seen = table_find (&in->shown, table_key (of));
+    const record saw = {RECORD_SAW_LISTING, of->saw & SAW_STRICT, .path = table_key (of)};
+    const bool is_narrow = seen && !seen->n_imports && !saw.flags && (of->flags & FILE_TAKES_NEW);
+    listing_add_record (to, saw, is_narrow ? &seen->first.patterns : NULL, &of->listing);
+}
+
 void listings_forget (shown *of)
 {
     free (of->first.names.bytes);
     free (of->last.names.bytes);
+    free (of->first.patterns.bytes);
+    free (of->last.patterns.bytes);
     free (of->first_import.names.bytes);
     free (of->last_import.names.bytes);
     if (of->directory)

@@ -66,9 +66,7 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
         if (is_seen && !at->is_live && (!is_awaited || is_dating))
             record_add (to, &saw);
         if (at->is_listed && !at->has_live_names)
-            record_add (to, &(record){RECORD_SAW_LISTING, at->saw & SAW_STRICT,
-                                      listing_sum (at->listing.bytes, at->listing.size),
-                                      .path = saw.path});
+            listings_add_fact (of, at, to);
     }
     listings_add_reads (of, is_heartbeat, to);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
