@@ -240,6 +240,31 @@ def test_the_last_command_merges_all_parts_beside_its_own_pattern(cluster, case,
     assert (run.code, sorted(run.output.split())) == (0, ['1', '2']), run.errors
 
 
+@pytest.mark.parametrize('first', [PART, 'echo {} >part{}; touch {}.tmp1; cat {}.tmp*; '])
+def test_a_later_listing_excuses_no_merge_and_is_no_polling(cluster, first):
+    """The last listing has the other command's part. It comes after the second that polling takes."""
+    cluster.add_worker('--slots', 2)
+    run = cluster.start('peer-run', '--not-here', '--no-learn', '-k', '--',
+                        first + 'cat part* | wc -l; attend {}; sleep 1; rm {}.tmp*',
+                        ':::', 1, 2)
+    cluster.release(min(cluster.held(2), key=lambda attempt: attempt.number))
+    cluster.wait_for((cluster.project / 'part1').exists)
+    cluster.release_all()
+    assert (cluster.finish(run).code, run.output.split()) == (0, ['1', '2']), run.errors
+
+
+@pytest.mark.parametrize('waits', ['until cat go* 2>&-; do sleep 0.1; done',
+                                   'until sh -c "cat go*" 2>&-; do sleep 0.1; done'])
+def test_a_command_that_polls_with_a_pattern_runs_once(cluster, waits):
+    cluster.add_worker()
+    run = cluster.start('peer-run', '--not-here', '--no-learn', '--',
+                        PART + 'for i in 1 2 3 4 5 6 7 8 9; do : go*; done; sleep 1; attend {}; ' + waits, ':::', 1)
+    cluster.held()
+    cluster.put('go1', '')
+    cluster.release_all()
+    assert (cluster.finish(run).code, len(cluster.witness.attempts)) == (0, 1), run.errors
+
+
 def test_a_serial_loop_sees_the_matching_files_of_earlier_commands(cluster):
     run, _ = run_line(cluster, 'echo part*; echo >part{}', '-j', 1)
     assert (run.code, run.output) == (0, 'part*\npart1\n'), run.errors

@@ -23,7 +23,6 @@
 
 typedef struct sight {
     text names;
-    text patterns; /* also of the listings between the first and the last, which are not kept */
     uint64_t seen_ns;
     bool follows_lock;
 } sight;
@@ -32,6 +31,8 @@ typedef struct sight {
 struct shown {
     node *directory;
     sight first, last;
+    sight outdated;                /* the latest one between them that differs from its successor */
+    text patterns, later_patterns; /* of all of them, and of all but the first */
     sight first_import, last_import; /* those that may be Python's search for modules */
     uint32_t n_sights, n_imports;
     bool is_awaited;
@@ -74,9 +75,25 @@ static void copy_sight (sight *to, const text *names, bool follows_lock)
     to->follows_lock = follows_lock;
 }
 
-static uint64_t sum_of (const text *names)
+/* Return true if two listings differ in a name that matches. */
+static bool differ (const text *patterns, const text *one, const text *other)
 {
-    return listing_sum (names->bytes, names->size);
+    const record saw = {.bytes = patterns->bytes,
+                        .size = patterns->failed ? 0 : patterns->size + 1};
+    uint64_t sums[2];
+    return !listing_sum_for (&saw, one, sums) || !listing_sum_for (&saw, other, sums + 1) ||
+           sums[0] != sums[1];
+}
+
+/* Only repeating a pattern is polling. A shell does not tell which one a listing is for, so all get an equal share. */
+static bool is_polling (const shown *of)
+{
+    uint32_t n_patterns = 0;
+    for (const char *at = of->patterns.bytes; at && (at = strchr (at, '*'));
+         at = strchrnul (at, '/'))
+        n_patterns++;
+    const uint32_t n_rounds = 1 + (of->n_sights - 1) / pxi_max (n_patterns, 1);
+    return refresh_is_polling (n_rounds, n_rounds, of->first.seen_ns);
 }
 
 int listings_show (vroot *in, node *directory, bool may_be_import)
@@ -104,12 +121,16 @@ int listings_show (vroot *in, node *directory, bool may_be_import)
         return kept->names.failed ? root_fail (in) : 0;
     }
     const bool is_first = !of->n_sights++;
-    patterns_add (&of->first.patterns, (pid_t)in->caller);
+    if (of->last.seen_ns && differ (&of->later_patterns, &of->last.names, &known->listing)) {
+        free (of->outdated.names.bytes);
+        of->outdated = of->last;
+        of->last = (sight){0};
+    }
+    patterns_add (&of->patterns, (pid_t)in->caller);
     if (!is_first)
-        patterns_add (&of->last.patterns, (pid_t)in->caller);
+        patterns_add (&of->later_patterns, (pid_t)in->caller);
     copy_sight (is_first ? &of->first : &of->last, &known->listing, in->view.has_locked);
-    if (!is_first && sum_of (&of->first.names) != sum_of (&of->last.names) &&
-        refresh_is_polling (of->n_sights, of->n_sights, of->first.seen_ns)) {
+    if (!is_first && is_polling (of) && differ (&of->patterns, &of->first.names, &of->last.names)) {
         const uint64_t first_ns = of->first.seen_ns;
         copy_sight (&of->first, &known->listing, in->view.has_locked);
         of->first.seen_ns = first_ns;
@@ -174,7 +195,8 @@ static void add_sight (const shown *of, const sight *seen, uint32_t flags, text 
                   .bytes = own.bytes, .size = own.size};
     saw.state.size = flags & SAW_ONLY_DIRECTORIES ? of->number : 0;
     to->failed |= own.failed;
-    listing_add_record (to, saw, &seen->patterns, &seen->names);
+    listing_add_record (to, saw, seen == &of->first ? &of->patterns : &of->later_patterns,
+                        &seen->names);
     free (own.bytes);
 }
 
@@ -212,12 +234,12 @@ void listings_add_reads (vroot *in, bool is_heartbeat, text *to)
             finished_ns = at_ns;
     }
     TABLE_EACH (shown, at, &in->shown) {
-        const sight *const both[] = {&at->first, &at->last};
+        const sight *const all[] = {&at->first, &at->outdated, &at->last};
         if (at->has_claimed_directory)
             add_sight (at, &at->first, SAW_ONLY_DIRECTORIES, to);
-        for (int i = 0; i < 2 && !is_heartbeat && !at->is_awaited && !in->plan.is_once; i++) {
-            if (both[i]->follows_lock || both[i]->seen_ns > finished_ns)
-                add_sight (at, both[i], 0, to);
+        for (int i = 0; i < 3 && !is_heartbeat && !at->is_awaited && !in->plan.is_once; i++) {
+            if (all[i]->follows_lock || all[i]->seen_ns > finished_ns)
+                add_sight (at, all[i], 0, to);
         }
         table_clear (&at->known);
         table_clear (&at->latest);
@@ -232,15 +254,16 @@ void listings_add_fact (const vroot *in, const fact *of, text *to)
     const shown *seen = table_find (&in->shown, table_key (of));
     const record saw = {RECORD_SAW_LISTING, of->saw & SAW_STRICT, .path = table_key (of)};
     const bool is_narrow = seen && !seen->n_imports && !saw.flags && (of->flags & FILE_TAKES_NEW);
-    listing_add_record (to, saw, is_narrow ? &seen->first.patterns : NULL, &of->listing);
+    listing_add_record (to, saw, is_narrow ? &seen->patterns : NULL, &of->listing);
 }
 
 void listings_forget (shown *of)
 {
     free (of->first.names.bytes);
     free (of->last.names.bytes);
-    free (of->first.patterns.bytes);
-    free (of->last.patterns.bytes);
+    free (of->outdated.names.bytes);
+    free (of->patterns.bytes);
+    free (of->later_patterns.bytes);
     free (of->first_import.names.bytes);
     free (of->last_import.names.bytes);
     if (of->directory)
