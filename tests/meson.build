@@ -23,6 +23,8 @@ test('cluster-fixture', pytest, args: files('lib/test_cluster_fixture.py'), prot
   depends: cluster_fixture_needs)
 test('cluster-slow-hosts', pytest, args: files('cluster/network/test_slow_hosts.py'), protocol: 'tap', suite: 'cluster',
   timeout: 400, depends: cluster_fixture_needs)
+test('cluster-ignored-lines', pytest, args: files('cluster/network/test_ignored_lines.py'), protocol: 'tap',
+  suite: 'cluster', timeout: 400, depends: cluster_fixture_needs)
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
 test('check-script', pytest, args: files('lib/test_check.py'), protocol: 'tap', suite: 'lint', timeout: 120)
 test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: 'unit', timeout: 300)

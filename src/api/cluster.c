@@ -23,6 +23,7 @@
 #include "net/socket.h"
 #include "net/transport.h"
 #include "store/rendezvous.h"
+#include "store/unread.h"
 
 /* below those that systems give to connections */
 enum { PORT_FIRST = 20000, PORTS = 12000, PORT_TRIALS = 64 };
@@ -183,6 +184,7 @@ px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options,
     char path[PATH_MAX];
     const char *name = options->cluster;
     memset (membership, 0, sizeof *membership);
+    membership->key = options->key;
     if (!name)
         return PX_OK;
     if (!pxi_cluster_find (name[0] ? name : NULL, path)) {
@@ -212,8 +214,18 @@ void pxi_membership_fini (pxi_membership *membership)
     pxi_cluster_fini (&membership->file);
 }
 
+static void log_unread (void *log, const char *warning)
+{
+    pxi_log (log, PX_LOG_WARNING, PXI_UNREAD_SCOPE, "%s", warning);
+}
+
 void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log)
 {
+    const char *cluster = membership->file.path;
+    if (*cluster)
+        pxi_unread_report (cluster, false, log_unread, log);
+    if (membership->key && strcmp (membership->key, cluster) != 0)
+        pxi_unread_report (membership->key, !*cluster, log_unread, log);
     if (membership->hidden[0])
         pxi_log (log, PX_LOG_WARNING, "cluster", "%s, so this peer has not joined a cluster",
                  membership->hidden);

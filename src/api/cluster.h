@@ -7,6 +7,7 @@
 
 typedef struct pxi_membership {
     pxi_cluster file;
+    const char *key; /* the key file that the options name; NULL = none */
     char listen[PXI_CLUSTER_ADDRESS_SIZE];
     /* why the usual file is there and not used; "" = there is none, or it is used */
     char hidden[PX_WHY_SIZE];
@@ -17,7 +18,8 @@ typedef struct pxi_membership {
     bool is_used; /* the addresses to join are those of the file: that nobody answers is no error */
 } pxi_membership;
 
-/* Warn if there is a cluster file that this peer cannot read, or whose port it cannot have. */
+/* Warn if there is a cluster file that this peer cannot read, or whose port it cannot have, and about the ignored lines
+ * of the cluster file and the key file. */
 void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log);
 /* Fill in what `options` leaves open from the cluster file that it names. It points into `membership` then.
  * PX_ESYSTEM, PX_ECONFIG, PX_ENOMEM with `why`. Call pxi_membership_fini () in any case. */

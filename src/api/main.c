@@ -26,6 +26,7 @@
 #include "core/limits.h"
 #include "snapshot/nest.h"
 #include "store/rendezvous.h"
+#include "store/unread.h"
 
 #define DRAIN_NS (5 * PXI_SECOND)
 #define WANTED_NS (2 * PXI_SECOND) /* for the peers that are wanted to be heard of */
@@ -84,7 +85,8 @@ static void print_line (void *context, px_log_level level, const char *scope, co
         (level <= PX_LOG_WARNING &&
          (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0 ||
           strcmp (scope, "unchecked") == 0 || strcmp (scope, "loop") == 0 ||
-          strcmp (scope, PXI_FINDINGS_VARIABLES) == 0 || strcmp (scope, PXI_FINDINGS_FILES) == 0)))
+          strcmp (scope, PXI_UNREAD_SCOPE) == 0 || strcmp (scope, PXI_FINDINGS_VARIABLES) == 0 ||
+          strcmp (scope, PXI_FINDINGS_FILES) == 0)))
         fprintf (stderr, "%s: %s\n", settings->rest[0], text);
 }
 

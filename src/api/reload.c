@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "module/files.h"
 #include "module/registry.h"
+#include "store/unread.h"
 
 /* Reload with bundles in place of modules that have private libraries, so that they get the keys of a fresh start. */
 static px_err reload_bundled (pxi_agent *agent, const pxi_agent_config *config,
@@ -47,6 +48,11 @@ static px_err reload (pxi_agent *agent, px_peer_options *options, char *why)
         err = reload_bundled (agent, &config, options->modules, why);
     if (err == PX_OK) {
         pxi_membership_warn (&membership, pxi_agent_log (agent));
+        if (membership.file.detect_ns == config.detect_ns &&
+            config.detect_ns != pxi_agent_configuration (agent)->detect_ns)
+            pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, PXI_UNREAD_SCOPE,
+                     "%s: restart this peer to apply the new value of 'detect-ms'",
+                     membership.file.path);
         pxi_keep_joining (agent, options->join, NULL); /* has been checked */
     }
     pxi_membership_fini (&membership);

@@ -196,35 +196,49 @@ void pxi_text_free (pxi_text *text)
  * releases may write it. */
 #define SPACE " \t\r"
 
-/* The length of `word` if the line begins with it. */
-static size_t begins_with (const char *line, const char *word)
-{
-    size_t length = strlen (word);
-    return strncmp (line, word, length) == 0 && strchr (SPACE "=\n", line[length]) ? length : 0;
-}
-
-static bool take_value (const char *at, char *value, size_t size)
+/* Fill in the value from the text after the name. */
+static void split_value (const char *at, pxi_zpl_line *line)
 {
     at += strspn (at, SPACE);
-    if (*at != '=')
-        return false;
-    at += 1 + strspn (at + 1, SPACE);
-    const char quoted[] = {*at, '\n', '\0'};
-    bool is_quoted = *at == '"' || *at == '\'';
-    at += is_quoted;
-    size_t length = strcspn (at, is_quoted ? quoted : SPACE "\n");
-    snprintf (value, size, "%.*s", (int)length, at);
-    return true;
+    if (*at == '=') {
+        at += 1 + strspn (at + 1, SPACE);
+        const char quoted[] = {*at, '\n', '\0'};
+        const bool is_quoted = *at == '"' || *at == '\'';
+        line->value = at + is_quoted;
+        line->value_size = strcspn (line->value, is_quoted ? quoted : SPACE "\n");
+        at = line->value + line->value_size;
+        at += is_quoted && *at == *quoted;
+        at += strspn (at, SPACE);
+    }
+    line->has_rest = !strchr ("\n#", *at); /* also its NUL */
+}
+
+bool pxi_zpl_read_line (pxi_zpl *zpl, pxi_zpl_line *line)
+{
+    while (*zpl->at) {
+        const char *begin = zpl->at, *name = begin + strspn (begin, " \t");
+        zpl->line++;
+        zpl->at += strcspn (begin, "\n");
+        zpl->at += *zpl->at == '\n';
+        if (strchr ("\r\n#", *name)) /* also its NUL */
+            continue;
+        *line = (pxi_zpl_line){
+            .name = name, .name_size = strcspn (name, SPACE "=\n"), .is_indented = name != begin};
+        split_value (name + line->name_size, line);
+        return true;
+    }
+    return false;
+}
+
+bool pxi_zpl_has_name (const pxi_zpl_line *line, const char *name)
+{
+    return line->name_size == strlen (name) && !memcmp (line->name, name, line->name_size);
 }
 
 uint32_t pxi_zpl_section (pxi_zpl *zpl, const char *section)
 {
-    while (*zpl->at) {
-        const char *line = zpl->at;
-        zpl->line++;
-        zpl->at += strcspn (line, "\n");
-        zpl->at += *zpl->at == '\n';
-        zpl->one = zpl->inside = begins_with (line, section) != 0;
+    for (pxi_zpl_line line; pxi_zpl_read_line (zpl, &line);) {
+        zpl->one = zpl->inside = !line.is_indented && pxi_zpl_has_name (&line, section);
         if (zpl->one)
             return zpl->line;
     }
@@ -233,21 +247,15 @@ uint32_t pxi_zpl_section (pxi_zpl *zpl, const char *section)
 
 bool pxi_zpl_next (pxi_zpl *zpl, const char *section, const char *name, char *value, size_t size)
 {
-    while (*zpl->at) {
-        const char *line = zpl->at;
-        size_t indent = strspn (line, " \t"), length;
-        zpl->at += strcspn (line, "\n");
-        zpl->at += *zpl->at == '\n';
-        line += indent;
-        if (strchr ("\r\n#", *line)) /* also its NUL */
-            continue;
-        if (!indent && zpl->one)
+    for (pxi_zpl_line line; pxi_zpl_read_line (zpl, &line);) {
+        if (!line.is_indented && zpl->one)
             return false;
-        if (!indent)
-            zpl->inside = begins_with (line, section) != 0;
-        else if (zpl->inside && (length = begins_with (line, name)) &&
-                 take_value (line + length, value, size))
+        if (!line.is_indented) {
+            zpl->inside = pxi_zpl_has_name (&line, section);
+        } else if (zpl->inside && line.value && pxi_zpl_has_name (&line, name)) {
+            snprintf (value, size, "%.*s", (int)line.value_size, line.value);
             return true;
+        }
     }
     return false;
 }

@@ -33,8 +33,21 @@ typedef struct pxi_zpl {
     const char *at; /* the next line. Set it to the text of pxi_text_read () */
     bool inside;    /* the section that was asked for */
     bool one;       /* only this section */
-    uint32_t line;  /* lines that pxi_zpl_section () has read */
+    uint32_t line;  /* the number of lines read so far */
 } pxi_zpl;
+
+/* The parts of a line. They point into the text. */
+typedef struct pxi_zpl_line {
+    const char *name,
+        *value; /* value: without its quotes; NULL = the line has no '=' after its name */
+    size_t name_size, value_size;
+    bool is_indented;
+    bool has_rest; /* further text follows, which is not a comment */
+} pxi_zpl_line;
+
+/* Read the next line that is neither empty nor a comment. False = the text has ended. */
+bool pxi_zpl_read_line (pxi_zpl *zpl, pxi_zpl_line *line);
+bool pxi_zpl_has_name (const pxi_zpl_line *line, const char *name);
 
 /* Go to the next section of this name, to which pxi_zpl_next () keeps from then on. Return the number of its line;
  * 0 = there is none. */

@@ -13,6 +13,7 @@
 #include "net/search.h"
 #include "store/cluster.h"
 #include "store/rendezvous.h"
+#include "store/unread.h"
 
 static_assert ((int)ADDRESS_LIST_MAX == (int)PXI_LISTED_MAX, "a list takes any cluster file");
 
@@ -86,6 +87,16 @@ bool cluster_warn (const char *program, const char *name)
     return is_hidden;
 }
 
+static void print_unread (void *context, const char *warning)
+{
+    output_tell ("%s: warning: %s\n", program_invocation_short_name, warning);
+}
+
+void cluster_warn_of_lines (const char *path)
+{
+    pxi_unread_report (path, false, print_unread, NULL);
+}
+
 /* peer-up starts its command before the hosts, so wait for the first of them. */
 static px_err read_with_hosts (const char *path, pxi_cluster *file, char *why)
 {
@@ -108,6 +119,8 @@ bool asked_find (const char *program, struct asked *asked)
     const char *name = cluster_choose (asked->cluster, asked->join.n != 0);
     asked->key = cluster_key (asked->key, asked->cluster, asked->join.items);
     asked->is_any_enough = !asked->join.n || asked->join.n > PXI_SHORT_LIST_MAX;
+    if (asked->key)
+        cluster_warn_of_lines (asked->key);
     if (!name)
         return true;
     if (!pxi_cluster_find (name[0] ? name : NULL, path) &&
@@ -117,6 +130,8 @@ bool asked_find (const char *program, struct asked *asked)
         output_tell ("%s: %s\n", program, why);
         return false;
     }
+    if (!asked->key || strcmp (asked->key, path) != 0)
+        cluster_warn_of_lines (path);
     asked->key = asked->key ? asked->key : file.path;
     for (uint32_t i = 0; i < file.n_addresses && !asked->join.n; i++)
         asked->join.items[i] = file.addresses[i];

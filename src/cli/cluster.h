@@ -36,6 +36,8 @@ const char *cluster_local_key (const char *key, const char *transport, uint64_t 
 /* Where no file was found for what cluster_choose () returned: say if there is one that cannot be read. False: there is
  * none. */
 bool cluster_warn (const char *program, const char *name);
+/* Print a warning for each ignored line of a cluster file or key file that no peer of this process opens. */
+void cluster_warn_of_lines (const char *path);
 
 /* Peers that a tool asks what they do, if it is no peer itself. */
 struct asked {

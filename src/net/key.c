@@ -32,8 +32,7 @@
 #include "base/secrets.h"
 #include "base/text.h"
 
-/* a cluster file is a key file, and may have thousands of addresses */
-enum { FILE_SIZE_MAX = 2 << 20, TEXT_LENGTH = PXI_KEY_TEXT_SIZE - 1 };
+enum { TEXT_LENGTH = PXI_KEY_TEXT_SIZE - 1 };
 
 /* ---- reading ---------------------------------------------------------------------------------- */
 
@@ -80,7 +79,7 @@ static px_err read_text (const char *path, pxi_text *text, bool *exposed, char *
     if (!S_ISREG (status.st_mode)) /* a pipe must not be waited for */
         return wrong (path, S_ISDIR (status.st_mode) ? "a directory, not a file" : "not a file",
                       why);
-    px_err err = pxi_text_read (path, FILE_SIZE_MAX, text, reason);
+    px_err err = pxi_text_read (path, PXI_KEY_FILE_SIZE_MAX, text, reason);
     if (err == PX_ECONFIG)
         return wrong_text (path, reason, why);
     if (err != PX_OK)
@@ -314,7 +313,7 @@ static px_err change (const char *given, bool adds, char *why)
             given, n);
     if (!realpath (given, path)) /* a link stays one */
         return cannot (given, "cannot be changed", why);
-    err = pxi_text_read (path, FILE_SIZE_MAX, &text, reason);
+    err = pxi_text_read (path, PXI_KEY_FILE_SIZE_MAX, &text, reason);
     err = err == PX_OK ? replace (path, text.bytes, adds ? write_added : write_first, why)
                        : pxi_fail (err, why, "key file %s: %s", path, reason);
     pxi_text_free (&text);

@@ -14,6 +14,8 @@ enum {
     PXI_KEY_TEXT_SIZE = 41,      /* Z85, with the NUL */
     PXI_CLUSTER_KEYS_MAX = 4,    /* of a file: a change needs two */
     PXI_KEY_FRAME_OVERHEAD = 33, /* of an encrypted frame: its name, a nonce, flags, the box's */
+    PXI_KEY_FILE_SIZE_MAX =
+        2 << 20, /* a cluster file is a key file, and may have thousands of addresses */
 };
 
 /* A key in a file: the texts of both halves. */

@@ -11,12 +11,15 @@
 #include "base/boolean.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/print.h"
 #include "base/text.h"
 #include "core/limits.h"
+#include "net/key.h"
 #include "net/transport.h"
 #include "store/rendezvous.h"
+#include "store/unread.h"
 
-enum { FORMAT = 1, FILE_SIZE_MAX = 2 << 20, FOLDER_MODE = 0700 };
+enum { FORMAT = 1, FOLDER_MODE = 0700 };
 #define USUAL_NAME "cluster"
 #define HOST_FOLDER "/etc/peerexec"
 
@@ -201,6 +204,12 @@ static px_err parse (const char *text, pxi_cluster *cluster, char *why)
     return parse_addresses (text, cluster, why);
 }
 
+static void keep_first (void *first, const char *warning)
+{
+    if (!*(char *)first)
+        pxi_format (first, PX_WHY_SIZE, "%s", warning);
+}
+
 px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why)
 {
     char reason[PX_WHY_SIZE] = "";
@@ -214,11 +223,16 @@ px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why)
         memcpy (cluster->real_path, cluster->path, PATH_MAX);
     if (!S_ISREG (status.st_mode)) /* a pipe must not be waited for */
         return wrong (path, "not a file", why);
-    px_err err = pxi_text_read (path, FILE_SIZE_MAX, &text, reason);
+    px_err err = pxi_text_read (path, PXI_KEY_FILE_SIZE_MAX, &text, reason);
     if (err != PX_OK)
         return pxi_fail (err, why, "cluster file %s: %s", path, reason);
     err = parse (text.bytes, cluster, why);
     pxi_text_free (&text);
+    if (err == PX_ECONFIG && why) { /* a line that seems to be missing may only be misplaced */
+        pxi_unread_report (path, false, keep_first, reason);
+        if (*reason)
+            pxi_format (why + strlen (why), PX_WHY_SIZE - strlen (why), "; %s", reason);
+    }
     return err;
 }
 

@@ -36,6 +36,7 @@
 #include "cli/terms.h"
 #include "cli/watch.h"
 #include "core/need.h"
+#include "store/unread.h"
 
 enum {
     EXIT_DONE = 0,
@@ -470,6 +471,8 @@ static void print_line (void *context, px_log_level level, const char *scope, co
                      strcmp (scope, "results") == 0 || strcmp (scope, "tune") == 0;
     if (level == PX_LOG_WARNING && strcmp (scope, "journal") == 0)
         say ("peer-run: %s", text);
+    if (strcmp (scope, PXI_UNREAD_SCOPE) == 0)
+        say ("peer-run: warning: %s", text);
     if (is_wanted && level != PX_LOG_ERROR && !settings->quiet)
         say ("peer-run: %s: %s", scope, text);
 }

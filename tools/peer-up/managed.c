@@ -9,6 +9,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "cli/cluster.h"
 #include "cli/output.h"
 #include "store/cluster.h"
 #include "store/rendezvous.h"
@@ -65,6 +66,8 @@ static uint64_t usual_detect_ns (void)
     const bool is_read =
         pxi_cluster_find (NULL, path) && pxi_cluster_read (path, &usual, NULL) == PX_OK;
     pxi_cluster_fini (&usual);
+    if (is_read && !usual.is_managed)
+        cluster_warn_of_lines (path);
     return is_read ? usual.detect_ns : 0;
 }
 

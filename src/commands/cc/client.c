@@ -26,6 +26,7 @@
 #include "cli/executor.h"
 #include "cli/output.h"
 #include "store/cluster.h"
+#include "store/unread.h"
 
 enum { TRIES_MAX = 4 /* a dispatcher may end just when a call comes */ };
 
@@ -87,11 +88,47 @@ static socklen_t name_socket (const text *arguments, const place_host *host, con
                        strlen (address->sun_path + 1));
 }
 
+/* ccache would keep the line with the object, and print it in later builds. */
+static void say (const char *line)
+{
+    FILE *terminal = getenv ("CCACHE_DISABLE") ? fopen ("/dev/tty", "we") : NULL;
+    if (!terminal) {
+        output_tell ("%s: %s\n", program_invocation_short_name, line);
+        return;
+    }
+    fprintf (terminal, "%s: %s\n", program_invocation_short_name, line);
+    fclose (terminal);
+}
+
+static void say_unread (void *context, const char *warning)
+{
+    char line[2 * PX_WHY_SIZE];
+    pxi_format (line, sizeof line, "warning: %s", warning);
+    say (line);
+}
+
+struct start {
+    const text *arguments;
+    const call_cluster *cluster;
+};
+
+/* The dispatcher cannot print, so the client that starts it reports the ignored lines of its files. */
+static void report_unread (const call_cluster *of)
+{
+    char path[PATH_MAX] = "";
+    const bool has_cluster = of->cluster ? strcmp (of->cluster, "none") != 0 : !of->key;
+    if (has_cluster && pxi_cluster_find (of->cluster, path))
+        pxi_unread_report (path, false, say_unread, NULL);
+    if (of->key && strcmp (of->key, path) != 0)
+        pxi_unread_report (of->key, false, say_unread, NULL);
+}
+
 /* The client that gets the name starts the dispatcher, which finds all calls waiting at its socket. The dispatcher has
  * no output, or a reader of ours would wait for its end. Return 0 or an errno. */
 static int start_dispatcher (const void *context, const struct sockaddr_un *address, socklen_t size)
 {
-    const text *arguments = context;
+    const struct start *start = context;
+    const text *arguments = start->arguments;
     pxi_child child;
     size_t n = 0;
     for (size_t i = 0; i < arguments->size; i++)
@@ -108,8 +145,10 @@ static int start_dispatcher (const void *context, const struct sockaddr_un *addr
                    bind (listener, (const struct sockaddr *)address, size) == 0 &&
                    listen (listener, SOMAXCONN) == 0;
     int error = listens ? pxi_child_start (&child, &plan) : errno;
-    if (!error)
+    if (!error) {
         pxi_child_close (&child);
+        report_unread (start->cluster);
+    }
     pxi_descriptor_close (listener);
     pxi_descriptor_close (nowhere);
     free (words);
@@ -117,24 +156,14 @@ static int start_dispatcher (const void *context, const struct sockaddr_un *addr
 }
 
 /* -1: errno says why. */
-static int reach_dispatcher (const text *arguments, const place_host *host, const char *cluster)
+static int reach_dispatcher (const text *arguments, const place_host *host,
+                             const call_cluster *cluster)
 {
     enum { LOOKS_MAX = 2000 };
     struct sockaddr_un address;
-    socklen_t size = name_socket (arguments, host, cluster, &address);
-    return call_connect (&address, size, LOOKS_MAX, start_dispatcher, arguments);
-}
-
-/* ccache would keep the line with the object, and print it in later builds. */
-static void say (const char *line)
-{
-    FILE *terminal = getenv ("CCACHE_DISABLE") ? fopen ("/dev/tty", "we") : NULL;
-    if (!terminal) {
-        output_tell ("%s: %s\n", program_invocation_short_name, line);
-        return;
-    }
-    fprintf (terminal, "%s: %s\n", program_invocation_short_name, line);
-    fclose (terminal);
+    socklen_t size = name_socket (arguments, host, cluster->cluster, &address);
+    return call_connect (&address, size, LOOKS_MAX, start_dispatcher,
+                         &(struct start){arguments, cluster});
 }
 
 /* ---- here ------------------------------------------------------------------------------------- */
@@ -315,8 +344,7 @@ static int wait_for_end (call *of)
 static int ask (call *of, const text *arguments, const text *request)
 {
     const driver_request options = {.flags = 0};
-    int fd =
-        reach_dispatcher (arguments, &of->plan->origin->place.from.host, of->plan->cluster.cluster);
+    int fd = reach_dispatcher (arguments, &of->plan->origin->place.from.host, &of->plan->cluster);
     if (fd < 0)
         return IS_LOST;
     of->dispatcher = channel_open (fd);

@@ -34,6 +34,7 @@
 #include "cli/output.h"
 #include "core/need.h"
 #include "store/cluster.h"
+#include "store/unread.h"
 #include "net/diagnosis.h"
 #include "wire/text.h"
 
@@ -170,6 +171,8 @@ static void take_log (void *context, px_log_level level, const char *scope, cons
     if (level == PX_LOG_WARNING &&
         (!strcmp (scope, "journal") || strstr (line, PXI_DIAGNOSIS_LATE)))
         output_tell ("peer-run: %s\n", line);
+    if (!strcmp (scope, PXI_UNREAD_SCOPE))
+        output_tell ("peer-run: warning: %s\n", line);
     if (level == PX_LOG_WARNING && !strcmp (scope, "cluster") && strstr (line, "is alone"))
         output_tell ("peer-run: %s%s\n",
                      plan->not_here ? "" : "commands run locally until a peer answers: ", line);
@@ -704,16 +707,11 @@ static desk_verdict commit_piece (fleet *by, px_job *job, uint64_t serial, const
     return found;
 }
 
-/* Return the end of a received result. It gets a copy of the accesses of its piece if the answer leaves a
- * value or a suspended task on its host. */
+/* Return the end of a received result, with a copy of the accesses of its piece. */
 static fleet_end end_with_accesses (command_result *result, const desk_accesses *told)
 {
     const text *accesses = &told->summary;
-    driven_answer head;
-    const bool stays =
-        driven_read_answer ((const char *)(result + 1), result->output_size, &head) &&
-        (head.value.id || (head.flags & DRIVEN_IS_SUSPENDED));
-    const bool has_accesses = !accesses->failed && stays;
+    const bool has_accesses = !accesses->failed;
     const size_t size = command_result_size (result), n_added = has_accesses ? accesses->size : 0;
     char *grown = n_added ? realloc (result, size + n_added) : (char *)result;
     if (!grown)
@@ -816,10 +814,8 @@ static void tell_system (void *context, system_notice kind, const char *peer, co
                      "its result may differ; install that file's package on %s\n",
                      peer, clean, peer);
     else if (kind == NOTICE_UNOBSERVED && !n_before)
-        output_tell (
-            "peer-run: warning: %s cannot detect files that are missing from its %s, since "
-            "that needs overlayfs and Linux 5.11; install the same packages on that host\n",
-            peer, clean);
+        output_tell ("peer-run: %s\n",
+                     system_explain_unobserved (peer, clean, (char[PX_WHY_SIZE]){0}));
 }
 
 static void add_claim (void *context, uint64_t serial, uint64_t attempt, const char *peer,
