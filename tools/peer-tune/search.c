@@ -194,6 +194,7 @@ static void try_setting (story_t *story, bed_t *bed, const pxi_tune_setting *set
         say_spoiled (story, trial.why);
         story->n_spoiled++;
         pxi_format (story->failure, sizeof story->failure, "with %s, %s", text, trial.why);
+        story->has_failed = trial.code != PX_OK && !trial.cut;
         pxi_tune_spoil (story->tune);
         bed_settle (bed);
         return;
@@ -264,7 +265,7 @@ static int finish (story_t *story, bed_t *bed)
     output_tell ("peer-tune: %s: the search has ended early, because its last runs did not count: "
                  "%s. Fix the cause, and tune again\n",
                  bed_name (bed), story->failure);
-    return EXIT_FAILED;
+    return story->has_failed ? EXIT_FAILED : EXIT_DONE;
 }
 
 /* Only its first run tells which modules and cluster a program has. */

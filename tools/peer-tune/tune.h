@@ -148,6 +148,7 @@ typedef struct story {
     uint32_t n_tried, n_spoiled;
     uint32_t n_failed_in_a_row;
     char failure[WHY_SPOILED_SIZE + 512]; /* the last spoiled run, with its setting */
+    bool has_failed; /* in that run the program or task failed, rather than the cluster changed */
     target_t targets[MODULES_MAX];
     size_t n_targets;
     pxi_tune_setting saved;  /* the numbers of their profiles */

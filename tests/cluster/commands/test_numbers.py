@@ -182,14 +182,38 @@ def test_a_search_that_failed_runs_have_ended_is_no_success(cluster):
     assert not list((cluster.near.root / PROFILES).iterdir())
 
 
-@pytest.mark.parametrize('number', [0, 2])
-def test_the_limit_on_all_loops_holds_across_the_calls_of_an_inner_loop(cluster, number, pytestconfig):
-    cluster.add_worker('--slots', 4)
-    cluster.add_worker('--slots', 4)
+def compile_nested(cluster, pytestconfig):
     cluster.put('nested.c', NESTED)
     cluster.put('attend.h', (pytestconfig.rootpath / 'tests/lib/attend.h').read_text())
     made = cluster.run('sh', '-c', 'cc -D_GNU_SOURCE -o nested nested.c $(pkg-config --cflags --libs peerexec)')
     assert made.code == 0, made.errors
+
+
+def test_a_search_that_lost_hosts_have_ended_is_no_failure_of_the_program(cluster, pytestconfig):
+    """Only the first run counts, since two would give the others a time limit."""
+    worker = cluster.add_worker('--slots', 4)
+    compile_nested(cluster, pytestconfig)
+    cluster.put('job', '#!/bin/sh\nattend 99\nexec ./nested --px-not-here\n')
+    numbers = {99}
+    cluster.witness.holds = lambda attempt: attempt.number in numbers
+    tuner = cluster.start('peer-tune', '--', './job')
+    cluster.release(*cluster.held(on=cluster.near))
+    for _ in range(4):
+        start = cluster.held(on=cluster.near)
+        numbers.add(0)
+        cluster.release(*start)
+        cluster.held(on=worker)
+        worker.kill()
+        numbers.remove(0)
+        worker.restart()
+    assert cluster.finish(tuner).code == 0 and re.search('ended early.*a peer was lost', tuner.errors), tuner.errors
+
+
+@pytest.mark.parametrize('number', [0, 2])
+def test_the_limit_on_all_loops_holds_across_the_calls_of_an_inner_loop(cluster, number, pytestconfig):
+    cluster.add_worker('--slots', 4)
+    cluster.add_worker('--slots', 4)
+    compile_nested(cluster, pytestconfig)
     tuner = cluster.start('peer-tune', '--budget', 2, '--', './nested', '--px-slots', 1, '--px-want', 2)
     cluster.held(7)  # more than the outer loop has, so the first run sees the inner one
     cluster.release_all()
