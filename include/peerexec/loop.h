@@ -214,6 +214,9 @@ typedef struct px_loop {
      * parts of what pack would serialize, in an order that depends only on the values. destroy frees the objects. */
     int (*survey) (void *context, int64_t begin, int64_t end, void *total, px_part_fn *see);
     void (*destroy) (void *context, int64_t begin, int64_t end);
+    /* Since 0.7; NULL = unused. Replaces unpack if items have moved memory between the objects, and moves it, too. */
+    int (*unpack_moved) (void *context, int64_t begin, int64_t end, void *total, const void *bytes,
+                         size_t size);
 } px_loop;
 
 /** Run a loop, and wait for it. If a function ends the loop, all items before its range still run.

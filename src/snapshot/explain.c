@@ -334,9 +334,9 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
         return "Pass that member itself to the archive in serialize (), or give the object's "
                "containers their final size before the loop";
     case PXI_STOP_MOVED:
-        pxi_print (to,
-                   "moves memory of an output, which existed before the loop, to another object");
-        return "Copy the values instead of moving or swapping them";
+        pxi_print (to, "moves memory of an output, which existed before the loop, to an owner that "
+                       "serialization cannot give it to");
+        return "Copy the values instead, or recompile if the program has the headers of 0.6";
     case PXI_STOP_CONFLICT:
         pxi_print (to, "and another item use the same element or row of ");
         print_memory (to, stop->address, &(px_loop){0});

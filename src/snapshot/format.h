@@ -200,7 +200,7 @@ typedef enum pxi_chunk_note_kind {
     PXI_CHUNK_PACKED, /* by px_loop.pack; `where` is the first unit */
     PXI_CHUNK_CHANGE, /* `size` bytes of an output at the address `where`, then a bit for each changed one */
     PXI_CHUNK_STORAGE, /* the same for objects that own memory, and for that memory */
-    PXI_CHUNK_OBJECTS, /* such objects, by px_loop.pack */
+    PXI_CHUNK_OBJECTS, /* such objects, by px_loop.pack; `where` is 1 if they need unpack_moved */
     PXI_CHUNK_ELEMENTS, /* a pxi_element_run for each run of changed elements on the page at `where` */
     PXI_CHUNK_READ,     /* `size` bytes at `where` must not have changed; the note has no bytes */
     PXI_CHUNK_CHECKSUM, /* of the old rows and elements since the previous one, in the output at `where` */

@@ -247,11 +247,13 @@ void pxi_loop_unpack (pxi_loop *loop, uint64_t begin, uint64_t end, const void *
     complete (loop, begin, end, bytes, size);
 }
 
-void pxi_loop_unpack_objects (pxi_loop *loop, uint64_t begin, uint64_t end, const void *bytes,
-                              size_t size)
+void pxi_loop_unpack_objects (pxi_loop *loop, uint64_t begin, uint64_t end, bool has_moves,
+                              const void *bytes, size_t size)
 {
-    if (loop->def.unpack (loop->def.context, pxi_loop_item (loop, begin), pxi_loop_item (loop, end),
-                          NULL, bytes, size))
+    const px_loop *def = &loop->def;
+    if ((has_moves ? def->unpack_moved : def->unpack) (def->context, pxi_loop_item (loop, begin),
+                                                       pxi_loop_item (loop, end), NULL, bytes,
+                                                       size))
         fail (loop, begin, PX_EFAILED);
 }
 

@@ -77,8 +77,8 @@ void pxi_loop_run (pxi_loop *loop, uint64_t begin, uint64_t end);
 /* Take what px_loop.pack has made of units on another host. In a reduction, that is a single unit. */
 void pxi_loop_unpack (pxi_loop *loop, uint64_t begin, uint64_t end, const void *bytes, size_t size);
 /* The same for the objects of PX_MEMORY_OWNERS. */
-void pxi_loop_unpack_objects (pxi_loop *loop, uint64_t begin, uint64_t end, const void *bytes,
-                              size_t size);
+void pxi_loop_unpack_objects (pxi_loop *loop, uint64_t begin, uint64_t end, bool has_moves,
+                              const void *bytes, size_t size);
 /* Print the text of a remote unit, or hold it back until the earlier units have run. */
 void pxi_loop_print (pxi_loop *loop, uint64_t unit, int stream, const void *text, size_t size);
 

@@ -69,7 +69,8 @@ bool pxi_result_is_valid (const pxi_chunk_result *result, const pxi_loop *loop, 
         } else if (note->kind == PXI_CHUNK_CHANGE) {
             is_valid = find_row (&rows, &row, note);
         } else if (note->kind == PXI_CHUNK_STORAGE || note->kind == PXI_CHUNK_OBJECTS) {
-            is_valid = has_owners;
+            is_valid = has_owners &&
+                       (note->kind == PXI_CHUNK_STORAGE || !note->where || def->unpack_moved);
         } else if (note->kind == PXI_CHUNK_LEVEL) {
             is_valid = note->size == sizeof (pxi_level_note);
         } else if (note->kind == PXI_CHUNK_INNER_STOP) {
@@ -182,6 +183,6 @@ void pxi_result_unpack (const pxi_chunk_result *result, pxi_loop *loop, uint64_t
             pxi_loop_unpack (loop, note->where, loop->def.make_total ? note->where + 1 : end,
                              note + 1, note->size);
         else if (note->kind == PXI_CHUNK_OBJECTS)
-            pxi_loop_unpack_objects (loop, begin, end, note + 1, note->size);
+            pxi_loop_unpack_objects (loop, begin, end, note->where, note + 1, note->size);
     }
 }

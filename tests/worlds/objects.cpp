@@ -87,10 +87,10 @@ struct Cell {
     std::vector<bool> flags;
     std::vector<Particle> particles{{1, 2, {3}}};
     std::string text;
-    std::map<long, long> ordered{{0, 7}};
+    std::map<long, long> ordered{{0, 7}}, other_ordered{{0, 1}};
     std::multiset<long> bag{4};
     std::unordered_map<long, std::string> hashed{{0, std::string (40, 'h')}};
-    std::list<long> list{8};
+    std::list<long> list{8}, other_list{2};
     std::deque<long> deque;
     std::vector<std::string> words{std::string (25, 'w')};
     std::forward_list<long> chain;
@@ -106,7 +106,8 @@ struct Cell {
     template <class Archive> void serialize (Archive &archive)
     {
         archive (fixed, growing, old_values, new_values, nested, flags, particles, text, ordered,
-                 bag, hashed, list, deque, words, chain, queue, optional, variant, matrix);
+                 bag, hashed, list, deque, words, chain, queue, optional, variant, matrix,
+                 other_ordered, other_list);
     }
 };
 
@@ -171,7 +172,19 @@ const struct {
      [] (Item i) { i.x % 3 ? i.cell.variant = std::string (30, 'v') : i.cell.variant = i.x; }},
     {ALLOCATES,
      [] (Item i) { i.cell.matrix.resize (1 + size_t (i.x) % 3), i.cell.matrix.cells[0] = i.x; }},
-    {IS_BYTES, [] (Item i) { i.cell.old_values.swap (i.cell.new_values); }},
+    {IN_PLACE, [] (Item i) { i.cell.old_values.swap (i.cell.new_values); }},
+    {IN_PLACE, [] (Item i) { i.cell.nested[0].swap (i.cell.old_values); }},
+    {IN_PLACE, [] (Item i) { std::reverse (i.cell.particles.begin (), i.cell.particles.end ()); }},
+    {IN_PLACE, [] (Item i) { i.cell.text.swap (i.cell.words.back ()); }},
+    {IN_PLACE,
+     [] (Item i) { i.cell.ordered.swap (i.cell.other_ordered), i.cell.chain.reverse (); }},
+    {ALLOCATES, [] (Item i) { i.cell.optional = std::exchange (i.cell.growing, {i.x}); }},
+    {ALLOCATES,
+     [] (Item i) {
+         i.cell.other_list.push_back (i.x);
+         i.cell.other_list.splice (i.cell.other_list.end (), i.cell.list, i.cell.list.begin ());
+         i.cell.list.splice (i.cell.list.end (), i.cell.other_list, i.cell.other_list.begin ());
+     }},
     {IS_BYTES, [] (Item i) { i.cell.weight += double (i.x); }},
     {IS_BYTES, [] (Item i) { i.cell.cache[1] += i.x; }},
     {IS_BYTES, [] (Item i) { i.cell.chosen = &i.cell.fixed[size_t (i.x) % 700]; }},
@@ -179,6 +192,9 @@ const struct {
     {STOPS, [] (Item i) { i.cell.list.push_back (i.x), i.best = &i.cell.list.back (); }},
     {STOPS, [] (Item i) { i.cell.list.push_back (i.x), i.cell.chosen = &i.cell.list.back (); }},
 };
+
+constexpr size_t n_pure = 27; /* the changes before the first one that IS_BYTES */
+constexpr size_t in_place[] = {0, 1, 2, 3, 20, 21, 22, 23, 24, n_pure, n_pure + 1, n_pure + 2};
 
 template <class All> uint64_t digest (uint64_t sum, const All &all)
 {
@@ -196,11 +212,13 @@ uint64_t digest (const Cell &of)
         sum = digest (sum, row);
     for (const auto &word : of.words)
         sum = digest (sum, word);
-    sum = digest (sum, of.deque);
+    sum = digest (digest (sum, of.deque), of.other_list);
     for (const Particle &one : of.particles)
         sum = digest (mix (mix (sum, uint64_t (one.id)), uint64_t (one.n_hits)), one.path);
-    for (const auto &[key, value] : of.ordered)
-        sum = mix (mix (sum, uint64_t (key)), uint64_t (value));
+    for (const auto *all : {&of.ordered, &of.other_ordered}) {
+        for (const auto &[key, value] : *all)
+            sum = mix (mix (sum, uint64_t (key)), uint64_t (value));
+    }
     for (const auto &[key, value] : of.hashed)
         sum = digest (mix (sum, uint64_t (key)), value);
     for (auto queue = of.queue; !queue.empty (); queue.pop ())
@@ -234,8 +252,8 @@ int main (int argc, char **argv)
         std::vector<size_t> drawn (1 + draw (8));
         unsigned kinds = IN_PLACE;
         for (size_t &index : drawn) {
-            index = number % 4 == 3 ? draw (2) * 20 + draw (4)
-                                    : draw (number % 2 ? std::size (changes) : 20);
+            index = number % 4 == 3 ? in_place[draw (std::size (in_place))]
+                                    : draw (number % 2 ? std::size (changes) : n_pure);
             kinds |= changes[index].kind;
         }
         const uint64_t seed = draw (SIZE_MAX);

@@ -192,23 +192,44 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
                     return;
                 }
             }
+            moves moved;
             object_writer counter, all;
+            counter.moved = &moved;
             self.for_packed (begin, end, part, [&] (auto &object) {
                 writer check;
                 save_whole<std::remove_reference_t<decltype (object)>> (check, object);
                 counter (object);
             });
-            all.to.room = counter.to.size;
+            all.to.room = counter.to (moved.places).size;
             all.to.to = static_cast<char *> (packing->reserve (packing, 0, all.to.room));
+            all.to (moved.places);
             self.for_packed (begin, end, part, [&] (auto &object) { all (object); });
         });
     }
 
+    /* Take the memory that has moved from its old owners. That in its old place must be known first. */
+    void take_moved (int64_t begin, int64_t end, moves &moved) const
+    {
+        object_writer old;
+        old.moved = &moved;
+        for (size_t i = 0; i < moved.places.size (); i++)
+            moved.wanted.emplace (moved.places[i], i);
+        for (const auto step : {moves::keeping, moves::taking}) {
+            moved.step = step;
+            for_objects (begin, end, [&] (auto &object) { old (object); });
+        }
+    }
+
+    template <bool has_moves>
     static int unpack (void *context, int64_t begin, int64_t end, void *part, const void *bytes,
                        size_t size)
     {
         return guard (context, begin, [=] (looping &self) {
             object_reader all (bytes, size);
+            if (!part || !is_raw)
+                all.from (all.moved.places);
+            if (has_moves)
+                self.take_moved (begin, end, all.moved);
             if (!part) {
                 self.for_objects (begin, end, [&] (auto &object) { all (object); });
             } else if constexpr (reduces && is_raw) {
@@ -247,6 +268,7 @@ void run_loop (const located &first, int64_t last, Outputs outputs, const Run &r
     Loop self = {outputs, run, combine};
     px_memory memory[2 * std::tuple_size_v<Outputs> + 1] = {}, *next = memory;
     std::apply ([&] (const auto &...all) { ((next = all.list (next)), ...); }, outputs);
+    const auto unpack = Loop::template unpack<false>, unpack_moved = Loop::template unpack<true>;
     const px_loop loop = {sizeof loop,   first.file,
                           first.line,    reinterpret_cast<void (*) ()> (Loop::run),
                           first.index,   last,
@@ -254,8 +276,8 @@ void run_loop (const located &first, int64_t last, Outputs outputs, const Run &r
                           Loop::run,     Loop::reduces ? Loop::make_total : nullptr,
                           Loop::combine, Loop::free_total,
                           nullptr,       Loop::pack,
-                          Loop::unpack,  Loop::survey,
-                          Loop::destroy};
+                          unpack,        Loop::survey,
+                          Loop::destroy, unpack_moved};
     void *total = nullptr;
     const px_err code = px_loop_run (&loop, &total);
     const std::unique_ptr<typename Loop::Part> owned (static_cast<typename Loop::Part *> (total));

@@ -4,8 +4,9 @@
  * items may change or free them. If the objects then still have the same blocks, the changed bytes are the result.
  *
  * Otherwise the objects are serialized, and the submitter unpacks them over its own. That is rehearsed here, in the
- * restored snapshot, and the outcome is compared with what the items have made. The chunk stops if a value that was in
- * old memory is now at another address, or if a member that is not serialized differs. */
+ * restored snapshot, and the outcome is compared with what the items have made. If a value that was in old memory is now
+ * at another address, px_loop.unpack_moved is rehearsed instead. The chunk stops if that does not help, or if a member
+ * that is not serialized differs. */
 #include "snapshot/sandbox/state.h"
 
 #include <string.h>
@@ -218,7 +219,7 @@ static void see_again (px_part_kind kind, const void *bytes, size_t size)
             n > part->bytes.end - part->bytes.begin - self->seen_bytes)
             pxi_audit_stop (PXI_STOP_OMITTED, 0, NULL);
         if (is_old (part->bytes.begin) && address != part->bytes.begin + self->seen_bytes)
-            pxi_audit_stop (PXI_STOP_MOVED, part->bytes.begin, NULL);
+            self->moved = part->bytes.begin;
         if (!self->seen_bytes)
             part->twin = address;
         if (kind == PX_PART_OMITTED)
@@ -237,7 +238,6 @@ static bool survey (const px_loop *def, int64_t begin, int64_t end, void *total)
 {
     objects *self = &SANDBOX->objects;
     self->parts.end = self->parts.begin;
-    self->n_seen = self->seen_bytes = 0;
     self->pointees.end = self->pointees.begin;
     const bool has_failed = def->survey (def->context, begin, end, total, see);
     sort (&self->pointees);
@@ -273,18 +273,37 @@ static bool points_to_twin (const record *pointer)
            pointer->twin_value == part->twin + (pointer->value - part->bytes.begin);
 }
 
-/* Unpack as the submitter will, and stop unless the outcome equals what was surveyed. */
+/* Unpack as the submitter will, and survey the outcome. False: a function has failed. */
+static bool unpack (const px_loop *def, int64_t begin, int64_t end, void *total, pxi_extent packed,
+                    bool has_moves)
+{
+    objects *self = &SANDBOX->objects;
+    self->n_seen = self->seen_bytes = self->moved = 0;
+    SANDBOX->is_muted = true;
+    const bool has_failed = (has_moves ? def->unpack_moved : def->unpack) (
+                                def->context, begin, end, total, (const void *)packed.begin,
+                                packed.end - packed.begin) ||
+                            def->survey (def->context, begin, end, total, see_again);
+    SANDBOX->is_muted = false;
+    return !has_failed;
+}
+
+/* Choose how the submitter unpacks, and stop unless the outcome equals what was surveyed. */
 static bool rehearse (const px_loop *def, int64_t begin, int64_t end, void *total,
                       pxi_extent packed)
 {
     objects *self = &SANDBOX->objects;
-    bool is_equal = true;
-    SANDBOX->is_muted = true;
-    const bool has_failed = def->unpack (def->context, begin, end, total,
-                                         (const void *)packed.begin, packed.end - packed.begin) ||
-                            def->survey (def->context, begin, end, total, see_again);
-    SANDBOX->is_muted = false;
-    if (has_failed)
+    bool is_equal = true, is_unpacked = unpack (def, begin, end, total, packed, false);
+    if (is_unpacked && self->moved && !total && def->unpack_moved) {
+        destroy_and_restore (def, begin, end);
+        EACH_IN (record, block, &self->blocks)
+            block->is_freed = false;
+        ((pxi_chunk_note *)packed.begin)[-1].where = true;
+        is_unpacked = unpack (def, begin, end, NULL, packed, true);
+    }
+    if (self->moved)
+        pxi_audit_stop (PXI_STOP_MOVED, self->moved, NULL);
+    if (!is_unpacked)
         return false;
     if (self->parts.begin + self->n_seen * sizeof (record) != self->parts.end)
         pxi_audit_stop (PXI_STOP_OMITTED, 0, NULL);

@@ -51,6 +51,7 @@ typedef struct objects {
     bool is_listing;           /* the objects are being destroyed, to find their blocks */
     bool is_checking;          /* they are being destroyed after they were serialized */
     bool is_rebuilt;           /* they have freed a block, or point to a new one */
+    uintptr_t moved; /* old memory whose value the rehearsal has put elsewhere; 0 = none */
 } objects;
 
 enum { WATCHED_STATES = 1 << 14 }; /* a loop with a long back-off has many states */

@@ -1,17 +1,18 @@
 """Outputs of snapshot loops that overlap or own memory give the serial answer, remotely or after a warning."""
 
-import pathlib
 import re
 
 import pytest
 
-from harness import run, workers
+from harness import released_headers, run, workers
 
 ITEMS = 40
 CONFLICT = "and another item use the same element or row of the variable '%s'"
 REMOTE = ['symmetric', 'scattered', 'also_scratch', 'swapped_pointers', 'pointer_table', 'iterators',
           'omitted_and_unchanged', 'omitted_in_place', 'kept_nodes', 'moved_rows', 'arena', 'total_with_nodes',
-          'short_last_row']
+          'short_last_row', 'moved_members', 'swapped_members', 'rotated_buffers', 'moved_between_outputs',
+          'sorted_structs', 'swapped_strings', 'swapped_nodes', 'spliced_nodes', 'swapped_queues', 'swapped_bits',
+          'swapped_classes', 'swapped_behind_pointer', 'swapped_in_inner_loop', 'swapped_levels', 'inserted_nodes']
 STOPS = {
     'same_value': CONFLICT % 'counters',
     'other_bytes': CONFLICT % '.*sum',
@@ -24,7 +25,6 @@ STOPS = {
     'omitted_in_total': r'changes a member that serialize \(\) omits',
     'omitted_in_old_pointee': r'changes a member that serialize \(\) omits',
     'omitted_in_new_pointee': r'changes a member that serialize \(\) omits',
-    'moved_members': 'moves memory of an output',
     'escaped_buffer': 'moves memory of an output',
     'other_row': 'changes memory at',
     'declared_twice': 'two of its outputs contain the same objects'}
@@ -73,7 +73,7 @@ def test_iterators_of_a_program_with_the_headers_of_0_5_do_not_dangle(build, scr
             px::parallel_for (0, 9, px::writes (rows), px::writes (last), [&] (int i) { last[i] = &rows[i].back (); });
             std::printf ("%d", last[8] == &rows[8][1]);
         }''')
-    headers = pathlib.Path(__file__).resolve().parents[2] / 'compat/released/0.5.0'
+    headers = released_headers(build, '0.5.0') or pytest.skip('needs the git history')
     run('c++', '-std=c++17', f'-I{headers}', 'old.cpp', f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec',
         cwd=scratch, check=True, timeout_s=240)
     done = run(scratch / 'a.out', '--px-cluster', 'none', '--px-local', 1, '--px-not-here')

@@ -4,13 +4,19 @@
 
 #include <array>
 #include <atomic>
+#include <deque>
+#include <forward_list>
 #include <future>
 #include <iostream>
+#include <list>
 #include <map>
 #include <memory_resource>
 #include <numeric>
+#include <set>
 #include <thread>
 #include <unistd.h>
+#include <unordered_map>
+#include <unordered_set>
 
 namespace
 {
@@ -435,6 +441,250 @@ void declared_twice ()
     loop ([&] (size_t i) { rows[i].push_back (2); }, px::writes (rows), px::writes (rows));
     print (rows[n - 1]);
 }
+
+/* ---- memory that changes its owner ------------------------------------------------------------ */
+
+using Row = std::vector<long>;
+
+/* The history grows, so the objects are serialized. */
+template <class T> struct Stepped {
+    T now, next;
+    Row history;
+};
+
+/* Run three steps. `find` returns the address of some old memory of a T, and the output shows who has it afterwards. */
+template <class T, class Step, class Find, class Show>
+void steps (const T &now, const T &next, Step step, Find find, Show show)
+{
+    std::vector<Stepped<T>> all (n, {now, next, {}});
+    for (int number = 0; number < 3; number++) {
+        std::vector<std::array<const void *, 2>> before;
+        for (Stepped<T> &one : all)
+            before.push_back ({find (one.now), find (one.next)});
+        loop (
+            [&] (size_t i) {
+                step (all[i].now, all[i].next, long (i) + 100 * number);
+                all[i].history.resize (size_t (1) << 2 * number);
+            },
+            px::writes (all));
+        for (size_t i = 0; i < n; i++) {
+            std::cout << (before[i][0] == find (all[i].next))
+                      << (before[i][1] == find (all[i].now));
+            show (all[i].now), show (all[i].next);
+        }
+    }
+}
+
+const auto first = [] (auto &all) -> const void * { return &*all.begin (); };
+const auto show = [] (const auto &all) { print (all); };
+
+void swapped_members ()
+{
+    const auto step = [] (Row &now, Row &next, long x) { next[1] = now[1] + x, now.swap (next); };
+    steps (Row{1, 2}, Row (900, 3), step, first, show);
+}
+
+/* One buffer is replaced by a smaller one, and the other two swap or grow. */
+void rotated_buffers ()
+{
+    std::vector<std::array<Row, 3>> all (n, {{{1, 2, 3}, {4}, {5, 6}}});
+    const long *const kept = all[n - 1][0].data ();
+    loop (
+        [&] (size_t i) {
+            std::rotate (all[i].begin (), all[i].begin () + 1, all[i].end ());
+            all[i][0].push_back (long (i));
+            Row (1, all[i][1][0]).swap (all[i][1]);
+        },
+        px::writes (all));
+    std::cout << (kept == all[n - 1][2].data ());
+    for (const Row &row : all[n - 1])
+        print (row);
+}
+
+void moved_between_outputs ()
+{
+    Rows rows (n, {1, 2});
+    std::vector<std::optional<Row>> last (n, Row{3});
+    std::vector<std::map<int, Rows>> archives (n);
+    std::vector<long *> pointers (n);
+    const long *const kept = last[n - 1]->data ();
+    loop (
+        [&] (size_t i) {
+            pointers[i] = &rows[i][1];
+            archives[i][7].push_back (std::move (*last[i]));
+            last[i] = std::exchange (rows[i], {long (i)});
+        },
+        px::writes (rows), px::writes (last), px::writes (archives), px::writes (pointers));
+    for (size_t i = 0; i < n; i++)
+        std::cout << (pointers[i] == &last[i]->back ()) << rows[i][0] << archives[i][7][0][0];
+    std::cout << (kept == archives[n - 1][7][0].data ());
+}
+
+/* The outer buffers swap, and so do the inner ones. */
+void sorted_structs ()
+{
+    using Named = std::vector<std::pair<std::string, Row>>;
+    const Named named = {{std::string (20, 'a'), {1}}, {"b", {2, 3}}, {std::string (30, 'c'), {}}};
+    steps (
+        named, named,
+        [] (Named &now, Named &next, long x) {
+            std::sort (now.rbegin (), now.rend ());
+            std::reverse (next.begin (), next.end ());
+            now.insert (now.begin (), {"d", {x}});
+            std::swap (now, next);
+        },
+        [] (Named &all) { return std::min_element (all.begin (), all.end ())->first.data (); },
+        [] (const Named &all) {
+            for (const auto &[name, row] : all)
+                std::cout << name, print (row);
+        });
+}
+
+void swapped_strings ()
+{
+    const auto step = [] (std::string &now, std::string &next, long x) {
+        now[1] = char ('a' + x % 26), std::swap (now, next);
+    };
+    steps (std::string (40, 'a'), std::string ("short"), step, first, show);
+}
+
+void swapped_nodes ()
+{
+    const auto step = [] (auto &now, auto &next, long x) { now[x + 2] = {x}, now.swap (next); };
+    const auto find = [] (auto &all) { return &all.at (1); };
+    const auto show_rows = [] (const auto &all) {
+        for (const auto &[key, row] : all)
+            std::cout << key, print (row);
+    };
+    steps<std::map<long, Row>> ({{1, {2}}}, {{0, {}}, {1, {3}}}, step, find, show_rows);
+    steps<std::unordered_map<long, Row>> ({{1, {2}}}, {{0, {}}, {1, {3}}}, step, find, show_rows);
+}
+
+void spliced_nodes ()
+{
+    steps<std::list<long>> (
+        {1, 2}, {3, 4, 5},
+        [] (auto &now, auto &next, long x) {
+            now.splice (std::next (now.begin ()), next, next.begin ());
+            next.splice (next.begin (), now, now.begin ());
+            now.push_back (x);
+        },
+        first, show);
+    steps<std::forward_list<long>> (
+        {1, 2}, {3, 4, 5},
+        [] (auto &now, auto &next, long x) { now.insert_after (now.begin (), x), now.swap (next); },
+        first, show);
+}
+
+/* The second deque grows so much that it replaces its table of blocks. */
+void swapped_queues ()
+{
+    steps<std::deque<long>> (
+        {1, 2}, {3, 4, 5},
+        [] (auto &now, auto &next, long x) {
+            next.resize (next.size () + 900, x), now.swap (next);
+        },
+        first, show);
+}
+
+/* The levels of a search, of which the next one is empty before each step. */
+void swapped_levels ()
+{
+    std::vector<Stepped<std::deque<long>>> all (n, {{1, 2}, {}, {}});
+    for (long step = 0; step < 3; step++) {
+        loop (
+            [&] (size_t i) {
+                for (; !all[i].now.empty (); all[i].now.pop_front ())
+                    all[i].next.insert (all[i].next.end (), 30, all[i].now.front () + step);
+                all[i].next.push_front (long (i));
+                all[i].now.swap (all[i].next);
+            },
+            px::writes (all));
+    }
+    print (all[n - 1].now);
+}
+
+/* No value lies in these nodes, and a small hash table keeps its order only with its buckets. */
+void inserted_nodes ()
+{
+    using Tables = std::pair<std::set<std::string>, std::unordered_multiset<long>>;
+    std::vector<Tables> all (n, {{std::string (30, 'a')}, {1, 2, 3, 4, 5}});
+    loop (
+        [&] (size_t i) {
+            all[i].first.insert (std::string (30, 'b'));
+            all[i].second.erase (2), all[i].second.insert (14);
+        },
+        px::writes (all));
+    std::cout << all[n - 1].first.size () << all[n - 1].second.bucket_count ();
+    print (all[n - 1].second);
+}
+
+void swapped_bits ()
+{
+    std::vector<Stepped<std::vector<bool>>> all (n, {{true, false}, {false, false}, {}});
+    const auto kept = all[n - 1].now.begin ();
+    loop ([&] (size_t i) { all[i].now.swap (all[i].next), all[i].history.push_back (1); },
+          px::writes (all));
+    std::cout << (kept == all[n - 1].next.begin ()) << *kept;
+}
+
+/* The archive sees only its elements. */
+struct Grid {
+    Row cells;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        size_t size = cells.size ();
+        archive (size);
+        cells.resize (size);
+        for (long &cell : cells)
+            archive (cell);
+    }
+};
+
+void swapped_classes ()
+{
+    steps (
+        Grid{{1, 2}}, Grid{{3, 4, 5}},
+        [] (Grid &now, Grid &next, long x) { now.cells[1] += x, std::swap (now, next); },
+        [] (Grid &grid) { return grid.cells.data (); }, [] (Grid &grid) { print (grid.cells); });
+}
+
+struct Handle {
+    std::shared_ptr<Stepped<Row>> state;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (*state);
+    }
+};
+
+void swapped_behind_pointer ()
+{
+    std::vector<Handle> all (n);
+    for (Handle &one : all)
+        one.state.reset (new Stepped<Row>{{1}, {2, 3}, {}});
+    const long *const kept = all[n - 1].state->now.data ();
+    loop (
+        [&] (size_t i) {
+            all[i].state->now.swap (all[i].state->next);
+            all[i].state->history.push_back (1);
+        },
+        px::writes (all));
+    std::cout << (kept == all[n - 1].state->next.data ());
+}
+
+void swapped_in_inner_loop ()
+{
+    px_nest_loops ();
+    steps (
+        Rows (5, {1, 2}), Rows (5, {3}),
+        [] (Rows &now, Rows &next, long x) {
+            Rows logs (5);
+            px::parallel_for (0, 5, px::writes (now), px::writes (next), px::writes (logs),
+                              [&] (int k) { now[k].swap (next[k]), logs[k].push_back (x); });
+            now[0][0] += logs[4][0];
+        },
+        [] (Rows &rows) { return rows[4].data (); }, [] (Rows &rows) { print (rows[0]); });
+}
 } // namespace
 
 int main (int argc, char **argv)
@@ -470,7 +720,21 @@ int main (int argc, char **argv)
                                                       CASE (total_with_nodes),
                                                       CASE (other_row),
                                                       CASE (short_last_row),
-                                                      CASE (declared_twice)};
+                                                      CASE (declared_twice),
+                                                      CASE (swapped_members),
+                                                      CASE (rotated_buffers),
+                                                      CASE (moved_between_outputs),
+                                                      CASE (sorted_structs),
+                                                      CASE (swapped_strings),
+                                                      CASE (swapped_nodes),
+                                                      CASE (spliced_nodes),
+                                                      CASE (swapped_queues),
+                                                      CASE (swapped_levels),
+                                                      CASE (inserted_nodes),
+                                                      CASE (swapped_bits),
+                                                      CASE (swapped_classes),
+                                                      CASE (swapped_behind_pointer),
+                                                      CASE (swapped_in_inner_loop)};
     is_serial = argc > 2;
     cases.at (argv[1]) ();
     std::cerr << "remote " << std::accumulate (was_remote.begin (), was_remote.end (), 0) << '\n';

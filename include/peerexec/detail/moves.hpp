@@ -1,0 +1,55 @@
+/* Buffers and nodes that remote items have moved to another owner, as by a swap, for objects.hpp. Before the submitter
+ * reads the objects, it takes this memory from its old owners. The new owners then receive it, so all pointers into it
+ * hold as after a local run. */
+#ifndef PEEREXEC_MOVES_HPP
+#define PEEREXEC_MOVES_HPP
+
+#include <array>
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+namespace px::detail
+{
+/* Its address identifies a type. */
+template <class T> inline char type_tag;
+
+struct moves {
+    /* The address of some memory, and that of its owner. */
+    using place = std::array<uintptr_t, 2>;
+    static constexpr uintptr_t address_min = 1 << 16; /* a lower one stands for no memory */
+
+    std::vector<place> places;      /* on the remote host, in the order of serialization */
+    std::map<place, size_t> wanted; /* the indices of those whose memory has not been found */
+    std::set<place> kept;           /* the old places that the remote host has, too */
+    std::map<std::pair<size_t, uintptr_t>, std::shared_ptr<void>> taken; /* by index and type */
+    enum { listing, keeping, taking } step = listing;
+
+    /* Handle a place of the objects. Return whether its memory has moved, and `take` has removed it. */
+    template <class Take> bool visit (place at, Take take)
+    {
+        using T = typename decltype (take ())::element_type;
+        if (step == listing)
+            places.push_back (at);
+        else if (step == keeping && wanted.erase (at))
+            kept.insert (at);
+        const auto to = wanted.lower_bound ({at[0], 0});
+        if (step != taking || at[0] < address_min || to == wanted.end () || to->first[0] != at[0] ||
+            kept.count (at))
+            return false;
+        taken[{to->second, uintptr_t (&type_tag<T>)}] = take ();
+        wanted.erase (to);
+        return true;
+    }
+
+    /* Return what was taken for a place; nullptr = nothing. */
+    template <class T> T *find (size_t index) const
+    {
+        const auto found = taken.find ({index, uintptr_t (&type_tag<T>)});
+        return found == taken.end () ? nullptr : static_cast<T *> (found->second.get ());
+    }
+};
+} // namespace px::detail
+
+#endif
