@@ -16,7 +16,13 @@ TABLE = '''
     def is_mapped(array):
         address = array.__array_interface__['data'][0]
         with open('/proc/self/maps') as maps:
-            return next(line for line in maps if address < int(line.split()[0].split('-')[1], 16)).endswith('.npy\\n')
+            line = next(line for line in maps if address < int(line.split()[0].split('-')[1], 16))
+        return line.endswith('.npy\\n') or 'mapped-' in line
+    def hold():
+        while not os.path.exists('go'):
+            time.sleep(0.01)
+    def list_copies():
+        return [os.path.getsize(path) for path in glob.glob(executor.spool + '/mapped-*')]
     def look(array, index=0):
         return int(array[index].sum()), is_mapped(array), os.environ['PEEREXEC_PEER'] == 'far'
     def peak_mb():
@@ -78,12 +84,140 @@ def test_views_of_a_memmap(site):
     ''') == ''
 
 
-def test_a_memmap_whose_file_changes_gives_the_old_content_or_an_error(site):
+@pytest.mark.parametrize('directory', ['.', '/dev/shm'])
+def test_each_call_gets_the_content_of_its_memmap_at_submission(site, directory):
+    """The writes through a mapping need not change the time stamps, and are not in any sample."""
     need('numpy')
-    said = site.run(TABLE + '''
-    def hold():
-        while not os.path.exists('go'):
+    assert site.run(TABLE + f'''
+    def total(_, array):
+        return int(array.sum()), os.environ['PEEREXEC_PEER'] == 'far', array.filename
+    def below(_, array):
+        return current_executor().submit(total, None, array).result()
+    def submit(*arrays):
+        for array in arrays or [numpy.load(name, mmap_mode='r')]:
+            for function, argument in (total, array), (below, array), (total, executor.share(array)):
+                calls.append((executor.submit(function, gate, argument), (array.sum(), IS_REMOTE, name)))
+    if __name__ == '__main__':
+        import tempfile
+        with tempfile.TemporaryDirectory(dir={directory!r}) as directory, start() as executor:
+            name, calls, gate = os.path.abspath(directory + '/table.npy'), [], executor.submit(hold)
+            for first in range(3):
+                submit(create(name, first=first))
+            table, writer = numpy.load(name, mmap_mode='r'), numpy.load(name, mmap_mode='r+')
+            for writer[1, 7] in 1, 2, 3:
+                submit(table)
+                while time.monotonic() <= max(copy.settles_at for copy in executor.copies.all):
+                    time.sleep(0.01)
+                submit(table, table[1:])
+            assert len(list_copies()) == 6
+            os.replace(create(directory + '/new.npy', first=9).filename, name), submit()
+            create(name, 50), submit(), os.remove(name), pathlib.Path('go').touch()
+            assert [future.result() for future, _ in calls] == [wanted for _, wanted in calls]
+    ''') == ''
+
+
+def test_a_parent_may_reuse_the_file_of_its_subtasks_memmaps(site):
+    need('numpy')
+    assert site.run(TABLE + '''
+    def first_item(_, array):
+        return int(array[0, 0]), os.path.basename(array[1:].filename)
+    def parent():
+        gate = current_executor().submit(hold)
+        futures = [current_executor().submit(first_item, gate, create(first=first)) for first in range(3)]
+        pathlib.Path('go').touch()
+        return futures
+    if __name__ == '__main__':
+        assert start().submit(parent).result() == [(first, 'table.npy') for first in range(3)]
+    ''') == ''
+
+
+def test_only_what_calls_need_of_a_memmap_is_copied_and_only_while_they_do(local):
+    need('numpy')
+    assert local.run(TABLE + '''
+    def look_later(_, array):
+        return int(array.sum())
+    def copies_for(*views):
+        gate = executor.submit(hold)
+        futures = [executor.submit(look_later, gate, view) for view in views]
+        sizes = sorted(size // 100_000 for size in list_copies())
+        pathlib.Path('go').touch()
+        assert [future.result() for future in futures] == [view.sum() for view in views]
+        os.remove('go')
+        while list_copies():
             time.sleep(0.01)
+        return sizes
+    if __name__ == '__main__':
+        peerexecutor.releases.SPARE_S = 0
+        table = create(n_rows=1000)
+        with start() as executor:
+            assert copies_for(table, table, table[500:550], table.T) == [1000]
+            assert copies_for(table[500:550], table[549:499:-1], table[:, :1100]) == [50]
+            assert copies_for(*numpy.split(table, 4)) == [250] * 4
+            assert copies_for(*(table[row:row + 400] for row in range(20))) == [400, 400, 1000]
+    ''') == ''
+
+
+def test_a_remote_host_fetches_only_what_its_calls_read_of_a_copy(remote):
+    need('numpy')
+    assert remote.run(TABLE + '''
+    def count_sent():
+        return sum(int(line.split(':')[1].split()[8]) for line in open('/proc/net/dev') if 'lo:' not in line and
+                   ':' in line)
+    if __name__ == '__main__':
+        table = create(n_rows=1000)
+        with start(max_workers=1) as executor:
+            executor.submit(look, numpy.ones(1)).result()
+            before = count_sent()
+            assert executor.submit(look, table, 500).result() == (table[500].sum(), True, True)
+            assert list_copies() and count_sent() - before < 20e6
+    ''') == ''
+
+
+def test_a_worker_may_keep_the_memmap_of_an_earlier_call(build, scratch, lan):
+    need('numpy')
+    with two_hosts(build, scratch, lan, slots=1) as site:
+        assert site.run(TABLE + '''
+    def keep(array):
+        global kept
+        kept = array
+    def read_kept():
+        return look(kept, 999)[0]
+    if __name__ == '__main__':
+        peerexecutor.releases.SPARE_S = 0
+        table = create(n_rows=1000)
+        with start() as executor:
+            executor.submit(keep, table).result(), executor.submit(abs, 1).result()
+            assert executor.submit(read_kept).result() == table[999].sum()
+            executor.submit(keep, None).result()
+            while list_copies():
+                time.sleep(0.01)
+    ''') == ''
+
+
+def test_the_copies_of_a_killed_script_are_removed(local):
+    need('numpy')
+    local.run(TABLE + '''
+    if __name__ == '__main__' and not (child := os.fork()):
+        executor = start()
+        shared = executor.share(create())
+        pathlib.Path('spool').write_text(executor.spool if list_copies() else ''), os.kill(os.getpid(), 9)
+    elif __name__ == '__main__':
+        os.waitpid(child, 0)
+        assert (spool := pathlib.Path('spool').read_text())
+        while glob.glob(spool + '/mapped-*'):
+            time.sleep(0.01)
+        start().shutdown()
+    ''')
+
+
+@pytest.mark.parametrize('obstacle', ['copies.COPY_MAX = 1 << 20', 'copies.read = fill_disk'], ids=['large', 'full'])
+def test_a_memmap_without_a_copy_gives_the_old_content_or_an_error(site, obstacle):
+    need('numpy')
+    said = site.run(TABLE + f'''
+    def fill_disk(_):
+        yield b'begun'
+        raise OSError(28, 'full')
+    peerexecutor.{obstacle}
     def look_later(_, array):
         return look(array)[0]
     def after(change):
@@ -100,7 +234,7 @@ def test_a_memmap_whose_file_changes_gives_the_old_content_or_an_error(site):
             assert after(lambda: os.remove('table.npy')) is True
             assert after(lambda: os.replace(create('new.npy', first=2).filename, 'table.npy')) is True
             assert 'table.npy was changed before a call' in str(after(lambda: overwrite(0)))
-            assert after(lambda: overwrite(1)) is True
+            assert after(lambda: overwrite(1)) is True and not list_copies()
     ''')
     assert 'so the call may have read the new content' in said
     assert ('far cannot open the file of a read-only memmap' in said) == ('--not-here' in site.options)
@@ -121,6 +255,9 @@ def test_calls_that_write_to_memmaps_or_get_many_or_new_ones(site):
                 table = create(first=first)
                 assert executor.submit(look, table).result() == (table[0].sum(), True, IS_REMOTE)
             assert executor.submit(center, table).result() == table[0, 0] - 1 == 1
+            assert executor.with_options(once=True).submit(center, table).result() == 1
+            with start(initializer=center, initargs=[table]) as other:
+                assert other.submit(look, table).result()[0] == table[0].sum()
             resource.setrlimit(resource.RLIMIT_NOFILE, (256, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
             assert executor.submit(count, [create(f'{n}.npy') for n in range(150)]).result() == 150
     ''') == ''
@@ -134,14 +271,18 @@ def test_a_shared_memmap_is_memoized_and_one_of_the_initializer_fails_no_call(lo
         print('computed', file=sys.stderr)
         return int(array.sum())
     if __name__ == '__main__':
-        table = numpy.load('table.npy', mmap_mode='r') if os.path.exists('table.npy') else create()
+        is_second = os.path.exists('table.npy')
         with start() as executor:
-            assert executor.submit(total, executor.share(table)).result() == table.sum()
+            if is_second:  # so the copy gets another name
+                executor.share(create('other.npy'))
+            assert executor.submit(total, executor.share(table := create())).result() == table.sum()
+        peerexecutor.copies.COPY_MAX = 0
         with start(initializer=len, initargs=[create('other.npy')]) as executor:
             executor.submit(abs, 1).result(), create('other.npy', first=2), executor.submit(abs, 1).result()
     '''
     first, second = local.run(script), local.run(script)
     assert 'from initargs or inherit' in second and first == 'computed\n' + second
+    assert local.run(script.replace('table := create()', 'table := create(first=2)')) == first
 
 
 def test_a_memoized_call_depends_on_the_content_of_its_memmap(local):
@@ -199,28 +340,46 @@ def test_a_call_holds_more_large_values_than_it_may_open_files(site):
 
 # ---- one array in many joblib calls ---------------------------------------------------------------------
 
-def test_a_change_of_an_array_during_a_joblib_loop_is_seen_or_reported(local):
-    """The time between two comparisons is set to its extremes."""
+def test_the_iterable_of_a_joblib_loop_may_fill_an_array(local):
+    """The written items are not in the sample."""
     need('numpy', 'joblib')
     assert local.run('''
-        import joblib, numpy, warnings
-        from peerexecutor import trust
-        table = numpy.zeros(1 << 20)
-        def items():
-            for k in range(30):
-                table[1] = k >= 20  # which is not in the sample
-                yield joblib.delayed(numpy.take)(table, 1)
-        def loop(patience):
-            trust.PATIENCE = patience
-            with warnings.catch_warnings(record=True) as said:
-                warnings.simplefilter('always')
-                return joblib.Parallel(2, batch_size=1)(items())[-1], ['during a joblib loop' in str(one.message)
-                                                                       for one in said]
+        import joblib, numpy
+        from joblib import delayed
+        def fill(k):
+            table[k] = k
+            return k
+        def generate():
+            for k in ITEMS:
+                yield delayed(numpy.take)(table, fill(k))
+        class Filling:
+            __getitem__ = staticmethod(fill)
+        ITEMS, filling = range(1, 30), Filling()
         with joblib.parallel_backend('peerexec', options=OPTIONS):
-            assert loop(0) == (1, [])
-            assert loop(1e9) == (0, [True])
-            assert joblib.Parallel(2)([joblib.delayed(numpy.take)(table, 1)]) == [1]
+            for items in (generate(), (delayed(numpy.take)(table, fill(k)) for k in ITEMS),
+                          (delayed(numpy.take)(table, k) for _, k in enumerate(map(fill, ITEMS))),
+                          (delayed(numpy.take)(table, filling[k]) for k in ITEMS)):
+                table = numpy.zeros(1 << 22)
+                assert joblib.Parallel(2, batch_size=1)(items) == list(ITEMS)
         ''') == ''
+
+
+def test_a_plain_joblib_loop_compares_its_array_once_and_reports_a_change(local):
+    need('numpy', 'joblib')
+    assert local.run('''
+        import joblib, numpy
+        from peerexecutor.blobs import Blobs
+        table, compared, has = numpy.zeros(1 << 20), [], Blobs.has
+        Blobs.has = lambda *arguments: compared.append(1) or has(*arguments)
+        class Writer:
+            index = property(lambda _: table.__setitem__(1, table[1] + 1) or 1)
+        writer = Writer()
+        with joblib.parallel_backend('peerexec', options=OPTIONS), joblib.Parallel(2, batch_size=1) as parallel:
+            assert parallel(joblib.delayed(numpy.take)(table, k) for k in range(30)) == [0] * 30
+            assert len(compared) == 1
+            parallel(joblib.delayed(numpy.take)(table, writer.index) for _ in range(30))
+            assert parallel([joblib.delayed(numpy.take)(table, 1)]) == [30]
+        ''').count('was changed during a joblib loop') == 1
 
 
 # ---- Dask's stores --------------------------------------------------------------------------------------

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from python_site import two_hosts
+from python_site import need, two_hosts
 
 # ---- ordinary futures -----------------------------------------------------------------------------------
 
@@ -125,12 +125,41 @@ LOSSES = '''
         return bytes(SIZE)
     def below(name):
         return current_executor().submit(pathlib.Path(name).read_bytes).result() * SIZE
+    def nest(depth, function, *arguments, **options):
+        executor = current_executor()
+        if depth > 1:
+            return executor.submit(functools.partial(nest, **options), depth - 1, function, *arguments).result()
+        return executor.with_options(**options).submit(function, *arguments).result()
+    def draw_above(*arguments, **options):
+        return os.urandom(SIZE) + nest(*arguments, **options)[-1:]
+    def read_small(name):
+        return pathlib.Path(name).read_bytes()
+    def append_small(name):
+        return append(name)[:1]
+    def read_first(name):
+        return read_small(name) + draw_above(1, bytes, 1)
+    def relay(name):
+        nest(1, write, name, 'A')
+        return os.urandom(SIZE) + read_small(name), os.remove(name)
     def done(function, *arguments, on=None):
         future = (on or executor).submit(function, *arguments)
         assert future.exception() is None
         return future
     def lose(future):
         os.kill(int(os.environ['PID_' + future.handle.value.host]), signal.SIGKILL)
+    def lose_at_fetch():
+        values = executor.dispatcher.scheduler.values
+        def fetch(value, fetch=values.fetch):
+            values.fetch = fetch
+            os.kill(int(os.environ['PID_' + value.host]), signal.SIGKILL), fetch(value)
+        values.fetch = fetch
+    def read_lost_subtask():
+        remote = current_executor().with_options(need='slots=1')
+        future = remote.submit(functools.partial(draw_above, need='name!=a name!=b'), 1, read_small, 'input')
+        future.exception(), write('drawn', '')
+        while not os.path.exists('lost'):
+            time.sleep(0.01)
+        return len(future.result())
     def fails(future, *words):
         try:
             future.result()
@@ -167,6 +196,62 @@ STEPS = {
     'a changed file of a subtask': '''
         future = done(below, 'input')
         write('input', 'B'), lose(future), fails(future, '(below)')''',
+    'a random tree': '''
+        future = done(draw_above, 3, read_small, 'input')
+        assert not future.handle.value.is_here()
+        lose(future)
+        assert future.result()[-1:] == b'A' ''',
+    'a random tree that was used': '''
+        future = done(draw_above, 1, read_small, 'input')
+        done(len, future), lose(future), fails(future, '(draw_above)', 'already used')''',
+    'a changed file deep in a random tree': '''
+        future = done(draw_above, 3, read_small, 'input')
+        write('input', 'B'), lose(future), fails(future, '(draw_above)', 'project/input')''',
+    'a changed file that was read before the subtasks': '''
+        future = done(read_first, 'input')
+        write('input', 'B'), lose(future), fails(future, '(read_first)', 'project/input')''',
+    'a file that a subtask has missed': '''
+        future = done(draw_above, 2, probe, 'stop')
+        write('stop', ''), lose(future), fails(future, '(draw_above)', 'project/stop')''',
+    'a random tree that passes data through a file': '''
+        future = done(relay, 'data/part')
+        lose(future)
+        assert future.result()[0][-1:] == b'A' ''',
+    'a random tree with a local subtask': '''
+        executor = PeerExecutor(*OPTIONS[:-1], '-j', '2')
+        future = done(functools.partial(draw_above, need='name!=a name!=b'), 2, read_small, 'input',
+                      on=executor.with_options(need='slots=1'))
+        write('input', 'B'), lose(future)
+        assert future.result()[-1:] == b'A' ''',
+    'a random tree with a local subtask that is lost at once': '''
+        executor = PeerExecutor(*OPTIONS[:-1], '-j', '2')
+        lose_at_fetch()
+        future = done(functools.partial(draw_above, need='name!=a name!=b'), 1, read_small, 'input',
+                      on=executor.with_options(need='slots=1'))
+        assert future.result()[-1:] == b'A' ''',
+    'an append deep in a tree': '''
+        future = done(draw_above, 3, append_small, 'input')
+        lose(future)
+        assert len(future.result()) == SIZE + 1 and lines('input') == ['AB']''',
+    'an append of a subtask whose tree is lost at once': '''
+        done(abs, 1), lose_at_fetch()
+        fails(executor.submit(draw_above, 2, append_small, 'input'), '(draw_above)', 'has appended to', 'project/input')
+        assert lines('input') == ['AB']''',
+    'a random subtask whose files are not known': '''
+        executor = PeerExecutor(*OPTIONS[:-1], '-j', '2')
+        future = executor.with_options(need='name!=a name!=b').submit(read_lost_subtask)
+        while not os.path.exists('drawn'):
+            time.sleep(0.01)
+        value, = executor.dispatcher.scheduler.values.large
+        os.kill(int(os.environ['PID_' + value.host]), signal.SIGKILL), write('lost', '')
+        assert future.result() == SIZE + 1''',
+    'a memmap whose file is reused': '''
+        import numpy
+        numpy.save('table.npy', numpy.ones(4 << 20, 'u1'))
+        future = done(bytes, numpy.load('table.npy', mmap_mode='r'))
+        assert not future.handle.value.is_here()
+        numpy.save('table.npy', numpy.zeros(4 << 20, 'u1')), lose(future)
+        assert future.result() == bytes([1]) * (4 << 20)''',
     'a new file in a listing': '''
         future = done(count, 'data/*')
         write('data/new', ''), lose(future), fails(future, '(count)', 'project/data')''',
@@ -194,11 +279,7 @@ STEPS = {
         assert future.result() == bytes(SIZE) and lines({name!r}) == [{content!r}]'''
        for kind, name, content in [('an old', 'input', 'AB'), ('a new', 'log', 'B')]},
     'an append whose result is lost at once': '''
-        done(abs, 1)
-        values = executor.dispatcher.scheduler.values
-        def fetch(value, fetch=values.fetch):
-            os.kill(int(os.environ['PID_' + value.host]), signal.SIGKILL), fetch(value)
-        values.fetch = fetch
+        done(abs, 1), lose_at_fetch()
         fails(executor.submit(append, 'input'), 'call 2 (append)', 'has appended to', 'project/input')
         assert lines('input') == ['AB']''',
 }
@@ -206,6 +287,8 @@ STEPS = {
 
 @pytest.mark.parametrize('case', STEPS)
 def test_a_lost_result_keeps_its_value_or_is_an_error(build, scratch, lan, case):
+    if 'numpy' in STEPS[case]:
+        need('numpy')
     with two_hosts(build, scratch, lan, names=('a', 'b'), slots=1) as site:
         site.run(LOSSES.rstrip() + STEPS[case])
 

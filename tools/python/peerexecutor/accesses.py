@@ -6,6 +6,8 @@ from typing import Iterator, NamedTuple, Optional
 
 from .protocol import ACCESS, APPENDED, CREATED, FILES_HEAD, IS_HERE, IS_OBSERVED, LISTED, READ
 
+FOOTPRINT_MAX = 4 << 20  # bytes of entries, beyond which the files of a task tree count as unknown
+
 
 class Access(NamedTuple):
     kind: int
@@ -79,10 +81,40 @@ class Accesses:
                 return os.fsdecode(access.path)
         return ''
 
-    def find_newer(self, spool: str, since_ns: int) -> str:
-        """Return a file that the request has read, and that was changed after this time."""
+    def find_newer(self, spool: str, since_ns: int, kinds: tuple[int, ...] = (READ,)) -> str:
+        """Return a file that the request has read or otherwise used, and that was changed after this time."""
         return next((os.fsdecode(access.path) for access in self.list_inputs(spool)
-                     if access.kind == READ and access.ctime_ns > since_ns), '')
+                     if access.kind in kinds and stat.S_ISREG(access.mode) and access.ctime_ns > since_ns), '')
 
 
 UNOBSERVED = Accesses(bytes(FILES_HEAD.size))
+
+
+class Footprint:
+    """The accesses of all requests of a call and of its subtasks, at every depth."""
+
+    def __init__(self, spool: str) -> None:
+        self.spool, self.entries, self.size = spool, set[bytes](), 0
+        self.appended = ''
+        self.is_observed = True
+        self.n_open = 0  # subtasks that may still use files
+
+    def add(self, accesses: Accesses) -> None:
+        self.is_observed &= accesses.is_observed and self.size < FOOTPRINT_MAX
+        if (entries := accesses.body[FILES_HEAD.size:]) and entries not in self.entries:
+            self.appended = self.appended or accesses.find_appended(self.spool)
+            if self.is_observed:
+                self.entries.add(entries)
+                self.size += len(entries)
+
+    def end_subtask(self, inner: Optional['Footprint']) -> None:
+        """`inner` is that of a subtask with subtasks of its own."""
+        self.n_open -= 1
+        if inner:
+            self.appended = self.appended or inner.appended
+            self.add(inner.join())
+
+    def join(self, is_here: bool = False) -> Accesses:
+        is_known = self.is_observed and not self.n_open
+        head = FILES_HEAD.pack(IS_OBSERVED * is_known | IS_HERE * is_here)
+        return Accesses(b''.join([head, *self.entries]) if is_known else head)

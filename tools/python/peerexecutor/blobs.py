@@ -9,7 +9,6 @@ import heapq
 import io
 import pickle
 import threading
-import time
 import weakref
 from typing import Any, BinaryIO, Callable, Generic, Iterable, Iterator, Optional, Protocol, Sequence, TypeVar
 
@@ -98,7 +97,7 @@ class Blobs(Generic[B]):
         self.known: weakref.WeakValueDictionary[Key, B] = weakref.WeakValueDictionary()  # also those that calls hold
         self.fresh, self.reused = Tier[B](), Tier[B]()
         self.seen: collections.OrderedDict[int, None] = collections.OrderedDict()  # hashes of the latest samples
-        self.trust: Optional[Trust] = None  # lets some comparisons wait
+        self.trust: Optional[Trust] = None  # spares some comparisons
 
     def adopt(self, blob: B, contents: memoryview) -> None:
         """Make a blob known for as long as the caller holds it."""
@@ -149,10 +148,9 @@ class Blobs(Generic[B]):
         for replaced in self.fresh.pop(key), self.reused.pop(key):
             if replaced is not None:
                 self.shelf.forget(replaced)
-        began = time.monotonic()
         if (blob := self.shelf.write(parts, size)) is not None:
             if self.trust:
-                self.trust.add(blob, parts, began)
+                self.trust.add(blob, parts)
             self.known[key] = blob
             self.fresh.add(key, blob)
         return blob
@@ -160,7 +158,8 @@ class Blobs(Generic[B]):
     def end_trust(self) -> None:
         with self.lock:
             if self.trust:
-                self.trust.confirm(self.has, is_over=True)
+                self.trust.confirm(self.has)
+            self.trust = None
 
     def trim(self, fresh_max: int, reused_max: int, spared: Sequence[B] = ()) -> None:
         with self.lock:
@@ -190,8 +189,6 @@ class Blobs(Generic[B]):
         with self.lock:
             buffers = cut(pieces, shelf.least, BLOBS_MAX)
             stream = cut(frames, FRAME_MAX, max(BLOBS_MAX - len(taken), 0))
-            if self.trust:
-                self.trust.confirm(self.has)
             self.trim(FRESH_MAX, shelf.room() if self.reused.size > FRESH_MAX else FRESH_MAX, taken)
         return b''.join(Reduced(load_split, stream, buffers).parts() if taken else pickled.parts), taken
 

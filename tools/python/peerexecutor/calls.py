@@ -3,9 +3,11 @@
 import pickle
 from typing import TYPE_CHECKING, Any, Optional
 
+from .accesses import Footprint
 from .memmaps import Mapped
 from .memo import Code
-from .messages import CALL, FILE, FILES_MAX, INSIDE_MAX, IS_ANCHORED, NOBODY, SUBTASK_LARGE, TASK, Input, Resumption
+from .messages import (ALL_WRITABLE, CALL, FILE, FILES_MAX, INSIDE_MAX, IS_ANCHORED, NOBODY, PRESERVED_WRITABLE,
+                       READ_ONLY, SUBTASK_LARGE, TASK, Input, Resumption)
 from .protocol import CALL_HEAD
 from .settings import Options
 from .spool import LARGE, Shared
@@ -40,6 +42,7 @@ class Call:
     memmaps: list[Any] = []                # that it may write to; their files stay open as long as they exist
     mapped: list[Mapped] = []              # read-only memmaps, which are passed as files
     copies = False                         # it writes to these, so its worker copies them
+    n_copied = 0                           # bytes of the private copies that were made for it
     number = request = 0                   # in the job; the id of its last request
     first_number = 0                       # in a copy: the number of the original call
     epoch = 0                              # of the values when it was last sent
@@ -53,6 +56,8 @@ class Call:
     doubt: Optional[tuple[str, str]] = None  # a host on which it has failed, and how
     verdict: Optional[BaseException] = None  # replaces the outcome of the present attempt
     children: Optional['Children'] = None
+    outer: Optional[Footprint] = None      # of its parent
+    began_ns = 0
     # While the call is suspended:
     worker = NOBODY
     resumption: Optional[Resumption] = None
@@ -77,8 +82,8 @@ class Call:
         """Return a new call of the same function, without its arguments."""
         made = Call(self.code, self.files, self.by_value, self.kind, self.options, False)
         made.pickle, made.n_blobs, made.digest, made.is_urgent = self.pickle, self.n_blobs, self.digest, True
-        made.name, made.paths, made.is_subtask = self.name, self.paths, self.is_subtask
-        made.mapped, made.first_number = self.mapped, self.first_number or self.number
+        made.name, made.paths, made.is_subtask, made.outer = self.name, self.paths, self.is_subtask, self.outer
+        made.mapped, made.n_copied, made.first_number = self.mapped, self.n_copied, self.first_number or self.number
         return made
 
     def may_share(self) -> bool:
@@ -93,15 +98,17 @@ class Call:
         files = list(dict.fromkeys([*self.files, *files])) if files else self.files
         timeout = self.options.timeout
         timeout_ns = int(max(min(timeout - self.seconds, 1e9), 1e-3) * 1e9) if timeout else 0
-        large = [FILE.pack(file.name.encode(), file.is_reused) for file in files if file.size >= LARGE or file.is_blob]
+        large = [FILE.pack(file.name.encode(), file.is_reused) for file in files
+                 if file.size >= LARGE and not file.is_mapped or file.is_blob]
         del large[FILES_MAX:]
         return b''.join([TASK.pack(self.worker, timeout_ns, len(references), IS_ANCHORED * is_anchored, len(large)),
                          *references, *large, '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode()])
 
     def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
         body = b'' if self.resumption else self.pickle
-        details = pickle.dumps((barred, inputs, self.resumption, '', self.first_number > 0, self.copies)) \
-            if barred or inputs or self.resumption or self.first_number or self.copies else b''
+        writable = ALL_WRITABLE if self.copies else PRESERVED_WRITABLE if self.options.once else READ_ONLY
+        details = pickle.dumps((barred, inputs, self.resumption, '', self.first_number > 0, writable)) \
+            if barred or inputs or self.resumption or self.first_number or writable else b''
         stays_from = INSIDE_MAX if self.is_wanted else SUBTASK_LARGE if self.is_subtask else LARGE
         return CALL.pack(by_value or self.by_value, self.n_blobs, stays_from, len(details), len(body)) + details + body
 

@@ -20,6 +20,7 @@ from .blobs import Blobs
 from .callee import find_callee
 from .calls import Call
 from .cluster import Logins, ask_peers, cluster_options, find_page, keeps_host_free, values_of
+from .copies import Copies
 from .dispatcher import Dispatcher
 from .hosts import Hosts
 from .interpreter import read_umask
@@ -186,8 +187,10 @@ class PeerExecutor(BaseExecutor):
         main_file = os.path.abspath(getattr(sys.modules['__main__'], '__file__', None) or '')
         self.main_file = main_file if os.path.isfile(main_file) else ''
         guarded = find_guarded(self.sources.files.get(main_file, b'')) if any(self.main) else None
-        self.inherited = Variables(inherit, guarded, self.send_variable)
-        self.names = Main(guarded, memmaps.reduce_input, None if inherit is False else self.inherited.meet)
+        self.copies = Copies(self.files, self.wait_for_spool)
+        reduce = functools.partial(memmaps.reduce_input, self.copies.preserve)
+        self.inherited = Variables(inherit, guarded, self.send_variable, reduce)
+        self.names = Main(guarded, reduce, None if inherit is False else self.inherited.meet)
         self.common_paths = b''  # that all calls may read
         self.finder, self.blobs = PathFinder(os.getcwd(), os.getcwd()), Blobs(SpoolShelf(self.files))
         self.function_names: dict[object, bytes] = {}  # by kind
@@ -201,6 +204,7 @@ class PeerExecutor(BaseExecutor):
         self.last_kind: object = None
         self.last_call: Callable[[], Optional[Call]] = lambda: None
         self.check_at = 0.0
+        self.comparing_s = 0.0  # that the last call took to find that its large arguments were known
         sys.modules['__mp_main__'] = sys.modules['__main__']  # the workers' name for the script, as in multiprocessing
         self.limit = ['-j', str(max_workers)] if max_workers and max_workers < len(os.sched_getaffinity(0)) else []
         self.found, self.progress, self.cwd = os.path.abspath(found), progress, os.getcwd()
@@ -229,8 +233,13 @@ class PeerExecutor(BaseExecutor):
         if self.rules.is_bound or self.runner.n_hosts > 1:
             self.dispatcher.scheduler.hosts.note(text)
 
+    def wait_for_spool(self, size: int) -> None:
+        if hasattr(self, 'dispatcher'):  # the arguments of the initializer come first
+            self.dispatcher.wait_for_spool(size)
+
     def end(self) -> None:
         remove(self.spool, self.pid)
+        self.copies.close()
         self.release_hosts()
         executors.discard(self)
 
@@ -356,15 +365,19 @@ class PeerExecutor(BaseExecutor):
         if pickled.mapped or self.has_mapped:
             call.mapped = [*pickled.mapped, *(one for shared in pickled.shared for one in shared.mapped)]
             self.dispatcher.scheduler.has_mapped = True
+            for file in pickled.shared:
+                call.n_copied, file.weight = call.n_copied + file.weight, 0
         if options.memoize:
             call.digest = digest_call(pickled, options)
         if pickled.size < SpoolShelf.least:
-            call.pickle = b''.join(pickled.parts)
-            return self.dispatcher.add(call, 0)
+            call.pickle, self.comparing_s = b''.join(pickled.parts), 0
+            return self.dispatcher.add(call, call.n_copied)
+        began = time.monotonic()
         call.pickle, blobs = self.split(pickled)
         n_new = sum(blob.value.weight for blob in blobs)
+        self.comparing_s = time.monotonic() - began if n_new < pickled.size / 8 else 0
         call.arguments, call.n_blobs = call.arguments + blobs, len(blobs)
-        return self.dispatcher.add(call, n_new)
+        return self.dispatcher.add(call, n_new + call.n_copied)
 
     def split(self, pickled: Pickled) -> tuple[bytes, list[Handle]]:
         if pickled.size >= LARGE:

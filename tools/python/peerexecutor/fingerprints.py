@@ -17,6 +17,7 @@ from typing import Any, Iterable, NamedTuple, Optional, Sequence
 ATOMS = frozenset([type(None), bool, int, float, str, bytes])
 ACCIDENTS = b'cloudpickle', b'load_shared', b'\x8f\x94', b'\x91\x94'  # the last two begin a set and end a frozenset
 TRACKED = '_make_skeleton_class', '_make_skeleton_enum', '_make_typevar'  # constructors that get a random id
+SHARED = (f'{__package__}.spool', 'load_shared'), (f'{__package__}.memmaps', 'load_shared_memmap')
 SETTERS = '_function_setstate', '_class_setstate'
 # Caches that Python adds to a class, its line, and the submodules that happen to be imported.
 IGNORED = '__slotnames__', '__firstlineno__', '_cloudpickle_submodules'
@@ -202,7 +203,7 @@ class Walk:
             return self.each('code', code)
         if builtin == 'subimport':
             self.add_words(term.args)
-        if isinstance(term.maker, Name) and term.maker.path == (f'{__package__}.spool', 'load_shared'):
+        if isinstance(term.maker, Name) and term.maker.path in SHARED:
             self.has_accidents = True
             self.shared += term.args
             return digest_parts('shared', [b'%d' % self.shared.index(*term.args)])

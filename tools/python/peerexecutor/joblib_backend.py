@@ -17,7 +17,7 @@ from . import memmaps, worker
 from .outcomes import AsyncResult, Callback
 from .pickles import Main, dumps
 from .pool import Pool
-from .trust import Trust
+from .trust import Trust, is_inert
 
 
 # Scripts for release 0.4.0 expect a TypeError, and those for loky a PicklingError.
@@ -47,7 +47,7 @@ class Names(Main):
         return fail_as_loky(super().cloud_pickler())
 
 
-NAMES = Names(None, memmaps.reduce_any)  # workers do not run the script
+NAMES = Names(None, functools.partial(memmaps.reduce_any, memmaps.as_buffer))  # for the keys of pools
 lock = threading.RLock()  # protects `idle`, and the pool of each backend
 idle: list[tuple[object, Pool]] = []  # the last pools with their keys; the next Parallel reuses their workers
 WARM_BYTES = 32 << 20
@@ -97,8 +97,8 @@ def warm_up() -> None:
 def start_pool(settings: dict[str, Any]) -> Pool:
     settings = {'inherit': False, **settings}  # like loky
     pool = Pool(**settings)
-    pool.executor.names = Names(None, memmaps.reduce_any, pool.executor.names.meet)
-    pool.executor.blobs.trust = Trust()
+    reduce = functools.partial(memmaps.reduce_any, pool.executor.copies.preserve)
+    pool.executor.names = Names(None, reduce, pool.executor.names.meet)  # workers do not run the script
     pool.dispatcher.exits_in_order = True  # nobody closes the last pool
     return pool
 
@@ -220,10 +220,21 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
                 pool.executor.submit(warm_up)
         return pool.apply_async(func, callback=callback, error_callback=callback)
 
+    def start_call(self) -> None:
+        """Parallel.__call__ () calls this. If it returns a generator, the script goes on during the loop."""
+        items = sys._getframe(1).f_locals.get('iterable')
+        if self.is_configured and is_inert(items) and not getattr(self.parallel, 'return_generator', False):
+            self.open_pool().executor.blobs.trust = Trust()
+
     def stop_call(self) -> None:
         """The loop is over, so the script may change its arrays."""
         if pool := self.pool:
             pool.executor.blobs.end_trust()
+
+    def batch_completed(self, batch_size: int, duration: float) -> None:
+        """Each batch compares its arrays with those that were sent. Let batches grow until that keeps no slot idle."""
+        least = 4 * pool.executor.comparing_s * self.n_slots if (pool := self.pool) else 0
+        super().batch_completed(batch_size, duration / max(least / self.MIN_IDEAL_BATCH_DURATION, 1))
 
     def apply_async(self, func: Any, callback: Callback = None) -> Any:
         """The name of submit () before joblib 1.5."""

@@ -1,33 +1,40 @@
 """Passes NumPy memmaps by reference.
 
-A large read-only memmap is passed as its file, of which each host reads only what its calls touch. A writable one is
-passed by reference only for joblib, whose process backends do so too. Only processes of one host can share pages, so
-such a call runs on the submitting host.
+A large read-only memmap is passed as a file, of which each host reads only what its calls touch. That is a private
+copy if one is affordable (copies.py), and otherwise the original. A writable memmap is passed by reference only for
+joblib, whose process backends do so too. Only processes of one host can share pages, so such a call runs on the
+submitting host.
 
-A worker on that host opens the file through a descriptor of the script, which also works if the file has been renamed
-or has no name."""
+A worker on that host opens an original through a descriptor of the script, which also works if the file has been
+renamed or has no name."""
 
 import contextlib
 import mmap
 import os
+import pickle
 import sys
 import weakref
 from typing import Any, Callable, Iterable, NamedTuple, Optional
 
+from .blobs import Reduced
+from .messages import ALL_WRITABLE, READ_ONLY
 from .pickles import checksum_of, pickling
+from .spool import SPOOLED_MAX, open_file, view_of
 
 INPUT_MIN = 4 << 20  # bytes of a read-only memmap; a smaller one is copied
 SAMPLES = 16
+SPARSE = 16  # a view with less than this part of the bytes that it spans is sent as its items
 DESCRIPTORS_MAX = 32  # for read-only memmaps; the files of further ones are opened by their paths
 descriptors: 'weakref.WeakKeyDictionary[mmap.mmap, int]' = weakref.WeakKeyDictionary()
 names: 'weakref.WeakKeyDictionary[mmap.mmap, tuple[str, int]]' = weakref.WeakKeyDictionary()  # the path and the inode
 # In a worker:
 received: 'weakref.WeakKeyDictionary[mmap.mmap, File]' = weakref.WeakKeyDictionary()
-opened: 'weakref.WeakValueDictionary[File, Any]' = weakref.WeakValueDictionary()  # memmaps of whole files
+copy_names: 'weakref.WeakKeyDictionary[mmap.mmap, str]' = weakref.WeakKeyDictionary()
+opened: 'weakref.WeakValueDictionary[object, Any]' = weakref.WeakValueDictionary()  # whole memmaps, by File or name
 is_worker = False
 submitter = ''  # its directory in /proc; empty on another host
 root = ''  # stands for / in copy mode
-copies = False  # the call that is being loaded gets copies, since it writes to its arrays
+writable = READ_ONLY  # for the call that is being loaded
 n_loaded = 0
 NONE, OF_WORKER = -1, -2
 
@@ -42,6 +49,19 @@ class File(NamedTuple):
     inode: int
     size: int
     mtime_ns: int
+
+
+class Span(NamedTuple):
+    """The bytes of a file from the first to the last item of an array."""
+    path: str
+    mapping: mmap.mmap
+    start: int  # of the mapping, in the file
+    begin: int
+    end: int
+
+
+Source = tuple[Any, int]  # what unpickles as preserved bytes of a file, and the offset of the first one
+Preserve = Callable[[Span], Optional[Source]]
 
 
 def address_of(array: Any) -> int:
@@ -125,7 +145,7 @@ def sample_of(array: Any) -> int:
 
 class Mapped(NamedTuple):
     """An array that a call gets as a file, in its state at that time. It keeps the file open."""
-    array: Any
+    array: Any  # None = its content is preserved, and the call only gets the name of the file
     file: File
     sample: int
 
@@ -138,18 +158,30 @@ def has_changed(file: File) -> bool:
     return False
 
 
+def is_stale(one: Mapped) -> bool:
+    """Time stamps miss some writes, as those within one tick of their clock."""
+    return one.array is not None and (has_changed(one.file) or not is_closed(one.array) and
+                                      fits_file(one.array) and sample_of(one.array) != one.sample)
+
+
+def fits_file(array: Any) -> bool:
+    """Reading a mapping beyond the end of its file would kill this process."""
+    memmap: Any = find_memmap(array, ('r',))
+    return memmap.base.size() >= memmap.offset + memmap.nbytes
+
+
 def find_change(own: Iterable[Mapped], common: Iterable[Mapped], warn: Callable[[str], None]) -> Optional[OSError]:
     """A call has ended. Return an error if one of its own arrays was overwritten since it was submitted. Other parts of
     the file may change, but only a sample of the array is known, so that causes a warning. So does a change of an array
     that all calls have, since this call may not use it."""
-    for array, file, sample in [one for one in own if has_changed(one.file)]:
+    for array, file, sample in [one for one in own if is_stale(one)]:
         text = f'{file.path} was changed before a call that got a read-only memmap of it had finished'
-        advice = 'wait for the call before you write to the file, or pass a copy, as from numpy.array(memmap)'
-        if is_closed(array) or getattr(find_memmap(array, ('r',)), 'base').size() < file.size or \
-                sample_of(array) != sample:
+        advice = 'the array was too large for a private copy, so wait for the call before you write to the file, or ' \
+            'remove the file and write a new one'
+        if is_closed(array) or not fits_file(array) or sample_of(array) != sample:
             return OSError(f'{text}: {advice}')
         warn(f'{text}, so the call may have read the new content: {advice}')
-    for _, file, _ in [one for one in common if has_changed(one.file) and all(one is not other for other in own)]:
+    for _, file, _ in [one for one in common if is_stale(one) and all(one is not other for other in own)]:
         warn(f'{file.path} was changed, and workers have a read-only memmap of it from initargs or inherit, so calls '
              'may read the new content: pass a copy, as from numpy.array(memmap)')
     return None
@@ -201,33 +233,102 @@ def open_whole(file: File) -> Any:
                         'finished, or pass a copy, as from numpy.array(memmap)')
 
 
+def load_shared_memmap(name: str) -> Any:
+    """Map a private copy."""
+    import numpy
+    if (whole := opened.get(name)) is None:
+        try:
+            with open_file(name) as file:
+                whole = opened[name] = numpy.memmap(file, 'u1', 'r')
+        except OSError as error:
+            raise UnmappedError(f'the call cannot read the copy of a memmap: {error}') from None
+        copy_names[whole.base] = name
+    return whole
+
+
+def refer_to_copy(name: str) -> Reduced:
+    return Reduced(load_shared_memmap, name)
+
+
+def load_preserved(source: Any, layout: tuple[Any, ...], attributes: dict[str, Any]) -> Any:
+    """`source` is a private copy or a buffer. An array that may be written to copies only the pages that are."""
+    import numpy
+    global n_loaded
+    n_loaded += 1
+    is_writable = writable != READ_ONLY and not pickling.is_shared
+    if not isinstance(source, numpy.memmap):
+        source = numpy.frombuffer(bytearray(source) if is_writable else source, 'u1')
+    elif is_writable:
+        mapping: Any = source.base
+        source = numpy.frombuffer(view_of(open_file(copy_names[mapping])), 'u1')
+        weakref.finalize(source, id, mapping).atexit = False  # which keeps it in `copy_names`
+    return load_named(source, layout, attributes)
+
+
+def load_named(whole: Any, layout: tuple[Any, ...], attributes: dict[str, Any]) -> Any:
+    view = load_view(whole, *layout)
+    for name, value in attributes.items():
+        setattr(view, name, value)
+    if attributes and view._mmap is None:  # or else its slices would be plain arrays
+        view._mmap = whole
+    return view
+
+
 def load_input(file: File, layout: tuple[Any, ...], attributes: dict[str, Any], sample: int) -> Any:
     global n_loaded
     n_loaded += 1
     if (whole := opened.get(file)) is None:
         whole = opened[file] = open_whole(file)
-    view = load_view(whole, *layout)
-    for name, value in attributes.items():
-        setattr(view, name, value)
+    view = load_named(whole, layout, attributes)
     if file.descriptor == OF_WORKER and sample != sample_of(view):
-        raise UnmappedError(f'{file.path} was changed after a subtask had got a read-only memmap of it: wait for the '
-                            'subtask before you write to the file, or pass a copy, as from numpy.array(memmap)')
-    return view.copy('K') if copies and not pickling.is_shared else view
+        raise UnmappedError(f'{file.path} was changed after a subtask had got a read-only memmap of it that was too '
+                            'large to copy: wait for the subtask before you write to the file')
+    return view.copy('K') if writable == ALL_WRITABLE and not pickling.is_shared else view
 
 
-def reduce_input(value: Any) -> Any:
+def find_span(array: Any, offset: int, memmap: Any, path: str) -> Span:
+    """`offset` is that of the array's first item."""
+    reaches = [(n - 1) * stride for n, stride in zip(array.shape, array.strides)]
+    return Span(path, memmap.base, memmap.offset - memmap.offset % mmap.ALLOCATIONGRANULARITY,
+                offset + sum(min(reach, 0) for reach in reaches),
+                offset + sum(max(reach, 0) for reach in reaches) + array.itemsize)
+
+
+def as_buffer(span: Span) -> Optional[Source]:
+    """Preserve the bytes like those of any other array."""
+    if span.mapping in received or span.end - span.begin > SPOOLED_MAX:
+        return None
+    return pickle.PickleBuffer(memoryview(span.mapping)[span.begin - span.start:span.end - span.start]), span.begin
+
+
+def reduce_input(preserve: Preserve, value: Any) -> Any:
     """A reducer_override of a pickler."""
     if not isinstance(value, getattr(sys.modules.get('numpy'), 'ndarray', ())) or value.nbytes < INPUT_MIN or \
-            pickling.is_key or (memmap := find_memmap(value, ('r',))) is None or not (file := describe_file(memmap)):
+            pickling.is_key or (memmap := find_memmap(value, ('r',))) is None:
+        return NotImplemented
+    offset = memmap.offset + address_of(value) - address_of(memmap)
+    attributes = {name: getattr(value, name) for name in ('filename', 'offset', 'mode') if hasattr(value, '_mmap')}
+
+    def layout(start: int) -> tuple[Any, ...]:
+        return type(value), offset - start, value.dtype, value.shape, value.strides
+    if name := copy_names.get(memmap.base):  # a subtask has only the files of its parent
+        return (load_preserved, (refer_to_copy(name), layout(0), attributes)) if name in pickling.files else \
+            NotImplemented
+    if not (file := describe_file(memmap)):
         return NotImplemented
     assert pickling.named
-    sample = sample_of(value)
-    pickling.named[3].append(Mapped(value, file, sample))
-    offset = memmap.offset + address_of(value) - address_of(memmap)
-    attributes = {name: getattr(value, name) for name in ('filename', 'offset') if hasattr(value, '_mmap')}
-    return load_input, (file, (type(value), offset, value.dtype, value.shape, value.strides), attributes, sample)
+    span = find_span(value, offset, memmap, root + file.path)
+    if value.nbytes <= min((span.end - span.begin) // SPARSE, SPOOLED_MAX):
+        reduced = value.tobytes(), (*layout(offset)[:-1], None), attributes
+    elif source := preserve(span):
+        reduced = source[0], layout(source[1]), attributes
+    else:
+        pickling.named[3].append(mapped := Mapped(value, file, sample_of(value)))
+        return load_input, (file, layout(0), attributes, mapped.sample)
+    pickling.named[3].append(Mapped(None, file, 0))
+    return load_preserved, reduced
 
 
-def reduce_any(value: Any) -> Any:
-    reduced = reduce_input(value)
+def reduce_any(preserve: Preserve, value: Any) -> Any:
+    reduced = reduce_input(preserve, value)
     return reduce_output(value) if reduced is NotImplemented else reduced

@@ -154,7 +154,9 @@ class Memo:
             return known[key]
 
         def examine_file(file: Shared[Any]) -> Fingerprint:
-            return examine(file, file, self.digest_file(file))
+            digest = self.digest_file(file)
+            return Fingerprint(digest, [], [], []) if file.is_mapped else examine(file, file, digest)
+        files = [file for file in files if not file.is_mapped]  # these count through the pickles that name them
         own, *fields = marshal.loads(call.digest)
         of_call = complete(Fingerprint(*fields), own)
         of_files = list(map(examine_file, files))

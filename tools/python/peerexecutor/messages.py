@@ -37,6 +37,8 @@ SUBTASK_LARGE = 1 << 14  # bytes from which on the arguments and results of subt
 OUTCOME = struct.Struct('<BffIII')
 NO_VALUE = bytes(REFERENCE.size)
 
+# Which of its read-only memmaps a call may write to: none, those whose content is preserved, or copies of all.
+READ_ONLY, PRESERVED_WRITABLE, ALL_WRITABLE = range(3)
 ANY, ALL = -1, -2  # in place of the index of an awaited subtask
 RESIDENT: Any = object()  # the result of a future whose value has not been fetched
 
@@ -90,7 +92,7 @@ class RequestDetails(NamedTuple):
     resumption: Optional[Resumption] = None
     released: str = ''           # in place of a call: a shared object that was freed
     is_repeat: bool = False      # the call recomputes a lost result, so its checksum is needed
-    copies: bool = False         # it gets writable copies of its read-only memmaps
+    writable: int = READ_ONLY
 
 
 class Subtask(NamedTuple):
@@ -126,6 +128,7 @@ class AnswerDetails(NamedTuple):
     raised: str = ''           # the type of the exception
     checksum: Optional[int] = None  # of a result in the store that can be lost, or that was recomputed
     notices: list[str] = []    # for the user
+    mapped: list[str] = []     # private copies of memmaps that a remote worker still has open
 
 
 class Answer(NamedTuple):

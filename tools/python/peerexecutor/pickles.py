@@ -118,6 +118,7 @@ class Pickling(threading.local):
     named: Optional[tuple[list[Any], ...]] = None  # the four lists of the present Pickled
     load: Any = None                               # returns the value of such a future, by its index
     view: Any = None                               # returns the bytes of a blob, by its index
+    files: list[str] = []                          # of the spool directory, that the subtask will have
     nests = False                                  # the pickle will be split into blobs
     is_shared = False                              # it is being loaded as a shared object, which is read-only
     is_key = False                                 # it identifies a memoized call, so it must have all contents

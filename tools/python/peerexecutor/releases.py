@@ -1,5 +1,6 @@
 """When a large shared object is freed, has the workers that used it unload it, and their hosts remove their copies. The
-next shared object then reuses that memory. Everything here runs in the event loop."""
+next shared object then reuses that memory. Keeps the private copies of memmaps that workers may need again. Everything
+here runs in the event loop."""
 
 import pickle
 import weakref
@@ -10,6 +11,7 @@ from .exits import Exits
 from .loop import Loop
 from .messages import CALL, FILE, IS_ANCHORED, RELEASES, TASK, RequestDetails
 from .protocol import CALL_HEAD, ONLY_CALL
+from .spares import SPARE_S
 from .spool import LARGE, Shared
 from .transport import OWN_NAME, Runner
 
@@ -21,14 +23,25 @@ class Releases:
     def __init__(self, loop: Loop, exits: Exits) -> None:
         self.loop, self.exits = loop, exits
         self.users: weakref.WeakKeyDictionary[Shared[Any], set[Worker]] = weakref.WeakKeyDictionary()
+        self.recent: list[Shared[Any]] = []  # private copies of memmaps
+        self.kept: dict[Worker, set[Shared[Any]]] = {}  # the same
 
-    def meet(self, worker: Worker, call: Call) -> None:
+    def meet(self, worker: Worker, call: Call, still_mapped: list[str]) -> None:
+        """A remote worker would be restarted if a file that it has open were removed."""
+        mapped = []
         for file in call.files[1:]:  # the first is the script
-            if file.size >= LARGE:
+            if file.is_mapped:
+                mapped.append(file)
+            elif file.size >= LARGE:
                 if file not in self.users:
                     users = self.users[file] = set()
                     weakref.finalize(file, self.loop.post, self.send, file.name, users).atexit = False
                 self.users[file].add(worker)
+        self.kept[worker] = {file for file in (*mapped, *self.kept.get(worker, ())) if file.name in still_mapped}
+        if mapped:  # the script may submit another call with the same memmaps when it has this result
+            self.recent.clear()
+            self.recent = mapped
+            self.loop.later(SPARE_S, mapped.clear)
 
     def send(self, name: str, users: set[Worker]) -> None:
         """Like an exit, the request exports the worker's last paths, which it may still have open."""

@@ -9,9 +9,11 @@
 import collections
 import concurrent.futures
 import functools
+import time
 from typing import Any, Callable, NamedTuple, Optional
 
 from . import chains, logs
+from .accesses import UNOBSERVED, Accesses
 from .calls import Call, describe
 from .exits import Exits
 from .futures import load
@@ -65,6 +67,9 @@ class Scheduler:
 
     def begin(self, call: Call) -> None:
         self.open.add(call)
+        call.began_ns = time.time_ns()
+        if call.outer:
+            call.outer.n_open += 1
         progress = call.lanes.progress
         call.number = progress.n_begun = progress.n_begun + 1
         if not progress.is_due:
@@ -237,7 +242,7 @@ class Scheduler:
         if first.token not in self.hosts.workers:
             self.hosts.meet(first, (lane.runner.process.pid, first.worker))
         self.exits.meet(lane.runner, first, batch)
-        self.releases.meet((lane.runner, first.worker), batch[0])
+        self.releases.meet((lane.runner, first.worker), batch[0], answers[-1].details.mapped)
         for call in reversed(batch[len(answers):]):
             self.defer(call)
         for call, answer in zip(batch, answers):
@@ -261,6 +266,9 @@ class Scheduler:
                 handle.value.is_relayed = True
             elif self.values.is_served(handle.value):
                 self.values.add_place(handle.value, lane.runner, answer.worker)
+        if details.suspension and not call.children:
+            call.children = Children(call, self)
+        self.note_accesses(call, answer.accesses)
         if status > SUSPENDED:
             return self.restart(call) if status == Status.UNKNOWN else self.defer(call)
         if call.arguments or call.delivered:
@@ -275,6 +283,16 @@ class Scheduler:
             self.restart(call)
         else:
             self.ended(call, lane, answer)
+
+    def note_accesses(self, call: Call, accesses: Accesses) -> None:
+        if footprint := call.children.footprint if call.children else call.outer:
+            footprint.add(accesses)
+
+    def deferred(self, answer: Answer) -> None:
+        """The worker may be busy with a detached call (server.py), which has then used the files of this request."""
+        for call in self.open if self.n_suspended and any(answer.accesses) else ():
+            if call.worker == answer.worker:
+                self.note_accesses(call, answer.accesses)
 
     def count_uses(self, call: Call) -> None:
         """The call has read its inputs. It will fail if one of them was lost and got another value meanwhile."""
@@ -299,11 +317,10 @@ class Scheduler:
         return call.verdict
 
     def suspend(self, call: Call, lane: Lane, answer: Answer) -> None:
-        assert answer.details.suspension
+        assert answer.details.suspension and call.children
         self.n_suspended += call.worker == NOBODY
         call.cpu_seconds += answer.cpu_seconds
         call.worker, call.resumption, call.delivered = answer.worker, None, []
-        call.children = call.children or Children(call, self)
         call.children.is_trusted = answer.accesses.is_here
         call.children.blobs += [self.values.of_blob(reference, lane.runner, answer) for reference in answer.blobs]
         try:
@@ -314,7 +331,8 @@ class Scheduler:
     def ended(self, call: Call, lane: Lane, answer: Answer) -> None:
         trace = answer.details.trace
         if call.children:
-            answer = answer._replace(seconds=call.seconds, cpu_seconds=call.cpu_seconds + answer.cpu_seconds)
+            answer = answer._replace(seconds=call.seconds, cpu_seconds=call.cpu_seconds + answer.cpu_seconds,
+                                     accesses=call.children.footprint.join(answer.accesses.is_here))
         if answer.cpu_seconds and not trace:
             call.lanes.progress.measured.append((call.number, answer, '', ''))
         if call.doubt:
@@ -375,6 +393,7 @@ class Scheduler:
                 self.finish(call, None, error=concurrent.futures.BrokenExecutor(why))
 
     def fail(self, call: Call, error: BaseException, is_late: bool) -> None:
+        self.note_accesses(call, UNOBSERVED)
         if is_late and call.options.timeout:
             error = concurrent.futures.TimeoutError(f'the call exceeded its timeout of {call.options.timeout} s')
         if isinstance(error, concurrent.futures.BrokenExecutor) or not self.retries(call):
@@ -489,9 +508,11 @@ class Scheduler:
         if not progress.is_due:
             progress.touch()
         self.leave_worker(call)
+        if call.outer and call.began_ns:
+            call.outer.end_subtask(call.children.footprint if call.children else None)
         if call.children:
             self.loop.soon(call.children.close)
-        if call.n_blobs and self.spooled.pop(call, 0):
+        if (call.n_blobs or call.n_copied) and self.spooled.pop(call, 0):
             self.n_unspooled += 1
         call.files, call.pickle, call.arguments, call.children = [], b'', [], None
         call.memmaps, call.mapped, call.chain_inputs, call.used = [], [], [], []

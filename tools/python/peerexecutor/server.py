@@ -23,7 +23,7 @@ import threading
 import time
 from typing import Any, NamedTuple, NoReturn, Optional
 
-from . import store
+from . import memmaps, store
 from .chains import is_array, limit_for
 from .cleanup import exit_worker, flush_files
 from .context import Context, Origin, find_origin, start_afresh
@@ -194,6 +194,8 @@ class Server:
         if self.notices:
             details = (details or AnswerDetails())._replace(notices=self.notices[:])
             self.notices.clear()
+        if not memmaps.submitter and (mapped := list(memmaps.copy_names.values())):
+            details = (details or AnswerDetails())._replace(mapped=mapped)
         told, size, now = pickle.dumps(details) if details else b'', result.size if result else 0, time.monotonic()
         cpu, peak = self.measure(now) if now >= self.measure_at else (0, 0)
         self.parts += OUTCOME.pack(status, now - max(self.call_at, self.ready_at), cpu, peak, len(told), size), told

@@ -28,6 +28,8 @@ class Shared(Generic[T]):
 
     The value is freed with the last reference to its handle."""
     is_blob = False
+    is_mapped = False  # a private copy of a memmap, which hosts read on demand
+    weight = 0
     is_reused = True  # hosts are to keep it
 
     def __init__(self, path: str, pickled: Pickled, spares: Spares) -> None:

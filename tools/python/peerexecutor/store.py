@@ -58,15 +58,18 @@ def reuse_memory(size: int) -> None:
                 mallopt(M_TRIM_THRESHOLD, 2 * size + (2 << 20))
 
 
+def has_room(size: int) -> bool:
+    with contextlib.suppress(OSError):
+        return spool.has_store and (disk := os.fstatvfs(STORE_FD)).f_bavail * disk.f_frsize >= size + FREE_MIN
+    return False
+
+
 def keep(parts: Sequence[Part], size: int) -> Optional[bytes]:
     """Write a value, and return the reference that the host completes. None = there is no room."""
-    if not spool.has_store:
+    if not has_room(size):
         return None
     reference = REFERENCE.pack(0, int.from_bytes(os.urandom(8), 'big') | 1)
     try:
-        disk = os.fstatvfs(STORE_FD)
-        if disk.f_bavail * disk.f_frsize < size + FREE_MIN:
-            return None
         with open(create(name_of(reference)), 'wb') as file:
             file.writelines(parts)
             file.truncate()

@@ -1,6 +1,7 @@
 """The executor of a running call, whose subtasks the script's executor runs like any other call (trees.py)."""
 
 import concurrent.futures
+import functools
 import os
 import pickle
 import queue
@@ -16,7 +17,7 @@ from .base import BaseExecutor, is_chunk
 from .blobs import Blobs
 from .memo import digest_call
 from .messages import ALL, ANY, INSIDE_MAX, RESIDENT, InputLost, Raised, Subtask, Suspension
-from .pickles import WHOLE, Main, Pickled, dumps_call, refer_to
+from .pickles import WHOLE, Main, Pickled, dumps_call, pickling, refer_to
 from .server import Frame, Request, Server
 from .settings import Options
 from .shelf import Blob, StoreShelf
@@ -25,7 +26,8 @@ from .window import kind_of
 
 T = TypeVar('T')
 CROWD = 1024  # unfinished subtasks of a call, beyond which only large arguments are stored: a peer serves 32,768 files
-MAPPING = Main(frozenset(), memmaps.reduce_input)
+COPYING = Main(frozenset(), functools.partial(memmaps.reduce_input, memmaps.as_buffer))
+MAPPING = Main(frozenset(), functools.partial(memmaps.reduce_input, lambda _: None))
 
 
 def identity(value: T) -> T:
@@ -138,7 +140,10 @@ class Subtasks(BaseExecutor):
             args = ([tuple(map(self.by_name, call)) for call in args[0]],) if is_chunk(fn) else \
                 tuple(map(self.by_name, args))
             kwargs = {name: self.by_name(value) for name, value in kwargs.items()}
-        pickled = dumps_call((fn, args, kwargs), MAPPING if 'numpy' in sys.modules else WHOLE, options.memoize, False)
+        pickling.files = self.frame.names
+        pickled = dumps_call((fn, args, kwargs), COPYING if 'numpy' in sys.modules else WHOLE, options.memoize, False)
+        if pickled.mapped and not self.fits(pickled.size):
+            pickled = dumps_call((fn, args, kwargs), MAPPING, options.memoize, False)
         if any(other.owner is not self for other in pickled.awaited):
             raise pickle.PicklingError('a future of another call cannot be an argument: pass its result() instead')
         if self.server.result_max and pickled.size > self.server.result_max // 2:
@@ -151,6 +156,11 @@ class Subtasks(BaseExecutor):
                                     tuple(other.index for other in pickled.awaited), options, is_chunk(fn),
                                     tuple(blob.number for blob in blobs), hash(tuple(blob.digest for blob in blobs)),
                                     digest_call(pickled, options), self.find_paths(pickled, fn, args, kwargs)))
+
+    def fits(self, size: int) -> bool:
+        """Return whether the arguments of a subtask may have so many bytes."""
+        return size <= (self.server.result_max or INSIDE_MAX) // 2 or \
+            not self.server.result_max and self.shelf.may_store and store.has_room(size)
 
     def find_paths(self, pickled: Pickled, fn: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         finder = self.server.finder

@@ -54,6 +54,7 @@ class Client(Protocol):
     records: logs.Receiver
 
     def answered(self, calls: list[Any], answers: list[Answer]) -> None: ...
+    def deferred(self, answer: Answer) -> None: ...
     def unplaced(self, calls: list[Any], why: str) -> None: ...
     def failed(self, calls: list[Any], error: BaseException, is_late: bool) -> None: ...
     def half_committed(self, calls: list[Any], error: BaseException, answers: list[Answer]) -> None: ...
@@ -240,8 +241,11 @@ class Runner:
     def complete(self, number: int, view: memoryview, at: int, end: int) -> None:
         status, errno, has_effects, size = COMPLETION_HEAD.unpack_from(view, at)
         at, calls = at + COMPLETION_HEAD.size, self.running.pop(number, None)
+        accesses = self.accesses[1] if self.accesses[0] == number else UNOBSERVED
+        answers = read_answers(view, at + size, end, accesses) if not status and at + size + ANSWER.size < end else []
+        if answers and answers[0].status > SUSPENDED:
+            self.client.deferred(answers[0])
         if calls and not status:
-            answers = read_answers(view, at + size, end, self.accesses[1] if self.accesses[0] == number else UNOBSERVED)
             self.n_finished[answers[0].host] += len([None for answer in answers if answer.status < SUSPENDED])
             return self.client.answered(calls, answers)
         why = str(view[at:at + size], errors='replace')

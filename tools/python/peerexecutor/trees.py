@@ -9,6 +9,7 @@ has lost one has no outcome: the parent's attempt is void."""
 import functools
 from typing import Optional, Protocol
 
+from .accesses import Footprint
 from .blobs import Reduced, load_whole
 from .calls import Call
 from .loop import Loop
@@ -65,6 +66,7 @@ class Children:
         self.n_diverged = 0  # attempts that submitted other subtasks than the one before
         self.n_voids, self.is_void = 0, False
         self.is_trusted = False  # the parent runs on this host
+        self.footprint = Footprint(owner.spool.path)  # of all attempts
         self.restart()
 
     def restart(self) -> None:
@@ -86,7 +88,8 @@ class Children:
                     False)
         call.arguments = [handle for index in subtask.inputs if (handle := self.all[index].handle)] + blobs
         call.pickle, call.n_blobs, call.digest = subtask.pickle, len(blobs), subtask.memo
-        call.lanes, call.is_urgent, call.is_subtask = parent.lanes, True, True
+        call.lanes, call.is_urgent, call.is_subtask, call.outer = parent.lanes, True, True, self.footprint
+        self.footprint.is_observed &= not subtask.options.once  # so that the tree need not run again
         # A remote worker must not choose what is exported to it, so a subtask gets the paths of its parent.
         call.name, call.paths = parent.name.removesuffix(SUBTASK) + SUBTASK, parent.paths
         if self.is_trusted and subtask.paths:

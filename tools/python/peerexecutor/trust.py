@@ -1,31 +1,34 @@
-"""Postpones the comparisons of a large array that a joblib loop passes to many short calls.
+"""Spares the comparisons of a large array that a joblib loop passes to many short calls.
 
-loky takes such an array to be constant during a loop. We still compare it with the copy that was sent, but spend at
-most a tenth of the time on that. In between, the same memory with the same sample counts as unchanged. The next
-comparison, at the latest at the end of the loop, shows whether that was true. An array that was seen to change is
-compared each time."""
+That is safe only if the script cannot change the array between two calls, so the loop's iterable must run none of its
+code. Then the same memory with the same sample counts as unchanged. Another thread or a property could still write to
+the array, which a comparison at the end of the loop reports."""
 
-import time
+import dis
+import types
 import weakref
 from typing import Any, Callable, Optional, Sequence
 
 from .notices import notify
 from .pickles import Part
 
-PATIENCE = 9  # times the duration of a comparison, until the next one
-UNUSED_S = 1  # after that time, for which an array may be used again before it is compared and released
 LEAST_BYTES = 4 << 20
+INERT = {type(iter(items)) for items in ([], (), range(0), set[int](), {}, {}.values(), {}.items())} | {list, tuple}
 Compare = Callable[[Any, Sequence[Part]], bool]
 Place = tuple[int, int]  # an address and a size
 
 
-class Entry:
-    """It keeps neither the array nor its blob alive, unless a comparison is due."""
-    __slots__ = 'owner', 'blob', 'until', 'unconfirmed'
-
-    def __init__(self, owner: Any, blob: Any, until: float) -> None:
-        self.owner, self.blob, self.until = weakref.ref(owner), weakref.ref(blob), until
-        self.unconfirmed: Optional[tuple[Any, Part]] = None  # the blob and the memory that counted as equal
+def is_inert(items: Any) -> bool:
+    """Return whether iterating runs no function of the script, as in `(delayed(f)(x, i) for i in range(n))`."""
+    if type(items) in (enumerate, zip):
+        return all(type(source) is int or is_inert(source) for source in items.__reduce__()[1])
+    if not isinstance(items, types.GeneratorType) or items.gi_code.co_name != '<genexpr>' or not items.gi_frame:
+        return type(items) in INERT
+    code = items.gi_code
+    steps = [step.opname[:4] for step in dis.get_instructions(code)
+             if step.opname.startswith(('FOR_ITER', 'CALL', 'BINARY')) and 'INTRINSIC' not in step.opname]
+    return steps == ['FOR_', 'CALL', 'CALL'] and 'delayed' in code.co_names + code.co_freevars and \
+        is_inert(items.gi_frame.f_locals.get('.0'))
 
 
 def locate(parts: Sequence[Part]) -> Optional[tuple[Place, Any]]:
@@ -42,49 +45,28 @@ def locate(parts: Sequence[Part]) -> Optional[tuple[Place, Any]]:
 
 
 class Trust:
+    """Lasts for one loop."""
+
     def __init__(self) -> None:
-        self.entries: dict[Place, Entry] = {}
-        self.has_warned = False
+        self.known: dict[Place, tuple[weakref.ref[Any], weakref.ref[Any]]] = {}  # the array, and its blob
+        self.assumed: dict[Place, tuple[Any, Sequence[Part]]] = {}  # a blob, and the memory that counted as equal
 
-    def note_change(self, place: Place) -> None:
-        entry = self.entries[place]
-        if entry.unconfirmed and not self.has_warned:
-            self.has_warned = True
-            notify(f'an array of {place[1] / 1e6:.0f} MB was changed during a joblib loop, and some calls may have got '
-                   'its earlier content, as with loky: pass a copy, or change it between two loops')
-        entry.until, entry.unconfirmed = -1, None
-
-    def find(self, place: Place, owner: Any) -> Optional[Entry]:
-        entry = self.entries.get(place)
-        return entry if entry and entry.owner() is owner else None
+    def add(self, blob: Any, parts: Sequence[Part]) -> None:
+        """These bytes were compared with the blob, or written to it."""
+        if found := locate(parts):
+            self.known[found[0]] = weakref.ref(found[1]), weakref.ref(blob)
 
     def has(self, blob: Any, parts: Sequence[Part], compare: Compare) -> bool:
         """Return whether a blob with the same sample counts as these bytes."""
-        began, found = time.monotonic(), locate(parts)
-        if found and (entry := self.find(*found)) and entry.blob() is blob and began < entry.until:
-            entry.unconfirmed = blob, parts[0]
+        if (found := locate(parts)) and (known := self.known.get(found[0])) and \
+                known[0]() is found[1] and known[1]() is blob:
+            self.assumed[found[0]] = blob, parts
             return True
         if is_equal := compare(blob, parts):
-            self.add(blob, parts, began)
+            self.add(blob, parts)
         return is_equal
 
-    def add(self, blob: Any, parts: Sequence[Part], began: float) -> None:
-        """Since `began`, these bytes were compared with the blob, or written to it."""
-        if not (found := locate(parts)):
-            return
-        if (entry := self.find(*found)) and entry.blob() is not blob:
-            self.note_change(found[0])
-        if not entry or entry.until >= 0:
-            now = time.monotonic()
-            self.entries[found[0]] = Entry(found[1], blob, now + PATIENCE * (now - began))
-
-    def confirm(self, compare: Compare, is_over: bool = False) -> None:
-        """Compare the arrays that were not used again in time. At the end of the loop, forget all."""
-        now = time.monotonic()
-        for place, entry in list(self.entries.items()):
-            if entry.unconfirmed and (is_over or now > entry.until + UNUSED_S):
-                if not compare(entry.unconfirmed[0], entry.unconfirmed[1:]):
-                    self.note_change(place)
-                entry.unconfirmed = None
-            if is_over or entry.owner() is None:
-                del self.entries[place]
+    def confirm(self, compare: Compare) -> None:
+        if not all(compare(blob, parts) for blob, parts in self.assumed.values()):
+            notify('a large array was changed during a joblib loop, and some calls may have got its earlier content, '
+                   'as with loky: pass a copy, or change it between two loops')

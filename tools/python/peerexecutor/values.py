@@ -199,20 +199,24 @@ class Values:
                         self.adopt(handle.value, True)
                     self.cut(handle)
         inputs = value.lineage.inputs
-        value.weight = LINEAGE_BYTES + len(call.pickle) + sum(one.weight for one in inputs if not one.lineage) + \
+        value.weight = LINEAGE_BYTES + len(call.pickle) + call.n_copied + \
+            sum(one.weight for one in inputs if not one.lineage) + \
             max([one.weight for one in inputs if one.lineage], default=0)
 
     def keep(self, value: Value, call: 'Call', runner: Runner, answer: Answer) -> None:
         """The result is in a store. A copy replaces its lineage if that costs more than two copies, or if the call
-        cannot be repeated because it has appended to a file."""
+        cannot be repeated because it has appended to a file. So it does for a task tree of the script whose files are
+        not known, as when a subtask has run on this host."""
         value.reference, value.is_relayed, value.digest = answer.reference, False, b''
         self.add_place(value, runner, answer.worker)
         self.trace_back(value, call, answer)
         self.large.add(value)
         handle = value.handle()
         self.release(value)
-        has_appended = value.lineage and value.lineage.appended
-        if handle and (has_appended or value.weight > 2 * size_of(value.reference) and not call.is_wanted):
+        assert value.lineage
+        is_final = value.lineage.appended or value.lineage.is_unknown_tree and not (call.is_subtask or value.is_local)
+        if handle and (is_final or value.weight > 2 * size_of(value.reference) and not call.is_wanted):
+            call.is_wanted |= bool(is_final)  # so its future finishes only with the copy
             value.await_(functools.partial(self.cut, handle))
             return self.fetch(value)
         self.wake(value)
@@ -320,6 +324,8 @@ class Values:
         if not value.lineage or value.checksum in (None, checksum):
             return None
         if why := value.lineage.reject_difference(value, self.spool.path, answer.accesses):
+            if value.lineage.is_unknown_tree and value.lineage.call.is_subtask and not value.is_used():
+                return InputLost(f'the result of a subtask was lost on {value.host}')  # so its parent starts again
             return value.lineage.fail(value.host, why)
         value.epoch = self.epoch = self.epoch + 1
         value.checksum, value.label = checksum, value.lineage.describe()

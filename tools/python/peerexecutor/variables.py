@@ -13,7 +13,6 @@ import threading
 import types
 from typing import Any, Callable, Iterable, NamedTuple, Optional, Union
 
-from . import memmaps
 from .interpreter import SENT, SETTINGS, read_settings
 from .outlines import Outline, content_of, find_singleton, is_holder
 from .paths import FUNCTION
@@ -82,10 +81,11 @@ class Variables:
     """The executor's lock protects this object, except in meet (), and in a fix () before the first call."""
 
     def __init__(self, inherit: Union[bool, list[str], None], guarded: Optional[frozenset[str]],
-                 send: Callable[[Pickled, Any, bool], Optional[Shared[Any]]]) -> None:
-        """`guarded` is as for Main. `send` exports the paths in a value, and writes its file if that is needed."""
+                 send: Callable[[Pickled, Any, bool], Optional[Shared[Any]]], reduce: Callable[[Any], Any]) -> None:
+        """`guarded` and `reduce` are as for Main. `send` exports the paths in a value, and writes its file if that is
+        needed."""
         self.inherit, self.runs_main, self.send = inherit, guarded is not None, send
-        self.names = Referring(guarded, memmaps.reduce_input, self.meet)
+        self.names = Referring(guarded, reduce, self.meet)
         self.met: dict[int, Any] = {}
         self.unread: list[Any] = []  # functions and classes in the pickles of calls
         self.reads = Reads()

@@ -20,7 +20,7 @@ from .hosts import WRITES, find_suspicion
 from .importer import SentFinder, SentFirst, SentLoader, sent
 from .inheritance import Inheritance
 from .logs import Loggers
-from .messages import NO_VALUE, PASSED, AnswerDetails, Input, Status
+from .messages import NO_VALUE, PASSED, PRESERVED_WRITABLE, READ_ONLY, AnswerDetails, Input, Status
 from .paths import PathFinder
 from .pickles import Pickled, checksum_of, dumps, loads, pickling
 from .server import PASSED_ON, Frame, Reply, Request, Server
@@ -148,7 +148,9 @@ class Worker(Server):
 
     def initialize(self) -> None:
         if self.script.initializer:
+            memmaps.writable = PRESERVED_WRITABLE  # since no retry could give the worker a copy later
             initializer, arguments = load_copy(self.script.initializer)
+            memmaps.writable = READ_ONLY
             self.initializer_module = getattr(getattr(initializer, 'func', initializer), '__module__', '')
             with self.inheritance.initialize(), self.forwarder.initialize():
                 self.is_preparing = False
@@ -282,9 +284,9 @@ class Worker(Server):
                 pickling.load = lambda index: self.load(inputs[index])
                 pickling.view = lambda index: store.view(inputs[index])
             self.is_preparing = True
-            memmaps.copies, n_loaded = request.details.copies, memmaps.n_loaded
+            memmaps.writable, n_loaded = request.details.writable, memmaps.n_loaded
             function, arguments, keywords = frame.call = loads(request.call)
-            self.is_preparing, memmaps.copies, has_mapped = False, False, n_loaded != memmaps.n_loaded
+            self.is_preparing, memmaps.writable, has_mapped = False, READ_ONLY, n_loaded != memmaps.n_loaded
             if self.has_imported:
                 self.settle()
             held = [function(*arguments, **keywords)]
