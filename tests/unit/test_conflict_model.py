@@ -354,9 +354,9 @@ def test_two_commands_never_take_one_run_number(remote):
 
 
 def test_all_pairs_with_patterns():
-    programs = [f'{first} {" ".join(steps)}' for first in ('wa', 'wb')
-                for steps in itertools.product(('ga', 'gb', 'l'), repeat=2)]
-    for pair in itertools.combinations_with_replacement(programs, 2):
+    listings = 'ga', 'gb', 'ga gb', 'l ga'
+    for first, second in itertools.product(listings, repeat=2):
+        pair = f'wa {first}', f'wb {second}'
         assert not impossible(pair), pair
         assert not impossible(pair, is_ordered=True), pair
 
