@@ -21,11 +21,11 @@ ADVICE = 'submit the call again if that is safe; to prevent this, read such resu
 
 
 class Lineage:
-    __slots__ = 'call', 'inputs', 'accesses', 'appended', 'is_unknown_tree', 'finished_ns'
+    __slots__ = 'call', 'inputs', 'accesses', 'appended', 'is_unknown_tree', 'is_first', 'finished_ns'
 
     def __init__(self, call: 'Call', accesses: Accesses, spool: str) -> None:
         self.call, self.inputs = call.copy(), [handle.value for handle in call.arguments]
-        self.accesses = accesses
+        self.accesses, self.is_first = accesses, not call.first_number
         self.appended = call.children.footprint.appended if call.children else accesses.find_appended(spool)
         # A tree that has passed data through files has changed its own inputs, and so would a second run.
         if call.children and (accesses.find_changed(spool) or
@@ -47,7 +47,7 @@ class Lineage:
         """The second result differs from the first. Return why it is rejected; empty = it is not."""
         if value.is_used():
             return 'the new result differs from the lost one, which was already used'
-        if self.is_unknown_tree and not self.call.is_subtask:  # its future still waits for the copy
+        if self.is_unknown_tree and self.is_first and not self.call.is_subtask:  # its future still waits for the copy
             return ''
         if not self.accesses.is_observed:
             return 'the new result differs from the lost one, and the files that the call has read are not known'

@@ -239,10 +239,10 @@ def load_shared_memmap(name: str) -> Any:
     if (whole := opened.get(name)) is None:
         try:
             with open_file(name) as file:
-                whole = opened[name] = numpy.memmap(file, 'u1', 'r')
+                opened[name] = whole = numpy.memmap(file, 'u1', 'r')
         except OSError as error:
             raise UnmappedError(f'the call cannot read the copy of a memmap: {error}') from None
-        copy_names[whole.base] = name
+        copy_names[getattr(whole, 'base')] = name
     return whole
 
 
