@@ -12,7 +12,7 @@
 
 namespace px::detail
 {
-/* Its address identifies a type. */
+/* A variable whose address identifies a type. */
 template <class T> inline char type_tag;
 
 struct moves {

@@ -4,9 +4,9 @@
  * items may change or free them. If the objects then still have the same blocks, the changed bytes are the result.
  *
  * Otherwise the objects are serialized, and the submitter unpacks them over its own. That is rehearsed here, in the
- * restored snapshot, and the outcome is compared with what the items have made. If a value that was in old memory is now
- * at another address, px_loop.unpack_moved is rehearsed instead. The chunk stops if that does not help, or if a member
- * that is not serialized differs. */
+ * restored snapshot, and the outcome is compared with what the items have made. If a value that was in old memory is
+ * now at another address, px_loop.unpack_moved is rehearsed instead. The chunk stops if that does not help, or if a
+ * member that is not serialized differs. */
 #include "snapshot/sandbox/state.h"
 
 #include <string.h>
