@@ -48,7 +48,7 @@ enum {
 };
 #define TRIM_NS UINT64_C (200000000) /* between two trims of a stack that runs no subtasks */
 
-static _Thread_local pxi_thread *self;
+static _Thread_local __attribute__ ((tls_model ("initial-exec"))) pxi_thread *self;
 
 /* Return the calling thread, NULL = none of a pool. Never inlined: a fiber may continue on another thread, so the
  * compiler must not keep the address of `self`. */

@@ -119,7 +119,7 @@ void pxi_context_thread (pxi_context *context)
 
 #ifdef WITH_ASAN
 /* Where the last switch on this thread came from: its bounds are learned on arrival. */
-static _Thread_local pxi_context *came_from;
+static _Thread_local __attribute__ ((tls_model ("initial-exec"))) pxi_context *came_from;
 #endif
 
 static void arrived (void *fake)

@@ -245,6 +245,15 @@ def library_leaves_its_host_alone(project):
                 yield '%s/%s calls %s' % (layer, member[:-2], plain(name))
 
 
+def static_thread_locals_have_one_model(project):
+    """If gcc -O0 chooses the model of one of them, gold gives the others wrong addresses."""
+    for layer in 'base', 'net', 'module', 'store', 'exec', 'agent', 'snapshot', 'api':
+        for path in sorted((project.source / 'src' / layer).glob('*.c')):
+            for number, line in enumerate(read(path).splitlines(), 1):
+                if 'static _Thread_local' in line and '"initial-exec"' not in line:
+                    yield '%s needs the TLS model initial-exec' % project.where(path, number)
+
+
 def library_has_no_mutable_globals(project):
     for layer in LIBRARY:
         archive = project.archive(layer)
@@ -464,6 +473,7 @@ CHECKS = [
     lines_fit_and_nothing_is_left_to_do, comments_begin_with_a_noun_or_a_verb, files_open_with_what_they_decide,
     the_wall_clock_decides_nothing, tools_stay_in_the_locale_of_c, files_are_locked_by_one_function,
     core_needs_only_memory_and_computing, library_leaves_its_host_alone,
+    static_thread_locals_have_one_model,
     library_has_no_mutable_globals, library_shows_what_px_api_marks,
     internal_functions_have_the_prefix, peerd_has_no_second_library, the_module_of_loops_loads_with_glibc_2_28,
 ]
