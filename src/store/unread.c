@@ -1,3 +1,4 @@
+/* A table lists what the readers take, and each line is compared with it. Both split lines with base/text.h. */
 #include "store/unread.h"
 
 #include <stdint.h>
