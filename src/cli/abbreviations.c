@@ -113,8 +113,12 @@ static const released releases[] = {
     {"peer-bench cluster", " sshlogin sshloginfile launcher time-limit "},
     {"peer-bench program", " sshlogin sshloginfile launcher hosts prepare show-output "},
     {0},
-    /* 0.6.0: the form for tasks has had these for longer */
-    {"peer-run --", " branch-number profile no-profile "},
+    /* 0.6.0 */
+    {"peer-run", " no-learn "},
+    {"peer-run --",
+     " branch-number profile no-profile tune "}, /* the form for tasks has had three of these for longer */
+    {"peer-tune", " learned forget "},
+    {0},
 };
 
 /* Return the number of the release in which an option came, from 0. Options of no release have the highest one. A row

@@ -560,6 +560,8 @@ test('compat-keys', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('network/keys.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_run, peer_top, px_exec, example_modules['bogosity']])
 
+test('compat-stored', pytest, args: files('../compat/test_stored.py'), protocol: 'tap', suite: 'compat', timeout: 300,
+  depends: [cluster_fixture_needs, cluster_work, peer_cache, peer_tune, example_modules['bogosity']])
 test('compat-samples', python, protocol: 'tap', suite: 'compat', timeout: 120,
   args: [files('../compat/samples.py'), meson.project_build_root()],
   depends: [cluster_work, peerd, peer_run, peer_top, px_command, px_exec])

@@ -20,7 +20,8 @@ import releases  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
 TODAY, RELEASED = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve()
-LINES = {'0.3.0': 'command_lines.txt', '0.4.0': 'command_lines-0.4.0.txt', '0.5.0': 'command_lines-0.5.0.txt'}
+LINES = {'0.3.0': 'command_lines.txt', '0.4.0': 'command_lines-0.4.0.txt', '0.5.0': 'command_lines-0.5.0.txt',
+         '0.6.0': 'command_lines-0.6.0.txt'}
 
 
 def sessions(versions):

@@ -1,10 +1,10 @@
 """A program that was written for a release finds all of it in today's headers.
 
-    headers.py SOURCE_ROOT [LIBRARY RELEASED]      writes TAP
+    headers.py SOURCE_ROOT BUILD_DIRECTORY [RELEASED]      writes TAP
 
 Its sources compile. Each struct has its fields where they were, each constant its value, each initialiser its
-contents: both sets of headers are asked by a program that is made from their text. With today's library and the builds
-of releases that released.sh has made in RELEASED, abidiff compares the functions."""
+contents: both sets of headers are asked by a program that is made from their text. With the builds of
+releases that released.sh has made in RELEASED, abidiff compares the functions."""
 
 import pathlib
 import re
@@ -14,14 +14,14 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import releases  # noqa: E402
 from grown.grow import GROWING  # noqa: E402
-from harness import Tap, installed, run  # noqa: E402
+from harness import Tap, installed, released_headers, run, skip  # noqa: E402
 
-ROOT = pathlib.Path(sys.argv[1]).resolve()
+ROOT, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
 HERE = ROOT / 'tests/compat/released'
 TODAY = ROOT / 'include'
-RELEASES = sorted(HERE.glob('[0-9]*'))  # each with its headers
+RELEASES = [released_headers(BUILD, version) for version in releases.VERSIONS]
 INCLUDES = '#include <peerexec/peerexec.h>\n#include <peerexec/executor.h>\n'
-CPP17 = 'mergesort', 'wordcount', 'loops-0.5.0'
+CPP17 = 'mergesort', 'wordcount', 'loops-0.5.0', 'loops-0.6.0'
 
 # A struct's initialiser, by the type's name or a name of its own.
 INITIALISERS = {'PX_BEGIN': 'px_arg', 'PX_COUNT': 'px_arg', 'PX_BIND_NONE': 'px_bind'}
@@ -200,18 +200,20 @@ def functions(today, builds, scratch):
     for build in releases.built(builds) if installed('abidiff') else ():
         version = build.parent.name
         done = run('abidiff', '--exported-interfaces-only', '--no-added-syms', '--suppressions', suppressions,
-                   '--headers-dir1', HERE / version, '--headers-dir2', TODAY, build / 'src/libpeerexec.so', today,
-                   timeout_s=300)
+                   '--headers-dir1', released_headers(BUILD, version), '--headers-dir2', TODAY,
+                   build / 'src/libpeerexec.so', today, timeout_s=300)
         yield done.returncode == 0, f'abidiff finds every function of {version}', done.stdout + done.stderr
 
 
 def main():
+    if not all(RELEASES):
+        skip('needs the git history')
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         tap.run(*(compare(release, scratch) for release in RELEASES), compile_sources())
-        if sys.argv[2:]:
-            tap.run(functions(*map(pathlib.Path, sys.argv[2:]), scratch))
+        if sys.argv[3:]:
+            tap.run(functions(BUILD / 'src/libpeerexec.so', pathlib.Path(sys.argv[3]), scratch))
     return tap.end()
 
 

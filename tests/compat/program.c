@@ -758,6 +758,64 @@ static void look_at_0_5_0 (px_peer *peer)
 }
 #endif
 
+/* ---- what release 0.6.0 added ----------------------------------------------------------------- */
+
+#ifdef PX_WRITES_ANYWHERE
+PX_TYPED_TASK (estimated, uint64_t, uint64_t)
+
+static px_err estimated (px_task *task, const uint64_t *first, uint64_t *sum)
+{
+    const px_resources each = {.cpus = 1, .memory = 2 * PX_MIB};
+    uint64_t inputs[] = {*first, *first + 1}, results[2];
+    PX_TRY (px_task_expect (task, &each, 1));
+    PX_TRY (PX_MAP (task, leaves, inputs, 2, results));
+    *sum = results[0] + results[1];
+    return PX_OK;
+}
+
+static void look_at_owned_answers (const char *join)
+{
+    const char *joins[] = {join, NULL};
+    px_peer_options options = PX_PEER_OPTIONS_INIT;
+    px_job_options asking = PX_JOB_OPTIONS_INIT;
+    px_question *question = NULL;
+    px_peer *peer = NULL;
+    px_job *job = NULL;
+    px_outcome outcome;
+    options.join = joins;
+    options.module = &px_module_v1;
+    options.detect_ns = 30 * SECOND;
+    options.join_timeout_ns = 60 * SECOND;
+    options.no_learning = 1;
+    asking.question_context = &asking;
+    check (px_peer_open (&options, &peer, NULL) == PX_OK, "the new options of a peer");
+    check (px_job_submit (peer, "program.publish_answer", "?", 1, &asking, &job) == PX_OK &&
+               px_peer_question (peer, px_deadline_ns (60 * SECOND), &question) == PX_OK &&
+               px_question_answer_owned (&question, strdup ("yes"), 3) == PX_OK &&
+               px_job_wait (job, px_deadline_ns (60 * SECOND), &outcome) == PX_OK &&
+               outcome.code == PX_OK && memcmp (outcome.bytes, "yes", 3) == 0,
+           "px_question_answer_owned ()");
+    px_job_free (&job);
+    px_peer_close (&peer, 0);
+}
+
+static void look_at_0_6_0 (px_peer *peer)
+{
+    px_peer_other other;
+    uint64_t sum = 0;
+    check (PX_RUN (peer, estimated, 2, &sum) == PX_OK && sum == 4 + 8, "px_task_expect ()");
+    check (px_peer_others (peer, &other, 1) && other.detect_ns == 5 * SECOND / 2,
+           "the detection time of another peer");
+    check (px_scratch_library ("libabsent") == PX_EINVAL, "px_scratch_library ()");
+    look_at_owned_answers (px_peer_address (peer));
+}
+#else
+static void look_at_0_6_0 (px_peer *peer)
+{
+    (void)peer;
+}
+#endif
+
 int main (void)
 {
     static const char *const names[OTHERS + 1] = {"other0", "other1", "other2", "other3"};
@@ -778,6 +836,7 @@ int main (void)
     look_at_0_3_0 (peer);
     look_at_0_4_0 (peer);
     look_at_0_5_0 (peer);
+    look_at_0_6_0 (peer);
     for (int i = 0; i <= OTHERS; i++)
         px_peer_close (&others[i], 0);
     px_peer_close (&peer, 0);

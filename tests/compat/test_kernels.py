@@ -1,5 +1,5 @@
 """Kernel launches beside releases. Peers before 0.5.0 never get a chunk, even if they have a device and take programs.
-Later ones run the launches of a program that was written for 0.5.0."""
+Later ones run the launches of programs that were written for them."""
 
 import pytest
 
@@ -30,13 +30,17 @@ def test_a_launch_passes_over_released_peers(build, build_of, scratch, version):
         assert 'message refused' not in old.log.read_text()
 
 
-@pytest.mark.parametrize('submitter, worker', releases.pairs('0.5.0'))
-def test_a_released_program_launches_kernels(build, build_of, scratch, submitter, worker):
+@pytest.mark.parametrize('program, submitter, worker', [
+    (name, *pair) for name, version in [('heat', '0.5.0'), ('heat-0.6.0', '0.6.0')] for pair in releases.pairs(version)
+])
+def test_a_released_program_launches_kernels(build, build_of, scratch, program, submitter, worker):
     """The submitter has no device, so the result proves that the worker has run the kernel."""
+    if not harness.released_headers(build, '0.5.0'):
+        pytest.skip('needs the git history')
     library, tools, environment = build_of(submitter) / 'src', build_of(worker), opencl.environment(build, 'pocl')
     with harness.Peerd(tools, scratch, 'worker', '--cluster', 'none', '--devices', '0', modules=(),
                        env=environment) as peer:
-        done = heat(build / 'tests/compat/heat', peer, dict(environment, LD_LIBRARY_PATH=str(library)))
+        done = heat(build / 'tests/compat' / program, peer, dict(environment, LD_LIBRARY_PATH=str(library)))
     assert done.stdout == HEAT, done.stderr
 
 

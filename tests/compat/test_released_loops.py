@@ -1,9 +1,10 @@
-"""Loops in C, C++ and Fortran that were compiled with the headers of release 0.5.0 run with today's library, and
-between a submitter and a worker of different versions."""
+"""Loops in C, C++ and Fortran that were compiled with the headers of a release run with today's library, and between
+a submitter and a worker of different versions."""
 
 import contextlib
 import pathlib
 import platform
+import re
 import shutil
 
 import pytest
@@ -11,31 +12,37 @@ import pytest
 import harness
 import releases
 
-KEPT = pathlib.Path(__file__).resolve().parent / 'released'
-MODULES = {'released': KEPT / '0.5.0/peerexec/peerexec.f90', 'today': KEPT.parents[2] / 'include/peerexec/peerexec.f90'}
-OUTPUTS = {'c': 'total 7576\n', 'cpp': 'three!! 640\n144 8 27\n', 'fortran': 'mean potential: 3348.971\n'}
+EXAMPLES = pathlib.Path(__file__).resolve().parent / 'released/examples'
+TODAY = pathlib.Path(__file__).resolve().parents[2] / 'include'
+# For each source: the release whose headers it is compiled with, and its output with that release.
+PROGRAMS = {'loops-0.5.0.c': ('0.5.0', 'total 7576\n'), 'loops-0.5.0.cpp': ('0.5.0', 'three!! 640\n144 8 27\n'),
+            'potential.f90': ('0.5.0', 'mean potential: 3348.971\n'),
+            'loops-0.6.0.c': ('0.6.0', '529 0 300 24 4324\n'), 'loops-0.6.0.cpp': ('0.6.0', '23 276 7 1\n'),
+            'loops-0.6.0.f90': ('0.6.0', '576 1\n')}
 
 
-def compile_fortran(build, module, directory):
+def compile_fortran(build, include, source, directory):
     if not shutil.which('gfortran'):
         pytest.skip('gfortran is not installed')
-    harness.run('gfortran', '-O1', MODULES[module], KEPT / 'examples/potential.f90', f'-L{build}/src', '-lpeerexec',
-                f'-Wl,--enable-new-dtags,-rpath,{build}/src', '-o', 'potential', cwd=directory, timeout_s=240,
-                check=True)
-    return directory / 'potential'
+    harness.run('gfortran', '-O1', include / 'peerexec/peerexec.f90', EXAMPLES / source, f'-L{build}/src', '-lpeerexec',
+                f'-Wl,--enable-new-dtags,-rpath,{build}/src', '-o', 'program', cwd=directory, timeout_s=240, check=True)
+    return directory / 'program'
 
 
-@pytest.fixture(scope='module', params=OUTPUTS)
+@pytest.fixture(scope='module')
 def program(request, build, tmp_path_factory):
-    """A program, and the output that it has with release 0.5.0."""
-    if request.param == 'fortran':
-        return compile_fortran(build, 'released', tmp_path_factory.mktemp('fortran')), OUTPUTS['fortran']
-    path = build / f'tests/compat/loops-{request.param}'
-    if request.param == 'cpp' and not shutil.which('c++'):
+    """A program of PROGRAMS, and its output."""
+    source = request.param
+    version, output = PROGRAMS[source]
+    include = harness.released_headers(build, version) or pytest.skip('needs the git history')
+    if source.endswith('.f90'):
+        return compile_fortran(build, include, source, tmp_path_factory.mktemp('fortran')), output
+    if source.endswith('.cpp') and not shutil.which('c++'):
         pytest.skip('c++ is not installed')
-    return path, OUTPUTS[request.param]
+    return build / 'tests/compat' / re.sub(r'\W', '_', source), output
 
 
+@pytest.mark.parametrize('program', PROGRAMS, indirect=True)
 def test_loops_run_on_threads(program):
     path, output = program
     done = harness.run(path, '--px-cluster', 'none', '--px-slots', 2, '--px-no-snapshot', '--px-job-name', 'loops',
@@ -43,13 +50,16 @@ def test_loops_run_on_threads(program):
     assert (done.returncode, done.stdout) == (0, output), done.stderr
 
 
-def test_fortran_source_compiles_with_the_module_of_today(build, scratch):
-    done = harness.run(compile_fortran(build, 'today', scratch), '--px-cluster', 'none')
-    assert (done.returncode, done.stdout) == (0, OUTPUTS['fortran']), done.stderr
+@pytest.mark.parametrize('source', [source for source in PROGRAMS if source.endswith('.f90')])
+def test_fortran_source_compiles_with_the_module_of_today(build, scratch, source):
+    done = harness.run(compile_fortran(build, TODAY, source, scratch), '--px-cluster', 'none')
+    assert (done.returncode, done.stdout) == (0, PROGRAMS[source][1]), done.stderr
 
 
 @pytest.mark.skipif(platform.machine() != 'x86_64', reason='snapshots need x86-64')
-@pytest.mark.parametrize('submitter, worker', releases.pairs('0.5.0'))
+@pytest.mark.parametrize('program, submitter, worker', [
+    (source, *pair) for source, (version, _) in PROGRAMS.items() for pair in releases.pairs(version)
+], indirect=['program'], scope='module')
 def test_loops_run_on_a_worker(build, build_of, scratch, program, submitter, worker):
     path, output = program
     library = build_of(submitter) / 'src'
@@ -65,9 +75,10 @@ def test_loops_run_on_a_worker(build, build_of, scratch, program, submitter, wor
 
 @pytest.mark.skipif(platform.machine() != 'x86_64', reason='snapshots need x86-64')
 @pytest.mark.parametrize('has_new_worker', [False, True], ids=['alone', 'beside-today'])
-def test_nested_loops_run_on_a_released_worker(build, build_of, scratch, has_new_worker):
+@pytest.mark.parametrize('version', releases.since('0.5.0'))
+def test_nested_loops_run_on_a_released_worker(build, build_of, scratch, version, has_new_worker):
     """The program checks its results, and prints first how many outer items were remote."""
-    with harness.workers(build_of('0.5.0'), scratch, [None], slots=4) as (peer,), contextlib.ExitStack() as stack:
+    with harness.workers(build_of(version), scratch, [None], slots=4) as (peer,), contextlib.ExitStack() as stack:
         if has_new_worker:
             stack.enter_context(harness.Peerd(build, scratch, 'today', '--cluster', 'none', '--join', peer.address,
                                               modules=(), env=harness.without_programs(scratch)))

@@ -1,5 +1,5 @@
-"""Drivers, peer-sh and Python scripts of release 0.5.0 work between a submitter and a worker of different versions, and
-these versions can share a cache directory."""
+"""Drivers, peer-sh and Python scripts of release 0.5.0 and later work between a submitter and a worker of different
+versions, and these versions can share a cache directory."""
 
 import concurrent.futures
 import importlib.util
@@ -19,9 +19,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 PAIRS = releases.pairs('0.5.0')
 
 
-def output_of(command):
-    """Return what the command line prints with release 0.5.0."""
-    text = (HERE / 'released/command_lines-0.5.0.txt').read_text()
+def output_of(command, version='0.5.0'):
+    """Return what the command line prints with a release."""
+    text = (HERE / f'released/command_lines-{version}.txt').read_text()
     return text.split(f'$ {command}\n')[1].split('\n\n')[0].rstrip('\n') + '\n'
 
 
@@ -70,6 +70,12 @@ def test_peer_sh_uses_a_worker(remotely, scratch, lan):
 def test_a_python_script_uses_a_worker(remotely):
     done = remotely([sys.executable, 'graphs.py'])
     assert (done.returncode, done.stdout) == (0, output_of('python3 graphs.py')), done.stderr
+
+
+@pytest.mark.parametrize('remotely', [pair for pair in PAIRS if pair[0] != '0.5.0'], ids='-'.join, indirect=True)
+def test_a_worker_gets_inherited_variables(remotely):
+    done = remotely([sys.executable, 'inherits.py'])
+    assert (done.returncode, done.stdout) == (0, output_of('python3 inherits.py', '0.6.0')), done.stderr
 
 
 @pytest.mark.skipif(not importlib.util.find_spec('dask'), reason='dask is not installed')

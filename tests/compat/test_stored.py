@@ -1,7 +1,9 @@
-"""Files that release 0.5.0 has written still work. The samples are in stored/, so these tests need no build of it."""
+"""Files that releases 0.5.0 and 0.6.0 have written still work. The samples are in stored/, so these tests need no build
+of a release."""
 
 import json
 import pathlib
+import re
 import shutil
 import time
 
@@ -146,3 +148,59 @@ def test_learned_measurements_of_version_1_are_read(build, scratch, front, line_
 def test_other_files_of_measurements_are_refused_with_the_line(build, scratch, old, new, why):
     done = show_learned(build, scratch, (STORED / 'learned-1').read_bytes().replace(old, new))
     assert done.returncode == 2 and why in done.stderr and '--forget study-0badcafe' in done.stderr
+
+
+# ---- written by release 0.6.0
+
+def install_profile(cluster, name, point):
+    """Give the user a sample profile, in which she has set one number to 0."""
+    sample, = (STORED / 'profiles-1').glob(f'{name}-*')
+    text, n = re.subn(rf'(name = "{point}"\n +number = )65535', r'\g<1>0', sample.read_text())
+    assert n == 1
+    directory = '/home/alice/.local/share/peerexec/profiles'
+    assert cluster.run('mkdir', '-p', directory).code == 0
+    (cluster.near.root / directory[1:] / sample.name).write_text(text)
+
+
+def test_the_profile_of_a_command_line_applies(cluster):
+    install_profile(cluster, 'sleep', 'sleep-d0f0ab16')
+    done = cluster.run('peer-run', '--local', 2, '-j', 1, '--joblog', 'log', '--', 'sleep 0.2; echo {}', ':::', *'abcd')
+    hosts = {line.split('\t')[1] for line in (cluster.project / 'log').read_text().splitlines()[1:]}
+    assert hosts == {':'} and "the branch number of 'sleep-d0f0ab16' to 0" in done.errors, done.errors
+
+
+def test_the_profile_of_a_python_script_applies(cluster):
+    """A script is identified by its path, which was the same when the sample was tuned."""
+    install_profile(cluster, 'study', 'where')
+    cluster.put('study.py', (STORED.parent / 'released/user/study.py').read_text())
+    done = cluster.run('python3', 'study.py', '--local', 2, '-j', 1)
+    assert done.output == '1\n' and "the branch number of 'where' to 0" in done.errors, done.errors
+
+
+@pytest.mark.parametrize('number', [0, 65535])
+def test_the_limit_on_all_loops_of_a_profile_applies(build, scratch, number):
+    sample, = (STORED / 'profiles-1').glob('bogosity.tree-*')
+    (scratch / sample.name).write_text(sample.read_text().replace('number = 65535', f'number = {number}'))
+    done = harness.run(build / 'tools/peer-run', '--local', 2, '--want', 2, '--slots', 1, '--profile', scratch,
+                       '--json', scratch / 'summary', build / 'examples/bogosity.so', 'tree',
+                       '--width 4 --depth 2 --sleep 50')
+    assert done.returncode == 0 and 'ignored' not in done.stderr, done.stderr
+    assert bool(json.loads((scratch / 'summary').read_text())['stats']['probes_sent']) == bool(number)
+
+
+@pytest.mark.parametrize('taken, output', [([], 'then 1\n'), (['run1'], 'now 2\n')], ids=['unchanged', 'taken'])
+def test_a_detached_command_that_has_listed_a_directory_is_validated(build, scratch, taken, output):
+    """The command has taken the next run number, created the file `lock`, and rewritten `a.txt`. A task returns its
+    result here. After a conflict, --attach runs it again, and so with another value of WHEN."""
+    project, module = scratch / 'project', build / 'tests/cluster/work.so'
+    for path in project, *(project / name for name in taken):
+        path.mkdir()
+    where = {'cwd': project, 'env': dict(harness.without_programs(scratch), WHEN='now')}
+    with harness.Peerd(build, scratch, 'keeper', modules=(module,)) as peer, \
+            (STORED / 'detached-listing-2').open() as result:
+        command = build / 'tools/peer-run', '--join', peer.address
+        job = harness.run(*command, '--detach', module, 'echo', '-', stdin=result, **where)
+        done = harness.run(*command, '--attach', job.stdout.strip(), **where)
+    assert (done.returncode, done.stdout) == (0, output), done.stderr
+    assert {path.name for path in project.iterdir()} == {'a.txt', 'lock', 'run1', f'run{output.split()[1]}'}
+    assert (project / 'a.txt').read_text() == output.split()[0] + '\n'

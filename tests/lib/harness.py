@@ -178,6 +178,12 @@ def installed(program):
     return program not in MISSING
 
 
+def released_headers(build, version):
+    """Return the directory with the headers of a release; None if the build was configured without the git history."""
+    path = pathlib.Path(build) / 'tests/compat/headers' / version
+    return path if (path / 'built').exists() else None
+
+
 def skip(why):
     print(f'1..0 # SKIP {why}')
     sys.exit(0)

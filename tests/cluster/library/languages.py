@@ -10,11 +10,11 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import Tap, installed, run  # noqa: E402
+from harness import Tap, installed, released_headers, run  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:])
 HERE = SOURCE / 'tests/cluster/programs'
-RELEASED = SOURCE / 'tests/compat/released/0.1.0'
+RELEASED = released_headers(BUILD, '0.1.0')
 EXAMPLE = SOURCE / 'examples/collatz.cpp'
 LIBRARY = [f'-L{BUILD / "src"}', '-lpeerexec', f'-Wl,-rpath,{BUILD / "src"}']
 C = {'gcc': 'gcc', 'clang': 'clang'}
@@ -60,6 +60,9 @@ def exceptions_are_the_tasks(scratch):
             yield ends_well(path, 'here', '--px-slots', 1, what=f'what a plain call throws is its failure: {made}')
             yield ends_well(path, 'here', '--px-slots', 4, what=f'and in other threads: {made}')
             yield ends_well(path, 'elsewhere', '--px-slots', 1, '--px-local', 2, what=f'and on other peers: {made}')
+    if not RELEASED:
+        yield True, 'headers of release 0.1.0 # SKIP needs the git history'
+        return
     check, path = program(scratch, HERE / 'throws.cpp', 'g++', '-O2', '-w', include=RELEASED)
     yield check
     yield ends_well(path, 'moves', '--px-slots', 4, what='a task finds its exceptions again: headers of release 0.1.0')

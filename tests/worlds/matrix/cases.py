@@ -12,7 +12,7 @@ INTERFACES = {
     'make': {'memory', 'peer-sh'},  # the latter in place of peer-cc
     'detached': {'cpus', 'memory', 'priority'},
 }
-RELEASES = '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0'
+RELEASES = '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'
 ACCIDENTS = 'calm', 'full-submitter', 'full-worker', 'ctrl-c', 'killed', 'partition'
 # Features that are drawn independently of each other, with their probabilities.
 HOSTS = {'ssh': 0.25, 'no-fuse': 0.3, 'shared-home': 0.25, 'delays': 0.4}
@@ -49,6 +49,10 @@ PINNED = [
     'python+0.5.0+not-here+priority',
     'c+0.5.0+cpus',
     'detached+0.5.0',
+    'commands+0.6.0+not-here+settings',
+    'python+0.6.0+not-here+priority',
+    'c+0.6.0+cpus',
+    'detached+0.6.0',
     'make+peer-sh+partition+team+rerun',
     'make+peer-sh+ctrl-c+settings+outside',
     'make+peer-sh+full-submitter+second-user',
