@@ -2,7 +2,8 @@
 # Builds peerexec and runs its tests:
 #
 #     sh tools/check.sh                  the quick check: the tests of tests/quick.txt, a sample of each part
-#     sh tools/check.sh gate lint        what CI adds to the quick check: the tests of tests/gate.txt, and the linters
+#     sh tools/check.sh gate lint        what CI adds to the quick check: the tests of tests/gate.txt, the syntax
+#                                        of all sources with the headers of glibc 2.28, and the linters
 #     sh tools/check.sh all              every stage below, and so every test except those of "machines"
 #     sh tools/check.sh resume           the stages below that have not passed since the last "all" began
 #     sh tools/check.sh STAGE...
@@ -13,7 +14,8 @@
 #     gcc      unit, trace, simulator, allocation, conformance and stress tests, built with gcc
 #     cluster  real peers in network namespaces; jobs, commands and networks generated from seeds
 #     install  install, move the installation, build and run C and C++ programs against it through pkg-config
-#     packages build and lint the Debian packages; install, upgrade and remove them on a fresh Debian with systemd
+#     packages build and lint the Debian packages; install, upgrade and remove them on a fresh Debian with systemd;
+#              with micromamba, also compile for glibc 2.28 and with GCC 8, and build and run the bundle
 #     parent   use peerexec as a meson subproject
 #     compat   peers, programs, scripts and files of earlier releases
 #     matrix   interfaces, hosts, users, options and accidents in combination; long runs

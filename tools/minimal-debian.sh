@@ -47,6 +47,12 @@ make_system ()
     mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io --aptopt="$network" "$suite" "$system" ||
         fail "cannot install $name in $system; the messages above give the cause"
     echo "127.0.0.1 localhost $(uname -n)" >"$system/etc/hosts"
+    # Debian has no micromamba, with which tests get older headers, compilers and Pythons from conda-forge.
+    if micromamba=$(command -v micromamba); then
+        cp "$micromamba" "$system/usr/local/bin"
+        cp "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "$system/etc/mamba-certificates.crt"
+        echo 'ssl_verify: /etc/mamba-certificates.crt' >"$system/root/.mambarc"
+    fi
     # It shares this machine's network, so its packages must not start services.
     printf '#!/bin/sh\nexit 101\n' >"$system/usr/sbin/policy-rc.d"
     chmod 755 "$system/usr/sbin/policy-rc.d"

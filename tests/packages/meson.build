@@ -7,6 +7,10 @@ if get_option('b_sanitize') == 'none' and not meson.is_cross_build()
     depends: [peer_run, px_exec])
   test('packages-bundled', pytest, args: files('test_bundled.py'), protocol: 'tap', suite: 'packages', timeout: 300,
     depends: peer_up)
+  foreach name, tests : {'glibc': 'host', 'gcc': 'gcc-8 or gcc_8', 'bundle': 'bundle'}
+    test('packages-old-' + name, pytest, args: [files('test_old_systems.py'), '-k', tests], protocol: 'tap',
+      suite: 'packages', timeout: 1800, depends: [wire_pb, bench_build])
+  endforeach
   # The same with the README's builds on the fresh host: ninja first-hour
   run_target('first-hour',
     command: [python, files('fresh.py'), meson.project_source_root(), meson.project_build_root(), '--whole'])

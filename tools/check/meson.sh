@@ -126,6 +126,9 @@ stage_gate ()
     try "gate: configure" "$out/gate.log" configure_gcc || return
     build_releases gate latest
     run_tests gate gcc --only tests/gate.txt --jobs $(($(nproc) * 3))
+    # This test downloads headers. In the list above, it would cost all tests their own network namespaces.
+    echo packages-old-glibc >"$results/glibc.txt"
+    run_tests gate-glibc gcc --only "$results/glibc.txt"
 }
 
 stage_compat ()

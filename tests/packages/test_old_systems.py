@@ -1,0 +1,153 @@
+"""peerexec builds on the oldest system that the manual promises: glibc 2.28 and Linux 4.18 with GCC 8, as on RHEL 8.
+
+The headers and compilers come from conda-forge, and are kept in the build directory."""
+
+import concurrent.futures
+import json
+import os
+import pathlib
+import platform
+import re
+import shlex
+import shutil
+import tarfile
+
+import pytest
+
+import harness
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+MACHINE = platform.machine()
+PLATFORM = {'x86_64': 'linux-64', 'aarch64': 'linux-aarch64'}.get(MACHINE)
+HOUR = 3600
+GCC_8 = f'gxx_{PLATFORM}=8'
+OPTION = re.compile(r'-(I(?!/usr/include(/\w+-linux-gnu)?$)|D(?!PXI_HAS_)|isystem|W|std=|fopenmp)')
+
+pytestmark = [pytest.mark.skipif(not shutil.which('micromamba'), reason='micromamba is not installed'),
+              pytest.mark.skipif(not PLATFORM or not shutil.which('dpkg'), reason='needs Debian on x86-64 or arm64')]
+
+
+def install(prefix, *packages):
+    if not (prefix / 'complete').exists():
+        shutil.rmtree(prefix, ignore_errors=True)
+        harness.run('micromamba', 'create', '--yes', '--quiet', '--override-channels', '--channel', 'conda-forge',
+                    '--prefix', prefix, *packages, env=os.environ, timeout_s=HOUR, check=True)
+        (prefix / 'complete').touch()
+    return prefix
+
+
+@pytest.fixture(scope='module')
+def old_headers(build, tmp_path_factory):
+    """The directories with the headers of glibc 2.28 and Linux 4.18, and with those of this host's other libraries."""
+    prefix = install(build / 'old-systems/glibc', f'sysroot_{PLATFORM}=2.28')
+    newer = set(harness.run('dpkg', '--listfiles', 'libc6-dev', 'linux-libc-dev', check=True).stdout.splitlines())
+    libraries = tmp_path_factory.mktemp('include')
+    for path in [*pathlib.Path('/usr/include').iterdir(), *pathlib.Path(f'/usr/include/{MACHINE}-linux-gnu').iterdir()]:
+        if str(path) not in newer and not (libraries / path.name).is_symlink():
+            (libraries / path.name).symlink_to(path)
+    return prefix / f'{MACHINE}-conda-linux-gnu/sysroot/usr/include', libraries
+
+
+class OldCompiler:
+    """Checks the syntax of C files, with no header of this host's glibc or kernel."""
+
+    def __init__(self, program, headers):
+        own = harness.run(program, '-print-file-name=include', check=True).stdout.strip()
+        self.words = [program, '-fsyntax-only', '-nostdinc', '-Werror', '-Wno-missing-field-initializers',
+                      *(f'-isystem{path}' for path in (own, f'{own}-fixed', *headers))]
+
+    def errors(self, options, files, directory):
+        done = harness.run(*self.words, *options, *files, cwd=directory, timeout_s=HOUR)
+        return done.stderr or ('' if done.returncode == 0 else f'exit code {done.returncode}')
+
+
+def gcc_8(build, name):
+    return install(build / 'old-systems/gcc-8', GCC_8) / f'bin/{MACHINE}-conda-linux-gnu-{name}'
+
+
+@pytest.fixture(scope='module', params=['host', 'gcc-8'])
+def compiler(request, build, old_headers):
+    return OldCompiler('gcc' if request.param == 'host' else gcc_8(build, 'gcc'), old_headers)
+
+
+def sources_by_options(build):
+    """Return the C files of the product, by their options without what meson has found in this host's glibc."""
+    commands = {(build / entry['file']).resolve(): entry['command']
+                for entry in json.loads((build / 'compile_commands.json').read_text())
+                if not entry['output'].startswith('tests/')}
+    groups = {}
+    for top in 'src', 'tools', 'bench', 'examples':
+        for path in sorted((ROOT / top).rglob('*.c')):
+            # A file that this build leaves out, such as a fallback, gets the options of one beside it.
+            beside = (commands[other] for other in commands if other.parent == path.parent)
+            command = commands.get(path) or next(beside, '')
+            assert command or top in ('bench', 'examples'), f'{path} has no options'
+            options = tuple(word for word in shlex.split(command) if OPTION.match(word))
+            groups.setdefault(options, []).append(path)
+    groups.pop((), None)
+    return groups
+
+
+def test_all_sources_compile(build, compiler):
+    groups = sources_by_options(build)
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as threads:
+        errors = ''.join(threads.map(lambda group: compiler.errors(*group, build), groups.items()))
+    assert sum(map(len, groups.values())) > 600 and not errors, errors
+
+
+@pytest.mark.parametrize('text', [
+    '#include <signal.h>\nint fd = STDIN_FILENO;', '#include <sys/pidfd.h>', '#include <linux/landlock.h>',
+    '#include <unistd.h>\nint f (void) { return gettid (); }'])
+def test_a_source_that_needs_a_newer_system_is_noticed(compiler, scratch, text):
+    (scratch / 'new.c').write_text(f'{text}\n')
+    harness.run('gcc', '-D_GNU_SOURCE', '-Werror', '-fsyntax-only', scratch / 'new.c', check=True)
+    assert 'error' in compiler.errors(['-D_GNU_SOURCE'], ['new.c'], scratch)
+
+
+def test_the_cpp_examples_compile_with_gcc_8(build):
+    sources = [path for path in sorted((ROOT / 'examples').glob('*.cpp'))
+               if all(header.startswith('peerexec/') or '/' not in header
+                      for header in re.findall('#include <(.*)>', path.read_text()))]
+    assert len(sources) >= 4
+    done = harness.run(gcc_8(build, 'g++'), '-std=c++17', '-fsyntax-only', '-Wall', '-Wextra', '-Wno-unused-parameter',
+                       '-Werror', f'-I{ROOT}/include', *sources, timeout_s=HOUR)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.fixture(scope='module')
+def bundle(build, tmp_path_factory):
+    """The directory into which a newly built bundle was unpacked."""
+    done = harness.run('sh', ROOT / 'packaging/bundle.sh', build / 'old-systems/bundle', env=os.environ, timeout_s=HOUR)
+    assert done.returncode == 0, done.stdout[-5000:] + done.stderr
+    with tarfile.open(done.stdout.splitlines()[-1]) as archive:
+        archive.extractall(directory := tmp_path_factory.mktemp('bundle'))
+    return next(directory.iterdir())
+
+
+def test_the_bundle_needs_only_glibc_2_28(bundle):
+    files = [path for path in bundle.rglob('*') if path.is_file() and path.read_bytes().startswith(b'\x7fELF')]
+    needed = re.findall(r'Name: GLIBC_2\.(\d+)', harness.run('readelf', '--version-info', *files, check=True).stdout)
+    assert len(files) > 10 and 17 <= max(map(int, needed)) <= 28
+
+
+def test_the_bundle_runs_commands_and_a_loop(build, bundle, scratch):
+    user = harness.user_at(None, scratch / 'home')
+    done = harness.run(bundle / 'bin/peer-run', '--local', 1, '--not-here', '-k', '--', 'echo {} >{}.out; cat {}.out',
+                       ':::', 'a', 'b', **user)
+    assert (done.returncode, done.stdout) == (0, 'a\nb\n'), done.stderr
+    flags = harness.run('pkg-config', '--cflags', '--libs', bundle / 'lib/pkgconfig/peerexec.pc', check=True).stdout
+    harness.run(build / f'old-systems/bundle/{MACHINE}/compiler/bin/{MACHINE}-conda-linux-gnu-gcc', '-O1',
+                ROOT / 'tests/compat/released/examples/loops-0.5.0.c', '-o', scratch / 'loops', *flags.split(),
+                check=True)
+    done = harness.run(scratch / 'loops', '--px-local', 1, '--px-not-here', **user)
+    assert (done.returncode, done.stdout, done.stderr) == (0, 'total 7576\n', '')
+
+
+def test_the_wheel_of_the_bundle_runs_a_call(build, bundle, scratch):
+    wheel, = (build / 'old-systems/bundle').glob(f'peerexecutor-{bundle.name.split("-")[1]}-*manylinux_2_28*.whl')
+    harness.run('/usr/bin/python3', '-m', 'venv', scratch / 'venv', check=True, timeout_s=300)
+    harness.run(scratch / 'venv/bin/pip', 'install', '--no-index', wheel, check=True, timeout_s=300)
+    done = harness.run(scratch / 'venv/bin/python', '-c', 'from peerexecutor import PeerExecutor\n'
+                       'print(PeerExecutor("--local", "1", "--not-here").submit(abs, -2).result())',
+                       env={'PATH': '/usr/bin:/bin', 'HOME': str(scratch)}, cwd=scratch)
+    assert done.stdout == '2\n', done.stderr
