@@ -341,13 +341,13 @@ def test_a_call_holds_more_large_values_than_it_may_open_files(site):
 # ---- one array in many joblib calls ---------------------------------------------------------------------
 
 def test_the_iterable_of_a_joblib_loop_may_fill_an_array(local):
-    """The written items are not in the sample."""
+    """The written items are not in the sample, and the array is unchanged for the first calls."""
     need('numpy', 'joblib')
     assert local.run('''
         import joblib, numpy
         from joblib import delayed
         def fill(k):
-            table[k] = k
+            table[k] = k >= 20
             return k
         def generate():
             for k in ITEMS:
@@ -360,7 +360,7 @@ def test_the_iterable_of_a_joblib_loop_may_fill_an_array(local):
                           (delayed(numpy.take)(table, k) for _, k in enumerate(map(fill, ITEMS))),
                           (delayed(numpy.take)(table, filling[k]) for k in ITEMS)):
                 table = numpy.zeros(1 << 22)
-                assert joblib.Parallel(2, batch_size=1)(items) == list(ITEMS)
+                assert joblib.Parallel(2, batch_size=1)(items) == [k >= 20 for k in ITEMS]
         ''') == ''
 
 
