@@ -11,6 +11,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import sys
 import tempfile
 
@@ -47,8 +48,11 @@ def replay(what, build, executor, versions=LINES, in_cluster=False, only=''):
         environment = harness.user_at(None, home)['env']
         environment.update(PATH=f'{build}/tools:{os.environ["PATH"]}', LC_ALL='C')
         if in_cluster:
-            stack.enter_context(harness.Peerd(build, home, 'worker', '--new-cluster', '--listen', 'tcp://127.0.0.1:*',
-                                              modules=(), slots=2, env=environment))
+            with socket.create_server(('127.0.0.1', 0)) as probe:  # a cluster file needs a fixed port
+                address = 'tcp://%s:%d' % probe.getsockname()
+            peer = stack.enter_context(harness.Peerd(build, home, 'worker', '--new-cluster', '--listen', address,
+                                                     modules=(), slots=2, env=environment))
+            yield peer.address == address, f'{what}: the worker runs', peer.log.read_text()
         for number, steps in enumerate(sessions(versions)):
             folder = shutil.copytree(HERE / 'released/user', home / str(number))
             (shutil.copytree if executor.is_dir() else shutil.copy)(executor, folder / executor.name)

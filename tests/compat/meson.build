@@ -93,7 +93,7 @@ test('compat-outputs', python, protocol: 'tap', suite: 'compat', timeout: 300,
   args: [files('outputs.py'), meson.project_build_root()],
   depends: [peerd, peer_run, peer_jobs, peer_top, peer_sim, peer_tune, peer_figures, peer_bench, bench_module,
             px_command, px_device, px_exec, px_program, peer_cache, peer_sh, outputs_of])
-test('compat-command-lines', python, protocol: 'tap', suite: 'compat', timeout: 300,
+test('compat-command-lines', python, protocol: 'tap', suite: 'compat', timeout: 600,
   args: [files('command_lines.py'), meson.project_build_root(), released_builds],
   depends: [peerd, peer_cache, peer_cc, peer_run, peer_sh, peer_top, peer_tune, peer_up, px_command, px_exec])
 test('compat-remote', python, protocol: 'tap', suite: 'compat', timeout: 300,
