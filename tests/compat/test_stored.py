@@ -1,4 +1,4 @@
-"""Files that releases 0.5.0 and 0.6.0 have written still work. The samples are in stored/, so these tests need no build
+"""Files that releases from 0.5.0 on have written still work. The samples are in stored/, so these tests need no build
 of a release."""
 
 import json
@@ -188,19 +188,34 @@ def test_the_limit_on_all_loops_of_a_profile_applies(build, scratch, number):
     assert bool(json.loads((scratch / 'summary').read_text())['stats']['probes_sent']) == bool(number)
 
 
-@pytest.mark.parametrize('taken, output', [([], 'then 1\n'), (['run1'], 'now 2\n')], ids=['unchanged', 'taken'])
-def test_a_detached_command_that_has_listed_a_directory_is_validated(build, scratch, taken, output):
-    """The command has taken the next run number, created the file `lock`, and rewritten `a.txt`. A task returns its
-    result here. After a conflict, --attach runs it again, and so with another value of WHEN."""
-    project, module = scratch / 'project', build / 'tests/cluster/work.so'
-    for path in project, *(project / name for name in taken):
-        path.mkdir()
-    where = {'cwd': project, 'env': dict(harness.without_programs(scratch), WHEN='now')}
-    with harness.Peerd(build, scratch, 'keeper', modules=(module,)) as peer, \
-            (STORED / 'detached-listing-2').open() as result:
+def attach_sample(build, scratch, name):
+    """Attach to the stored result of a detached command, which a task returns here. Return the output. After a
+    conflict, --attach runs the command again, and so with WHEN=now instead of WHEN=then."""
+    module = build / 'tests/cluster/work.so'
+    where = {'cwd': scratch / 'project', 'env': dict(harness.without_programs(scratch), WHEN='now')}
+    with harness.Peerd(build, scratch, 'keeper', modules=(module,)) as peer, (STORED / name).open() as result:
         command = build / 'tools/peer-run', '--join', peer.address
         job = harness.run(*command, '--detach', module, 'echo', '-', stdin=result, **where)
-        done = harness.run(*command, '--attach', job.stdout.strip(), **where)
-    assert (done.returncode, done.stdout) == (0, output), done.stderr
+        return harness.run(*command, '--attach', job.stdout.strip(), **where, check=True).stdout
+
+
+@pytest.mark.parametrize('taken, output', [([], 'then 1\n'), (['run1'], 'now 2\n')], ids=['unchanged', 'taken'])
+def test_a_detached_command_that_has_listed_a_directory_is_validated(build, scratch, taken, output):
+    """The command has taken the next run number, created the file `lock`, and rewritten `a.txt`."""
+    project = scratch / 'project'
+    for path in project, *(project / name for name in taken):
+        path.mkdir()
+    assert attach_sample(build, scratch, 'detached-listing-2') == output
     assert {path.name for path in project.iterdir()} == {'a.txt', 'lock', 'run1', f'run{output.split()[1]}'}
     assert (project / 'a.txt').read_text() == output.split()[0] + '\n'
+
+
+# ---- written by 0.7.0
+
+@pytest.mark.parametrize('other, merged', [('b.tmp2', 'then\n'), ('a.tmp2', 'now\nother\n')])
+def test_only_matching_names_count_for_a_detached_command_with_a_wildcard(build, scratch, other, merged):
+    """The command has written `a.tmp1`, and merged `a.tmp*` into `a.txt`."""
+    (scratch / 'project').mkdir()
+    (scratch / 'project' / other).write_text('other\n')
+    attach_sample(build, scratch, 'detached-patterns-2')
+    assert (scratch / 'project/a.txt').read_text() == merged
