@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/description.h"
+#include "agent/json.h"
 #include "base/number.h"
 #include "core/limits.h"
 #include "wire/text.h"
@@ -137,18 +138,6 @@ json_t *pxi_description_json (const pxi_description *of, bool with_details)
     if (of->part_of)
         json_object_set_new (object, "part_of", json_sprintf ("%" PRIu64, of->part_of));
     return object;
-}
-
-static const char *text_of (const json_t *object, const char *key)
-{
-    const char *text = json_string_value (json_object_get (object, key));
-    return text ? text : "";
-}
-
-static uint64_t number_of (const json_t *object, const char *key)
-{
-    const json_int_t value = json_integer_value (json_object_get (object, key));
-    return value > 0 ? (uint64_t)value : 0;
 }
 
 static void get (const json_t *object, const field *fields, void *to)

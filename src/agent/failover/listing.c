@@ -6,11 +6,11 @@
  * This file checks the answers, because they end up on terminals. */
 #include "agent/failover/listing.h"
 
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/json.h"
 #include "agent/monitor/status.h"
 #include "base/number.h"
 #include "wire/id.h"
@@ -38,18 +38,6 @@ static const struct {
 enum { N_PARTS = sizeof parts / sizeof *parts };
 
 /* ---- taking ---------------------------------------------------------------------------------- */
-
-static const char *text_of (const json_t *object, const char *name)
-{
-    const char *text = json_string_value (json_object_get (object, name));
-    return text ? text : "";
-}
-
-static uint64_t number_of (const json_t *object, const char *name)
-{
-    json_int_t value = json_integer_value (json_object_get (object, name));
-    return value > 0 ? (uint64_t)value : 0;
-}
 
 /* Copy text that fits a line of a terminal. */
 static void copy_text (char *to, size_t size, const char *from)

@@ -3,17 +3,12 @@
 #include <stdio.h>
 
 #include "agent/monitor/report.h"
+#include "agent/json.h"
 #include "agent/loop.h"
 #include "agent/reload.h"
 #include "agent/state.h"
 
 enum { LINES_MAX = 20 /* for each list, which may have thousands of entries */ };
-
-static const char *text (const json_t *object, const char *name)
-{
-    const char *value = json_string_value (json_object_get (object, name));
-    return value ? value : "";
-}
 
 static long long number (const json_t *object, const char *name)
 {
@@ -43,9 +38,9 @@ static void say_head (pxi_log_sink *log, const json_t *peer)
 {
     char age[32];
     const json_t *stats = json_object_get (peer, "stats");
-    pxi_log (log, PX_LOG_NOTICE, "state", "%s at %s, version %s, up for %s", text (peer, "name"),
-             text (peer, "address")[0] ? text (peer, "address") : "no address",
-             text (peer, "version"), duration (number (peer, "age_ms"), age));
+    pxi_log (log, PX_LOG_NOTICE, "state", "%s at %s, version %s, up for %s", text_of (peer, "name"),
+             text_of (peer, "address")[0] ? text_of (peer, "address") : "no address",
+             text_of (peer, "version"), duration (number (peer, "age_ms"), age));
     pxi_log (
         log, PX_LOG_NOTICE, "state",
         "%lld of %lld slots in use; jobs: %lld; subtasks waiting: %lld, on other peers: %lld, "
@@ -65,8 +60,9 @@ static void say_peer (pxi_log_sink *log, const json_t *peer)
                         : is_set (peer, "leaving")    ? "leaving"
                                                       : "responding";
     pxi_log (log, PX_LOG_NOTICE, "state", "peer %s at %s: %s, last seen %s ago; slots: %lld%s%s",
-             text (peer, "name"), text (peer, "address")[0] ? text (peer, "address") : "no address",
-             state, duration (number (peer, "heard_ms_ago"), heard), number (peer, "slots"),
+             text_of (peer, "name"),
+             text_of (peer, "address")[0] ? text_of (peer, "address") : "no address", state,
+             duration (number (peer, "heard_ms_ago"), heard), number (peer, "slots"),
              is_set (peer, "worker") ? "; runs subtasks for this peer" : "",
              is_set (peer, "master") ? "; sends subtasks to this peer" : "");
 }
@@ -74,19 +70,19 @@ static void say_peer (pxi_log_sink *log, const json_t *peer)
 static void say_job (pxi_log_sink *log, const json_t *job)
 {
     char age[32];
-    const char *task = text (job, "task"), *bystanders = text (job, "bystanders");
+    const char *task = text_of (job, "task"), *bystanders = text_of (job, "bystanders");
     pxi_log (log, PX_LOG_NOTICE, "state",
              "job '%s': active for %s; slots: %lld; subtasks waiting: %lld%s%s",
-             task[0] ? task : text (job, "module"), duration (number (job, "age_ms"), age),
+             task[0] ? task : text_of (job, "module"), duration (number (job, "age_ms"), age),
              number (job, "slots"), number (job, "surplus"), bystanders[0] ? "; " : "", bystanders);
 }
 
 static void say_run (pxi_log_sink *log, const json_t *run)
 {
     char age[32];
-    const char *master = text (run, "master_name");
+    const char *master = text_of (run, "master_name");
     pxi_log (log, PX_LOG_NOTICE, "state", "running %s for peer %s, for %s so far",
-             text (run, "task"), master[0] ? master : "itself",
+             text_of (run, "task"), master[0] ? master : "itself",
              duration (number (run, "age_ms"), age));
 }
 
@@ -120,7 +116,7 @@ void pxi_agent_describe (pxi_agent *agent)
     say_all (&agent->log, json_object_get (peer, "peers"), "peers", say_peer);
     say_all (&agent->log, json_object_get (peer, "jobs"), "jobs", say_job);
     say_all (&agent->log, json_object_get (peer, "runs"), "running tasks", say_run);
-    if (text (peer, "why")[0])
-        pxi_log (&agent->log, PX_LOG_NOTICE, "state", "%s", text (peer, "why"));
+    if (text_of (peer, "why")[0])
+        pxi_log (&agent->log, PX_LOG_NOTICE, "state", "%s", text_of (peer, "why"));
     json_decref (peer);
 }

@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 
+#include "agent/json.h"
 #include "agent/monitor/status.h"
 #include "core/message.h"
 
@@ -124,18 +125,6 @@ static inline uint64_t silent_after_ms (const struct cluster *cluster)
 }
 
 /* ---- reading JSON of others: a wrong type counts as a missing member -------------------------- */
-
-static inline const char *text_of (const json_t *object, const char *name)
-{
-    const char *text = json_string_value (json_object_get (object, name));
-    return text ? text : "";
-}
-
-static inline uint64_t number_of (const json_t *object, const char *name)
-{
-    json_int_t value = json_integer_value (json_object_get (object, name));
-    return value > 0 ? (uint64_t)value : 0;
-}
 
 static inline bool is_set (const json_t *object, const char *name)
 {
