@@ -6,6 +6,7 @@
 
 #include <peerexec/branch.h>
 
+#include "base/number.h"
 #include "exec/branch.h"
 #include "exec/convenience.h"
 #include "exec/order.h"
@@ -32,18 +33,13 @@ static void write_chunk (const void *context, uint64_t index, void *input)
     memcpy (input, &chunk, sizeof chunk);
 }
 
-static uint64_t count_chunks (uint64_t n, uint64_t grain)
-{
-    return n / grain + (n % grain != 0);
-}
-
 /* Return the grain that was given, or one that can be varied, unless its name is too long for "POINT.grain". */
 static uint64_t choose_grain (px_task *task, const char *point, uint64_t n, uint64_t given)
 {
     char name[64 + sizeof ".grain"];
     if (given || !n)
         return given ? given : 1;
-    uint64_t standard = count_chunks (n, CHUNKS);
+    uint64_t standard = pxi_ceil (n, CHUNKS);
     int size = point ? snprintf (name, sizeof name, "%s.grain", point) : 0;
     bool fits = size > 0 && size < (int)sizeof name;
     return fits ? px_tunable (task, name, standard) : standard;
@@ -81,7 +77,7 @@ static px_err for_chunks (px_task *task, const char *point, const chunking *all,
     options.shared = shared;
     options.shared_size = shared_size;
     PX_TRY (open_branch (task, point, &options, order, &branch));
-    const uint64_t n = count_chunks (all->end - all->begin, all->grain);
+    const uint64_t n = pxi_ceil (all->end - all->begin, all->grain);
     px_err err = PX_OK;
     pxi_branch_expect (branch, n, !reaction);
     for (uint64_t i = 0; err == PX_OK && i < n; i++) {
@@ -253,7 +249,7 @@ px_err px_for_reduce (px_task *task, const char *point, uint64_t begin, uint64_t
     if (!reduce || begin > end)
         return PX_EINVAL;
     grain = choose_grain (task, point, end - begin, grain);
-    uint64_t n = count_chunks (end - begin, grain);
+    uint64_t n = pxi_ceil (end - begin, grain);
     folding fold = {.reduce = reduce, .total = total, .ordered = true, .n = n};
     if (n && !(fold.early = calloc (n, sizeof *fold.early)))
         return PX_ENOMEM;

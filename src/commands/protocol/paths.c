@@ -1,10 +1,9 @@
 #include "commands/protocol/paths.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
+
+#include "commands/protocol/system.h"
 
 void path_parent (const char *path, char parent[PATH_MAX])
 {
@@ -84,25 +83,15 @@ bool path_shorten (const char *home, const char *path, char shortest[PATH_MAX])
     return true;
 }
 
-static bool is_below (const char *path, const char *const *folders)
-{
-    for (; *folders; folders++) {
-        size_t size = strlen (*folders);
-        if (!strncmp (path, *folders, size) && (!path[size] || path[size] == '/'))
-            return true;
-    }
-    return false;
-}
-
 bool path_is_of_kernel (const char *path)
 {
     static const char *const folders[] = {"/dev", "/proc", "/sys", NULL};
-    return is_below (path, folders);
+    return system_has (folders, path);
 }
 
 bool path_is_of_host (const char *path)
 {
     static const char *const folders[] = {"/bin",    "/lib",  "/lib32", "/lib64",
                                           "/libx32", "/sbin", "/usr",   NULL};
-    return path_is_of_kernel (path) || is_below (path, folders);
+    return path_is_of_kernel (path) || system_has (folders, path);
 }
