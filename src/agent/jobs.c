@@ -5,7 +5,6 @@
  * run is in `runs` from RUN until FINISHED was told. */
 #include "agent/jobs.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

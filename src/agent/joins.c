@@ -8,7 +8,6 @@
 #include "agent/discovery.h"
 #include "agent/loop.h"
 #include "agent/state.h"
-#include "base/clock.h"
 #include "base/error.h"
 #include "base/thread.h"
 #include "net/diagnosis.h"

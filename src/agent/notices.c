@@ -28,7 +28,6 @@
 #include "agent/root.h"
 #include "agent/state.h"
 #include "agent/transfer/transfer.h"
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/number.h"
 #include "base/print.h"

@@ -12,7 +12,6 @@
 #include "agent/description.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/timeline.h"
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"

@@ -4,7 +4,6 @@
 
 #include <peerexec/job.h>
 
-#include "base/error.h"
 #include "base/print.h"
 
 enum { INDENT_LEVELS_MAX = 40 }; /* deeper lines start where these do */

@@ -9,7 +9,6 @@
  *
  * A worker whose slots another job wants answers busy, and is not fed until it has slots to spare again
  * (pxi_peer.feed.refused). */
-#include "core/branch.h"
 #include "core/estimate.h"
 #include "core/feed.h"
 #include "core/forecast.h"

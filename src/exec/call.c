@@ -10,7 +10,6 @@
 
 #include "base/print.h"
 #include "exec/broadcast.h"
-#include "exec/fiber.h"
 #include "exec/pool.h"
 #include "exec/run.h"
 

@@ -14,7 +14,6 @@
 #include <peerexec/file.h>
 #include <peerexec/publish.h>
 
-#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/thread.h"

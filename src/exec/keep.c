@@ -17,7 +17,6 @@
 
 #include "base/clock.h"
 #include "base/prng.h"
-#include "core/requests/name.h"
 #include "exec/away.h"
 #include "exec/data.h"
 #include "exec/pool.h"

@@ -10,7 +10,6 @@
 #include "exec/fiber.h"
 #include "exec/pool.h"
 #include "exec/run.h"
-#include "exec/task.h"
 
 /* Threads outside the pool write to the lanes of its own threads, which are idle meanwhile. */
 typedef struct pxi_proxy_lane {

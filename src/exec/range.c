@@ -29,10 +29,8 @@
 #include "device/group.h"
 #include "device/range.h"
 #include "exec/branch.h"
-#include "exec/pool.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
-#include "exec/task.h"
 
 enum {
     ALIGNMENT = 16,

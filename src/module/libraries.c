@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <gnu/lib-names.h>
 #include <limits.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 /* Pieces that virtual peers fetch from each other: what the agent does with their bytes (agent/transfer/relayed.c).
  * That the right bytes arrive is checked where they are used. */
-#include <stdlib.h>
 
 #include "sim/state.h"
 

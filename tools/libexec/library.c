@@ -8,8 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <peerexec/task.h>
-
 #include "module/bundle.h"
 
 /* Remove the first directory of a list if it begins with `prefix`. */

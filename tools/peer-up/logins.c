@@ -4,7 +4,6 @@
 #include "peer-up/logins.h"
 
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -21,7 +21,6 @@
 #include "cli/output.h"
 #include "cli/say.h"
 #include "net/search.h"
-#include "store/cluster.h"
 
 int make_key (const char *path)
 {

@@ -5,7 +5,6 @@
  * question goes to all peers in reach, and only the peer that runs the root answers. So the root may move. */
 #include <string.h>
 
-#include "agent/alarm.h"
 #include "agent/jobs.h"
 #include "agent/failover/failover.h"
 #include "agent/failover/state.h"

@@ -6,7 +6,6 @@
  *
  * Jobs without copies are known by their runs here. Of a job with copies there is a record as soon as this peer has got
  * its root, or has worked for it. The core says what has become of the root. */
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>

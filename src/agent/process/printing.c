@@ -23,7 +23,6 @@
 #include "agent/process/unsettled.h"
 #include "agent/root.h"
 #include "agent/state.h"
-#include "base/assert.h"
 #include "base/clock.h"
 #include "wire/codec.h"
 #include "wire/text.h"

@@ -20,7 +20,6 @@
 #include "agent/process/verdict.h"
 #include "agent/spec.h"
 #include "base/affinity.h"
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/delay.h"
 #include "base/descriptor.h"

@@ -27,7 +27,6 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
-#include "store/stock.h"
 #include "wire/codec.h"
 
 #define AGAIN_NS (500 * PXI_MS)

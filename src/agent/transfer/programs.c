@@ -24,7 +24,6 @@
 #include "agent/transfer/transfer.h"
 #include "base/assert.h"
 #include "base/descriptor.h"
-#include "base/error.h"
 #include "base/file.h"
 #include "module/bundle.h"
 #include "module/files.h"

@@ -7,7 +7,6 @@
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/transfer/state.h"
-#include "base/clock.h"
 #include "base/digest.h"
 #include "base/number.h"
 

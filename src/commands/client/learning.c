@@ -1,6 +1,5 @@
 /* Tells each host what a command will probably need (model.h), and learns from the results. The measurements are saved
  * for the next run of the program (store/learned.h). */
-#include <errno.h>
 #include <string.h>
 
 #include "base/number.h"

@@ -3,7 +3,6 @@
  *
  * The library repeats lost and slow subtasks without notice. But each attempt sends a heartbeat every second, so those
  * that have run for longer are known. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/number.h"

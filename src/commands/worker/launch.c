@@ -20,7 +20,6 @@
 #include "base/clock.h"
 #include "base/compat.h"
 #include "base/print.h"
-#include "commands/worker/attempt.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/watch.h"
 

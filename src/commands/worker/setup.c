@@ -4,8 +4,6 @@
  * Outside one, on another host, the variables that were sent go on top of those of the peer. */
 #include "commands/worker/setup.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>

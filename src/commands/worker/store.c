@@ -18,7 +18,6 @@
 #include <peerexec/module.h>
 
 #include "base/child.h"
-#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/flush.h"

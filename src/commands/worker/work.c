@@ -1,6 +1,5 @@
 #include "commands/worker/work.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

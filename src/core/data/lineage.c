@@ -13,7 +13,6 @@
  *
  * Changes are settled at the end of a step, because they may drop subtasks.
  * Invariant: n_needs counts the names in needy recipes, and n_users those in recipes that have a subtask. */
-#include "core/branch.h"
 #include "core/cost.h"
 #include "core/data/state.h"
 

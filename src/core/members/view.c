@@ -52,7 +52,6 @@ enum { JOIN_ROUNDS = 16, JOIN_DOUBLINGS = 4 };
 #define GONE_FOR_NS (60 * PXI_SECOND) /* evicted: hearsay is not believed this long */
 /* a name clash after this is the other side's problem */
 #define REFUSAL_COUNTS_NS (5 * PXI_SECOND)
-#define RTT_FIRST_NS (1 * PXI_MS)
 /* How far back a clock may have been set, by and by, and for how many HELLOs each guess is tried. */
 static const uint64_t GUESSES_NS[] = {3600 * PXI_SECOND, 86400 * PXI_SECOND,
                                       366 * 86400 * PXI_SECOND};

@@ -19,7 +19,6 @@
 #include "exec/data.h"
 #include "exec/kernel/kernel.h"
 #include "exec/range.h"
-#include "exec/task.h"
 
 enum {
     HALO_PART = 16, /* the halos of a chunk are at most this part of its rows */

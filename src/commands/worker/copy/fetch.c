@@ -22,7 +22,6 @@
 #include "base/flush.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "base/wait.h"
 #include "commands/worker/copy/state.h"
 #include "commands/worker/download.h"
 

@@ -8,7 +8,6 @@
  *
  * The kernel caches no name that may change in this way, so each use is seen. An open file counts as in constant use.
  * tests/unit/test_conflict_model.py checks these rules against all interleavings. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
