@@ -13,6 +13,8 @@
 #include "base/spelling.h"
 #include "base/text.h"
 #include "net/key.h"
+#include "net/transport.h"
+#include "store/cluster.h"
 
 enum { WARNINGS_MAX = 20, NAME_SIZE_MAX = 24 /* well below the length of a key */ };
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
@@ -60,8 +62,15 @@ static const char *explain_unknown (reading *of, bool is_indented)
     pxi_spelling spelling = {.typed = of->name};
     for (size_t i = 0; i < N_KEYS; i++)
         pxi_spelling_consider (&spelling, KEYS[i].name);
-    for (size_t i = 0; i < N_SECTIONS; i++)
+    for (size_t i = 0; i < N_SECTIONS; i++) {
+        if (!strcmp (of->name, SECTIONS[i]))
+            return "the name of a section must stand alone on its line, without indentation";
         pxi_spelling_consider (&spelling, SECTIONS[i]);
+    }
+    if (!strcmp (of->name, "tcp"))
+        return "an address needs its key; write it as address = \"tcp://HOST:PORT\"";
+    if (!strcmp (of->name, "slots")) /* local-slots would be a misleading hint */
+        return "it is an option of peerd; move it to the file of peerd --config";
     pxi_format (of->reason, sizeof of->reason, "this release has no such %s%s",
                 is_indented ? "key" : "section or key",
                 pxi_spelling_print (&spelling, "", hint, sizeof hint)
@@ -119,6 +128,17 @@ static const char *check_indented (reading *of, const pxi_zpl_line *line)
     return *read_at == of->zpl.line ? NULL : of->reason;
 }
 
+/* Programs join any of the addresses, and so pass over one that is malformed. */
+static bool has_bad_address (const reading *of, const pxi_zpl_line *line)
+{
+    char value[PXI_CLUSTER_ADDRESS_SIZE];
+    bool is_numeric;
+    if (of->is_key_only || !pxi_zpl_has_name (line, "address"))
+        return false;
+    pxi_format (value, sizeof value, "%.*s", (int)line->value_size, line->value);
+    return pxi_address_check (value, &is_numeric, NULL) != PX_OK;
+}
+
 /* Write the warning for a line. False = the whole line is read. */
 static bool check_line (reading *of, const pxi_zpl_line *line, char *warning, size_t size)
 {
@@ -133,6 +153,9 @@ static bool check_line (reading *of, const pxi_zpl_line *line, char *warning, si
         pxi_format (warning, size, "this line is ignored: %s", reason);
     else if (!line->is_indented && (line->value || line->has_rest))
         pxi_format (warning, size, "the text after '%s' is ignored: remove it", of->name);
+    else if (has_bad_address (of, line))
+        pxi_format (warning, size,
+                    "this address cannot be used: write one address, as \"tcp://HOST:PORT\"");
     else if (line->has_rest)
         pxi_format (warning, size,
                     "the text after the first value of '%s' is ignored: write one value on each "

@@ -24,7 +24,10 @@ MISTAKES = {
     'misspelt': {'    detect_ms = 30000': "'detect_ms' is ignored: .*no such key; did you mean detect-ms"},
     'capitals': {'\tNot-Here = yes': "'Not-Here' is ignored: .*did you mean not-here"},
     'both': {'detectms=30000': "'detectms' is ignored: .*did you mean detect-ms"},
-    'an option of peerd': {'    slots = 4': "'slots' is ignored: this release has no such key"},
+    'an option of peerd': {'    slots = 4': "'slots' is ignored: it is an option of peerd"},
+    'unknown': {'    colour = red': "'colour' is ignored: this release has no such key; correct the line"},
+    'a bare address': {'    tcp://127.0.0.1:1': "'tcp' is ignored: an address needs its key"},
+    'a wrong section': {'    cluster': "'cluster' is ignored: .*stand alone", 'cluster:': "'cluster' is .*stand alone"},
     'no equals sign': {'    detect-ms 30000': "'detect-ms' is ignored: the line has no '='"},
     'a colon': {'    detect-ms: 30000': "'detect-ms' is ignored: .*key = value"},
     'twice': {'    tune = no': None, '    tune = yes': r"'tune' is ignored: line \d+ has already set this key"},
@@ -65,6 +68,14 @@ def test_each_ignored_line_is_named(build, file, mistake):
                 for number, warning in enumerate(MISTAKES[mistake].values(), first) if warning]
     warnings = [line for line in done.stderr.splitlines() if 'warning' in line]
     assert len(warnings) == len(expected) and all(map(re.match, expected, warnings)), done.stderr
+
+
+@pytest.mark.parametrize('value', ['127.0.0.1', 'tpc://127.0.0.1:1', '127.0.0.1:70001', '""',
+                                   '\u201c127.0.0.1:1\u201d'])
+def test_a_malformed_address_is_named(build, file, value):
+    number = append(file, f'    address = {value}')
+    done = harness.run(build / 'tools/peer-run', '--cluster', file, '--', 'true', ':::', 1, check=True)
+    assert f'{file}:{number}: this address cannot be used' in done.stderr
 
 
 def test_a_line_has_its_number_in_a_file_from_windows(build, file):
