@@ -56,8 +56,13 @@ Test (commands_patterns, literal_patterns_are_known)
         {"rm a[[:digit:]]b c[!]]d e[f", "/a*b/c*d/e*f/"},
         {"rm 7.{tmp,log}*", "/7.**/"},
         {"for f in 7.*; do rm \"$f\" \"${f%.*}\"; done", "/7.*/"},
-        {"[ -e a ] && cp a . && rm \"$TMPDIR\"/7.*", "/\1TMPDIR/7.*/"},
+        {"[ -e a ] && cp a . && rm \"$TMPDIR\"/7.*", "/7.*/"},
+        {"n=$(cat name); rm \"$n\".tmp* \"${n%.*}\"_?.x \"$*\".y*", "/*.tmp*/*_*.x/*.y*/"},
+        {"rm 7_*\"$q\" a*\"$q\"b*c p$((1))-*", "/7_**/a**/*b*c/*-*/"},
+        {"f='a b'; prog $HOME/x $f; rm -f -- $f.tmp* ${f%.x}.log*", "/*.tmp*/*.log*/"},
+        {"trap 'rm \"$f\".t*' EXIT", "/*.t*/"},
         {"x=$(cat 7.a*); y=$x; echo \"$y\" $? $$ $((1 + 2)) 2>&1; rm 7.b*", "/7.a*/7.b*/"},
+        {"(cd sub; prog) && rm 7.t*", "/7.t*/"},
         {"trap 'rm 7.t*' EXIT; awk '{print $1 * `#}' \\$x", "/7.t*/"},
         {"true; \\\nrm \\\n7.\\\nt*", "/7.t*/"},
     };
@@ -70,19 +75,33 @@ Test (commands_patterns, literal_patterns_are_known)
 Test (commands_patterns, a_command_that_may_have_other_patterns_gets_all_names)
 {
     static const char *const cases[] = {
-        "echo $p",
-        "echo ${p}",
+        "p='a*'; echo $p",
+        "p=a; p+=?; echo ${p}",
+        "p=a; p[0]=?; echo $p",
+        "p=$(cat p); echo $p",
+        "p=`cat p`; echo $p",
+        "p=\"$q\"; echo $p",
+        "export p='a*'; echo $p",
+        "p=a; export A=1 \"$q\"; echo $p",
+        "for p in 7.a*; do echo $p; done",
+        "read p; echo $p",
+        "read; echo $REPLY",
+        "echo $1",
+        "echo $@",
+        "echo ${p:-a*}",
+        "echo ${p/a/*}",
+        "echo $GLOB",
+        "echo \"$p\\\nq\".a*",
         "echo $(cat p)",
         "echo `cat p`",
         "echo \"`echo p*`\"",
         "echo \"$(echo \"a\" p*)\"",
         "echo \"${x:-$(echo p*)}\"",
         "echo $((echo p) )",
-        "echo x=$p",
-        "echo $$$p",
-        "echo \"$p\"*",
-        "echo p*\"$q\"",
-        "echo p$((1))*",
+        "echo x=$GLOB",
+        "echo $$$GLOB",
+        "echo a[b\"$p\"]",
+        "echo {\"$p\",b}c*",
         "echo $'p'*",
         "echo {a/,p}*",
         "eval \"$p\"",
@@ -101,12 +120,13 @@ Test (commands_patterns, a_command_that_may_have_other_patterns_gets_all_names)
         "time -p . ./lib",
         "for f do . ./lib; done",
         "cat <(. ./lib)",
-        "a=(k=$p)",
+        "a=(k=$GLOB)",
         "alias a=b",
         "shopt -s nocaseglob",
         "compgen -G 'p*'",
         "trap \"$p\" EXIT",
-        "trap 'echo $p' EXIT",
+        "p='a*'; trap 'echo $p' EXIT",
+        "trap ':; p=a*' ERR; echo $p",
         "cat <<E\n'\nE\necho p* \\'",
         "(true)#'\necho p* \\'",
         "echo 'p*",
@@ -114,7 +134,7 @@ Test (commands_patterns, a_command_that_may_have_other_patterns_gets_all_names)
     char command[256];
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         pxi_format (command, sizeof command, "rm 7.t*; %s", cases[i]);
-        expect ("/bin/bash", "-c", NULL, command, LISTING_ALL);
+        expect ("/bin/bash", "-c", "GLOB=a*", command, LISTING_ALL);
     }
     expect ("/bin/sh", "-c", NULL, "true", LISTING_ALL);
 }

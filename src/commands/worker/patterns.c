@@ -14,9 +14,10 @@
 #include "base/print.h"
 #include "commands/protocol/programs.h"
 
-#define VALUE "\1"   /* stands for the $ of an expansion that the shell takes literally, */
-#define PATTERN "\2" /* and of one that it may take for a pattern */
+#define VALUE "\1"   /* stands for an expansion that the shell takes literally, */
+#define PATTERN "\2" /* and for one that it may take for a pattern */
 #define KEYWORDS "@(!|do|elif|else|if|then|time|until|while|{)"
+#define SET_BY_SHELL "@([0-9]*|_|DIRSTACK|OPTARG|*PWD|REPLY)"
 #define RUNS_CODE                                                                                  \
     "@(.|alias|builtin|case|command|compgen|coproc|declare|enable|eval|fc|function|let|local|"     \
     "mapfile|readarray|readonly|shopt|source|typeset)"
@@ -28,27 +29,67 @@ static bool matches (const char *pattern, const char *string)
     return fnmatch (pattern, string, FNM_EXTMATCH) == 0;
 }
 
-/* Add the components of a path. Shells and locales differ on `?`, `[a-z]` and `{a,b}`, so these become `*`. */
-static bool add_components (char *path, text *to)
+/* Shells and locales differ on `?`, `[a-z]` and `{a,b}`, so these become `*`. */
+static void add_widened (const char *at, text *to)
 {
-    bool is_known = !matches ("*{*/*", path);
-    for (const char *at; is_known && (at = strsep (&path, "/")); text_put (to, "/")) {
-        is_known = !strstr (at, VALUE) || !strpbrk (at, "*?[");
-        for (size_t size; *at; at += size) {
-            size = strchr ("[{", *at) ? strlen (at) : *at == '\\' && at[1] ? 2 : 1;
-            while (*at != '\\' && size > 1 && !strchr ("]}", at[size - 1]))
-                size--;
-            text_add (to, strchr ("?[{", *at) ? "*" : at, *at == '\\' ? size : 1);
-        }
+    for (size_t size; *at; at += size) {
+        size = strchr ("[{", *at) ? strlen (at) : *at == '\\' && at[1] ? 2 : 1;
+        while (*at != '\\' && size > 1 && !strchr ("]}", at[size - 1]))
+            size--;
+        text_add (to, strchr ("?[{", *at) ? "*" : at, *at == '\\' ? size : 1);
     }
-    return is_known;
 }
 
-/* Copy a script with its lines joined and its expansions marked. False: split_next () would misread it. */
-static bool mark_expansions (const char *script, text *to)
+/* Add the components of a path. A value may contain slashes, so only the text beside it that has a wildcard is surely
+ * part of a listed name: "$name".tmp* becomes *.tmp*. */
+static bool add_components (char *path, text *to)
+{
+    if (matches ("*{*/*", path) || matches ("*[[{]*" VALUE "*", path))
+        return false;
+    for (char *rest; (rest = strsep (&path, "/"));) {
+        for (const char *first = rest, *part; (part = strsep (&rest, VALUE));) {
+            if ((part != first || rest) && !strpbrk (part, "*?["))
+                continue;
+            text_put (to, part != first ? "*" : "");
+            add_widened (part, to);
+            text_put (to, rest ? "*/" : "/");
+        }
+    }
+    return true;
+}
+
+/* Return true if neither the environment nor the script can put a wildcard into the variable that follows a $. */
+static bool has_no_wildcard (const char *expansion, const char *script, const text *environment)
+{
+    char name[64], assignment[128];
+    text word = {0};
+    split_word where;
+    const char *begin = expansion + (*expansion == '{');
+    const size_t size = strspn (begin, SHELL_NAME);
+    pxi_format (name, sizeof name, "%.*s", (int)size, begin);
+    pxi_format (assignment, sizeof assignment, "%s?([[+=]*[]*?[$`~\\\\]*)", name);
+    bool is_safe = environment->size && size && size < sizeof name &&
+                   !matches (SET_BY_SHELL, name) &&
+                   (begin == expansion || strspn (begin + size, "}%#"));
+    for (size_t at = 0; at < environment->size; at += strlen (environment->bytes + at) + 1)
+        is_safe &= !matches (assignment, environment->bytes + at);
+    bool takes_names = false;
+    for (size_t at = 0, end = 0; is_safe && split_next (script, &at, &word, &where); end = at) {
+        takes_names &= end + strcspn (script + end, "\n;&|") >= where.begin;
+        is_safe = !matches (assignment, word.bytes) && strcmp (word.bytes, "trap") &&
+                  !(takes_names && *word.bytes == '$');
+        takes_names |= matches ("@(export|getopts|printf|read)", word.bytes);
+    }
+    free (word.bytes);
+    return is_safe && !word.failed;
+}
+
+/* Copy a script with its lines joined and its expansions marked. `environment` NULL = other code sets variables,
+ * too. False: split_next () would misread it. */
+static bool mark_expansions (const char *script, const text *environment, text *to)
 {
     shell_state state = {0};
-    const char *name = NULL;
+    const char *rest = script; /* after the last expansion */
     for (const char *at = script; *at && !to->failed; shell_read (&state, at++, 1)) {
         const char in = state.n_open ? state.open[state.n_open - 1] : '\0';
         const bool is_active = !state.escaped && in != '\'';
@@ -58,13 +99,18 @@ static bool mark_expansions (const char *script, text *to)
             return false;
         if (state.escaped && *at == '\n') {
             to->bytes[--to->size] = '\0';
-        } else if (is_active && *at == '$' && at != name) {
-            name = at + 1;
-            const char *sum = strncmp (name, "((", 2) ? "" : name + 2;
-            const bool is_number =
-                strspn (name, "?$") || !strncmp (sum + strspn (sum, SHELL_NAME " +-/%"), "))", 2);
-            text_put (to, in == '"' || is_number ? VALUE : PATTERN);
-        } else if (at != name || !strchr ("?$", *at)) {
+        } else if (is_active && *at == '$' && at >= rest) {
+            const char *name = at + 1, *sum = strncmp (name, "((", 2) ? "" : name + 2;
+            sum += strspn (sum, SHELL_NAME " +-/%");
+            const bool is_sum = !strncmp (sum, "))", 2);
+            rest = is_sum ? sum + 2
+                   : *name == '{'
+                       ? name + strcspn (name, "}") + (strchr (name, '}') != NULL)
+                       : name + (strspn (name, "?$@*#!-") ? 1 : strspn (name, SHELL_NAME));
+            const bool is_value = in == '"' || is_sum || strspn (name, "?$") ||
+                                  (environment && has_no_wildcard (name, script, environment));
+            text_put (to, is_value && strncmp (rest, "\\\n", 2) ? VALUE : PATTERN);
+        } else if (at >= rest) {
             text_add (to, at, 1);
         }
     }
@@ -81,11 +127,12 @@ static bool runs_code (const char *name, const text *environment)
 }
 
 /* Add the patterns of a script, and of the actions of its traps. False: there may be others. */
-static bool add_script (const char *script, const text *environment, text *to)
+static bool add_script (const char *script, bool is_action, const text *environment, text *to)
 {
     text marked = {0}, word = {0}, pattern = {0};
     split_word where;
-    bool is_known = mark_expansions (script, &marked), follows = false, is_trap = false;
+    bool is_known = mark_expansions (script, is_action ? NULL : environment, &marked);
+    bool follows = false, is_trap = false;
     bool has_name = false; /* the word is surely an argument */
     for (size_t at = 0, end = 0; is_known && split_next (marked.bytes, &at, &word, &where);
          end = at) {
@@ -100,12 +147,12 @@ static bool add_script (const char *script, const text *environment, text *to)
         if (split_pattern (marked.bytes, &where, &pattern) && value[strspn (value, "[")])
             is_known = has_name && !is_trap && add_components (pattern.bytes, to);
         else if (is_trap)
-            is_known = !strstr (value, VALUE) && add_script (value, environment, to);
+            is_known = !strstr (value, VALUE) && add_script (value, true, environment, to);
         is_known &= !pattern.failed && !strstr (value, PATTERN) &&
                     (has_name || !runs_code (value, environment));
         is_trap |= !has_name && !strcmp (value, "trap");
-        has_name |= gap + strcspn (gap, "<>)") >= raw && !is_keyword &&
-                    !strspn (value, "-0123456789") && !strchr (value, '=');
+        has_name |= gap + strcspn (gap, "<>") >= raw && (raw == gap || raw[-1] != ')') &&
+                    !is_keyword && !strspn (value, "-0123456789") && !strchr (value, '=');
     }
     free (marked.bytes);
     free (word.bytes);
@@ -172,7 +219,7 @@ static bool add_shell (pid_t pid, bool is_bash, text *to)
     is_known = is_known && has_script && at < end && !strchr ("-+", *at) && !strstr (at, "BASH_") &&
                !environment.failed &&
                (!is_bash || (!has_settings (&environment) && is_outside_script (pid))) &&
-               add_script (at, &environment, to);
+               add_script (at, false, &environment, to);
     free (words.bytes);
     free (environment.bytes);
     return is_known;

@@ -210,6 +210,8 @@ OWN_FILES = {
     'a trap': '(trap "rm {#}.tmp*" EXIT; ' + SCRATCH.replace('{}.tmp', '{#}.tmp') + ')',
     'bash': SCRATCH + '[[ -s {}.out ]] && cat {}.tmp* | sort >{}.out; rm {}.{tmp,log}* 2>&-',
     'no extension': SCRATCH.replace('{}.tmp', '{.}.tmp') + 'rm {.}.tmp*',
+    'a quoted variable': 'f=$(basename {}); ' + SCRATCH + 'rm -f -- "$f".tmp*',
+    'a variable': 'f={#}; ' + SCRATCH.replace('{}.tmp', '$f.tmp') + 'rm $f.tmp*',
     'the same with -j 1': SCRATCH + 'rm {}.tmp*',
 }
 
@@ -228,6 +230,7 @@ MERGERS = {
     'a character of two bytes': PART + 'mv part{} \u00fc{}; LC_ALL=C.UTF-8; [[ 1 ]] && cat ?[12] | wc -l',
     'another program': PART + 'ls | grep -c ^part; rm {}.tmp*',
     'a variable': PART + 'p="part*"; cat $p | wc -l',
+    'a quoted prefix': PART + 'p=./pa; cat "$p"rt* | wc -l',
     'a sourced file': PART + '. ./count',
     'a script that bash runs itself': PART + '[[ -e part{} ]] && cp count run{} && chmod +x run{} && ./run{}',
 }
