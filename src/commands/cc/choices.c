@@ -99,7 +99,8 @@ bool choices_find_last (const choices *of, const char *command, text *to)
     if (!of->shell_at || !of->command_at)
         return false;
     const char *shell = of->log.bytes + of->shell_at, *logged = of->log.bytes + of->command_at;
-    const bool has_flags = strstr (logged, PRELOAD_VARIABLE) || strstr (logged, "-j1");
+    const bool has_flags =
+        strstr (logged, PRELOAD_VARIABLE) || strstr (logged, "-j1") || strstr (command, "--eval=");
     if (!matches (of, shell, logged, command, false) &&
         (!has_flags || strncmp (logged, command, strcspn (logged, " ") + 1) != 0))
         return false;

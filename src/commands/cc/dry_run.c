@@ -23,7 +23,8 @@ enum { DETAIL_MAX = 300 /* bytes of a name or an error in a warning */ };
 
 /* make expands IFS for each command, with the variables of its target. A value that is not blank keeps it from
  * splitting simple commands into words. It expands GPATH once, after the last makefile. It also reads GNUMAKEFLAGS only
- * then, so makefiles that test MAKEFLAGS do not see these options, and -B does not apply to remaking makefiles. */
+ * then, so makefiles that test MAKEFLAGS do not see these options, and -B does not apply to remaking makefiles. Before
+ * make 4.4, expanding MAKEFLAGS this early also keeps the hooks out of it, except for a last blank. */
 static const char *const HOOKS[] = {
     "--eval=$(if $(filter 1,$(" PRELOAD_VARIABLE ")),,$(error cannot preload " PRELOAD_LIBRARY "))",
     "--eval=override IFS = " PRINT_SHELL ("$(if $(filter override,$(origin SHELL))"
@@ -31,6 +32,7 @@ static const char *const HOOKS[] = {
     "--eval=override GPATH = " PRINT_SHELL (CHOICES_READ),
     "--eval=override GNUMAKEFLAGS = -nBkp",
     "--eval=unexport IFS GPATH",
+    "--eval=MAKEFLAGS := $(subst <end>,,$(subst $(strip ) <end>,,$(MAKEFLAGS)<end>))",
 };
 
 static void give_up (dry_run *of, const char *cause, const char *detail)

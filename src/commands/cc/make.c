@@ -253,7 +253,7 @@ bool make_guess_shell (const make_process *of, text *to)
         while (file && !to->size && getline (&line, &room, file) > 0) {
             take_shell (line + strspn (line, " "), to);
             is_unset &= !may_set_shell (line, strlen (line));
-            is_unset &= take_includes (line + strspn (line, " "), &files);
+            is_unset &= take_includes (line + strspn (line, " \t"), &files);
         }
         if (file)
             fclose (file);

@@ -51,9 +51,12 @@ CASES = {
     'functions-in-order': ('A := $(shell echo {1..2})\n' + BASH + 'B != echo {1..2}\nall:\n\techo "$(A)" $(B)\n',),
     'status': ('X := $(shell exit 3)\nifeq ($(.SHELLSTATUS),3)\n' + BASH + 'endif\n' + ALL,),
     'tests-flags': ('ifeq ($(findstring n,$(firstword $(MAKEFLAGS))),)\n' + BASH + 'endif\n' + ALL,),
+    'tests-all-flags': ('ifeq ($(findstring n,$(MAKEFLAGS)),)\n' + BASH + 'endif\n' + ALL,),
     'reads-flags': ("X := $(shell echo ' $(MAKEFLAGS)' | grep -c ' -j')\n" + ALL,),
     'reads-flags-with-shell': ('MAKEFLAGS += -r\nX := $(shell echo ran >> log; : $(MAKEFLAGS) $(MFLAGS); which bash)\n'
                                'SHELL := $(X) -o pipefail\n' + ALL,),
+    'reads-long-flags': ('SHELL := $(shell : $(MAKEFLAGS); which bash)\n' + ALL, '--no-print-directory'),
+    'reads-eval-flags': ('SHELL := $(shell : $(MAKEFLAGS); which bash)\n' + ALL, '--eval=Y=1'),
     'reads-gpath': ('X := $(GPATH)\n' + ALL,),
     'effects': ('X := $(shell echo function >> log; wc -l < log)\n$(file >>log,file)\nifeq ($(X),1)\n' + BASH +
                 'endif\n' + ALL + '\t+echo plus >> log $(shell echo inner >> log)$(file >>log,recipe)\n',),
@@ -117,6 +120,7 @@ PIPED = {'stdin': None, 'input': TWO}
     ('SHELL = $(shell which bash)\n' + TWO, [], 'bash', "Recursive variable 'SHELL' references itself"),
     ('ifeq ($(SHELL),/bin/sh)\nSHELL := $(shell which bash)\nendif\n' + TWO, [], 'bash', 'call another $(shell ...)'),
     ('X := $(GPATH)\ninclude bash.mk\n' + TWO, [], '/bin/bash', 'reads or overrides GPATH'),
+    ('X := $(GPATH)\nifndef Y\n\tinclude bash.mk\nendif\n' + TWO, [], '/bin/bash', 'reads or overrides GPATH'),
     ('X := $(GPATH)\nNAME = bash\ninclude $(NAME).mk\n' + TWO, [], '/bin/sh', 'reads or overrides GPATH')])
 def test_an_unknown_shell_is_guessed_with_one_warning(alone, makefile, words, shell, cause):  # noqa: F811
     def shown(name):
