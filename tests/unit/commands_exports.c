@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/print.h"
 #include "commands/files/facts.h"
+#include "commands/files/lending.h"
 #include "commands_tree.h"
 
 static text requests, reply;
@@ -373,4 +374,19 @@ TreeTest (commands_exports, common_reads_are_recalled_in_later_runs)
     start (&earlier, "x");
     cr_expect_not (find (RECORD_FILE, "sub/b").path);
     recall_close (&earlier);
+}
+
+Test (commands_exports, only_a_job_that_may_lend_tells_which_settings_exist)
+{
+    const record request = {RECORD_WANT_SYSTEM, .path = "/etc/passwd"};
+    for (int may_lend = 0; may_lend < 2; may_lend++) {
+        exports *job = exports_new (&(exports_plan){.directory = "/tmp",
+                                                    .environment = (char *[]){NULL},
+                                                    .words = LIST ("true"),
+                                                    .may_lend = may_lend});
+        exports *command = exports_for_command (job, &(exports_names){.words = LIST ("true")});
+        cr_expect_eq (lending_serve (command, &request, &reply), may_lend);
+        exports_free (&command);
+        exports_free (&job);
+    }
 }

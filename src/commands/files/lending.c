@@ -19,8 +19,8 @@ bool lending_serve (const exports *command, const record *request, text *to)
     char real[PATH_MAX];
     struct stat status = {0};
     const char *path = request->path;
-    const bool is_software =
-        system_has (system_software, path) || system_has (system_settings, path);
+    const bool is_software = system_has (system_software, path) ||
+                             (command->job->may_lend && system_has (system_settings, path));
     const bool exists =
         is_software && (stat (path, &status) == 0 ||
                         ((request->flags & WANT_LIBRARY) && system_has_library (path)));
