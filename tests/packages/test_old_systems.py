@@ -82,7 +82,7 @@ def sources_by_options(build):
             beside = (commands[other] for other in commands if other.parent == path.parent)
             command = commands.get(path) or next(beside, '')
             assert command or top in ('bench', 'examples'), f'{path} has no options'
-            options = tuple(word for word in shlex.split(command) if OPTION.match(word))
+            options = tuple(filter(OPTION.match, shlex.split(command.replace('-isystem ', '-isystem'))))
             groups.setdefault(options, []).append(path)
     groups.pop((), None)
     return groups
