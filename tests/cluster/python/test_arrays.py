@@ -194,6 +194,23 @@ def test_a_worker_may_keep_the_memmap_of_an_earlier_call(build, scratch, lan):
     ''') == ''
 
 
+def test_the_garbage_of_a_worker_keeps_few_copies(build, scratch, lan):
+    need('numpy')
+    with two_hosts(build, scratch, lan, slots=1) as site:
+        assert site.run(TABLE + '''
+    import gc
+    def fit(array):
+        gc.set_threshold(10 ** 9)
+        cycle = [array]
+        cycle.append(cycle)
+        return int(array[0, 0])
+    if __name__ == '__main__':
+        with start() as executor:
+            assert [executor.submit(fit, create(first=first)).result() for first in range(6)] == list(range(6))
+            assert len(list_copies()) <= 3
+    ''') == ''
+
+
 def test_the_copies_of_a_killed_script_are_removed(local):
     need('numpy')
     local.run(TABLE + '''

@@ -9,6 +9,7 @@ A worker on that host opens an original through a descriptor of the script, whic
 renamed or has no name."""
 
 import contextlib
+import gc
 import mmap
 import os
 import pickle
@@ -36,6 +37,7 @@ submitter = ''  # its directory in /proc; empty on another host
 root = ''  # stands for / in copy mode
 writable = READ_ONLY  # for the call that is being loaded
 n_loaded = 0
+n_kept = 0  # private copies that were open after the last garbage collection
 NONE, OF_WORKER = -1, -2
 
 
@@ -244,6 +246,15 @@ def load_shared_memmap(name: str) -> Any:
             raise UnmappedError(f'the call cannot read the copy of a memmap: {error}') from None
         copy_names[getattr(whole, 'base')] = name
     return whole
+
+
+def list_open_copies() -> list[str]:
+    """The submitter keeps these for a remote worker, so they must not pile up in reference cycles."""
+    global n_kept
+    if len(copy_names) > n_kept + 1:
+        gc.collect()
+        n_kept = len(copy_names)
+    return list(copy_names.values())
 
 
 def refer_to_copy(name: str) -> Reduced:

@@ -194,7 +194,7 @@ class Server:
         if self.notices:
             details = (details or AnswerDetails())._replace(notices=self.notices[:])
             self.notices.clear()
-        if not memmaps.submitter and (mapped := list(memmaps.copy_names.values())):
+        if memmaps.copy_names and not memmaps.submitter and (mapped := memmaps.list_open_copies()):
             details = (details or AnswerDetails())._replace(mapped=mapped)
         told, size, now = pickle.dumps(details) if details else b'', result.size if result else 0, time.monotonic()
         cpu, peak = self.measure(now) if now >= self.measure_at else (0, 0)
