@@ -218,6 +218,8 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
             moved.step = step;
             for_objects (begin, end, [&] (auto &object) { old (object); });
         }
+        for (const auto &take : moved.takes)
+            take ();
     }
 
     template <bool has_moves>

@@ -5,6 +5,7 @@
 #define PEEREXEC_MOVES_HPP
 
 #include <array>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -24,10 +25,12 @@ struct moves {
     std::map<place, size_t> wanted; /* the indices of those whose memory has not been found */
     std::set<place> kept;           /* the old places that the remote host has, too */
     std::map<std::pair<size_t, uintptr_t>, std::shared_ptr<void>> taken; /* by index and type */
+    std::vector<std::function<void ()>> takes; /* that wait until no serialize () is running */
     enum { listing, keeping, taking } step = listing;
 
-    /* Handle a place of the objects. Return whether its memory has moved, and `take` has removed it. */
-    template <class Take> bool visit (place at, Take take)
+    /* Handle a place of the objects. Return whether its memory has moved, so that `take` removes it. That waits,
+     * because serialize () may still use the owner, unless the owner can be a temporary. */
+    template <class Take> bool visit (place at, bool may_be_temporary, Take take)
     {
         using T = typename decltype (take ())::element_type;
         if (step == listing)
@@ -38,7 +41,11 @@ struct moves {
         if (step != taking || at[0] < address_min || to == wanted.end () || to->first[0] != at[0] ||
             kept.count (at))
             return false;
-        taken[{to->second, uintptr_t (&type_tag<T>)}] = take ();
+        auto &slot = taken[{to->second, uintptr_t (&type_tag<T>)}];
+        if (may_be_temporary)
+            slot = take ();
+        else
+            takes.push_back ([&slot, take] { slot = take (); });
         wanted.erase (to);
         return true;
     }

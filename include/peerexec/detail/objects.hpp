@@ -196,7 +196,7 @@ class object_writer : public archive<object_writer, false>
             if (is_listing ())
                 moved->places[index] = at;
             else if (moved)
-                moved->visit (at, [&] { return detail::take_all (value); });
+                moved->visit (at, is_indirect, [&] { return detail::take_all (value); });
         }
     }
 
@@ -220,23 +220,23 @@ class object_writer : public archive<object_writer, false>
         if constexpr (of == storage::nodes) {
             for (auto before = before_first (all), next = all.begin (); next != all.end ();) {
                 const auto at = next++;
-                const auto take = [&] {
+                const auto take = [&all, before, at] {
                     return std::make_shared<decltype (detail::take_node (all, at, at))> (
                         detail::take_node (all, before, at));
                 };
-                if (!moved->visit ({address_of_object (*at), owner}, take))
+                if (!moved->visit ({address_of_object (*at), owner}, is_indirect, take))
                     before = at;
             }
         } else if constexpr (of != storage::unknown) {
             const auto visit = [&] (uintptr_t memory) {
-                return moved->visit ({memory, owner},
+                return moved->visit ({memory, owner}, is_indirect,
                                      [&] { return detail::take_all (all, all.get_allocator ()); });
             };
             if constexpr (of == storage::blocks) {
                 const auto words = words_of (all);
-                (void)std::find_if (words.begin (), words.end (), visit);
-                for (size_t i = 0; i < all.size (); i++)
-                    visit (address_of_object (all[i]));
+                bool has_moved = std::any_of (words.begin (), words.end (), visit);
+                for (size_t i = 0; !has_moved && i < all.size (); i++)
+                    has_moved = visit (address_of_object (all[i]));
             } else {
                 visit (uintptr_t (buffer_of (all)));
             }

@@ -12,7 +12,8 @@ REMOTE = ['symmetric', 'scattered', 'also_scratch', 'swapped_pointers', 'pointer
           'omitted_and_unchanged', 'omitted_in_place', 'kept_nodes', 'moved_rows', 'arena', 'total_with_nodes',
           'short_last_row', 'moved_members', 'swapped_members', 'rotated_buffers', 'moved_between_outputs',
           'sorted_structs', 'swapped_strings', 'swapped_nodes', 'spliced_nodes', 'swapped_queues', 'swapped_bits',
-          'swapped_classes', 'swapped_behind_pointer', 'swapped_in_inner_loop', 'swapped_levels', 'inserted_nodes']
+          'swapped_classes', 'swapped_behind_pointer', 'swapped_in_inner_loop', 'swapped_levels', 'inserted_nodes',
+          'swapped_and_checked']
 STOPS = {
     'same_value': CONFLICT % 'counters',
     'other_bytes': CONFLICT % '.*sum',

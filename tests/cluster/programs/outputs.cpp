@@ -649,6 +649,26 @@ void swapped_classes ()
         [] (Grid &grid) { return grid.cells.data (); }, [] (Grid &grid) { print (grid.cells); });
 }
 
+/* Its serialize () uses a container after the archive has had it. */
+struct Checked {
+    size_t size = 0;
+    Row cells;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (size, cells);
+        if (cells.size () != size)
+            throw std::runtime_error ("the size is wrong");
+    }
+};
+
+void swapped_and_checked ()
+{
+    steps (
+        Checked{2, {1, 2}}, Checked{3, {3, 4, 5}},
+        [] (Checked &now, Checked &next, long x) { now.cells[1] += x, std::swap (now, next); },
+        [] (Checked &one) { return one.cells.data (); }, [] (Checked &one) { print (one.cells); });
+}
+
 struct Handle {
     std::shared_ptr<Stepped<Row>> state;
     template <class Archive> void serialize (Archive &archive)
@@ -733,6 +753,7 @@ int main (int argc, char **argv)
                                                       CASE (inserted_nodes),
                                                       CASE (swapped_bits),
                                                       CASE (swapped_classes),
+                                                      CASE (swapped_and_checked),
                                                       CASE (swapped_behind_pointer),
                                                       CASE (swapped_in_inner_loop)};
     is_serial = argc > 2;
