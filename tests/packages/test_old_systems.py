@@ -131,7 +131,7 @@ def test_the_bundle_needs_only_glibc_2_28(bundle):
 
 
 def test_the_bundle_runs_commands_and_a_loop(build, bundle, scratch):
-    user = harness.user_at(None, scratch / 'home')
+    user = dict(harness.user_at(None, scratch / 'home'), cwd=scratch)
     done = harness.run(bundle / 'bin/peer-run', '--local', 1, '--not-here', '-k', '--', 'echo {} >{}.out; cat {}.out',
                        ':::', 'a', 'b', **user)
     assert (done.returncode, done.stdout) == (0, 'a\nb\n'), done.stderr
