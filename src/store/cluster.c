@@ -231,7 +231,8 @@ px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why)
     if (err == PX_ECONFIG && why) { /* a line that seems to be missing may only be misplaced */
         pxi_unread_report (path, false, keep_first, reason);
         if (*reason)
-            pxi_format (why + strlen (why), PX_WHY_SIZE - strlen (why), "; %s", reason);
+            pxi_format (why + strlen (why), PX_WHY_SIZE - strlen (why), "; line %s",
+                        reason + strnlen (path, PXI_UNREAD_PATH_MAX) + 1);
     }
     return err;
 }

@@ -185,13 +185,14 @@ void pxi_unread_report (const char *path, bool is_key_only, pxi_unread_fn *warn,
     for (pxi_zpl_line line; pxi_zpl_read_line (&of.zpl, &line);) {
         if (!check_line (&of, &line, what, sizeof what) || ++n_warnings > WARNINGS_MAX)
             continue;
-        pxi_format (warning, sizeof warning, "%.400s:%u: %s", path, of.zpl.line, what);
+        pxi_format (warning, sizeof warning, "%.*s:%u: %s", PXI_UNREAD_PATH_MAX, path, of.zpl.line,
+                    what);
         warn (context, warning);
     }
     pxi_text_free (&text);
     if (n_warnings > WARNINGS_MAX) {
-        pxi_format (warning, sizeof warning, "%.400s: %u more lines are ignored", path,
-                    n_warnings - WARNINGS_MAX);
+        pxi_format (warning, sizeof warning, "%.*s: %u more lines are ignored", PXI_UNREAD_PATH_MAX,
+                    path, n_warnings - WARNINGS_MAX);
         warn (context, warning);
     }
 }

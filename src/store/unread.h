@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #define PXI_UNREAD_SCOPE "configuration" /* of these warnings in a peer's log */
+enum { PXI_UNREAD_PATH_MAX = 256 /* bytes of the path in a warning */ };
 
 /* Receives "PATH:LINE: what is ignored, why, and what to do". The text never contains a value, which may be a key. */
 typedef void pxi_unread_fn (void *context, const char *warning);

@@ -101,7 +101,7 @@ def test_thousands_of_ignored_lines_are_counted(build, file):
 def test_the_error_about_a_missing_line_names_the_misplaced_one(build, file):
     file.write_text(file.read_text().replace('    address', 'address'))
     done = harness.run(build / 'tools/peer-jobs', '--cluster', file)
-    assert done.returncode != 0 and re.search("has no address.*'address' is ignored: .*not indented", done.stderr)
+    assert done.returncode != 0 and re.search(r"no address.*; line \d+: 'address' is .*not indented", done.stderr)
 
 
 @pytest.mark.parametrize('command', [
