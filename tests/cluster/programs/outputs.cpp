@@ -649,7 +649,7 @@ void swapped_classes ()
         [] (Grid &grid) { return grid.cells.data (); }, [] (Grid &grid) { print (grid.cells); });
 }
 
-/* Its serialize () uses a container after the archive has had it. */
+/* A class whose serialize () uses a container after the archive has had it. */
 struct Checked {
     size_t size = 0;
     Row cells;
