@@ -4,7 +4,6 @@
 
 import concurrent.futures
 import pathlib
-import pathlib
 import re
 import subprocess
 import sys
