@@ -294,7 +294,8 @@ static void complete_root (pxi_agent *agent, const pxi_action *action)
 static void cannot_run (pxi_agent *agent, const pxi_action *action, const pxi_module *module,
                         pxi_result result, px_err code, const char *why)
 {
-    pxi_log (&agent->log, PX_LOG_WARNING, "job", "%s", why);
+    pxi_log (&agent->log, result == PXI_RESULT_RETURNED ? PX_LOG_DEBUG : PX_LOG_WARNING, "job",
+             "%s", why);
     pxi_agent_job *job = pxi_jobs_find (agent, action->job);
     if (job)
         pxi_notices_tell_active (agent, job);
@@ -397,22 +398,19 @@ static void limit_all_loops (pxi_agent *agent, const pxi_agent_job *job)
                                             .count = number ? (uint32_t)number : 1});
 }
 
-static pxi_agent_executor *executor_for (pxi_agent *agent, pxi_agent_job *job,
-                                         const pxi_action *action, const pxi_module *module,
-                                         char *why)
+static px_err executor_for (pxi_agent *agent, pxi_agent_job *job, const pxi_action *action,
+                            const pxi_module *module, pxi_agent_executor **found, char *why)
 {
     learn_spec (agent, job, action, module);
     if (job->n_runs_begun == 1 || action->root)
         limit_all_loops (agent, job);
-    pxi_agent_executor *known = pxi_executors_for_run (job);
-    if (known || !job->spec)
-        return known;
-    if (agent->ending) {
-        pxi_fail (PX_ESYSTEM, why, "peer %s is closing", agent->name);
-        return NULL;
-    }
-    pxi_agent_executor *resting = pxi_executors_resume (agent, job);
-    return resting ? resting : pxi_executors_new (agent, job, why);
+    *found = pxi_executors_for_run (job);
+    if (*found || !job->spec)
+        return *found ? PX_OK : PX_ENOMEM;
+    if (agent->ending)
+        return pxi_fail (PX_ESYSTEM, why, "peer %s is closing", agent->name);
+    *found = pxi_executors_resume (agent, job);
+    return *found ? PX_OK : pxi_executors_new (agent, job, found, why);
 }
 
 static void crashed_before (pxi_agent *agent, const pxi_action *action, const pxi_module *module)
@@ -480,9 +478,12 @@ void pxi_jobs_run (pxi_agent *agent, const pxi_action *action)
         crashed_before (agent, action, module);
         return;
     }
-    pxi_agent_executor *executor = job ? executor_for (agent, job, action, module, why) : NULL;
-    if (executor)
+    pxi_agent_executor *executor = NULL;
+    const px_err err = job ? executor_for (agent, job, action, module, &executor, why) : PX_ENOMEM;
+    if (err == PX_OK)
         begin_run (agent, executor, action);
+    else if (err == PX_EAGAIN && action->peer) /* the master offers it again after a pause */
+        cannot_run (agent, action, module, PXI_RESULT_RETURNED, err, why);
     else
         cannot_run (agent, action, module, action->root ? PXI_RESULT_FAILED : PXI_RESULT_CANNOT,
                     PX_ESYSTEM, why);

@@ -409,7 +409,8 @@ scripts = {
   # global variables
   'globals': [['library/globals.py'], 120,
     [peerd, peer_top, px_exec, px_program, example_modules['uts'], executable('globals', 'programs/globals.c',
-     dependencies: peerexec_dep, pie: true)]],
+     dependencies: peerexec_dep, pie: true),
+     executable('sweep', 'programs/sweep.c', dependencies: peerexec_dep, pie: true)]],
   # what must hold
   'must-hold': [['failover/must_hold.py'], 300, [cluster_job, peerd, px_exec, example_modules['uts']]],
   # what is done to a peer's processes by accident

@@ -81,6 +81,14 @@ static px_err open_process (pxi_agent_executor *executor, const pxi_executor_con
     return PX_OK;
 }
 
+/* Return whether the job of `other` is about to make way for that of `executor`. A program's next job may arrive before
+ * the message that stops the runs of its last one. */
+static bool is_leaving (const pxi_agent_executor *other, const pxi_agent_executor *executor)
+{
+    return other->job_id.origin == executor->job_id.origin ||
+           !PXI_LIST_FIND (const pxi_agent_run, run, in_executor, &other->runs, !run->stopped);
+}
+
 /* Set the variables that travel with the job. This process has one place for each. So a program that has jobs of its
  * own keeps its values, and jobs with other values go elsewhere until there is none with these. */
 static px_err set_values (pxi_agent_executor *executor, const pxi_spec *spec, char *why)
@@ -101,7 +109,7 @@ static px_err set_values (pxi_agent_executor *executor, const pxi_spec *spec, ch
         if (other != executor && other->module == executor->module && other->job &&
             other->values_key != spec->values_key)
             return pxi_fail (
-                PX_ESTATE, why,
+                is_leaving (other, executor) ? PX_EAGAIN : PX_ESTATE, why,
                 "another job uses different PX_GLOBAL () values in this peer's process: wait for "
                 "that job, or use a peerd, which runs each job in its own process");
     }
@@ -232,13 +240,13 @@ void pxi_executors_leave (pxi_agent_executor *executor)
                                        &executor->agent->all_executors, other->job == job);
 }
 
-pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, char *why)
+px_err pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, pxi_agent_executor **made,
+                          char *why)
 {
     pxi_agent_executor *executor = calloc (1, sizeof *executor);
     if (!executor || !pxi_map_put_pointer (&agent->executors, agent->last_executor + 1, executor)) {
         free (executor);
-        pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-        return NULL;
+        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     }
     executor->agent = agent;
     executor->number = ++agent->last_executor;
@@ -250,14 +258,16 @@ pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, cha
     pxi_list_init (&executor->branches);
     pxi_list_init (&executor->asks);
     pxi_list_add_last (&agent->all_executors, &executor->in_agent);
-    if (open_executor (executor, job->spec, why) != PX_OK) {
+    const px_err err = open_executor (executor, job->spec, why);
+    if (err != PX_OK) {
         pxi_executors_free (executor);
-        return NULL;
+        return err;
     }
     join (executor, job);
     if (job->has_slots)
         tell_slots (executor);
-    return executor;
+    *made = executor;
+    return PX_OK;
 }
 
 /* ---- resting --------------------------------------------------------------------------------- */

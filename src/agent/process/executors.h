@@ -42,8 +42,9 @@ typedef struct pxi_agent_executor {
     pxi_list in_agent;
 } pxi_agent_executor;
 
-/* Start an executor for a job. Return NULL, with `why`, if none can be had. */
-pxi_agent_executor *pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, char *why);
+/* Start an executor for a job. PX_EAGAIN = that is possible as soon as the runs of an earlier job have ended. */
+px_err pxi_executors_new (pxi_agent *agent, pxi_agent_job *job, pxi_agent_executor **made,
+                          char *why);
 /* Return the executor that the job's next run goes to; NULL = a further one has to start. */
 pxi_agent_executor *pxi_executors_for_run (const pxi_agent_job *job);
 /* Return the job's executor in which most subtasks wait; NULL = it has none. */

@@ -109,6 +109,15 @@ def side_by_side(build, program, scratch):
         serving.wait()
 
 
+def after_cancelled_job(build, scratch):
+    """The only worker runs tasks in its own process, and has a second slot for the second job."""
+    (scratch / 'sweep').mkdir()
+    done = harness.run(build / 'tests/cluster/sweep', '--px-local', 1, '--px-slots', 2, '--px-not-here',
+                       scratch / 'sweep')
+    yield (done.returncode, done.stdout) == (0, '2\n') and is_quiet(done), \
+        'a job waits for the last task of a job that had other values', done
+
+
 def main():
     build = pathlib.Path(sys.argv[1]).resolve()
     program = build / 'tests/cluster/globals'
@@ -117,7 +126,7 @@ def main():
         scratch = pathlib.Path(scratch)
         tap.run(named(program, scratch), set_later(program, scratch), travelling(program, scratch),
                 without_names(build, program, scratch), with_late_peer(build, program, scratch),
-                side_by_side(build, program, scratch))
+                side_by_side(build, program, scratch), after_cancelled_job(build, scratch))
     return tap.end()
 
 
