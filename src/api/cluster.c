@@ -222,10 +222,7 @@ static void log_unread (void *log, const char *warning)
 void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log)
 {
     const char *cluster = membership->file.path;
-    if (*cluster)
-        pxi_unread_report (cluster, false, log_unread, log);
-    if (membership->key && strcmp (membership->key, cluster) != 0)
-        pxi_unread_report (membership->key, !*cluster, log_unread, log);
+    pxi_unread_report_peer (*cluster ? cluster : NULL, membership->key, log_unread, log);
     if (membership->hidden[0])
         pxi_log (log, PX_LOG_WARNING, "cluster", "%s, so this peer has not joined a cluster",
                  membership->hidden);

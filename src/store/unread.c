@@ -196,3 +196,12 @@ void pxi_unread_report (const char *path, bool is_key_only, pxi_unread_fn *warn,
         warn (context, warning);
     }
 }
+
+void pxi_unread_report_peer (const char *cluster, const char *key, pxi_unread_fn *warn,
+                             void *context)
+{
+    if (cluster)
+        pxi_unread_report (cluster, false, warn, context);
+    if (key && (!cluster || strcmp (key, cluster) != 0))
+        pxi_unread_report (key, !cluster, warn, context);
+}

@@ -16,5 +16,8 @@ typedef void pxi_unread_fn (void *context, const char *warning);
 /* Call `warn` for each line of the file that is ignored, wholly or in part. `is_key_only` means that the caller takes
  * nothing but the key from the file. A file that cannot be read gives no warning: its reader reports that. */
 void pxi_unread_report (const char *path, bool is_key_only, pxi_unread_fn *warn, void *context);
+/* The same for a peer's cluster file and key file, which may be one file. NULL = it has none. */
+void pxi_unread_report_peer (const char *cluster, const char *key, pxi_unread_fn *warn,
+                             void *context);
 
 #endif

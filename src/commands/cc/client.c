@@ -115,12 +115,13 @@ struct start {
 /* The dispatcher cannot print, so the client that starts it reports the ignored lines of its files. */
 static void report_unread (const call_cluster *of)
 {
-    char path[PATH_MAX] = "";
-    const bool has_cluster = of->cluster ? strcmp (of->cluster, "none") != 0 : !of->key;
-    if (has_cluster && pxi_cluster_find (of->cluster, path))
-        pxi_unread_report (path, false, say_unread, NULL);
-    if (of->key && strcmp (of->key, path) != 0)
-        pxi_unread_report (of->key, false, say_unread, NULL);
+    char path[PATH_MAX];
+    const bool has_file = of->cluster ? strcmp (of->cluster, "none") != 0 : !of->key;
+    const char *file = has_file && pxi_cluster_find (of->cluster, path) ? path : NULL;
+    if (!of->cluster && !of->key && of->join && *of->join) /* the default file gives only its key */
+        pxi_unread_report_peer (NULL, file, say_unread, NULL);
+    else
+        pxi_unread_report_peer (file, of->key, say_unread, NULL);
 }
 
 /* The client that gets the name starts the dispatcher, which finds all calls waiting at its socket. The dispatcher has

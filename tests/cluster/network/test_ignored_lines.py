@@ -140,6 +140,16 @@ def test_a_setting_of_a_file_that_gives_only_its_key_is_named(build, scratch, fi
         assert peer.log.read_text().count('is ignored') == 1
 
 
+@pytest.mark.parametrize('command', [('peer-sh', '-c', 'echo | cat >a'), ('peer-cc', 'gcc', '-c', 'empty.c'),
+                                     ('peer-run', '--', 'true', ':::', '1')], ids=' '.join)
+def test_with_join_a_setting_of_the_default_file_is_named(cluster, command):
+    cluster.add_worker()
+    cluster.put('empty.c', 'int empty;\n')
+    append(cluster.near.root / FILE[1:], '    detect-ms = 30000')
+    done = cluster.run(command[0], '--join', cluster.workers[0].address, *command[1:])
+    assert done.code == 0 and done.errors.count('this process takes only the key from the file') == 1, done.errors
+
+
 def test_every_key_that_is_called_known_is_read(build, scratch, file):
     """A wrong value is an error only if a reader looks at its key."""
     source = (pathlib.Path(__file__).resolve().parents[3] / 'src/store/unread.c').read_text()
