@@ -5,8 +5,8 @@ import random
 
 # The options that each interface has.
 INTERFACES = {
-    'commands': {'cpus', 'memory', 'priority', 'once', 'not-here'},
-    'python': {'cpus', 'memory', 'priority', 'once', 'not-here'},
+    'commands': {'cpus', 'memory', 'priority', 'once', 'not-here', 'wildcards'},
+    'python': {'cpus', 'memory', 'priority', 'once', 'not-here', 'wildcards', 'memmap'},
     'c': {'cpus', 'memory', 'priority', 'once', 'not-here'},
     'cpp': {'cpus', 'memory', 'priority', 'not-here'},
     'make': {'memory', 'peer-sh'},  # the latter in place of peer-cc
@@ -20,6 +20,8 @@ USER = {'settings': 0.5, 'dotfiles': 0.2, 'caches': 0.2, 'team': 0.6, 'outside':
 OPTIONS = {'cpus': 0.15, 'memory': 0.15, 'priority': 0.3, 'once': 0.25, 'not-here': 0.4, 'second-user': 0.3}
 # --transport zeromq for the user's program and the hosts of ssh, and for far1 unless it runs an earlier release.
 TRANSPORTS = {'zeromq': 0.2, 'zeromq-worker': 0.2}
+# Tasks remove their files by a pattern; calls get a memmap whose file is reused. Only seeds beyond SEEDS draw these.
+HABITS = {'wildcards': 0.4, 'memmap': 0.3}
 # These can keep tasks from remote hosts, and would then hide all other faults. So half of the seeds have none of them.
 OBSTACLES = {'no-fuse', 'dotfiles', 'caches', 'outside', *RELEASES}
 N_TASKS = 20
@@ -56,6 +58,11 @@ PINNED = [
     'make+peer-sh+partition+team+rerun',
     'make+peer-sh+ctrl-c+settings+outside',
     'make+peer-sh+full-submitter+second-user',
+    'commands+wildcards+not-here+team',
+    'commands+wildcards+partition+shared-home+second-user',
+    'python+wildcards+memmap+not-here',
+    'python+wildcards+memmap+killed+ssh',
+    'python+memmap+full-submitter+0.6.0',
 ]
 
 
@@ -125,6 +132,8 @@ def draw(seed):
         words += [rng.choice(RELEASES[:4] if seed in SEEDS else RELEASES)] * (rng.random() < 0.5)
     words += [word for word, probability in TRANSPORTS.items() if rng.random() < probability]
     words += ['peer-sh'] * (interface == 'make' and seed not in SEEDS and rng.random() < 0.5)
+    if seed not in SEEDS:
+        words += [word for word, probability in HABITS.items() if rng.random() < probability and word in options]
     if seed // (len(INTERFACES) * len(ACCIDENTS)) % 2 == 0:
         words = [word for word in words if word not in OBSTACLES]
     return Case((interface, accident, *(word for word in words if word in options or word not in OPTIONS)), seed)

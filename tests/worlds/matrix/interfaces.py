@@ -40,8 +40,10 @@ def commands(case, n_tasks, is_serial):
                             'priority': ['--priority', priority(case)], 'not-here': ['--not-here']})
     options += ['--detach'] if case.has('detached') else \
         ['--joblog', JOBLOG, *local_slots(case, '-j'), *chosen(case, {'ssh': ['-S', logins(case)]})]
-    return ['peer-run', *options, *transport(case), '--', './task.sh', '{}', 'data/{}.in', *tables(case), ':::',
-            *range(1, n_tasks + 1)]
+    command = ['./task.sh', '{}', 'data/{}.in', *tables(case)]
+    if case.has('wildcards'):
+        command = [f'touch data/{{}}.x1 data/{{}}.x2 && {" ".join(command)} && rm data/{{}}.x*']
+    return ['peer-run', *options, *transport(case), '--', *command, ':::', *range(1, n_tasks + 1)]
 
 
 def python(case, n_tasks, is_serial):

@@ -4,6 +4,7 @@ SETTINGS is JSON: null for a serial loop, or else the executor's arguments, its 
 calls use in turn."""
 
 import concurrent.futures
+import glob
 import json
 import mmap
 import os
@@ -17,6 +18,7 @@ from peerexecutor import PeerExecutor
 
 MAPPINGS = [None]  # a worker keeps its last mapping, as a cached numpy.memmap would
 BALLAST = bytearray(300_000)
+REUSED = '/run/reused'
 SEPARATOR = ' '  # until the main program sets it
 
 
@@ -51,7 +53,17 @@ def ballast_for(number):
     return BALLAST
 
 
-def task(number, ballast, *tables):
+def memmap_for(number):
+    """Return a read-only mapping of one file, which is overwritten for every third call."""
+    if 'memmap' not in os.environ['USES']:
+        return [number // 3]
+    import numpy
+    with open(os.open(REUSED, os.O_WRONLY | os.O_CREAT, 0o600), 'wb') as file:
+        file.write(bytes([number // 3]) * 2_000_000)
+    return numpy.memmap(REUSED, mode='r')
+
+
+def task(number, ballast, mapped, *tables):
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as witness:
         witness.connect('\0witness')
         witness.send(b'%d' % number)
@@ -62,7 +74,10 @@ def task(number, ballast, *tables):
     answer = SEPARATOR.join([str(number), *texts])
     if 'caches' in uses:
         os.rmdir(tempfile.mkdtemp(dir=home / '.cache/tool'))
-    assert ballast == ballast_for(number)
+    if 'wildcards' in uses:
+        pathlib.Path(f'data/{number}.x1').touch()
+        os.remove(*glob.glob(f'data/{number}.x*'))
+    assert ballast == ballast_for(number) and mapped[-1] == number // 3
     return answer, change_files(number, answer.encode())  # the result of a large input is resident
 
 
@@ -75,13 +90,13 @@ def main(settings, count, *tables):
     numbers, code = range(1, int(count) + 1), 0
     if settings == 'null':
         for number in numbers:
-            report(number, task(number, ballast_for(number), *tables))
+            report(number, task(number, ballast_for(number), memmap_for(number), *tables))
         return code
     arguments, keywords, options = json.loads(settings)
     with PeerExecutor(*arguments, **keywords, inherit=['SEPARATOR', 'BALLAST']) as executor:
         views = [executor.with_options(**each) for each in options]
-        futures = {views[number % len(views)].submit(task, number, ballast_for(number), *tables): number
-                   for number in numbers}
+        futures = {views[number % len(views)].submit(task, number, ballast_for(number), memmap_for(number), *tables):
+                   number for number in numbers}
         for future in concurrent.futures.as_completed(futures):
             number = futures.pop(future)
             try:
