@@ -171,10 +171,10 @@ static const char *read_file (pid_t pid, const char *name, text *to)
     return size > 0 && size < PROC_BYTES_MAX && text_grow (to, (size_t)size) ? to->bytes : "";
 }
 
-static char *read_link (pid_t pid, const char *folder, const char *name, char target[PATH_MAX])
+static char *read_link (pid_t pid, const char *directory, const char *name, char target[PATH_MAX])
 {
     char path[PATH_MAX];
-    pxi_format (path, sizeof path, "/proc/%d/%s%s", (int)pid, folder, name);
+    pxi_format (path, sizeof path, "/proc/%d/%s%s", (int)pid, directory, name);
     const ssize_t size = readlink (path, target, PATH_MAX - 1);
     target[size > 0 ? size : 0] = '\0';
     return target;

@@ -5,7 +5,7 @@
  *
  * Otherwise the objects are serialized, and the submitter unpacks them over its own. That is rehearsed here, in the
  * restored snapshot, and the outcome is compared with what the items have made. If a value that was in old memory is
- * now at another address, px_loop.unpack_moved is rehearsed instead. The chunk stops if that does not help, or if a
+ * now at another address, px_loop.unpack_moved is rehearsed instead. The chunk stops if it still moves, or if a
  * member that is not serialized differs. */
 #include "snapshot/sandbox/state.h"
 

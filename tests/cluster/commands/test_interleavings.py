@@ -301,15 +301,15 @@ def test_the_remedies_for_an_unknown_pattern_work(cluster, removal, is_restarted
 
 CALLER = """import glob, os, pathlib, subprocess
 from peerexecutor import PeerExecutor
-def call(n, folder):
-    os.chdir(folder)
+def call(n, directory):
+    os.chdir(directory)
     for name in f'{n}.tmp1', f'{n}.tmp2', f'part{n}':
         open(name, 'w').close()
     found = len(%s)
     for name in glob.glob(f'{n}.tmp*'):
         os.remove(name)
     subprocess.run(['attend', str(n)], check=True)
-    os.chdir('.' if folder == '.' else '..')
+    os.chdir('.' if directory == '.' else '..')
     return found
 if __name__ == '__main__':
     with PeerExecutor('--not-here', '--no-learn') as executor:
