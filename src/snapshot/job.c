@@ -9,12 +9,15 @@
 #include <peerexec/publish.h>
 #include <peerexec/wait.h>
 
+#include "base/assert.h"
+#include "base/clock.h"
 #include "base/print.h"
 #include "exec/branch.h"
 #include "snapshot/worker/worker.h"
 
 #define READING_DELAY_NS (10 * PXI_MS) /* in which the next loop often starts */
 #define READING_CHECK_NS (100 * PXI_MS)
+#define READING_START_NS (10 * PXI_SECOND) /* a worker that is gone must not keep the snapshot */
 
 typedef struct repeat {
     pxi_list in_master;
@@ -91,15 +94,42 @@ px_task_fn *pxi_loop_task_at (uint64_t depth)
 
 /* ---- the root --------------------------------------------------------------------------------- */
 
+/* The workers that read ahead from a snapshot. */
+typedef struct reading {
+    bool is_due[PXI_READERS_MAX]; /* its task has yet to be added */
+    size_t n_tasks;
+} reading;
+
+/* The task runs here if its worker does not answer in time, as when pages fill the link. It then returns its input. */
 static px_err read_ahead (px_task *task, const void *input, size_t input_size)
 {
-    return master_of (task) ? PX_OK : pxi_worker_read_ahead (task, input, input_size);
+    return master_of (task) ? px_task_return (task, input, input_size)
+                            : pxi_worker_read_ahead (task, input, input_size);
 }
 
-static px_err count_reader (void *n_reading, uint64_t index, const px_outcome *outcome)
+static px_err end_reader (void *context, uint64_t index, const px_outcome *outcome)
 {
-    --*(size_t *)n_reading;
+    reading *of = context;
+    const pxi_loop_chunk *returned = outcome->bytes;
+    PXI_ASSERT (of->n_tasks);
+    of->n_tasks--;
+    if (outcome->bytes_size == sizeof *returned && returned->index < PXI_READERS_MAX)
+        of->is_due[returned->index] = true;
     return PX_OK;
+}
+
+static void add_readers (reading *of, px_branch branch, const pxi_snapshot *snapshot)
+{
+    for (size_t i = 0; i < PXI_READERS_MAX; i++) {
+        const pxi_loop_chunk input = {.snapshot = snapshot->number, .index = i};
+        const px_data anchor = px_data_anchor (snapshot->readers[i].peer);
+        if (!of->is_due[i])
+            continue;
+        of->is_due[i] = false;
+        of->n_tasks++; /* first, since the call may react to the task's end */
+        of->n_tasks -=
+            px_branch_add_data (branch, read_ahead, &input, sizeof input, &anchor, 1) != PX_OK;
+    }
 }
 
 /* Wait a moment. Return false if the program ends, or if the chunks of a later loop need the slots. */
@@ -116,24 +146,24 @@ static bool may_read_on (pxi_master *master, px_task *root, uint64_t wait_ns)
  * end. The branch has no name, so that reports omit it. */
 static void serve_readers (pxi_master *master, px_task *root, pxi_snapshot *snapshot)
 {
-    const pxi_loop_chunk input = {.snapshot = snapshot->number};
+    const uint64_t until_ns = pxi_clock_ns () + READING_START_NS;
     px_branch_options options = PX_BRANCH_OPTIONS_INIT;
     px_branch branch;
-    size_t n_reading = 0;
+    reading of = {0};
     options.number = PXI_READERS_MAX;
-    options.react = count_reader;
-    options.react_context = &n_reading;
+    options.react = end_reader;
+    options.react_context = &of;
     if (!may_read_on (master, root, READING_DELAY_NS) ||
         px_branch_open (root, "", &options, &branch) != PX_OK)
         return;
-    for (size_t i = 0; i < PXI_READERS_MAX; i++) {
-        const px_data anchor = px_data_anchor (snapshot->readers[i].peer);
-        if ((snapshot->readers[i].is_stalled || snapshot->readers[i].wants_more) &&
-            px_branch_add_data (branch, read_ahead, &input, sizeof input, &anchor, 1) == PX_OK)
-            n_reading++;
-    }
-    while (n_reading && may_read_on (master, root, READING_CHECK_NS))
+    for (size_t i = 0; i < PXI_READERS_MAX; i++)
+        of.is_due[i] = snapshot->readers[i].is_stalled || snapshot->readers[i].wants_more;
+    add_readers (&of, branch, snapshot);
+    while (of.n_tasks && may_read_on (master, root, READING_CHECK_NS)) {
         pxi_branch_attend (pxi_branch_look_up (branch));
+        if (pxi_clock_ns () < until_ns)
+            add_readers (&of, branch, snapshot);
+    }
     px_branch_close (branch);
 }
 

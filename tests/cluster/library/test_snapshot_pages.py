@@ -6,7 +6,9 @@ import os
 import pathlib
 import random
 import re
+import signal
 import tempfile
+import time
 
 import pytest
 
@@ -86,7 +88,9 @@ def test_random_reads_fetch_the_table_once_for_all_slots_and_loops(cluster):
     assert TABLE_BYTES * 0.9 < worker.received_bytes() < TABLE_BYTES * 1.5
 
 
-def test_reading_ahead_continues_between_loops(cluster):
+@pytest.mark.parametrize('silent_s', [0, 4])
+def test_reading_ahead_continues_between_loops(cluster, silent_s):
+    """A link that is full of pages can make the worker seem lost. So does a freeze beyond the detection time."""
     def limit(verb, rate):
         run('tc', 'qdisc', verb, 'dev', worker.interface.port, 'root', 'tbf', 'rate', rate, 'burst', '256kb',
             'latency', '50ms', check=True)
@@ -97,8 +101,13 @@ def test_reading_ahead_continues_between_loops(cluster):
                     host_name='closed')
     wait_for(lambda: len(pages_at(worker)) > AREA_PAGES // 4)
     limit('change', '10mbit')
+    if silent_s:
+        worker.process.send_signal(signal.SIGSTOP)
     rename_host(program, 'open')
-    assert output_until_it_waits(program) == NONE_REMOTE and len(pages_at(worker)) < AREA_PAGES
+    output = output_until_it_waits(program)
+    time.sleep(silent_s)
+    worker.process.send_signal(signal.SIGCONT)
+    assert output == NONE_REMOTE and len(pages_at(worker)) < AREA_PAGES
     limit('change', '1gbit')
     wait_for(lambda: len(pages_at(worker)) >= AREA_PAGES)
     assert finish(program)[2] == 0
