@@ -13,7 +13,9 @@ from .notices import notify
 from .pickles import Part
 
 LEAST_BYTES = 4 << 20
-INERT = {type(iter(items)) for items in ([], (), range(0), set[int](), {}, {}.values(), {}.items())} | {list, tuple}
+# A generator expression holds an iterator, or in Python 3.15 the iterable itself.
+INERT = {type(each) for items in ([], (), range(0), set[int](), {}, {}.keys(), {}.values(), {}.items())
+         for each in (items, iter(items))}
 Compare = Callable[[Any, Sequence[Part]], bool]
 Place = tuple[int, int]  # an address and a size
 
