@@ -144,8 +144,8 @@ left_over ()
 
 sources=$(digest_sources) before=$(left_over)
 if [ -n "$waiting" ] && [ -n "$computing" ]; then
-    # "timeout" passes signals on to all that was started there.
-    timeout 7200 nice -n 5 sh tools/check.sh $is_strict --beside "$sources" "$computing" &
+    # "timeout" passes signals on to all that was started there. On two CPUs, these stages take over two hours.
+    timeout 5h nice -n 5 sh tools/check.sh $is_strict --beside "$sources" "$computing" &
     beside=$!
     trap 'kill $beside; exit 1' INT TERM
     for stage in $waiting; do
