@@ -212,12 +212,17 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
     {
         object_writer old;
         old.moved = &moved;
-        for (size_t i = 0; i < moved.places.size (); i++)
-            moved.wanted.emplace (moved.places[i], i);
-        for (const auto step : {moves::keeping, moves::taking}) {
+        const auto visit_all = [&] (decltype (moves::step) step) {
             moved.step = step;
             for_objects (begin, end, [&] (auto &object) { old (object); });
+        };
+        visit_all (moves::finding);
+        for (size_t i = 0; i < moved.places.size (); i++) {
+            if (moved.old.count (moved.places[i][0]))
+                moved.wanted.emplace (moved.places[i], i);
         }
+        visit_all (moves::keeping);
+        visit_all (moves::taking);
         for (const auto &take : moved.takes)
             take ();
     }

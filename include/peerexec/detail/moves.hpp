@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <unordered_set>
 #include <vector>
 
 namespace px::detail
@@ -21,12 +22,13 @@ struct moves {
     using place = std::array<uintptr_t, 2>;
     static constexpr uintptr_t address_min = 1 << 16; /* a lower one stands for no memory */
 
-    std::vector<place> places;      /* on the remote host, in the order of serialization */
-    std::map<place, size_t> wanted; /* the indices of those whose memory has not been found */
-    std::set<place> kept;           /* the old places that the remote host has, too */
+    std::unordered_set<uintptr_t> old; /* the addresses of the old places: only these can move */
+    std::vector<place> places;         /* on the remote host, in the order of serialization */
+    std::map<place, size_t> wanted;    /* the indices of those whose memory has not been found */
+    std::set<place> kept;              /* the old places that the remote host has, too */
     std::map<std::pair<size_t, uintptr_t>, std::shared_ptr<void>> taken; /* by index and type */
     std::vector<std::function<void ()>> takes; /* that wait until no serialize () is running */
-    enum { listing, keeping, taking } step = listing;
+    enum { listing, finding, keeping, taking } step = listing;
 
     /* Handle a place of the objects. Return whether its memory has moved, so that `take` removes it. That waits,
      * because serialize () may still use the owner, unless the owner can be a temporary. */
@@ -35,11 +37,14 @@ struct moves {
         using T = typename decltype (take ())::element_type;
         if (step == listing)
             places.push_back (at);
+        else if (step == finding)
+            old.insert (at[0]);
         else if (step == keeping && wanted.erase (at))
             kept.insert (at);
+        if (step != taking || at[0] < address_min)
+            return false;
         const auto to = wanted.lower_bound ({at[0], 0});
-        if (step != taking || at[0] < address_min || to == wanted.end () || to->first[0] != at[0] ||
-            kept.count (at))
+        if (to == wanted.end () || to->first[0] != at[0] || kept.count (at))
             return false;
         auto &slot = taken[{to->second, uintptr_t (&type_tag<T>)}];
         if (may_be_temporary)
