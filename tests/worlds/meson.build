@@ -46,7 +46,8 @@ endif
 installed = {'dependencies': peerexec_dep, 'pie': true, 'build_rpath': '/usr/local/src'} # on the matrix's hosts
 matrix_needs = [peerd, peer_cc, peer_run, peer_sh, peer_top, peer_up, px_command, px_device, px_exec, px_program,
   attend, executable('branch', 'matrix/programs/branch.c', kwargs: installed),
-  executable('map', 'matrix/programs/map.cpp', kwargs: installed, cpp_args: '-g0', override_options: 'optimization=0')]
+  executable('map', 'matrix/programs/map.cpp', kwargs: installed, cpp_args: '-g0', override_options: 'optimization=0',
+    implicit_include_directories: false)]
 matrix = {'protocol': 'tap', 'suite': 'matrix', 'timeout': 400, 'depends': matrix_needs}
 foreach name : ['commands', 'python', 'c', 'cpp', 'make', 'detached']
   cases = [files('test_matrix.py'), '-k', '+@0@+ or [@0@+'.format(name)]
