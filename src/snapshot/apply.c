@@ -1,48 +1,8 @@
-/* Applies remote results on the submitter.
- *
- * If outputs may overlap, a result counts only if what it relies on still has its value from the snapshot. It is then
- * the same as if the chunk ran at that moment, so no local item that could use those values may be running. Pausing the
- * local slots for each result would leave them idle, so results are held until those slots pause anyway, or until too
- * many wait. */
+/* Checks and applies remote results on the submitter, when the arbiter says so. */
 #include "snapshot/round.h"
 
-#include <stdlib.h>
-
-#include "base/clock.h"
 #include "snapshot/explain.h"
 #include "snapshot/result.h"
-
-enum { HELD_BYTES_MAX = 64 << 20 };
-/* Chunks that each local slot may start while results are held. A pause costs it about half a chunk. */
-enum { PASSES_MAX = 32 };
-
-static const pxi_chunk_result *result_of (const pxi_arrival *arrival)
-{
-    return pxi_bytes_data (arrival->bytes);
-}
-
-static void free_arrival (pxi_arrival *arrival)
-{
-    pxi_bytes_release (arrival->bytes);
-    free (arrival);
-}
-
-/* The chunk runs again locally, with the rest of the loop. */
-static void discard (pxi_round *round, const pxi_chunk_result *result, pxi_stop why)
-{
-    pxi_round_stop (round,
-                    why.kind == PXI_STOP_CONFLICT || why.kind == PXI_STOP_BUSY ? PXI_ROUND_FAILED
-                                                                               : PXI_ROUND_STOPPED,
-                    result->peer, why);
-    pxi_round_untake (round, result->index);
-}
-
-static void discard_at (pxi_round *round, const pxi_chunk_result *result, pxi_stop_kind kind,
-                        uint64_t address)
-{
-    discard (round, result,
-             pxi_loop_stop (round->call->loop, &round->chunks.all[result->index], kind, address));
-}
 
 static void warn_of_inner_loop (const pxi_call *call, pxi_inner_stop inner)
 {
@@ -79,143 +39,57 @@ static void unpack (pxi_round *round, const pxi_chunk_result *result)
     }
 }
 
-/* ---- the gate --------------------------------------------------------------------------------- */
-
-static bool is_wanted (const pxi_round *round, const pxi_chunk_result *result)
+static pxi_arbiter_verdict refuse (const pxi_round *round, size_t index, pxi_stop_kind kind,
+                                   uint64_t address, pxi_stop *why)
 {
-    return round->chunks.all[result->index].begin < round->call->loop->limit;
+    const pxi_call *call = round->call;
+    *why =
+        pxi_loop_stop (call->loop, &round->chunks.all[index],
+                       kind == PXI_STOP_BUSY && !call->nests ? PXI_STOP_CONFLICT : kind, address);
+    return kind == PXI_STOP_BUSY       ? PXI_ARBITER_BUSY
+           : kind == PXI_STOP_CONFLICT ? PXI_ARBITER_CONFLICT
+                                       : PXI_ARBITER_INVALID;
 }
 
-static bool is_gated (const pxi_round *round)
+static pxi_arbiter_verdict check (const pxi_round *round, const pxi_chunk_result *result,
+                                  bool compares, pxi_stop *why)
 {
-    return round->overlap != PXI_OVERLAP_NONE && round->call->n_running;
-}
-
-static bool is_full (const pxi_round *round)
-{
-    return round->held_bytes > HELD_BYTES_MAX ||
-           round->n_passed > (uint64_t)PASSES_MAX * round->call->slots;
-}
-
-/* With the gate's lock. Return an address that the items of another loop may be using; 0 = nothing is held any more. */
-static uintptr_t apply_held (pxi_round *round)
-{
-    if (is_full (round))
-        pxi_team_wake (round->call->loops->team);
-    round->held_bytes = round->n_passed = 0;
-    for (pxi_arrival *held; (held = round->held); free_arrival (held)) {
-        const pxi_chunk_result *result = result_of (held);
-        const bool counts = is_wanted (round, result);
-        const uintptr_t busy = counts ? pxi_overlap_lock (round->call->loop) : 0;
-        if (busy)
-            return busy;
-        round->held = held->next;
-        round->held_ns -= result->run_ns;
-        if (!counts)
-            continue;
-        const uintptr_t conflict = pxi_result_find_conflict (result);
-        if (!conflict)
-            pxi_result_write (result);
-        pxi_overlap_unlock ();
-        if (conflict)
-            discard_at (round, result, PXI_STOP_CONFLICT, conflict);
-        else
-            unpack (round, result);
-    }
-    return 0;
-}
-
-bool pxi_round_enter_gate (pxi_round *round)
-{
-    pthread_mutex_lock (&round->gate);
-    if (!is_gated (round))
-        apply_held (round);
-    const bool may_enter = !is_full (round);
-    round->n_passed += may_enter && round->held;
-    round->call->n_running += may_enter;
-    pthread_mutex_unlock (&round->gate);
-    return may_enter;
-}
-
-void pxi_round_leave_gate (pxi_round *round)
-{
-    pthread_mutex_lock (&round->gate);
-    if (!--round->call->n_running)
-        apply_held (round);
-    pthread_mutex_unlock (&round->gate);
-}
-
-/* The first check races with local items. It only saves the workers from running the whole loop in vain, and a value
- * that an item is changing is a conflict anyway. */
-static void hold (pxi_round *round, pxi_arrival *arrival)
-{
-    const pxi_chunk_result *result = result_of (arrival);
-    pthread_mutex_lock (&round->gate);
-    const uintptr_t conflict = is_gated (round) ? pxi_result_find_conflict (result) : 0;
-    if (conflict) {
-        discard_at (round, result, PXI_STOP_CONFLICT, conflict);
-        free_arrival (arrival);
-    } else {
-        arrival->next = round->held;
-        round->held = arrival;
-        round->held_bytes += result->size;
-        round->held_ns += result->run_ns;
-    }
-    pthread_mutex_unlock (&round->gate);
-}
-
-/* The items of other loops pause only when they wait for inner loops. They may also be waiting for this one, so the
- * results are given up after a tenth of the time that it takes to compute them again. */
-void pxi_round_settle (pxi_round *round)
-{
-    const uint64_t wait_ns = round->held_ns / pxi_max (round->n_threads, 1) / 10;
-    const uint64_t until_ns = round->call->nests ? pxi_clock_ns () + wait_ns : 0;
-    uintptr_t busy;
-    while ((busy = apply_held (round)) && pxi_clock_ns () < until_ns)
-        pxi_call_wait (round->call, pxi_team_epoch (round->call->loops->team),
-                       pxi_clock_ns () + PXI_MS);
-    for (pxi_arrival *held; (held = round->held); free_arrival (held)) {
-        round->held = held->next;
-        discard_at (round, result_of (held), round->call->nests ? PXI_STOP_BUSY : PXI_STOP_CONFLICT,
-                    busy);
-    }
-}
-
-/* ---- arrivals --------------------------------------------------------------------------------- */
-
-/* A chunk that has ended the loop remotely runs again here, where its exception belongs. */
-static void run_again (pxi_round *round, const pxi_chunk_result *result)
-{
-    pthread_mutex_lock (&round->gate);
-    round->call->n_running++;
-    pthread_mutex_unlock (&round->gate);
-    pxi_round_run_chunk (round, result->index, true);
-    pxi_round_leave_gate (round);
-    if (round->call->loop->limit >= round->chunks.all[result->index].end)
-        pxi_round_stop (round, PXI_ROUND_STOPPED, result->peer, pxi_result_stop (result));
-}
-
-void pxi_round_take (pxi_round *round, pxi_arrival *arrival)
-{
-    const pxi_chunk_result *result = result_of (arrival);
     const pxi_chunk_units *chunk = &round->chunks.all[result->index];
     uint64_t address;
-    if (!is_wanted (round, result)) {
-        free_arrival (arrival);
-        return;
+    if (!pxi_result_is_valid (result, round->call->loop, chunk->begin, chunk->end)) {
+        *why = pxi_result_stop (result);
+        return PXI_ARBITER_INVALID;
     }
-    if (result->outcome == PXI_CHUNK_ENDS_LOOP) {
-        run_again (round, result);
-    } else if (!pxi_result_is_valid (result, round->call->loop, chunk->begin, chunk->end)) {
-        discard (round, result, pxi_result_stop (result));
-    } else if (!pxi_snapshot_check_files (round->snapshot, &address)) {
-        discard_at (round, result, PXI_STOP_FILE, address);
-    } else if (round->unit.is_validated) {
-        hold (round, arrival);
-        return;
-    } else {
+    if (!pxi_snapshot_check_files (round->snapshot, &address))
+        return refuse (round, result->index, PXI_STOP_FILE, address, why);
+    if (compares && (address = pxi_result_find_conflict (result)))
+        return refuse (round, result->index, PXI_STOP_CONFLICT, address, why);
+    return PXI_ARBITER_OK;
+}
+
+static pxi_arbiter_verdict apply (pxi_round *round, const pxi_chunk_result *result, pxi_stop *why)
+{
+    const uintptr_t busy = pxi_overlap_lock (round->call->loop);
+    if (busy)
+        return refuse (round, result->index, PXI_STOP_BUSY, busy, why);
+    const uintptr_t conflict = pxi_result_find_conflict (result);
+    if (!conflict)
         pxi_result_write (result);
-        unpack (round, result);
-    }
-    free_arrival (arrival);
+    pxi_overlap_unlock ();
+    if (conflict)
+        return refuse (round, result->index, PXI_STOP_CONFLICT, conflict, why);
+    unpack (round, result);
+    return PXI_ARBITER_OK;
+}
+
+pxi_arbiter_verdict pxi_round_use_result (pxi_round *round, pxi_arbiter_step step, pxi_stop *why)
+{
+    const pxi_chunk_result *result = pxi_bytes_data (round->results[step.index]);
+    if (step.action == PXI_ARBITER_CHECK)
+        return check (round, result, step.compares, why);
+    if (step.action == PXI_ARBITER_APPLY)
+        return apply (round, result, why);
+    pxi_result_write (result);
+    unpack (round, result);
+    return PXI_ARBITER_OK;
 }

@@ -170,17 +170,18 @@ static void learn (const pxi_call *of, pxi_round *round)
         round->n_local ? (double)round->local_ns / (double)round->n_local : of->unit_ns;
     const double alone_ns = pxi_payoff_alone_ns (local_ns, site->alone_item_ns * unit_items) *
                             (double)(round->n_local + round->n_remote) /
-                            (double)pxi_max (round->n_threads, 1);
+                            (double)pxi_max (round->arbiter.n_threads, 1);
     const double took_ns = (double)(pxi_clock_ns () - round->began_ns);
     if (!round->has_stragglers && !(of->nests && of->inner_ns) &&
         (!round->has_stalled || took_ns < alone_ns || site->payoff.n_losses ||
          ++site->n_stalled > STALLED_ROUNDS_FREE))
         pxi_payoff_sent (&site->payoff, alone_ns, took_ns);
     if (of->outer && !round->has_stragglers)
-        of->loops->barred_ns = pxi_clock_ns () + (uint64_t)pxi_payoff_barred_ns (
-                                                     (double)(round->local_ns + round->remote_ns) /
-                                                         (double)pxi_max (round->n_threads, 1),
-                                                     took_ns, of->loops->snapshot_ns);
+        of->loops->barred_ns =
+            pxi_clock_ns () +
+            (uint64_t)pxi_payoff_barred_ns ((double)(round->local_ns + round->remote_ns) /
+                                                (double)pxi_max (round->arbiter.n_threads, 1),
+                                            took_ns, of->loops->snapshot_ns);
     /* A worker that was filling its cache will be faster in the next call. */
     if (!round->has_stalled && round->new_bytes < PXI_SEGMENT)
         pxi_homes_learn (&round->homes);

@@ -15,7 +15,7 @@ if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_src += files('allocators.c', 'sandbox/owned.c', 'sandbox/patch.c', 'sandbox/replacements.c')
   snapshot_src += files('result.c', 'sandbox/objects.c', 'sandbox/outputs.c')
   snapshot_src += files('origin.c', 'sandbox/emulate.c', 'sandbox/watch.c')
-  snapshot_src += files('answers.c', 'apply.c', 'chunks.c', 'job.c', 'mappings.c', 'worker/reaper.c')
+  snapshot_src += files('answers.c', 'apply.c', 'arbiter.c', 'chunks.c', 'job.c', 'mappings.c', 'worker/reaper.c')
   snapshot_src += files('sandbox/branch.c', 'sandbox/inner.c', 'sandbox/pager.c', 'sandbox/tally.c')
   snapshot_src += custom_target('loop-module', input: snapshot_module, output: 'loop_module.c',
     command: [find_program('python3'), files('../../packaging/embed.py'), 'pxi_worker_module', '@INPUT@', '@OUTPUT@'])

@@ -1,0 +1,467 @@
+/* A local chunk writes to the program's memory, so it must run at most once, although the core may start a subtask
+ * several times. The first to take a chunk wins: a local thread when it starts, a remote attempt when its result
+ * arrives.
+ *
+ * An ordered loop always runs its lowest chunk that is not taken, even if that is away. With one local slot, all
+ * effects of items then happen in the order of a serial loop.
+ *
+ * If outputs may overlap, a result counts only if what it relies on still has its value from the snapshot. It is then
+ * the same as if the chunk ran at that moment, so no local item that could use those values may be running. Pausing the
+ * local slots for each result would leave them idle, so results are held until those slots pause anyway, or until too
+ * many wait. */
+#include "snapshot/arbiter.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "core/limits.h"
+#include "snapshot/payoff.h"
+
+#define RECHECK_NS (100 * PXI_MS)
+#define NONE SIZE_MAX
+enum { HELD_BYTES_MAX = 64 << 20 };
+/* Chunks that each local slot may start while results are held. A pause costs it about half a chunk. */
+enum { PASSES_MAX = 32 };
+
+typedef enum state {
+    /* The chunk is open: nobody has taken it. */
+    KEPT, /* for the local threads */
+    WAITING,
+    AWAY,
+    RUNNING, /* in a local thread */
+    /* It has a remote result. */
+    ARRIVED,
+    RERUNNING, /* locally, because it has ended the loop remotely, and its exception belongs here */
+    CHECKING,
+    HELD,
+    APPLYING,
+    /* These are final. */
+    DONE,
+    DROPPED,   /* an earlier item has ended the loop */
+    DISCARDED, /* it runs after the round */
+} state;
+static_assert (DISCARDED + 1 == PXI_ARBITER_STATES, "each state has a counter");
+
+/* No state follows DONE, so the effects of a chunk happen at most once. */
+static const unsigned successors[PXI_ARBITER_STATES] = {
+    [KEPT] = 1 << WAITING | 1 << RUNNING | 1 << ARRIVED,
+    [WAITING] = 1 << KEPT | 1 << AWAY | 1 << RUNNING | 1 << ARRIVED,
+    [AWAY] = 1 << WAITING | 1 << RUNNING | 1 << ARRIVED,
+    [RUNNING] = 1 << DONE,
+    [ARRIVED] = 1 << RERUNNING | 1 << CHECKING | 1 << DROPPED,
+    [RERUNNING] = 1 << DONE,
+    [CHECKING] = 1 << HELD | 1 << APPLYING | 1 << DISCARDED,
+    [HELD] = 1 << APPLYING | 1 << DROPPED | 1 << DISCARDED,
+    [APPLYING] = 1 << DONE | 1 << HELD | 1 << DISCARDED};
+
+typedef struct pxi_arbiter_entry {
+    state state;
+    bool is_wanted; /* it is open, and is to run locally */
+    bool ends_loop;
+    uint64_t peer, began_ns;     /* of its last attempt; peer 0 = it is not away */
+    uint64_t size_bytes, run_ns; /* of its result */
+    size_t below;                /* in its stack */
+} entry;
+
+/* ---- states ----------------------------------------------------------------------------------- */
+
+static bool is_open (const pxi_arbiter *arbiter, size_t index)
+{
+    return arbiter->entries[index].state <= AWAY;
+}
+
+static size_t n_open (const pxi_arbiter *arbiter)
+{
+    return arbiter->n_in[KEPT] + arbiter->n_in[WAITING] + arbiter->n_in[AWAY];
+}
+
+static bool has_ended_early (const pxi_arbiter *arbiter)
+{
+    return arbiter->end != PXI_ROUND_DONE || arbiter->facts.limit != arbiter->setup.limit;
+}
+
+static void set_wanted (pxi_arbiter *arbiter, size_t index, bool is_wanted)
+{
+    arbiter->n_wanted += (size_t)(is_wanted - arbiter->entries[index].is_wanted);
+    arbiter->entries[index].is_wanted = is_wanted;
+}
+
+static void move (pxi_arbiter *arbiter, size_t index, state to)
+{
+    PXI_ASSERT (index < arbiter->setup.chunks->n);
+    entry *chunk = &arbiter->entries[index];
+    PXI_ASSERT (successors[chunk->state] & 1u << to);
+    PXI_ASSERT (!is_open (arbiter, index) || to <= WAITING || !has_ended_early (arbiter));
+    arbiter->n_in[chunk->state]--;
+    arbiter->n_in[chunk->state = to]++;
+    arbiter->is_waiting[index] = to == WAITING;
+    arbiter->held_ns += to == HELD ? chunk->run_ns : 0;
+    set_wanted (arbiter, index, chunk->is_wanted && to <= AWAY);
+    while (arbiter->first_open < arbiter->setup.chunks->n &&
+           !is_open (arbiter, arbiter->first_open))
+        arbiter->first_open++;
+}
+
+static void push (pxi_arbiter *arbiter, size_t *stack, size_t index, state to)
+{
+    move (arbiter, index, to);
+    arbiter->entries[index].below = *stack;
+    *stack = index;
+}
+
+static size_t pop (pxi_arbiter *arbiter, size_t *stack, state to)
+{
+    const size_t index = *stack;
+    move (arbiter, index, to);
+    arbiter->held_ns -= stack == &arbiter->held ? arbiter->entries[index].run_ns : 0;
+    *stack = arbiter->entries[index].below;
+    return index;
+}
+
+static void count_result (pxi_arbiter *arbiter, size_t index, uint64_t peer)
+{
+    arbiter->longest_ns =
+        pxi_max (arbiter->longest_ns, arbiter->facts.now_ns - arbiter->entries[index].began_ns);
+    pxi_homes_count (arbiter->setup.homes, peer);
+}
+
+bool pxi_arbiter_init (pxi_arbiter *arbiter, size_t chunks_max)
+{
+    *arbiter = (pxi_arbiter){.entries = calloc (chunks_max, sizeof (entry)),
+                             .is_waiting = calloc (chunks_max, sizeof (bool)),
+                             .arrived = NONE,
+                             .held = NONE};
+    return arbiter->entries && arbiter->is_waiting;
+}
+
+void pxi_arbiter_fini (pxi_arbiter *arbiter)
+{
+    free (arbiter->entries);
+    free (arbiter->is_waiting);
+}
+
+void pxi_arbiter_begin (pxi_arbiter *arbiter, const pxi_arbiter_setup *setup)
+{
+    const size_t n = arbiter->n_in[KEPT] = setup->chunks->n;
+    arbiter->setup = *setup;
+    arbiter->facts.limit = setup->limit;
+    arbiter->n_kept = setup->may_run_here ? pxi_min (setup->n_free, n) : 0;
+    for (size_t i = arbiter->n_kept; i < n; i++)
+        move (arbiter, i, WAITING);
+    pxi_homes_divide (setup->homes, n, arbiter->n_kept, setup->may_run_here);
+}
+
+void pxi_arbiter_observe (pxi_arbiter *arbiter, pxi_arbiter_facts facts)
+{
+    PXI_ASSERT (facts.limit <= arbiter->facts.limit);
+    arbiter->has_news |= facts.limit != arbiter->facts.limit;
+    arbiter->facts = facts;
+}
+
+bool pxi_arbiter_validates (const pxi_arbiter *arbiter)
+{
+    return arbiter->setup.may_overlap || arbiter->setup.nests;
+}
+
+size_t pxi_arbiter_n_offered (const pxi_arbiter *arbiter)
+{
+    return has_ended_early (arbiter) ? 0 : arbiter->n_in[WAITING];
+}
+
+size_t pxi_arbiter_n_unfinished (const pxi_arbiter *arbiter)
+{
+    return n_open (arbiter) + arbiter->n_in[RUNNING];
+}
+
+static bool has_local_chunk (const pxi_arbiter *arbiter)
+{
+    return !has_ended_early (arbiter) &&
+           (arbiter->first_open < arbiter->n_kept || arbiter->n_wanted ||
+            (arbiter->setup.may_run_here && arbiter->n_in[WAITING]));
+}
+
+bool pxi_arbiter_has_work (const pxi_arbiter *arbiter)
+{
+    return arbiter->arrived != NONE || has_local_chunk (arbiter);
+}
+
+bool pxi_arbiter_is_over (const pxi_arbiter *arbiter)
+{
+    return !n_open (arbiter) || has_ended_early (arbiter);
+}
+
+/* ---- the cluster ------------------------------------------------------------------------------ */
+
+/* Leave the last chunks to the local threads, if these can share their inner loops. */
+static void keep_tail (pxi_arbiter *arbiter)
+{
+    const pxi_arbiter_setup *setup = &arbiter->setup;
+    if (!setup->may_run_here || !arbiter->longest_ns || setup->slots < 2 ||
+        !pxi_payoff_keeps_tail (arbiter->n_in[WAITING], arbiter->facts.n_running, setup->slots,
+                                (double)arbiter->facts.brief_ns,
+                                (double)(arbiter->facts.now_ns - setup->first_ns)))
+        return;
+    for (size_t i = arbiter->first_open; arbiter->n_in[WAITING]; i++) {
+        if (arbiter->is_waiting[i]) {
+            move (arbiter, i, KEPT);
+            set_wanted (arbiter, i, true);
+        }
+    }
+}
+
+bool pxi_arbiter_pick (pxi_arbiter *arbiter, uint64_t peer, size_t *index)
+{
+    keep_tail (arbiter);
+    if (!pxi_arbiter_n_offered (arbiter))
+        return false;
+    const bool is_found = pxi_homes_pick (arbiter->setup.homes, peer, arbiter->is_waiting, index);
+    PXI_ASSERT (is_found);
+    move (arbiter, *index, AWAY);
+    arbiter->entries[*index].peer = peer;
+    arbiter->entries[*index].began_ns = arbiter->facts.now_ns;
+    return true;
+}
+
+void pxi_arbiter_give_back (pxi_arbiter *arbiter, size_t index)
+{
+    PXI_ASSERT (index < arbiter->setup.chunks->n);
+    if (arbiter->entries[index].state != AWAY)
+        return;
+    move (arbiter, index, WAITING);
+    arbiter->entries[index].peer = 0;
+    pxi_homes_give_back (arbiter->setup.homes, index);
+    arbiter->has_news = true;
+}
+
+bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, bool ends_loop, uint64_t size_bytes,
+                         uint64_t run_ns)
+{
+    PXI_ASSERT (index < arbiter->setup.chunks->n);
+    entry *chunk = &arbiter->entries[index];
+    if (!is_open (arbiter, index) || has_ended_early (arbiter))
+        return false;
+    chunk->ends_loop = ends_loop;
+    chunk->size_bytes = size_bytes;
+    chunk->run_ns = run_ns;
+    push (arbiter, &arbiter->arrived, index, ARRIVED);
+    count_result (arbiter, index, chunk->peer);
+    arbiter->has_news = true;
+    return true;
+}
+
+void pxi_arbiter_stop (pxi_arbiter *arbiter, pxi_round_end end)
+{
+    PXI_ASSERT (end != PXI_ROUND_DONE);
+    arbiter->end = end > arbiter->end ? end : arbiter->end;
+    arbiter->has_news = true;
+}
+
+/* A local attempt discards the remote one. In a nest, the core takes an outer chunk for stuck during its serial phases,
+ * because it compares them with inner chunks. So the chunk must also be late among those of its own loop. */
+static bool is_late (const pxi_arbiter *arbiter, const entry *chunk, bool is_working)
+{
+    if (!arbiter->setup.nests || !is_working)
+        return true;
+    return arbiter->longest_ns ? arbiter->facts.now_ns - chunk->began_ns > 2 * arbiter->longest_ns
+                               : !arbiter->facts.n_running;
+}
+
+uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, bool is_working)
+{
+    if (index >= arbiter->setup.chunks->n || arbiter->entries[index].state > RUNNING)
+        return 0;
+    const entry *chunk = &arbiter->entries[index];
+    if (chunk->state == RUNNING || chunk->is_wanted)
+        return PX_FOREVER;
+    if (!is_late (arbiter, chunk, is_working))
+        return pxi_min (RECHECK_NS, pxi_max (arbiter->longest_ns / 4, RECHECK_NS / 20));
+    set_wanted (arbiter, index, true);
+    arbiter->has_news = true;
+    return PX_FOREVER;
+}
+
+uint64_t pxi_arbiter_peer (const pxi_arbiter *arbiter, size_t index)
+{
+    return index < arbiter->setup.chunks->n ? arbiter->entries[index].peer : 0;
+}
+
+/* ---- the next step of a thread ---------------------------------------------------------------- */
+
+static bool is_gated (const pxi_arbiter *arbiter)
+{
+    return arbiter->setup.may_overlap && arbiter->facts.n_running;
+}
+
+static bool is_applying (const pxi_arbiter *arbiter)
+{
+    return pxi_arbiter_validates (arbiter) && arbiter->n_in[APPLYING];
+}
+
+static bool is_full (const pxi_arbiter *arbiter)
+{
+    return arbiter->held_bytes > HELD_BYTES_MAX ||
+           arbiter->n_passed > (uint64_t)PASSES_MAX * arbiter->setup.slots;
+}
+
+/* Return whether a stack has a result that the loop still needs. */
+static bool has_result (pxi_arbiter *arbiter, size_t *stack)
+{
+    while (*stack != NONE && arbiter->setup.chunks->all[*stack].begin >= arbiter->facts.limit)
+        pop (arbiter, stack, DROPPED);
+    return *stack != NONE;
+}
+
+static pxi_arbiter_step run (pxi_arbiter *arbiter, size_t index, bool was_away)
+{
+    PXI_ASSERT (!is_applying (arbiter));
+    arbiter->entries[index].began_ns = arbiter->facts.now_ns;
+    return (pxi_arbiter_step){PXI_ARBITER_RUN, index, .was_away = was_away};
+}
+
+/* The comparison races with local items. It only saves the workers from running the whole loop in vain, and a value
+ * that an item is changing is a conflict anyway. */
+static pxi_arbiter_step take_arrival (pxi_arbiter *arbiter)
+{
+    const bool ends_loop = arbiter->entries[arbiter->arrived].ends_loop;
+    if (ends_loop && is_applying (arbiter))
+        return (pxi_arbiter_step){.action = PXI_ARBITER_WAIT};
+    if (ends_loop)
+        return run (arbiter, pop (arbiter, &arbiter->arrived, RERUNNING), true);
+    const bool compares = is_gated (arbiter) && !is_applying (arbiter);
+    arbiter->n_comparing += compares;
+    return (pxi_arbiter_step){PXI_ARBITER_CHECK, pop (arbiter, &arbiter->arrived, CHECKING),
+                              .compares = compares};
+}
+
+static pxi_arbiter_step apply_held (pxi_arbiter *arbiter)
+{
+    if (arbiter->n_comparing)
+        return (pxi_arbiter_step){.action = PXI_ARBITER_WAIT};
+    PXI_ASSERT (!arbiter->setup.may_overlap ||
+                !(arbiter->n_in[RUNNING] + arbiter->n_in[RERUNNING]));
+    arbiter->has_news |= is_full (arbiter);
+    arbiter->held_bytes = arbiter->n_passed = 0;
+    return (pxi_arbiter_step){PXI_ARBITER_APPLY, .index = pop (arbiter, &arbiter->held, APPLYING)};
+}
+
+static size_t choose_chunk (pxi_arbiter *arbiter)
+{
+    size_t index = arbiter->first_open;
+    if (index < arbiter->n_kept || arbiter->setup.is_ordered ||
+        (arbiter->setup.may_run_here &&
+         pxi_homes_pick (arbiter->setup.homes, PXI_HOME_LOCAL, arbiter->is_waiting, &index)))
+        return index;
+    PXI_ASSERT (arbiter->n_wanted);
+    while (!arbiter->entries[index].is_wanted)
+        index++;
+    return index;
+}
+
+static pxi_arbiter_step claim (pxi_arbiter *arbiter)
+{
+    const size_t index = choose_chunk (arbiter);
+    const bool was_away = arbiter->entries[index].state == AWAY;
+    PXI_ASSERT (!arbiter->setup.is_ordered || index == arbiter->first_open);
+    PXI_ASSERT (!arbiter->setup.is_ordered || !(arbiter->n_in[RUNNING] + arbiter->n_in[ARRIVED]));
+    move (arbiter, index, RUNNING);
+    arbiter->n_passed += arbiter->held != NONE;
+    arbiter->n_threads = (uint32_t)pxi_max (arbiter->n_threads, arbiter->facts.n_running + 1);
+    arbiter->has_news |= !n_open (arbiter);
+    return run (arbiter, index, was_away);
+}
+
+/* Results come first, since one may precede the next chunk of an ordered loop. */
+pxi_arbiter_step pxi_arbiter_next (pxi_arbiter *arbiter, pxi_arbiter_verdict last)
+{
+    PXI_ASSERT (arbiter->facts.n_running >= arbiter->n_in[RUNNING] + arbiter->n_in[RERUNNING]);
+    if (has_result (arbiter, &arbiter->arrived))
+        return take_arrival (arbiter);
+    if (is_applying (arbiter))
+        return (pxi_arbiter_step){.action = PXI_ARBITER_WAIT};
+    if (last != PXI_ARBITER_BUSY && !is_gated (arbiter) && has_result (arbiter, &arbiter->held))
+        return apply_held (arbiter);
+    if (has_local_chunk (arbiter) && !is_full (arbiter))
+        return claim (arbiter);
+    const bool pauses = arbiter->is_settling && arbiter->held != NONE;
+    return (pxi_arbiter_step){.action = pauses ? PXI_ARBITER_PAUSE : PXI_ARBITER_IDLE};
+}
+
+/* ---- the outcome of a step -------------------------------------------------------------------- */
+
+static void end_run (pxi_arbiter *arbiter, size_t index)
+{
+    if (arbiter->entries[index].state == RERUNNING &&
+        arbiter->facts.limit >= arbiter->setup.chunks->all[index].end)
+        pxi_arbiter_stop (arbiter, PXI_ROUND_STOPPED);
+    move (arbiter, index, DONE);
+    count_result (arbiter, index, PXI_HOME_LOCAL);
+}
+
+/* The items of other loops pause only when they wait for inner loops. They may also be waiting for this one, so the
+ * results are given up after a tenth of the time that it takes to compute them again. */
+static void hold_again (pxi_arbiter *arbiter, size_t index)
+{
+    push (arbiter, &arbiter->held, index, HELD);
+    if (!arbiter->is_settling)
+        return;
+    if (!arbiter->give_up_ns)
+        arbiter->give_up_ns =
+            arbiter->facts.now_ns + arbiter->held_ns / pxi_max (arbiter->n_threads, 1) / 10;
+    if (arbiter->setup.nests && arbiter->facts.now_ns < arbiter->give_up_ns)
+        return;
+    while (arbiter->held != NONE)
+        pop (arbiter, &arbiter->held, DISCARDED);
+    pxi_arbiter_stop (arbiter, PXI_ROUND_FAILED);
+}
+
+pxi_arbiter_step pxi_arbiter_report (pxi_arbiter *arbiter, pxi_arbiter_step step,
+                                     pxi_arbiter_verdict verdict)
+{
+    PXI_ASSERT (step.action >= PXI_ARBITER_RUN);
+    PXI_ASSERT (arbiter->n_comparing >= step.compares);
+    arbiter->n_comparing -= step.compares;
+    if (step.action == PXI_ARBITER_RUN) {
+        end_run (arbiter, step.index);
+    } else if (verdict == PXI_ARBITER_BUSY) {
+        hold_again (arbiter, step.index);
+    } else if (verdict != PXI_ARBITER_OK) {
+        move (arbiter, step.index, DISCARDED);
+        pxi_arbiter_stop (arbiter,
+                          verdict == PXI_ARBITER_CONFLICT ? PXI_ROUND_FAILED : PXI_ROUND_STOPPED);
+    } else if (step.action != PXI_ARBITER_CHECK) {
+        move (arbiter, step.index, DONE);
+    } else if (pxi_arbiter_validates (arbiter)) {
+        push (arbiter, &arbiter->held, step.index, HELD);
+        arbiter->held_bytes += arbiter->entries[step.index].size_bytes;
+    } else {
+        move (arbiter, step.index, APPLYING);
+        return (pxi_arbiter_step){PXI_ARBITER_WRITE, .index = step.index};
+    }
+    return (pxi_arbiter_step){.action = PXI_ARBITER_IDLE};
+}
+
+void pxi_arbiter_settle (pxi_arbiter *arbiter)
+{
+    PXI_ASSERT (pxi_arbiter_is_over (arbiter));
+    PXI_ASSERT (!arbiter->facts.n_running);
+    arbiter->is_settling = true;
+}
+
+void pxi_arbiter_finish (pxi_arbiter *arbiter)
+{
+    size_t n_in[PXI_ARBITER_STATES] = {0}, n_wanted = 0;
+    for (size_t i = 0; i < arbiter->setup.chunks->n; i++) {
+        const state last = arbiter->entries[i].state;
+        PXI_ASSERT (last <= AWAY || last >= DONE);
+        PXI_ASSERT (last == DONE || has_ended_early (arbiter));
+        arbiter->setup.chunks->all[i].is_taken = last == DONE || last == DROPPED;
+        n_in[last]++;
+        n_wanted += arbiter->entries[i].is_wanted;
+    }
+    for (size_t i = 0; i < PXI_ARBITER_STATES; i++)
+        PXI_ASSERT (n_in[i] == arbiter->n_in[i]);
+    PXI_ASSERT (n_wanted == arbiter->n_wanted);
+    PXI_ASSERT (!arbiter->n_comparing);
+    PXI_ASSERT (!arbiter->held_ns);
+}
