@@ -32,7 +32,6 @@ typedef enum state {
     RUNNING, /* in a local thread */
     /* It has a remote result. */
     ARRIVED,
-    RERUNNING, /* locally, because it has ended the loop remotely, and its exception belongs here */
     CHECKING,
     HELD,
     APPLYING,
@@ -45,20 +44,19 @@ static_assert (DISCARDED + 1 == PXI_ARBITER_STATES, "each state has a counter");
 
 /* No state follows DONE, so the effects of a chunk happen at most once. */
 static const unsigned successors[PXI_ARBITER_STATES] = {
-    [KEPT] = 1 << WAITING | 1 << RUNNING | 1 << ARRIVED,
+    [KEPT] = 1 << KEPT | 1 << WAITING | 1 << RUNNING | 1 << ARRIVED,
     [WAITING] = 1 << KEPT | 1 << AWAY | 1 << RUNNING | 1 << ARRIVED,
-    [AWAY] = 1 << WAITING | 1 << RUNNING | 1 << ARRIVED,
+    [AWAY] = 1 << KEPT | 1 << WAITING | 1 << RUNNING | 1 << ARRIVED,
     [RUNNING] = 1 << DONE,
-    [ARRIVED] = 1 << RERUNNING | 1 << CHECKING | 1 << DROPPED,
-    [RERUNNING] = 1 << DONE,
+    [ARRIVED] = 1 << CHECKING | 1 << DROPPED,
     [CHECKING] = 1 << HELD | 1 << APPLYING | 1 << DISCARDED,
     [HELD] = 1 << APPLYING | 1 << DROPPED | 1 << DISCARDED,
     [APPLYING] = 1 << DONE | 1 << HELD | 1 << DISCARDED};
 
 typedef struct pxi_arbiter_entry {
     state state;
-    bool is_wanted; /* it is open, and is to run locally */
-    bool ends_loop;
+    bool is_wanted;              /* it is open, and is to run locally */
+    bool ends_loop;              /* it has done so on a worker */
     uint64_t peer, began_ns;     /* of its last attempt; peer 0 = it is not away */
     uint64_t size_bytes, run_ns; /* of its result */
     size_t below;                /* in its stack */
@@ -128,10 +126,9 @@ static void count_result (pxi_arbiter *arbiter, size_t index, uint64_t peer)
 
 bool pxi_arbiter_init (pxi_arbiter *arbiter, size_t chunks_max)
 {
-    *arbiter = (pxi_arbiter){.entries = calloc (chunks_max, sizeof (entry)),
-                             .is_waiting = calloc (chunks_max, sizeof (bool)),
-                             .arrived = NONE,
-                             .held = NONE};
+    *arbiter = (pxi_arbiter){.ending = NONE, .arrived = NONE, .held = NONE};
+    arbiter->entries = calloc (chunks_max, sizeof (entry));
+    arbiter->is_waiting = calloc (chunks_max, sizeof (bool));
     return arbiter->entries && arbiter->is_waiting;
 }
 
@@ -145,6 +142,7 @@ void pxi_arbiter_begin (pxi_arbiter *arbiter, const pxi_arbiter_setup *setup)
 {
     const size_t n = arbiter->n_in[KEPT] = setup->chunks->n;
     arbiter->setup = *setup;
+    arbiter->validates = setup->may_overlap || setup->nests;
     arbiter->facts.limit = setup->limit;
     arbiter->n_kept = setup->may_run_here ? pxi_min (setup->n_free, n) : 0;
     for (size_t i = arbiter->n_kept; i < n; i++)
@@ -159,11 +157,6 @@ void pxi_arbiter_observe (pxi_arbiter *arbiter, pxi_arbiter_facts facts)
     arbiter->facts = facts;
 }
 
-bool pxi_arbiter_validates (const pxi_arbiter *arbiter)
-{
-    return arbiter->setup.may_overlap || arbiter->setup.nests;
-}
-
 size_t pxi_arbiter_n_offered (const pxi_arbiter *arbiter)
 {
     return has_ended_early (arbiter) ? 0 : arbiter->n_in[WAITING];
@@ -174,11 +167,17 @@ size_t pxi_arbiter_n_unfinished (const pxi_arbiter *arbiter)
     return n_open (arbiter) + arbiter->n_in[RUNNING];
 }
 
+static bool may_run_ending (const pxi_arbiter *arbiter)
+{
+    return arbiter->ending != NONE && is_open (arbiter, arbiter->ending) &&
+           (!arbiter->setup.is_ordered || arbiter->ending == arbiter->first_open);
+}
+
 static bool has_local_chunk (const pxi_arbiter *arbiter)
 {
     return !has_ended_early (arbiter) &&
            (arbiter->first_open < arbiter->n_kept || arbiter->n_wanted ||
-            (arbiter->setup.may_run_here && arbiter->n_in[WAITING]));
+            may_run_ending (arbiter) || (arbiter->setup.may_run_here && arbiter->n_in[WAITING]));
 }
 
 bool pxi_arbiter_has_work (const pxi_arbiter *arbiter)
@@ -234,19 +233,30 @@ void pxi_arbiter_give_back (pxi_arbiter *arbiter, size_t index)
     arbiter->has_news = true;
 }
 
+/* A chunk that has ended the loop remotely runs again here, where its exception belongs. The round ends in any case
+ * then, so workers need no later chunk. */
 bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, bool ends_loop, uint64_t size_bytes,
                          uint64_t run_ns)
 {
     PXI_ASSERT (index < arbiter->setup.chunks->n);
     entry *chunk = &arbiter->entries[index];
-    if (!is_open (arbiter, index) || has_ended_early (arbiter))
+    if (!is_open (arbiter, index) || chunk->ends_loop || has_ended_early (arbiter))
         return false;
-    chunk->ends_loop = ends_loop;
+    arbiter->has_news = true;
+    if (ends_loop) {
+        chunk->ends_loop = true;
+        move (arbiter, index, KEPT);
+        for (size_t i = index; i < pxi_min (arbiter->ending, arbiter->setup.chunks->n); i++) {
+            if (arbiter->is_waiting[i])
+                move (arbiter, i, KEPT);
+        }
+        arbiter->ending = pxi_min (arbiter->ending, index);
+        return true;
+    }
     chunk->size_bytes = size_bytes;
     chunk->run_ns = run_ns;
     push (arbiter, &arbiter->arrived, index, ARRIVED);
     count_result (arbiter, index, chunk->peer);
-    arbiter->has_news = true;
     return true;
 }
 
@@ -286,7 +296,7 @@ uint64_t pxi_arbiter_peer (const pxi_arbiter *arbiter, size_t index)
     return index < arbiter->setup.chunks->n ? arbiter->entries[index].peer : 0;
 }
 
-/* ---- the next step of a thread ---------------------------------------------------------------- */
+/* ---- the steps of threads --------------------------------------------------------------------- */
 
 static bool is_gated (const pxi_arbiter *arbiter)
 {
@@ -295,7 +305,7 @@ static bool is_gated (const pxi_arbiter *arbiter)
 
 static bool is_applying (const pxi_arbiter *arbiter)
 {
-    return pxi_arbiter_validates (arbiter) && arbiter->n_in[APPLYING];
+    return arbiter->validates && arbiter->n_in[APPLYING];
 }
 
 static bool is_full (const pxi_arbiter *arbiter)
@@ -312,34 +322,21 @@ static bool has_result (pxi_arbiter *arbiter, size_t *stack)
     return *stack != NONE;
 }
 
-static pxi_arbiter_step run (pxi_arbiter *arbiter, size_t index, bool was_away)
-{
-    PXI_ASSERT (!is_applying (arbiter));
-    arbiter->entries[index].began_ns = arbiter->facts.now_ns;
-    return (pxi_arbiter_step){PXI_ARBITER_RUN, index, .was_away = was_away};
-}
-
 /* The comparison races with local items. It only saves the workers from running the whole loop in vain, and a value
  * that an item is changing is a conflict anyway. */
 static pxi_arbiter_step take_arrival (pxi_arbiter *arbiter)
 {
-    const bool ends_loop = arbiter->entries[arbiter->arrived].ends_loop;
-    if (ends_loop && is_applying (arbiter))
-        return (pxi_arbiter_step){.action = PXI_ARBITER_WAIT};
-    if (ends_loop)
-        return run (arbiter, pop (arbiter, &arbiter->arrived, RERUNNING), true);
+    const size_t index = pop (arbiter, &arbiter->arrived, CHECKING);
     const bool compares = is_gated (arbiter) && !is_applying (arbiter);
     arbiter->n_comparing += compares;
-    return (pxi_arbiter_step){PXI_ARBITER_CHECK, pop (arbiter, &arbiter->arrived, CHECKING),
-                              .compares = compares};
+    return (pxi_arbiter_step){PXI_ARBITER_CHECK, index, .compares = compares};
 }
 
 static pxi_arbiter_step apply_held (pxi_arbiter *arbiter)
 {
     if (arbiter->n_comparing)
         return (pxi_arbiter_step){.action = PXI_ARBITER_WAIT};
-    PXI_ASSERT (!arbiter->setup.may_overlap ||
-                !(arbiter->n_in[RUNNING] + arbiter->n_in[RERUNNING]));
+    PXI_ASSERT (!arbiter->setup.may_overlap || !arbiter->n_in[RUNNING]);
     arbiter->has_news |= is_full (arbiter);
     arbiter->held_bytes = arbiter->n_passed = 0;
     return (pxi_arbiter_step){PXI_ARBITER_APPLY, .index = pop (arbiter, &arbiter->held, APPLYING)};
@@ -360,21 +357,24 @@ static size_t choose_chunk (pxi_arbiter *arbiter)
 
 static pxi_arbiter_step claim (pxi_arbiter *arbiter)
 {
-    const size_t index = choose_chunk (arbiter);
-    const bool was_away = arbiter->entries[index].state == AWAY;
+    const size_t index = may_run_ending (arbiter) ? arbiter->ending : choose_chunk (arbiter);
+    entry *chunk = &arbiter->entries[index];
+    const bool was_away = chunk->state == AWAY || chunk->ends_loop;
+    PXI_ASSERT (!is_applying (arbiter));
     PXI_ASSERT (!arbiter->setup.is_ordered || index == arbiter->first_open);
     PXI_ASSERT (!arbiter->setup.is_ordered || !(arbiter->n_in[RUNNING] + arbiter->n_in[ARRIVED]));
     move (arbiter, index, RUNNING);
+    chunk->began_ns = arbiter->facts.now_ns;
     arbiter->n_passed += arbiter->held != NONE;
     arbiter->n_threads = (uint32_t)pxi_max (arbiter->n_threads, arbiter->facts.n_running + 1);
     arbiter->has_news |= !n_open (arbiter);
-    return run (arbiter, index, was_away);
+    return (pxi_arbiter_step){PXI_ARBITER_RUN, index, .was_away = was_away};
 }
 
 /* Results come first, since one may precede the next chunk of an ordered loop. */
 pxi_arbiter_step pxi_arbiter_next (pxi_arbiter *arbiter, pxi_arbiter_verdict last)
 {
-    PXI_ASSERT (arbiter->facts.n_running >= arbiter->n_in[RUNNING] + arbiter->n_in[RERUNNING]);
+    PXI_ASSERT (arbiter->facts.n_running >= arbiter->n_in[RUNNING]);
     if (has_result (arbiter, &arbiter->arrived))
         return take_arrival (arbiter);
     if (is_applying (arbiter))
@@ -385,17 +385,6 @@ pxi_arbiter_step pxi_arbiter_next (pxi_arbiter *arbiter, pxi_arbiter_verdict las
         return claim (arbiter);
     const bool pauses = arbiter->is_settling && arbiter->held != NONE;
     return (pxi_arbiter_step){.action = pauses ? PXI_ARBITER_PAUSE : PXI_ARBITER_IDLE};
-}
-
-/* ---- the outcome of a step -------------------------------------------------------------------- */
-
-static void end_run (pxi_arbiter *arbiter, size_t index)
-{
-    if (arbiter->entries[index].state == RERUNNING &&
-        arbiter->facts.limit >= arbiter->setup.chunks->all[index].end)
-        pxi_arbiter_stop (arbiter, PXI_ROUND_STOPPED);
-    move (arbiter, index, DONE);
-    count_result (arbiter, index, PXI_HOME_LOCAL);
 }
 
 /* The items of other loops pause only when they wait for inner loops. They may also be waiting for this one, so the
@@ -422,7 +411,11 @@ pxi_arbiter_step pxi_arbiter_report (pxi_arbiter *arbiter, pxi_arbiter_step step
     PXI_ASSERT (arbiter->n_comparing >= step.compares);
     arbiter->n_comparing -= step.compares;
     if (step.action == PXI_ARBITER_RUN) {
-        end_run (arbiter, step.index);
+        if (arbiter->entries[step.index].ends_loop &&
+            arbiter->facts.limit >= arbiter->setup.chunks->all[step.index].end)
+            pxi_arbiter_stop (arbiter, PXI_ROUND_STOPPED);
+        move (arbiter, step.index, DONE);
+        count_result (arbiter, step.index, PXI_HOME_LOCAL);
     } else if (verdict == PXI_ARBITER_BUSY) {
         hold_again (arbiter, step.index);
     } else if (verdict != PXI_ARBITER_OK) {
@@ -431,7 +424,7 @@ pxi_arbiter_step pxi_arbiter_report (pxi_arbiter *arbiter, pxi_arbiter_step step
                           verdict == PXI_ARBITER_CONFLICT ? PXI_ROUND_FAILED : PXI_ROUND_STOPPED);
     } else if (step.action != PXI_ARBITER_CHECK) {
         move (arbiter, step.index, DONE);
-    } else if (pxi_arbiter_validates (arbiter)) {
+    } else if (arbiter->validates) {
         push (arbiter, &arbiter->held, step.index, HELD);
         arbiter->held_bytes += arbiter->entries[step.index].size_bytes;
     } else {

@@ -61,11 +61,12 @@ typedef enum pxi_arbiter_verdict {
     PXI_ARBITER_BUSY,
 } pxi_arbiter_verdict;
 
-enum { PXI_ARBITER_STATES = 12 };
+enum { PXI_ARBITER_STATES = 11 };
 
 typedef struct pxi_arbiter {
     /* For the driver. */
     pxi_round_end end;
+    bool validates;     /* results are compared with the program's memory before they are applied */
     bool has_news;      /* the driver clears it, and wakes the idle threads */
     uint32_t n_threads; /* the most that have run chunks at once */
     /* For arbiter.c. */
@@ -75,6 +76,7 @@ typedef struct pxi_arbiter {
     bool *is_waiting;
     size_t n_in[PXI_ARBITER_STATES], n_wanted, n_comparing;
     size_t first_open, n_kept; /* the first n_kept chunks are for the local threads */
+    size_t ending;             /* the lowest chunk that has ended the loop on a worker */
     size_t arrived, held;      /* stacks of chunks */
     uint64_t longest_ns;       /* from the start of a chunk to its result */
     uint64_t held_ns;          /* that it took to compute the held results */
@@ -90,8 +92,6 @@ void pxi_arbiter_fini (pxi_arbiter *arbiter);
 void pxi_arbiter_begin (pxi_arbiter *arbiter, const pxi_arbiter_setup *setup);
 void pxi_arbiter_observe (pxi_arbiter *arbiter, pxi_arbiter_facts facts);
 
-/* Return whether remote results are compared with the program's memory before they are applied. */
-bool pxi_arbiter_validates (const pxi_arbiter *arbiter);
 /* Return the number of chunks that workers may take, and of those that have no result yet. */
 size_t pxi_arbiter_n_offered (const pxi_arbiter *arbiter);
 size_t pxi_arbiter_n_unfinished (const pxi_arbiter *arbiter);

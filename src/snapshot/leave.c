@@ -168,9 +168,9 @@ static void learn (const pxi_call *of, pxi_round *round)
     const double unit_items = (double)of->loop->n_items / (double)of->loop->n_units;
     const double local_ns =
         round->n_local ? (double)round->local_ns / (double)round->n_local : of->unit_ns;
+    const double n_threads = (double)pxi_max (round->arbiter.n_threads, 1);
     const double alone_ns = pxi_payoff_alone_ns (local_ns, site->alone_item_ns * unit_items) *
-                            (double)(round->n_local + round->n_remote) /
-                            (double)pxi_max (round->arbiter.n_threads, 1);
+                            (double)(round->n_local + round->n_remote) / n_threads;
     const double took_ns = (double)(pxi_clock_ns () - round->began_ns);
     if (!round->has_stragglers && !(of->nests && of->inner_ns) &&
         (!round->has_stalled || took_ns < alone_ns || site->payoff.n_losses ||
@@ -178,10 +178,9 @@ static void learn (const pxi_call *of, pxi_round *round)
         pxi_payoff_sent (&site->payoff, alone_ns, took_ns);
     if (of->outer && !round->has_stragglers)
         of->loops->barred_ns =
-            pxi_clock_ns () +
-            (uint64_t)pxi_payoff_barred_ns ((double)(round->local_ns + round->remote_ns) /
-                                                (double)pxi_max (round->arbiter.n_threads, 1),
-                                            took_ns, of->loops->snapshot_ns);
+            pxi_clock_ns () + (uint64_t)pxi_payoff_barred_ns (
+                                  (double)(round->local_ns + round->remote_ns) / n_threads, took_ns,
+                                  of->loops->snapshot_ns);
     /* A worker that was filling its cache will be faster in the next call. */
     if (!round->has_stalled && round->new_bytes < PXI_SEGMENT)
         pxi_homes_learn (&round->homes);

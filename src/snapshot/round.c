@@ -31,11 +31,9 @@ static void lock (pxi_round *round)
 /* Update what other threads read without the lock. */
 static void publish (pxi_round *round)
 {
-    const uint32_t n_offered = (uint32_t)pxi_arbiter_n_offered (&round->arbiter);
     const size_t width =
         pxi_max (pxi_min (pxi_arbiter_n_unfinished (&round->arbiter), round->width_max), 1);
-    if (round->proxy.n_waiting != n_offered)
-        round->proxy.n_waiting = n_offered;
+    round->proxy.n_waiting = (uint32_t)pxi_arbiter_n_offered (&round->arbiter);
     if (round->call->width != width) {
         round->call->width = width;
         round->snapshot->share = round->share / (double)width;
@@ -148,7 +146,7 @@ bool pxi_round_cut (pxi_round *round)
     round->unit = pxi_loop_unit_input (loop, round->unit_ns);
     round->unit.snapshot = round->snapshot->number;
     round->unit.step = round->has_crashed ? 1 : round->unit.step;
-    round->unit.is_validated = pxi_arbiter_validates (&round->arbiter);
+    round->unit.is_validated = round->arbiter.validates;
     pthread_mutex_init (&round->lock, NULL);
     pthread_cond_init (&round->resumed, NULL);
     return true;

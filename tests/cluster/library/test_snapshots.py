@@ -68,6 +68,10 @@ def test_the_exception_of_the_lowest_item_wins(case, elsewhere):
     assert case('exception', *elsewhere)[0] == []
 
 
+def test_one_slot_prints_in_order_up_to_an_exception(case, elsewhere):
+    assert case('text_and_exception', *elsewhere)[0] == []
+
+
 @pytest.mark.parametrize('name', [name for name in REMOTE if name != 'text'] + ['lazy', 'exception'])
 def test_threads_give_the_same_answer(case, name):
     assert case(name, '--px-cluster', 'none', '--px-slots', 3) == ([], 0)

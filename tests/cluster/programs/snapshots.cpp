@@ -263,6 +263,20 @@ void exception ()
     values.resize (15);
 }
 
+/* A worker begins with the last item. */
+void text_and_exception ()
+{
+    try {
+        loop ([] (size_t i) {
+            std::printf ("%zu\n", i);
+            return i % 20 == 19 ? throw std::out_of_range (std::to_string (i)) : i;
+        });
+    } catch (const std::out_of_range &caught) {
+        std::cout << "caught " << caught.what () << '\n';
+    }
+    values.resize (19);
+}
+
 void slow ()
 {
     loop ([] (size_t i) { return usleep (50000), i; });
@@ -395,16 +409,41 @@ int main (int argc, char **argv)
 {
     px_start (&argc, &argv);
 #define CASE(name) std::pair<const std::string, void (*) ()> (#name, name)
-    const std::map<std::string, void (*) ()> cases = {
-        CASE (objects),    CASE (allocations),    CASE (rows),          CASE (containers),
-        CASE (scratch),    CASE (text),           CASE (nested),        CASE (modes),
-        CASE (reductions), CASE (steps),          CASE (lazy),          CASE (exception),
-        CASE (counter),    CASE (local),          CASE (undeclared),    CASE (neighbour),
-        CASE (push),       CASE (random_numbers), CASE (file),          CASE (log_file),
-        CASE (shared),     CASE (excluded),       CASE (thread),        CASE (pointer),
-        CASE (frees),      CASE (crash),          CASE (slow),          CASE (slow_counter),
-        CASE (declared),   CASE (held_secret),    CASE (unread_secret), CASE (secret),
-        CASE (pointers),   CASE (exits)};
+    const std::map<std::string, void (*) ()> cases = {CASE (objects),
+                                                      CASE (allocations),
+                                                      CASE (rows),
+                                                      CASE (containers),
+                                                      CASE (scratch),
+                                                      CASE (text),
+                                                      CASE (nested),
+                                                      CASE (modes),
+                                                      CASE (reductions),
+                                                      CASE (steps),
+                                                      CASE (lazy),
+                                                      CASE (exception),
+                                                      CASE (counter),
+                                                      CASE (local),
+                                                      CASE (undeclared),
+                                                      CASE (neighbour),
+                                                      CASE (push),
+                                                      CASE (random_numbers),
+                                                      CASE (file),
+                                                      CASE (log_file),
+                                                      CASE (shared),
+                                                      CASE (excluded),
+                                                      CASE (thread),
+                                                      CASE (pointer),
+                                                      CASE (frees),
+                                                      CASE (crash),
+                                                      CASE (slow),
+                                                      CASE (slow_counter),
+                                                      CASE (declared),
+                                                      CASE (held_secret),
+                                                      CASE (unread_secret),
+                                                      CASE (secret),
+                                                      CASE (pointers),
+                                                      CASE (exits),
+                                                      CASE (text_and_exception)};
     is_serial = argc > 2;
     cases.at (argv[1]) ();
     print (values);
