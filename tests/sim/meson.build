@@ -59,6 +59,12 @@ foreach name : ['pinned', 'hashes']
     args: ['--' + name, meson.current_source_dir() / name + '.txt'])
 endforeach
 
+# ---- rounds of parallel loops by seed ----
+if is_variable('snapshot_module')
+  test('rounds', executable('rounds', 'rounds.c', include_directories: layer_inc, dependencies: [api_dep, m_dep]),
+    protocol: 'tap', suite: 'sim', args: is_plain ? '1..5000' : '1..1000', timeout: 120)
+endif
+
 # ---- what worlds of a test's own show ----
 # test: source, seconds that it may take, further arguments
 shown = {
