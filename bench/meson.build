@@ -26,6 +26,21 @@ endif
 # ---- bench/scripts/loop_trees.py: nested loops, and loops in a large process ----
 bench_loop_trees = executable('loop-trees', 'loop_trees.c', dependencies: peerexec_dep)
 
+# ---- bench/scripts/speedup.py: the examples' kernels as a loop, as time steps, and split into fixed parts ----
+# A kernel has the same alignment in a program and in its fixed split. Otherwise, their speeds differ by a tenth.
+bench_speedup = []
+if get_option('examples') and has_cpp
+  foreach name, sources : {
+    'queens': ['../examples/queens/kernel.c', '../examples/queens/tasks.c', '../examples/common/app.c'],
+    'queens-split': ['../examples/queens/kernel.c', 'speedup/queens_split.c'],
+    'nbody': ['../examples/nbody/kernel.c', 'speedup/nbody.c'],
+  }
+    bench_speedup += executable('speedup-' + name, sources, '../examples/common/example.c',
+      include_directories: examples_inc, c_args: [examples_args, '-falign-functions=64'], dependencies: [peerexec_dep, m_dep])
+  endforeach
+  bench_speedup += executable('speedup-render', 'speedup/render.cpp', dependencies: peerexec_dep)
+endif
+
 # ---- px_kernel_launch () beside plain OpenCL ----
 if cl_headers
   bench_kernels = executable('kernels', 'kernels.c', 'plain_launch.c', dependencies: [peerexec_dep, device_helper_dep])

@@ -4,7 +4,8 @@
     page.py --render
 
 The sections run one after the other, each with a time limit. A section that fails does not stop the others. The raw
-results go to docs/figures/benchmarks.json, from which page_render.py makes everything else.
+results go to docs/figures/benchmarks.json, from which page_render.py makes everything else. The first section
+of the page is measured by speedup.py; this script only redraws it.
 
 Exit: 0; 1 a section failed, or the page still has placeholders or gaps; 2 usage."""
 
@@ -25,6 +26,7 @@ import time
 from typing import Any, NamedTuple
 
 import page_render
+import page_speedup
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / 'tests/lib'))
@@ -126,6 +128,11 @@ def measure(options: argparse.Namespace, name: str, limit_s: float) -> dict[str,
                          for rival, package in libraries.items()}}
 
 
+def json_text(results: dict[str, Any]) -> str:
+    """Format results with one line for the runs of each figure."""
+    return re.sub(r'\[[\d\s.,e+-]+\]', lambda row: json.dumps(json.loads(row[0])), json.dumps(results, indent=1)) + '\n'
+
+
 def run_sections(options: argparse.Namespace, results: dict[str, Any]) -> None:
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # daemons of a section remain our descendants
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
@@ -144,8 +151,7 @@ def run_sections(options: argparse.Namespace, results: dict[str, Any]) -> None:
         results[name] = {**result, 'seconds': round(time.monotonic() - began)}
         print(f'{name:16}{results[name]["seconds"]:4} s  {result.get("error", "")}', file=sys.stderr, flush=True)
         if not options.print:
-            text = json.dumps(results, indent=1)
-            RESULTS.write_text(re.sub(r'\[[\d\s.,e+-]+\]', lambda row: json.dumps(json.loads(row[0])), text) + '\n')
+            RESULTS.write_text(json_text(results))
 
 
 def main() -> int:
@@ -172,6 +178,7 @@ def main() -> int:
         return int(any('error' in result for result in results.values()))
     gaps = [name for name in SECTIONS if name not in results or 'error' in results[name] or results[name]['smoke']]
     page_render.write(results, gaps)
+    page_speedup.write()
     if gaps:
         print('These sections have no real result:', *(f'--only {name}' for name in gaps), file=sys.stderr)
     return int(bool(gaps))

@@ -274,9 +274,13 @@ def replace(path: str, pattern: str, text: str) -> None:
     (ROOT / path).write_text(old[:match.end(1)] + text + old[match.end():], encoding='utf-8')
 
 
+def replace_block(name: str, text: str) -> None:
+    replace(PAGE, f'(<!-- figures: {name} -->\n).*?(?=<!-- end of figures -->)', f'\n{text}\n\n')
+
+
 def write(results: dict[str, Any], gaps: list[str]) -> None:
     found = blocks(results)
     texts = {name: block_text(name, block, results) for name, block in found.items()}
     for name, text in {'machine': machine_text(results, gaps), **texts}.items():
-        replace(PAGE, f'(<!-- figures: {name} -->\n).*?(?=<!-- end of figures -->)', f'\n{text}\n\n')
+        replace_block(name, text)
     replace('README.md', r'(^## Benchmarks\n(?:(?!## |\|)[^\n]*\n)*)(?:\|[^\n]*\n)+', headlines(found))

@@ -10,6 +10,7 @@ import harness
 SCRIPTS = pathlib.Path(__file__).resolve().parents[2] / 'bench/scripts'
 sys.path.insert(0, str(SCRIPTS))
 import page_render  # noqa: E402
+import page_speedup  # noqa: E402
 
 
 @pytest.mark.parametrize('runs, text', [
@@ -32,6 +33,20 @@ def test_a_median_has_the_digits_that_its_range_supports(runs, text):
     ({'Dask': [4], 'Ray': [2]}, 'lower', '| Ray | 2.0 s |  | 1 |')])
 def test_the_ratio_is_to_the_best_rival_or_else_to_the_baseline(rows, better, last):
     assert page_render.table([page_render.Panel('title', 's', rows, better)]).splitlines()[-1] == last
+
+
+def test_the_speedup_is_relative_to_the_serial_program():
+    figures = {'seconds|fixed split|1': [90, 120, 125], 'seconds|fixed split|4': [30] * 3,
+               'seconds|peerexec|4': [39, 40, 45], 'sent_mb|peerexec|4': [12] * 3, 'received_mb|peerexec|4': [4] * 3}
+    assert page_speedup.row({'figures': figures}, 4) == \
+        '| 4 | 40 s | 39–45 | 3.0 | 30.0 s | 4.0 | 1.33 | 12.0 MB | 4.00 MB |'
+
+
+def test_the_chart_and_the_table_of_the_speedup_show_the_stored_results():
+    results = page_speedup.stored()
+    assert list(results) == list(page_speedup.TITLES)
+    assert page_speedup.CHART.read_text(encoding='utf-8') == page_speedup.chart(results)
+    assert page_speedup.text(results) in (page_render.ROOT / page_render.PAGE).read_text(encoding='utf-8')
 
 
 def test_route_probes_are_redirected_in_a_new_process(scratch):

@@ -1,0 +1,367 @@
+#!/usr/bin/env python3
+"""Measure the speedup of a task tree, a loop and time steps on 1 to 16 hosts in slow motion, beside a fixed split.
+
+    python3 bench/scripts/speedup.py BUILD [--only WORKLOAD]... [--hosts 1,2,4] [--repeats N] [--json FILE] [--page]
+
+Each host is a network namespace with a tenth of one CPU and a tenth of 1 Gbit/s, so that a small machine holds many
+hosts that cannot slow each other down. The program runs on the first host, with one slot. Each other host runs a
+default peerd with a key and one slot. Every run gets new hosts, so it is the program's first run on its cluster.
+Runs on few hosts go side by side, as long as their quotas leave a fifth of each CPU free.
+
+In the fixed split, each of N hosts runs the serial program on 1/N of the work, without any communication. Every answer
+of peerexec is compared with that of the serial program.
+
+Needs root, tc, and the cpu controller of cgroup v1 or v2. Exit: 0; 1 a run failed, or this machine cannot emulate the
+hosts; 2 usage; 130 interrupted."""
+
+from __future__ import annotations
+
+import argparse
+import collections
+import contextlib
+import json
+import math
+import os
+import pathlib
+import re
+import shutil
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Generator
+from typing import Any, NamedTuple
+
+import page
+import page_speedup
+import spread
+from page import harness
+from page_speedup import DEFAULTS, OURS, SPLIT
+
+# The quota is a tenth of the period, and the smallest that the kernel accepts. It keeps a host's pauses short.
+QUOTA_US, PERIOD_US, HOSTS_PER_CPU = 1000, 10000, 8
+SHAPE = 'root tbf rate 100mbit burst 256k latency 400ms'
+CGROUPS = pathlib.Path('/sys/fs/cgroup')
+GATE = 'sh', '-c', 'echo && read -r _ && exec "$@"', 'sh'  # entering a host is not part of the measured time
+QUEENS_GROWTH = 6.5  # the work of a board, divided by that of the next smaller one
+
+
+class Workload(NamedTuple):
+    parallel: str  # the program in the build directory, and the words before the size
+    serial: str
+    size: int
+    parts_add_up: bool  # whether the answers of a fixed split add up to the whole answer
+
+
+WORKLOADS = {
+    'tree': Workload('bench/speedup-queens --size', 'bench/speedup-queens-split', 16, True),
+    'loop': Workload('bench/speedup-render', 'bench/speedup-render', 1024, True),
+    'steps': Workload('bench/speedup-nbody', 'bench/speedup-nbody', 32, False),
+}
+
+
+class Point(NamedTuple):
+    workload: str
+    size: int
+    system: str
+    n_hosts: int
+
+    def __str__(self) -> str:
+        return f'{self.workload}, {self.system}, {self.n_hosts} host{"s" * (self.n_hosts > 1)}'
+
+
+class Place(NamedTuple):
+    """The share of the machine that one host gets."""
+    cpu: int
+    group: str  # the directory of its cgroup; empty at full speed
+
+
+def answer_in(output: str) -> int:
+    return int(re.findall(r'^(?:solutions|checksum) (\d+)$', output, re.M)[0])
+
+
+# ---- one run, in namespaces of its own ----
+
+class Host:
+    """A host with one CPU, a limited link and an empty home. It cannot see its quota, as a real host has none."""
+
+    def __init__(self, lan: Any, place: Place, home: pathlib.Path) -> None:
+        self.network, self.group = lan.host(), place.group
+        self.name, self.address = f'host{self.network.number}', self.network.address
+        masked = harness.Masked(self.network, home, '/dev/shm', CGROUPS,
+                                script=f'echo {self.name} >/proc/sys/kernel/hostname')
+        self.enter = ['taskset', '-c', str(place.cpu), 'unshare', '--uts', '--ipc', *masked.enter]
+        self.environment = {'HOME': str(home), 'TMPDIR': str(home),
+                            **{name: harness.ENVIRONMENT[name] for name in ('PATH', harness.MARK)}}
+        if self.group:
+            harness.run(*f'tc qdisc add dev eth0 {SHAPE}'.split(), host=self.network, check=True)
+            harness.run(*f'tc qdisc add dev {self.network.port} {SHAPE}'.split(), check=True)
+
+    def slow_down(self, pid: int) -> None:
+        """Put a process and its descendants under the host's quota."""
+        if self.group:
+            with contextlib.suppress(ProcessLookupError):
+                pathlib.Path(self.group, 'cgroup.procs').write_text(str(pid))
+            for child in harness.children_of(pid):
+                self.slow_down(child)
+
+
+def start_workers(build: pathlib.Path, scratch: pathlib.Path, hosts: list[Host]) -> list[Any]:
+    """Start a peerd on each host, wait until all have met, and return the options with which a program joins them."""
+    if not hosts:
+        return ['--px-cluster', 'none']
+    harness.run(build / 'tools/peerd', '--new-key', key := scratch / 'key', check=True)
+    peers: list[Any] = []
+    for host in hosts:
+        join = ['--join', peers[0].address] if peers else []
+        peers.append(harness.Peerd(build, scratch, host.name, '--cluster', 'none', '--key', key, '--listen',
+                                   f'tcp://{host.address}:*', *join, host=host, modules=(), env=host.environment))
+        if not peers[-1].address:
+            sys.exit(f'peerd did not start: {peers[-1].log.read_text()}')
+    harness.wait_for(lambda: len(harness.top(build, peers[0].address, '--key', key, host=hosts[0])) == len(hosts))
+    for host, peer in zip(hosts, peers):
+        host.slow_down(peer.process.pid)
+    return ['--px-key', key, '--px-join', peers[0].address]
+
+
+def time_commands(hosts: list[Host], commands: list[list[Any]]) -> dict[str, Any]:
+    """Start the commands at once, on the first hosts. Return the time until all have ended, their answers, and the
+    traffic of the first host and of the median other one."""
+    processes = [harness.start(*GATE, *command, host=host, env=host.environment, stdin=subprocess.PIPE,
+                               stdout=subprocess.PIPE) for host, command in zip(hosts, commands)]
+    for host, process in zip(hosts, processes):
+        process.stdout.readline()
+        host.slow_down(process.pid)
+    before, began = [spread.counted(host.network) for host in hosts], time.monotonic()
+    for process in processes:
+        print(file=process.stdin, flush=True)
+    outputs = [process.communicate()[0] for process in processes]
+    took_s, after = time.monotonic() - began, [spread.counted(host.network) for host in hosts]
+    for command, process in zip(commands, processes):
+        if process.returncode:
+            sys.exit(f'{command[0]} has exited with code {process.returncode}')
+    received = [new[0] - old[0] for old, new in zip(before[1:], after[1:])]
+    return {'answers': [answer_in(output) for output in outputs], 'seconds': took_s,
+            'sent_mb': (after[0][1] - before[0][1]) / 1e6, 'received_mb': statistics.median(received or [0]) / 1e6}
+
+
+def run_inside(build: pathlib.Path, scratch: pathlib.Path, point: Point, places: list[Place]) -> dict[str, Any]:
+    """This process is the first of its PID namespace, so the kernel removes the hosts and daemons when it exits."""
+    workload, lan = WORKLOADS[point.workload], harness.Lan()
+    (home := scratch / 'home').mkdir()
+    hosts = [Host(lan, place, home) for place in places]
+    if point.system == SPLIT:
+        return time_commands(hosts, [[build / workload.serial, point.size, part, len(hosts)]
+                                     for part in range(len(hosts))])
+    program, *words = workload.parallel.split()
+    join = start_workers(build, scratch, hosts[1:])
+    return time_commands(hosts, [[build / program, *words, point.size, '--px-slots', 1, *join]])
+
+
+# ---- the machine ----
+
+def check_machine(options: argparse.Namespace) -> None:
+    if os.geteuid():
+        sys.exit('speedup.py: only root can create the hosts and limit their CPU time; run the script with sudo')
+    if missing := [tool for tool in ('setpriv', 'taskset', 'tc') if not shutil.which(tool)]:
+        sys.exit(f'speedup.py: {", ".join(missing)} not found; install util-linux and iproute2')
+    if obstacle := harness.network_obstacle():
+        sys.exit(f'speedup.py: cannot create the hosts: {obstacle}')
+    n_hosts, n_cpus = max(options.hosts), len(os.sched_getaffinity(0))
+    if n_hosts > HOSTS_PER_CPU * n_cpus:
+        sys.exit(f'speedup.py: {n_hosts} hosts need {math.ceil(n_hosts / HOSTS_PER_CPU)} CPUs, but the script may use '
+                 f'only {n_cpus}; select at most {HOSTS_PER_CPU * n_cpus} hosts with --hosts')
+    programs = [word.split()[0] for name in options.only for word in WORKLOADS[name][:2]]
+    for path in 'tools/peerd', 'tools/peer-top', 'tools/peer-bench', *programs:
+        if not (options.build / path).exists():
+            sys.exit(f'speedup.py: {options.build / path} is missing; build the project with its examples and C++')
+
+
+def remove_group(group: pathlib.Path) -> None:
+    harness.wait_for(lambda: not (group / 'cgroup.procs').read_text())  # killed processes take a moment to exit
+    group.rmdir()
+
+
+def make_groups(stack: contextlib.ExitStack, n_groups: int) -> list[str]:
+    """Return a cgroup with a quota for each host. Their parent has the highest weight, so that other processes of the
+    machine cannot take a host's share."""
+    def make(group: pathlib.Path, settings: dict[str, Any]) -> pathlib.Path:
+        group.mkdir()
+        stack.callback(remove_group, group)
+        for name, value in settings.items():
+            with open(group / name, 'r+') as file:  # which does not create a file that the kernel lacks
+                file.write(str(value))
+        return group
+
+    own = f'peerexec-speedup-{os.getpid()}'
+    quota: dict[str, Any]
+    if (CGROUPS / 'cgroup.controllers').exists():
+        parent = make(CGROUPS / own, {'cpu.weight': 10000, 'cgroup.subtree_control': '+cpu'})
+        quota = {'cpu.max': f'{QUOTA_US} {PERIOD_US}'}
+    else:
+        parent = make(CGROUPS / 'cpu' / own, {'cpu.shares': 262144})
+        quota = {'cpu.cfs_period_us': PERIOD_US, 'cpu.cfs_quota_us': QUOTA_US}
+    return [str(make(parent / str(number), quota)) for number in range(n_groups)]
+
+
+def make_places(stack: contextlib.ExitStack, is_slow: bool) -> list[Place]:
+    cpus = sorted(os.sched_getaffinity(0)) * HOSTS_PER_CPU
+    try:
+        return list(map(Place, cpus, make_groups(stack, len(cpus)) if is_slow else [''] * len(cpus)))
+    except OSError as error:
+        sys.exit(f'speedup.py: cannot limit the CPU time of the hosts: {error}. The script needs the cpu controller of '
+                 f'cgroup v1 or v2 in {CGROUPS}; in a container, that directory must be writable')
+
+
+# ---- all runs ----
+
+class Run:
+    """A process that measures one point. Killing it kills all processes of its hosts."""
+
+    def __init__(self, options: argparse.Namespace, scratch: str, point: Point, places: list[Place]) -> None:
+        self.point, self.places, self.deadline = point, places, time.monotonic() + options.limit
+        self.scratch = pathlib.Path(tempfile.mkdtemp(dir=scratch))
+        with open(self.scratch / 'result', 'w') as result, open(self.scratch / 'errors', 'w') as errors:
+            self.process = harness.start(
+                'setpriv', '--pdeathsig', 'KILL', 'unshare', '--net', '--pid', '--kill-child', '--mount-proc',
+                sys.executable, __file__, options.build, '--inside', json.dumps([str(self.scratch), point, places]),
+                stdout=result, stderr=errors, start_new_session=True)
+
+    def result(self) -> dict[str, Any] | None:
+        """Return None while the run goes on. Repeat its warnings, which say why work has stayed local."""
+        if (code := self.process.poll()) is None and time.monotonic() < self.deadline:
+            return None
+        print(re.sub(r'(?m)^queens: [\d.]+ s\n', '', (self.scratch / 'errors').read_text()), end='', file=sys.stderr)
+        if code is None:
+            sys.exit(f'speedup.py: {self.point}: not finished in time; raise --limit, or lower --scale')
+        if code:
+            sys.exit(f'speedup.py: {self.point}: the run has failed')
+        return json.loads((self.scratch / 'result').read_text())
+
+    def kill(self) -> None:
+        harness.signal_all(harness.children_of(self.process.pid) if self.process.poll() is None else [], signal.SIGKILL)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.process.wait(1)  # unshare exits once the namespace is empty, unless it had not yet created one
+        self.process.kill()
+        self.process.wait()
+
+
+def run_all(options: argparse.Namespace, points: list[Point]) -> Generator[tuple[Point, dict[str, Any]], None, None]:
+    """Start the points in their order, each as soon as enough hosts are free, and yield their results."""
+    with contextlib.ExitStack() as stack:
+        scratch = stack.enter_context(tempfile.TemporaryDirectory())
+        free, waiting = make_places(stack, not options.full_speed), collections.deque(points)
+        running: list[Run] = []
+        while waiting or running:
+            while waiting and (n_hosts := waiting[0].n_hosts) <= len(free):
+                running.append(Run(options, scratch, waiting.popleft(), free[:n_hosts]))
+                stack.callback(running[-1].kill)
+                del free[:n_hosts]
+            time.sleep(0.1)
+            for run in running[:]:
+                if result := run.result():
+                    running.remove(run)
+                    free += run.places
+                    yield run.point, result
+
+
+def check_answers(build: pathlib.Path, results: list[tuple[Point, dict[str, Any]]], limit_s: float) -> None:
+    """Compare the answers of one workload with that of the serial program, which is the fixed split on one host."""
+    workload, size = WORKLOADS[results[0][0].workload], results[0][0].size
+    serial = [result['answers'][0] for point, result in results if (point.system, point.n_hosts) == (SPLIT, 1)] or \
+        [answer_in(harness.run(build / workload.serial, size, 0, 1, check=True, timeout_s=limit_s).stdout)]
+    for point, result in results:
+        if (point.system == OURS or workload.parts_add_up) and sum(result['answers']) != serial[0]:
+            sys.exit(f'speedup.py: {point}: the answer is {sum(result["answers"])}, but that of the serial program is '
+                     f'{serial[0]}')
+
+
+def scaled_size(name: str, scale: float) -> int:
+    size = WORKLOADS[name].size
+    return max(1, round(size + math.log(scale, QUEENS_GROWTH) if name == 'tree' else size * scale))
+
+
+def measure(options: argparse.Namespace) -> dict[str, Any]:
+    """Return for each workload its size, the options, the machine, and the values of all runs by "figure|system|hosts"."""
+    machine = page.peer_bench(options.build, 'startup --local 1 --repeats 1', 60)['machine']
+    del machine['host']
+    began = time.strftime('%Y-%m-%d %H:%M', time.gmtime())
+    # The long runs on few hosts come first, so that the short ones fill the hosts that they leave.
+    points = [Point(name, scaled_size(name, options.scale), system, n_hosts) for _ in range(options.repeats)
+              for n_hosts in options.hosts for name in options.only for system in (SPLIT, OURS)]
+    results = []
+    with contextlib.closing(run_all(options, points)) as runs:
+        for point, result in runs:
+            results.append((point, result))
+            print(f'{len(results)}/{len(points)} {point}: {result["seconds"]:.1f} s', file=sys.stderr)
+    found = {}
+    for name in options.only:
+        own = [(point, result) for point, result in results if point.workload == name]
+        check_answers(options.build, own, options.limit)
+        figures = collections.defaultdict(list)
+        for point, result in sorted(own, key=lambda pair: pair[0]):
+            for figure in ('seconds', 'sent_mb', 'received_mb') if point.system == OURS else ('seconds',):
+                figures[f'{figure}|{point.system}|{point.n_hosts}'].append(round(result[figure], 3))
+        found[name] = {'began': began, 'machine': machine, 'size': own[0][0].size, 'scale': options.scale,
+                       'hosts': options.hosts, 'repeats': options.repeats, 'figures': figures}
+    return found
+
+
+def parse_options() -> argparse.Namespace:
+    def host_counts(text: str) -> list[int]:
+        return sorted({int(word) for word in text.split(',')})
+
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument('build', type=lambda name: pathlib.Path(name).resolve())
+    parser.add_argument('--only', action='append', choices=WORKLOADS, help='run this workload; you can repeat it')
+    parser.add_argument('--hosts', type=host_counts, default=DEFAULTS['hosts'],
+                        help='host counts (default %(default)s)')
+    parser.add_argument('--repeats', type=int, default=DEFAULTS['repeats'],
+                        help='runs of each point (default %(default)s)')
+    parser.add_argument('--scale', type=float, default=DEFAULTS['scale'], help='multiply the work by this factor')
+    parser.add_argument('--limit', type=float, default=600, help='seconds for each run (default %(default)s)')
+    parser.add_argument('--full-speed', action='store_true', help='limit neither CPUs nor links, to test the script')
+    parser.add_argument('--json', type=pathlib.Path, metavar='FILE', help='write the results of all runs')
+    parser.add_argument('--page', action='store_true',
+                        help='store the results of these workloads, and rewrite their part of docs/benchmarks.md')
+    parser.add_argument('--inside', type=json.loads, help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    options.only = [name for name in WORKLOADS if name in (options.only or WORKLOADS)]
+    if options.hosts[0] < 1 or options.hosts[-1] > harness.ADDRESSES_MAX:
+        parser.error(f'--hosts takes numbers from 1 to {harness.ADDRESSES_MAX}')
+    if not all(0 < value < math.inf for value in (options.repeats, options.scale, options.limit)):
+        parser.error('--repeats, --scale and --limit must be positive')
+    if options.page and (options.full_speed or options.hosts[0] != 1):
+        parser.error('--page needs the speedup over one slow host: add 1 to --hosts, and leave out --full-speed')
+    return options
+
+
+def main() -> None:
+    options = parse_options()
+    if options.inside:
+        scratch, point, places = options.inside
+        print(json.dumps(run_inside(options.build, pathlib.Path(scratch), Point(*point),
+                                    [Place(*place) for place in places])))
+        return
+
+    def interrupt(*_: Any) -> None:
+        for number in signals:
+            signal.signal(number, signal.SIG_IGN)  # a second Ctrl-C must not stop the clean-up
+        sys.exit(130)
+
+    for number in (signals := (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)):
+        signal.signal(number, interrupt)
+    check_machine(options)
+    results = measure(options)
+    print(page_speedup.table(results))
+    if options.json:
+        options.json.write_text(page.json_text(results))
+    if options.page:
+        page_speedup.RESULTS.write_text(page.json_text({**page_speedup.stored(), **results}))
+        page_speedup.write()
+
+
+if __name__ == '__main__':
+    main()

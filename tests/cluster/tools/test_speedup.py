@@ -1,0 +1,92 @@
+"""bench/scripts/speedup.py runs its workloads, compares their answers, and leaves nothing behind. Nothing is timed."""
+
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+
+import pytest
+
+import harness
+
+SCRIPT = pathlib.Path(__file__).resolve().parents[3] / 'bench/scripts/speedup.py'
+CGROUPS = pathlib.Path('/sys/fs/cgroup')
+TINY = '--hosts', '1,2', '--repeats', 1, '--scale', 0.001
+ENDLESS = '--only', 'steps', '--hosts', 2, '--repeats', 1, '--scale', 1000
+
+
+@pytest.fixture(autouse=True)
+def hosts_are_possible():
+    if obstacle := 'the hosts need root' if os.geteuid() else harness.network_obstacle():
+        pytest.skip(obstacle)
+
+
+@pytest.fixture
+def cpu_groups():
+    """The directory of the cgroups that limit CPU time."""
+    offered = CGROUPS / 'cgroup.subtree_control'
+    path = CGROUPS if offered.exists() and 'cpu' in offered.read_text().split() else CGROUPS / 'cpu'
+    if not os.access(path / 'cgroup.procs', os.W_OK):
+        pytest.skip('no writable cpu controller of cgroups')
+    return path
+
+
+def speedup(*words, before=()):
+    return harness.run(*before, sys.executable, '-B', SCRIPT, *words, timeout_s=240)
+
+
+def test_every_workload_runs_with_peerexec_and_as_a_fixed_split(build, scratch):
+    done = speedup(build, *TINY, '--full-speed', '--json', scratch / 'results')
+    assert done.returncode == 0, done.stderr
+    results = json.loads((scratch / 'results').read_text())
+    assert list(results) == ['tree', 'loop', 'steps']
+    for result in results.values():
+        assert {key for key in result['figures'] if key.startswith('seconds')} == \
+            {f'seconds|{system}|{n}' for system in ('peerexec', 'fixed split') for n in (1, 2)}
+
+
+def test_a_wrong_answer_ends_the_benchmark(build, scratch):
+    (scratch / 'bench').mkdir()
+    for name in 'tools', 'bench/speedup-queens-split':
+        (scratch / name).symlink_to(build / name)
+    (scratch / 'bench/speedup-queens').write_text('#!/bin/sh\necho solutions 7\n')
+    (scratch / 'bench/speedup-queens').chmod(0o755)
+    done = speedup(scratch, *TINY, '--full-speed', '--only', 'tree')
+    assert done.returncode == 1 and 'the answer is 7, but that of the serial program is 14200' in done.stderr
+
+
+def test_a_run_is_bounded_in_time(build):
+    done = speedup(build, *ENDLESS, '--full-speed', '--limit', 1)
+    assert done.returncode == 1 and 'not finished in time' in done.stderr
+
+
+def test_too_many_hosts_for_the_cpus_are_refused(build):
+    done = speedup(build, before=('taskset', '-c', min(os.sched_getaffinity(0))))
+    assert done.returncode == 1 and '16 hosts need 2 CPUs' in done.stderr
+
+
+def test_a_missing_cpu_controller_is_reported(build):
+    script = f'mount -t tmpfs none {CGROUPS} && exec "$@"'
+    done = speedup(build, *TINY, before=('unshare', '-m', 'sh', '-c', script, 'sh'))
+    assert done.returncode == 1 and 'needs the cpu controller' in done.stderr
+
+
+def test_hosts_run_under_their_quotas_until_an_interrupt_removes_them(build, cpu_groups):
+    with harness.start(sys.executable, '-B', SCRIPT, build, *ENDLESS, stdout=subprocess.DEVNULL) as process:
+        def limited():
+            """Return the programs that are in the cgroups of the hosts."""
+            pids = ''.join(path.read_text() for path in own.glob('*/cgroup.procs')).split()
+            paths = [pathlib.Path('/proc', pid, 'comm') for pid in pids]
+            return [name.strip() for name in harness.read_each(paths, pathlib.Path.read_text).values()]
+
+        own = cpu_groups / f'peerexec-speedup-{process.pid}'
+        try:
+            harness.wait_for(lambda: 'peerd' in (names := limited()) and names.count('speedup-nbody') >= 3)
+            quota, = own.glob('0/cpu.max') if cpu_groups == CGROUPS else own.glob('0/cpu.cfs_quota_us')
+            assert quota.read_text().split()[0] == '1000'
+        finally:
+            process.send_signal(signal.SIGINT)
+        assert process.wait(harness.TIMEOUT_S) == 130
+    assert not own.exists() and not harness.marked()
