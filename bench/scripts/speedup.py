@@ -284,7 +284,7 @@ def scaled_size(name: str, scale: float) -> int:
 
 
 def measure(options: argparse.Namespace) -> dict[str, Any]:
-    """Return for each workload its size, the options, the machine, and the values of all runs by "figure|system|hosts"."""
+    """Return for each workload the settings, the machine, and the values of all runs by "figure|system|hosts"."""
     machine = page.peer_bench(options.build, 'startup --local 1 --repeats 1', 60)['machine']
     del machine['host']
     began = time.strftime('%Y-%m-%d %H:%M', time.gmtime())
