@@ -188,10 +188,13 @@ static void leave (world *w)
     CHECK (pxi_arbiter_n_unfinished (arbiter) == n_unfinished, "unfinished chunks are counted");
     CHECK (pxi_arbiter_n_offered (arbiter) <= (has_ended_early (w) ? 0 : n_free),
            "only free chunks are offered, and none after an early end");
-    const thread *caller = w->round.threads;
-    CHECK (caller->phase != ASLEEP || caller->epoch != w->round.epoch ||
-               !pxi_arbiter_is_over (arbiter),
-           "the caller is woken when the round is over");
+    for (const thread *at = w->round.threads; at < w->round.threads + w->round.setup.slots; at++) {
+        if (at->phase != ASLEEP || at->epoch != w->round.epoch)
+            continue;
+        CHECK (!pxi_arbiter_has_work (arbiter) || is_full (w), "threads are woken for work");
+        CHECK (at != w->round.threads || !pxi_arbiter_is_over (arbiter),
+               "the caller is woken when the round is over");
+    }
 }
 
 /* ---- the cluster ------------------------------------------------------------------------------ */
@@ -456,14 +459,14 @@ static void fall_asleep (world *w, thread *self)
     self->phase = is_caller && w->round.is_closed ? GONE : ASLEEP;
 }
 
-static pxi_arbiter_action ask (world *w, thread *self)
+static void ask (world *w, thread *self)
 {
     const pxi_arbiter_step step = pxi_arbiter_next (enter (w), self->last);
     if (step.action == PXI_ARBITER_WAIT) {
         n_seen[SAW_wait]++;
         self->phase = WAITING;
         leave (w);
-        return step.action;
+        return;
     }
     for (uint32_t i = 0; i < w->round.setup.slots && step.action != PXI_ARBITER_APPLY; i++) {
         if (w->round.threads[i].phase == WAITING)
@@ -480,7 +483,6 @@ static pxi_arbiter_action ask (world *w, thread *self)
     }
     self->last = PXI_ARBITER_OK;
     leave (w);
-    return step.action;
 }
 
 /* Return false if the thread cannot go on. */
@@ -516,14 +518,7 @@ static bool advance_thread (world *w, thread *self)
         }
         if (!is_faulty (w, w->round.ppm.stray))
             return false;
-        if (!is_caller && below (w, 2)) {
-            self->phase = STRAYING;
-            return true;
-        }
-        self->phase = ASKING;
-        const pxi_arbiter_action found = ask (w, self);
-        CHECK (found != PXI_ARBITER_RUN && found != PXI_ARBITER_CHECK,
-               "idle threads are woken when there is work");
+        self->phase = !is_caller && below (w, 2) ? STRAYING : AWAKE;
         return true;
     default:
         return false;
