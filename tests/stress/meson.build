@@ -32,6 +32,15 @@ test('stress-requests', executable('stress-requests', 'requests.c', dependencies
 test('stress-team', executable('stress-team', 'team.c', include_directories: layer_inc, link_with: snapshot_lib,
     dependencies: [base_dep, m_dep]), suite: 'stress', timeout: 120)
 
+if is_variable('snapshot_module')
+  stress_snapshots = executable('stress-snapshots', 'snapshots.c', include_directories: layer_inc, dependencies: [api_dep, m_dep],
+    link_args: '-Wl,--wrap=dlsym,--wrap=syscall,--wrap=pxi_reaper_start,--wrap=pxi_reaper_free')
+  foreach mode : ['forced', 'timed', 'threads']
+    test('stress-snapshots ' + mode, stress_snapshots, args: mode, suite: 'stress', timeout: 240,
+      env: ['TSAN_OPTIONS=suppressions=@0@/tsan.supp'.format(meson.current_source_dir())])
+  endforeach
+endif
+
 # ---- with seeded delays; sanitizers disturb the timing by themselves ----
 if get_option('delay_points') and get_option('b_sanitize') == 'none'
   foreach run : [[stress_loop, '1'], [stress_loop, '2'], [stress_loop, '3'], [stress_pool, '3']]
