@@ -14,7 +14,7 @@ typedef enum pxi_round_end {
     PXI_ROUND_NOBODY,   /* the hosts that the user has asked for are missing */
 } pxi_round_end;
 
-/* What does not change during a round. */
+/* The facts that do not change during a round. */
 typedef struct pxi_arbiter_setup {
     pxi_loop_chunks *chunks;
     pxi_homes *homes;
@@ -26,7 +26,7 @@ typedef struct pxi_arbiter_setup {
     bool is_ordered, may_overlap, nests;
 } pxi_arbiter_setup;
 
-/* What changes outside the arbiter. */
+/* The facts that change outside the arbiter. */
 typedef struct pxi_arbiter_facts {
     uint64_t now_ns;
     uint64_t limit;     /* pxi_loop.limit */
@@ -45,7 +45,7 @@ typedef enum pxi_arbiter_action {
     PXI_ARBITER_APPLY, /* the same, unless it conflicts or another loop uses its outputs */
 } pxi_arbiter_action;
 
-/* What a thread of the loop does next. */
+/* The next action of a thread of the loop. */
 typedef struct pxi_arbiter_step {
     pxi_arbiter_action action;
     size_t index;

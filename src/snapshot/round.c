@@ -1,5 +1,5 @@
-/* Drives the arbiter of a round from the agent's loop, the job's tasks and the loop's threads. The lock is held only for
- * calls of the arbiter, so the agent's loop never waits for an item, or for a result that is being applied. */
+/* Drives the arbiter of a round from the agent's loop, the job's tasks and the loop's threads. The lock is held only
+ * for calls of the arbiter, so the agent's loop never waits for an item, or for a result that is being applied. */
 #include "snapshot/round.h"
 
 #include <assert.h>

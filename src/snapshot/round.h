@@ -1,5 +1,5 @@
-/* One snapshot of the submitter, and the branch that runs in it. arbiter.h makes its decisions. round.c carries them out
- * with threads, and apply.c does so for results. */
+/* One snapshot of the submitter, and the branch that runs in it. arbiter.h makes its decisions. round.c carries them
+ * out with threads, and apply.c does so for results. */
 #ifndef PXI_SNAPSHOT_ROUND_H
 #define PXI_SNAPSHOT_ROUND_H
 

@@ -52,7 +52,7 @@ typedef struct thread {
     pxi_arbiter_verdict last;
 } thread;
 
-/* What the checkers know of a chunk. */
+/* The checkers' record of a chunk. */
 typedef struct record {
     uint64_t peer;      /* that has its attempt; 0 = none */
     uint64_t repeat_ns; /* when the core's local attempt asks again; 0 = there is none */
@@ -69,7 +69,7 @@ typedef struct rates {
 typedef struct world {
     pxi_prng prng;
     pxi_homes homes;
-    /* Of one round. */
+    /* The state of one round. */
     struct {
         pxi_loop loop;
         pxi_loop_chunks chunks;

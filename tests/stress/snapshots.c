@@ -134,7 +134,7 @@ static void receive_or_exit (void *to, size_t size)
         _exit (0);
 }
 
-/* What a sandbox reads after its loop has ended does not matter. */
+/* Return a word of the worker's pages. After the end of its loop, a sandbox may get any value. */
 static uint64_t read_snapshot (const uint64_t *address)
 {
     const uint64_t at = (uintptr_t)address;
