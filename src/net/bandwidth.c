@@ -171,10 +171,32 @@ static void back_off (pxi_bandwidth *link, uint64_t size_bytes)
 
 static void add_effort (pxi_effort *effort, const pxi_queued *queued)
 {
+    effort->all_bytes += queued->plain_bytes;
+    effort->all_ns += queued->took_ns;
+    if (effort->all_bytes > EFFORT_BYTES) {
+        effort->all_bytes /= 2;
+        effort->all_ns /= 2;
+    }
+    if (queued->level != LEVEL_FAST)
+        return;
     effort->bytes += queued->plain_bytes;
     effort->cpu_ns += queued->cpu_ns;
-    if (effort->bytes > EFFORT_BYTES)
-        *effort = (pxi_effort){.bytes = effort->bytes / 2, .cpu_ns = effort->cpu_ns / 2};
+    if (effort->bytes > EFFORT_BYTES) {
+        effort->bytes /= 2;
+        effort->cpu_ns /= 2;
+    }
+}
+
+/* Return whether the link would have needed longer for the saved bytes than the compressor usually needs for a part.
+ * A small saving takes CPU time from tasks, and from the other links of a busy peer. */
+static bool saves_time (const pxi_bandwidth *link, const pxi_effort *effort,
+                        const pxi_queued *queued)
+{
+    const double speed =
+        (double)rate_of (effort->all_bytes + ASSUMED_BYTES, effort->all_ns + ASSUMED_NS);
+    return 2 * queued->wire_bytes < queued->plain_bytes ||
+           (double)(queued->plain_bytes - queued->wire_bytes) * speed >
+               (double)queued->plain_bytes * (double)estimate (link);
 }
 
 void pxi_bandwidth_queued (pxi_bandwidth *link, pxi_effort *effort, const pxi_queued *queued)
@@ -187,8 +209,11 @@ void pxi_bandwidth_queued (pxi_bandwidth *link, pxi_effort *effort, const pxi_qu
     } else if (queued->wire_bytes == queued->plain_bytes) {
         back_off (link, queued->plain_bytes);
     } else {
-        link->n_incompressible = 0;
-        if (queued->level == LEVEL_FAST && queued->plain_bytes >= TIMED_MIN)
+        if (saves_time (link, effort, queued))
+            link->n_incompressible = 0;
+        else
+            back_off (link, queued->plain_bytes);
+        if (queued->plain_bytes >= TIMED_MIN)
             add_effort (effort, queued);
     }
 }

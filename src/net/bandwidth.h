@@ -18,6 +18,7 @@ typedef struct pxi_tcp_sample {
 /* Recent work of the compressor at its fastest level, for all links of a peer. All 0 at first. */
 typedef struct pxi_effort {
     uint64_t bytes, cpu_ns;
+    uint64_t all_bytes, all_ns; /* at any level, in elapsed time, so with waiting for a CPU */
 } pxi_effort;
 
 /* The sizes and the cost of a part or a small message. */
@@ -25,6 +26,7 @@ typedef struct pxi_queued {
     uint64_t plain_bytes, wire_bytes; /* equal if it is sent as it is */
     uint64_t cpu_ns;
     int level; /* 0 = compression was not tried */
+    uint64_t took_ns;
 } pxi_queued;
 
 /* The measurements that make one estimate. */

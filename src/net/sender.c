@@ -273,11 +273,12 @@ static bool compress_last (pxi_sender *sender, uint64_t before, int level)
         return true;
     pxi_queued queued = {.plain_bytes = sender->channel->unsent_size - before, .level = level};
     if (level) {
-        uint64_t began_ns = thread_cpu_ns ();
+        uint64_t began_ns = pxi_clock_ns (), began_cpu_ns = thread_cpu_ns ();
         if (!pxi_zstd_compress (sender->zstd, sender->channel, queued.plain_bytes,
                                 pxi_bandwidth_worthwhile (queued.plain_bytes), level))
             return false;
-        queued.cpu_ns = thread_cpu_ns () - began_ns;
+        queued.cpu_ns = thread_cpu_ns () - began_cpu_ns;
+        queued.took_ns = pxi_clock_ns () - began_ns;
         sender->compressing_ns += queued.cpu_ns;
     }
     queued.wire_bytes = sender->channel->unsent_size - before;

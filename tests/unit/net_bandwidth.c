@@ -55,6 +55,7 @@ static void write_part (world *in, uint64_t size, int level)
     if (level) {
         queued.wire_bytes = size * in->percent / 100;
         queued.cpu_ns = size * PXI_SECOND / (in->speed ? in->speed : 300 * MB);
+        queued.took_ns = queued.cpu_ns;
         in->tried_bytes += size;
         pass (in, queued.cpu_ns);
     }
@@ -130,6 +131,13 @@ Test (bandwidth, incompressible_data_is_rarely_tried_and_later_text_is_compresse
     cr_expect_leq (send_messages (&in, 1, 100 * MIB, 0), 4);
     in.percent = 30;
     cr_expect_geq (send_messages (&in, 1, 30 * MIB, 0), 80);
+}
+
+Test (bandwidth, a_small_saving_is_worth_the_cpu_time_only_on_a_much_slower_link)
+{
+    world fast = {.link_rate = 100 * MB, .percent = 88}, slow = {.link_rate = MB, .percent = 88};
+    cr_assert_lt (send_messages (&fast, 20, 8 * MIB, 0), 10);
+    cr_assert_gt (send_messages (&slow, 1, 8 * MIB, 0), 80);
 }
 
 Test (bandwidth, a_slow_receiver_is_not_mistaken_for_a_slow_link_for_long)
