@@ -513,11 +513,12 @@ static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_
                        .token = batch->token,
                        .taken = take->held ? take->held : batch->items,
                        .count = batch->n_waiting,
+                       .flag = batch->n < take->asked && batch->n_waiting,
                        .n_taken = take->held ? take->n_held : n};
     pxi_list_remove (&take->in_executor);
     pxi_agent_step (agent, &event);
     if (executor->is_slot && executor->job)
-        tell_others (agent, executor, batch->n < take->asked ? 0 : batch->n_waiting);
+        tell_others (agent, executor, batch->n_waiting);
     free_take (take);
 }
 

@@ -495,6 +495,7 @@ static void on_surplus (pxi_core *core, const pxi_event *event)
     }
     pxi_bystander_waits (core, job);
     job->place.surplus = event->count;
+    job->place.offer = ++core->n_offers;
     job->place.dry = false;
     pxi_device_surplus (core, job, event);
     if (event->count &&

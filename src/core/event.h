@@ -57,7 +57,8 @@ typedef enum pxi_event_kind {
      * take chunks of, the indices not cut yet. range_flags: of that range. token: its id, if it is a launch */
     PXI_EV_SURPLUS,
     /* answer to PXI_DO_TAKE: token, taken, count of those that still wait. Fewer than asked for counts as SURPLUS 0:
-     * the next one that becomes takeable is told by SURPLUS again */
+     * the next one that becomes takeable is told by SURPLUS again. flag: the others are kept for other peers, so
+     * this one gets nothing of the job until its next SURPLUS */
     PXI_EV_TAKEN,
     /* job, count threads executing, runs: how many PXI_DO_RUN threads have taken up so far, wanted: threads more it
      * could use now; flag: nothing waits any more */

@@ -87,12 +87,17 @@ bool pxi_pick_held_up (const pxi_peer *peer)
     return peer->n_overtaken && HELD_UP_PART * peer->n_overtaken >= peer->record.slots;
 }
 
+bool pxi_pick_is_passed (const pxi_peer *peer, const pxi_job *job)
+{
+    return peer->passed_offer && peer->passed_offer == job->place.offer && job->place.surplus;
+}
+
 /* Each peer has at most one of our probes: a second one would wait behind the first. */
 bool pxi_pick_may_ask (const pxi_core *core, const pxi_peer *peer, const pxi_job *job)
 {
     return !peer->n_questions && !pxi_pick_is_early (core, job, peer) && !pxi_pick_held_up (peer) &&
-           !reserved_at (job, peer) && pxi_pick_fits (core, peer, job) &&
-           pxi_feed_job (core, peer) != job;
+           !pxi_pick_is_passed (peer, job) && !reserved_at (job, peer) &&
+           pxi_pick_fits (core, peer, job) && pxi_feed_job (core, peer) != job;
 }
 
 /* Return true if the peer may get a probe for the job, or an offer of slots (job NULL). */

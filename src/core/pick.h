@@ -24,5 +24,7 @@ bool pxi_pick_is_neighbour (const pxi_core *core, const pxi_peer *peer);
 uint64_t pxi_pick_neighbour_ns (const pxi_core *core, const pxi_job *job);
 /* Return true if the peer is such a one, and that time has not come. */
 bool pxi_pick_is_early (const pxi_core *core, const pxi_job *job, const pxi_peer *peer);
+/* Return whether the subtasks that wait are all kept for other peers. */
+bool pxi_pick_is_passed (const pxi_peer *peer, const pxi_job *job);
 
 #endif

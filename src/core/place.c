@@ -477,8 +477,8 @@ static void seek (pxi_core *core, pxi_job *job)
 static bool may_send (pxi_core *core, pxi_job *job, const pxi_peer *peer)
 {
     return job->place.surplus && core->now_ns >= job->place.short_until_ns && !peer->unresponsive &&
-           !peer->leaving && pxi_pick_fits (core, peer, job) && pxi_branch_room (core) &&
-           !pxi_branch_all_full (job) &&
+           !peer->leaving && pxi_pick_fits (core, peer, job) && !pxi_pick_is_passed (peer, job) &&
+           pxi_branch_room (core) && !pxi_branch_all_full (job) &&
            pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus);
 }
 
@@ -681,7 +681,9 @@ void pxi_place_taken (pxi_core *core, const pxi_event *event)
         job->place.n_asked -=
             job->place.n_asked < take->n_slots ? job->place.n_asked : take->n_slots;
         pxi_bystander_waits (core, job);
-        if (event->n_taken < take->n_slots)
+        if (event->flag)
+            peer->passed_offer = job->place.offer;
+        if (event->n_taken < take->n_slots && !event->flag)
             job->place.surplus = 0;
         else if (event->count)
             job->place.surplus = event->count;

@@ -53,6 +53,8 @@ typedef struct pxi_peer {
     uint64_t cannot_module;
     /* End of the pause after it handed back a subtask that it had offered a slot for. */
     uint64_t returned_until_ns;
+    uint64_t
+        passed_offer;   /* pxi_job.place.offer whose subtasks are kept for other peers; 0 = none */
     uint64_t lapsed_ns; /* time when the last lapsed lease was given */
     /* The relations with this peer: attempts of ours there, runs here for it, questions to it, leases and reservations
      * for it. Any of them keeps it from being freed. */
@@ -185,6 +187,7 @@ typedef struct pxi_job {
     /* Where its waiting subtasks go (core/place.c). */
     struct {
         uint32_t surplus; /* subtasks that wait in the executor, as last reported */
+        uint64_t offer;   /* number of that report among those of all jobs */
         bool dry;         /* the executor has since reported that none waits */
         bool refused;     /* a peer was busy since all subtasks were last placed */
         uint32_t large;   /* size of the last input that did not fit a probe; 0 = all did */
@@ -415,6 +418,7 @@ struct pxi_core {
     pxi_map peers; /* by id */
     pxi_peer **view;
     uint32_t n_view, n_responsive, reported_responsive;
+    uint64_t n_offers; /* the last pxi_job.place.offer */
     pxi_list all_jobs, all_peers, all_runs, all_probes, all_takes, leases, sent;
     pxi_list all_shared, kept; /* kept: shared inputs without a user, oldest first */
     pxi_timer quantum, volunteer, reservation_timer, sent_timer, kept_timer, better_timer;

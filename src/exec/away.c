@@ -557,11 +557,12 @@ static pxi_item *take (pxi_pool *pool, const pxi_cmd_take *command, pxi_item *ch
         take_side (pool, &batch, most < count ? (uint32_t)most : count);
         take_deques (pool, &batch, most < count ? (uint32_t)most : count);
     }
-    bool fewer = batch.n < command->count;
-    batch.n_waiting = fewer && for_slots ? 0 : pxi_pool_surplus (pool);
+    /* A proxy may keep subtasks for other peers. */
+    const bool is_empty = batch.n < command->count && for_slots && !pxi_proxies_waiting (pool);
+    batch.n_waiting = is_empty ? 0 : pxi_pool_surplus (pool);
     pxi_notice notice = {.kind = PXI_NOTE_TAKEN, .taken = batch};
     pxi_pool_notify (pool, &notice);
-    if (fewer && for_slots)
+    if (is_empty)
         tell_again (pool);
     return left; /* NOLINT(clang-analyzer-unix.Malloc): the notice owns the batch */
 }

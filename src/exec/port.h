@@ -245,7 +245,7 @@ typedef struct pxi_note_surplus {
 typedef struct pxi_note_taken {
     uint64_t token;     /* 0 = nobody has asked: one subtask that has data or resources */
     uint32_t n;         /* subtasks handed over; may be 0 */
-    uint32_t n_waiting; /* about how many still wait */
+    uint32_t n_waiting; /* about how many still wait; after too few, only for other peers */
     pxi_taken *items;   /* job and module of each attempt are filled by the receiver */
     pxi_bytes **inputs; /* items[i].attempt.blob is the place of its input here */
     /* The shared input, with the first item of its branch. attempt.shared.size_bytes of each item says whether the

@@ -18,7 +18,8 @@ typedef struct pxi_proxy pxi_proxy;
 
 /* They are called with the pool's lock, and must neither block nor call the pool. */
 typedef struct pxi_proxy_ops {
-    /* Choose a waiting subtask for a peer, and write its input. False: none waits. */
+    /* Choose a waiting subtask for a peer, and write its input. False: none waits for this peer, which then gets
+     * none until further subtasks are offered. */
     bool (*pick) (pxi_proxy *proxy, uint64_t peer, size_t *index, void *input);
     /* The subtask waits again. */
     void (*give_back) (pxi_proxy *proxy, size_t index);

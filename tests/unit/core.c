@@ -1976,3 +1976,20 @@ Test (core, an_executor_that_never_starts_loses_its_slot)
     cr_assert_neq (first_offer_ns (1, 0, 11 * PXI_SECOND), 0);
     cr_assert_neq (first_offer_ns (3, 1, 11 * PXI_SECOND), 0);
 }
+
+Test (core, a_peer_for_which_the_executor_has_nothing_is_passed_until_the_next_surplus)
+{
+    struct rig rig = rig_new (1);
+    meet (&rig, THEM);
+    submit_with_surplus (&rig, 5);
+    cr_assert_not_null (did (&rig, PXI_DO_TAKE));
+    step (&rig,
+          (pxi_event){
+              .kind = PXI_EV_TAKEN, .job = {ME, 1}, .token = rig.token, .count = 5, .flag = true});
+    cr_assert (!did (&rig, PXI_DO_TAKE) && !sent (&rig, PXI_PROBE));
+    meet (&rig, THEM + 1);
+    cr_assert (did (&rig, PXI_DO_TAKE) && did (&rig, PXI_DO_TAKE)->peer == THEM + 1);
+    step (&rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 9});
+    cr_assert (did (&rig, PXI_DO_TAKE) && did (&rig, PXI_DO_TAKE)->peer == THEM);
+    rig_free (&rig);
+}
