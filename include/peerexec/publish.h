@@ -54,6 +54,16 @@ PX_API px_err px_task_deliver_unhashed (px_task *task, const char *path, px_file
  *  Since:     0.4 */
 PX_API px_data px_data_anchor (uint64_t peer_id) __attribute__ ((weak));
 
+/** Open a file in this host's cache for reading and writing, and store its descriptor in *fd. A file that does not
+ *  exist is created empty, and counts as `size_bytes` against the limit of the cache. All jobs of the peer's user share
+ *  the file, and the cache may remove it at any time. So check what you read, and store nothing that is secret.
+ *  Ownership: The caller closes *fd.
+ *  Errors:    PX_ESYSTEM if the cache is not writable. Also PX_EINVAL.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.7 */
+PX_API px_err px_task_cache_file (px_task *task, const char *name, uint64_t size_bytes, int *fd)
+    __attribute__ ((weak));
+
 #ifdef __cplusplus
 }
 #endif
