@@ -15,12 +15,14 @@ enum { SET_BITS = 14, SET_SIZE = 1 << SET_BITS, WORD = sizeof (uint64_t) };
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static _Atomic uint64_t *_Atomic set; /* 0 = an empty place */
+/* After the set comes a bit for each hash that occurs in it. These stay in the CPU's cache, unlike the set. */
+#define HASHES(places) ((places) + SET_SIZE)
 static atomic_uint n_words;
 static atomic_bool is_incomplete;
 
 static void make_set (void)
 {
-    const size_t size = (size_t)SET_SIZE * WORD;
+    const size_t size = (size_t)SET_SIZE * WORD + SET_SIZE / CHAR_BIT;
     void *memory = mmap (NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory != MAP_FAILED && madvise (memory, size, MADV_DONTDUMP) == 0)
         set = memory;
@@ -33,10 +35,15 @@ static uint64_t word_at (const void *bytes, size_t offset)
     return word;
 }
 
+static size_t hash_of (uint64_t word)
+{
+    return word * UINT64_C (0x9e3779b97f4a7c15) >> (64 - SET_BITS);
+}
+
 /* Return the place that has the word, or the empty one where it belongs. */
 static _Atomic uint64_t *find (_Atomic uint64_t *places, uint64_t word)
 {
-    size_t at = word * UINT64_C (0x9e3779b97f4a7c15) >> (64 - SET_BITS);
+    size_t at = hash_of (word);
     for (uint64_t held; (held = places[at]) && held != word;)
         at = (at + 1) % SET_SIZE;
     return &places[at];
@@ -51,6 +58,7 @@ void pxi_secret_add (const void *bytes, size_t size)
             return;
         }
         uint64_t word = word_at (bytes, at), held = 0;
+        HASHES (set)[hash_of (word) / 64] |= UINT64_C (1) << hash_of (word) % 64;
         n_words += atomic_compare_exchange_strong (find (set, word), &held, word);
         at += !held || held == word;
     }
@@ -59,6 +67,17 @@ void pxi_secret_add (const void *bytes, size_t size)
 bool pxi_secrets_are_known (void)
 {
     return !is_incomplete;
+}
+
+bool pxi_secrets_occur (const void *bytes, size_t size)
+{
+    _Atomic uint64_t *places = set;
+    for (size_t at = 0; places && at + WORD <= size; at += WORD) {
+        const size_t hash = hash_of (word_at (bytes, at));
+        if (HASHES (places)[hash / 64] >> hash % 64 & 1 && *find (places, word_at (bytes, at)))
+            return true;
+    }
+    return false;
 }
 
 void pxi_secrets_omit (void *to, const void *from, size_t size)

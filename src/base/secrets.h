@@ -9,6 +9,8 @@
 void pxi_secret_add (const void *bytes, size_t size);
 /* Return false if a secret could not be remembered. */
 bool pxi_secrets_are_known (void);
+/* Return whether pxi_secrets_omit () would omit anything of these words. It takes no lock. */
+bool pxi_secrets_occur (const void *bytes, size_t size);
 /* Copy memory that is aligned to 8 bytes, with zeros in place of the secrets and their longer fragments. It takes no
  * lock. */
 void pxi_secrets_omit (void *to, const void *from, size_t size);
