@@ -1,10 +1,12 @@
 /* Sending pages takes CPU time from local items, and may never pay. So questions for pages wait while the budget for
- * them is spent. All other questions pass them. */
+ * them is spent. All other questions pass them. A question for pages may also be held or referred (spread.h). */
 #include "snapshot/answers.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "agent/transfer/transfer.h"
+#include "base/list.h"
 #include "base/thread.h"
 #include "core/limits.h"
 #include "snapshot/payoff.h"
@@ -12,16 +14,31 @@
 #define REFILL_NS (10 * PXI_MS)
 #define AGENT_NS_MAX (10 * PXI_MS) /* for one question; the rest has had other causes */
 
+/* A question that has no answer yet. */
+typedef struct pending {
+    pxi_list in_queue;
+    px_question *question;
+    uint64_t peer, arrived_ns, held_until_ns;
+} pending;
+
 struct pxi_answerer {
     pxi_capture *capture;
     uint32_t n_processors;
     pxi_idle_fn *is_idle;
     void *context;
     pthread_t thread;
+    bool was_popular; /* in the last snapshot with a batch (spread.h) */
+    pxi_list held;    /* the thread's own, as are its neighbours */
+    struct {
+        pxi_snapshot_question question;
+        pxi_page_sum pages[PXI_QUESTION_PAGES];
+    } asked;
     pthread_mutex_t lock; /* of the fields below */
     pthread_cond_t changed;
-    pxi_pieces for_pages, others; /* the addresses of questions */
+    pxi_list for_pages, others;
     double budget_ns;
+    uint64_t n_turns;   /* yield.h */
+    uint64_t last_peer; /* that has asked for pages */
     uint64_t refilled_ns, refilled_cpu_ns;
     uint64_t children_ns; /* CPU time of the snapshots' children, which the process's clock omits */
     pthread_t agent_thread; /* that has passed the last question on, */
@@ -33,25 +50,87 @@ static bool is_valid (const px_question *question)
 {
     const pxi_snapshot_question *asked = question->bytes;
     return question->size >= sizeof *asked && asked->kind < PXI_ASK_FILES &&
-           asked->n_pages <= PXI_QUESTION_PAGES &&
-           question->size == sizeof *asked + asked->n_pages * sizeof (pxi_page_sum);
+           asked->n_pages <= PXI_QUESTION_PAGES && question->size == pxi_question_size (asked);
 }
 
-/* Return the CPU time of the snapshot's child. */
-static uint64_t answer (const pxi_answerer *self, px_question *question)
+static bool is_for_pages (const pxi_snapshot_question *asked)
 {
-    const pxi_snapshot_question *asked = question->bytes;
+    return asked->kind == PXI_ASK_PAGES || asked->kind == PXI_ASK_SHARED;
+}
+
+static pxi_bytes *make_referral (const pxi_spread_decision *decision)
+{
+    size_t size = sizeof (pxi_referral);
+    for (size_t i = 0; i < decision->n_sets; i++)
+        size += pxi_question_size (decision->sets[i]);
+    pxi_bytes *bytes = pxi_bytes_new (size);
+    char *end = bytes ? mempcpy (pxi_bytes_data (bytes), &(pxi_referral){PXI_REFERRAL_MARK},
+                                 sizeof (pxi_referral))
+                      : NULL;
+    for (size_t i = 0; end && i < decision->n_sets; i++)
+        end = mempcpy (end, decision->sets[i], pxi_question_size (decision->sets[i]));
+    return bytes;
+}
+
+/* NULL = there is no answer, or the question is held. */
+static pxi_bytes *answer_pages (pxi_answerer *self, pxi_snapshot *snapshot, pending *one,
+                                uint64_t *cpu_ns)
+{
+    const pxi_page_request request = {one->peer, one->arrived_ns, &self->asked.question,
+                                      self->asked.pages};
+    memcpy (&self->asked, one->question->bytes, one->question->size);
+    if (snapshot->spread && request.question->kind == PXI_ASK_PAGES) {
+        const pxi_spread_decision decision =
+            pxi_spread_decide (snapshot->spread, &request, pxi_clock_ns ());
+        if ((one->held_until_ns = decision.held_until_ns))
+            return NULL;
+        if (decision.n_sets)
+            return make_referral (&decision);
+    }
+    pxi_bytes *bytes = pxi_snapshot_ask (snapshot, request.question, cpu_ns);
+    if (bytes && snapshot->spread)
+        pxi_spread_note (snapshot->spread, &request, pxi_bytes_data (bytes), pxi_bytes_size (bytes),
+                         pxi_clock_ns ());
+    return bytes;
+}
+
+static pxi_bytes *answer_layout (pxi_answerer *self, pxi_snapshot *snapshot, const pending *one,
+                                 uint64_t *cpu_ns)
+{
+    const pxi_snapshot_question *asked = one->question->bytes;
+    pxi_bytes *bytes = pxi_snapshot_ask (snapshot, asked, cpu_ns);
+    if (!snapshot->spread)
+        snapshot->spread =
+            pxi_spread_new (snapshot->number, snapshot->n_workers, &self->was_popular);
+    if (bytes && snapshot->spread)
+        ((pxi_layout *)pxi_bytes_data (bytes))->n_workers =
+            pxi_spread_join (snapshot->spread, one->peer, !asked->signature);
+    return bytes;
+}
+
+/* Answer a question or hold it. Return the CPU time of the snapshot's child. */
+static uint64_t answer (pxi_answerer *self, pending *one)
+{
+    const pxi_snapshot_question *asked = one->question->bytes;
     pxi_snapshot *snapshot = pxi_snapshot_acquire (self->capture, asked->snapshot);
     pxi_bytes *bytes = NULL;
     uint64_t cpu_ns = 0;
+    one->held_until_ns = 0;
     if (snapshot && asked->kind == PXI_ASK_SHARE)
         bytes = pxi_bytes_copy (&(pxi_share){snapshot->share, self->is_idle (self->context)},
                                 sizeof (pxi_share));
-    else if (snapshot && (asked->kind == PXI_ASK_LAYOUT || asked->kind == PXI_ASK_PAGES))
-        bytes = pxi_snapshot_ask (snapshot, asked, &cpu_ns);
+    else if (snapshot && asked->kind == PXI_ASK_LAYOUT)
+        bytes = answer_layout (self, snapshot, one, &cpu_ns);
+    else if (snapshot && is_for_pages (asked))
+        bytes = answer_pages (self, snapshot, one, &cpu_ns);
     if (snapshot)
         pxi_snapshot_release (snapshot);
-    pxi_questions_answer_bytes (question, PX_OK, bytes ? bytes : pxi_bytes_new (0));
+    if (one->held_until_ns) {
+        pxi_list_add_last (&self->held, &one->in_queue);
+        return cpu_ns;
+    }
+    pxi_questions_answer_bytes (one->question, PX_OK, bytes ? bytes : pxi_bytes_new (0));
+    free (one);
     return cpu_ns;
 }
 
@@ -69,15 +148,44 @@ static bool has_budget (pxi_answerer *self)
     return !self->n_processors || self->budget_ns > 0 || self->is_ended;
 }
 
+/* Return the held question that is due first; NULL = there is none. */
+static pending *first_held (const pxi_answerer *self)
+{
+    pending *first = NULL;
+    PXI_LIST_EACH_OF (pending, one, in_queue, &self->held)
+        first = first && first->held_until_ns <= one->held_until_ns ? first : one;
+    return first;
+}
+
+/* With the lock. Several hosts may wait for a shared question. The others are served host by host, so that the first
+ * can compute meanwhile, and always in the same order, so that their ranges can adapt to it. */
+static pending *first_for_pages (const pxi_answerer *self)
+{
+    pending *first = NULL;
+    PXI_LIST_EACH_OF (pending, one, in_queue, &self->for_pages) {
+        if (((const pxi_snapshot_question *)one->question->bytes)->kind == PXI_ASK_SHARED)
+            return one;
+        first = first && first->peer <= one->peer ? first : one;
+    }
+    return first;
+}
+
 /* With the lock. NULL = the answerer has ended. */
-static pxi_bytes *await_question (pxi_answerer *self)
+static pending *await_question (pxi_answerer *self)
 {
     for (;;) {
         const bool may_send = has_budget (self);
-        pxi_bytes *next = pxi_pieces_take (&self->others);
-        if (next || (may_send && (next = pxi_pieces_take (&self->for_pages))) || self->is_ended)
+        pending *held = first_held (self),
+                *next = PXI_LIST_FIRST (pending, in_queue, &self->others);
+        if (!next && held && (self->is_ended || held->held_until_ns <= pxi_clock_ns ()))
+            next = held;
+        if (!next && may_send)
+            next = first_for_pages (self);
+        if (next || self->is_ended)
             return next;
-        pxi_wait (&self->lock, &self->changed, may_send ? PX_FOREVER : pxi_clock_ns () + REFILL_NS);
+        pxi_wait (&self->lock, &self->changed,
+                  pxi_min (may_send ? PX_FOREVER : pxi_clock_ns () + REFILL_NS,
+                           held ? held->held_until_ns : PX_FOREVER));
     }
 }
 
@@ -86,12 +194,12 @@ static void *answer_all (void *argument)
     pxi_answerer *self = argument;
     uint64_t used_ns = 0;
     pthread_mutex_lock (&self->lock);
-    for (pxi_bytes *next; (next = await_question (self));) {
+    for (pending *next; (next = await_question (self));) {
+        pxi_list_remove (&next->in_queue);
         pthread_mutex_unlock (&self->lock);
-        const uint64_t child_ns = answer (self, *(px_question **)pxi_bytes_data (next));
+        const uint64_t child_ns = answer (self, next);
         const uint64_t own_ns = pxi_clock_thread_ns () - used_ns;
         used_ns += own_ns;
-        pxi_bytes_release (next);
         pthread_mutex_lock (&self->lock);
         self->budget_ns -= (double)(child_ns + own_ns);
         self->children_ns += child_ns;
@@ -137,15 +245,22 @@ bool pxi_answerer_take (px_question *question, uint64_t peer, int *is_fetching)
         *is_fetching = asked->kind == PXI_ASK_STALLED;
     if (asked->kind >= PXI_ASK_STALLED)
         note_reader (self, asked, peer);
-    pxi_pieces *queue = asked->kind == PXI_ASK_PAGES ? &self->for_pages : &self->others;
-    pxi_bytes *address = pxi_bytes_copy (&question, sizeof (px_question *));
+    pending *one = malloc (sizeof *one);
     pthread_mutex_lock (&self->lock);
     charge_agent (self);
-    const bool is_queued = address && !self->is_ended && pxi_pieces_add (queue, address);
+    if (is_for_pages (asked) && self->last_peer != peer) {
+        self->last_peer = peer;
+        self->n_turns++;
+    }
+    const bool is_queued = one && !self->is_ended;
+    if (is_queued) {
+        *one = (pending){.question = question, .peer = peer, .arrived_ns = pxi_clock_ns ()};
+        pxi_list_add_last (is_for_pages (asked) ? &self->for_pages : &self->others, &one->in_queue);
+    }
     pthread_mutex_unlock (&self->lock);
     pthread_cond_signal (&self->changed);
     if (!is_queued)
-        pxi_bytes_release (address);
+        free (one);
     return is_queued;
 }
 
@@ -164,6 +279,15 @@ void pxi_answerer_grant (pxi_answerer *answerer, double cpu_ns)
     pthread_mutex_unlock (&answerer->lock);
 }
 
+void pxi_answerer_read (pxi_answerer *answerer, uint64_t *cpu_ns, uint64_t *n_turns)
+{
+    const uint64_t own_ns = pxi_clock_process_ns ();
+    pthread_mutex_lock (&answerer->lock);
+    *cpu_ns = own_ns + answerer->children_ns;
+    *n_turns = answerer->n_turns;
+    pthread_mutex_unlock (&answerer->lock);
+}
+
 pxi_answerer *pxi_answerer_new (pxi_capture *capture, uint32_t n_processors, pxi_idle_fn *is_idle,
                                 void *context)
 {
@@ -174,9 +298,11 @@ pxi_answerer *pxi_answerer_new (pxi_capture *capture, uint32_t n_processors, pxi
                            .n_processors = n_processors,
                            .is_idle = is_idle,
                            .context = context,
+                           .was_popular = true,
                            .budget_ns = PXI_PAYOFF_FIRST_BUDGET_NS,
                            .refilled_ns = pxi_clock_ns (),
                            .refilled_cpu_ns = pxi_clock_process_ns ()};
+    PXI_LISTS_INIT (&self->held, &self->for_pages, &self->others);
     pxi_wait_init (&self->lock, &self->changed);
     const int error = pxi_background_start (&self->thread, answer_all, self);
     if (error) {

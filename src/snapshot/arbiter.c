@@ -121,7 +121,15 @@ static void count_result (pxi_arbiter *arbiter, size_t index, uint64_t peer)
 {
     arbiter->longest_ns =
         pxi_max (arbiter->longest_ns, arbiter->facts.now_ns - arbiter->entries[index].began_ns);
-    pxi_homes_count (arbiter->setup.homes, peer);
+    pxi_homes_count (arbiter->setup.homes, peer, arbiter->facts.now_ns - arbiter->setup.first_ns);
+}
+
+static void note_wait (const pxi_arbiter *arbiter, size_t index, uint64_t wait_ns)
+{
+    if (arbiter->run_ns)
+        pxi_homes_note_wait (arbiter->setup.homes, arbiter->entries[index].peer, index,
+                             (double)wait_ns * (double)arbiter->n_results /
+                                 (double)arbiter->run_ns);
 }
 
 bool pxi_arbiter_init (pxi_arbiter *arbiter, size_t chunks_max)
@@ -173,11 +181,16 @@ static bool may_run_ending (const pxi_arbiter *arbiter)
            (!arbiter->setup.is_ordered || arbiter->ending == arbiter->first_open);
 }
 
+/* Return whether a chunk waits that no worker will run. */
+static bool has_own_chunk (const pxi_arbiter *arbiter)
+{
+    return arbiter->first_open < arbiter->n_kept || arbiter->n_wanted || may_run_ending (arbiter);
+}
+
 static bool has_local_chunk (const pxi_arbiter *arbiter)
 {
     return !has_ended_early (arbiter) &&
-           (arbiter->first_open < arbiter->n_kept || arbiter->n_wanted ||
-            may_run_ending (arbiter) || (arbiter->setup.may_run_here && arbiter->n_in[WAITING]));
+           (has_own_chunk (arbiter) || (arbiter->setup.may_run_here && arbiter->n_in[WAITING]));
 }
 
 bool pxi_arbiter_has_work (const pxi_arbiter *arbiter)
@@ -214,8 +227,11 @@ bool pxi_arbiter_pick (pxi_arbiter *arbiter, uint64_t peer, size_t *index)
     keep_tail (arbiter);
     if (!pxi_arbiter_n_offered (arbiter))
         return false;
-    const bool is_found = pxi_homes_pick (arbiter->setup.homes, peer, arbiter->is_waiting, index);
-    PXI_ASSERT (is_found);
+    const bool may_refuse = arbiter->setup.may_run_here && !arbiter->setup.nests;
+    if (!pxi_homes_pick (arbiter->setup.homes, peer, arbiter->is_waiting, may_refuse, index)) {
+        PXI_ASSERT (may_refuse); /* so the local threads run what is left */
+        return false;
+    }
     move (arbiter, *index, AWAY);
     arbiter->entries[*index].peer = peer;
     arbiter->entries[*index].began_ns = arbiter->facts.now_ns;
@@ -235,15 +251,14 @@ void pxi_arbiter_give_back (pxi_arbiter *arbiter, size_t index)
 
 /* A chunk that has ended the loop remotely runs again here, where its exception belongs. The round ends in any case
  * then, so workers need no later chunk. */
-bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, bool ends_loop, uint64_t size_bytes,
-                         uint64_t run_ns)
+bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, const pxi_chunk_result *result)
 {
     PXI_ASSERT (index < arbiter->setup.chunks->n);
     entry *chunk = &arbiter->entries[index];
     if (!is_open (arbiter, index) || chunk->ends_loop || has_ended_early (arbiter))
         return false;
     arbiter->has_news = true;
-    if (ends_loop) {
+    if (result->outcome == PXI_CHUNK_ENDS_LOOP) {
         chunk->ends_loop = true;
         move (arbiter, index, KEPT);
         for (size_t i = index; i < pxi_min (arbiter->ending, arbiter->setup.chunks->n); i++) {
@@ -253,8 +268,11 @@ bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, bool ends_loop, uin
         arbiter->ending = pxi_min (arbiter->ending, index);
         return true;
     }
-    chunk->size_bytes = size_bytes;
-    chunk->run_ns = run_ns;
+    chunk->size_bytes = result->size;
+    chunk->run_ns = result->run_ns;
+    arbiter->n_results++;
+    arbiter->run_ns += result->run_ns;
+    note_wait (arbiter, index, result->wait_ns);
     push (arbiter, &arbiter->arrived, index, ARRIVED);
     count_result (arbiter, index, chunk->peer);
     return true;
@@ -286,6 +304,8 @@ uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, bool is_working
         return PX_FOREVER;
     if (!is_late (arbiter, chunk, is_working))
         return pxi_min (RECHECK_NS, pxi_max (arbiter->longest_ns / 4, RECHECK_NS / 20));
+    if (!is_working)
+        note_wait (arbiter, index, arbiter->facts.now_ns - chunk->began_ns);
     set_wanted (arbiter, index, true);
     arbiter->has_news = true;
     return PX_FOREVER;
@@ -347,7 +367,7 @@ static size_t choose_chunk (pxi_arbiter *arbiter)
     size_t index = arbiter->first_open;
     if (index < arbiter->n_kept || arbiter->setup.is_ordered ||
         (arbiter->setup.may_run_here &&
-         pxi_homes_pick (arbiter->setup.homes, PXI_HOME_LOCAL, arbiter->is_waiting, &index)))
+         pxi_homes_pick (arbiter->setup.homes, PXI_HOME_LOCAL, arbiter->is_waiting, false, &index)))
         return index;
     PXI_ASSERT (arbiter->n_wanted);
     while (!arbiter->entries[index].is_wanted)
@@ -382,7 +402,9 @@ pxi_arbiter_step pxi_arbiter_next (pxi_arbiter *arbiter, pxi_arbiter_verdict las
     if (last != PXI_ARBITER_BUSY && !is_gated (arbiter) && has_result (arbiter, &arbiter->held))
         return apply_held (arbiter);
     if (has_local_chunk (arbiter) && !is_full (arbiter))
-        return claim (arbiter);
+        return arbiter->facts.may_yield && !has_own_chunk (arbiter)
+                   ? (pxi_arbiter_step){.action = PXI_ARBITER_YIELD}
+                   : claim (arbiter);
     const bool pauses = arbiter->is_settling && arbiter->held != NONE;
     return (pxi_arbiter_step){.action = pauses ? PXI_ARBITER_PAUSE : PXI_ARBITER_IDLE};
 }

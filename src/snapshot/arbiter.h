@@ -32,12 +32,14 @@ typedef struct pxi_arbiter_facts {
     uint64_t limit;     /* pxi_loop.limit */
     uint64_t brief_ns;  /* pxi_call.brief_ns */
     uint32_t n_running; /* threads in the loop's items, including items from before the round */
+    bool may_yield;     /* the thread that asks for a step should serve workers instead (yield.h) */
 } pxi_arbiter_facts;
 
 typedef enum pxi_arbiter_action {
     PXI_ARBITER_IDLE,  /* nothing, until there is news */
     PXI_ARBITER_WAIT,  /* until another thread gets a step other than this or PXI_ARBITER_APPLY */
     PXI_ARBITER_PAUSE, /* for a moment, in which the items of other loops may end */
+    PXI_ARBITER_YIELD, /* its CPU until there is news, although a chunk is waiting */
     /* The outcome of these must be reported. */
     PXI_ARBITER_RUN,   /* the chunk's items; the thread counts in n_running until the report */
     PXI_ARBITER_CHECK, /* that the chunk's result is well-formed, and mapped files are unchanged */
@@ -75,11 +77,12 @@ typedef struct pxi_arbiter {
     struct pxi_arbiter_entry *entries;
     bool *is_waiting;
     size_t n_in[PXI_ARBITER_STATES], n_wanted, n_comparing;
-    size_t first_open, n_kept; /* the first n_kept chunks are for the local threads */
-    size_t ending;             /* the lowest chunk that has ended the loop on a worker */
-    size_t arrived, held;      /* stacks of chunks */
-    uint64_t longest_ns;       /* from the start of a chunk to its result */
-    uint64_t held_ns;          /* that it took to compute the held results */
+    size_t first_open, n_kept;  /* the first n_kept chunks are for the local threads */
+    size_t ending;              /* the lowest chunk that has ended the loop on a worker */
+    size_t arrived, held;       /* stacks of chunks */
+    uint64_t longest_ns;        /* from the start of a chunk to its result */
+    uint64_t n_results, run_ns; /* of workers, and their total time without waiting for pages */
+    uint64_t held_ns;           /* that it took to compute the held results */
     /* Since the last attempt to apply them: their size, and the local chunks that have started. */
     uint64_t held_bytes, n_passed;
     bool is_settling;
@@ -101,12 +104,11 @@ bool pxi_arbiter_has_work (const pxi_arbiter *arbiter);
 bool pxi_arbiter_is_over (const pxi_arbiter *arbiter);
 
 /* ---- events of the cluster, which may come in any order and any number of times ---- */
-/* Choose a chunk for a worker. False: there is none. */
+/* Choose a chunk for a worker. False: there is none, or the offered ones are better left to other hosts. */
 bool pxi_arbiter_pick (pxi_arbiter *arbiter, uint64_t peer, size_t *index);
 void pxi_arbiter_give_back (pxi_arbiter *arbiter, size_t index);
 /* Return whether a result with PXI_CHUNK_DONE or PXI_CHUNK_ENDS_LOOP counts, so that the driver must keep it. */
-bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, bool ends_loop, uint64_t size_bytes,
-                         uint64_t run_ns);
+bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, const pxi_chunk_result *result);
 /* End the round early. The first reason stands, unless the later one is graver. */
 void pxi_arbiter_stop (pxi_arbiter *arbiter, pxi_round_end end);
 /* The core repeats a remote chunk on this host. Return how long to wait before the next call; 0 = it has a result. */

@@ -23,18 +23,28 @@
 typedef struct buffer {
     struct buffer *next;
     pxi_capture *capture;
-    size_t size; /* of the mapping */
-    _Alignas(16) char bytes[];
+    size_t size; /* of the mapping; 0 = it is one of the shared buffers */
+    _Alignas(16) uint8_t bytes[];
 } buffer;
 
-enum { BUFFER_SIZE = (PXI_ANSWER_PAGES + 1) * PXI_PAGE + PXI_QUESTION_PAGES };
+/* Children write large answers straight to these, as long as one is free. Two copies through the socket would take a
+ * fifth of the time that it takes to send a page. */
+enum { SHARED_BUFFERS = 16, SHARED_PAGES_MIN = 16 };
+enum {
+    BUFFER_SIZE = (sizeof (buffer) + PXI_PAGES_ANSWER_MAX + PXI_PAGE - 1) / PXI_PAGE * PXI_PAGE
+};
+
+typedef struct shared {
+    pxi_held held;
+    _Alignas(PXI_PAGE) char buffers[SHARED_BUFFERS][BUFFER_SIZE];
+} shared;
 
 struct pxi_capture {
-    pthread_mutex_t lock;    /* of the next two fields */
+    pthread_mutex_t lock;    /* of the next three fields */
     pxi_snapshot *snapshots; /* also dropped ones, until their children are reaped */
-    buffer *spare;
+    buffer *spare, *spare_shared;
     pthread_mutex_t asking; /* held while a child answers */
-    pxi_held *held;
+    shared *shared;
     pthread_mutex_t taking; /* of the fields below */
     uint64_t n_taken;
     pxi_snapshot_plan plan;
@@ -50,20 +60,29 @@ static void give_back (void *owner)
         munmap (used, used->size);
         return;
     }
+    buffer **spare = used->size ? &capture->spare : &capture->spare_shared;
     pthread_mutex_lock (&capture->lock);
-    used->next = capture->spare;
-    capture->spare = used;
+    used->next = *spare;
+    *spare = used;
     pthread_mutex_unlock (&capture->lock);
 }
 
-static pxi_bytes *new_answer (pxi_capture *capture, size_t size)
+static buffer *take_spare (pxi_capture *capture, buffer **spare)
 {
-    const size_t room = pxi_max (sizeof (buffer) + size, BUFFER_SIZE);
     pthread_mutex_lock (&capture->lock);
-    buffer *found = room == BUFFER_SIZE ? capture->spare : NULL;
+    buffer *found = *spare;
     if (found)
-        capture->spare = found->next;
+        *spare = found->next;
     pthread_mutex_unlock (&capture->lock);
+    return found;
+}
+
+/* Return a buffer with an answer from the socket. NULL = there is none. */
+static buffer *receive (const pxi_snapshot *snapshot, size_t size)
+{
+    pxi_capture *capture = snapshot->capture;
+    const size_t room = pxi_max (sizeof (buffer) + size, BUFFER_SIZE);
+    buffer *found = room == BUFFER_SIZE ? take_spare (capture, &capture->spare) : NULL;
     if (!found) {
         found = mmap (NULL, room, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         if (found == MAP_FAILED)
@@ -71,29 +90,44 @@ static pxi_bytes *new_answer (pxi_capture *capture, size_t size)
         madvise (found, room, MADV_DONTFORK);
         *found = (buffer){.capture = capture, .size = room};
     }
-    pxi_bytes *answer = pxi_bytes_borrow (found->bytes, size, give_back, found);
-    if (!answer)
-        give_back (found);
-    return answer;
+    if (pxi_file_read (snapshot->socket, found->bytes, size) == (ssize_t)size)
+        return found;
+    give_back (found);
+    return NULL;
+}
+
+static bool exchange (pxi_snapshot *snapshot, pxi_scan_request request,
+                      const pxi_snapshot_question *question, pxi_scan_reply *reply)
+{
+    struct iovec parts[] = {{&request, sizeof request},
+                            {(void *)(uintptr_t)question, pxi_question_size (question)}};
+    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
+    if (sendmsg (snapshot->socket, &message, MSG_NOSIGNAL) !=
+            (ssize_t)(sizeof request + parts[1].iov_len) ||
+        pxi_file_read (snapshot->socket, reply, sizeof *reply) != sizeof *reply)
+        return false;
+    snapshot->is_void = reply->is_void;
+    snapshot->has_read_files = reply->has_read_files;
+    return !reply->is_void;
 }
 
 static pxi_bytes *ask_child (pxi_snapshot *snapshot, const pxi_snapshot_question *question,
                              uint64_t *cpu_ns)
 {
-    const size_t size = sizeof *question + question->n_pages * sizeof (pxi_page_sum);
-    pxi_scan_reply reply;
-    if (send (snapshot->socket, question, size, MSG_NOSIGNAL) != (ssize_t)size ||
-        pxi_file_read (snapshot->socket, &reply, sizeof reply) != sizeof reply)
-        return NULL;
+    pxi_capture *capture = snapshot->capture;
+    pxi_scan_reply reply = {0};
+    buffer *found =
+        question->n_pages >= SHARED_PAGES_MIN ? take_spare (capture, &capture->spare_shared) : NULL;
+    const bool has_reply =
+        exchange (snapshot, (pxi_scan_request){found ? found->bytes : NULL}, question, &reply);
     *cpu_ns = reply.cpu_ns;
-    snapshot->is_void = reply.is_void;
-    snapshot->has_read_files = reply.has_read_files;
-    pxi_bytes *answer = reply.is_void ? NULL : new_answer (snapshot->capture, reply.size);
-    if (answer && pxi_file_read (snapshot->socket, pxi_bytes_data (answer), reply.size) ==
-                      (ssize_t)reply.size)
-        return answer;
-    pxi_bytes_release (answer);
-    return NULL;
+    if (has_reply && !found)
+        found = receive (snapshot, reply.size);
+    pxi_bytes *answer =
+        has_reply && found ? pxi_bytes_borrow (found->bytes, reply.size, give_back, found) : NULL;
+    if (found && !answer)
+        give_back (found);
+    return answer;
 }
 
 pxi_bytes *pxi_snapshot_ask (pxi_snapshot *snapshot, const pxi_snapshot_question *question,
@@ -180,6 +214,7 @@ static void reap (pxi_capture *capture, int options)
             at = &one->next;
         } else if (reaped > 0 || errno != EINTR) {
             *at = one->next;
+            pxi_spread_free (&one->spread);
             free (one);
         }
     }
@@ -201,9 +236,10 @@ static bool list_live (pxi_capture *capture, uint64_t live[PXI_SNAPSHOTS_MAX])
 
 static pxi_snapshot *take (pxi_capture *capture, const pxi_loop *loop, char *why)
 {
-    cloning of = {.capture = capture,
-                  .loop = loop,
-                  .scan = {.parent = getpid (), .plan = &capture->plan, .held = capture->held}};
+    cloning of = {
+        .capture = capture,
+        .loop = loop,
+        .scan = {.parent = getpid (), .plan = &capture->plan, .held = &capture->shared->held}};
     why[0] = '\0';
     if (!list_live (capture, of.scan.live))
         return NULL;
@@ -248,6 +284,16 @@ void pxi_snapshot_drop (pxi_snapshot *snapshot)
     pxi_snapshot_release (snapshot);
 }
 
+void pxi_capture_await_exits (pxi_capture *capture)
+{
+    pthread_mutex_lock (&capture->lock);
+    const pxi_snapshot *newest = capture->snapshots;
+    const pid_t child = newest && newest->is_dropped ? newest->child : 0;
+    pthread_mutex_unlock (&capture->lock);
+    if (child)
+        waitid (P_PID, (id_t)child, &(siginfo_t){0}, WEXITED | WNOWAIT | __WALL);
+}
+
 pxi_snapshot *pxi_snapshot_acquire (pxi_capture *capture, uint64_t number)
 {
     pthread_mutex_lock (&capture->lock);
@@ -276,11 +322,16 @@ pxi_capture *pxi_capture_new (void)
     pxi_capture *capture = calloc (1, sizeof *capture);
     if (!capture)
         return NULL;
-    capture->held =
-        mmap (NULL, sizeof (pxi_held), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (capture->held == MAP_FAILED) {
+    capture->shared =
+        mmap (NULL, sizeof (shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (capture->shared == MAP_FAILED) {
         free (capture);
         return NULL;
+    }
+    for (size_t i = 0; i < SHARED_BUFFERS; i++) {
+        buffer *one = (void *)capture->shared->buffers[i];
+        *one = (buffer){capture->spare_shared, capture, 0};
+        capture->spare_shared = one;
     }
     pthread_mutex_init (&capture->lock, NULL);
     pthread_mutex_init (&capture->asking, NULL);
@@ -299,7 +350,7 @@ void pxi_capture_free (pxi_capture **capture_p)
         capture->spare = spare->next;
         munmap (spare, spare->size);
     }
-    munmap (capture->held, sizeof (pxi_held));
+    munmap (capture->shared, sizeof (shared));
     pthread_mutex_destroy (&capture->taking);
     pthread_mutex_destroy (&capture->asking);
     pthread_mutex_destroy (&capture->lock);

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "snapshot/loop.h"
+#include "snapshot/spread.h"
 
 typedef struct pxi_capture pxi_capture;
 
@@ -19,6 +20,8 @@ typedef struct pxi_snapshot {
     _Atomic double share; /* the answer to PXI_ASK_SHARE */
     atomic_bool is_void;  /* see withhold.h */
     atomic_bool has_read_files;
+    _Atomic uint32_t n_workers; /* that its loop expects */
+    pxi_spread *spread;         /* the answerer's; NULL = none yet */
     /* Workers that may want to read ahead after the loop. Only the agent's loop writes these. */
     struct pxi_reader {
         _Atomic uint64_t peer; /* 0 = unused */
@@ -42,6 +45,9 @@ void pxi_capture_free (pxi_capture **capture);
 pxi_snapshot *pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why);
 /* End the snapshot. NULL is fine. */
 void pxi_snapshot_drop (pxi_snapshot *snapshot);
+
+/* Wait until the children of dropped snapshots have exited. Until then, each page that the program writes is copied. */
+void pxi_capture_await_exits (pxi_capture *capture);
 
 /* Return a snapshot, which the caller releases. NULL = it was dropped. Neither function blocks. */
 pxi_snapshot *pxi_snapshot_acquire (pxi_capture *capture, uint64_t number);

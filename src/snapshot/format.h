@@ -3,6 +3,7 @@
 #ifndef PXI_SNAPSHOT_FORMAT_H
 #define PXI_SNAPSHOT_FORMAT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include <peerexec/job.h>
@@ -39,6 +40,7 @@ typedef struct pxi_loop_chunk {
 typedef enum pxi_question_kind {
     PXI_ASK_LAYOUT,  /* for a pxi_layout */
     PXI_ASK_PAGES,   /* for a pxi_page_state byte of each page, then the sent ones (page_pack.h) */
+    PXI_ASK_SHARED,  /* the same as a shared question, which gets no pxi_referral instead */
     PXI_ASK_SHARE,   /* for a pxi_share */
     PXI_ASK_STALLED, /* only reports that the worker's chunks mostly wait for pages */
     PXI_ASK_RUNNING, /* only reports that they no longer do */
@@ -62,9 +64,24 @@ enum { PXI_QUESTION_PAGES = 16 * PXI_SEGMENT_PAGES, PXI_ANSWER_PAGES = PXI_SEGME
 typedef struct pxi_snapshot_question {
     uint64_t snapshot;
     uint32_t kind, n_pages;
+    uint64_t signature; /* in PXI_ASK_LAYOUT: of the libraries that the worker knows; 0 = none */
+    uint64_t trip_us;   /* in PXI_ASK_PAGES: the time of a question, under the current load */
 } pxi_snapshot_question;
 
-enum { PXI_COMPARE_ONLY = 1 }; /* is added to an address in a question */
+static inline size_t pxi_question_size (const pxi_snapshot_question *question)
+{
+    return sizeof *question + question->n_pages * sizeof (pxi_page_sum);
+}
+
+/* These are added to an address in a question. */
+enum {
+    PXI_COMPARE_ONLY = 1,
+    PXI_IN_LIBRARY = 2,
+    PXI_HAS_CHANGED = 4, /* the worker has had an earlier version */
+};
+
+/* With fewer workers, relaying saves the submitter too little. */
+enum { PXI_CROWD_MIN = 3 };
 
 typedef enum pxi_page_state {
     PXI_PAGE_SAME,
@@ -73,6 +90,13 @@ typedef enum pxi_page_state {
     PXI_PAGE_CHANGED, /* but the answer is full, or the page was only to be compared */
     PXI_PAGE_UNREADABLE,
 } pxi_page_state;
+
+/* An answer without pages (spread.h). Shared questions follow it, after which the worker asks for what is left. */
+typedef struct pxi_referral {
+    uint64_t mark; /* PXI_REFERRAL_MARK, none of whose bytes is a pxi_page_state */
+} pxi_referral;
+
+#define PXI_REFERRAL_MARK UINT64_MAX
 
 enum {
     PXI_REGION_FILE =
@@ -106,13 +130,27 @@ static inline const pxi_region *pxi_region_find (const pxi_region *first, size_t
 enum { PXI_CPU_WORDS = 6, PXI_BASE_EXTENTS = 6 };
 enum { PXI_SNAPSHOTS_MAX = 64 }; /* that the submitter has at once; each is a process */
 
-/* The regions follow this struct, in ascending order. */
+/* Pages that equal a part of a system library (system_files.h). */
+typedef struct pxi_library {
+    pxi_extent pages;
+    uint64_t offset; /* in the file */
+    uint64_t name; /* of the file's contents (page_sum.h); 0 = it is no system library after all */
+    bool is_runtime; /* of C or another language (libraries.h) */
+    char path[127];
+} pxi_library;
+
+enum { PXI_LIBRARIES_MAX = 512 };
+
+/* The regions follow this struct, and then the libraries, both in ascending order. */
 typedef struct pxi_layout {
     uint64_t entry, plan, thread_pointer;
     uint64_t clock_ns;                 /* the submitter's monotonic clock */
     pxi_extent base[PXI_BASE_EXTENTS]; /* pages without which a sandbox cannot fetch others */
     uint64_t live[PXI_SNAPSHOTS_MAX];  /* the earlier snapshots that are still in use, and zeros */
     uint64_t n_regions;
+    uint64_t signature;   /* equal for snapshots whose libraries have the same pages; never 0 */
+    uint32_t n_libraries; /* 0 if the question has had that signature */
+    uint32_t n_workers;   /* hosts that may read the snapshot */
     uint32_t cpu[PXI_CPU_WORDS]; /* snapshot/cpu.h */
 } pxi_layout;
 
@@ -182,6 +220,7 @@ typedef struct pxi_chunk_result {
     uint64_t size;      /* in bytes, with this struct */
     uint64_t index;     /* of the chunk */
     uint64_t run_ns;    /* without waiting for pages, and with the work of inner branches */
+    uint64_t wait_ns;   /* for pages */
     uint64_t inner_ns;  /* of long inner loops that were not allowed to run in parallel */
     uint64_t new_bytes; /* that the worker has fetched for the first time */
     pxi_extent pages;   /* of PXI_SANDBOX_NEEDS_PAGES */

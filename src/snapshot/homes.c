@@ -5,7 +5,9 @@
 
 #include "base/number.h"
 
-#define KEPT_WEIGHT 0.6  /* of the earlier calls; each change of a range costs a transfer */
+#define KEPT_WEIGHT 0.6 /* of the earlier calls; each change of a range costs a transfer */
+#define KEPT_COST 0.95  /* after a call; only helping measures the cost again */
+#define KEPT_TARGET 0.75
 #define NOISE_CHUNKS 2.0 /* for each slot, by which a host's share varies between equal calls */
 
 static pxi_home *find (pxi_homes *homes, uint64_t peer)
@@ -53,6 +55,8 @@ void pxi_homes_divide (pxi_homes *homes, size_t n_chunks, size_t n_kept, bool ha
     const double total = total_weight (homes, !has_local);
     double sum = 0;
     size_t begin = 0;
+    homes->move_cost *= KEPT_COST;
+    homes->has_refused = false;
     for (size_t i = 0; i < homes->n; i++) {
         pxi_home *home = &homes->all[i];
         sum += i || has_local ? home->weight : 0;
@@ -61,8 +65,13 @@ void pxi_homes_divide (pxi_homes *homes, size_t n_chunks, size_t n_kept, bool ha
                                : n_chunks;
         home->low = begin;
         begin = home->high = home->end = pxi_min (pxi_max (end, n_kept), n_chunks);
-        home->n_done = 0;
+        home->n_done = home->done_ns = 0;
     }
+}
+
+static double n_chunks (const pxi_homes *homes)
+{
+    return (double)homes->all[homes->n - 1].end;
 }
 
 static size_t trimmed_size (pxi_home *home, const bool *is_waiting)
@@ -74,13 +83,17 @@ static size_t trimmed_size (pxi_home *home, const bool *is_waiting)
     return home->high - home->low;
 }
 
-bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, size_t *index)
+bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, bool may_refuse,
+                     size_t *index)
 {
     pxi_home *own = find (homes, peer), *from = own && trimmed_size (own, is_waiting) ? own : NULL;
-    double longest = 0;
+    double longest =
+        may_refuse && own && own != homes->all ? homes->move_cost * n_chunks (homes) : 0;
+    bool has_rest = false;
     for (size_t i = from ? homes->n : 0; i < homes->n; i++) {
         const double rest = (double)trimmed_size (&homes->all[i], is_waiting) /
                             (double)pxi_max (homes->all[i].slots, 1);
+        has_rest |= rest > 0;
         if (rest > longest) {
             longest = rest;
             from = &homes->all[i];
@@ -88,7 +101,17 @@ bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, si
     }
     if (from)
         *index = (from == own) == (from == homes->all) ? from->low : from->high - 1;
+    homes->has_refused |= has_rest && !from;
     return from != NULL;
+}
+
+/* A worker without a finished chunk is still starting. */
+void pxi_homes_note_wait (pxi_homes *homes, uint64_t peer, size_t index, double wait)
+{
+    const pxi_home *own = find (homes, peer);
+    if (own && own != homes->all && own->n_done && (index < own[-1].end || index >= own->end) &&
+        wait > homes->move_cost * n_chunks (homes))
+        homes->move_cost = wait / n_chunks (homes);
 }
 
 void pxi_homes_give_back (pxi_homes *homes, size_t index)
@@ -101,11 +124,19 @@ void pxi_homes_give_back (pxi_homes *homes, size_t index)
     home->high = was_empty ? index + 1 : pxi_max (home->high, index + 1);
 }
 
-void pxi_homes_count (pxi_homes *homes, uint64_t peer)
+void pxi_homes_count (pxi_homes *homes, uint64_t peer, uint64_t elapsed_ns)
 {
     pxi_home *home = find (homes, peer);
-    if (home)
+    if (home) {
         home->n_done++;
+        home->done_ns = elapsed_ns;
+    }
+}
+
+size_t pxi_homes_n_done (pxi_homes *homes, uint64_t peer)
+{
+    const pxi_home *home = find (homes, peer);
+    return home ? home->n_done : 0;
 }
 
 static bool is_balanced (const pxi_homes *homes)
@@ -118,15 +149,46 @@ static bool is_balanced (const pxi_homes *homes)
     return true;
 }
 
-void pxi_homes_learn (pxi_homes *homes)
+static void learn_from_counts (pxi_homes *homes)
 {
-    if (is_balanced (homes))
-        return;
     const double total = total_weight (homes, 0);
     double n_done = 0;
     for (size_t i = 0; i < homes->n; i++)
         n_done += (double)homes->all[i].n_done;
-    for (size_t i = 0; i < homes->n && n_done > 0; i++)
-        homes->all[i].weight = KEPT_WEIGHT * homes->all[i].weight +
-                               (1 - KEPT_WEIGHT) * total * (double)homes->all[i].n_done / n_done;
+    for (pxi_home *home = homes->all; home < homes->all + homes->n && n_done > 0; home++) {
+        home->weight =
+            KEPT_WEIGHT * home->weight + (1 - KEPT_WEIGHT) * total * (double)home->n_done / n_done;
+        home->target = 0;
+    }
+}
+
+/* A host could have run more chunks in the time by which it was early. Times vary more than counts, and each move is
+ * expensive, so the ranges follow only a lasting difference. */
+static void learn_from_times (pxi_homes *homes, double chunk_ns)
+{
+    const double chunk_weight = total_weight (homes, 0) / n_chunks (homes);
+    double sum_ns = 0, slots = 0;
+    bool moves = false;
+    for (const pxi_home *home = homes->all; home < homes->all + homes->n; home++) {
+        sum_ns += (double)home->done_ns * home->slots;
+        slots += home->n_done ? home->slots : 0;
+    }
+    for (pxi_home *home = homes->all; home < homes->all + homes->n; home++) {
+        const double early_ns = home->n_done ? sum_ns / slots - (double)home->done_ns : 0;
+        const double share = (double)home->n_done + early_ns / chunk_ns * home->slots;
+        home->target = KEPT_TARGET * (home->target > 0 ? home->target : home->weight) +
+                       (1 - KEPT_TARGET) * (share > 0 ? share : 0) * chunk_weight;
+        moves |= fabs (home->target - home->weight) > chunk_weight * home->slots;
+    }
+    for (size_t i = 0; i < homes->n && moves; i++)
+        homes->all[i].weight = homes->all[i].target;
+}
+
+/* Unless a worker was refused, all hosts have worked until the end. */
+void pxi_homes_learn (pxi_homes *homes, double chunk_ns)
+{
+    if (homes->has_refused && chunk_ns > 0)
+        learn_from_times (homes, chunk_ns);
+    else if (!is_balanced (homes))
+        learn_from_counts (homes);
 }

@@ -1,5 +1,6 @@
 /* Which host runs which chunks of a loop. Each host has a contiguous range, so that it needs the same pages in each
- * call. A host that has finished its range helps with the longest rest, and gets a larger range next time. No I/O. */
+ * call. A host that has finished its range helps with the longest rest, unless fetching the pages of that
+ * rest would take longer than running it. A host that finishes more than its range gets a larger one. No I/O. */
 #ifndef PXI_SNAPSHOT_HOMES_H
 #define PXI_SNAPSHOT_HOMES_H
 
@@ -15,15 +16,20 @@ enum { PXI_HOMES_MAX = 128 };       /* further hosts only help */
 typedef struct pxi_home {
     uint64_t peer;
     uint32_t slots;
-    double weight;    /* its part of the loop */
-    size_t end;       /* of its range, which follows that of the previous host */
+    double weight; /* its part of the loop */
+    double target; /* what that part should be, by the times of calls with refusals; 0 = unknown */
+    size_t end;    /* of its range, which follows that of the previous host */
     size_t low, high; /* the chunks of that range that may be waiting */
     size_t n_done;
+    uint64_t done_ns; /* from the start of the call to the last of these */
 } pxi_home;
 
 /* All 0 = the loop has not been a branch yet. The local host comes first. */
 typedef struct pxi_homes {
     size_t n;
+    /* what a worker has lately waited for the pages of another range, as a part of the loop's work */
+    double move_cost;
+    bool has_refused; /* a worker in this call */
     pxi_home all[PXI_HOMES_MAX];
 } pxi_homes;
 
@@ -32,13 +38,18 @@ void pxi_homes_update (pxi_homes *homes, uint32_t local_slots, const px_peer_oth
                        size_t n_others);
 /* Begin a call, in which the local host gets at least the first `n_kept` chunks, or else none. */
 void pxi_homes_divide (pxi_homes *homes, size_t n_chunks, size_t n_kept, bool has_local);
-/* Choose one of the chunks that are waiting. False: there is none. */
-bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, size_t *index);
+/* Choose one of the chunks that are waiting. False: there is none, or `may_refuse` and none is worth this worker's
+ * help. */
+bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, bool may_refuse,
+                     size_t *index);
+/* Note how long a worker has waited for the pages of a chunk, in times of a chunk. */
+void pxi_homes_note_wait (pxi_homes *homes, uint64_t peer, size_t index, double wait);
 /* Note that a chunk is waiting again. */
 void pxi_homes_give_back (pxi_homes *homes, size_t index);
-/* Note that a host has finished a chunk. */
-void pxi_homes_count (pxi_homes *homes, uint64_t peer);
-/* End a call, and adapt the ranges if they were clearly wrong. */
-void pxi_homes_learn (pxi_homes *homes);
+/* Note that a host has finished a chunk, this long after the start of the call. */
+void pxi_homes_count (pxi_homes *homes, uint64_t peer, uint64_t elapsed_ns);
+size_t pxi_homes_n_done (pxi_homes *homes, uint64_t peer);
+/* End a call, and adapt the ranges if they were clearly wrong. `chunk_ns` is the mean time of a remote chunk. */
+void pxi_homes_learn (pxi_homes *homes, double chunk_ns);
 
 #endif

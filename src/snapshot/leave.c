@@ -128,12 +128,15 @@ static void plan_round (pxi_round *round, bool is_free)
     round->n_free = outlook.n_free;
     round->share = (double)cluster_slots (of, &others) / n_siblings (of);
     round->unit_ns = pxi_payoff_unit_ns (&outlook);
-    round->grain = pxi_payoff_grain (outlook.n_left, round->unit_ns, pxi_loop_unit_bytes (of->loop),
-                                     pxi_max ((uint64_t)round->share, 1));
     pthread_mutex_lock (&of->loops->sites.lock);
     if (of->site->homes)
         round->homes = *of->site->homes;
     pthread_mutex_unlock (&of->loops->sites.lock);
+    const double unit_bytes = pxi_loop_unit_bytes (of->loop);
+    const uint64_t slots = pxi_max ((uint64_t)round->share, 1);
+    round->grain =
+        pxi_payoff_coarsen (pxi_payoff_grain (outlook.n_left, round->unit_ns, unit_bytes, slots),
+                            outlook.n_left, unit_bytes, slots, round->homes.move_cost);
     pxi_homes_update (&round->homes, of->slots, others.all, others.n);
     free (others.all);
 }
@@ -182,8 +185,9 @@ static void learn (const pxi_call *of, pxi_round *round)
                                   (double)(round->local_ns + round->remote_ns) / n_threads, took_ns,
                                   of->loops->snapshot_ns);
     /* A worker that was filling its cache will be faster in the next call. */
-    if (!round->has_stalled && round->new_bytes < PXI_SEGMENT)
-        pxi_homes_learn (&round->homes);
+    if (!round->is_filling)
+        pxi_homes_learn (&round->homes, (double)round->remote_ns * (double)round->grain /
+                                            (double)pxi_max (round->n_remote, 1));
     if (site->homes || (site->homes = malloc (sizeof *site->homes)))
         *site->homes = round->homes;
 }

@@ -30,18 +30,26 @@ static bool is_stored_file (const char *path, int fd)
                                : type != HUGETLBFS_MAGIC && type != RAMFS_MAGIC;
 }
 
-/* `fields` is like "00000000 fe:00 1234  /data/table". A memfd or a deleted file has no path with its inode. */
-static bool add_file (pxi_mappings *self, const pxi_region *mapping, const char *fields)
+/* `fields` is like " r--p 00000000 fe:00 1234  /data/table". */
+static void read_file (pxi_mappings *self, const char *fields)
 {
     char *path;
-    const uint64_t inode = strtoull (strchr (strchr (fields, ':'), ' '), &path, 10);
+    self->offset = strtoull (fields + strlen (" r--p "), &path, 16);
+    self->inode = strtoull (strchr (strchr (path, ':'), ' '), &path, 10);
     path += strspn (path, " ");
+    *(char *)mempcpy (self->path, path, strnlen (path, sizeof self->path - 1)) = '\0';
+}
+
+/* A memfd or a deleted file has no path with its inode. */
+static bool add_file (pxi_mappings *self, const pxi_region *mapping)
+{
+    const char *path = self->path;
     if (*path != '/' || self->n_files == PXI_MAPPED_FILES_MAX)
         return false;
     pxi_mapped_file *file = &self->files[self->n_files];
     *file = (pxi_mapped_file){{mapping->begin, mapping->end}, .fd = open (path, O_PATH)};
     if (file->fd < 0 || fstat (file->fd, &file->status) != 0 || !S_ISREG (file->status.st_mode) ||
-        file->status.st_ino != inode || !is_stored_file (path, file->fd)) {
+        file->status.st_ino != self->inode || !is_stored_file (path, file->fd)) {
         pxi_descriptor_close (file->fd);
         return false;
     }
@@ -56,9 +64,10 @@ static void begin_mapping (pxi_mappings *self, pxi_region *mapping, char *line)
     mapping->end = strtoull (line + 1, &line, 16);
     mapping->flags =
         PROT_READ | (line[2] == 'w' ? PROT_WRITE : 0) | (line[3] == 'x' ? PROT_EXEC : 0);
+    read_file (self, line);
     if (line[1] != 'r')
         mapping->flags = 0;
-    else if (line[4] != 'p' && line[2] != 'w' && add_file (self, mapping, line))
+    else if (line[4] != 'p' && line[2] != 'w' && add_file (self, mapping))
         mapping->flags |= PXI_REGION_FILE;
     else if (line[4] != 'p')
         mapping->flags = PXI_REGION_SHARED;
@@ -66,6 +75,9 @@ static void begin_mapping (pxi_mappings *self, pxi_region *mapping, char *line)
 
 static void end_mapping (pxi_mappings *self, pxi_region *mapping)
 {
+    if (self->path[0] && (mapping->flags & ~(uint64_t)PROT_EXEC) == PROT_READ)
+        pxi_system_files_add (&self->libraries, (pxi_extent){mapping->begin, mapping->end},
+                              self->offset, self->inode, self->path);
     if (self->n_regions && mapping[-1].end == mapping->begin && mapping[-1].flags == mapping->flags)
         mapping[-1].end = mapping->end;
     else
@@ -89,6 +101,9 @@ static void read_line (pxi_mappings *self, char *line, pxi_extent traps)
     } else if (has_prefix (line, "ProtectionKey:")) {
         if (strtoul (line + strlen ("ProtectionKey:"), NULL, 10))
             mapping->flags = PXI_REGION_EXCLUDED;
+    } else if (has_prefix (line, "Anonymous:") || has_prefix (line, "Swap:")) {
+        if (strtoul (strchr (line, ':') + 1, NULL, 10)) /* pages that the program has written */
+            self->path[0] = '\0';
     } else if (!(*line >= 'A' && *line <= 'Z')) {
         begin_mapping (self, mapping, line);
     }

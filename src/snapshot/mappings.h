@@ -2,10 +2,11 @@
 #ifndef PXI_SNAPSHOT_MAPPINGS_H
 #define PXI_SNAPSHOT_MAPPINGS_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <sys/stat.h>
 
-#include "snapshot/format.h"
+#include "snapshot/system_files.h"
 
 enum { PXI_REGIONS_MAX = 1 << 18, PXI_MAPPED_FILES_MAX = 512 };
 
@@ -21,6 +22,10 @@ typedef struct pxi_mapped_file {
 typedef struct pxi_mappings {
     size_t n_regions, n_files;
     pxi_mapped_file files[PXI_MAPPED_FILES_MAX];
+    pxi_system_files libraries;
+    /* The file of the mapping that is being read, while that may equal it; otherwise the path is "". */
+    uint64_t offset, inode;
+    char path[PATH_MAX];
     pxi_region regions[PXI_REGIONS_MAX]; /* ascending; neighbours with equal flags are merged */
 } pxi_mappings;
 

@@ -234,8 +234,12 @@ static pxi_round_end open_round (pxi_master *master, pxi_round *round)
     if (!round->snapshot)
         return round->why[0] ? PXI_ROUND_FAILED : PXI_ROUND_DECLINED;
     round->fork_ns = round->snapshot->fork_ns;
+    round->snapshot->n_workers = (uint32_t)round->homes.n - 1;
+    round->work_ns = round->unit_ns * (double)pxi_loop_left (loop);
+    round->may_yield = round->snapshot->n_workers >= PXI_CROWD_MIN && !round->call->nests &&
+                       round->call->slots >= pxi_team_processors (round->call->loops->team);
     pxi_answerer_open (master->answerer,
-                       pxi_payoff_advance_ns (round->unit_ns * (double)pxi_loop_left (loop),
+                       pxi_payoff_advance_ns (round->work_ns,
                                               pxi_payoff_snapshot_ns (0, (double)round->fork_ns),
                                               (double)round->call->site->remote_ns),
                        master->n_rounds == 1);
@@ -275,10 +279,14 @@ void pxi_master_finish (pxi_round *round)
     pxi_round_finish (round);
     if (round->end == PXI_ROUND_NOBODY)
         round->end = explain_end_of_job (round);
+    round->is_filling = round->new_bytes >= PXI_SEGMENT * pxi_max (round->homes.n - 1, 1);
     for (size_t i = 0; i < PXI_READERS_MAX; i++) {
-        round->has_stalled |= round->snapshot->readers[i].is_stalled;
-        is_wanted |= round->has_stalled || round->snapshot->readers[i].wants_more;
+        const struct pxi_reader *reader = &round->snapshot->readers[i];
+        round->has_stalled |= reader->is_stalled;
+        round->is_filling |= reader->is_stalled && !pxi_homes_n_done (&round->homes, reader->peer);
+        is_wanted |= reader->wants_more;
     }
+    is_wanted |= round->has_stalled && round->is_filling;
     pthread_mutex_lock (&master->lock);
     if (is_wanted && round->end == PXI_ROUND_DONE && master->root && !master->lingering &&
         !master->root->fiber->pool->elsewhere) {
@@ -290,6 +298,8 @@ void pxi_master_finish (pxi_round *round)
     master->n_rounds--;
     occupy (master);
     pthread_mutex_unlock (&master->lock);
+    if (pxi_team_processors (round->call->loops->team) == 1)
+        pxi_capture_await_exits (master->capture);
 }
 
 void pxi_master_note_chunk (pxi_round *round, pxi_proxy_stint *stint, bool has_ended)

@@ -2,7 +2,8 @@ snapshot_src = files('call.c', 'homes.c', 'item_stack.c', 'leave.c', 'libraries.
   'payoff.c', 'review.c', 'run.c', 'site.c', 'slot.c', 'team.c', 'ticker.c')
 if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_worker_src = files('notes.c', 'worker/ahead.c', 'worker/branch.c', 'worker/cache.c', 'worker/delta.c', 'worker/fetch.c',
-    'worker/copy.c', 'worker/launch.c', 'worker/suitable.c', 'worker/supply.c', 'worker/talk.c', 'worker/worker.c')
+    'worker/copy.c', 'worker/launch.c', 'worker/suitable.c', 'worker/supply.c', 'worker/talk.c', 'worker/worker.c',
+    'worker/system.c', 'worker/touched.c')
   # Without the C library on the linker's command line, its functions get no versions, so that the object also loads on
   # older distributions. The library contains the object, and ships it to workers.
   snapshot_module = shared_module('px_loop', 'worker/module.c', '../base/assert.c', '../base/cgroup.c', '../base/map.c',
@@ -13,6 +14,7 @@ if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_src += snapshot_worker_src + files('capture.c', 'dispatch.c', 'explain.c', 'master.c', 'plan.c', 'round.c', 'scan.c',
     'probe.c', 'withhold.c', 'sandbox/audit.c', 'sandbox/calls.c', 'sandbox/cpu.c', 'sandbox/heap.c', 'sandbox/main.c')
   snapshot_src += files('allocators.c', 'sandbox/owned.c', 'sandbox/patch.c', 'sandbox/replacements.c')
+  snapshot_src += files('spread.c', 'system_files.c', 'yield.c')
   snapshot_src += files('result.c', 'sandbox/objects.c', 'sandbox/outputs.c')
   snapshot_src += files('origin.c', 'sandbox/emulate.c', 'sandbox/watch.c')
   snapshot_src += files('answers.c', 'apply.c', 'arbiter.c', 'chunks.c', 'job.c', 'mappings.c', 'worker/reaper.c')

@@ -5,6 +5,7 @@
 #define PXI_SNAPSHOT_PAGE_SUM_H
 
 #include <string.h>
+#include <unistd.h>
 
 #include "base/prng.h"
 #include "snapshot/format.h"
@@ -44,6 +45,16 @@ static inline void pxi_page_key_init (pxi_page_key *key)
     for (size_t i = 0; i < PXI_PAGE_WORDS; i++)
         key->words[i] = word = pxi_mix64 (word + i);
     key->zero_sum = pxi_page_sum_of (key, zeros);
+}
+
+/* Return the name of a library's contents; 0 = it cannot be read. Its first page has the linker's digest of the whole
+ * file, the build id. Different files without one can get the same name, so the name only suggests where to look. */
+static inline uint64_t pxi_library_name (const pxi_page_key *key, int fd)
+{
+    char page[PXI_PAGE];
+    if (pread (fd, page, sizeof page, 0) != sizeof page)
+        return 0;
+    return pxi_mix64 (pxi_page_sum_of (key, page) + (uint64_t)lseek (fd, 0, SEEK_END)) | 1;
 }
 
 #endif

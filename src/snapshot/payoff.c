@@ -266,6 +266,18 @@ uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
                     n_units / CHUNKS_MAX + 1);
 }
 
+/* Much smaller chunks would only cost messages. The grain doubles, so that the ranges keep their bounds. */
+uint64_t pxi_payoff_coarsen (uint64_t grain, uint64_t n_units, double unit_bytes,
+                             uint64_t cluster_slots, double move_cost)
+{
+    const double n = (double)n_units;
+    const double limit =
+        least (n * move_cost / 2, n / (2 * CHUNKS_PER_SLOT_MIN * (double)cluster_slots));
+    while (2 * (double)grain <= limit && 2 * (double)grain * unit_bytes <= CHUNK_BYTES_MAX)
+        grain *= 2;
+    return grain;
+}
+
 /* Only a guess or an option leads to subtasks below CHUNK_MIN_NS, so their estimate is worth little. */
 bool pxi_payoff_is_like_last (double last_ns, double chunk_ns)
 {

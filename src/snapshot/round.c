@@ -15,17 +15,18 @@
 
 /* ---- the lock --------------------------------------------------------------------------------- */
 
-static void observe (pxi_round *round)
+static void observe (pxi_round *round, bool may_yield)
 {
     const pxi_call *call = round->call;
-    pxi_arbiter_observe (&round->arbiter, (pxi_arbiter_facts){pxi_clock_ns (), call->loop->limit,
-                                                              call->brief_ns, call->n_running});
+    pxi_arbiter_observe (&round->arbiter,
+                         (pxi_arbiter_facts){pxi_clock_ns (), call->loop->limit, call->brief_ns,
+                                             call->n_running, may_yield});
 }
 
 static void lock (pxi_round *round)
 {
     pthread_mutex_lock (&round->lock);
-    observe (round);
+    observe (round, false);
 }
 
 /* Update what other threads read without the lock. */
@@ -105,8 +106,7 @@ static void arrive (pxi_proxy *proxy, size_t index, const px_outcome *outcome, p
         return;
     }
     lock (round);
-    if (pxi_arbiter_arrive (&round->arbiter, index, result->outcome == PXI_CHUNK_ENDS_LOOP,
-                            result->size, result->run_ns)) {
+    if (pxi_arbiter_arrive (&round->arbiter, index, result)) {
         round->results[index] = pxi_bytes_acquire (value);
         round->new_bytes += result->new_bytes;
         pxi_answerer_grant (round->answerer, pxi_payoff_earned_ns ((double)result->run_ns));
@@ -154,18 +154,45 @@ bool pxi_round_cut (pxi_round *round)
 
 /* ---- local threads ---------------------------------------------------------------------------- */
 
+/* With the lock. Return until when the thread should yield; 0 = it should not. */
+static uint64_t yield_until_ns (pxi_round *round)
+{
+    if (!round->may_yield || round->is_yielding)
+        return 0;
+    pxi_yield_facts facts = {.now_ns = pxi_clock_ns (),
+                             .slots = round->call->slots,
+                             .work_ns = round->work_ns / round->call->slots,
+                             .remote_ns =
+                                 (double)(round->remote_ns + round->call->site->remote_ns)};
+    pxi_answerer_read (round->answerer, &facts.cpu_ns, &facts.n_turns);
+    for (size_t i = 0; i < PXI_READERS_MAX; i++)
+        facts.n_stalled += round->snapshot->readers[i].is_stalled;
+    return pxi_yield_until_ns (&round->yield, &facts);
+}
+
+/* The thread keeps its slot, so that the core repeats no chunk for it. */
+static void yield (pxi_round *round, uint64_t epoch)
+{
+    pxi_team_wait (round->call->loops->team, epoch, NULL, round->yield.until_ns);
+    lock (round);
+    round->is_yielding = false;
+    unlock (round);
+}
+
 static pxi_arbiter_step next_step (pxi_round *round, pxi_arbiter_verdict last)
 {
     pxi_arbiter_step step;
-    lock (round);
+    pthread_mutex_lock (&round->lock);
+    observe (round, yield_until_ns (round) != 0);
     while ((step = pxi_arbiter_next (&round->arbiter, last)).action == PXI_ARBITER_WAIT) {
         pthread_cond_wait (&round->resumed, &round->lock);
-        observe (round);
+        observe (round, false);
     }
     if (step.action != PXI_ARBITER_APPLY)
         pthread_cond_broadcast (&round->resumed);
     if (step.action == PXI_ARBITER_RUN)
         round->call->n_running++;
+    round->is_yielding |= step.action == PXI_ARBITER_YIELD;
     unlock (round);
     return step;
 }
@@ -222,13 +249,18 @@ static pxi_arbiter_verdict use_result (pxi_round *round, pxi_arbiter_step step)
 void pxi_round_work (pxi_round *round)
 {
     pxi_arbiter_verdict last = PXI_ARBITER_OK;
-    for (pxi_arbiter_step step; (step = next_step (round, last)).action != PXI_ARBITER_IDLE;) {
+    for (pxi_team *team = round->call->loops->team;;) {
+        const uint64_t epoch = pxi_team_epoch (team);
+        const pxi_arbiter_step step = next_step (round, last);
         last = PXI_ARBITER_OK;
+        if (step.action == PXI_ARBITER_IDLE)
+            return;
         if (step.action == PXI_ARBITER_RUN)
             run_chunk (round, step);
         else if (step.action == PXI_ARBITER_PAUSE)
-            pxi_call_wait (round->call, pxi_team_epoch (round->call->loops->team),
-                           pxi_clock_ns () + PXI_MS);
+            pxi_call_wait (round->call, pxi_team_epoch (team), pxi_clock_ns () + PXI_MS);
+        else if (step.action == PXI_ARBITER_YIELD)
+            yield (round, epoch);
         else
             last = use_result (round, step);
     }
@@ -253,7 +285,7 @@ bool pxi_round_is_over (pxi_round *round)
 void pxi_round_finish (pxi_round *round)
 {
     pxi_loop *loop = round->call->loop;
-    observe (round);
+    observe (round, false);
     pxi_arbiter_settle (&round->arbiter);
     pxi_round_work (round);
     pxi_arbiter_finish (&round->arbiter);

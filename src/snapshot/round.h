@@ -6,6 +6,7 @@
 #include "exec/proxy.h"
 #include "snapshot/answers.h"
 #include "snapshot/call.h"
+#include "snapshot/yield.h"
 #include "snapshot/arbiter.h"
 
 typedef struct pxi_round {
@@ -25,8 +26,11 @@ typedef struct pxi_round {
     pxi_snapshot *snapshot;
     pxi_answerer *answerer;
     uint64_t fork_ns;
+    double work_ns; /* estimate for the local slots */
+    bool may_yield; /* a local thread may pause for workers (yield.h) */
     bool may_run_here;
     bool has_stalled; /* at its end, a worker was waiting for pages */
+    bool is_filling;  /* a worker was still filling its cache */
     size_t width_max; /* chunks that can run at once under its branch number */
     /* Set by pxi_round_cut (). */
     pxi_proxy proxy;
@@ -38,6 +42,8 @@ typedef struct pxi_round {
     pthread_mutex_t lock;
     pthread_cond_t resumed; /* ends PXI_ARBITER_WAIT */
     pxi_arbiter arbiter;
+    pxi_yield yield;
+    bool is_yielding;   /* a thread is; only one does at a time */
     uint64_t new_bytes; /* that workers have fetched for the first time */
     pxi_round_end end;
     pxi_stop stop;

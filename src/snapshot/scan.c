@@ -1,4 +1,4 @@
-/* A worker names the checksum of each page that it has, and gets the pages that differ. So the submitter keeps no state
+/* A worker names the checksum of each page that it has, and gets the pages that differ. So the child keeps no state
  * for a worker or between snapshots, and reads only what is asked for, once. No checksum is sent to a worker, since it
  * would reveal something about the secrets in its page. */
 #include "snapshot/scan.h"
@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -17,7 +18,6 @@
 #include "base/secrets.h"
 #include "snapshot/cpu.h"
 #include "snapshot/mappings.h"
-#include "snapshot/page_pack.h"
 #include "snapshot/page_sum.h"
 #include "snapshot/probe.h"
 #include "snapshot/sandbox/sandbox.h"
@@ -36,9 +36,10 @@ typedef struct scanner {
     uint64_t n_file_pages, file_check_ns;
     uintptr_t changed_file; /* 0 = none */
     pxi_page_sum asked[PXI_QUESTION_PAGES];
-    uint8_t states[PXI_QUESTION_PAGES];
     _Alignas(uint64_t) uint8_t file_page[PXI_PAGE], copy[PXI_PAGE];
-    uint8_t packed[PXI_ANSWER_PAGES * PXI_PACKED_PAGE_MAX];
+    uint8_t own_answer[PXI_PAGES_ANSWER_MAX];
+    uint8_t *packed; /* the pages of the current answer */
+    size_t packed_size;
     struct file_page {
         uintptr_t address;
         uint64_t *sum;
@@ -118,13 +119,27 @@ static const void *read_file_page (scanner *self, uintptr_t page, uint64_t *sum)
     return self->file_page;
 }
 
-/* `copy` receives the page if it is sent. NULL = there is no room. */
-static pxi_page_state compare (scanner *self, const pxi_region *region, pxi_page_sum asked,
-                               uint8_t *copy)
+/* Add a page to the answer. Most pages contain no secret, and their packed form is the shorter one to search. */
+static void pack (scanner *self, const void *page, uintptr_t address, bool is_in_environment)
+{
+    uint8_t *to = self->packed + self->packed_size;
+    size_t size = pxi_page_pack (to, page);
+    const uint8_t *lines = to + sizeof (uint64_t);
+    pxi_withhold_search (&self->withheld, lines, size - sizeof (uint64_t), self->scan.held);
+    if (is_in_environment || pxi_secrets_occur (lines, size - sizeof (uint64_t))) {
+        pxi_secrets_omit (self->copy, page, PXI_PAGE);
+        pxi_withhold_erase (&self->withheld, self->scan.held, address, self->copy);
+        size = pxi_page_pack (to, self->copy);
+    }
+    self->packed_size += size;
+}
+
+static pxi_page_state compare (scanner *self, const pxi_region *region, pxi_page_sum asked)
 {
     const pxi_extent own_stack = self->scan.plan->own_stack;
     const pxi_extent secrets = self->withheld.all_values;
-    copy = asked.address & PXI_COMPARE_ONLY ? NULL : copy;
+    const bool may_send = !(asked.address & PXI_COMPARE_ONLY) &&
+                          self->packed_size <= (size_t)(PXI_ANSWER_PAGES - 1) * PXI_PACKED_PAGE_MAX;
     asked.address = PXI_PAGE_OF (asked.address);
     const void *page = (const void *)asked.address;
     if (!region || !(region->flags & PROT_READ))
@@ -139,16 +154,15 @@ static pxi_page_state compare (scanner *self, const pxi_region *region, pxi_page
     if (!*sum)
         return PXI_PAGE_UNREADABLE;
     /* A comparison would let a worker test guesses at a secret. */
-    if (*sum == asked.sum &&
-        (asked.address >= secrets.end || asked.address + PXI_PAGE <= secrets.begin))
+    const bool is_in_environment =
+        asked.address < secrets.end && asked.address + PXI_PAGE > secrets.begin;
+    if (*sum == asked.sum && !is_in_environment)
         return PXI_PAGE_SAME;
     if (*sum == self->key.zero_sum)
         return PXI_PAGE_ZERO;
-    if (!copy)
+    if (!may_send)
         return PXI_PAGE_CHANGED;
-    pxi_withhold_search (&self->withheld, page, self->scan.held);
-    pxi_secrets_omit (copy, page, PXI_PAGE);
-    pxi_withhold_erase (&self->withheld, self->scan.held, asked.address, copy);
+    pack (self, page, asked.address, is_in_environment);
     return PXI_PAGE_SENT;
 }
 
@@ -166,31 +180,42 @@ static void check_files (scanner *self)
 
 /* ---- answers ---------------------------------------------------------------------------------- */
 
-static void reply (scanner *self, const void *first, size_t first_size, const void *rest,
-                   size_t rest_size)
+/* The answer consists of these parts, up to one without an address. */
+static void reply (scanner *self, const struct iovec *parts, bool is_shared)
 {
     const bool is_void = pxi_withhold_is_void (&self->withheld, self->scan.held);
-    const pxi_scan_reply head = {is_void ? 0 : first_size + rest_size,
-                                 pxi_clock_thread_ns () - self->began_cpu_ns, is_void,
-                                 self->n_file_pages > 0};
+    pxi_scan_reply head = {0, pxi_clock_thread_ns () - self->began_cpu_ns, is_void,
+                           self->n_file_pages > 0};
+    for (const struct iovec *at = parts; at->iov_base && !is_void; at++)
+        head.size += at->iov_len;
     self->began_cpu_ns += head.cpu_ns;
-    need (pxi_file_write (FD_SOCKET, &head, sizeof head) &&
-          (is_void || (pxi_file_write (FD_SOCKET, first, first_size) &&
-                       pxi_file_write (FD_SOCKET, rest, rest_size))));
+    need (pxi_file_write (FD_SOCKET, &head, sizeof head));
+    for (const struct iovec *at = parts; at->iov_base && !is_void && !is_shared; at++)
+        need (pxi_file_write (FD_SOCKET, at->iov_base, at->iov_len));
 }
 
-static void send_layout (scanner *self)
+static void send_layout (scanner *self, uint64_t known_signature)
 {
+    pxi_system_files *libraries = &self->mappings.libraries;
     pxi_layout layout = {.entry = (uintptr_t)pxi_sandbox_main,
                          .plan = (uintptr_t)self->scan.plan,
                          .thread_pointer = (uintptr_t)pthread_self (),
-                         .clock_ns = pxi_clock_ns (),
-                         .n_regions = self->mappings.n_regions};
+                         .n_regions = self->mappings.n_regions,
+                         .signature = libraries->signature | 1};
+    if (layout.signature != known_signature) {
+        pxi_system_files_name (libraries, &self->key);
+        layout.n_libraries = (uint32_t)libraries->n;
+    }
+    layout.clock_ns = pxi_clock_ns ();
     memcpy (layout.base, self->scan.plan->base, sizeof layout.base);
     memcpy (layout.live, self->scan.live, sizeof layout.live);
     pxi_cpu_read (layout.cpu);
-    reply (self, &layout, sizeof layout, self->mappings.regions,
-           layout.n_regions * sizeof (pxi_region));
+    reply (self,
+           (struct iovec[]){{&layout, sizeof layout},
+                            {self->mappings.regions, layout.n_regions * sizeof (pxi_region)},
+                            {libraries->all, layout.n_libraries * sizeof (pxi_library)},
+                            {0}},
+           false);
 }
 
 /* The fork has marked all pages as not accessed, and the CPU prefetches from no such page. */
@@ -200,32 +225,32 @@ static void touch (const scanner *self, const pxi_region *region, uintptr_t page
         pxi_probe_read (page);
 }
 
-static void send_pages (scanner *self, size_t n)
+static void send_pages (scanner *self, size_t n, uint8_t *shared)
 {
+    uint8_t *states = shared ? shared : self->own_answer;
     const pxi_region *region = NULL;
-    size_t n_sent = 0, size = 0;
+    self->packed = states + n;
+    self->packed_size = 0;
     for (size_t i = 0; i < n; i++) {
         const uint64_t address = self->asked[i].address;
         if (!region || address < region->begin || address >= region->end)
             region = pxi_region_find (self->mappings.regions, self->mappings.n_regions, address);
         if (region && (region->flags & (PROT_READ | PXI_REGION_FILE)) == PROT_READ && i + 2 < n)
-            touch (self, region, self->asked[i + 2].address);
-        self->states[i] = (uint8_t)compare (self, region, self->asked[i],
-                                            n_sent < PXI_ANSWER_PAGES ? self->copy : NULL);
-        if (self->states[i] == PXI_PAGE_SENT)
-            size += pxi_page_pack (self->packed + size, self->copy);
-        n_sent += self->states[i] == PXI_PAGE_SENT;
+            touch (self, region, PXI_PAGE_OF (self->asked[i + 2].address));
+        states[i] = (uint8_t)compare (self, region, self->asked[i]);
     }
-    reply (self, self->states, n, self->packed, size);
+    reply (self, (struct iovec[]){{states, n + self->packed_size}, {0}}, shared != NULL);
 }
 
 /* A process that the program has forked may keep the socket open after the program's end. */
-static bool read_question (scanner *self, pxi_snapshot_question *question)
+static bool read_question (scanner *self, pxi_scan_request *request,
+                           pxi_snapshot_question *question)
 {
     struct pollfd socket = {.fd = FD_SOCKET, .events = POLLIN};
     while (poll (&socket, 1, ORPHAN_CHECK_MS) <= 0)
         need (getppid () == self->scan.parent);
-    if (pxi_file_read (FD_SOCKET, question, sizeof *question) != sizeof *question)
+    if (pxi_file_read (FD_SOCKET, request, sizeof *request) != sizeof *request ||
+        pxi_file_read (FD_SOCKET, question, sizeof *question) != sizeof *question)
         return false;
     const size_t size = question->n_pages * sizeof *self->asked;
     return size <= sizeof self->asked &&
@@ -245,14 +270,16 @@ static __attribute__ ((noinline)) void serve (const pxi_scan *scan)
     pxi_page_key_init (&self->key);
     read_regions (self);
     self->began_cpu_ns = pxi_clock_thread_ns ();
-    for (pxi_snapshot_question question; read_question (self, &question);) {
+    pxi_scan_request request;
+    for (pxi_snapshot_question question; read_question (self, &request, &question);) {
         if (question.kind == PXI_ASK_LAYOUT) {
-            send_layout (self);
+            send_layout (self, question.signature);
         } else if (question.kind == PXI_ASK_FILES) {
             check_files (self);
-            reply (self, &self->changed_file, sizeof self->changed_file, "", 0);
+            reply (self, (struct iovec[]){{&self->changed_file, sizeof self->changed_file}, {0}},
+                   false);
         } else {
-            send_pages (self, question.n_pages);
+            send_pages (self, question.n_pages, request.answer);
         }
     }
 }

@@ -4,12 +4,20 @@
 
 #include <sys/types.h>
 
-#include "snapshot/format.h"
+#include "snapshot/page_pack.h"
 #include "snapshot/plan.h"
 #include "snapshot/withhold.h"
 
+/* The states of the pages, and the sent ones. */
+enum { PXI_PAGES_ANSWER_MAX = PXI_QUESTION_PAGES + PXI_ANSWER_PAGES * PXI_PACKED_PAGE_MAX };
+
+/* A question with its pages follows it. */
+typedef struct pxi_scan_request {
+    uint8_t *answer; /* shared memory for the answer about pages; NULL = it follows the reply */
+} pxi_scan_request;
+
 typedef struct pxi_scan {
-    int socket; /* receives a question with its pages; sends a pxi_scan_reply, and the answer */
+    int socket; /* receives a pxi_scan_request; sends a pxi_scan_reply */
     pid_t parent;
     const pxi_snapshot_plan *plan;
     const pxi_withheld *withheld;

@@ -55,14 +55,16 @@ static size_t place_in (const pxi_held *held, uintptr_t value)
     return at;
 }
 
-void pxi_withhold_search (const pxi_withheld *withheld, const void *page, pxi_held *held)
+void pxi_withhold_search (const pxi_withheld *withheld, const void *bytes, size_t size,
+                          pxi_held *held)
 {
     const pxi_extent all = withheld->all_values;
-    const uintptr_t *words = page;
-    for (size_t at = 0; withheld->n && at < PXI_PAGE / sizeof *words; at++) {
-        for (size_t i = 0; words[at] - all.begin < all.end - all.begin && i < withheld->n; i++) {
+    for (size_t at = 0; withheld->n && at < size; at += sizeof (uintptr_t)) {
+        uintptr_t word;
+        memcpy (&word, (const char *)bytes + at, sizeof word);
+        for (size_t i = 0; word - all.begin < all.end - all.begin && i < withheld->n; i++) {
             const pxi_extent value = withheld->values[i];
-            if (words[at] >= value.begin && words[at] < value.end)
+            if (word >= value.begin && word < value.end)
                 held->values[place_in (held, value.begin)] = value.begin;
         }
     }

@@ -31,8 +31,9 @@ typedef struct pxi_held {
 void pxi_withhold_find (pxi_withheld *withheld);
 /* In the child: point their entries to the traps. False: out of memory. */
 bool pxi_withhold_redirect (pxi_withheld *withheld);
-/* Add the values to which a page points. */
-void pxi_withhold_search (const pxi_withheld *withheld, const void *page, pxi_held *held);
+/* Add the values to which some words point. */
+void pxi_withhold_search (const pxi_withheld *withheld, const void *bytes, size_t size,
+                          pxi_held *held);
 /* Erase all other values in the copy of the page at an address. */
 void pxi_withhold_erase (pxi_withheld *withheld, const pxi_held *held, uintptr_t page,
                          uint8_t *copy);

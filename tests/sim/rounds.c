@@ -27,7 +27,7 @@ enum { PASSES_MAX = 32, HELD_BYTES_MAX = 64 << 20 };
 #define CASES(X) \
     X (whole_round) X (rest) X (late_result) X (given_back) X (speculation) X (kept_tail) \
     X (run_again) X (false_end) X (dropped) X (conflict) X (busy) X (given_up) X (pause) \
-    X (wait) X (full) X (applied) X (written)
+    X (wait) X (full) X (applied) X (written) X (refused) X (yield)
 /* clang-format on */
 #define CASE_NUMBER(name) SAW_##name,
 #define CASE_NAME(name) #name,
@@ -41,6 +41,7 @@ typedef enum phase {
     ASKING,
     PERFORMING,
     WAITING,
+    YIELDING,
     ASLEEP,
     GONE
 } phase;
@@ -63,7 +64,8 @@ typedef struct record {
 } record;
 
 typedef struct rates {
-    uint32_t loss, freeze, duplicate, repeat, stop, exception, invalid, conflict, busy, stray;
+    uint32_t loss, freeze, duplicate, repeat, stop, exception, invalid, conflict, busy, stray,
+        yield;
 } rates;
 
 typedef struct world {
@@ -83,6 +85,7 @@ typedef struct world {
         bool was_left[UNITS_MAX];
         pxi_round_end end; /* that the events so far demand */
         uint64_t n_passed, held_bytes;
+        bool is_refused[PEERS_MAX + 1]; /* the core asks no more for this worker */
         bool is_healed, is_closed, is_settling;
     } round;
 } world;
@@ -170,7 +173,8 @@ static pxi_arbiter *enter (world *w)
     pxi_arbiter_observe (&w->round.arbiter,
                          (pxi_arbiter_facts){w->round.now_ns, w->round.loop.limit,
                                              w->round.now_ns * w->round.brief_factor,
-                                             n_in_items (w) + n_in_phase (w, STRAYING)});
+                                             n_in_items (w) + n_in_phase (w, STRAYING),
+                                             is_faulty (w, w->round.ppm.yield)});
     return &w->round.arbiter;
 }
 
@@ -204,7 +208,8 @@ static bool pick (world *w, uint64_t peer)
     size_t index, n_attempts = 0;
     for (size_t i = 0; i < w->round.chunks.n; i++)
         n_attempts += w->round.records[i].peer == peer && !w->round.records[i].is_frozen;
-    if (n_attempts >= w->round.peer_slots || !pxi_arbiter_n_offered (&w->round.arbiter))
+    if (n_attempts >= w->round.peer_slots || w->round.is_refused[peer] ||
+        !pxi_arbiter_n_offered (&w->round.arbiter))
         return false;
     if (pxi_arbiter_pick (enter (w), peer, &index)) {
         CHECK (index < w->round.chunks.n, "a worker gets a chunk of the round");
@@ -217,9 +222,13 @@ static bool pick (world *w, uint64_t peer)
         chunk->peer = peer;
         chunk->was_sent = true;
         chunk->is_frozen = is_faulty (w, w->round.ppm.freeze);
+    } else if (pxi_arbiter_n_offered (&w->round.arbiter)) {
+        n_seen[SAW_refused]++;
+        w->round.is_refused[peer] = true;
+        CHECK (w->round.setup.may_run_here,
+               "a worker is refused only if local threads can run the rest");
     } else {
         n_seen[SAW_kept_tail] += !has_ended_early (w);
-        CHECK (!pxi_arbiter_n_offered (&w->round.arbiter), "an offered chunk can be picked");
     }
     leave (w);
     return true;
@@ -253,8 +262,11 @@ static void arrive (world *w, size_t index)
     const uint64_t size_bytes = below (w, w->round.result_bytes_max);
     const bool is_first = !chunk->has_result && !chunk->has_started && !has_ended_early (w);
     end_attempt (chunk);
-    const bool counts =
-        pxi_arbiter_arrive (enter (w), index, ends_loop, size_bytes, below (w, 100 * PXI_MS));
+    pxi_chunk_result result = {size_bytes,
+                               .outcome = ends_loop ? PXI_CHUNK_ENDS_LOOP : PXI_CHUNK_DONE};
+    result.run_ns = below (w, 100 * PXI_MS);
+    result.wait_ns = below (w, 8) ? 0 : below (w, PXI_SECOND);
+    const bool counts = pxi_arbiter_arrive (enter (w), index, &result);
     CHECK (counts == is_first, "a result counts if it is the first to take its chunk");
     n_seen[SAW_late_result] += !counts;
     if (counts) {
@@ -476,6 +488,10 @@ static void ask (world *w, thread *self)
         CHECK (w->round.is_settling && w->round.setup.nests, "only a nest waits for other loops");
         n_seen[SAW_pause]++;
         w->round.now_ns += PXI_MS;
+    } else if (step.action == PXI_ARBITER_YIELD) {
+        CHECK (w->round.arbiter.facts.may_yield, "a thread yields only if it is asked to");
+        n_seen[SAW_yield]++;
+        self->phase = YIELDING;
     } else if (step.action == PXI_ARBITER_IDLE) {
         fall_asleep (w, self);
     } else {
@@ -495,6 +511,7 @@ static bool advance_thread (world *w, thread *self)
             throw_in (w, 0, w->round.setup.limit);
         /* fall through */
     case STRAYING:
+    case YIELDING:
         self->epoch = w->round.epoch;
         self->phase = ASKING;
         return true;
@@ -600,6 +617,7 @@ static void begin_round (world *w)
     ppm->conflict = draw_rate (w, 100000);
     ppm->busy = draw_rate (w, 1000000);
     ppm->stray = 2 * draw_rate (w, 400000);
+    ppm->yield = draw_rate (w, 900000);
     w->round.local_ppm = 1000000 >> below (w, 5);
     w->round.brief_factor = (uint32_t)below (w, 2) * THREADS_MAX;
     w->round.result_bytes_max = below (w, 4) ? 4096 : HELD_BYTES_MAX / 2;
@@ -664,7 +682,7 @@ static void play_round (world *w)
     check_rest (w);
     pxi_arbiter_fini (&w->round.arbiter);
     free (w->round.loop.work);
-    pxi_homes_learn (&w->homes);
+    pxi_homes_learn (&w->homes, 50.0 * PXI_MS);
 }
 
 int main (int argc, char **argv)
@@ -683,7 +701,7 @@ int main (int argc, char **argv)
         snprintf (replay, sizeof replay,
                   "not ok 1 - replay: rounds %" PRIu64 "..%" PRIu64 "\n1..1\n", seed, seed);
         pxi_prng_init (&w.prng, seed);
-        w.homes.n = 0;
+        w.homes = (pxi_homes){0};
         for (int i = 0; i < CALLS; i++)
             play_round (&w);
     }

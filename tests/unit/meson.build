@@ -110,7 +110,8 @@ units = {
   'agent-devices': {'sources': ['agent_devices.c'], 'needs': [agent_dep], 'define': {'TEST_DEVICE': px_device.full_path()},
     'depends': [px_device], 'env': {'XDG_CACHE_HOME': meson.current_build_dir()}, 'timeout': 300},
   'snapshot': {'sources': ['snapshot_homes.c', 'snapshot_loop.c', 'snapshot_item_stack.c', 'snapshot_payoff.c', 'snapshot_team.c',
-    is_variable('snapshot_module') ? ['snapshot_pages.c', 'snapshot_worker.c'] : []],
+    is_variable('snapshot_module') ? ['snapshot_pages.c', 'snapshot_spread.c', 'snapshot_worker.c',
+    'snapshot_yield.c'] : []],
     'needs': [api_dep, jansson_dep, m_dep]},
   'api': {'sources': ['test_api.c', 'api_steps.c'], 'needs': [api_dep, jansson_dep, m_dep], 'timeout': 60, 'env': stored},
 }

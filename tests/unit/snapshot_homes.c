@@ -19,13 +19,13 @@ static void run_call (pxi_homes *homes, const char *turns, char owners[CHUNKS])
     pxi_homes_divide (homes, CHUNKS, 0, true);
     for (size_t i = 0, index; i < CHUNKS; i++) {
         const char turn = turns[i % strlen (turns)];
-        cr_assert (pxi_homes_pick (homes, (uint64_t)(turn - '0'), is_waiting, &index) &&
+        cr_assert (pxi_homes_pick (homes, (uint64_t)(turn - '0'), is_waiting, true, &index) &&
                    is_waiting[index]);
         is_waiting[index] = false;
         owners[index] = turn;
-        pxi_homes_count (homes, (uint64_t)(turn - '0'));
+        pxi_homes_count (homes, (uint64_t)(turn - '0'), i);
     }
-    pxi_homes_learn (homes);
+    pxi_homes_learn (homes, 1);
 }
 
 Test (homes, a_host_gets_the_same_chunks_in_any_order_of_requests)
@@ -72,10 +72,11 @@ Test (homes, no_chunk_is_lost_if_hosts_change_and_give_chunks_back)
         memset (is_waiting, true, sizeof is_waiting);
         pxi_homes_update (&homes, 2, hosts + n % 2, n % 3);
         pxi_homes_divide (&homes, n, n % 4, n % 5 != 0);
-        while (pxi_homes_pick (&homes, (chance = pxi_mix64 (chance + 1)) % 5, is_waiting, &index)) {
+        while (pxi_homes_pick (&homes, (chance = pxi_mix64 (chance + 1)) % 5, is_waiting, false,
+                               &index)) {
             cr_assert (index < n && is_waiting[index]);
             is_waiting[index] = false;
-            pxi_homes_count (&homes, chance % 5);
+            pxi_homes_count (&homes, chance % 5, 1);
             n_done++;
             if (chance % 3 == 0 && !is_waiting[index = chance / 15 % n]) {
                 is_waiting[index] = true;
@@ -84,6 +85,44 @@ Test (homes, no_chunk_is_lost_if_hosts_change_and_give_chunks_back)
             }
         }
         cr_assert_eq (n_done, n);
-        pxi_homes_learn (&homes);
+        pxi_homes_learn (&homes, 1);
     }
+}
+
+/* Each slot runs a chunk in one step, from the host's `starts` on. Return how many chunks workers have run of other
+ * ranges. Each first one of these would have to wait for 30 steps. */
+static size_t run_timed_call (pxi_homes *homes, const uint64_t starts[4], uint64_t *n_steps)
+{
+    bool is_waiting[CHUNKS];
+    size_t n_done = 0, n_foreign = 0, index;
+    memset (is_waiting, true, sizeof is_waiting);
+    pxi_homes_update (homes, 1, hosts, 3);
+    pxi_homes_divide (homes, CHUNKS, 0, true);
+    for (*n_steps = 1; n_done < CHUNKS; ++*n_steps) {
+        for (const pxi_home *home = homes->all; home < homes->all + homes->n; home++) {
+            for (uint32_t i = 0; i<home->slots && * n_steps> starts[home->peer] &&
+                                 pxi_homes_pick (homes, home->peer, is_waiting, true, &index);
+                 i++) {
+                is_waiting[index] = false;
+                n_done++;
+                n_foreign += home->peer && (index < home[-1].end || index >= home->end);
+                pxi_homes_note_wait (homes, home->peer, index, 30);
+                pxi_homes_count (homes, home->peer, *n_steps);
+            }
+        }
+    }
+    pxi_homes_learn (homes, 1);
+    return n_foreign;
+}
+
+Test (homes, workers_keep_to_their_ranges_if_moving_is_slow_and_ranges_follow_the_times)
+{
+    const uint64_t starts[] = {12, 0, 0, 6};
+    pxi_homes homes = {0};
+    uint64_t n_first_steps, n_steps;
+    cr_assert_eq (run_timed_call (&homes, starts, &n_first_steps), 1, "until the cost is known");
+    for (int i = 0; i < 10; i++)
+        cr_assert_eq (run_timed_call (&homes, starts, &n_steps), 0);
+    cr_assert_gt (n_first_steps, 28);
+    cr_assert_leq (n_steps, 26, "23 would be perfect");
 }

@@ -61,19 +61,21 @@ static uint64_t count (const void *context, pxi_extent pages)
 }
 
 /* Read `n` pages that are `stride` apart, modulo the table. */
-static const reader *read_pages (size_t n, size_t stride, uint64_t flags)
+static const reader *read_among (uint32_t n_workers, size_t n, size_t stride, uint64_t flags)
 {
     static reader self;
     static pxi_ahead ahead;
     const pxi_region region = {TABLE, TABLE + (uint64_t)PAGES * PXI_PAGE, PROT_READ | flags};
     self = (reader){0};
     pxi_ahead_init (&ahead);
+    ahead.n_workers = n_workers;
+    ahead.is_fast = true;
     for (size_t i = 0, page = 1000; i < n; i++, page = (page + stride) % PAGES) {
         if (self.has[page])
             continue;
         self.n_misses++;
-        pxi_extent pages =
-            pxi_ahead_miss (&ahead, &(pxi_miss){TABLE + page * PXI_PAGE, &region, 0, count, &self});
+        pxi_extent pages = pxi_ahead_miss (
+            &ahead, &(pxi_miss){TABLE + page * PXI_PAGE, &region, .count = count, .copy = &self});
         do
             memset (self.has + (pages.begin - TABLE) / PXI_PAGE, true,
                     (pages.end - pages.begin) / PXI_PAGE);
@@ -83,6 +85,36 @@ static const reader *read_pages (size_t n, size_t stride, uint64_t flags)
     self.n_fetched = count (&self, (pxi_extent){region.begin, region.end}) / PXI_PAGE;
     pxi_ahead_fini (&ahead);
     return &self;
+}
+
+static const reader *read_pages (size_t n, size_t stride, uint64_t flags)
+{
+    return read_among (1, n, stride, flags);
+}
+
+Test (pages, many_hosts_guess_a_few_segments_that_they_can_relay)
+{
+    const size_t n_fetched = read_among (16, PAGES / 100, 40503, 0)->n_fetched;
+    cr_assert_gt (n_fetched, 15 * PXI_SEGMENT_PAGES);
+    cr_assert_leq (n_fetched, PAGES / 10, "%zu", n_fetched);
+    cr_assert_eq (read_among (16, 1000, 1, PXI_REGION_FILE)->n_fetched, 1000);
+}
+
+Test (pages, a_block_counts_as_used_for_two_calls_after_its_last_touch)
+{
+    const pxi_region region = {PXI_SEGMENT, 100 * (uint64_t)PXI_SEGMENT, 0};
+    pxi_loop_chunk chunk = {.snapshot = 1, .end = 1};
+    pxi_ahead ahead;
+    pxi_ahead_init (&ahead);
+    pxi_use *use =
+        pxi_footprint_add (pxi_ahead_footprint (&ahead, &chunk), &chunk, region.begin, &region);
+    pxi_use_touch (use, region.begin + 3 * (uint64_t)PXI_BLOCK);
+    for (chunk.snapshot = 2; chunk.snapshot <= 4; chunk.snapshot++) {
+        pxi_footprint_add (pxi_ahead_footprint (&ahead, &chunk), &chunk, region.begin, &region);
+        cr_assert (use->n_trusted[0] && !use->n_trusted[1]);
+        cr_assert_eq (use->n_trusted[3] != 0, chunk.snapshot < 4);
+    }
+    pxi_ahead_fini (&ahead);
 }
 
 Test (pages, few_scattered_pages_and_those_of_files_cost_only_themselves)

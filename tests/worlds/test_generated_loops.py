@@ -44,7 +44,7 @@ def compiled(build, tmp_path_factory):
 
 @pytest.fixture(scope='module')
 def cluster(build, tmp_path_factory):
-    with workers(build, tmp_path_factory.mktemp('workers'), [None, None]) as peers:
+    with workers(build, tmp_path_factory.mktemp('workers'), [None] * 4) as peers:  # enough to relay pages
         yield '--px-join', peers[0].address
 
 

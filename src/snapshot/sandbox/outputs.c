@@ -98,17 +98,27 @@ static bool has_changed (pxi_extent piece)
 
 /* ---- rows ------------------------------------------------------------------------------------- */
 
+/* A gap of one block is worth the head of another note. */
+enum { BLOCK = 32, BLOCKS = PXI_PAGE / BLOCK };
+
+static bool block_differs (const uint8_t *now, const uint8_t *before)
+{
+    uint64_t a[BLOCK / sizeof (uint64_t)], b[BLOCK / sizeof (uint64_t)];
+    memcpy (a, now, BLOCK);
+    memcpy (b, before, BLOCK);
+    return (a[0] ^ b[0]) | (a[1] ^ b[1]) | (a[2] ^ b[2]) | (a[3] ^ b[3]);
+}
+
 /* A page that has mostly changed is noted whole, so that the worker can cache it. */
 static void note_changed_blocks (pxi_extent piece)
 {
-    enum { BLOCK = 128, BLOCKS = PXI_PAGE / BLOCK };
     const bool is_page = piece.end - piece.begin == PXI_PAGE;
     const uint8_t *now = (const uint8_t *)piece.begin,
                   *before = is_page ? pxi_audit_before (piece.begin) : NULL;
     bool differs[BLOCKS + 1] = {false};
     size_t n = 0;
     for (size_t i = 0; is_page && i < BLOCKS; i++)
-        n += differs[i] = memcmp (now + i * BLOCK, before + i * BLOCK, BLOCK) != 0;
+        n += differs[i] = block_differs (now + i * BLOCK, before + i * BLOCK);
     if (!is_page || 2 * n > BLOCKS) {
         pxi_outputs_note_change (PXI_CHUNK_CHANGE, piece);
         return;

@@ -4,6 +4,7 @@
 #include "snapshot/worker/ahead.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/number.h"
 
@@ -16,6 +17,12 @@ enum {
     AREA = 32 * PXI_SEGMENT,
     SCATTERED_PART_MAX = 32, /* of an area, on a fast link, */
     SCATTERED_PART_MIN = 12, /* and on one where a round trip costs less than a page */
+    /* The submitter pays for the misses of all hosts, but for a relayed segment only once. So after a few scattered
+     * misses, each fetches its segment, up to a limit. */
+    RELAYED_MISSES = 4,
+    GUESSED_BYTES_MAX = 16 * PXI_SEGMENT,
+    GUESSED_PAGE_NS_MAX = 2000000, /* a slower link takes too long for a wrong guess */
+    LOST_PIECES_MAX = 2,
     TIMED_PAGES_MIN = 16,
     STREAM_BYTES = 8 * PXI_SEGMENT,
     CALLS_KEPT = 2, /* for a loop that alternates between two grids */
@@ -48,11 +55,18 @@ void pxi_ahead_measure (pxi_ahead *ahead, size_t n_pages, uint64_t took_ns, bool
         return;
     const uint64_t page_ns = (took_ns - (is_first ? ahead->trip_ns : 0)) / n_pages + 1;
     ahead->page_ns = ahead->page_ns ? (7 * ahead->page_ns + page_ns) / 8 + 1 : page_ns;
+    ahead->is_fast |= page_ns < GUESSED_PAGE_NS_MAX;
+}
+
+bool pxi_ahead_relays (const pxi_ahead *ahead)
+{
+    return ahead->n_workers >= PXI_CROWD_MIN && ahead->n_lost_pieces < LOST_PIECES_MAX;
 }
 
 size_t pxi_ahead_pages_in (const pxi_ahead *ahead, uint64_t duration_ns, size_t n_max)
 {
-    return pxi_min (pxi_max (ahead->page_ns ? duration_ns / ahead->page_ns : 0, TIMED_PAGES_MIN),
+    const size_t n = ahead->page_ns ? duration_ns / ahead->page_ns : 0;
+    return pxi_min (pxi_max (n, pxi_ahead_relays (ahead) ? PXI_SEGMENT_PAGES : TIMED_PAGES_MIN),
                     n_max);
 }
 
@@ -78,7 +92,8 @@ static pxi_extent around (const pxi_miss *miss, uint64_t radius)
     return within (miss->region, pxi_above (miss->page, radius), miss->page + PXI_PAGE + radius);
 }
 
-static void note_scattered (pxi_ahead *ahead, const pxi_miss *miss, uint64_t size)
+/* Return whether to fetch the whole segment at once. */
+static bool note_scattered (pxi_ahead *ahead, const pxi_miss *miss, uint64_t size)
 {
     const pxi_extent area = block_of (miss, AREA);
     uint64_t bytes = 0;
@@ -88,18 +103,36 @@ static void note_scattered (pxi_ahead *ahead, const pxi_miss *miss, uint64_t siz
     pxi_map_put (&ahead->n_scattered, area.begin, is_enough ? 0 : bytes + size);
     if (is_enough)
         pxi_ahead_wish (ahead, area);
+    const bool guesses = pxi_ahead_relays (ahead) && ahead->is_fast &&
+                         bytes >= RELAYED_MISSES * size && ahead->guessed_bytes < GUESSED_BYTES_MAX;
+    ahead->guessed_bytes += guesses ? PXI_SEGMENT : 0;
+    return guesses;
 }
 
+/* If a range of a warm loop moves a little, the pages beside it are no long run yet. */
+static uint64_t window_max (const pxi_ahead *ahead, const pxi_miss *miss)
+{
+    return pxi_ahead_relays (ahead) && miss->is_warm
+               ? pxi_min (pxi_max (miss->n_earlier * SMALL_WINDOW, 2 * SMALL_WINDOW), WINDOW_MAX)
+               : WINDOW_MAX;
+}
+
+/* Hosts that relay pages choose equal windows, so that one can follow another (spread.h). Pages that change between
+ * calls are not worth a large guess. */
 pxi_extent pxi_ahead_miss (pxi_ahead *ahead, const pxi_miss *miss)
 {
     if (miss->region->flags & PXI_REGION_FILE)
         return block_of (miss, PXI_PAGE);
-    uint64_t size = is_small (miss->region) ? SMALL_WINDOW : PXI_PAGE;
-    while (size < PXI_SEGMENT && 2 * size * NS_PER_BYTE <= ahead->trip_ns)
+    uint64_t size = is_small (miss->region) || miss->has_changed ? SMALL_WINDOW : PXI_PAGE;
+    while (!pxi_ahead_relays (ahead) && size < PXI_SEGMENT &&
+           2 * size * NS_PER_BYTE <= ahead->trip_ns)
         size *= 2;
-    if (!is_small (miss->region) && !miss->count (miss->copy, around (miss, size)))
-        note_scattered (ahead, miss, pxi_min (size, SMALL_WINDOW));
-    while (size < WINDOW_MAX && miss->count (miss->copy, around (miss, 4 * size)) >= 3 * size)
+    if (!is_small (miss->region) && !miss->has_changed &&
+        !miss->count (miss->copy, around (miss, size)) &&
+        note_scattered (ahead, miss, pxi_min (size, SMALL_WINDOW)))
+        return block_of (miss, PXI_SEGMENT);
+    while (size < window_max (ahead, miss) &&
+           miss->count (miss->copy, around (miss, 4 * size)) >= 3 * size)
         size *= 2;
     const pxi_extent window = block_of (miss, size);
     if (size >= PXI_SEGMENT)
@@ -138,6 +171,8 @@ static void begin_call (pxi_footprint *footprint, uint64_t snapshot)
     pxi_use **at = &footprint->uses;
     for (pxi_use *use; (use = *at);) {
         if (use->call + CALLS_KEPT >= footprint->n_calls) {
+            for (size_t i = 0; i < PXI_SEGMENT_BLOCKS; i++)
+                use->n_trusted[i] -= use->n_trusted[i] > 0;
             at = &use->next;
             continue;
         }
@@ -147,11 +182,17 @@ static void begin_call (pxi_footprint *footprint, uint64_t snapshot)
     }
 }
 
-pxi_footprint *pxi_ahead_footprint (pxi_ahead *ahead, const pxi_loop_chunk *chunk)
+pxi_footprint *pxi_ahead_find_footprint (const pxi_ahead *ahead, uint64_t site)
 {
     pxi_footprint *found = ahead->footprints;
-    while (found && found->site != chunk->site)
+    while (found && found->site != site)
         found = found->next;
+    return found;
+}
+
+pxi_footprint *pxi_ahead_footprint (pxi_ahead *ahead, const pxi_loop_chunk *chunk)
+{
+    pxi_footprint *found = pxi_ahead_find_footprint (ahead, chunk->site);
     if (!found && (found = malloc (sizeof *found))) {
         *found = (pxi_footprint){.next = ahead->footprints, .site = chunk->site};
         pxi_map_init (&found->by_address, ENTRIES_MAX, 1);
@@ -162,23 +203,32 @@ pxi_footprint *pxi_ahead_footprint (pxi_ahead *ahead, const pxi_loop_chunk *chun
     return found;
 }
 
-void pxi_footprint_add (pxi_footprint *footprint, const pxi_loop_chunk *chunk, uint64_t address,
-                        const pxi_region *region)
+void pxi_use_touch (pxi_use *use, uint64_t address)
+{
+    use->n_trusted[address % PXI_SEGMENT / PXI_BLOCK] = CALLS_KEPT + 1;
+}
+
+/* All blocks of a new segment count in this call, since other loops may have found them useful. */
+pxi_use *pxi_footprint_add (pxi_footprint *footprint, const pxi_loop_chunk *chunk, uint64_t address,
+                            const pxi_region *region)
 {
     pxi_use *use = pxi_map_pointer (&footprint->by_address, PXI_SEGMENT_OF (address));
     if (!use) {
         if (!(use = malloc (sizeof *use)) ||
             !pxi_map_put_pointer (&footprint->by_address, PXI_SEGMENT_OF (address), use)) {
             free (use);
-            return;
+            return NULL;
         }
         *use = (pxi_use){.next = footprint->uses, .address = PXI_SEGMENT_OF (address)};
+        memset (use->n_trusted, 1, sizeof use->n_trusted);
         footprint->uses = use;
     }
     const bool is_first = use->call != footprint->n_calls;
     use->begin = is_small (region) ? 0 : pxi_min (chunk->begin, is_first ? UINT64_MAX : use->begin);
     use->end = is_small (region) ? UINT64_MAX : pxi_max (chunk->end, is_first ? 0 : use->end);
     use->call = use->fetched_call = footprint->n_calls;
+    pxi_use_touch (use, address);
+    return use;
 }
 
 pxi_fetch_time pxi_footprint_take (const pxi_footprint *footprint, pxi_use *use,

@@ -35,8 +35,14 @@ void pxi_page_cache_clear (pxi_page_cache *cache);
 pxi_cached *pxi_page_cache_segment_at (pxi_page_cache *cache, uint64_t address);
 /* Return the layer with this version of a page, or PXI_LAYER_NONE. */
 unsigned pxi_page_cache_find (const pxi_cached *segment, pxi_page_sum page);
-/* The same, but first copy it to its neighbour's layer if that is lower and free. Alternating layers would need a
- * mapping for each page. */
+/* Return whether the cache has some version of a page, even one that is known to be outdated. */
+static inline bool pxi_page_cache_has_any (const pxi_cached *segment, uint64_t address)
+{
+    return segment->n_layers && segment->layers->sums[PXI_PAGE_INDEX (address)];
+}
+
+/* Work as pxi_page_cache_find (), but first copy the page to its neighbour's layer if that is lower and free.
+ * Alternating layers would need a mapping for each page. */
 unsigned pxi_page_cache_find_beside (pxi_page_cache *cache, pxi_cached *segment, pxi_page_sum page,
                                      unsigned neighbour);
 /* Add a version of a page, in place of one that is not pinned, and return its layer. `bytes` NULL = zeros.

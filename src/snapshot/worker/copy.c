@@ -43,6 +43,12 @@ const pxi_region *pxi_copy_region (const pxi_copy *copy, uint64_t address)
     return region && (region->flags & PROT_READ) ? region : NULL;
 }
 
+pxi_libraries *pxi_copy_libraries (const pxi_visit *visit)
+{
+    pxi_libraries *known = &visit->worker->libraries;
+    return known->signature == visit->copy->base->layout->signature ? known : NULL;
+}
+
 pxi_copy_segment *pxi_copy_segment_at (pxi_worker *worker, pxi_copy *copy, uint64_t address)
 {
     pxi_copy_segment *segment = pxi_map_pointer (&copy->by_address, PXI_SEGMENT_OF (address));
@@ -89,6 +95,8 @@ static void end (pxi_worker *worker, pxi_copy *copy)
     if (copy->is_ended)
         return;
     copy->is_ended = true;
+    for (const pxi_sandbox *sandbox = copy->idle; sandbox; sandbox = sandbox->next)
+        pxi_touched_read (worker, sandbox);
     pxi_sandboxes_kill (worker, &copy->idle);
     for (pxi_copy_segment *segment; (segment = copy->segments); free (segment)) {
         copy->segments = segment->next;
@@ -129,6 +137,7 @@ void pxi_copies_clear (pxi_worker *worker)
     sweep (worker);
     sweep (worker);
     pxi_page_cache_clear (&worker->cache);
+    pxi_libraries_clear (&worker->libraries);
     worker->ahead.n_wishes = worker->checked_bytes = worker->spare_until_bytes = 0;
 }
 
@@ -156,11 +165,15 @@ static px_err fetch_layout (pxi_visit *visit)
     pxi_copy *copy = visit->copy;
     const void *answer;
     size_t size;
+    const uint64_t began_ns = pxi_worker_clock_ns ();
     px_err err = pxi_fetch_ask (visit, PXI_ASK_LAYOUT, &answer, &size);
     if (err != PX_OK)
         return err;
     const pxi_layout *layout = answer;
-    if (size < sizeof *layout || (size - sizeof *layout) / sizeof (pxi_region) != layout->n_regions)
+    const pxi_region *regions = (const pxi_region *)(layout + 1);
+    if (size < sizeof *layout || layout->n_regions > size ||
+        size != sizeof *layout + layout->n_regions * sizeof *regions +
+                    layout->n_libraries * sizeof (pxi_library))
         return px_task_fail (visit->task, PXI_SNAPSHOT_GONE);
     if ((err = pxi_host_check (visit->task, layout)) != PX_OK)
         return err;
@@ -168,12 +181,16 @@ static px_err fetch_layout (pxi_visit *visit)
         return px_task_cannot (visit->task, "out of memory");
     memcpy (copy->layout, layout, size);
     copy->clock_offset_ns = (int64_t)(layout->clock_ns - pxi_worker_clock_ns ());
+    copy->trip_ns = pxi_worker_clock_ns () - began_ns;
+    visit->worker->ahead.n_workers = layout->n_workers;
+    if (layout->signature != visit->worker->libraries.signature)
+        pxi_libraries_set (&visit->worker->libraries, layout->signature,
+                           (const pxi_library *)(regions + layout->n_regions), layout->n_libraries);
     for (pxi_copy *other = visit->worker->copies; other; other = other->next) {
         if (other->snapshot < copy->snapshot && !is_live (layout, other->snapshot))
             end (visit->worker, other);
     }
-    pxi_page_cache_trim (&visit->worker->cache, (const pxi_region *)(layout + 1),
-                         layout->n_regions);
+    pxi_page_cache_trim (&visit->worker->cache, regions, layout->n_regions);
     return PX_OK;
 }
 

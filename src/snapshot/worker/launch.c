@@ -239,6 +239,7 @@ pxi_sandbox *pxi_sandbox_launch (const pxi_visit *visit)
         return NULL;
     }
     sandbox->socket = ends[0];
+    sandbox->site = visit->chunk->site;
     return sandbox;
 }
 

@@ -14,7 +14,7 @@
 
 #include "snapshot/notes.h"
 #include "snapshot/worker/ahead.h"
-#include "snapshot/worker/cache.h"
+#include "snapshot/worker/system.h"
 
 /* The shared object also loads on hosts of earlier releases, to say that they are too old. */
 #if defined(PXI_LOOP_OBJECT)
@@ -32,6 +32,7 @@ typedef struct pxi_sandbox {
     struct pxi_reaper *reaper; /* NULL on a worker */
     pid_t pid;                 /* of the reaper, if there is one */
     int socket;
+    uint64_t site;           /* of its loop */
     uint64_t id, n_branches; /* the id is that of its first inner snapshot; 0 = it has had none */
 } pxi_sandbox;
 
@@ -62,6 +63,7 @@ typedef struct pxi_copy {
     pxi_delta delta;    /* the innermost one; all 0 in a base */
     pxi_layout *layout; /* of a base; NULL = it has not arrived */
     int64_t clock_offset_ns;
+    uint64_t trip_ns; /* of the question for the layout */
     /* size of the cache plus the free memory, at the first check of a base; 0 = none */
     uint64_t limit_bytes;
     pxi_map by_address;
@@ -77,6 +79,7 @@ typedef struct pxi_copy {
 typedef struct pxi_worker {
     pthread_mutex_t lock; /* of all fields, and of all copies */
     pxi_page_cache cache;
+    pxi_libraries libraries;
     pxi_ahead ahead;
     pxi_copy *copies;
     pxi_sandbox *killed; /* that have not been reaped */
@@ -102,10 +105,13 @@ typedef struct pxi_visit {
     size_t deltas_size;
     pxi_copy *copy;
     pxi_sandbox *sandbox;
+    uint64_t wait_ns; /* in which its sandbox has waited for pages */
+    uint64_t n_misses;
     uint64_t missed_bytes; /* that faults have fetched */
     /* recent time in which it has waited for pages, less that in which it has run */
     uint64_t lag_ns;
     bool is_stalled;
+    bool looks_ahead;  /* to the footprints of the neighbouring chunks */
     bool has_deferred; /* pages that its items have used before are still to be compared */
 } pxi_visit;
 
@@ -126,6 +132,8 @@ px_err pxi_copy_check (const pxi_visit *visit);
 void pxi_copies_clear (pxi_worker *worker);
 /* Return the readable region of the submitter that contains an address; NULL = none does. */
 const pxi_region *pxi_copy_region (const pxi_copy *copy, uint64_t address);
+/* Return the system libraries of a visit's snapshot; NULL = those of another snapshot have replaced them. */
+pxi_libraries *pxi_copy_libraries (const pxi_visit *visit);
 /* Return the segment that contains an address, which is added if it is new. NULL = out of memory. */
 pxi_copy_segment *pxi_copy_segment_at (pxi_worker *worker, pxi_copy *copy, uint64_t address);
 /* Write the layers of that segment as a sandbox sees them, after pxi_deltas_fetch (). */
@@ -146,7 +154,8 @@ typedef struct pxi_claims {
 typedef enum pxi_claim_choice {
     PXI_CLAIM_CACHED = 1,
     PXI_CLAIM_NEW = 2,
-    PXI_CLAIM_ALL = 3
+    PXI_CLAIM_ALL = 3,
+    PXI_CLAIM_UNCHANGED = 5, /* cached ones, which are discarded if they have changed */
 } pxi_claim_choice;
 
 /* Claim pages that the base copy is missing. Only PXI_CLAIM_ALL claims new pages of mapped files. False: out of
@@ -179,6 +188,10 @@ void pxi_supply_keep (pxi_visit *visit, const pxi_chunk_result *result);
 px_err pxi_supply_pages (pxi_visit *visit, pxi_extent pages, uint16_t layers[PXI_SEGMENT_PAGES]);
 /* Read ahead until the sandbox's socket is readable. */
 px_err pxi_supply_await (pxi_visit *visit);
+
+/* ---- touched.c: with the lock ---- */
+/* Note in its loop's footprint what a sandbox has touched, before it is killed. */
+void pxi_touched_read (pxi_worker *worker, const pxi_sandbox *sandbox);
 
 /* ---- talk.c: without the lock; PX_ELOST means that the sandbox has died ---- */
 px_err pxi_sandbox_send (const pxi_visit *visit, const void *bytes, size_t size);

@@ -85,16 +85,36 @@ static const pxi_copy_segment *fetch_deltas (pxi_visit *visit, uint64_t address,
 
 /* ---- the beginning of a chunk ----------------------------------------------------------------- */
 
+/* Claim the cached pages of a segment. Those that items have not touched lately are not worth a transfer. */
+static void claim_cached (pxi_visit *visit, pxi_claims *claims, const pxi_use *use)
+{
+    for (size_t i = 0; i < PXI_SEGMENT_BLOCKS; i++) {
+        const uint64_t block = use->address + i * PXI_BLOCK;
+        pxi_fetch_claim (visit, claims, (pxi_extent){block, block + PXI_BLOCK},
+                         use->n_trusted[i] ? PXI_CLAIM_CACHED : PXI_CLAIM_UNCHANGED);
+    }
+}
+
+static void load_library (pxi_visit *visit, uint64_t page, pxi_extent around)
+{
+    pxi_libraries_load (pxi_copy_libraries (visit), visit->task, &visit->worker->cache, page,
+                        around);
+}
+
 /* Claim the cached pages that the chunk's items have used before. */
 static void claim_footprint (pxi_visit *visit, pxi_claims *claims, bool may_defer)
 {
     const pxi_footprint *footprint = pxi_ahead_footprint (&visit->worker->ahead, visit->chunk);
+    pxi_loop_chunk near = *visit->chunk;
+    const uint64_t margin = visit->looks_ahead ? near.end - near.begin : 0;
+    near.begin = pxi_above (near.begin, margin);
+    near.end += margin;
     visit->has_deferred = false;
     for (pxi_use *use = footprint ? footprint->uses : NULL; use; use = use->next) {
-        const pxi_fetch_time time = pxi_footprint_take (footprint, use, visit->chunk, may_defer);
+        const pxi_fetch_time time = pxi_footprint_take (footprint, use, &near, may_defer);
         visit->has_deferred |= time == PXI_FETCH_LATER;
         if (time == PXI_FETCH_NOW)
-            pxi_fetch_claim (visit, claims, segment_around (use->address), PXI_CLAIM_CACHED);
+            claim_cached (visit, claims, use);
     }
 }
 
@@ -105,13 +125,32 @@ static px_err fetch_deferred (pxi_visit *visit)
     return pxi_fetch_claimed (visit, &claims, true);
 }
 
+/* Every sandbox uses the C library and its like. Comparing them at once saves a round trip for each segment. */
+static px_err compare_runtime (pxi_visit *visit)
+{
+    pxi_claims claims = {0};
+    for (pxi_extent pages; pxi_libraries_next_runtime (pxi_copy_libraries (visit), &pages);) {
+        load_library (visit, pages.begin, pages);
+        pxi_fetch_claim (visit, &claims, pages, PXI_CLAIM_UNCHANGED);
+    }
+    return pxi_fetch_claimed (visit, &claims, true);
+}
+
 static px_err begin (pxi_visit *visit)
 {
     const pxi_extent *base = visit->copy->base->layout->base;
     pxi_claims claims = {0};
-    px_err err = PX_OK;
-    for (size_t i = 0; i < PXI_BASE_EXTENTS; i++)
+    const bool is_cold =
+        !visit->worker->cache.size_bytes && pxi_ahead_relays (&visit->worker->ahead);
+    px_err err = is_cold ? pxi_fetch_set_stalled (visit, true) : PX_OK;
+    if (err != PX_OK || (err = compare_runtime (visit)) != PX_OK)
+        return err;
+    for (size_t i = 0; i < PXI_BASE_EXTENTS && !visit->copy->idle; i++) {
+        load_library (visit, base[i].begin, base[i]);
         pxi_fetch_claim (visit, &claims, base[i], PXI_CLAIM_ALL);
+    }
+    /* A busy submitter answers late, so a running sandbox also gets the pages of its next chunk meanwhile. */
+    visit->looks_ahead = visit->copy->idle && pxi_ahead_relays (&visit->worker->ahead);
     claim_footprint (visit, &claims, true);
     for (size_t i = 0; i < PXI_BASE_EXTENTS && err == PX_OK; i++)
         err = complete (visit, &claims, base[i]);
@@ -131,20 +170,31 @@ px_err pxi_supply_begin (pxi_visit *visit)
 /* ---- faults ----------------------------------------------------------------------------------- */
 
 /* The other cached pages of the segment are compared too, since they were useful before. */
-static px_err fetch_missed (pxi_visit *visit, pxi_extent pages, const pxi_region *region)
+static px_err fetch_missed (pxi_visit *visit, pxi_extent pages, const pxi_region *region,
+                            const pxi_use *use)
 {
     pxi_worker *worker = visit->worker;
     const pxi_cached *cached = pxi_page_cache_segment_at (&worker->cache, pages.begin);
     const pxi_extent first = {pages.begin, pages.begin + PXI_PAGE};
+    const size_t index = PXI_PAGE_INDEX (pages.begin);
     pxi_claims claims = {0};
-    if (cached && !cached->latest[PXI_PAGE_INDEX (pages.begin)] &&
-        !count_wanted (visit->copy->base, first)) {
-        const pxi_miss miss = {pages.begin, region, visit->missed_bytes, count_wanted,
-                               visit->copy->base};
+    load_library (visit, pages.begin, segment_around (pages.begin));
+    if (cached && !cached->latest[index] && !count_wanted (visit->copy->base, first)) {
+        const pxi_footprint *footprint = pxi_ahead_footprint (&worker->ahead, visit->chunk);
+        const pxi_miss miss = {.page = pages.begin,
+                               .region = region,
+                               .earlier_bytes = visit->missed_bytes,
+                               .n_earlier = visit->n_misses++,
+                               .is_warm = footprint && footprint->n_calls > 1,
+                               .has_changed = pxi_page_cache_has_any (cached, pages.begin),
+                               .count = count_wanted,
+                               .copy = visit->copy->base};
         pxi_fetch_claim (visit, &claims, pxi_ahead_miss (&worker->ahead, &miss), PXI_CLAIM_NEW);
-        visit->missed_bytes += claims.n * PXI_PAGE;
+        visit->missed_bytes += miss.has_changed ? 0 : claims.n * PXI_PAGE;
     }
-    pxi_fetch_claim (visit, &claims, segment_around (pages.begin), PXI_CLAIM_CACHED);
+    pxi_fetch_claim (visit, &claims, pages, PXI_CLAIM_ALL);
+    if (use)
+        claim_cached (visit, &claims, use);
     return complete (visit, &claims, pages);
 }
 
@@ -159,23 +209,26 @@ static px_err supply (pxi_visit *visit, pxi_extent pages)
     if (visit->has_deferred && !has_arrived (visit->copy->base, pages) &&
         (err = fetch_deferred (visit)) != PX_OK)
         return err;
-    if (footprint)
-        pxi_footprint_add (footprint, visit->chunk, pages.begin, region);
+    const pxi_use *found =
+        footprint ? pxi_footprint_add (footprint, visit->chunk, pages.begin, region) : NULL;
     if (has_arrived (visit->copy->base, pages))
         return PX_OK;
+    const pxi_use use = found ? *found : (pxi_use){0}; /* another task may free it meanwhile */
     const uint64_t began_ns = pxi_worker_clock_ns ();
     if (visit->lag_ns >= STALLED_NS)
         err = pxi_fetch_set_stalled (visit, true);
     if (err == PX_OK)
-        err = fetch_missed (visit, pages, region);
+        err = fetch_missed (visit, pages, region, found ? &use : NULL);
     visit->lag_ns = pxi_min (visit->lag_ns + pxi_worker_clock_ns () - began_ns, 2 * STALLED_NS);
     return err;
 }
 
 px_err pxi_supply_pages (pxi_visit *visit, pxi_extent pages, uint16_t layers[PXI_SEGMENT_PAGES])
 {
+    const uint64_t began_ns = pxi_worker_clock_ns ();
     pthread_mutex_lock (&visit->worker->lock);
     const px_err err = supply (visit, pages);
+    visit->wait_ns += pxi_worker_clock_ns () - began_ns;
     if (err == PX_OK)
         pxi_copy_layers (visit->copy, pages.begin, layers);
     pthread_mutex_unlock (&visit->worker->lock);
@@ -186,7 +239,9 @@ px_err pxi_supply_pages (pxi_visit *visit, pxi_extent pages, uint16_t layers[PXI
 
 static size_t n_ahead (const pxi_ahead *ahead)
 {
-    return pxi_ahead_pages_in (ahead, AHEAD_NS + ahead->trip_ns, AHEAD_PAGES_MAX);
+    return pxi_ahead_relays (ahead) && ahead->is_fast
+               ? AHEAD_PAGES_MAX /* a relayed piece passes several hosts */
+               : pxi_ahead_pages_in (ahead, AHEAD_NS + ahead->trip_ns, AHEAD_PAGES_MAX);
 }
 
 /* Other hosts can pass on only whole segments, so these may take longer. */
@@ -268,10 +323,28 @@ px_err pxi_supply_rest (pxi_visit *visit)
     return err;
 }
 
+/* A sandbox unmaps its outputs after each chunk, so only the result shows that it has touched them. */
+static void touch_outputs (pxi_visit *visit, const pxi_chunk_result *result)
+{
+    const pxi_footprint *footprint = pxi_ahead_footprint (&visit->worker->ahead, visit->chunk);
+    uint64_t last = 0;
+    for (const pxi_chunk_note *note = NULL; footprint && (note = pxi_result_next (result, note));) {
+        const bool is_output = note->kind == PXI_CHUNK_CHANGE || note->kind == PXI_CHUNK_STORAGE ||
+                               note->kind == PXI_CHUNK_ELEMENTS;
+        if (!is_output || note->where / PXI_BLOCK == last)
+            continue;
+        pxi_use *use = pxi_map_pointer (&footprint->by_address, PXI_SEGMENT_OF (note->where));
+        last = note->where / PXI_BLOCK;
+        if (use)
+            pxi_use_touch (use, note->where);
+    }
+}
+
 /* If another item changes the page too, or the result is not used, the checksums will differ. */
 void pxi_supply_keep (pxi_visit *visit, const pxi_chunk_result *result)
 {
     pxi_worker *worker = visit->worker;
+    touch_outputs (visit, result);
     if (result->size < PXI_PAGE || (visit->chunk->snapshot == 1 && !visit->deltas_size) ||
         !has_spare_memory (worker, result->size))
         return;

@@ -88,6 +88,7 @@ static px_err exchange (pxi_visit *visit, void **result)
     if (err != PX_OK)
         return err;
     head.index = visit->chunk->index;
+    head.wait_ns = visit->wait_ns;
     head.new_bytes = visit->missed_bytes;
     memset (head.peer, 0, sizeof head.peer);
     snprintf (head.peer, PX_NAME_SIZE_MAX + 1, "%s", px_task_peer_name (visit->task));
@@ -137,6 +138,7 @@ static px_err run_in_sandbox (pxi_visit *visit, bool is_last)
         visit->copy->idle = visit->sandbox;
         pxi_supply_keep (visit, result);
     } else {
+        pxi_touched_read (self, visit->sandbox);
         pthread_mutex_unlock (&self->lock);
         pxi_sandbox_end (visit->sandbox);
         pthread_mutex_lock (&self->lock);

@@ -1,0 +1,32 @@
+/* Decides when a local thread pauses between two chunks, so that its CPU serves the workers that wait for pages. A
+ * moment of serving that lets several hosts start gains more than the same moment in an item. No I/O. */
+#ifndef PXI_SNAPSHOT_YIELD_H
+#define PXI_SNAPSHOT_YIELD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The state of one round. */
+typedef struct pxi_yield_facts {
+    uint64_t now_ns;
+    uint64_t cpu_ns;    /* of the process and its snapshots so far */
+    uint64_t n_turns;   /* questions for pages so far, from another worker than the previous one */
+    uint32_t n_stalled; /* workers */
+    uint32_t slots;     /* local ones */
+    double work_ns;     /* that these would need alone */
+    double remote_ns;   /* that workers have done in this round and the previous one */
+} pxi_yield_facts;
+
+/* All 0 at the start of a round. */
+typedef struct pxi_yield {
+    pxi_yield_facts last;        /* at the last decision */
+    uint64_t until_ns;           /* of the pause that it has begun; 0 = none */
+    uint64_t n_runs;             /* other decisions, */
+    uint64_t run_ns, run_cpu_ns; /* and the time and the CPU time that have followed them */
+    double lost_ns;              /* of the pauses, in which nothing has used the CPU */
+} pxi_yield;
+
+/* Return until when the thread pauses; 0 = it runs its next chunk. */
+uint64_t pxi_yield_until_ns (pxi_yield *yield, const pxi_yield_facts *facts);
+
+#endif

@@ -1,0 +1,42 @@
+/* snapshot/yield: a local thread pauses for workers only while that is of use. */
+#include <criterion/criterion.h>
+
+#include "core/limits.h"
+#include "snapshot/yield.h"
+
+#define CHUNK_NS (10 * PXI_MS)
+#define LOOP_NS (10 * PXI_SECOND)
+
+/* Return the part of a loop in which its one thread pauses. The arguments are parts of a CPU. */
+static double paused_part (uint32_t n_stalled, double in_chunks, double in_pauses)
+{
+    pxi_yield yield = {0};
+    pxi_yield_facts facts = {1, .n_stalled = n_stalled, .slots = 1, .work_ns = LOOP_NS};
+    uint64_t paused_ns = 0;
+    while (facts.now_ns < LOOP_NS) {
+        const uint64_t until_ns = pxi_yield_until_ns (&yield, &facts);
+        const uint64_t passed_ns = until_ns ? until_ns - facts.now_ns : CHUNK_NS;
+        paused_ns += until_ns ? passed_ns : 0;
+        facts.now_ns += passed_ns;
+        facts.cpu_ns += (uint64_t)((double)passed_ns * (until_ns ? in_pauses : in_chunks));
+    }
+    return (double)paused_ns / LOOP_NS;
+}
+
+Test (yield, serving_goes_first_while_it_uses_the_cpu)
+{
+    cr_assert_gt (paused_part (8, 1, 1), 0.99);
+    cr_assert_gt (paused_part (8, 0.1, 0.1), 0.99, "also under a CPU quota");
+}
+
+Test (yield, workers_that_wait_for_something_else_cost_little)
+{
+    cr_assert_lt (paused_part (8, 1, 0), 0.04);
+    cr_assert_lt (paused_part (8, 0.1, 0.01), 0.04);
+}
+
+Test (yield, one_worker_and_sleeping_items_cause_no_pause)
+{
+    cr_assert_eq (paused_part (1, 1, 1), 0);
+    cr_assert_eq (paused_part (8, 0.001, 1), 0);
+}
