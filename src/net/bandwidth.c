@@ -169,22 +169,21 @@ static void back_off (pxi_bandwidth *link, uint64_t size_bytes)
         link->skipped_bytes = size_bytes << (link->n_incompressible - INCOMPRESSIBLE_FREE - 1);
 }
 
+/* A stronger level counts as the time that the fastest one would have taken. */
 static void add_effort (pxi_effort *effort, const pxi_queued *queued)
 {
-    effort->all_bytes += queued->plain_bytes;
-    effort->all_ns += queued->took_ns;
-    if (effort->all_bytes > EFFORT_BYTES) {
-        effort->all_bytes /= 2;
-        effort->all_ns /= 2;
-    }
-    if (queued->level != LEVEL_FAST)
-        return;
+    const uint64_t percent = queued->level == LEVEL_STRONG    ? 20
+                             : queued->level == LEVEL_DEFAULT ? 70
+                                                              : 100;
     effort->bytes += queued->plain_bytes;
-    effort->cpu_ns += queued->cpu_ns;
-    if (effort->bytes > EFFORT_BYTES) {
-        effort->bytes /= 2;
-        effort->cpu_ns /= 2;
-    }
+    effort->took_ns += queued->took_ns * percent / 100;
+    if (effort->bytes > EFFORT_BYTES)
+        *effort = (pxi_effort){.bytes = effort->bytes / 2, .took_ns = effort->took_ns / 2};
+}
+
+static uint64_t speed_of (const pxi_effort *effort)
+{
+    return rate_of (effort->bytes + ASSUMED_BYTES, effort->took_ns + ASSUMED_NS);
 }
 
 /* Return whether the link would have needed longer for the saved bytes than the compressor usually needs for a part.
@@ -192,8 +191,7 @@ static void add_effort (pxi_effort *effort, const pxi_queued *queued)
 static bool saves_time (const pxi_bandwidth *link, const pxi_effort *effort,
                         const pxi_queued *queued)
 {
-    const double speed =
-        (double)rate_of (effort->all_bytes + ASSUMED_BYTES, effort->all_ns + ASSUMED_NS);
+    const double speed = (double)speed_of (effort);
     return 2 * queued->wire_bytes < queued->plain_bytes ||
            (double)(queued->plain_bytes - queued->wire_bytes) * speed >
                (double)queued->plain_bytes * (double)estimate (link);
@@ -226,7 +224,7 @@ static int level_of (const pxi_bandwidth *link, const pxi_effort *effort, uint64
     uint64_t rate = estimate (link);
     if (rate == RATE_MAX || link->pause_windows || link->skipped_bytes)
         return 0;
-    uint64_t speed = rate_of (effort->bytes + ASSUMED_BYTES, effort->cpu_ns + ASSUMED_NS);
+    uint64_t speed = speed_of (effort);
     if (speed * 100 < rate * margin_percent)
         return 0;
     return speed > 64 * rate ? LEVEL_STRONG : speed > 16 * rate ? LEVEL_DEFAULT : LEVEL_FAST;

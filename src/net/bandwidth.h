@@ -17,8 +17,7 @@ typedef struct pxi_tcp_sample {
 
 /* Recent work of the compressor at its fastest level, for all links of a peer. All 0 at first. */
 typedef struct pxi_effort {
-    uint64_t bytes, cpu_ns;
-    uint64_t all_bytes, all_ns; /* at any level, in elapsed time, so with waiting for a CPU */
+    uint64_t bytes, took_ns; /* elapsed time, so with waiting for a CPU */
 } pxi_effort;
 
 /* The sizes and the cost of a part or a small message. */
