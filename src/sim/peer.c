@@ -316,6 +316,7 @@ static pxi_sim_executor *executor_new (pxi_sim_peer *peer, pxi_sim_job *job)
         .peer = peer->id,
         .processor = peer->config->processor,
         .devices = peer->config->n_devices > 0,
+        .has_one_worker = peer->config->has_one_worker,
         .names = peer->config->older ? NULL : &job->names,
         .next_id = &peer->next_id,
         .port = &executor->port,

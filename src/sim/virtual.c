@@ -128,6 +128,7 @@ struct pxi_virtual {
     uint64_t extra_for; /* root for which `allowed` is a permit; 0 = none */
     uint32_t n_runs, n_executing, allowed, n_waiting, n_takeable, n_branches;
     uint32_t reported_executing, reported_wanted;
+    uint64_t taker; /* the first peer that has asked for subtasks; 0 = none has */
     uint32_t n_new; /* runs that no thread has taken up yet */
     uint64_t runs_received, reported_runs, reported_duration_ns;
     bool reported_surplus, reported_nests;
@@ -1371,7 +1372,9 @@ static uint32_t take_chunks (pxi_virtual *executor, const pxi_action *take, pxi_
 void pxi_virtual_take (pxi_virtual *executor, const pxi_action *take)
 {
     uint32_t count = take->count, waiting = take->device ? 0 : executor->n_takeable;
-    uint32_t n = count < waiting ? count : waiting;
+    executor->taker = executor->taker ? executor->taker : take->peer;
+    const bool keeps = waiting && executor->config.has_one_worker && take->peer != executor->taker;
+    uint32_t n = keeps ? 0 : count < waiting ? count : waiting;
     pxi_taken *taken = pxi_sim_zeroed (count, sizeof *taken);
     for (uint32_t i = 0; i < n; i++) {
         vbranch *branch =
@@ -1379,12 +1382,13 @@ void pxi_virtual_take (pxi_virtual *executor, const pxi_action *take)
         hand_over (executor, pop (executor, branch, false), &taken[i]);
     }
     n += take_chunks (executor, take, taken + n, count - n);
-    if (n < count && !take->device)
+    if (n < count && !take->device && !keeps)
         executor->reported_surplus = false;
     notice (executor, (pxi_event){.kind = PXI_EV_TAKEN,
                                   .token = take->token,
                                   .taken = taken,
                                   .n_taken = n,
+                                  .flag = keeps,
                                   .count = executor->n_takeable +
                                            n_chunks_takeable (executor, oldest_range (executor))});
     settle (executor, false);

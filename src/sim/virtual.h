@@ -96,11 +96,12 @@ typedef struct pxi_virtual_config {
     const pxi_tree *tree;
     uint64_t module;
     uint64_t peer;
-    uint32_t processor; /* its kind */
-    bool devices;       /* of the peer: its slots wait for the word whether they take chunks */
-    uint32_t slots;     /* threads at most */
-    pxi_names *names;   /* NULL = its peer knows neither data nor resources */
-    uint64_t *next_id;  /* of subtasks and branches; the peer's */
+    uint32_t processor;  /* its kind */
+    bool devices;        /* of the peer: its slots wait for the word whether they take chunks */
+    bool has_one_worker; /* as in pxi_world_peer */
+    uint32_t slots;      /* threads at most */
+    pxi_names *names;    /* NULL = its peer knows neither data nor resources */
+    uint64_t *next_id;   /* of subtasks and branches; the peer's */
     const pxi_virtual_port *port;
 } pxi_virtual_config;
 

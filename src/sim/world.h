@@ -58,11 +58,12 @@ typedef struct pxi_world_peer {
     bool absent; /* until a fault of kind START or MASS_JOIN */
     /* takes no connections: others reach it once it has called them */
     bool hidden;
-    bool has_no_relay; /* as release 0.4.0 */
-    bool corrupts;     /* the pieces that it passes on */
-    bool left_behind;  /* gone for good when all is calm */
-    pxi_liar liar;     /* until all is calm */
-    int32_t clock_ppm; /* its clock runs so much too fast */
+    bool has_no_relay;   /* as release 0.4.0 */
+    bool has_one_worker; /* its executors keep their subtasks for the first peer that takes one */
+    bool corrupts;       /* the pieces that it passes on */
+    bool left_behind;    /* gone for good when all is calm */
+    pxi_liar liar;       /* until all is calm */
+    int32_t clock_ppm;   /* its clock runs so much too fast */
     /* and so far ahead is its wall clock, which a fault of kind CLOCK sets */
     int64_t wall_ahead_ns;
     uint32_t n_devices;

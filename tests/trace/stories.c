@@ -25,7 +25,8 @@ struct story {
     uint32_t slots[PEERS_MAX]; /* as many peers as are not 0 */
     pxi_world_job jobs[2];     /* as many as have a tree */
     pxi_fault faults[FAULTS_MAX];
-    pxi_world_file files[FILES_MAX];              /* as many as have a size */
+    pxi_world_file files[FILES_MAX]; /* as many as have a size */
+    bool has_one_worker;
     bool speculation, volunteers, may_end, twice; /* twice: every message comes twice */
     /* peers, from 1: takes no connections; begins with a fault of kind START. 0 = none */
     uint32_t hidden, late;
@@ -225,6 +226,12 @@ static const struct story stories[] = {
      .what = "Branch number 1: two peers are free, and only one works for the branch at a time.",
      .slots = {1, 1, 1},
      .jobs = {{.peer = 0, .at_ns = AT (0), .tree = NUMBERED (4, 100 * PXI_MS, 1)}}},
+    {.name = "kept-for-others",
+     .what = "The executor keeps its subtasks for one peer: that one is fed, and the other is "
+             "passed over.",
+     .slots = {1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = LOOP (6, 100 * PXI_MS)}},
+     .has_one_worker = true},
     {.name = "number-0",
      .what = "Branch number 0: not a word leaves the peer.",
      .slots = {1, 1},
@@ -552,6 +559,7 @@ static void describe (const struct story *story, pxi_world_config *config, pxi_w
     for (uint32_t i = 0; i < config->n_peers; i++)
         peers[i] = (pxi_world_peer){.slots = story->slots[i],
                                     .speed_permille = 1000,
+                                    .has_one_worker = story->has_one_worker,
                                     .takes = story->takes >> i & 1,
                                     .unfit = story->unfit >> i & 1,
                                     .facts = story->fits >> i & 1 ? "gpu=1\n" : NULL,
