@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "base/number.h"
+#include "snapshot/format.h"
 
 #define KEPT_WEIGHT 0.6 /* of the earlier calls; each change of a range costs a transfer */
 #define KEPT_COST 0.95  /* after a call; only helping measures the cost again */
@@ -128,7 +129,7 @@ void pxi_homes_count (pxi_homes *homes, uint64_t peer, uint64_t elapsed_ns)
 {
     pxi_home *home = find (homes, peer);
     if (home) {
-        home->n_done++;
+        home->first_ns = home->n_done++ ? home->first_ns : elapsed_ns;
         home->done_ns = elapsed_ns;
     }
 }
@@ -184,9 +185,23 @@ static void learn_from_times (pxi_homes *homes, double chunk_ns)
         homes->all[i].weight = homes->all[i].target;
 }
 
+/* The local host's first result shows when the chunks have begun. */
+static void learn_start (pxi_homes *homes, double chunk_ns)
+{
+    double sum_ns = 0, n = 0;
+    for (const pxi_home *home = homes->all + 1; home < homes->all + homes->n; home++) {
+        sum_ns += home->n_done ? (double)pxi_above (home->first_ns, homes->all->first_ns) : 0;
+        n += home->n_done > 0;
+    }
+    if (n >= PXI_CROWD_MIN && homes->all->n_done && chunk_ns > 0)
+        homes->start_cost = KEPT_WEIGHT * homes->start_cost +
+                            (1 - KEPT_WEIGHT) * sum_ns / n / chunk_ns / n_chunks (homes);
+}
+
 /* Unless a worker was refused, all hosts have worked until the end. */
 void pxi_homes_learn (pxi_homes *homes, double chunk_ns)
 {
+    learn_start (homes, chunk_ns);
     if (homes->has_refused && chunk_ns > 0)
         learn_from_times (homes, chunk_ns);
     else if (!is_balanced (homes))

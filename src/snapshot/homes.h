@@ -21,7 +21,7 @@ typedef struct pxi_home {
     size_t end;    /* of its range, which follows that of the previous host */
     size_t low, high; /* the chunks of that range that may be waiting */
     size_t n_done;
-    uint64_t done_ns; /* from the start of the call to the last of these */
+    uint64_t first_ns, done_ns; /* from the start of the call to the first and the last of these */
 } pxi_home;
 
 /* All 0 = the loop has not been a branch yet. The local host comes first. */
@@ -29,7 +29,8 @@ typedef struct pxi_homes {
     size_t n;
     /* what a worker has lately waited for the pages of another range, as a part of the loop's work */
     double move_cost;
-    bool has_refused; /* a worker in this call */
+    double start_cost; /* the same for the time until a worker's first chunk can run */
+    bool has_refused;  /* a worker in this call */
     pxi_home all[PXI_HOMES_MAX];
 } pxi_homes;
 

@@ -134,9 +134,9 @@ static void plan_round (pxi_round *round, bool is_free)
     pthread_mutex_unlock (&of->loops->sites.lock);
     const double unit_bytes = pxi_loop_unit_bytes (of->loop);
     const uint64_t slots = pxi_max ((uint64_t)round->share, 1);
-    round->grain =
-        pxi_payoff_coarsen (pxi_payoff_grain (outlook.n_left, round->unit_ns, unit_bytes, slots),
-                            outlook.n_left, unit_bytes, slots, round->homes.move_cost);
+    round->grain = pxi_payoff_coarsen (
+        pxi_payoff_grain (outlook.n_left, round->unit_ns, unit_bytes, slots), outlook.n_left,
+        unit_bytes, slots, round->homes.move_cost, round->homes.start_cost);
     pxi_homes_update (&round->homes, of->slots, others.all, others.n);
     free (others.all);
 }

@@ -266,13 +266,16 @@ uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
                     n_units / CHUNKS_MAX + 1);
 }
 
-/* Much smaller chunks would only cost messages. The grain doubles, so that the ranges keep their bounds. */
+/* Chunks that are much shorter than a worker's wait for pages balance little, and the submitter pays for each one.
+ * Workers that cannot help each other need more chunks, by which their ranges adapt. The grain only doubles, so that
+ * the ranges keep their bounds. */
 uint64_t pxi_payoff_coarsen (uint64_t grain, uint64_t n_units, double unit_bytes,
-                             uint64_t cluster_slots, double move_cost)
+                             uint64_t cluster_slots, double move_cost, double start_cost)
 {
-    const double n = (double)n_units;
+    const double most_part = 1 / (CHUNKS_PER_SLOT_MIN * (double)cluster_slots);
     const double limit =
-        least (n * move_cost / 2, n / (2 * CHUNKS_PER_SLOT_MIN * (double)cluster_slots));
+        (double)n_units * least (most (move_cost / 2, start_cost / 4),
+                                 move_cost > most_part ? most_part / 2 : most_part);
     while (2 * (double)grain <= limit && 2 * (double)grain * unit_bytes <= CHUNK_BYTES_MAX)
         grain *= 2;
     return grain;

@@ -3,7 +3,7 @@
  *
  * Hosts pass the answers to shared questions on to each other. A question for a new *piece*, which is the part of a
  * region in one segment, is the same on all hosts, and so is shared. The submitter may name further shared questions
- * instead of answering (spread.h). Cached pages are compared first, since that can show that whole pieces have changed. */
+ * instead of answering (spread.h). Cached pages are compared first, since whole pieces may have changed. */
 #include "snapshot/worker/state.h"
 
 #include <stdlib.h>

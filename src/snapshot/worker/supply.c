@@ -149,6 +149,8 @@ static px_err begin (pxi_visit *visit)
         load_library (visit, base[i].begin, base[i]);
         pxi_fetch_claim (visit, &claims, base[i], PXI_CLAIM_ALL);
     }
+    if (!visit->copy->idle) /* the thread's variables, which any chunk's new sandbox uses */
+        pxi_fetch_claim (visit, &claims, segment_around (base->begin), PXI_CLAIM_CACHED);
     /* A busy submitter answers late, so a running sandbox also gets the pages of its next chunk meanwhile. */
     visit->looks_ahead = visit->copy->idle && pxi_ahead_relays (&visit->worker->ahead);
     claim_footprint (visit, &claims, true);
