@@ -314,6 +314,15 @@ static px_peer *open_worker (void)
     return peer;
 }
 
+static px_peer *workers[WORKERS];
+
+/* This runs after the job has ended. Until then, --px-want fails the job if its workers leave. */
+static void close_workers (void)
+{
+    for (size_t i = 0; i < WORKERS; i++)
+        px_peer_close (&workers[i], PX_FOREVER);
+}
+
 int main (int argc, char **argv)
 {
     CHECK (argc == 2);
@@ -322,7 +331,6 @@ int main (int argc, char **argv)
         argv[0], "--px-cluster", "none", "--px-listen", "127.0.0.1:0", "--px-slots",
         "3",     "--px-want",    "1",    NULL};
     char **arguments = (char **)(uintptr_t)words;
-    px_peer *workers[WORKERS];
     pthread_t other;
     n_deaths = mmap (NULL, PXI_PAGE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK (n_deaths != MAP_FAILED);
@@ -336,6 +344,7 @@ int main (int argc, char **argv)
         sites[i / SITES][i % SITES] = loop.site;
     }
     px_start (&n_arguments, &arguments);
+    CHECK (atexit (close_workers) == 0);
     for (size_t i = 0; i < WORKERS; i++)
         workers[i] = open_worker ();
     CHECK (px_peer_wait (px_default_peer (), WORKERS, PX_FOREVER) == PX_OK);
@@ -346,7 +355,5 @@ int main (int argc, char **argv)
     run_lane (&lanes[0]);
     if (has_threads)
         pthread_join (other, NULL);
-    for (size_t i = 0; i < WORKERS; i++)
-        px_peer_close (&workers[i], PX_FOREVER);
     return 0;
 }
