@@ -14,7 +14,8 @@ RESULTS = page_render.ROOT / 'docs/figures/speedup.json'
 CHART = page_render.ROOT / 'docs/figures/bench-speedup.svg'
 OURS, SPLIT = 'peerexec', 'fixed split'
 DEFAULTS = {'hosts': '1,2,4,8,16', 'repeats': '3', 'scale': '1'}  # of the options of speedup.py
-TITLES = {'tree': ('Task tree', '{:,} queens'), 'loop': ('Loop', '{:,} rows'), 'steps': ('Time steps', '{:,} steps')}
+TITLES = {'tree': ('Task tree', '{:,} queens'), 'loop': ('Loop', '{:,} rows'), 'steps': ('Time steps', '{:,} steps'),
+          'bytes': ('16 steps that change 8 MB', '{:,} rounds')}
 STYLES = {'ideal': 'stroke="#222" stroke-dasharray="3 3"', SPLIT: 'stroke="#b4b4b4" stroke-width="2.5"',
           OURS: 'stroke="#3d8fd1" stroke-width="2.5"'}
 PANEL_WIDTH, LEFT, TOP, SIDE = 245, 50, 58, 175

@@ -59,7 +59,9 @@ WORKLOADS = {
     'tree': Workload('bench/speedup-queens --size', 'bench/speedup-queens-split', 16, True),
     'loop': Workload('bench/speedup-render', 'bench/speedup-render', 1024, True),
     'steps': Workload('bench/speedup-nbody', 'bench/speedup-nbody', 32, False),
+    'bytes': Workload('bench/speedup-relax', 'bench/speedup-relax', 200, False),
 }
+ON_PAGE = 'tree', 'loop', 'steps'
 
 
 class Point(NamedTuple):
@@ -328,13 +330,15 @@ def parse_options() -> argparse.Namespace:
                         help='store the results of these workloads, and rewrite their part of docs/benchmarks.md')
     parser.add_argument('--inside', type=json.loads, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    options.only = [name for name in WORKLOADS if name in (options.only or WORKLOADS)]
+    options.only = [name for name in WORKLOADS if name in (options.only or ON_PAGE)]
     if options.hosts[0] < 1 or options.hosts[-1] > harness.ADDRESSES_MAX:
         parser.error(f'--hosts takes numbers from 1 to {harness.ADDRESSES_MAX}')
     if not all(0 < value < math.inf for value in (options.repeats, options.scale, options.limit)):
         parser.error('--repeats, --scale and --limit must be positive')
     if options.page and (options.full_speed or options.hosts[0] != 1):
         parser.error('--page needs the speedup over one slow host: add 1 to --hosts, and leave out --full-speed')
+    if options.page and not set(options.only) <= set(ON_PAGE):
+        parser.error(f'--page stores only the workloads {", ".join(ON_PAGE)}')
     return options
 
 
