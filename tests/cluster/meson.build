@@ -223,8 +223,11 @@ if host_machine.cpu_family() == 'x86_64'
   test('cluster-loop-sanitizers', pytest, args: [files('library/test_loop_threads.py'), '-k', 'sanitizers'], kwargs: cluster_loop_threads)
   test('cluster-snapshot-hosts', pytest, args: files('library/test_snapshot_hosts.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, iterates])
+  touches = executable('touches', 'programs/touches.c', dependencies: [peerexec_dep, dl_dep])
   test('cluster-snapshot-pages', pytest, args: files('library/test_snapshot_pages.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
-    depends: [peerd, px_exec, px_program, executable('touches', 'programs/touches.c', dependencies: peerexec_dep)])
+    depends: [peerd, px_exec, px_program, touches])
+  test('cluster-snapshot-relays', pytest, args: files('library/test_snapshot_relays.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
+    depends: [peerd, peer_cache, px_exec, px_program, touches, executable('cached_file', 'programs/cached_file.c', dependencies: peerexec_dep)])
   test('cluster-nested-loops', pytest, args: files('library/test_nested_loops.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, executable('nested', 'programs/nested.c', dependencies: [peerexec_dep, thread_dep]),
       executable('nest_cases', 'programs/nest_cases.c', dependencies: [peerexec_dep, thread_dep, dl_dep]),

@@ -3,10 +3,13 @@
 import contextlib
 import os
 import pathlib
+import random
 import re
+import shlex
 import shutil
 import struct
 import subprocess
+import tempfile
 import types
 
 import pytest
@@ -17,6 +20,8 @@ from harness import descendants_of, read_each, run, wait_for
 AS_NOBODY = 'setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups'
 HOLD_NS, SYS_NANOSLEEP = 23456000, '35'
 AT_CALLER, MOVED = 0, 1  # the usual tags of held items: whether they run elsewhere than their loop's caller
+SYSTEM = pathlib.Path('/usr/src')  # a system directory that a host can replace, since no program needs it
+LIBRARY_PAGES = 1024
 
 
 def with_name(host, host_name, *prefix):
@@ -32,6 +37,32 @@ def rename_host(process, host_name):
 
 def received_bytes(host):
     return int(re.search(r'eth0: *(\d+)', pathlib.Path(f'/proc/{host.holder.pid}/net/dev').read_text())[1])
+
+
+def sent_bytes(host):
+    return int(re.search(r'eth0:(.*)', pathlib.Path(f'/proc/{host.holder.pid}/net/dev').read_text())[1].split()[8])
+
+
+def mounting(*words):
+    """Return the prefix of a command that alone sees this mount."""
+    return shutil.which('unshare'), '-m', 'sh', '-c', f'mount {shlex.join(map(str, words))} && exec "$@"', 'sh'
+
+
+def make_library(path, seed=1):
+    """Build a library with labelled pages for touches.c. All have the same size, first page and address."""
+    path.parent.mkdir(exist_ok=True)
+    path.parent.chmod(0o755)
+    noise = random.Random(seed)
+    with tempfile.NamedTemporaryFile() as pages:
+        for number in range(LIBRARY_PAGES):
+            pages.write((b'<page %d>' % number).ljust(24) + noise.randbytes(4096 - 24))
+        pages.flush()
+        source = ('.section .rodata; .balign 4096; .globl first_page, end_of_pages\n'
+                  f'first_page: .incbin "{pages.name}"\nend_of_pages: .byte 0\n')
+        run('cc', '-shared', '-nostdlib', '-Wl,--build-id=none,-z,noexecstack,-Ttext-segment=0x200000000000', '-o',
+            path, '-x', 'assembler', '-', input=source, stdin=None, check=True)
+    path.chmod(0o644)
+    return path
 
 
 def tag_of(pid):
@@ -57,6 +88,7 @@ class Worker(harness.Peerd):
         host = with_name(self.interface, host_name, *prefix)
         (home := cluster.scratch / f'{name}.home').mkdir()
         home.chmod(0o777)
+        self.home = home
         key = shutil.copy(cluster.key, home)
         if prefix[:len(AS_NOBODY)] == AS_NOBODY:
             shutil.chown(key, 'nobody')
@@ -129,6 +161,11 @@ class Cluster(contextlib.ExitStack):
             assert program.poll() is None, finish(program)
             return [worker for worker in workers or self.workers if worker.held(tag)]
         return wait_for(holders)[0]
+
+    def wait_for_all(self, program, workers=None):
+        """Wait until each worker holds an item of the submitter."""
+        for worker in workers or self.workers:
+            self.wait_for_held(program, MOVED, [worker])
 
     def open(self, program, workers=None):
         """Release the items of the submitter first, because the program may end once those of workers run."""

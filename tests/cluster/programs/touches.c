@@ -2,6 +2,7 @@
  *
  * Each loop prints its number of remote items, and aborts unless a serial loop afterwards has the same results. An item
  * that has read its pages waits while its host is named "closed": see tests/lib/hold.h. */
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <malloc.h>
 #include <stdbool.h>
@@ -25,6 +26,8 @@ typedef struct page {
 static page *pages;
 static size_t n_pages, parameter;
 static const char **held_secret;
+static long item_ns;
+static void *loaded;
 
 static void need (bool is_true)
 {
@@ -54,6 +57,8 @@ static void item (size_t i, void *context)
     call *of = context;
     of->sums[i] = of->reader (i);
     of->was_remote[i] = getpid () != of->submitter;
+    if (item_ns)
+        nanosleep (&(struct timespec){0, item_ns}, NULL);
     hold ("closed", of->was_remote[i]);
 }
 
@@ -96,6 +101,15 @@ static uint64_t read_randomly (size_t i)
     uint64_t sum = i;
     for (size_t k = 0; k < parameter; k++)
         sum = mix (sum + pages[sum % n_pages].value);
+    return sum;
+}
+
+/* Each item reads its own part of the table, and the page on each side of that part. */
+static uint64_t stencil (size_t i)
+{
+    uint64_t sum = i;
+    for (size_t k = 0; k < n_pages / ITEMS + 2; k++)
+        sum = mix (sum + pages[(n_pages / ITEMS * i + k + n_pages - 1) % n_pages].value);
     return sum;
 }
 
@@ -164,6 +178,30 @@ static void change (const char *number)
     pages[atoi (number)].value++;
 }
 
+static void change_all (const char *unused)
+{
+    for (size_t at = 0; at < n_pages; at++)
+        pages[at].value = mix (pages[at].value);
+}
+
+static void exclude (const char *number)
+{
+    need (!px_snapshot_exclude (&pages[atoi (number)], PAGE));
+}
+
+/* Read a line of standard input into a page of the table, in place of data that no item uses. */
+static void read_into (const char *number)
+{
+    page *to = &pages[atoi (number)];
+    need (fgets ((char *)to->noise, sizeof to->noise, stdin) != NULL);
+}
+
+/* Items that sleep leave work for every host, however few CPUs the hosts share. */
+static void item_ms (const char *count)
+{
+    item_ns = atol (count) * 1000000;
+}
+
 static void map_shared (const char *path, int mode, int protection)
 {
     const int file = open (path, mode);
@@ -187,6 +225,49 @@ static void other_file (const char *path)
     const int file = open (path, O_RDONLY);
     need (mmap (pages, n_pages * PAGE, PROT_READ, MAP_SHARED | MAP_FIXED, file, 0) == pages);
     close (file);
+}
+
+/* Make the constant pages of a library the table. loop_hosts.py builds such libraries, all for one address. */
+static void library (const char *path)
+{
+    static const page *earlier;
+    need ((loaded = dlopen (path, RTLD_NOW)) != NULL);
+    pages = dlsym (loaded, "first_page");
+    n_pages = (size_t)((page *)dlsym (loaded, "end_of_pages") - pages);
+    need (!earlier || pages == earlier);
+    earlier = pages;
+}
+
+static void unload (const char *unused)
+{
+    need (!dlclose (loaded));
+}
+
+/* Change a constant page, which stays writable. */
+static void patch (const char *number)
+{
+    need (!mprotect (&pages[atoi (number)], PAGE, PROT_READ | PROT_WRITE));
+    change (number);
+}
+
+static void protect (const char *unused)
+{
+    need (!mprotect (pages, n_pages * PAGE, PROT_READ));
+}
+
+/* Make the code of a library the table, and print its number of pages. */
+static void code_of (const char *name)
+{
+    char line[PAGE];
+    unsigned long begin = 0, end = 0;
+    FILE *maps = fopen ("/proc/self/maps", "r");
+    while (fgets (line, sizeof line, maps)) {
+        if (strstr (line, name) && strstr (line, " r-xp "))
+            need (sscanf (line, "%lx-%lx", &begin, &end) == 2);
+    }
+    fclose (maps);
+    pages = (page *)begin;
+    printf ("%zu pages\n", n_pages = (end - begin) / PAGE);
 }
 
 /* Make the heap the table. It contains the buffer of standard input. */
@@ -228,9 +309,11 @@ static const struct {
     reader_fn *reader;
 } steps[] = {STEP (blank_table) STEP (table) STEP (one_area) STEP (change) STEP (read_only_file)
                  STEP (writable_file) STEP (other_file) STEP (heap) STEP (hold_secret)
-                     STEP (wait_for_line) LOOP (read_from) LOOP (read_every) LOOP (read_twice_every)
-                         LOOP (read_randomly) LOOP (touch_all) LOOP (read_plain_variables)
-                             LOOP (read_held_secret)};
+                     STEP (change_all) STEP (exclude) STEP (read_into) STEP (item_ms) STEP (library)
+                         STEP (unload) STEP (patch) STEP (protect) STEP (code_of)
+                             STEP (wait_for_line) LOOP (stencil) LOOP (read_from) LOOP (read_every)
+                                 LOOP (read_twice_every) LOOP (read_randomly) LOOP (touch_all)
+                                     LOOP (read_plain_variables) LOOP (read_held_secret)};
 
 int main (int argc, char **argv)
 {
