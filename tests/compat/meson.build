@@ -107,6 +107,7 @@ if cl_headers
 endif
 test('compat-loops', pytest, args: files('test_released_loops.py'), env: {'PX_RELEASED': released_builds},
   protocol: 'tap', suite: 'compat', timeout: 600, depends: [released_loops, peerd, peer_top, px_exec, px_program,
+    executable('touches', '../cluster/programs/touches.c', dependencies: [peerexec_dep, dl_dep], build_by_default: false),
     executable('nested', '../cluster/programs/nested.c', dependencies: [peerexec_dep, thread_dep], build_by_default: false)])
 test('compat-tools', pytest, args: files('test_released_tools.py'), env: {'PX_RELEASED': released_builds},
   protocol: 'tap', suite: 'compat', timeout: 600, depends: [peerd, peer_cache, peer_run, peer_sh, px_command, px_exec])

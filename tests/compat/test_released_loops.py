@@ -10,6 +10,7 @@ import shutil
 import pytest
 
 import harness
+import loop_hosts
 import releases
 
 EXAMPLES = pathlib.Path(__file__).resolve().parent / 'released/examples'
@@ -88,3 +89,24 @@ def test_nested_loops_run_on_a_released_worker(build, build_of, scratch, version
         assert 'the loop' not in done.stderr, done.stderr
         assert harness.wait_for(lambda: harness.look(build, peer.address, None))['stats']['subtasks_run']
         assert 'message refused' not in peer.log.read_text()
+
+
+@pytest.mark.skipif(platform.machine() != 'x86_64', reason='snapshots need x86-64')
+@pytest.mark.parametrize('versions', [releases.since('0.5.0'), releases.VERSIONS[-1:]], ids=['all', 'latest'])
+def test_workers_of_several_releases_relay_pages(build, build_of, scratch, lan, versions):
+    """The program checks its results. Its second table is a system library that only the submitter has."""
+    library = loop_hosts.make_library(scratch / 'system/libpages.so')
+    unshare, *prefix = loop_hosts.mounting('--bind', library.parent, loop_hosts.SYSTEM)
+    with loop_hosts.Cluster(build, scratch, lan) as cluster:
+        for cluster.build in [*map(build_of, versions), build] * (2 if len(versions) > 1 else 3):
+            cluster.add('closed')
+        program = cluster.start(
+            *prefix, build / 'tests/compat/touches', 'table=2560', 'read_randomly=40000', 'wait_for_line', 'item_ms=10',
+            *['change_all', 'read_every=1'] * 2, f'library={loop_hosts.SYSTEM / library.name}', 'read_every=1',
+            program=unshare, options=('--px-not-here', '--px-want', len(cluster.workers)))
+        cluster.wait_for_all(program)
+        cluster.open(program)
+        assert loop_hosts.output_until_it_waits(program) == '64 remote\n'
+        assert loop_hosts.sent_bytes(cluster.home) < sum(worker.received_bytes() for worker in cluster.workers) / 2
+        assert loop_hosts.finish(program) == ('64 remote\n' * 3, '', 0)
+        assert not any('message refused' in worker.log.read_text() for worker in cluster.workers)
