@@ -8,14 +8,14 @@
 #include "base/descriptor.h"
 #include "snapshot/libraries.h"
 
-/* The program itself is never a library, and neither is a file that its user has built. */
 static bool has_system_path (const char *path)
 {
     static const char *const places[] = {"/usr/", "/lib/",       "/lib64/",
                                          "/opt/", "/nix/store/", "/gnu/store/"};
     for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
         if (!strncmp (path, places[i], strlen (places[i])))
-            return strstr (strrchr (path, '/'), ".so") != NULL;
+            return !strcmp (path + strlen (path) - strlen (".so"), ".so") ||
+                   strstr (strrchr (path, '/'), ".so.");
     }
     return false;
 }
@@ -56,8 +56,8 @@ void pxi_system_files_add (pxi_system_files *files, pxi_extent pages, uint64_t o
                               offset,
                               inode,
                               (uint64_t)status.st_size,
-                              (uint64_t)status.st_mtim.tv_sec,
-                              (uint64_t)status.st_mtim.tv_nsec};
+                              (uint64_t)status.st_ctim.tv_sec,
+                              (uint64_t)status.st_ctim.tv_nsec};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         sign (files, words[i]);
 }
@@ -75,10 +75,15 @@ static bool is_reachable (const pxi_library *library)
     return true;
 }
 
+/* The program itself is never a library. */
 void pxi_system_files_name (pxi_system_files *files, const pxi_page_key *key)
 {
+    struct stat program = {0};
+    stat ("/proc/self/exe", &program);
     for (pxi_library *at = files->all; at < files->all + files->n && !files->has_names; at++) {
-        const int fd = is_reachable (at) ? open (at->path, O_RDONLY | O_NONBLOCK) : -1;
+        const int fd = at->name != program.st_ino && is_reachable (at)
+                           ? open (at->path, O_RDONLY | O_NONBLOCK)
+                           : -1;
         at->name = pxi_library_name (key, fd);
         at->is_runtime = pxi_library_is_runtime (at->path);
         pxi_descriptor_close (fd);

@@ -361,8 +361,9 @@ def test_a_private_library_is_not_stored(cluster, library, kind):
     assert not entries_at(worker) and not pages_on_disk(worker)
 
 
-def test_the_program_itself_is_not_stored(cluster, library):
-    worker, name = cluster.add(), 'touches'
+@pytest.mark.parametrize('name', ['touches', 'my.solver'])
+def test_the_program_itself_is_not_stored(cluster, library, name):
+    worker = cluster.add()
     shutil.copy(cluster.build / 'tests/cluster/touches', library.with_name(name))
     run_with(cluster, library, 'table=1', READ_ALL, program=SYSTEM / name,
              LD_LIBRARY_PATH=str(cluster.build / 'src'))
@@ -390,14 +391,15 @@ def test_libraries_are_loaded_and_replaced_between_loops(cluster, library, has_f
              READ_ALL, 'unload', f'library={LIBRARY}', READ_ALL)
 
 
-def test_a_library_is_rewritten_and_loaded_again_between_loops(cluster, library):
+@pytest.mark.parametrize('keeps_time', [False, True], ids=['new time', 'same time'])
+def test_a_library_is_rewritten_and_loaded_again_between_loops(cluster, library, keeps_time):
     cluster.add()
     steps = f'library={LIBRARY}', READ_ALL
     program = start(cluster, *steps, 'unload', WAIT, *steps, prefix=seeing(library))
     assert output_until_it_waits(program) == ALL_REMOTE
     before = library.stat()
     library.write_bytes(make_library(cluster.scratch / 'next' / LIBRARY.name, seed=2).read_bytes())
-    os.utime(library, ns=(before.st_atime_ns, before.st_mtime_ns + 10 ** 9))
+    os.utime(library, ns=(before.st_atime_ns, before.st_mtime_ns + (0 if keeps_time else 10 ** 9)))
     resume(program)
     assert finish(program) == (ALL_REMOTE, '', 0)
 
