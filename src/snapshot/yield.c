@@ -18,7 +18,11 @@ static void count (pxi_yield *yield, const pxi_yield_facts *facts)
     const uint64_t passed_ns = facts->now_ns - yield->last.now_ns;
     const uint64_t used_ns = pxi_above (facts->cpu_ns, yield->last.cpu_ns);
     if (yield->until_ns) {
-        const double used = (double)used_ns * (double)yield->run_ns / (double)yield->run_cpu_ns;
+        /* Without questions, other threads of the program have used the CPU. */
+        const double used =
+            facts->n_turns == yield->last.n_turns
+                ? 0
+                : (double)used_ns * (double)yield->run_ns / (double)yield->run_cpu_ns;
         const double lost_ns = yield->lost_ns + ((double)passed_ns - used) * facts->slots;
         yield->lost_ns = lost_ns > 0 ? lost_ns : 0;
     } else if (yield->last.now_ns) {

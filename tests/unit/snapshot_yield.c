@@ -8,7 +8,7 @@
 #define LOOP_NS (10 * PXI_SECOND)
 
 /* Return the part of a loop in which its one thread pauses. The arguments are parts of a CPU. */
-static double paused_part (uint32_t n_stalled, double in_chunks, double in_pauses)
+static double paused_part (uint32_t n_stalled, uint64_t n_turns, double in_chunks, double in_pauses)
 {
     pxi_yield yield = {0};
     pxi_yield_facts facts = {1, .n_stalled = n_stalled, .slots = 1, .work_ns = LOOP_NS};
@@ -18,6 +18,7 @@ static double paused_part (uint32_t n_stalled, double in_chunks, double in_pause
         const uint64_t passed_ns = until_ns ? until_ns - facts.now_ns : CHUNK_NS;
         paused_ns += until_ns ? passed_ns : 0;
         facts.now_ns += passed_ns;
+        facts.n_turns += n_turns;
         facts.cpu_ns += (uint64_t)((double)passed_ns * (until_ns ? in_pauses : in_chunks));
     }
     return (double)paused_ns / LOOP_NS;
@@ -25,18 +26,23 @@ static double paused_part (uint32_t n_stalled, double in_chunks, double in_pause
 
 Test (yield, serving_goes_first_while_it_uses_the_cpu)
 {
-    cr_assert_gt (paused_part (8, 1, 1), 0.99);
-    cr_assert_gt (paused_part (8, 0.1, 0.1), 0.99, "also under a CPU quota");
+    cr_assert_gt (paused_part (8, 1, 1, 1), 0.99);
+    cr_assert_gt (paused_part (8, 1, 0.1, 0.1), 0.99, "also under a CPU quota");
 }
 
 Test (yield, workers_that_wait_for_something_else_cost_little)
 {
-    cr_assert_lt (paused_part (8, 1, 0), 0.04);
-    cr_assert_lt (paused_part (8, 0.1, 0.01), 0.04);
+    cr_assert_lt (paused_part (8, 1, 1, 0), 0.04);
+    cr_assert_lt (paused_part (8, 1, 0.1, 0.01), 0.04);
 }
 
 Test (yield, one_worker_and_sleeping_items_cause_no_pause)
 {
-    cr_assert_eq (paused_part (1, 1, 1), 0);
-    cr_assert_eq (paused_part (8, 0.001, 1), 0);
+    cr_assert_eq (paused_part (1, 0, 1, 1), 0);
+    cr_assert_eq (paused_part (8, 1, 0.001, 1), 0);
+}
+
+Test (yield, a_busy_thread_of_the_program_does_not_keep_the_loop_waiting_for_lost_workers)
+{
+    cr_assert_lt (paused_part (8, 0, 1, 1), 0.04);
 }
