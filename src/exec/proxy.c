@@ -95,6 +95,13 @@ void pxi_proxy_close (pxi_proxy *proxy)
     free (proxy->attempts);
 }
 
+/* With the lock. */
+static void tell_offer (pxi_pool *pool, pxi_proxy *proxy)
+{
+    if (atomic_exchange (&proxy->has_offer, false))
+        pxi_pool_tell_ranges (pool);
+}
+
 void pxi_proxy_begin (px_task *root, pxi_proxy *proxy, pxi_proxy_stint *stint)
 {
     pxi_pool *pool = root->fiber->pool;
@@ -104,6 +111,7 @@ void pxi_proxy_begin (px_task *root, pxi_proxy *proxy, pxi_proxy_stint *stint)
     count_known (root, proxy, !stint->was_away && !proxy->branch);
     if ((stint->pen = take_pen (pool)))
         pxi_pen_runs (stint->pen, task_of (pool, proxy), stint->began_ns);
+    tell_offer (pool, proxy);
     pxi_pool_tell_none (pool);
     pthread_mutex_unlock (&pool->lock);
 }
@@ -212,5 +220,6 @@ void pxi_proxy_complete (pxi_item *item)
         counters->done++;
     pxi_item_outcome (item, &outcome);
     proxy->ops->end (proxy, item->index, &outcome, item->result);
+    tell_offer (item->owner->fiber->pool, proxy);
     pxi_item_free (NULL, item);
 }

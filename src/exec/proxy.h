@@ -33,6 +33,8 @@ struct pxi_proxy {
     px_task_fn *function;
     size_t n_subtasks, input_size; /* the latter is at most ITEM_INPUT_INLINE */
     _Atomic uint32_t n_waiting;    /* that other peers may take */
+    atomic_bool
+        has_offer; /* for peers that were refused; told with the next local or remote subtask */
     /* Under the pool's lock. */
     pxi_list in_pool;
     struct pxi_open_branch *branch;

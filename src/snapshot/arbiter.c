@@ -23,6 +23,7 @@
 enum { HELD_BYTES_MAX = 64 << 20 };
 /* Chunks that each local slot may start while results are held. A pause costs it about half a chunk. */
 enum { PASSES_MAX = 32 };
+enum { SLOWED_MAX = 4 }; /* factor by which serving workers can slow down a local chunk */
 
 typedef enum state {
     /* The chunk is open: nobody has taken it. */
@@ -124,12 +125,12 @@ static void count_result (pxi_arbiter *arbiter, size_t index, uint64_t peer)
     pxi_homes_count (arbiter->setup.homes, peer, arbiter->facts.now_ns - arbiter->setup.first_ns);
 }
 
-static void note_wait (const pxi_arbiter *arbiter, size_t index, uint64_t wait_ns)
+/* The local threads then run what is left. */
+static bool refuses (const pxi_arbiter *arbiter)
 {
-    if (arbiter->run_ns)
-        pxi_homes_note_wait (arbiter->setup.homes, arbiter->entries[index].peer, index,
-                             (double)wait_ns * (double)arbiter->n_results /
-                                 (double)arbiter->run_ns);
+    return arbiter->setup.may_run_here && !arbiter->setup.nests &&
+           pxi_homes_is_late (arbiter->setup.homes,
+                              arbiter->facts.now_ns - arbiter->setup.first_ns);
 }
 
 bool pxi_arbiter_init (pxi_arbiter *arbiter, size_t chunks_max)
@@ -163,6 +164,8 @@ void pxi_arbiter_observe (pxi_arbiter *arbiter, pxi_arbiter_facts facts)
     PXI_ASSERT (facts.limit <= arbiter->facts.limit);
     arbiter->has_news |= facts.limit != arbiter->facts.limit;
     arbiter->facts = facts;
+    arbiter->has_offer |= arbiter->has_refused && !refuses (arbiter);
+    arbiter->has_refused &= !arbiter->has_offer;
 }
 
 size_t pxi_arbiter_n_offered (const pxi_arbiter *arbiter)
@@ -227,9 +230,10 @@ bool pxi_arbiter_pick (pxi_arbiter *arbiter, uint64_t peer, size_t *index)
     keep_tail (arbiter);
     if (!pxi_arbiter_n_offered (arbiter))
         return false;
-    const bool may_refuse = arbiter->setup.may_run_here && !arbiter->setup.nests;
-    if (!pxi_homes_pick (arbiter->setup.homes, peer, arbiter->is_waiting, may_refuse, index)) {
-        PXI_ASSERT (may_refuse); /* so the local threads run what is left */
+    if (!pxi_homes_pick (arbiter->setup.homes, peer, arbiter->is_waiting, refuses (arbiter),
+                         index)) {
+        PXI_ASSERT (refuses (arbiter));
+        arbiter->has_refused = true;
         return false;
     }
     move (arbiter, *index, AWAY);
@@ -270,9 +274,8 @@ bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, const pxi_chunk_res
     }
     chunk->size_bytes = result->size;
     chunk->run_ns = result->run_ns;
-    arbiter->n_results++;
-    arbiter->run_ns += result->run_ns;
-    note_wait (arbiter, index, result->wait_ns);
+    arbiter->longest_run_ns = pxi_max (arbiter->longest_run_ns, result->run_ns);
+    pxi_homes_note_wait (arbiter->setup.homes, chunk->peer, index, result->wait_ns);
     push (arbiter, &arbiter->arrived, index, ARRIVED);
     count_result (arbiter, index, chunk->peer);
     return true;
@@ -295,17 +298,18 @@ static bool is_late (const pxi_arbiter *arbiter, const entry *chunk, bool is_wor
                                : !arbiter->facts.n_running;
 }
 
-uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, bool is_working)
+uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, pxi_worker_state worker)
 {
     if (index >= arbiter->setup.chunks->n || arbiter->entries[index].state > RUNNING)
         return 0;
     const entry *chunk = &arbiter->entries[index];
     if (chunk->state == RUNNING || chunk->is_wanted)
         return PX_FOREVER;
-    if (!is_late (arbiter, chunk, is_working))
+    if (!is_late (arbiter, chunk, worker == PXI_WORKER_RUNS))
         return pxi_min (RECHECK_NS, pxi_max (arbiter->longest_ns / 4, RECHECK_NS / 20));
-    if (!is_working)
-        note_wait (arbiter, index, arbiter->facts.now_ns - chunk->began_ns);
+    if (worker == PXI_WORKER_FETCHES)
+        pxi_homes_note_wait (arbiter->setup.homes, chunk->peer, index,
+                             arbiter->facts.now_ns - chunk->began_ns);
     set_wanted (arbiter, index, true);
     arbiter->has_news = true;
     return PX_FOREVER;
@@ -438,6 +442,9 @@ pxi_arbiter_step pxi_arbiter_report (pxi_arbiter *arbiter, pxi_arbiter_step step
             pxi_arbiter_stop (arbiter, PXI_ROUND_STOPPED);
         move (arbiter, step.index, DONE);
         count_result (arbiter, step.index, PXI_HOME_LOCAL);
+        arbiter->longest_run_ns =
+            pxi_max (arbiter->longest_run_ns,
+                     (arbiter->facts.now_ns - arbiter->entries[step.index].began_ns) / SLOWED_MAX);
     } else if (verdict == PXI_ARBITER_BUSY) {
         hold_again (arbiter, step.index);
     } else if (verdict != PXI_ARBITER_OK) {

@@ -63,26 +63,35 @@ typedef enum pxi_arbiter_verdict {
     PXI_ARBITER_BUSY,
 } pxi_arbiter_verdict;
 
+typedef enum pxi_worker_state {
+    PXI_WORKER_RUNS,
+    PXI_WORKER_FETCHES,
+    PXI_WORKER_IS_SILENT
+} pxi_worker_state;
+
 enum { PXI_ARBITER_STATES = 11 };
 
 typedef struct pxi_arbiter {
     /* For the driver. */
     pxi_round_end end;
-    bool validates;     /* results are compared with the program's memory before they are applied */
-    bool has_news;      /* the driver clears it, and wakes the idle threads */
-    uint32_t n_threads; /* the most that have run chunks at once */
+    bool validates; /* results are compared with the program's memory before they are applied */
+    bool has_news;  /* the driver clears it, and wakes the idle threads */
+    /* Workers that were refused may get chunks again. The driver clears it, and offers the chunks anew. */
+    bool has_offer;
+    uint64_t longest_run_ns; /* of the items of a chunk */
+    uint32_t n_threads;      /* the most that have run chunks at once */
     /* For arbiter.c. */
     pxi_arbiter_setup setup;
     pxi_arbiter_facts facts;
     struct pxi_arbiter_entry *entries;
     bool *is_waiting;
     size_t n_in[PXI_ARBITER_STATES], n_wanted, n_comparing;
-    size_t first_open, n_kept;  /* the first n_kept chunks are for the local threads */
-    size_t ending;              /* the lowest chunk that has ended the loop on a worker */
-    size_t arrived, held;       /* stacks of chunks */
-    uint64_t longest_ns;        /* from the start of a chunk to its result */
-    uint64_t n_results, run_ns; /* of workers, and their total time without waiting for pages */
-    uint64_t held_ns;           /* that it took to compute the held results */
+    size_t first_open, n_kept; /* the first n_kept chunks are for the local threads */
+    size_t ending;             /* the lowest chunk that has ended the loop on a worker */
+    size_t arrived, held;      /* stacks of chunks */
+    uint64_t longest_ns;       /* from the start of a chunk to its result */
+    bool has_refused;          /* a worker since the last offer */
+    uint64_t held_ns;          /* that it took to compute the held results */
     /* Since the last attempt to apply them: their size, and the local chunks that have started. */
     uint64_t held_bytes, n_passed;
     bool is_settling;
@@ -112,7 +121,7 @@ bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, const pxi_chunk_res
 /* End the round early. The first reason stands, unless the later one is graver. */
 void pxi_arbiter_stop (pxi_arbiter *arbiter, pxi_round_end end);
 /* The core repeats a remote chunk on this host. Return how long to wait before the next call; 0 = it has a result. */
-uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, bool is_working);
+uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, pxi_worker_state worker);
 /* Return the worker that has a chunk; 0 = none has. */
 uint64_t pxi_arbiter_peer (const pxi_arbiter *arbiter, size_t index);
 

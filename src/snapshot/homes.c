@@ -56,7 +56,7 @@ void pxi_homes_divide (pxi_homes *homes, size_t n_chunks, size_t n_kept, bool ha
     const double total = total_weight (homes, !has_local);
     double sum = 0;
     size_t begin = 0;
-    homes->move_cost *= KEPT_COST;
+    homes->move_ns *= KEPT_COST;
     homes->has_refused = false;
     for (size_t i = 0; i < homes->n; i++) {
         pxi_home *home = &homes->all[i];
@@ -84,17 +84,25 @@ static size_t trimmed_size (pxi_home *home, const bool *is_waiting)
     return home->high - home->low;
 }
 
-bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, bool may_refuse,
+/* Items may differ in any way, so only the last call says when this one will end. If it takes much longer, help is
+ * welcome again. */
+bool pxi_homes_is_late (const pxi_homes *homes, uint64_t elapsed_ns)
+{
+    return homes->call_ns && fabs ((double)homes->call_ns - (double)elapsed_ns) < homes->move_ns;
+}
+
+bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, bool refuses,
                      size_t *index)
 {
     pxi_home *own = find (homes, peer), *from = own && trimmed_size (own, is_waiting) ? own : NULL;
-    double longest =
-        may_refuse && own && own != homes->all ? homes->move_cost * n_chunks (homes) : 0;
-    bool has_rest = false;
+    double longest = 0;
+    if (refuses && own && !from) {
+        homes->has_refused = true;
+        return false;
+    }
     for (size_t i = from ? homes->n : 0; i < homes->n; i++) {
         const double rest = (double)trimmed_size (&homes->all[i], is_waiting) /
                             (double)pxi_max (homes->all[i].slots, 1);
-        has_rest |= rest > 0;
         if (rest > longest) {
             longest = rest;
             from = &homes->all[i];
@@ -102,17 +110,16 @@ bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, bo
     }
     if (from)
         *index = (from == own) == (from == homes->all) ? from->low : from->high - 1;
-    homes->has_refused |= has_rest && !from;
     return from != NULL;
 }
 
 /* A worker without a finished chunk is still starting. */
-void pxi_homes_note_wait (pxi_homes *homes, uint64_t peer, size_t index, double wait)
+void pxi_homes_note_wait (pxi_homes *homes, uint64_t peer, size_t index, uint64_t wait_ns)
 {
     const pxi_home *own = find (homes, peer);
     if (own && own != homes->all && own->n_done && (index < own[-1].end || index >= own->end) &&
-        wait > homes->move_cost * n_chunks (homes))
-        homes->move_cost = wait / n_chunks (homes);
+        (double)wait_ns > homes->move_ns)
+        homes->move_ns = (double)wait_ns;
 }
 
 void pxi_homes_give_back (pxi_homes *homes, size_t index)
@@ -186,22 +193,27 @@ static void learn_from_times (pxi_homes *homes, double chunk_ns)
 }
 
 /* The local host's first result shows when the chunks have begun. */
-static void learn_start (pxi_homes *homes, double chunk_ns)
+static void learn_start (pxi_homes *homes)
 {
     double sum_ns = 0, n = 0;
     for (const pxi_home *home = homes->all + 1; home < homes->all + homes->n; home++) {
         sum_ns += home->n_done ? (double)pxi_above (home->first_ns, homes->all->first_ns) : 0;
         n += home->n_done > 0;
     }
-    if (n >= PXI_CROWD_MIN && homes->all->n_done && chunk_ns > 0)
-        homes->start_cost = KEPT_WEIGHT * homes->start_cost +
-                            (1 - KEPT_WEIGHT) * sum_ns / n / chunk_ns / n_chunks (homes);
+    if (n >= PXI_CROWD_MIN && homes->all->n_done)
+        homes->start_ns = KEPT_WEIGHT * homes->start_ns + (1 - KEPT_WEIGHT) * sum_ns / n;
 }
 
 /* Unless a worker was refused, all hosts have worked until the end. */
-void pxi_homes_learn (pxi_homes *homes, double chunk_ns)
+void pxi_homes_learn (pxi_homes *homes, double chunk_ns, double longest_ns)
 {
-    learn_start (homes, chunk_ns);
+    homes->call_ns = 0;
+    for (size_t i = 0; i < homes->n; i++)
+        homes->call_ns = pxi_max (homes->call_ns, homes->all[i].done_ns);
+    homes->work_ns = longest_ns * n_chunks (homes);
+    if (homes->move_ns > (double)homes->call_ns / 2)
+        homes->move_ns = (double)homes->call_ns / 2;
+    learn_start (homes);
     if (homes->has_refused && chunk_ns > 0)
         learn_from_times (homes, chunk_ns);
     else if (!is_balanced (homes))

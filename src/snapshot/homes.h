@@ -1,6 +1,6 @@
 /* Which host runs which chunks of a loop. Each host has a contiguous range, so that it needs the same pages in each
- * call. A host that has finished its range helps with the longest rest, unless fetching the pages of that
- * rest would take longer than running it. A host that finishes more than its range gets a larger one. No I/O. */
+ * call. A host that has finished its range helps with the longest rest, unless the call will probably end
+ * before it could fetch the pages of that rest. A host that finishes more than its range gets a larger one. No I/O. */
 #ifndef PXI_SNAPSHOT_HOMES_H
 #define PXI_SNAPSHOT_HOMES_H
 
@@ -27,10 +27,11 @@ typedef struct pxi_home {
 /* All 0 = the loop has not been a branch yet. The local host comes first. */
 typedef struct pxi_homes {
     size_t n;
-    /* what a worker has lately waited for the pages of another range, as a part of the loop's work */
-    double move_cost;
-    double start_cost; /* the same for the time until a worker's first chunk can run */
-    bool has_refused;  /* a worker in this call */
+    uint64_t call_ns; /* of the last call, until its last result; 0 = unknown */
+    /* What a worker has lately waited for the pages of another range, and for its first pages in a call. */
+    double move_ns, start_ns;
+    double work_ns;   /* of the last call, if all its chunks had been as long as the longest */
+    bool has_refused; /* a worker in this call */
     pxi_home all[PXI_HOMES_MAX];
 } pxi_homes;
 
@@ -39,18 +40,19 @@ void pxi_homes_update (pxi_homes *homes, uint32_t local_slots, const px_peer_oth
                        size_t n_others);
 /* Begin a call, in which the local host gets at least the first `n_kept` chunks, or else none. */
 void pxi_homes_divide (pxi_homes *homes, size_t n_chunks, size_t n_kept, bool has_local);
-/* Choose one of the chunks that are waiting. False: there is none, or `may_refuse` and none is worth this worker's
- * help. */
-bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, bool may_refuse,
+/* Return whether workers should keep to their own ranges at this time of the call. */
+bool pxi_homes_is_late (const pxi_homes *homes, uint64_t elapsed_ns);
+/* Choose one of the chunks that are waiting. False: there is none, or `refuses` and the worker's range has none. */
+bool pxi_homes_pick (pxi_homes *homes, uint64_t peer, const bool *is_waiting, bool refuses,
                      size_t *index);
-/* Note how long a worker has waited for the pages of a chunk, in times of a chunk. */
-void pxi_homes_note_wait (pxi_homes *homes, uint64_t peer, size_t index, double wait);
+/* Note how long a worker has waited for the pages of a chunk. */
+void pxi_homes_note_wait (pxi_homes *homes, uint64_t peer, size_t index, uint64_t wait_ns);
 /* Note that a chunk is waiting again. */
 void pxi_homes_give_back (pxi_homes *homes, size_t index);
 /* Note that a host has finished a chunk, this long after the start of the call. */
 void pxi_homes_count (pxi_homes *homes, uint64_t peer, uint64_t elapsed_ns);
 size_t pxi_homes_n_done (pxi_homes *homes, uint64_t peer);
-/* End a call, and adapt the ranges if they were clearly wrong. `chunk_ns` is the mean time of a remote chunk. */
-void pxi_homes_learn (pxi_homes *homes, double chunk_ns);
+/* End a call, and adapt the ranges if they were clearly wrong. The times are the mean and the most of its chunks. */
+void pxi_homes_learn (pxi_homes *homes, double chunk_ns, double longest_ns);
 
 #endif

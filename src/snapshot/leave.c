@@ -134,9 +134,11 @@ static void plan_round (pxi_round *round, bool is_free)
     pthread_mutex_unlock (&of->loops->sites.lock);
     const double unit_bytes = pxi_loop_unit_bytes (of->loop);
     const uint64_t slots = pxi_max ((uint64_t)round->share, 1);
-    round->grain = pxi_payoff_coarsen (
-        pxi_payoff_grain (outlook.n_left, round->unit_ns, unit_bytes, slots), outlook.n_left,
-        unit_bytes, slots, round->homes.move_cost, round->homes.start_cost);
+    round->grain = pxi_payoff_grain (outlook.n_left, round->unit_ns, unit_bytes, slots);
+    if (round->homes.work_ns > 0)
+        round->grain = pxi_payoff_coarsen (round->grain, outlook.n_left, unit_bytes, slots,
+                                           round->homes.move_ns / round->homes.work_ns,
+                                           round->homes.start_ns / round->homes.work_ns);
     pxi_homes_update (&round->homes, of->slots, others.all, others.n);
     free (others.all);
 }
@@ -186,8 +188,10 @@ static void learn (const pxi_call *of, pxi_round *round)
                                   of->loops->snapshot_ns);
     /* A worker that was filling its cache will be faster in the next call. */
     if (!round->is_filling)
-        pxi_homes_learn (&round->homes, (double)round->remote_ns * (double)round->grain /
-                                            (double)pxi_max (round->n_remote, 1));
+        pxi_homes_learn (&round->homes,
+                         (double)round->remote_ns * (double)round->grain /
+                             (double)pxi_max (round->n_remote, 1),
+                         (double)round->arbiter.longest_run_ns);
     if (site->homes || (site->homes = malloc (sizeof *site->homes)))
         *site->homes = round->homes;
 }

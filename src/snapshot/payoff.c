@@ -274,8 +274,8 @@ uint64_t pxi_payoff_coarsen (uint64_t grain, uint64_t n_units, double unit_bytes
 {
     const double most_part = 1 / (CHUNKS_PER_SLOT_MIN * (double)cluster_slots);
     const double limit =
-        (double)n_units * least (most (move_cost / 2, start_cost / 4),
-                                 move_cost > most_part ? most_part / 2 : most_part);
+        (double)n_units * least (most (move_cost, start_cost / 2),
+                                 2 * move_cost > most_part ? most_part / 2 : most_part);
     while (2 * (double)grain <= limit && 2 * (double)grain * unit_bytes <= CHUNK_BYTES_MAX)
         grain *= 2;
     return grain;

@@ -115,7 +115,7 @@ static inline uint64_t pxi_payoff_claim (uint64_t n_left, uint64_t batch, uint32
 /* Return the units of a subtask. `unit_ns` is 0 if it is unknown. */
 uint64_t pxi_payoff_grain (uint64_t n_units, double unit_ns, double unit_bytes,
                            uint64_t cluster_slots);
-/* Return the grain for a loop with the costs of pxi_homes. */
+/* Return the grain for a loop with the waits of pxi_homes, as parts of its work_ns. */
 uint64_t pxi_payoff_coarsen (uint64_t grain, uint64_t n_units, double unit_bytes,
                              uint64_t cluster_slots, double move_cost, double start_cost);
 /* Return whether subtasks that are expected to take `chunk_ns` are like those of the last branch. If not, the core's

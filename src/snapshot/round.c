@@ -45,6 +45,9 @@ static void unlock (pxi_round *round)
 {
     const bool has_news = round->arbiter.has_news;
     round->arbiter.has_news = false;
+    if (round->arbiter.has_offer)
+        round->proxy.has_offer = true;
+    round->arbiter.has_offer = false;
     publish (round);
     pthread_mutex_unlock (&round->lock);
     if (has_news)
@@ -306,15 +309,15 @@ void pxi_round_finish (pxi_round *round)
 
 /* ---- speculation ------------------------------------------------------------------------------ */
 
-static bool is_working (const pxi_round *round, uint64_t peer, const pxi_remotes *others)
+static pxi_worker_state state_of (const pxi_round *round, uint64_t peer, const pxi_remotes *others)
 {
-    bool responds = false;
+    bool responds = false, is_stalled = false;
     for (size_t i = 0; i < others->n; i++)
         responds |= others->all[i].id == peer;
     for (size_t i = 0; i < PXI_READERS_MAX; i++)
-        responds &=
-            round->snapshot->readers[i].peer != peer || !round->snapshot->readers[i].is_stalled;
-    return responds;
+        is_stalled |=
+            round->snapshot->readers[i].peer == peer && round->snapshot->readers[i].is_stalled;
+    return !responds ? PXI_WORKER_IS_SILENT : is_stalled ? PXI_WORKER_FETCHES : PXI_WORKER_RUNS;
 }
 
 uint64_t pxi_round_repeat (pxi_round *round, size_t index, const pxi_remotes *others)
@@ -322,7 +325,7 @@ uint64_t pxi_round_repeat (pxi_round *round, size_t index, const pxi_remotes *ot
     lock (round);
     const uint64_t peer = pxi_arbiter_peer (&round->arbiter, index);
     const uint64_t wait_ns =
-        pxi_arbiter_repeat (&round->arbiter, index, is_working (round, peer, others));
+        pxi_arbiter_repeat (&round->arbiter, index, state_of (round, peer, others));
     unlock (round);
     return wait_ns;
 }

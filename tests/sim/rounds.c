@@ -280,7 +280,7 @@ static void arrive (world *w, size_t index)
 static void repeat (world *w, size_t index)
 {
     record *chunk = &w->round.records[index];
-    const uint64_t wait_ns = pxi_arbiter_repeat (enter (w), index, below (w, 2));
+    const uint64_t wait_ns = pxi_arbiter_repeat (enter (w), index, (pxi_worker_state)below (w, 3));
     CHECK (!wait_ns == chunk->has_effects || chunk->has_result,
            "a local attempt lasts until its chunk has run");
     chunk->was_repeated = true;
@@ -682,7 +682,7 @@ static void play_round (world *w)
     check_rest (w);
     pxi_arbiter_fini (&w->round.arbiter);
     free (w->round.loop.work);
-    pxi_homes_learn (&w->homes, 50.0 * PXI_MS);
+    pxi_homes_learn (&w->homes, 50.0 * PXI_MS, 100.0 * PXI_MS);
 }
 
 int main (int argc, char **argv)

@@ -19,13 +19,13 @@ static void run_call (pxi_homes *homes, const char *turns, char owners[CHUNKS])
     pxi_homes_divide (homes, CHUNKS, 0, true);
     for (size_t i = 0, index; i < CHUNKS; i++) {
         const char turn = turns[i % strlen (turns)];
-        cr_assert (pxi_homes_pick (homes, (uint64_t)(turn - '0'), is_waiting, true, &index) &&
+        cr_assert (pxi_homes_pick (homes, (uint64_t)(turn - '0'), is_waiting, false, &index) &&
                    is_waiting[index]);
         is_waiting[index] = false;
         owners[index] = turn;
         pxi_homes_count (homes, (uint64_t)(turn - '0'), i);
     }
-    pxi_homes_learn (homes, 1);
+    pxi_homes_learn (homes, 1, 1);
 }
 
 Test (homes, a_host_gets_the_same_chunks_in_any_order_of_requests)
@@ -85,12 +85,12 @@ Test (homes, no_chunk_is_lost_if_hosts_change_and_give_chunks_back)
             }
         }
         cr_assert_eq (n_done, n);
-        pxi_homes_learn (&homes, 1);
+        pxi_homes_learn (&homes, 1, 1);
     }
 }
 
 /* Each slot runs a chunk in one step, from the host's `starts` on. Return how many chunks workers have run of other
- * ranges. Each first one of these would have to wait for 30 steps. */
+ * ranges. Each first one of these would have to wait for 10 steps. */
 static size_t run_timed_call (pxi_homes *homes, const uint64_t starts[4], uint64_t *n_steps)
 {
     bool is_waiting[CHUNKS];
@@ -100,18 +100,20 @@ static size_t run_timed_call (pxi_homes *homes, const uint64_t starts[4], uint64
     pxi_homes_divide (homes, CHUNKS, 0, true);
     for (*n_steps = 1; n_done < CHUNKS; ++*n_steps) {
         for (const pxi_home *home = homes->all; home < homes->all + homes->n; home++) {
-            for (uint32_t i = 0; i<home->slots && * n_steps> starts[home->peer] &&
-                                 pxi_homes_pick (homes, home->peer, is_waiting, true, &index);
+            for (uint32_t i = 0;
+                 i<home->slots && * n_steps> starts[home->peer] &&
+                 pxi_homes_pick (homes, home->peer, is_waiting,
+                                 home->peer && pxi_homes_is_late (homes, *n_steps), &index);
                  i++) {
                 is_waiting[index] = false;
                 n_done++;
                 n_foreign += home->peer && (index < home[-1].end || index >= home->end);
-                pxi_homes_note_wait (homes, home->peer, index, 30);
+                pxi_homes_note_wait (homes, home->peer, index, 10);
                 pxi_homes_count (homes, home->peer, *n_steps);
             }
         }
     }
-    pxi_homes_learn (homes, 1);
+    pxi_homes_learn (homes, 1, 1);
     return n_foreign;
 }
 
@@ -119,10 +121,18 @@ Test (homes, workers_keep_to_their_ranges_if_moving_is_slow_and_ranges_follow_th
 {
     const uint64_t starts[] = {12, 0, 0, 6};
     pxi_homes homes = {0};
-    uint64_t n_first_steps, n_steps;
-    cr_assert_eq (run_timed_call (&homes, starts, &n_first_steps), 1, "until the cost is known");
+    uint64_t n_steps;
+    cr_assert_gt (run_timed_call (&homes, starts, &n_steps), 10, "until the cost is known");
     for (int i = 0; i < 10; i++)
-        cr_assert_eq (run_timed_call (&homes, starts, &n_steps), 0);
-    cr_assert_gt (n_first_steps, 28);
+        cr_assert_eq (run_timed_call (&homes, starts, &n_steps), 0, "call %d", i);
     cr_assert_leq (n_steps, 26, "23 would be perfect");
+}
+
+Test (homes, workers_help_if_a_call_takes_much_longer_than_the_last)
+{
+    pxi_homes homes = {0};
+    uint64_t n_steps;
+    run_timed_call (&homes, (const uint64_t[]){12, 0, 0, 6}, &n_steps);
+    cr_assert_gt (run_timed_call (&homes, (const uint64_t[]){0, 1000, 0, 0}, &n_steps), 0);
+    cr_assert_lt (n_steps, 45, "30 would be perfect, and the local host alone would need 60");
 }
