@@ -69,7 +69,6 @@ static const reader *read_among (uint32_t n_workers, size_t n, size_t stride, ui
     self = (reader){0};
     pxi_ahead_init (&ahead);
     ahead.n_workers = n_workers;
-    ahead.is_fast = true;
     for (size_t i = 0, page = 1000; i < n; i++, page = (page + stride) % PAGES) {
         if (self.has[page])
             continue;
@@ -92,12 +91,40 @@ static const reader *read_pages (size_t n, size_t stride, uint64_t flags)
     return read_among (1, n, stride, flags);
 }
 
-Test (pages, many_hosts_guess_a_few_segments_that_they_can_relay)
+Test (pages, many_hosts_guess_nothing_of_a_large_table_or_a_file)
 {
-    const size_t n_fetched = read_among (16, PAGES / 100, 40503, 0)->n_fetched;
-    cr_assert_gt (n_fetched, 15 * PXI_SEGMENT_PAGES);
-    cr_assert_leq (n_fetched, PAGES / 10, "%zu", n_fetched);
+    cr_assert_eq (read_among (16, PAGES / 100, 40503, 0)->n_fetched, PAGES / 100);
     cr_assert_eq (read_among (16, 1000, 1, PXI_REGION_FILE)->n_fetched, 1000);
+}
+
+static uint64_t count_none (const void *context, pxi_extent pages)
+{
+    return 0;
+}
+
+/* Return how many of 40 scattered misses in a table of 20 MB fetch their whole segment. */
+static size_t count_guesses (uint32_t n_workers, uint64_t page_ns)
+{
+    const pxi_region region = {TABLE, TABLE + 20 * (uint64_t)PXI_SEGMENT, PROT_READ};
+    pxi_ahead ahead;
+    size_t n = 0;
+    pxi_ahead_init (&ahead);
+    ahead.n_workers = n_workers;
+    ahead.page_ns = page_ns;
+    for (uint64_t page = region.begin; page < region.end; page += PXI_SEGMENT / 2) {
+        const pxi_extent pages =
+            pxi_ahead_miss (&ahead, &(pxi_miss){page, &region, .count = count_none});
+        n += pages.end - pages.begin == PXI_SEGMENT;
+    }
+    pxi_ahead_fini (&ahead);
+    return n;
+}
+
+Test (pages, many_hosts_guess_segments_of_a_small_table_as_far_as_the_link_allows)
+{
+    cr_assert_eq (count_guesses (16, 30000), 16);
+    cr_assert_eq (count_guesses (16, 3300000), 4);
+    cr_assert_eq (count_guesses (2, 30000), 0);
 }
 
 Test (pages, a_block_counts_as_used_for_two_calls_after_its_last_touch)

@@ -18,15 +18,16 @@ enum {
     SCATTERED_PART_MAX = 32, /* of an area, on a fast link, */
     SCATTERED_PART_MIN = 12, /* and on one where a round trip costs less than a page */
     /* The submitter pays for the misses of all hosts, but for a relayed segment only once. So after a few scattered
-     * misses, each fetches its segment, up to a limit. */
+     * misses, each fetches its segment, if the table is small. */
     RELAYED_MISSES = 4,
     GUESSED_BYTES_MAX = 16 * PXI_SEGMENT,
-    GUESSED_PAGE_NS_MAX = 2000000, /* a slower link takes too long for a wrong guess */
     LOST_PIECES_MAX = 2,
     TIMED_PAGES_MIN = 16,
     STREAM_BYTES = 8 * PXI_SEGMENT,
     CALLS_KEPT = 2, /* for a loop that alternates between two grids */
 };
+
+#define GUESSED_NS_MAX UINT64_C (3000000000)
 
 void pxi_ahead_init (pxi_ahead *ahead)
 {
@@ -55,7 +56,6 @@ void pxi_ahead_measure (pxi_ahead *ahead, size_t n_pages, uint64_t took_ns, bool
         return;
     const uint64_t page_ns = (took_ns - (is_first ? ahead->trip_ns : 0)) / n_pages + 1;
     ahead->page_ns = ahead->page_ns ? (7 * ahead->page_ns + page_ns) / 8 + 1 : page_ns;
-    ahead->is_fast |= page_ns < GUESSED_PAGE_NS_MAX;
 }
 
 bool pxi_ahead_relays (const pxi_ahead *ahead)
@@ -103,8 +103,11 @@ static bool note_scattered (pxi_ahead *ahead, const pxi_miss *miss, uint64_t siz
     pxi_map_put (&ahead->n_scattered, area.begin, is_enough ? 0 : bytes + size);
     if (is_enough)
         pxi_ahead_wish (ahead, area);
-    const bool guesses = pxi_ahead_relays (ahead) && ahead->is_fast &&
-                         bytes >= RELAYED_MISSES * size && ahead->guessed_bytes < GUESSED_BYTES_MAX;
+    const bool guesses =
+        pxi_ahead_relays (ahead) && bytes >= RELAYED_MISSES * size &&
+        miss->region->end - miss->region->begin <= 2 * (uint64_t)GUESSED_BYTES_MAX &&
+        ahead->guessed_bytes < GUESSED_BYTES_MAX &&
+        ahead->guessed_bytes / PXI_PAGE * ahead->page_ns < GUESSED_NS_MAX;
     ahead->guessed_bytes += guesses ? PXI_SEGMENT : 0;
     return guesses;
 }

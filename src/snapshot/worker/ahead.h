@@ -29,7 +29,6 @@ enum { PXI_WISHES_MAX = 256 };
 typedef struct pxi_ahead {
     uint64_t trip_ns;       /* the shortest time of a question; 0 = none was asked */
     uint64_t page_ns;       /* time to receive a page, smoothed; 0 = unknown */
-    bool is_fast;           /* its link has been, at least once */
     uint32_t n_workers;     /* of the last snapshot */
     uint32_t n_lost_pieces; /* in a row, whose loops have ended before they arrived */
     uint64_t

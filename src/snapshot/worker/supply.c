@@ -241,9 +241,9 @@ px_err pxi_supply_pages (pxi_visit *visit, pxi_extent pages, uint16_t layers[PXI
 
 static size_t n_ahead (const pxi_ahead *ahead)
 {
-    return pxi_ahead_relays (ahead) && ahead->is_fast
-               ? AHEAD_PAGES_MAX /* a relayed piece passes several hosts */
-               : pxi_ahead_pages_in (ahead, AHEAD_NS + ahead->trip_ns, AHEAD_PAGES_MAX);
+    enum { RELAY_FACTOR = 40 }; /* a relayed piece passes several hosts, so several are asked for */
+    const uint64_t ahead_ns = AHEAD_NS * (pxi_ahead_relays (ahead) ? RELAY_FACTOR : 1);
+    return pxi_ahead_pages_in (ahead, ahead_ns + ahead->trip_ns, AHEAD_PAGES_MAX);
 }
 
 /* Other hosts can pass on only whole segments, so these may take longer. */
