@@ -111,6 +111,7 @@ unsigned pxi_page_cache_store (pxi_page_cache *cache, pxi_cached *segment, uint6
     if (!layer && (layer = free_layer (segment, index))) {
         uint64_t *stored = &segment->layers[layer - 1].sums[index];
         const int64_t offset = pxi_layer_offset (layer, address);
+        segment->has_changed |= *stored || layer > 1;
         if (bytes ? pwrite (cache->fd, bytes, PXI_PAGE, offset) != PXI_PAGE
                   : *stored && !erase (cache, offset, PXI_PAGE))
             return PXI_LAYER_NONE;

@@ -12,6 +12,7 @@ typedef struct pxi_cached {
     struct pxi_cached *next;
     uint64_t address;
     unsigned n_layers;
+    bool has_changed; /* some page has had several versions */
     struct pxi_cached_layer {
         uint64_t sums[PXI_SEGMENT_PAGES]; /* 0 = unused */
         uint16_t n_pins[PXI_SEGMENT_PAGES];
