@@ -47,12 +47,12 @@ static inline void pxi_page_key_init (pxi_page_key *key)
     key->zero_sum = pxi_page_sum_of (key, zeros);
 }
 
-/* Return the name of a library's contents; 0 = it cannot be read. Its first page has the linker's digest of the whole
+/* Return the name of a library's contents; 0 = it is none. Its first page has the linker's digest of the whole
  * file, the build id. Different files without one can get the same name, so the name only suggests where to look. */
 static inline uint64_t pxi_library_name (const pxi_page_key *key, int fd)
 {
     char page[PXI_PAGE];
-    if (pread (fd, page, sizeof page, 0) != sizeof page)
+    if (pread (fd, page, sizeof page, 0) != sizeof page || memcmp (page, "\177ELF", 4) != 0)
         return 0;
     return pxi_mix64 (pxi_page_sum_of (key, page) + (uint64_t)lseek (fd, 0, SEEK_END)) | 1;
 }

@@ -21,7 +21,7 @@ static const struct {
 } KINDS[PXI_CACHE_KINDS] = {
     [PXI_CACHE_PROGRAMS] = {"programs", "shipped programs and their libraries"},
     [PXI_CACHE_FILES] = {"files", "large files and broadcast data of tasks"},
-    [PXI_CACHE_BLOCKS] = {"blocks", "contents of files that remote commands have read"},
+    [PXI_CACHE_BLOCKS] = {"blocks", "files that remote commands have read, and libraries of loops"},
     [PXI_CACHE_OPENCL] = {"opencl", "compiled OpenCL kernels"},
     [PXI_CACHE_RECALL] = {"recall", "lists of files to prefetch for remote commands"},
     [PXI_CACHE_PACKED] = {"packed", "archives of peerexec to send to ssh hosts"},

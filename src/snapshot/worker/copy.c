@@ -183,7 +183,7 @@ static px_err fetch_layout (pxi_visit *visit)
     copy->clock_offset_ns = (int64_t)(layout->clock_ns - pxi_worker_clock_ns ());
     copy->trip_ns = pxi_worker_clock_ns () - began_ns;
     visit->worker->ahead.n_workers = layout->n_workers;
-    if (layout->signature != visit->worker->libraries.signature)
+    if (layout->n_libraries && layout->signature != visit->worker->libraries.signature)
         pxi_libraries_set (&visit->worker->libraries, layout->signature,
                            (const pxi_library *)(regions + layout->n_regions), layout->n_libraries);
     for (pxi_copy *other = visit->worker->copies; other; other = other->next) {
