@@ -12,6 +12,7 @@
 #include "snapshot/payoff.h"
 
 #define REFILL_NS (10 * PXI_MS)
+#define PASSED_NS_MAX PXI_SECOND   /* for which other hosts may go first */
 #define AGENT_NS_MAX (10 * PXI_MS) /* for one question; the rest has had other causes */
 
 /* A question that has no answer yet. */
@@ -88,6 +89,12 @@ static pxi_bytes *answer_pages (pxi_answerer *self, pxi_snapshot *snapshot, pend
             return make_referral (&decision);
     }
     pxi_bytes *bytes = pxi_snapshot_ask (snapshot, request.question, cpu_ns);
+    if (bytes && snapshot->spread &&
+        pxi_spread_omits_pages (snapshot->spread, &request, pxi_bytes_data (bytes))) {
+        pxi_bytes *states = pxi_bytes_copy (pxi_bytes_data (bytes), request.question->n_pages);
+        pxi_bytes_release (bytes);
+        return states;
+    }
     if (bytes && snapshot->spread)
         pxi_spread_note (snapshot->spread, &request, pxi_bytes_data (bytes), pxi_bytes_size (bytes),
                          pxi_clock_ns ());
@@ -161,9 +168,11 @@ static pending *first_held (const pxi_answerer *self)
  * can compute meanwhile, and always in the same order, so that their ranges can adapt to it. */
 static pending *first_for_pages (const pxi_answerer *self)
 {
+    const uint64_t now_ns = pxi_clock_ns ();
     pending *first = NULL;
     PXI_LIST_EACH_OF (pending, one, in_queue, &self->for_pages) {
-        if (((const pxi_snapshot_question *)one->question->bytes)->kind == PXI_ASK_SHARED)
+        if (now_ns - one->arrived_ns > PASSED_NS_MAX ||
+            ((const pxi_snapshot_question *)one->question->bytes)->kind == PXI_ASK_SHARED)
             return one;
         first = first && first->peer <= one->peer ? first : one;
     }

@@ -218,6 +218,21 @@ pxi_spread_decision pxi_spread_decide (pxi_spread *spread, const pxi_page_reques
     return decision;
 }
 
+/* If much more has changed than fits into an answer, the worker will fetch whole pieces. Pages that it has got directly
+ * would leave the submitter once more in the pieces of other workers. */
+bool pxi_spread_omits_pages (const pxi_spread *spread, const pxi_page_request *request,
+                             uint8_t *states)
+{
+    const size_t n = reader_of (spread, request) ? request->question->n_pages : 0;
+    size_t n_left = 0;
+    for (size_t i = 0; i < n; i++)
+        n_left += states[i] == PXI_PAGE_CHANGED && !(request->pages[i].address & PXI_COMPARE_ONLY);
+    const bool omits = n_left >= PXI_SEGMENT_PAGES && count_new (request) < n;
+    for (size_t i = 0; i < n && omits; i++)
+        states[i] = states[i] == PXI_PAGE_SENT ? PXI_PAGE_CHANGED : states[i];
+    return omits;
+}
+
 /* ---- learning --------------------------------------------------------------------------------- */
 
 /* NULL = there is no room. */

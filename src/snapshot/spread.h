@@ -36,6 +36,9 @@ void pxi_spread_free (pxi_spread **spread);
 uint32_t pxi_spread_join (pxi_spread *spread, uint64_t peer, bool is_cold);
 pxi_spread_decision pxi_spread_decide (pxi_spread *spread, const pxi_page_request *request,
                                        uint64_t now_ns);
+/* Return whether the submitter's answer should only say which pages have changed. If so, this changes its states. */
+bool pxi_spread_omits_pages (const pxi_spread *spread, const pxi_page_request *request,
+                             uint8_t *states);
 /* Note the submitter's answer to a request, or to a shared question. It begins with the states of the pages. */
 void pxi_spread_note (pxi_spread *spread, const pxi_page_request *request, const uint8_t *answer,
                       size_t size, uint64_t now_ns);

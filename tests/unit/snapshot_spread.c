@@ -214,3 +214,19 @@ Test (spread, any_order_of_questions_is_answered)
         }
     }
 }
+
+Test (spread, an_answer_omits_its_pages_if_whole_pieces_have_changed)
+{
+    uint8_t states[1000];
+    rig *self = new_rig (WORKERS, false);
+    ask_with (self, 1, 0, sizeof states, (pxi_page_sum){PXI_HAS_CHANGED, 1});
+    const pxi_page_request request = {1, 0, &self->question, self->pages};
+    memset (states, PXI_PAGE_SAME, sizeof states);
+    memset (states, PXI_PAGE_SENT, 256);
+    memset (states + 256, PXI_PAGE_CHANGED, 100);
+    cr_assert (!pxi_spread_omits_pages (self->spread, &request, states) &&
+               *states == PXI_PAGE_SENT);
+    memset (states + 256, PXI_PAGE_CHANGED, 600);
+    cr_assert (pxi_spread_omits_pages (self->spread, &request, states));
+    cr_assert (*states == PXI_PAGE_CHANGED && states[999] == PXI_PAGE_SAME);
+}
