@@ -147,6 +147,12 @@ size_t pxi_homes_n_done (pxi_homes *homes, uint64_t peer)
     return home ? home->n_done : 0;
 }
 
+bool pxi_homes_has_kept_up (pxi_homes *homes, uint64_t peer)
+{
+    const pxi_home *home = find (homes, peer);
+    return home && home != homes->all && 2 * home->n_done > home->end - home[-1].end;
+}
+
 static bool is_balanced (const pxi_homes *homes)
 {
     size_t begin = 0;

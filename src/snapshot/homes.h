@@ -52,6 +52,8 @@ void pxi_homes_give_back (pxi_homes *homes, size_t index);
 /* Note that a host has finished a chunk, this long after the start of the call. */
 void pxi_homes_count (pxi_homes *homes, uint64_t peer, uint64_t elapsed_ns);
 size_t pxi_homes_n_done (pxi_homes *homes, uint64_t peer);
+/* Return whether a worker has finished more than half as many chunks as its range has. */
+bool pxi_homes_has_kept_up (pxi_homes *homes, uint64_t peer);
 /* End a call, and adapt the ranges if they were clearly wrong. The times are the mean and the most of its chunks. */
 void pxi_homes_learn (pxi_homes *homes, double chunk_ns, double longest_ns);
 

@@ -281,9 +281,11 @@ void pxi_master_finish (pxi_round *round)
         round->end = explain_end_of_job (round);
     round->is_filling = round->new_bytes >= PXI_SEGMENT * pxi_max (round->homes.n - 1, 1);
     for (size_t i = 0; i < PXI_READERS_MAX; i++) {
-        const struct pxi_reader *reader = &round->snapshot->readers[i];
+        struct pxi_reader *reader = &round->snapshot->readers[i];
         round->has_stalled |= reader->is_stalled;
         round->is_filling |= reader->is_stalled && !pxi_homes_n_done (&round->homes, reader->peer);
+        if (pxi_homes_has_kept_up (&round->homes, reader->peer))
+            reader->is_stalled = false; /* it would read ahead in another host's range */
         is_wanted |= reader->wants_more;
     }
     is_wanted |= round->has_stalled && round->is_filling;

@@ -136,3 +136,16 @@ Test (homes, workers_help_if_a_call_takes_much_longer_than_the_last)
     cr_assert_gt (run_timed_call (&homes, (const uint64_t[]){0, 1000, 0, 0}, &n_steps), 0);
     cr_assert_lt (n_steps, 45, "30 would be perfect, and the local host alone would need 60");
 }
+
+Test (homes, a_worker_has_kept_up_after_half_of_its_range)
+{
+    pxi_homes homes = {0};
+    pxi_homes_update (&homes, 1, (const px_peer_other[]){{.id = 7, .slots = 1}}, 1);
+    pxi_homes_divide (&homes, 8, 0, true);
+    for (int i = 0; i < 3; i++) {
+        cr_assert (!pxi_homes_has_kept_up (&homes, 7), "after %d chunks", i);
+        pxi_homes_count (&homes, 7, 1);
+    }
+    cr_assert (pxi_homes_has_kept_up (&homes, 7));
+    cr_assert (!pxi_homes_has_kept_up (&homes, 8), "an unknown host");
+}

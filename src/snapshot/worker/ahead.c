@@ -120,6 +120,12 @@ static uint64_t window_max (const pxi_ahead *ahead, const pxi_miss *miss)
                : WINDOW_MAX;
 }
 
+/* With more workers, the range of each is shorter. */
+static uint64_t stream_radius (const pxi_ahead *ahead)
+{
+    return pxi_ahead_relays (ahead) ? PXI_SEGMENT_OF (AREA / ahead->n_workers) : AREA;
+}
+
 /* Hosts that relay pages choose equal windows, so that one can follow another (spread.h). Pages that change between
  * calls are not worth a large guess. */
 pxi_extent pxi_ahead_miss (pxi_ahead *ahead, const pxi_miss *miss)
@@ -139,7 +145,7 @@ pxi_extent pxi_ahead_miss (pxi_ahead *ahead, const pxi_miss *miss)
         size *= 2;
     const pxi_extent window = block_of (miss, size);
     if (size >= PXI_SEGMENT)
-        ahead->stream = around (miss, AREA);
+        ahead->stream = around (miss, stream_radius (ahead));
     if (size == WINDOW_MAX && miss->earlier_bytes >= STREAM_BYTES)
         pxi_ahead_wish (
             ahead, within (miss->region, window.end,
