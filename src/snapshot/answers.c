@@ -198,6 +198,13 @@ static pending *await_question (pxi_answerer *self)
     }
 }
 
+/* With the lock. */
+static void count_turn (pxi_answerer *self, uint64_t peer)
+{
+    self->n_turns += self->last_peer != peer;
+    self->last_peer = peer;
+}
+
 static void *answer_all (void *argument)
 {
     pxi_answerer *self = argument;
@@ -205,6 +212,8 @@ static void *answer_all (void *argument)
     pthread_mutex_lock (&self->lock);
     for (pending *next; (next = await_question (self));) {
         pxi_list_remove (&next->in_queue);
+        if (is_for_pages (next->question->bytes))
+            count_turn (self, next->peer);
         pthread_mutex_unlock (&self->lock);
         const uint64_t child_ns = answer (self, next);
         const uint64_t own_ns = pxi_clock_thread_ns () - used_ns;
@@ -257,10 +266,8 @@ bool pxi_answerer_take (px_question *question, uint64_t peer, int *is_fetching)
     pending *one = malloc (sizeof *one);
     pthread_mutex_lock (&self->lock);
     charge_agent (self);
-    if (is_for_pages (asked) && self->last_peer != peer) {
-        self->last_peer = peer;
-        self->n_turns++;
-    }
+    if (is_for_pages (asked))
+        count_turn (self, peer);
     const bool is_queued = one && !self->is_ended;
     if (is_queued) {
         *one = (pending){.question = question, .peer = peer, .arrived_ns = pxi_clock_ns ()};
@@ -288,12 +295,14 @@ void pxi_answerer_grant (pxi_answerer *answerer, double cpu_ns)
     pthread_mutex_unlock (&answerer->lock);
 }
 
-void pxi_answerer_read (pxi_answerer *answerer, uint64_t *cpu_ns, uint64_t *n_turns)
+void pxi_answerer_read (pxi_answerer *answerer, pxi_yield_facts *facts)
 {
     const uint64_t own_ns = pxi_clock_process_ns ();
     pthread_mutex_lock (&answerer->lock);
-    *cpu_ns = own_ns + answerer->children_ns;
-    *n_turns = answerer->n_turns;
+    facts->cpu_ns = own_ns + answerer->children_ns;
+    facts->n_turns = answerer->n_turns;
+    PXI_LIST_EACH_OF (pending, one, in_queue, &answerer->for_pages)
+        facts->has_queue |= one->peer != answerer->last_peer;
     pthread_mutex_unlock (&answerer->lock);
 }
 

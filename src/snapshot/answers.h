@@ -5,6 +5,7 @@
 #include <peerexec/ask.h>
 
 #include "snapshot/capture.h"
+#include "snapshot/yield.h"
 
 typedef struct pxi_answerer pxi_answerer;
 
@@ -25,7 +26,7 @@ bool pxi_answerer_take (px_question *question, uint64_t peer, int *is_fetching);
 void pxi_answerer_open (pxi_answerer *answerer, double advance_ns, bool is_only_branch);
 /* Allow this much more CPU time for sending pages. */
 void pxi_answerer_grant (pxi_answerer *answerer, double cpu_ns);
-/* Get two fields of pxi_yield_facts. */
-void pxi_answerer_read (pxi_answerer *answerer, uint64_t *cpu_ns, uint64_t *n_turns);
+/* Fill in the facts about questions and CPU time. */
+void pxi_answerer_read (pxi_answerer *answerer, pxi_yield_facts *facts);
 
 #endif

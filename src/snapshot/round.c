@@ -167,7 +167,7 @@ static uint64_t yield_until_ns (pxi_round *round)
                              .work_ns = round->work_ns / round->call->slots,
                              .remote_ns =
                                  (double)(round->remote_ns + round->call->site->remote_ns)};
-    pxi_answerer_read (round->answerer, &facts.cpu_ns, &facts.n_turns);
+    pxi_answerer_read (round->answerer, &facts);
     for (size_t i = 0; i < PXI_READERS_MAX; i++)
         facts.n_stalled += round->snapshot->readers[i].is_stalled;
     return pxi_yield_until_ns (&round->yield, &facts);

@@ -38,8 +38,8 @@ uint64_t pxi_yield_until_ns (pxi_yield *yield, const pxi_yield_facts *facts)
     if (facts->now_ns < yield->until_ns)
         return yield->until_ns;
     count (yield, facts);
-    const bool are_waiting =
-        facts->n_stalled >= WAITING_MIN || facts->n_turns != yield->last.n_turns;
+    const bool are_waiting = facts->has_queue || facts->n_stalled >= WAITING_MIN ||
+                             facts->n_turns - yield->last.n_turns >= WAITING_MIN;
     const bool pauses = are_waiting && yield->run_cpu_ns > yield->run_ns / SLEEPING_PART &&
                         yield->lost_ns * LOST_PART < facts->work_ns + 2 * facts->remote_ns;
     const uint64_t length_ns = yield->run_ns / pxi_max (yield->n_runs, 1);

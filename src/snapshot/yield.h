@@ -9,8 +9,10 @@
 /* The state of one round. */
 typedef struct pxi_yield_facts {
     uint64_t now_ns;
-    uint64_t cpu_ns;    /* of the process and its snapshots so far */
-    uint64_t n_turns;   /* questions for pages so far, from another worker than the previous one */
+    uint64_t cpu_ns; /* of the process and its snapshots so far */
+    uint64_t
+        n_turns; /* questions for pages and answers so far, of another worker than the previous one */
+    bool has_queue;     /* another worker than that of the last turn waits for an answer */
     uint32_t n_stalled; /* workers */
     uint32_t slots;     /* local ones */
     double work_ns;     /* that these would need alone */

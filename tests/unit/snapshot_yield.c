@@ -42,6 +42,17 @@ Test (yield, one_worker_and_sleeping_items_cause_no_pause)
     cr_assert_eq (paused_part (8, 1, 0.001, 1), 0);
 }
 
+Test (yield, queued_questions_cause_a_pause_but_a_single_one_does_not)
+{
+    cr_assert_eq (paused_part (0, 1, 1, 1), 0);
+    cr_assert_gt (paused_part (0, 2, 1, 1), 0.99);
+    pxi_yield yield = {0};
+    pxi_yield_facts facts = {1, .has_queue = true, .slots = 1, .work_ns = LOOP_NS};
+    cr_assert_eq (pxi_yield_until_ns (&yield, &facts), 0, "before the first chunk");
+    facts.now_ns = facts.cpu_ns = CHUNK_NS;
+    cr_assert_gt (pxi_yield_until_ns (&yield, &facts), CHUNK_NS);
+}
+
 Test (yield, a_busy_thread_of_the_program_does_not_keep_the_loop_waiting_for_lost_workers)
 {
     cr_assert_lt (paused_part (8, 0, 1, 1), 0.04);
