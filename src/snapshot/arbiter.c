@@ -307,9 +307,9 @@ uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, pxi_worker_stat
         return PX_FOREVER;
     if (!is_late (arbiter, chunk, worker == PXI_WORKER_RUNS))
         return pxi_min (RECHECK_NS, pxi_max (arbiter->longest_ns / 4, RECHECK_NS / 20));
-    if (worker == PXI_WORKER_FETCHES)
+    if (worker == PXI_WORKER_FETCHES) /* its wait is not over, so it counts twice */
         pxi_homes_note_wait (arbiter->setup.homes, chunk->peer, index,
-                             arbiter->facts.now_ns - chunk->began_ns);
+                             2 * (arbiter->facts.now_ns - chunk->began_ns));
     set_wanted (arbiter, index, true);
     arbiter->has_news = true;
     return PX_FOREVER;
