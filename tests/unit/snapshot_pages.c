@@ -97,6 +97,24 @@ Test (pages, many_hosts_guess_nothing_of_a_large_table_or_a_file)
     cr_assert_eq (read_among (16, 1000, 1, PXI_REGION_FILE)->n_fetched, 1000);
 }
 
+/* Two pages are present, but neither is next to the miss. */
+static uint64_t count_two_rows (const void *context, pxi_extent pages)
+{
+    return pages.end - pages.begin > 16 * (uint64_t)PXI_PAGE ? 2 * PXI_PAGE : 0;
+}
+
+Test (pages, many_hosts_fetch_a_block_between_nearby_rows)
+{
+    const pxi_region region = {TABLE, TABLE + (uint64_t)PAGES * PXI_PAGE, PROT_READ};
+    pxi_ahead ahead;
+    pxi_ahead_init (&ahead);
+    ahead.n_workers = 8;
+    const pxi_extent pages =
+        pxi_ahead_miss (&ahead, &(pxi_miss){TABLE + PXI_SEGMENT, &region, .count = count_two_rows});
+    cr_assert_eq (pages.end - pages.begin, PXI_BLOCK);
+    pxi_ahead_fini (&ahead);
+}
+
 static uint64_t count_none (const void *context, pxi_extent pages)
 {
     return 0;

@@ -21,6 +21,8 @@ enum {
      * misses, each fetches its segment, if the table is small. */
     RELAYED_MISSES = 4,
     GUESSED_BYTES_MAX = 16 * PXI_SEGMENT,
+    NEIGHBOURS_MIN =
+        2, /* pages near a miss, as in the rows of a stencil, that are worth a small window */
     LOST_PIECES_MAX = 2,
     TIMED_PAGES_MIN = 16,
     STREAM_BYTES = 8 * PXI_SEGMENT,
@@ -140,6 +142,9 @@ pxi_extent pxi_ahead_miss (pxi_ahead *ahead, const pxi_miss *miss)
         !miss->count (miss->copy, around (miss, size)) &&
         note_scattered (ahead, miss, pxi_min (size, SMALL_WINDOW)))
         return block_of (miss, PXI_SEGMENT);
+    if (pxi_ahead_relays (ahead) &&
+        miss->count (miss->copy, around (miss, SMALL_WINDOW)) >= NEIGHBOURS_MIN * PXI_PAGE)
+        size = SMALL_WINDOW;
     while (size < window_max (ahead, miss) &&
            miss->count (miss->copy, around (miss, 4 * size)) >= 3 * size)
         size *= 2;
