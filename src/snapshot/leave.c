@@ -131,6 +131,7 @@ static void plan_round (pxi_round *round, bool is_free)
     pthread_mutex_lock (&of->loops->sites.lock);
     if (of->site->homes)
         round->homes = *of->site->homes;
+    round->yield = pxi_yield_after (&of->site->yield);
     pthread_mutex_unlock (&of->loops->sites.lock);
     const double unit_bytes = pxi_loop_unit_bytes (of->loop);
     const uint64_t slots = pxi_max ((uint64_t)round->share, 1);
@@ -194,6 +195,7 @@ static void learn (const pxi_call *of, pxi_round *round)
                          (double)round->arbiter.longest_run_ns);
     if (site->homes || (site->homes = malloc (sizeof *site->homes)))
         *site->homes = round->homes;
+    site->yield = round->yield;
 }
 
 void pxi_call_return (pxi_call *call)

@@ -8,6 +8,7 @@
 #include "snapshot/homes.h"
 #include "snapshot/loop.h"
 #include "snapshot/payoff.h"
+#include "snapshot/yield.h"
 
 enum { PXI_SITE_BUCKETS = 64 };
 
@@ -33,6 +34,7 @@ typedef struct pxi_site {
     uint64_t n_stalled;   /* rounds at whose end a worker was waiting for pages */
     pxi_payoff payoff;
     pxi_homes *homes; /* NULL = it has not been a branch */
+    pxi_yield yield;  /* after its last branch */
 } pxi_site;
 
 typedef struct pxi_sites {

@@ -32,15 +32,34 @@ static void count (pxi_yield *yield, const pxi_yield_facts *facts)
     }
 }
 
+/* In a time step, all workers ask at once, and the first local chunk would delay each of them. */
+pxi_yield pxi_yield_after (const pxi_yield *last)
+{
+    if (!last->has_had_queue)
+        return (pxi_yield){0};
+    return (pxi_yield){.n_runs = last->n_runs / 2,
+                       .run_ns = last->run_ns / 2,
+                       .run_cpu_ns = last->run_cpu_ns / 2,
+                       .expects_queue = true};
+}
+
+static bool are_waiting (pxi_yield *yield, const pxi_yield_facts *facts)
+{
+    const uint64_t n_turns = yield->last.now_ns ? facts->n_turns - yield->last.n_turns : 0;
+    yield->has_had_queue |= facts->has_queue;
+    yield->expects_queue &= n_turns < WAITING_MIN && yield->lost_ns * LOST_PART < facts->work_ns;
+    return yield->expects_queue || facts->has_queue || facts->n_stalled >= WAITING_MIN ||
+           n_turns >= WAITING_MIN;
+}
+
 /* A pause lasts about as long as the time between two chunks, so that both see the same number of questions. */
 uint64_t pxi_yield_until_ns (pxi_yield *yield, const pxi_yield_facts *facts)
 {
     if (facts->now_ns < yield->until_ns)
         return yield->until_ns;
     count (yield, facts);
-    const bool are_waiting = facts->has_queue || facts->n_stalled >= WAITING_MIN ||
-                             facts->n_turns - yield->last.n_turns >= WAITING_MIN;
-    const bool pauses = are_waiting && yield->run_cpu_ns > yield->run_ns / SLEEPING_PART &&
+    const bool pauses = are_waiting (yield, facts) &&
+                        yield->run_cpu_ns > yield->run_ns / SLEEPING_PART &&
                         yield->lost_ns * LOST_PART < facts->work_ns + 2 * facts->remote_ns;
     const uint64_t length_ns = yield->run_ns / pxi_max (yield->n_runs, 1);
     yield->last = *facts;

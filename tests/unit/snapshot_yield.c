@@ -53,6 +53,19 @@ Test (yield, queued_questions_cause_a_pause_but_a_single_one_does_not)
     cr_assert_gt (pxi_yield_until_ns (&yield, &facts), CHUNK_NS);
 }
 
+Test (yield, a_round_after_one_with_a_queue_begins_with_a_limited_pause)
+{
+    const pxi_yield last = {
+        .n_runs = 2, .run_ns = 2 * CHUNK_NS, .run_cpu_ns = 2 * CHUNK_NS, .has_had_queue = true};
+    pxi_yield yield = pxi_yield_after (&last);
+    pxi_yield_facts facts = {1, .n_turns = 100, .slots = 1, .work_ns = LOOP_NS};
+    for (uint64_t until_ns; (until_ns = pxi_yield_until_ns (&yield, &facts));)
+        facts.now_ns = until_ns;
+    cr_assert (facts.now_ns > CHUNK_NS && facts.now_ns < LOOP_NS / 25, "no worker has asked");
+    yield = pxi_yield_after (&yield);
+    cr_assert_eq (pxi_yield_until_ns (&yield, &facts), 0);
+}
+
 Test (yield, a_busy_thread_of_the_program_does_not_keep_the_loop_waiting_for_lost_workers)
 {
     cr_assert_lt (paused_part (8, 0, 1, 1), 0.04);
