@@ -3,7 +3,8 @@
  * arrives.
  *
  * An ordered loop always runs its lowest chunk that is not taken, even if that is away. With one local slot, all
- * effects of items then happen in the order of a serial loop.
+ * effects of items then happen in the order of a serial loop. That discards the worker's progress, so the thread first
+ * waits for the result, at most as long as its last chunk took.
  *
  * If outputs may overlap, a result counts only if what it relies on still has its value from the snapshot. It is then
  * the same as if the chunk ran at that moment, so no local item that could use those values may be running. Pausing the
@@ -60,6 +61,7 @@ typedef struct pxi_arbiter_entry {
     bool ends_loop;              /* it has done so on a worker */
     uint64_t peer, began_ns;     /* of its last attempt; peer 0 = it is not away */
     uint64_t size_bytes, run_ns; /* of its result */
+    uint64_t awaited_until_ns;   /* by an ordered loop; 0 = it has not been */
     size_t below;                /* in its stack */
 } entry;
 
@@ -184,16 +186,17 @@ static bool may_run_ending (const pxi_arbiter *arbiter)
            (!arbiter->setup.is_ordered || arbiter->ending == arbiter->first_open);
 }
 
-/* Return whether a chunk waits that no worker will run. */
-static bool has_own_chunk (const pxi_arbiter *arbiter)
+/* Return whether a chunk waits that has come back from a worker. */
+static bool has_urgent_chunk (const pxi_arbiter *arbiter)
 {
-    return arbiter->first_open < arbiter->n_kept || arbiter->n_wanted || may_run_ending (arbiter);
+    return arbiter->n_wanted || may_run_ending (arbiter);
 }
 
 static bool has_local_chunk (const pxi_arbiter *arbiter)
 {
     return !has_ended_early (arbiter) &&
-           (has_own_chunk (arbiter) || (arbiter->setup.may_run_here && arbiter->n_in[WAITING]));
+           (arbiter->first_open < arbiter->n_kept || has_urgent_chunk (arbiter) ||
+            (arbiter->setup.may_run_here && arbiter->n_in[WAITING]));
 }
 
 bool pxi_arbiter_has_work (const pxi_arbiter *arbiter)
@@ -395,6 +398,27 @@ static pxi_arbiter_step claim (pxi_arbiter *arbiter)
     return (pxi_arbiter_step){PXI_ARBITER_RUN, index, .was_away = was_away};
 }
 
+/* Return until when the thread waits for the result of the lowest open chunk; 0 = it does not. */
+static uint64_t await_until_ns (pxi_arbiter *arbiter)
+{
+    entry *chunk = &arbiter->entries[arbiter->first_open];
+    if (!arbiter->setup.is_ordered || arbiter->setup.nests || chunk->state != AWAY ||
+        chunk->is_wanted)
+        return 0;
+    if (!chunk->awaited_until_ns)
+        chunk->awaited_until_ns = pxi_min (arbiter->facts.now_ns + arbiter->last_local_ns,
+                                           chunk->began_ns + 2 * arbiter->longest_ns);
+    return arbiter->facts.now_ns < chunk->awaited_until_ns ? chunk->awaited_until_ns : 0;
+}
+
+static pxi_arbiter_step yield_or_claim (pxi_arbiter *arbiter)
+{
+    const uint64_t until_ns = pxi_max (
+        has_urgent_chunk (arbiter) ? 0 : arbiter->facts.yield_until_ns, await_until_ns (arbiter));
+    return until_ns ? (pxi_arbiter_step){.action = PXI_ARBITER_YIELD, .until_ns = until_ns}
+                    : claim (arbiter);
+}
+
 /* Results come first, since one may precede the next chunk of an ordered loop. */
 pxi_arbiter_step pxi_arbiter_next (pxi_arbiter *arbiter, pxi_arbiter_verdict last)
 {
@@ -406,9 +430,7 @@ pxi_arbiter_step pxi_arbiter_next (pxi_arbiter *arbiter, pxi_arbiter_verdict las
     if (last != PXI_ARBITER_BUSY && !is_gated (arbiter) && has_result (arbiter, &arbiter->held))
         return apply_held (arbiter);
     if (has_local_chunk (arbiter) && !is_full (arbiter))
-        return arbiter->facts.may_yield && !has_own_chunk (arbiter)
-                   ? (pxi_arbiter_step){.action = PXI_ARBITER_YIELD}
-                   : claim (arbiter);
+        return yield_or_claim (arbiter);
     const bool pauses = arbiter->is_settling && arbiter->held != NONE;
     return (pxi_arbiter_step){.action = pauses ? PXI_ARBITER_PAUSE : PXI_ARBITER_IDLE};
 }
@@ -442,9 +464,9 @@ pxi_arbiter_step pxi_arbiter_report (pxi_arbiter *arbiter, pxi_arbiter_step step
             pxi_arbiter_stop (arbiter, PXI_ROUND_STOPPED);
         move (arbiter, step.index, DONE);
         count_result (arbiter, step.index, PXI_HOME_LOCAL);
+        arbiter->last_local_ns = arbiter->facts.now_ns - arbiter->entries[step.index].began_ns;
         arbiter->longest_run_ns =
-            pxi_max (arbiter->longest_run_ns,
-                     (arbiter->facts.now_ns - arbiter->entries[step.index].began_ns) / SLOWED_MAX);
+            pxi_max (arbiter->longest_run_ns, arbiter->last_local_ns / SLOWED_MAX);
     } else if (verdict == PXI_ARBITER_BUSY) {
         hold_again (arbiter, step.index);
     } else if (verdict != PXI_ARBITER_OK) {

@@ -32,14 +32,15 @@ typedef struct pxi_arbiter_facts {
     uint64_t limit;     /* pxi_loop.limit */
     uint64_t brief_ns;  /* pxi_call.brief_ns */
     uint32_t n_running; /* threads in the loop's items, including items from before the round */
-    bool may_yield;     /* the thread that asks for a step should serve workers instead (yield.h) */
+    /* Until when the thread that asks for a step should serve workers instead (yield.h); 0 = it should not. */
+    uint64_t yield_until_ns;
 } pxi_arbiter_facts;
 
 typedef enum pxi_arbiter_action {
     PXI_ARBITER_IDLE,  /* nothing, until there is news */
     PXI_ARBITER_WAIT,  /* until another thread gets a step other than this or PXI_ARBITER_APPLY */
     PXI_ARBITER_PAUSE, /* for a moment, in which the items of other loops may end */
-    PXI_ARBITER_YIELD, /* its CPU until there is news, although a chunk is waiting */
+    PXI_ARBITER_YIELD, /* its CPU until there is news or a time, although it could run a chunk */
     /* The outcome of these must be reported. */
     PXI_ARBITER_RUN,   /* the chunk's items; the thread counts in n_running until the report */
     PXI_ARBITER_CHECK, /* that the chunk's result is well-formed, and mapped files are unchanged */
@@ -51,8 +52,9 @@ typedef enum pxi_arbiter_action {
 typedef struct pxi_arbiter_step {
     pxi_arbiter_action action;
     size_t index;
-    bool was_away; /* of PXI_ARBITER_RUN: the chunk was sent to a worker, and not given back */
-    bool compares; /* of PXI_ARBITER_CHECK: also look for a conflict */
+    bool was_away;     /* of PXI_ARBITER_RUN: the chunk was sent to a worker, and not given back */
+    bool compares;     /* of PXI_ARBITER_CHECK: also look for a conflict */
+    uint64_t until_ns; /* of PXI_ARBITER_YIELD */
 } pxi_arbiter_step;
 
 /* The outcome of a step. With any but the first, the step has changed nothing in the program. */
@@ -90,6 +92,7 @@ typedef struct pxi_arbiter {
     size_t ending;             /* the lowest chunk that has ended the loop on a worker */
     size_t arrived, held;      /* stacks of chunks */
     uint64_t longest_ns;       /* from the start of a chunk to its result */
+    uint64_t last_local_ns;    /* that the last local chunk took */
     bool has_refused;          /* a worker since the last offer */
     uint64_t held_ns;          /* that it took to compute the held results */
     /* Since the last attempt to apply them: their size, and the local chunks that have started. */

@@ -15,18 +15,18 @@
 
 /* ---- the lock --------------------------------------------------------------------------------- */
 
-static void observe (pxi_round *round, bool may_yield)
+static void observe (pxi_round *round, uint64_t yield_until_ns)
 {
     const pxi_call *call = round->call;
     pxi_arbiter_observe (&round->arbiter,
                          (pxi_arbiter_facts){pxi_clock_ns (), call->loop->limit, call->brief_ns,
-                                             call->n_running, may_yield});
+                                             call->n_running, yield_until_ns});
 }
 
 static void lock (pxi_round *round)
 {
     pthread_mutex_lock (&round->lock);
-    observe (round, false);
+    observe (round, 0);
 }
 
 /* Update what other threads read without the lock. */
@@ -174,9 +174,9 @@ static uint64_t yield_until_ns (pxi_round *round)
 }
 
 /* The thread keeps its slot, so that the core repeats no chunk for it. */
-static void yield (pxi_round *round, uint64_t epoch)
+static void yield (pxi_round *round, uint64_t epoch, uint64_t until_ns)
 {
-    pxi_team_wait (round->call->loops->team, epoch, NULL, round->yield.until_ns);
+    pxi_team_wait (round->call->loops->team, epoch, NULL, until_ns);
     lock (round);
     round->is_yielding = false;
     unlock (round);
@@ -186,10 +186,10 @@ static pxi_arbiter_step next_step (pxi_round *round, pxi_arbiter_verdict last)
 {
     pxi_arbiter_step step;
     pthread_mutex_lock (&round->lock);
-    observe (round, yield_until_ns (round) != 0);
+    observe (round, yield_until_ns (round));
     while ((step = pxi_arbiter_next (&round->arbiter, last)).action == PXI_ARBITER_WAIT) {
         pthread_cond_wait (&round->resumed, &round->lock);
-        observe (round, false);
+        observe (round, 0);
     }
     if (step.action != PXI_ARBITER_APPLY)
         pthread_cond_broadcast (&round->resumed);
@@ -263,7 +263,7 @@ void pxi_round_work (pxi_round *round)
         else if (step.action == PXI_ARBITER_PAUSE)
             pxi_call_wait (round->call, pxi_team_epoch (team), pxi_clock_ns () + PXI_MS);
         else if (step.action == PXI_ARBITER_YIELD)
-            yield (round, epoch);
+            yield (round, epoch, step.until_ns);
         else
             last = use_result (round, step);
     }
@@ -288,7 +288,7 @@ bool pxi_round_is_over (pxi_round *round)
 void pxi_round_finish (pxi_round *round)
 {
     pxi_loop *loop = round->call->loop;
-    observe (round, false);
+    observe (round, 0);
     pxi_arbiter_settle (&round->arbiter);
     pxi_round_work (round);
     pxi_arbiter_finish (&round->arbiter);

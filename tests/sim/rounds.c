@@ -27,7 +27,7 @@ enum { PASSES_MAX = 32, HELD_BYTES_MAX = 64 << 20 };
 #define CASES(X) \
     X (whole_round) X (rest) X (late_result) X (given_back) X (speculation) X (kept_tail) \
     X (run_again) X (false_end) X (dropped) X (conflict) X (busy) X (given_up) X (pause) \
-    X (wait) X (full) X (applied) X (written) X (refused) X (yield)
+    X (wait) X (full) X (applied) X (written) X (refused) X (yield) X (awaited)
 /* clang-format on */
 #define CASE_NUMBER(name) SAW_##name,
 #define CASE_NAME(name) #name,
@@ -174,7 +174,7 @@ static pxi_arbiter *enter (world *w)
                          (pxi_arbiter_facts){w->round.now_ns, w->round.loop.limit,
                                              w->round.now_ns * w->round.brief_factor,
                                              n_in_items (w) + n_in_phase (w, STRAYING),
-                                             is_faulty (w, w->round.ppm.yield)});
+                                             is_faulty (w, w->round.ppm.yield) ? PX_FOREVER : 0});
     return &w->round.arbiter;
 }
 
@@ -471,6 +471,11 @@ static void fall_asleep (world *w, thread *self)
     self->phase = is_caller && w->round.is_closed ? GONE : ASLEEP;
 }
 
+static const record *first_open (const world *w)
+{
+    return &w->round.records[w->round.arbiter.first_open];
+}
+
 static void ask (world *w, thread *self)
 {
     const pxi_arbiter_step step = pxi_arbiter_next (enter (w), self->last);
@@ -489,8 +494,11 @@ static void ask (world *w, thread *self)
         n_seen[SAW_pause]++;
         w->round.now_ns += PXI_MS;
     } else if (step.action == PXI_ARBITER_YIELD) {
-        CHECK (w->round.arbiter.facts.may_yield, "a thread yields only if it is asked to");
-        n_seen[SAW_yield]++;
+        const bool awaits = step.until_ns != w->round.arbiter.facts.yield_until_ns;
+        CHECK (!awaits || (w->round.setup.is_ordered && first_open (w)->peer),
+               "a thread yields only if it is asked to, or if its next chunk is away");
+        CHECK (step.until_ns > w->round.now_ns, "a thread yields until a later time");
+        n_seen[awaits ? SAW_awaited : SAW_yield]++;
         self->phase = YIELDING;
     } else if (step.action == PXI_ARBITER_IDLE) {
         fall_asleep (w, self);
