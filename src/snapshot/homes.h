@@ -28,7 +28,7 @@ typedef struct pxi_home {
 typedef struct pxi_homes {
     size_t n;
     uint64_t call_ns; /* of the last call, until its last result; 0 = unknown */
-    /* What a worker has lately waited for the pages of another range, and for its first pages in a call. */
+    /* Recent waits of a worker: for the pages of another range, and for its first pages in a call. */
     double move_ns, start_ns;
     double work_ns;   /* of the last call, if all its chunks had been as long as the longest */
     bool has_refused; /* a worker in this call */
