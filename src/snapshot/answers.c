@@ -15,11 +15,14 @@
 #define PASSED_NS_MAX PXI_SECOND   /* for which other hosts may go first */
 #define AGENT_NS_MAX (10 * PXI_MS) /* for one question; the rest has had other causes */
 
+enum { PASSED_PAGES_MAX = 2 * PXI_QUESTION_PAGES }; /* that other hosts may get first */
+
 /* A question that has no answer yet. */
 typedef struct pending {
     pxi_list in_queue;
     px_question *question;
     uint64_t peer, arrived_ns, held_until_ns;
+    uint64_t n_earlier_pages; /* n_pages of the answerer at the arrival */
 } pending;
 
 struct pxi_answerer {
@@ -39,6 +42,7 @@ struct pxi_answerer {
     pxi_list for_pages, others;
     double budget_ns;
     uint64_t n_turns;   /* yield.h */
+    uint64_t n_pages;   /* in the questions that have been taken from for_pages */
     uint64_t last_peer; /* that has asked for pages */
     uint64_t refilled_ns, refilled_cpu_ns;
     uint64_t children_ns; /* CPU time of the snapshots' children, which the process's clock omits */
@@ -165,13 +169,15 @@ static pending *first_held (const pxi_answerer *self)
 }
 
 /* With the lock. Several hosts may wait for a shared question. The others are served host by host, so that the first
- * can compute meanwhile, and always in the same order, so that their ranges can adapt to it. */
+ * can compute meanwhile, and always in the same order, so that their ranges can adapt to it. A host that keeps asking
+ * for much would starve the last one, and large ranges are expensive to move. */
 static pending *first_for_pages (const pxi_answerer *self)
 {
     const uint64_t now_ns = pxi_clock_ns ();
     pending *first = NULL;
     PXI_LIST_EACH_OF (pending, one, in_queue, &self->for_pages) {
         if (now_ns - one->arrived_ns > PASSED_NS_MAX ||
+            self->n_pages - one->n_earlier_pages > PASSED_PAGES_MAX ||
             ((const pxi_snapshot_question *)one->question->bytes)->kind == PXI_ASK_SHARED)
             return one;
         first = first && first->peer <= one->peer ? first : one;
@@ -212,8 +218,11 @@ static void *answer_all (void *argument)
     pthread_mutex_lock (&self->lock);
     for (pending *next; (next = await_question (self));) {
         pxi_list_remove (&next->in_queue);
-        if (is_for_pages (next->question->bytes))
+        const pxi_snapshot_question *asked = next->question->bytes;
+        if (is_for_pages (asked)) {
             count_turn (self, next->peer);
+            self->n_pages += asked->n_pages;
+        }
         pthread_mutex_unlock (&self->lock);
         const uint64_t child_ns = answer (self, next);
         const uint64_t own_ns = pxi_clock_thread_ns () - used_ns;
@@ -270,7 +279,10 @@ bool pxi_answerer_take (px_question *question, uint64_t peer, int *is_fetching)
         count_turn (self, peer);
     const bool is_queued = one && !self->is_ended;
     if (is_queued) {
-        *one = (pending){.question = question, .peer = peer, .arrived_ns = pxi_clock_ns ()};
+        *one = (pending){.question = question,
+                         .peer = peer,
+                         .arrived_ns = pxi_clock_ns (),
+                         .n_earlier_pages = self->n_pages};
         pxi_list_add_last (is_for_pages (asked) ? &self->for_pages : &self->others, &one->in_queue);
     }
     pthread_mutex_unlock (&self->lock);
