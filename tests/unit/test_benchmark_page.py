@@ -44,7 +44,7 @@ def test_the_speedup_is_relative_to_the_serial_program():
 
 def test_the_chart_and_the_table_of_the_speedup_show_the_stored_results():
     results = page_speedup.stored()
-    assert list(results) == list(page_speedup.TITLES)
+    assert list(results) == ['tree', 'loop', 'steps']
     assert page_speedup.CHART.read_text(encoding='utf-8') == page_speedup.chart(results)
     assert page_speedup.text(results) in (page_render.ROOT / page_render.PAGE).read_text(encoding='utf-8')
 
