@@ -98,13 +98,15 @@ static uint32_t count_runnable (pid_t pid)
     return n;
 }
 
-/* Return the process's share of its pages, as forked workers have those of their parent. */
-static uint64_t read_share_kib (pid_t pid, uint64_t whole_kib)
+/* Return the process's share of its pages, as forked workers have those of their parent. Without that figure,
+ * its size is read again: it may have exited, and its earlier size may have been its parent's. */
+static uint64_t read_share_kib (pid_t pid)
 {
     char text[TEXT_SIZE];
     const uint64_t all_kib = find_number (read_of (pid, "smaps_rollup", text), "\nPss:");
     const uint64_t files_kib = sampling_limit_mib () ? 0 : find_number (text, "\nPss_File:");
-    return all_kib ? pxi_above (all_kib, files_kib) + find_number (text, "\nSwapPss:") : whole_kib;
+    return all_kib ? pxi_above (all_kib, files_kib) + find_number (text, "\nSwapPss:")
+                   : read_status (pid).used_kib;
 }
 
 /* Between vfork () and exec (), a process shows all the memory of its parent as its own. */
@@ -132,7 +134,7 @@ sampled sampling_read_tree (pid_t pid)
     }
     for (uint32_t i = 0; i <= below.n; i++)
         sum_kib += n_large > 1 && sizes_kib[i] >= SHARED_KIB
-                       ? read_share_kib (i ? below.pids[i - 1] : pid, sizes_kib[i])
+                       ? read_share_kib (i ? below.pids[i - 1] : pid)
                        : sizes_kib[i];
     found.used_mib = pxi_ceil (sum_kib, 1024);
     return found;
