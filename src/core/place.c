@@ -669,14 +669,16 @@ void pxi_place_taken (pxi_core *core, const pxi_event *event)
     pxi_list_remove (&take->in_core);
     pxi_peer *peer = take->peer;
     pxi_job *job = pxi_job_find (core, take->job);
+    PXI_ASSERT (peer || (take->device && !take->early));
+    const bool is_for_device = take->device, is_early = take->early;
     const uint32_t n_away = peer ? peer->n_away : 0;
-    if (take->device)
+    if (is_for_device)
         pxi_device_taken (core, job, take, event);
     else
         question_end (core, take->job, peer);
     if (!job) {
         drop_taken (core, event);
-    } else if (!take->device) {
+    } else if (!is_for_device) {
         job->place.n_taking -= job->place.n_taking > 0;
         job->place.n_asked -=
             job->place.n_asked < take->n_slots ? job->place.n_asked : take->n_slots;
@@ -695,9 +697,9 @@ void pxi_place_taken (pxi_core *core, const pxi_event *event)
             probe_taken (core, job, take, event);
         core->seek_pending = true;
     }
-    if (take->early)
+    if (is_early)
         peer->feed.taking = false;
-    if (job && !take->device && peer->n_away > n_away)
+    if (job && !is_for_device && peer->n_away > n_away)
         pxi_feed (core, peer);
     pxi_core_release (core, take, sizeof *take);
     if (peer)

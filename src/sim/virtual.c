@@ -1391,7 +1391,7 @@ void pxi_virtual_take (pxi_virtual *executor, const pxi_action *take)
                                   .flag = keeps,
                                   .count = executor->n_takeable +
                                            n_chunks_takeable (executor, oldest_range (executor))});
-    settle (executor, false);
+    settle (executor, false); /* NOLINT(clang-analyzer-unix.Malloc): the notice owns the batch */
 }
 
 /* NULL: the branch was closed meanwhile (fine), or it never was away (told). */

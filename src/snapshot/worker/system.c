@@ -36,12 +36,14 @@ void pxi_libraries_clear (pxi_libraries *libraries)
 void pxi_libraries_set (pxi_libraries *libraries, uint64_t signature, const pxi_library *all,
                         size_t n)
 {
-    pxi_libraries_clear (libraries);
-    *libraries = (pxi_libraries){.signature = signature, .all = calloc (n + 1, sizeof (source))};
-    for (size_t i = 0; libraries->all && i < n; i++) {
+    source *sources = calloc (n + 1, sizeof *sources);
+    size_t n_sources = 0;
+    for (size_t i = 0; sources && i < n; i++) {
         if (all[i].name)
-            libraries->all[libraries->n++] = (source){.of = all[i], .fd = -1};
+            sources[n_sources++] = (source){.of = all[i], .fd = -1};
     }
+    pxi_libraries_clear (libraries);
+    *libraries = (pxi_libraries){.signature = signature, .all = sources, .n = n_sources};
 }
 
 static source *find (const pxi_libraries *libraries, uint64_t address)
