@@ -495,7 +495,8 @@ static void on_surplus (pxi_core *core, const pxi_event *event)
     }
     pxi_bystander_waits (core, job);
     job->place.surplus = event->count;
-    job->place.offer = ++core->n_offers;
+    core->last_offer = core->last_offer % UINT32_MAX + 1;
+    job->place.offer = core->last_offer;
     job->place.dry = false;
     pxi_device_surplus (core, job, event);
     if (event->count &&

@@ -26,16 +26,17 @@
 
 typedef struct pxi_peer {
     /* First the fields that are read for many peers when one is chosen. */
-    bool in_view, unresponsive, leaving;
-    bool gone;            /* evicted from the view; kept so that hearsay does not bring it back */
-    bool needs_more;      /* its last probe was for hosts that this one does not fit */
-    bool unreached;       /* nobody takes connections at the address of its record */
-    uint16_t missed;      /* rounds of gossip without an answer */
-    uint64_t holds_ns;    /* time when it last said that it holds results of ours */
-    uint64_t silent_ns;   /* time when it had left several questions unanswered; 0 = it answers */
-    uint64_t leaves_ns;   /* time when it was first heard that it leaves */
-    uint64_t heard_ns;    /* time of its last message; 0 = known from others only */
-    uint64_t arriving_ns; /* time when bytes of a large message from it last came */
+    bool in_view : 1, unresponsive : 1, leaving : 1;
+    bool gone : 1;         /* evicted from the view; kept so that hearsay does not bring it back */
+    bool needs_more : 1;   /* its last probe was for hosts that this one does not fit */
+    bool unreached : 1;    /* nobody takes connections at the address of its record */
+    uint16_t missed;       /* rounds of gossip without an answer */
+    uint32_t passed_offer; /* place.offer of a job that keeps its subtasks for others; 0 = none */
+    uint64_t holds_ns;     /* time when it last said that it holds results of ours */
+    uint64_t silent_ns;    /* time when it had left several questions unanswered; 0 = it answers */
+    uint64_t leaves_ns;    /* time when it was first heard that it leaves */
+    uint64_t heard_ns;     /* time of its last message; 0 = known from others only */
+    uint64_t arriving_ns;  /* time when bytes of a large message from it last came */
     uint64_t shared_key, shared_ns; /* shared input that was last sent to it, and when */
     uint64_t missing_module;        /* module of its last probe, if this peer did not have it */
     uint64_t asked_ns;              /* time of the last gossip sent to it */
@@ -53,8 +54,6 @@ typedef struct pxi_peer {
     uint64_t cannot_module;
     /* End of the pause after it handed back a subtask that it had offered a slot for. */
     uint64_t returned_until_ns;
-    uint64_t
-        passed_offer;   /* pxi_job.place.offer whose subtasks are kept for other peers; 0 = none */
     uint64_t lapsed_ns; /* time when the last lapsed lease was given */
     /* The relations with this peer: attempts of ours there, runs here for it, questions to it, leases and reservations
      * for it. Any of them keeps it from being freed. */
@@ -187,7 +186,7 @@ typedef struct pxi_job {
     /* Where its waiting subtasks go (core/place.c). */
     struct {
         uint32_t surplus; /* subtasks that wait in the executor, as last reported */
-        uint64_t offer;   /* number of that report among those of all jobs */
+        uint32_t offer;   /* number of that report among those of all jobs; never 0 */
         bool dry;         /* the executor has since reported that none waits */
         bool refused;     /* a peer was busy since all subtasks were last placed */
         uint32_t large;   /* size of the last input that did not fit a probe; 0 = all did */
@@ -418,7 +417,7 @@ struct pxi_core {
     pxi_map peers; /* by id */
     pxi_peer **view;
     uint32_t n_view, n_responsive, reported_responsive;
-    uint64_t n_offers; /* the last pxi_job.place.offer */
+    uint32_t last_offer; /* as in pxi_job.place.offer */
     pxi_list all_jobs, all_peers, all_runs, all_probes, all_takes, leases, sent;
     pxi_list all_shared, kept; /* kept: shared inputs without a user, oldest first */
     pxi_timer quantum, volunteer, reservation_timer, sent_timer, kept_timer, better_timer;
