@@ -139,13 +139,16 @@ static void take_greeting (pxi_resident *all, pxi_resident_device *device, const
         add_device (all, (pxi_who){device->who.peer, i});
 }
 
-/* A trial replaces the earlier times of an idle device, which would otherwise keep it idle. */
+/* A trial replaces the earlier times of an idle device, which would otherwise keep it idle. So would too small a wave,
+ * which no trial refutes. It is therefore forgotten at doubling intervals. */
 static void take_trial (const pxi_resident_device *device, const pxi_sent *sent)
 {
     pxi_timings *timings = &device->tried->balance.timings[sent->device];
-    if (!timings->n_chunks)
+    const uint64_t n_trials = device->tried->uses[sent->device].n_trials;
+    if (!timings->n_chunks || (!device->keeps_timings && !(n_trials & (n_trials - 1))))
         pxi_timings_init (timings, device->units);
-    timings->n_chunks = 0;
+    if (!device->keeps_timings)
+        timings->n_chunks = 0;
     pxi_timings_add (timings, device->tried_items, sent->run_ns, true);
 }
 

@@ -9,6 +9,7 @@ enum {
         4, /* a first launch waits for trials that have at most this part of its rows */
     TRIAL_EVERY_SHIFT = 6,  /* an idle device is tried at least every 64 launches, */
     TRIAL_COST_PART = 32,   /* if copying its inputs takes at most this part of the time */
+    RETIME_CHUNKS = 16,     /* a device with rows is tried again after this many chunks at least */
     LAUNCHES_ASSUMED = 100, /* for rows that are placed for the first time */
 };
 #define POLL_NS (PXI_MS / 4)
@@ -65,6 +66,13 @@ static uint64_t trial_groups (const pxi_resident_launch *launch, uint32_t device
                     look->n_groups);
 }
 
+static pxi_span trial_rows (const pxi_resident_launch *launch, uint32_t device)
+{
+    const uint64_t groups = trial_groups (launch, device);
+    return (pxi_span){(launch->look.n_groups - groups) / 2 * launch->group_rows,
+                      groups * launch->group_rows};
+}
+
 static bool is_trial_due (const pxi_resident_launch *launch, uint32_t device, pxi_span rows)
 {
     const pxi_resident_kernel *kernel = launch->kernel;
@@ -85,9 +93,7 @@ static px_err begin_trial (const pxi_resident_launch *launch, uint32_t index, bo
     pxi_resident *all = launch->all;
     pxi_resident_device *device = &all->devices[index];
     struct pxi_use *use = &launch->kernel->uses[index];
-    const uint64_t groups = trial_groups (launch, index);
-    const pxi_span rows = {(launch->look.n_groups - groups) / 2 * launch->group_rows,
-                           groups * launch->group_rows};
+    const pxi_span rows = trial_rows (launch, index);
     pxi_moves moves = {0};
     const bool is_probed = device->is_probed;
     device->is_probed = false;
@@ -110,7 +116,27 @@ static px_err begin_trial (const pxi_resident_launch *launch, uint32_t index, bo
         &(pxi_step_spec){.kind = PXI_STEP_TRIAL, .device = index, .launch = launch, .rows = rows},
         &device->pending));
     device->tried = launch->kernel;
-    device->tried_items = groups * launch->look.group_items;
+    device->tried_items = trial_groups (launch, index) * launch->look.group_items;
+    device->keeps_timings = false;
+    return PX_OK;
+}
+
+/* One slow trial suggests too large a wave, and chunks of a constant size never refute that. Taking rows from such a
+ * device seems to gain nothing, so another one would stay idle. Repeat its trial, at doubling intervals. */
+static px_err retime (const pxi_resident_launch *launch, uint32_t index)
+{
+    const pxi_balance *balance = &launch->kernel->balance;
+    pxi_resident_device *device = &launch->all->devices[index];
+    const uint64_t n_chunks = launch->kernel->uses[index].n_chunks;
+    const uint64_t groups = trial_groups (launch, index);
+    if (device->pending || n_chunks < RETIME_CHUNKS || n_chunks & (n_chunks - 1) ||
+        groups == launch->look.n_groups ||
+        groups * launch->look.group_items >= balance->timings[index].wave ||
+        pxi_moves_cost_ns (launch, index, trial_rows (launch, index)) >
+            balance->spent_ns / TRIAL_COST_PART)
+        return PX_OK;
+    PX_TRY (begin_trial (launch, index, true));
+    device->keeps_timings = true;
     return PX_OK;
 }
 
@@ -320,6 +346,8 @@ px_err pxi_resident_place (pxi_resident_launch *launch)
     const uint64_t chosen = pxi_split_devices (&launch->split);
     all->n_moves += moves;
     for (uint32_t i = 0; i < all->n_devices; i++) {
+        if (chosen & PXI_BIT (i) && launch->look.usable & ~chosen)
+            PX_TRY (retime (launch, i));
         if (chosen & PXI_BIT (i) && all->devices[i].pending)
             PX_TRY (pxi_resident_settle (all, i));
         if (chosen & PXI_BIT (i) &&

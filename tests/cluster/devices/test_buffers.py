@@ -75,6 +75,30 @@ def test_rows_move_to_a_new_host_and_follow_its_speed(rig):
         assert stencil.end() == stencil.expected()
 
 
+def test_too_large_an_estimate_of_the_wave_does_not_keep_a_new_host_idle(rig):
+    # Half of the grid takes as long before the change of speed as after it. Only a smaller chunk shows the difference.
+    with rig.gpus(2, 6, 4608, 60000) as peers, Stencil(rig, 'resident', 96, peers=peers) as stencil:
+        step_until(stencil, peers, all_have_rows)
+        stencil.step(8)
+        for name in 'g0', 'g1':
+            rig.set_speed(name, 6, 1536, 20000)
+        with rig.gpu('new', 2, 1536, 20000, '--join', peers[0].address) as new:
+            step_until(stencil, [*peers, new], all_have_rows)
+            assert stencil.end() == stencil.expected()
+
+
+def test_too_small_an_estimate_of_the_wave_does_not_keep_a_host_idle(rig):
+    # With its first wave and its last speed, b would gain nothing. Only a chunk that is larger than a trial shows more.
+    with rig.gpu('a', 6, 4608, 60000) as a, rig.gpu('b', 6, 1536, 20000, '--join', a.address) as b:
+        with Stencil(rig, 'resident', 96, peers=[a, b]) as stencil:
+            step_until(stencil, [a, b], all_have_rows)
+            rig.set_speed('b', 6, 1536, 200000)
+            step_until(stencil, [b], lambda shares: shares == [0])
+            rig.set_speed('b', 6, 4608, 60000)
+            step_until(stencil, [a, b], all_have_rows)
+            assert stencil.end() == stencil.expected()
+
+
 def test_a_crashed_driver_repeats_only_the_launches_since_the_last_replica(rig):
     with rig.gpus(1, 2, 4096, 2000) as peers, Stencil(rig, 'resident', 64, peers=peers) as stencil:
         stencil.step(300)
