@@ -97,7 +97,8 @@ def test_reading_ahead_continues_between_loops(cluster, silent_s):
 
     worker = cluster.add()
     limit('add', '40mbit')
-    program = start(cluster, TABLE, 'one_area', 'read_randomly=20000', WAIT, options=('--px-want', 1),
+    # The option forces a snapshot. So would --px-want, but that fails the job if its only worker is silent for long.
+    program = start(cluster, TABLE, 'one_area', 'read_randomly=20000', WAIT, options=('--px-need', 'memory>=1M'),
                     host_name='closed')
     wait_for(lambda: len(pages_at(worker)) > AREA_PAGES // 4)
     limit('change', '10mbit')
