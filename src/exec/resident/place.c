@@ -1,5 +1,6 @@
 /* Which device computes which rows of a launch. The rows stay where they are until core/devices/balance.h finds that
- * moving them pays. A device without rows is timed by trials, which run on copies while the launches go on. */
+ * moving them pays. A device without rows is timed by trials, which run on copies while the launches go on. A
+ * launch waits for the rare trial of a device that has rows. */
 #include "exec/resident/state.h"
 
 enum {
@@ -87,6 +88,21 @@ static bool is_trial_due (const pxi_resident_launch *launch, uint32_t device, px
            ns <= (kernel->balance.spent_ns - use->at_ns) / TRIAL_COST_PART;
 }
 
+/* One slow trial suggests too large a wave, and chunks of a constant size never refute that. Taking rows from such a
+ * device seems to gain nothing, so another one would stay idle. Its trial is repeated at doubling intervals. */
+static bool is_retiming_due (const pxi_resident_launch *launch, uint32_t device)
+{
+    const pxi_balance *balance = &launch->kernel->balance;
+    const uint64_t n_chunks = launch->kernel->uses[device].n_chunks;
+    if (n_chunks < RETIME_CHUNKS || n_chunks & (n_chunks - 1))
+        return false;
+    const uint64_t groups = trial_groups (launch, device);
+    return groups < launch->look.n_groups &&
+           groups * launch->look.group_items < balance->timings[device].wave &&
+           pxi_moves_cost_ns (launch, device, trial_rows (launch, device)) <=
+               balance->spent_ns / TRIAL_COST_PART;
+}
+
 /* The task waits while the inputs of a trial are copied. So a greeting first measures how busy the device is. */
 static px_err begin_trial (const pxi_resident_launch *launch, uint32_t index, bool is_forced)
 {
@@ -117,26 +133,7 @@ static px_err begin_trial (const pxi_resident_launch *launch, uint32_t index, bo
         &device->pending));
     device->tried = launch->kernel;
     device->tried_items = trial_groups (launch, index) * launch->look.group_items;
-    device->keeps_timings = false;
-    return PX_OK;
-}
-
-/* One slow trial suggests too large a wave, and chunks of a constant size never refute that. Taking rows from such a
- * device seems to gain nothing, so another one would stay idle. Repeat its trial, at doubling intervals. */
-static px_err retime (const pxi_resident_launch *launch, uint32_t index)
-{
-    const pxi_balance *balance = &launch->kernel->balance;
-    pxi_resident_device *device = &launch->all->devices[index];
-    const uint64_t n_chunks = launch->kernel->uses[index].n_chunks;
-    const uint64_t groups = trial_groups (launch, index);
-    if (device->pending || n_chunks < RETIME_CHUNKS || n_chunks & (n_chunks - 1) ||
-        groups == launch->look.n_groups ||
-        groups * launch->look.group_items >= balance->timings[index].wave ||
-        pxi_moves_cost_ns (launch, index, trial_rows (launch, index)) >
-            balance->spent_ns / TRIAL_COST_PART)
-        return PX_OK;
-    PX_TRY (begin_trial (launch, index, true));
-    device->keeps_timings = true;
+    device->keeps_timings = is_forced;
     return PX_OK;
 }
 
@@ -346,8 +343,8 @@ px_err pxi_resident_place (pxi_resident_launch *launch)
     const uint64_t chosen = pxi_split_devices (&launch->split);
     all->n_moves += moves;
     for (uint32_t i = 0; i < all->n_devices; i++) {
-        if (chosen & PXI_BIT (i) && launch->look.usable & ~chosen)
-            PX_TRY (retime (launch, i));
+        if (chosen & PXI_BIT (i) && launch->look.usable & ~chosen && is_retiming_due (launch, i))
+            PX_TRY (begin_trial (launch, i, true));
         if (chosen & PXI_BIT (i) && all->devices[i].pending)
             PX_TRY (pxi_resident_settle (all, i));
         if (chosen & PXI_BIT (i) &&

@@ -95,7 +95,7 @@ typedef struct pxi_resident_device {
     pxi_sent *pending;          /* a greeting or a trial; NULL = none */
     pxi_resident_kernel *tried; /* of that trial; NULL = its outcome is ignored */
     uint64_t tried_items;
-    bool keeps_timings; /* it has rows, so that trial adds to the times of its chunks */
+    bool keeps_timings; /* that trial adds to the earlier times, instead of replacing them */
 } pxi_resident_device;
 
 typedef enum pxi_operation_kind {
