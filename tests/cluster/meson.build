@@ -227,7 +227,8 @@ if host_machine.cpu_family() == 'x86_64'
   test('cluster-snapshot-pages', pytest, args: files('library/test_snapshot_pages.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, touches])
   test('cluster-snapshot-relays', pytest, args: files('library/test_snapshot_relays.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
-    depends: [peerd, peer_cache, px_exec, px_program, touches, executable('cached_file', 'programs/cached_file.c', dependencies: peerexec_dep)])
+    depends: [peerd, peer_cache, px_exec, px_program, touches, executable('cached_file', 'programs/cached_file.c', dependencies: peerexec_dep),
+      shared_module('uncompressed', 'programs/uncompressed.c', name_prefix: '', dependencies: zstd_dep.partial_dependency(compile_args: true))])
   test('cluster-nested-loops', pytest, args: files('library/test_nested_loops.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, executable('nested', 'programs/nested.c', dependencies: [peerexec_dep, thread_dep]),
       executable('nest_cases', 'programs/nest_cases.c', dependencies: [peerexec_dep, thread_dep, dl_dep]),

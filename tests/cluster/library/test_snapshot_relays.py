@@ -29,7 +29,10 @@ LITTLE, MOST = 0.25, 0.75  # parts of a library
 
 
 @pytest.fixture
-def cluster(build, scratch, lan):
+def cluster(build, scratch, lan, monkeypatch):
+    """The tests count pages by the bytes on a link. A busy machine makes links seem slow, and compression would then
+    halve the bytes of code on some of them. So only the tests of failures, whose links are slow, keep it."""
+    monkeypatch.setitem(harness.ENVIRONMENT, 'LD_PRELOAD', str(build / 'tests/cluster/uncompressed.so'))
     with Cluster(build, scratch, lan) as made:
         yield made
 
@@ -132,6 +135,11 @@ def test_changed_blocks_that_items_no_longer_touch_are_not_fetched(cluster):
 
 # ---- failures ---------------------------------------------------------------------------------------------
 
+@pytest.fixture
+def compression(cluster, monkeypatch):
+    monkeypatch.delitem(harness.ENVIRONMENT, 'LD_PRELOAD')
+
+
 def limit(host, rate):
     """Limit what a host sends."""
     run('tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', 'tbf', 'rate', rate, 'burst', '64kb', 'latency', '50ms',
@@ -155,7 +163,7 @@ def lose(cluster, program, victim, accident, n_pages):
 
 
 @pytest.mark.parametrize('accident', [signal.SIGKILL, signal.SIGSTOP], ids=['killed', 'frozen'])
-def test_the_loop_survives_a_worker_that_relays(cluster, accident):
+def test_the_loop_survives_a_worker_that_relays(cluster, compression, accident):
     workers, n_pages = crowd(cluster, n=5), 3 * TABLE_PAGES
     for host in cluster.home, *(worker.interface for worker in workers):
         limit(host, '20mbit')
@@ -168,7 +176,7 @@ def test_the_loop_survives_a_worker_that_relays(cluster, accident):
 
 
 @pytest.mark.parametrize('accident', [signal.SIGKILL, signal.SIGSTOP], ids=['killed', 'frozen'])
-def test_the_loop_survives_the_worker_whose_faults_the_others_follow(cluster, file, accident):
+def test_the_loop_survives_the_worker_whose_faults_the_others_follow(cluster, compression, file, accident):
     """Each page of a file is one fault."""
     workers = crowd(cluster, n=5)
     program = start(cluster, f'read_only_file={file}', READ_ALL, READ_ALL, want=4)
@@ -284,7 +292,7 @@ def test_a_worker_takes_the_c_library_from_its_own_file(cluster):
         output, warnings, code = finish(start(cluster, 'code_of=/libc', READ_ALL, **variables))
         assert output.endswith(ALL_REMOTE) and code == 0, warnings
         sizes.append(worker.received_bytes() - sum(sizes))
-    assert sizes[1] - sizes[0] > 0.6 * int(output.split()[0]) * PAGE and not entries_at(worker), sizes
+    assert sizes[1] - sizes[0] > 0.9 * int(output.split()[0]) * PAGE and not entries_at(worker), sizes
 
 
 def test_a_worker_with_the_same_library_fetches_and_stores_none_of_it(cluster, library):
