@@ -193,8 +193,9 @@ def key_of(cluster):
 
 
 def test_relayed_pages_contain_no_excluded_page_and_no_copy_of_the_key(cluster):
-    """Items read the even pages, and the odd ones arrive with them."""
-    crowd(cluster, n=6)
+    """Items read the even pages, and the odd ones arrive with them, often 64 pages at once. Relaying so few pays only
+    for eight workers."""
+    crowd(cluster)
     excluded = {301, 1001}
     program = start(cluster, TABLE, *(f'exclude={number}' for number in excluded), 'read_into=600', 'read_every=2')
     print(CANARY, key_of(cluster), file=program.stdin, flush=True)
