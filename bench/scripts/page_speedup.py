@@ -1,4 +1,4 @@
-"""Turn the stored results of speedup.py into the first chart and table of docs/benchmarks.md."""
+"""Turn the stored results of speedup.py into the first chart and tables of docs/benchmarks.md."""
 
 from __future__ import annotations
 
@@ -12,10 +12,14 @@ from page_render import median, number
 
 RESULTS = page_render.ROOT / 'docs/figures/speedup.json'
 CHART = page_render.ROOT / 'docs/figures/bench-speedup.svg'
-OURS, SPLIT = 'peerexec', 'fixed split'
+OURS, SPLIT, LOCAL = 'peerexec', 'fixed split', 'local'
 DEFAULTS = {'hosts': '1,2,4,8,16', 'repeats': '3', 'scale': '1'}  # of the options of speedup.py
 TITLES = {'tree': ('Task tree', '{:,} queens'), 'loop': ('Loop', '{:,} rows'), 'steps': ('Time steps', '{:,} steps'),
           'bytes': ('16 steps that change 8 MB', '{:,} rounds')}
+COMMANDS = {'import': '**Import** of scikit-learn', 'xz': '**xz**, {} files', 'build': '**Build**, {} sources'}
+RIVALS = {'xz': 'TaskVine', 'build': 'distcc'}
+INSTALL = {'TaskVine': "install conda-forge's `ndcctools`, and name its Python with `--taskvine`",
+           'distcc': "install Debian's `distcc`"}
 STYLES = {'ideal': 'stroke="#222" stroke-dasharray="3 3"', SPLIT: 'stroke="#b4b4b4" stroke-width="2.5"',
           OURS: 'stroke="#3d8fd1" stroke-width="2.5"'}
 PANEL_WIDTH, LEFT, TOP, SIDE = 245, 50, 58, 175
@@ -23,6 +27,14 @@ PANEL_WIDTH, LEFT, TOP, SIDE = 245, 50, 58, 175
 
 def stored() -> dict[str, Any]:
     return json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
+
+
+def programs_in(results: dict[str, Any]) -> dict[str, Any]:
+    return {name: result for name, result in results.items() if name not in COMMANDS}
+
+
+def commands_in(results: dict[str, Any]) -> dict[str, Any]:
+    return {name: results[name] for name in COMMANDS if name in results}
 
 
 def speedups(result: dict[str, Any], system: str, n_hosts: int) -> list[float]:
@@ -53,6 +65,42 @@ def table(results: dict[str, Any]) -> str:
         lines.append(f'| **{title}**, {size.format(result["size"])}, {n_runs} run{"s" * (n_runs > 1)}' + ' |' * 9)
         lines += [row(result, n_hosts) for n_hosts in result['hosts']]
     return '\n'.join(lines)
+
+
+def command_rows(name: str, result: dict[str, Any]) -> list[str]:
+    """Return a row for each run that a command workload is compared with. Only the first has peerexec's figures."""
+    def runs(figure: str, system: str = OURS, n_hosts: int = result['hosts'][-1]) -> list[float]:
+        return result['figures'].get(f'{figure}|{system}|{n_hosts}', [])
+
+    ours, n_runs = runs('seconds'), result['repeats']
+    others = {RIVALS[name]: runs('seconds', RIVALS[name])} if name in RIVALS else \
+        {'one cold worker': runs('seconds', OURS, 2), 'a local import': runs('seconds', LOCAL, 1)}
+    own = [f'{COMMANDS[name].format(result["size"])}, {n_runs} run{"s" * (n_runs > 1)}', str(result['hosts'][-1]),
+           median(ours, 's'), f'{number(min(ours), ours)}–{number(max(ours), ours)}' if len(ours) > 1 else '']
+    load = [median(runs('sent_mb'), 'MB'), median(runs('submitter_received_mb'), 'MB'), median(runs('cpu_s'), 's')]
+    rows = []
+    for label, times in others.items():
+        compared = [median(times, 's'), f'{statistics.median(ours) / statistics.median(times):.2f}'] if times else \
+            ['', '']
+        rows.append(f'| {" | ".join([*own, label, *compared, *load])} |')
+        own, load = [''] * len(own), [''] * len(load)
+    return rows
+
+
+def command_table(results: dict[str, Any]) -> str:
+    """Return the table of the command workloads, and a note on each rival that was missing."""
+    lines = ['| workload | hosts | peerexec | range | compared with | time | ratio | submitter sends | receives | '
+             'its CPU time |', '|---|--:|--:|--:|---' + '|--:' * 5 + '|']
+    lines += [line for name, result in results.items() for line in command_rows(name, result)]
+    missing = [rival for name, rival in RIVALS.items()
+               if name in results and not any(f'|{rival}|' in key for key in results[name]['figures'])]
+    return '\n\n'.join(['\n'.join(lines), *(f'{rival} was not found. To measure it, {INSTALL[rival]}.'
+                                            for rival in missing)])
+
+
+def tables(results: dict[str, Any]) -> str:
+    return '\n\n'.join(form(own) for form, own in ((table, programs_in(results)), (command_table, commands_in(results)))
+                       if own)
 
 
 def panel(name: str, result: dict[str, Any], left: int) -> list[str]:
@@ -101,32 +149,38 @@ def chart(results: dict[str, Any]) -> str:
                       '<rect width="100%" height="100%" fill="#fff"/>', *parts, '</svg>\n'])
 
 
-def commands(results: dict[str, Any]) -> str:
+def command_lines(results: dict[str, Any]) -> str:
     """Return the command that has measured the results, or one for each workload if their options differ."""
     def options(result: dict[str, Any]) -> str:
         given = {'hosts': ','.join(map(str, result['hosts'])), 'repeats': str(result['repeats']),
                  'scale': f'{result["scale"]:g}'}
         return ''.join(f' --{name} {value}' for name, value in given.items() if value != DEFAULTS[name])
 
-    script = 'sudo python3 bench/scripts/speedup.py build'
+    script = 'sudo python3 bench/scripts/speedup.py build' + ' --python PYTHON' * bool(commands_in(results))
     if len(different := set(map(options, results.values()))) == 1:
-        return f'Command: `{script}{different.pop()}`'
+        return f'Command: `{script}{"".join(f" --only {name}" for name in commands_in(results))}{different.pop()}`'
     return 'Commands:\n\n' + '\n'.join(f'- `{script} --only {name}{options(result)}`'
                                        for name, result in results.items())
 
 
 def text(results: dict[str, Any]) -> str:
-    """Return the block of the page with the table."""
+    """Return the block of the page with the table of either the programs or the command workloads."""
     def each(form: str) -> str:
         return '; '.join(sorted({form.format(day=result['began'][:10], **result['machine'])
                                  for result in results.values()}))
 
+    if not results:
+        return 'No results are stored. [Running the benchmarks](../bench/README.md) explains how to measure them.'
+    software = ', '.join(name for result in results.values() for name in result.get('software', []))
     machine = textwrap.fill(
         f'Measured on {each("{day}")} with peerexec {each("{version}, {build} build, {compiler}, commit {commit}")}. '
-        f'The machine: {each("{processor}, {processors} CPUs, Linux {kernel}")}.', 120)
-    return '\n\n'.join([table(results), commands(results), machine])
+        f'The machine: {each("{processor}, {processors} CPUs, Linux {kernel}")}.' +
+        f' Other software: {software}.' * bool(software), 120)
+    return '\n\n'.join([tables(results), command_lines(results), machine])
 
 
 def write() -> None:
-    CHART.write_text(chart(results := stored()), encoding='utf-8')
-    page_render.replace_block('speedup', text(results))
+    results = stored()
+    CHART.write_text(chart(programs_in(results)), encoding='utf-8')
+    page_render.replace_block('speedup', text(programs_in(results)))
+    page_render.replace_block('speedup-commands', text(commands_in(results)))

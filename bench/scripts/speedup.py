@@ -1,15 +1,19 @@
 #!/usr/bin/env python3
-"""Measure the speedup of a task tree, a loop and time steps on 1 to 16 hosts in slow motion, beside a fixed split.
+"""Measure programs on 1 to 16 hosts in slow motion, beside a fixed split, and commands on 16, beside other tools.
 
-    python3 bench/scripts/speedup.py BUILD [--only WORKLOAD]... [--hosts 1,2,4] [--repeats N] [--json FILE] [--page]
+    python3 bench/scripts/speedup.py BUILD [--only WORKLOAD]... [--hosts 1,2,4] [--python PYTHON] [--json FILE] [--page]
 
 Each host is a network namespace with a tenth of one CPU and a tenth of 1 Gbit/s, so that a small machine holds many
 hosts that cannot slow each other down. The program runs on the first host, with one slot. Each other host runs a
 default peerd with a key and one slot. Every run gets new hosts, so it is the program's first run on its cluster.
 Runs on few hosts go side by side, as long as their quotas leave a fifth of each CPU free.
 
-In the fixed split, each of N hosts runs the serial program on 1/N of the work, without any communication. Every answer
-of peerexec is compared with that of the serial program.
+The programs are a task tree, a loop and time steps. In the fixed split, each of N hosts runs the serial program on 1/N
+of the work, without any communication. Every answer of peerexec is compared with that of the serial program.
+
+The command workloads run only on the largest number of hosts. In "import", every worker imports scikit-learn from the
+submitter's environment, beside one worker alone and a local import. "xz" compresses files with peer-run and with
+TaskVine. "build" compiles C sources with make, through peer-sh and through distcc.
 
 Needs root, tc, and the cpu controller of cgroup v1 or v2. Exit: 0; 1 a run failed, or this machine cannot emulate the
 hosts; 2 usage; 130 interrupted."""
@@ -36,14 +40,14 @@ from typing import Any, NamedTuple
 
 import page
 import page_speedup
+import speedup_commands
+import speedup_plans
 import spread
 from page import harness
-from page_speedup import DEFAULTS, OURS, SPLIT
+from page_speedup import COMMANDS, DEFAULTS, OURS, SPLIT
+from speedup_hosts import HOSTS_PER_CPU, Host, Place, Point, make_places, start_workers
+from speedup_plans import Plan
 
-# The quota is a tenth of the period, and the smallest that the kernel accepts. It keeps a host's pauses short.
-QUOTA_US, PERIOD_US, HOSTS_PER_CPU = 1000, 10000, 8
-SHAPE = 'root tbf rate 100mbit burst 256k latency 400ms'
-CGROUPS = pathlib.Path('/sys/fs/cgroup')
 GATE = 'sh', '-c', 'echo && read -r _ && exec "$@"', 'sh'  # entering a host is not part of the measured time
 QUEENS_GROWTH = 6.5  # the work of a board, divided by that of the next smaller one
 
@@ -61,23 +65,7 @@ WORKLOADS = {
     'steps': Workload('bench/speedup-nbody', 'bench/speedup-nbody', 32, False),
     'bytes': Workload('bench/speedup-relax', 'bench/speedup-relax', 200, False),
 }
-ON_PAGE = 'tree', 'loop', 'steps'
-
-
-class Point(NamedTuple):
-    workload: str
-    size: int
-    system: str
-    n_hosts: int
-
-    def __str__(self) -> str:
-        return f'{self.workload}, {self.system}, {self.n_hosts} host{"s" * (self.n_hosts > 1)}'
-
-
-class Place(NamedTuple):
-    """The share of the machine that one host gets."""
-    cpu: int
-    group: str  # the directory of its cgroup; empty at full speed
+ON_PAGE = 'tree', 'loop', 'steps', *COMMANDS
 
 
 def answer_in(output: str) -> int:
@@ -85,48 +73,6 @@ def answer_in(output: str) -> int:
 
 
 # ---- one run, in namespaces of its own ----
-
-class Host:
-    """A host with one CPU, a limited link and an empty home. It cannot see its quota, as a real host has none."""
-
-    def __init__(self, lan: Any, place: Place, home: pathlib.Path) -> None:
-        self.network, self.group = lan.host(), place.group
-        self.name, self.address = f'host{self.network.number}', self.network.address
-        masked = harness.Masked(self.network, home, '/dev/shm', CGROUPS,
-                                script=f'echo {self.name} >/proc/sys/kernel/hostname')
-        self.enter = ['taskset', '-c', str(place.cpu), 'unshare', '--uts', '--ipc', *masked.enter]
-        self.environment = {'HOME': str(home), 'TMPDIR': str(home),
-                            **{name: harness.ENVIRONMENT[name] for name in ('PATH', harness.MARK)}}
-        if self.group:
-            harness.run(*f'tc qdisc add dev eth0 {SHAPE}'.split(), host=self.network, check=True)
-            harness.run(*f'tc qdisc add dev {self.network.port} {SHAPE}'.split(), check=True)
-
-    def slow_down(self, pid: int) -> None:
-        """Put a process and its descendants under the host's quota."""
-        if self.group:
-            with contextlib.suppress(ProcessLookupError):
-                pathlib.Path(self.group, 'cgroup.procs').write_text(str(pid))
-            for child in harness.children_of(pid):
-                self.slow_down(child)
-
-
-def start_workers(build: pathlib.Path, scratch: pathlib.Path, hosts: list[Host]) -> list[Any]:
-    """Start a peerd on each host, wait until all have met, and return the options with which a program joins them."""
-    if not hosts:
-        return ['--px-cluster', 'none']
-    harness.run(build / 'tools/peerd', '--new-key', key := scratch / 'key', check=True)
-    peers: list[Any] = []
-    for host in hosts:
-        join = ['--join', peers[0].address] if peers else []
-        peers.append(harness.Peerd(build, scratch, host.name, '--cluster', 'none', '--key', key, '--listen',
-                                   f'tcp://{host.address}:*', *join, host=host, modules=(), env=host.environment))
-        if not peers[-1].address:
-            sys.exit(f'peerd did not start: {peers[-1].log.read_text()}')
-    harness.wait_for(lambda: len(harness.top(build, peers[0].address, '--key', key, host=hosts[0])) == len(hosts))
-    for host, peer in zip(hosts, peers):
-        host.slow_down(peer.process.pid)
-    return ['--px-key', key, '--px-join', peers[0].address]
-
 
 def time_commands(hosts: list[Host], commands: list[list[Any]]) -> dict[str, Any]:
     """Start the commands at once, on the first hosts. Return the time until all have ended, their answers, and the
@@ -149,8 +95,7 @@ def time_commands(hosts: list[Host], commands: list[list[Any]]) -> dict[str, Any
             'sent_mb': (after[0][1] - before[0][1]) / 1e6, 'received_mb': statistics.median(received or [0]) / 1e6}
 
 
-def run_inside(build: pathlib.Path, scratch: pathlib.Path, point: Point, places: list[Place]) -> dict[str, Any]:
-    """This process is the first of its PID namespace, so the kernel removes the hosts and daemons when it exits."""
+def run_program(build: pathlib.Path, scratch: pathlib.Path, point: Point, places: list[Place]) -> dict[str, Any]:
     workload, lan = WORKLOADS[point.workload], harness.Lan()
     (home := scratch / 'home').mkdir()
     hosts = [Host(lan, place, home) for place in places]
@@ -158,8 +103,14 @@ def run_inside(build: pathlib.Path, scratch: pathlib.Path, point: Point, places:
         return time_commands(hosts, [[build / workload.serial, point.size, part, len(hosts)]
                                      for part in range(len(hosts))])
     program, *words = workload.parallel.split()
-    join = start_workers(build, scratch, hosts[1:])
+    join = start_workers(build, scratch, hosts[1:], '--px-')
     return time_commands(hosts, [[build / program, *words, point.size, '--px-slots', 1, *join]])
+
+
+def run_inside(build: pathlib.Path, scratch: str, point: list[Any], places: list[Any], plan: Any) -> dict[str, Any]:
+    """This process is the first of its PID namespace, so the kernel removes the hosts and daemons when it exits."""
+    arguments = build, pathlib.Path(scratch), Point(*point), [Place(*place) for place in places]
+    return speedup_commands.run(*arguments, plan) if plan else run_program(*arguments)
 
 
 # ---- the machine ----
@@ -175,46 +126,11 @@ def check_machine(options: argparse.Namespace) -> None:
     if n_hosts > HOSTS_PER_CPU * n_cpus:
         sys.exit(f'speedup.py: {n_hosts} hosts need {math.ceil(n_hosts / HOSTS_PER_CPU)} CPUs, but the script may use '
                  f'only {n_cpus}; select at most {HOSTS_PER_CPU * n_cpus} hosts with --hosts')
-    programs = [word.split()[0] for name in options.only for word in WORKLOADS[name][:2]]
+    programs = [word.split()[0] for name in options.only
+                for word in (WORKLOADS[name][:2] if name in WORKLOADS else ('tools/peer-run', 'tools/peer-sh'))]
     for path in 'tools/peerd', 'tools/peer-top', 'tools/peer-bench', *programs:
         if not (options.build / path).exists():
             sys.exit(f'speedup.py: {options.build / path} is missing; build the project with its examples and C++')
-
-
-def remove_group(group: pathlib.Path) -> None:
-    harness.wait_for(lambda: not (group / 'cgroup.procs').read_text())  # killed processes take a moment to exit
-    group.rmdir()
-
-
-def make_groups(stack: contextlib.ExitStack, n_groups: int) -> list[str]:
-    """Return a cgroup with a quota for each host. Their parent has the highest weight, so that other processes of the
-    machine cannot take a host's share."""
-    def make(group: pathlib.Path, settings: dict[str, Any]) -> pathlib.Path:
-        group.mkdir()
-        stack.callback(remove_group, group)
-        for name, value in settings.items():
-            with open(group / name, 'r+') as file:  # which does not create a file that the kernel lacks
-                file.write(str(value))
-        return group
-
-    own = f'peerexec-speedup-{os.getpid()}'
-    quota: dict[str, Any]
-    if (CGROUPS / 'cgroup.controllers').exists():
-        parent = make(CGROUPS / own, {'cpu.weight': 10000, 'cgroup.subtree_control': '+cpu'})
-        quota = {'cpu.max': f'{QUOTA_US} {PERIOD_US}'}
-    else:
-        parent = make(CGROUPS / 'cpu' / own, {'cpu.shares': 262144})
-        quota = {'cpu.cfs_period_us': PERIOD_US, 'cpu.cfs_quota_us': QUOTA_US}
-    return [str(make(parent / str(number), quota)) for number in range(n_groups)]
-
-
-def make_places(stack: contextlib.ExitStack, is_slow: bool) -> list[Place]:
-    cpus = sorted(os.sched_getaffinity(0)) * HOSTS_PER_CPU
-    try:
-        return list(map(Place, cpus, make_groups(stack, len(cpus)) if is_slow else [''] * len(cpus)))
-    except OSError as error:
-        sys.exit(f'speedup.py: cannot limit the CPU time of the hosts: {error}. The script needs the cpu controller of '
-                 f'cgroup v1 or v2 in {CGROUPS}; in a container, that directory must be writable')
 
 
 # ---- all runs ----
@@ -222,14 +138,16 @@ def make_places(stack: contextlib.ExitStack, is_slow: bool) -> list[Place]:
 class Run:
     """A process that measures one point. Killing it kills all processes of its hosts."""
 
-    def __init__(self, options: argparse.Namespace, scratch: str, point: Point, places: list[Place]) -> None:
+    def __init__(self, options: argparse.Namespace, scratch: str, point: Point, places: list[Place],
+                 plan: Plan | None) -> None:
         self.point, self.places, self.deadline = point, places, time.monotonic() + options.limit
         self.scratch = pathlib.Path(tempfile.mkdtemp(dir=scratch))
+        inside = json.dumps([str(self.scratch), point, places, plan and plan.settings])
         with open(self.scratch / 'result', 'w') as result, open(self.scratch / 'errors', 'w') as errors:
             self.process = harness.start(
                 'setpriv', '--pdeathsig', 'KILL', 'unshare', '--net', '--pid', '--kill-child', '--mount-proc',
-                sys.executable, __file__, options.build, '--inside', json.dumps([str(self.scratch), point, places]),
-                stdout=result, stderr=errors, start_new_session=True)
+                sys.executable, __file__, options.build, '--inside', inside,
+                env={**harness.ENVIRONMENT, harness.INSIDE: '1'}, stdout=result, stderr=errors, start_new_session=True)
 
     def result(self) -> dict[str, Any] | None:
         """Return None while the run goes on. Repeat its warnings, which say why work has stayed local."""
@@ -250,15 +168,16 @@ class Run:
         self.process.wait()
 
 
-def run_all(options: argparse.Namespace, points: list[Point]) -> Generator[tuple[Point, dict[str, Any]], None, None]:
+def run_all(options: argparse.Namespace, scratch: str, points: list[Point],
+            plans: dict[str, Plan]) -> Generator[tuple[Point, dict[str, Any]], None, None]:
     """Start the points in their order, each as soon as enough hosts are free, and yield their results."""
     with contextlib.ExitStack() as stack:
-        scratch = stack.enter_context(tempfile.TemporaryDirectory())
         free, waiting = make_places(stack, not options.full_speed), collections.deque(points)
         running: list[Run] = []
         while waiting or running:
             while waiting and (n_hosts := waiting[0].n_hosts) <= len(free):
-                running.append(Run(options, scratch, waiting.popleft(), free[:n_hosts]))
+                point = waiting.popleft()
+                running.append(Run(options, scratch, point, free[:n_hosts], plans.get(point.workload)))
                 stack.callback(running[-1].kill)
                 del free[:n_hosts]
             time.sleep(0.1)
@@ -285,29 +204,44 @@ def scaled_size(name: str, scale: float) -> int:
     return max(1, round(size + math.log(scale, QUEENS_GROWTH) if name == 'tree' else size * scale))
 
 
-def measure(options: argparse.Namespace) -> dict[str, Any]:
-    """Return for each workload the settings, the machine, and the values of all runs by "figure|system|hosts"."""
+def summary(result: dict[str, Any]) -> str:
+    load = '; the submitter sends {sent_mb:.1f} MB, receives {submitter_received_mb:.1f} MB, uses {cpu_s:.2f} s of CPU'
+    return ('{seconds:.1f} s' + load * ('cpu_s' in result)).format(**result)
+
+
+def figures_of(results: list[tuple[Point, dict[str, Any]]]) -> dict[str, list[float]]:
+    """Return the values of all runs of one workload by "figure|system|hosts"."""
+    figures = collections.defaultdict(list)
+    for point, result in sorted(results, key=lambda pair: pair[0]):
+        for figure in ['seconds'] if point.system == SPLIT else [key for key in result if key != 'answers']:
+            figures[f'{figure}|{point.system}|{point.n_hosts}'].append(round(result[figure], 3))
+    return figures
+
+
+def measure(options: argparse.Namespace, scratch: str) -> dict[str, Any]:
+    """Return for each workload that was not skipped the settings, the machine, and the figures."""
     machine = page.peer_bench(options.build, 'startup --local 1 --repeats 1', 60)['machine']
     del machine['host']
     began = time.strftime('%Y-%m-%d %H:%M', time.gmtime())
+    plans = speedup_plans.prepare(options, pathlib.Path(scratch))
     # The long runs on few hosts come first, so that the short ones fill the hosts that they leave.
     points = [Point(name, scaled_size(name, options.scale), system, n_hosts) for _ in range(options.repeats)
-              for n_hosts in options.hosts for name in options.only for system in (SPLIT, OURS)]
+              for n_hosts in options.hosts for name in options.only if name in WORKLOADS for system in (SPLIT, OURS)]
+    points += [point for plan in plans.values() for point in plan.points] * options.repeats
     results = []
-    with contextlib.closing(run_all(options, points)) as runs:
+    with contextlib.closing(run_all(options, scratch, points, plans)) as runs:
         for point, result in runs:
             results.append((point, result))
-            print(f'{len(results)}/{len(points)} {point}: {result["seconds"]:.1f} s', file=sys.stderr)
+            print(f'{len(results)}/{len(points)} {point}: {summary(result)}', file=sys.stderr)
     found = {}
     for name in options.only:
-        own = [(point, result) for point, result in results if point.workload == name]
-        check_answers(options.build, own, options.limit)
-        figures = collections.defaultdict(list)
-        for point, result in sorted(own, key=lambda pair: pair[0]):
-            for figure in ('seconds', 'sent_mb', 'received_mb') if point.system == OURS else ('seconds',):
-                figures[f'{figure}|{point.system}|{point.n_hosts}'].append(round(result[figure], 3))
+        if not (own := [(point, result) for point, result in results if point.workload == name]):
+            continue
+        if name in WORKLOADS:
+            check_answers(options.build, own, options.limit)
         found[name] = {'began': began, 'machine': machine, 'size': own[0][0].size, 'scale': options.scale,
-                       'hosts': options.hosts, 'repeats': options.repeats, 'figures': figures}
+                       'hosts': options.hosts, 'repeats': options.repeats, 'figures': figures_of(own),
+                       **(plans[name].description if name in plans else {})}
     return found
 
 
@@ -317,26 +251,37 @@ def parse_options() -> argparse.Namespace:
 
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('build', type=lambda name: pathlib.Path(name).resolve())
-    parser.add_argument('--only', action='append', choices=WORKLOADS, help='run this workload; you can repeat it')
+    parser.add_argument('--only', action='append', choices=[*WORKLOADS, *COMMANDS],
+                        help='run this workload; you can repeat it')
     parser.add_argument('--hosts', type=host_counts, default=DEFAULTS['hosts'],
                         help='host counts (default %(default)s)')
     parser.add_argument('--repeats', type=int, default=DEFAULTS['repeats'],
                         help='runs of each point (default %(default)s)')
     parser.add_argument('--scale', type=float, default=DEFAULTS['scale'], help='multiply the work by this factor')
     parser.add_argument('--limit', type=float, default=600, help='seconds for each run (default %(default)s)')
+    parser.add_argument('--python', default=sys.executable,
+                        help='the Python of a conda or virtual environment with scikit-learn (default: this one)')
+    parser.add_argument('--taskvine', metavar='PYTHON',
+                        help='the Python of an environment with TaskVine (default: that of --python)')
+    parser.add_argument('--sources', type=pathlib.Path, metavar='DIR',
+                        help='build the C files of this directory instead of generated ones')
     parser.add_argument('--full-speed', action='store_true', help='limit neither CPUs nor links, to test the script')
     parser.add_argument('--json', type=pathlib.Path, metavar='FILE', help='write the results of all runs')
     parser.add_argument('--page', action='store_true',
                         help='store the results of these workloads, and rewrite their part of docs/benchmarks.md')
     parser.add_argument('--inside', type=json.loads, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    options.only = [name for name in WORKLOADS if name in (options.only or ON_PAGE)]
+    options.only = [name for name in (*WORKLOADS, *COMMANDS) if name in (options.only or ON_PAGE)]
     if options.hosts[0] < 1 or options.hosts[-1] > harness.ADDRESSES_MAX:
         parser.error(f'--hosts takes numbers from 1 to {harness.ADDRESSES_MAX}')
     if not all(0 < value < math.inf for value in (options.repeats, options.scale, options.limit)):
         parser.error('--repeats, --scale and --limit must be positive')
-    if options.page and (options.full_speed or options.hosts[0] != 1):
-        parser.error('--page needs the speedup over one slow host: add 1 to --hosts, and leave out --full-speed')
+    if options.sources and not any(options.sources.glob('*.c')):
+        parser.error(f'--sources: {options.sources} contains no C files')
+    if options.page and (options.full_speed or options.sources):
+        parser.error('--page needs slow hosts and the generated sources: leave out --full-speed and --sources')
+    if options.page and options.hosts[0] != 1 and set(options.only) & set(WORKLOADS):
+        parser.error('--page needs the speedup over one slow host: add 1 to --hosts')
     if options.page and not set(options.only) <= set(ON_PAGE):
         parser.error(f'--page stores only the workloads {", ".join(ON_PAGE)}')
     return options
@@ -345,9 +290,7 @@ def parse_options() -> argparse.Namespace:
 def main() -> None:
     options = parse_options()
     if options.inside:
-        scratch, point, places = options.inside
-        print(json.dumps(run_inside(options.build, pathlib.Path(scratch), Point(*point),
-                                    [Place(*place) for place in places])))
+        print(json.dumps(run_inside(options.build, *options.inside)))
         return
 
     def interrupt(*_: Any) -> None:
@@ -358,8 +301,9 @@ def main() -> None:
     for number in (signals := (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)):
         signal.signal(number, interrupt)
     check_machine(options)
-    results = measure(options)
-    print(page_speedup.table(results))
+    with tempfile.TemporaryDirectory() as scratch:
+        results = measure(options, scratch)
+    print(page_speedup.tables(results))
     if options.json:
         options.json.write_text(page.json_text(results))
     if options.page:

@@ -147,7 +147,7 @@ test('cluster-bench-own', pytest, args: files('tools/test_bench_own.py'), protoc
   timeout: 600, depends: [peer_bench, bench_module, manual_needs, example_apps['queens'], example_apps.get('render', [])])
 if bench_speedup.length() > 0
   test('cluster-bench-speedup', pytest, args: files('tools/test_speedup.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
-    depends: [bench_speedup, peer_bench, bench_module, peerd, peer_top, px_exec, px_program])
+    depends: [bench_speedup, peer_bench, bench_module, peerd, peer_run, peer_sh, peer_top, px_command, px_exec, px_program])
 endif
 test('cluster-long-commands', pytest, args: files('commands/test_long_commands.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peerd, peer_run, peer_top, px_command, px_exec])

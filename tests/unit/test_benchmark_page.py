@@ -43,10 +43,27 @@ def test_the_speedup_is_relative_to_the_serial_program():
 
 
 def test_the_chart_and_the_table_of_the_speedup_show_the_stored_results():
-    results = page_speedup.stored()
-    assert list(results) == ['tree', 'loop', 'steps']
-    assert page_speedup.CHART.read_text(encoding='utf-8') == page_speedup.chart(results)
-    assert page_speedup.text(results) in (page_render.ROOT / page_render.PAGE).read_text(encoding='utf-8')
+    programs, commands = page_speedup.programs_in(results := page_speedup.stored()), page_speedup.commands_in(results)
+    assert list(programs) == ['tree', 'loop', 'steps']
+    assert page_speedup.CHART.read_text(encoding='utf-8') == page_speedup.chart(programs)
+    for part in programs, commands:
+        assert page_speedup.text(part) in (page_render.ROOT / page_render.PAGE).read_text(encoding='utf-8')
+
+
+@pytest.mark.parametrize('name, others, lines', [
+    ('import', {'seconds|peerexec|2': [20] * 3, 'seconds|local|1': [10] * 3}, [
+        '| **Import** of scikit-learn, 3 runs | 16 | 40 s | 39–45 | one cold worker | 20.0 s | 2.00 | LOAD |',
+        '|  |  |  |  | a local import | 10.0 s | 4.00 |  |  |  |']),
+    ('xz', {'seconds|TaskVine|16': [32] * 3}, [
+        '| **xz**, 80 files, 3 runs | 16 | 40 s | 39–45 | TaskVine | 32.0 s | 1.25 | LOAD |']),
+    ('build', {}, [
+        '| **Build**, 80 sources, 3 runs | 16 | 40 s | 39–45 | distcc |  |  | LOAD |', '',
+        "distcc was not found. To measure it, install Debian's `distcc`."])])
+def test_a_command_workload_is_compared_with_what_was_measured_beside_it(name, others, lines):
+    figures = {'seconds|peerexec|16': [39, 40, 45], 'sent_mb|peerexec|16': [12] * 3, 'cpu_s|peerexec|16': [3] * 3,
+               'submitter_received_mb|peerexec|16': [4] * 3, **others}
+    table = page_speedup.tables({name: {'figures': figures, 'hosts': [1, 16], 'size': 80, 'repeats': 3}})
+    assert table.replace('12.0 MB | 4.00 MB | 3.00 s', 'LOAD').splitlines()[2:] == lines
 
 
 def test_route_probes_are_redirected_in_a_new_process(scratch):

@@ -3,9 +3,11 @@
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import sys
+import venv
 
 import pytest
 
@@ -14,6 +16,7 @@ import harness
 SCRIPT = pathlib.Path(__file__).resolve().parents[3] / 'bench/scripts/speedup.py'
 CGROUPS = pathlib.Path('/sys/fs/cgroup')
 TINY = '--hosts', '1,2', '--repeats', 1, '--scale', 0.001
+PROGRAMS = '--only', 'tree', '--only', 'loop', '--only', 'steps'
 ENDLESS = '--only', 'steps', '--hosts', 2, '--repeats', 1, '--scale', 1000
 
 
@@ -33,12 +36,39 @@ def cpu_groups():
     return path
 
 
+@pytest.fixture
+def commands_are_possible():
+    if not harness.has_virtual_root():
+        pytest.skip('no virtual root here: it needs user namespaces and /dev/fuse')
+    if missing := [program for program in ('xz', 'make', 'gcc') if not shutil.which(program)]:
+        pytest.skip(f'not installed: {", ".join(missing)}')
+
+
+def python_with(scratch, sklearn):
+    """Return the Python of a new virtual environment, in which this text stands in for scikit-learn."""
+    venv.create(scratch / 'venv', symlinks=True)
+    packages, = scratch.glob('venv/lib/python*/site-packages')
+    (packages / 'sklearn.py').write_text(sklearn)
+    return scratch / 'venv/bin/python'
+
+
+def build_with(build, scratch, tool, script):
+    """Return a build directory in which a shell script replaces one tool."""
+    (tools := scratch / 'build/tools').mkdir(parents=True)
+    for path in (build / 'tools').iterdir():
+        if path.name != tool:
+            (tools / path.name).symlink_to(path)
+    (tools / tool).write_text(f'#!/bin/sh\n{script}\n')
+    (tools / tool).chmod(0o755)
+    return tools.parent
+
+
 def speedup(*words, before=()):
     return harness.run(*before, sys.executable, '-B', SCRIPT, *words, timeout_s=240)
 
 
-def test_every_workload_runs_with_peerexec_and_as_a_fixed_split(build, scratch):
-    done = speedup(build, *TINY, '--full-speed', '--json', scratch / 'results')
+def test_every_program_runs_with_peerexec_and_as_a_fixed_split(build, scratch):
+    done = speedup(build, *TINY, *PROGRAMS, '--full-speed', '--json', scratch / 'results')
     assert done.returncode == 0, done.stderr
     results = json.loads((scratch / 'results').read_text())
     assert list(results) == ['tree', 'loop', 'steps']
@@ -57,6 +87,46 @@ def test_a_wrong_answer_ends_the_benchmark(build, scratch):
     assert done.returncode == 1 and 'the answer is 7, but that of the serial program is 14200' in done.stderr
 
 
+def test_every_command_workload_runs_and_a_missing_rival_leaves_a_note(build, scratch, commands_are_possible):
+    done = speedup(build, *TINY, '--hosts', 3, '--only', 'import', '--only', 'xz', '--only', 'build', '--full-speed',
+                   '--python', python_with(scratch, '__version__ = "0.1"'), '--json', scratch / 'results')
+    assert done.returncode == 0, done.stderr
+    results = json.loads((scratch / 'results').read_text())
+    assert list(results) == ['import', 'xz', 'build']
+    for result in results.values():
+        assert {f'{figure}|peerexec|3' for figure in ('seconds', 'sent_mb', 'submitter_received_mb', 'cpu_s')} <= \
+            set(result['figures'])
+    assert {'seconds|local|1', 'seconds|peerexec|2'} <= set(results['import']['figures'])
+    assert 'TaskVine was not found' in done.stdout and 'ndcctools' in done.stdout
+
+
+def test_the_import_is_skipped_without_an_environment(build, scratch, commands_are_possible):
+    done = speedup(build, *TINY, '--full-speed', '--only', 'import', '--python', scratch / 'missing')
+    assert done.returncode == 0 and 'import is skipped' in done.stderr and 'with --python' in done.stderr
+
+
+def test_an_import_that_fails_on_one_worker_ends_the_benchmark(build, scratch, commands_are_possible):
+    python = python_with(scratch, 'import os\nassert os.uname().nodename != "host2"\n__version__ = "0.1"')
+    done = speedup(build, *TINY, '--hosts', 3, '--full-speed', '--only', 'import', '--python', python)
+    assert done.returncode == 1 and 'import, peerexec, 3 hosts: the run has failed' in done.stderr
+
+
+def test_a_directory_of_sources_is_copied_until_there_are_enough(build, scratch, commands_are_possible):
+    (sources := scratch / 'sources').mkdir()
+    (sources / 'answer.h').write_text('#define ANSWER 42\n')
+    (sources / 'answer.c').write_text('#include "answer.h"\nint answer = ANSWER;\n')
+    done = speedup(build, *TINY, '--full-speed', '--only', 'build', '--sources', sources)
+    assert done.returncode == 0 and '4 sources' in done.stdout, done.stderr
+
+
+@pytest.mark.parametrize('workload, tool, script, message', [
+    ('xz', 'peer-run', 'for name in *.txt; do echo | xz >$name.xz; done', 'does not decompress to its input'),
+    ('build', 'peer-sh', 'for last; do :; done; exec sh -c "$last -O0"', 'differs from the object of the local')])
+def test_a_wrong_output_ends_the_benchmark(build, scratch, commands_are_possible, workload, tool, script, message):
+    done = speedup(build_with(build, scratch, tool, script), *TINY, '--full-speed', '--only', workload)
+    assert done.returncode == 1 and message in done.stderr
+
+
 def test_a_run_is_bounded_in_time(build):
     done = speedup(build, *ENDLESS, '--full-speed', '--limit', 1)
     assert done.returncode == 1 and 'not finished in time' in done.stderr
@@ -69,7 +139,7 @@ def test_too_many_hosts_for_the_cpus_are_refused(build):
 
 def test_a_missing_cpu_controller_is_reported(build):
     script = f'mount -t tmpfs none {CGROUPS} && exec "$@"'
-    done = speedup(build, *TINY, before=('unshare', '-m', 'sh', '-c', script, 'sh'))
+    done = speedup(build, *TINY, *PROGRAMS, before=('unshare', '-m', 'sh', '-c', script, 'sh'))
     assert done.returncode == 1 and 'needs the cpu controller' in done.stderr
 
 
