@@ -19,7 +19,7 @@ CGROUPS = pathlib.Path('/sys/fs/cgroup')
 
 
 class Point(NamedTuple):
-    """What one run measures."""
+    """The workload, system and number of hosts of one run."""
     workload: str
     size: int
     system: str
