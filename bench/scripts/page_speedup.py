@@ -170,7 +170,7 @@ def text(results: dict[str, Any]) -> str:
                                  for result in results.values()}))
 
     if not results:
-        return 'No results are stored. [Running the benchmarks](../bench/README.md) explains how to measure them.'
+        return 'No results are stored. The option `--page` of `bench/scripts/speedup.py` measures and stores them.'
     software = ', '.join(name for result in results.values() for name in result.get('software', []))
     machine = textwrap.fill(
         f'Measured on {each("{day}")} with peerexec {each("{version}, {build} build, {compiler}, commit {commit}")}. '
