@@ -35,10 +35,10 @@ static void expect (const char *shell, const char *options, const char *variable
                   0);
     close (output[1]);
     cr_assert_eq (read (output[0], script, 1), 1);
-    patterns_add (&found, pid);
+    const char *patterns = patterns_find (pid, &found);
     kill (pid, SIGKILL);
     waitpid (pid, NULL, 0);
-    cr_expect_str_eq (found.bytes, expected, "%s: %s gives %s", shell, command, found.bytes);
+    cr_expect_str_eq (patterns, expected, "%s: %s gives %s", shell, command, patterns);
     posix_spawn_file_actions_destroy (&actions);
     posix_spawnattr_destroy (&attributes);
     close (input[0]);

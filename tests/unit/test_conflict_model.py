@@ -1,5 +1,5 @@
-"""A model of the conflict rules of remote commands (refresh.c, appends.c, listings.c and live.c in
-src/commands/worker/root). Each outcome of two or three commands, of which any may be remote, must be an outcome of some
+"""A model of the conflict rules of remote commands (transaction.c, root/refresh.c, root/appends.c and root/live.c in
+src/commands/worker). Each outcome of two or three commands, of which any may be remote, must be an outcome of some
 interleaving of the same commands run in place.
 
 A program is a string of steps on the files a and b, such as 'wa rb':

@@ -22,7 +22,7 @@
     "@(.|alias|builtin|case|command|compgen|coproc|declare|enable|eval|fc|function|let|local|"     \
     "mapfile|readarray|readonly|shopt|source|typeset)"
 
-enum { PATTERNS_BYTES_MAX = 4096 /* each name is compared with them */, PROC_BYTES_MAX = 1 << 17 };
+enum { PROC_BYTES_MAX = 1 << 17 };
 
 static bool matches (const char *pattern, const char *string)
 {
@@ -241,22 +241,18 @@ static bool add_announced (pid_t thread, text *to)
     return is_known;
 }
 
-void patterns_add (text *to, pid_t thread)
+bool patterns_is_python (pid_t thread)
 {
     char program[PATH_MAX];
-    text found = {0};
-    text_put (&found, "/");
-    read_link (thread, "", "exe", program);
-    const bool is_known =
-        matches ("*/[bd]ash", program)
-            ? add_shell (thread, matches ("*/bash", program), &found)
-            : matches ("*/@(python|pypy)*([!/])", program) && add_announced (thread, &found);
-    const char *added = is_known && found.size > 1 && !found.failed ? found.bytes : LISTING_ALL;
-    if (to->size > PATTERNS_BYTES_MAX) {
-        to->size = 0;
-        text_put (to, LISTING_ALL);
-    }
-    if (!to->size || !strstr (to->bytes, added))
-        text_put (to, added);
-    free (found.bytes);
+    return matches ("*/@(python|pypy)*([!/])", read_link (thread, "", "exe", program));
+}
+
+const char *patterns_find (pid_t thread, text *room)
+{
+    char program[PATH_MAX];
+    text_put (room, "/");
+    const bool is_known = matches ("*/[bd]ash", read_link (thread, "", "exe", program))
+                              ? add_shell (thread, matches ("*/bash", program), room)
+                              : patterns_is_python (thread) && add_announced (thread, room);
+    return is_known && room->size > 1 && !room->failed ? room->bytes : LISTING_ALL;
 }

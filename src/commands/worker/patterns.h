@@ -7,7 +7,10 @@
 
 #include "commands/protocol/records.h"
 
-/* Add the patterns of a thread that is paused while it lists a directory. */
-void patterns_add (text *to, pid_t thread);
+/* Return the patterns of a thread that is paused while it lists a directory. They are stored in `room`, which must be
+ * empty, and which the caller frees. */
+const char *patterns_find (pid_t thread, text *room);
+/* Return true if a thread runs Python. */
+bool patterns_is_python (pid_t thread);
 
 #endif

@@ -85,6 +85,15 @@ def test_commands_that_only_append_run_once(cluster, logger, before):
     assert lines_of(cluster, 'log') == ['end 1', 'end 2', *['head'] * bool(before), 'start 1', 'start 2']
 
 
+@pytest.mark.parametrize('has_fuse', [True, False])
+@pytest.mark.parametrize('encoding, n_marks', [('utf-8-sig', 1), ('utf-8', 0)])
+def test_a_new_log_gets_at_most_one_byte_order_mark(cluster, encoding, n_marks, has_fuse):
+    script = f'with open("log", "a", encoding="{encoding}") as log:\n    log.write("\\u00fc" + n + "\\n")\nattend()\n'
+    run, n_restarts = run_together(cluster, PYTHON + script, has_fuse=has_fuse)
+    assert (run.code, n_restarts) == (0, n_marks), run.errors
+    assert (cluster.project / 'log').read_bytes().count(b'\xef\xbb\xbf') == n_marks
+
+
 def test_a_serial_loop_sees_the_links_of_earlier_commands(cluster):
     run, _ = run_together(cluster, SHELL + 'stat -c %h data; attend; ln data copy$n\n', '-j', 1, before={'data': 'x'})
     assert (run.code, run.output) == (0, '1\n2\n')
@@ -107,6 +116,8 @@ SERIES = {
                         'os.makedirs(mine, exist_ok=True)\nopen(mine + "/result", "w").write(n)\n',
     'a file': 'mine = f"run{len(glob.glob(\'run*\'))}"\nattend()\nopen(mine, "w").write(n)\n',
     'a log': 'mine = f"run{len(glob.glob(\'run*\'))}"\nattend()\nopen(mine, "a").write(n + "\\n")\n',
+    'a later listing': 'mine = f"run{len(glob.glob(os.getcwd() + \'/run*\'))}"\nlog = open(mine, "w")\n'
+                       'subprocess.run("ls")\nattend()\nlog.write(n)\n',
 }
 
 
@@ -126,6 +137,19 @@ def test_each_command_takes_a_run_number_of_its_own(cluster, case, has_fuse):
     assert sorted(path.name[0] for path in (cluster.project / 'runs').iterdir()) == ['0', '1', '2']
     assert sorted(path.read_text().strip() for path in (cluster.project / 'runs').rglob('*') if path.is_file()) == \
         ['0', '1', '2']
+
+
+@pytest.mark.parametrize('has_fuse', [True, False])
+def test_a_run_number_is_not_shared_with_a_directory_that_appears_after_the_listing(cluster, has_fuse):
+    cluster.add_worker(has_fuse=has_fuse)
+    cluster.put('runs/0/result', '0')
+    cluster.put('step', SHELL + 'mine=runs/$(ls runs | wc -l); attend; mkdir -p $mine; echo mine >$mine/result\n')
+    run = cluster.start('peer-run', '--not-here', '--no-learn', '--', './step', ':::', 1)
+    cluster.held()
+    cluster.put('runs/1/result', 'other\n')
+    cluster.release_all()
+    assert cluster.finish(run).code == 0, run.errors
+    assert [lines_of(cluster, f'runs/{n}/result') for n in (1, 2)] == [['other'], ['mine']]
 
 
 COUNTERS = {
@@ -154,6 +178,7 @@ UNDISTURBED = {
     'a pattern before the output': SHELL + 'cat *.py >/dev/null; attend; echo $n >out$n\n',
     'a common directory': SHELL + 'ls >/dev/null; mkdir -p results; attend; echo $n >results/$n\n',
     'a sweep': SHELL + 'mkdir case$n; cp *.py case$n; attend\n',
+    'a sweep with a common number': SHELL + 'mkdir v1-case$n; cp *.py v1-case$n; attend\n',
     'a numbered directory': SHELL + 'cat *.py >/dev/null; attend; mkdir out$n\n',
     'a common directory with a number': PYTHON + 'import helper\nattend()\nos.makedirs("resnet50", exist_ok=True)\n',
     'a common log': SHELL + 'echo $n >>log; ls >/dev/null; attend\n',
@@ -165,8 +190,7 @@ UNDISTURBED = {
 }
 
 
-@in_both_modes(UNDISTURBED,
-               only_with_fuse=('a common directory', 'a common directory with a number', 'a common log'))
+@in_both_modes(UNDISTURBED, only_with_fuse=('a common directory', 'a common directory with a number'))
 def test_a_listing_that_decides_nothing_is_no_conflict(cluster, case, has_fuse):
     run, n_restarts = run_together(cluster, UNDISTURBED[case], before={'helper.py': ''}, has_fuse=has_fuse)
     assert (run.code, n_restarts) == (0, 0), run.errors

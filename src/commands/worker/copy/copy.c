@@ -76,10 +76,9 @@ void copy_free (copy_tree **of)
     scratch_remove (&(*of)->root);
     pxi_descriptor_close ((*of)->listener);
     fetch_forget (*of);
-    TABLE_EACH (item, at, &(*of)->items) {
+    TABLE_EACH (item, at, &(*of)->items)
         free (at->sums.bytes);
-        free (at->patterns.bytes);
-    }
+    transaction_clear_listings (&(*of)->shown);
     table_clear (&(*of)->items);
     table_clear (&(*of)->absent);
     table_clear (&(*of)->own);
@@ -690,17 +689,13 @@ static void add_reads (const copy_tree *in, const item *of, change how, text *to
 static void add_emptiness (const copy_tree *in, const item *of, int fd, text *to)
 {
     char bytes[FIRST_LINE_MAX];
-    first_line first = {0};
     record saw = {RECORD_SAW, SAW_EMPTINESS, .state = of->sent, .path = table_key (of)};
     const bool has_looked = of->uses & USE_LOOK;
     const ssize_t size = of->put.size ? 0 : pxi_file_read_at (fd, bytes, sizeof bytes, 0);
-    const char *end = size > 0 && *bytes != '#' ? memchr (bytes, '\n', (size_t)size) : NULL;
-    if (end && !has_looked) {
-        first.size = (uint64_t)(end + 1 - bytes);
-        first.sum = pxi_checksum (bytes, first.size);
-        saw.bytes = &first;
-        saw.size = sizeof first;
-    }
+    const char *end = size > 0 && !has_looked ? memchr (bytes, '\n', (size_t)size) : NULL;
+    const first_line first = transaction_first_line (bytes, end ? (size_t)(end + 1 - bytes) : 0);
+    saw.bytes = &first;
+    saw.size = first.size ? sizeof first : 0;
     saw.flags |= in->plan.ask && !in->plan.is_once ? SAW_SIZE : 0;
     if (has_looked || !in->plan.is_once)
         record_add (to, &saw);
@@ -721,16 +716,15 @@ static void add_observed_reads (const copy_tree *in, const item *of, change how,
              of->is_hosts)
         record_add (to, &(record){RECORD_SAW, has_read ? SAW_CONTENT : 0, 0, of->sent, path,
                                   of->sums.bytes, has_read ? of->sums.size : 0});
+    const fact *known = table_find (&in->facts, path);
+    if (!of->is_listed || !known || !(of->uses & USE_LIST || is_replaced))
+        return;
     /* The listing in a snapshot may be older than the command. */
-    const bool is_strict =
-        is_replaced || of->is_binding || (!in->plan.ask && !in->plan.is_detached);
-    const record saw = {RECORD_SAW_LISTING, is_strict ? SAW_STRICT : 0, of->listed, .path = path};
-    const bool has_patterns = of->patterns.size && !is_replaced && !of->is_gone;
-    const fact *known = has_patterns ? table_find (&in->facts, path) : NULL;
-    if (known && listing_sum (known->listing.bytes, known->listing.size) == of->listed)
-        listing_add_record (to, saw, &of->patterns, &known->listing);
-    else if (of->is_listed && (of->uses & USE_LIST || is_replaced))
-        record_add (to, &saw);
+    const bool is_strict = is_replaced || (!in->plan.ask && !in->plan.is_detached);
+    const record saw = {RECORD_SAW_LISTING, is_strict ? SAW_STRICT : 0, .path = path};
+    listing_add_record (
+        to, saw, is_replaced || of->is_gone ? NULL : transaction_find_patterns (&in->shown, path),
+        &known->listing);
 }
 
 static bool add_change (const copy_tree *in, const item *of, change how, int fd, text *to, int log)
@@ -935,7 +929,7 @@ static void check_result (copy_tree *in, item *of)
 {
     const mode_t mode = of->now.mode;
     const bool is_touched = mode && of->is_wanted && of->now.ctime_ns != of->put.ctime_ns;
-    if (is_touched && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode))
+    if (is_touched && transaction_is_special (mode))
         copy_abort (in, ABORT_SPECIAL, table_key (of));
     else if (!keeps_permissions (in, of))
         copy_abort (in, ABORT_OWNER, table_key (of));
@@ -993,7 +987,7 @@ bool copy_collect (copy_tree *from, char *const *returns, int log)
         record_add (&records, &(record){RECORD_ABORT, from->cause, .path = from->aborted});
     add_absent (from, &records);
     if (!*from->aborted)
-        listings_add_claims (from, &records);
+        listings_conclude (from, &records);
     for (const part *which = parts; !*from->aborted && which < parts + 5; which++) {
         for (size_t i = 0; is_done && i < n; i++)
             is_done =

@@ -310,13 +310,6 @@ static bool remove_copy (const copy_tree *in, const item *of, const char *full)
     return true;
 }
 
-static bool is_withheld (const record *file)
-{
-    const mode_t mode = file->state.mode;
-    return file->flags & FILE_IS_HIDDEN ||
-           (mode && !S_ISDIR (mode) && !S_ISLNK (mode) && !S_ISREG (mode));
-}
-
 /* Make the copy match a fact. */
 static void apply (copy_tree *in, item *of, const record *file)
 {
@@ -338,7 +331,7 @@ static void apply (copy_tree *in, item *of, const record *file)
     }
     of->put = of->sent = (file_state){0};
     of->is_sparse = of->has_rights = false;
-    of->is_stub = is_withheld (file);
+    of->is_stub = file->flags & FILE_IS_HIDDEN || transaction_is_special (state->mode);
     if (state->mode && !of->is_stub)
         put (in, of, file);
 }
@@ -428,6 +421,8 @@ item *fetch_name (copy_tree *in, const char *path, uint32_t uses)
     in->is_used = true;
     in->has_spooled |= is_within (path, in->plan.place->spool);
     const bool exists = lstat (copy_full_path (in, path, full), &status) == 0;
+    if (!exists)
+        of->listing.missed_ns = pxi_clock_ns ();
     if (of->put.mode && (!exists || status.st_ino != of->put.inode)) {
         of->is_gone = true;
         of->is_sparse = false;
@@ -511,7 +506,6 @@ static void complete (copy_tree *in, item *of)
             put_stub (in, entry, (unsigned char)name[-1]);
     }
     of->is_listed = true;
-    of->listed = listing_sum (known->listing.bytes, known->listing.size);
 }
 
 static void require_listing (copy_tree *in, item *of)
@@ -711,6 +705,7 @@ static void rebase_item (copy_tree *in, item *of, bool evicts)
     of->uses = is_open ? of->uses & USES_OF_WRITERS : of->is_guess ? of->uses & USE_LOOK : 0;
     of->original_uses = is_open ? of->uses : 0;
     of->linked_to = NULL;
+    memset (&of->listing, 0, sizeof of->listing);
     if (is_open && is_changed)
         watch_writer (of, full);
     if (S_ISREG (of->put.mode) && !is_open && !of->is_dropped &&
@@ -733,10 +728,11 @@ void copy_rebase (copy_tree *of, record_reader written)
     table_clear (&of->warnings);
     if (!was_used)
         return;
-    listings_rebase (of);
+    transaction_clear_listings (&of->shown);
+    of->last_changed = NULL;
     for (record told; record_next (&written, &told);)
         learn (of, &told);
-    of->is_used = of->is_changed = false;
+    of->is_used = of->is_changed = of->has_locked = false;
     of->n_fetched = evicts ? 0 : of->n_fetched;
     TABLE_EACH (item, at, &of->items)
         rebase_item (of, at, evicts);

@@ -1,27 +1,11 @@
-/* Which listings of an observed command must still hold at the commit. The rules are those of root/listings.c, but
- * Python's search for modules is only recognised by its directory. */
+/* The listings and the changed names of an observed command, for the rules in worker/transaction.c. */
 #include <fnmatch.h>
-#include <unistd.h>
+#include <stdlib.h>
 
-#include "base/file.h"
-#include "base/print.h"
-#include "commands/protocol/paths.h"
+#include "base/clock.h"
+#include "base/number.h"
 #include "commands/worker/copy/state.h"
 #include "commands/worker/patterns.h"
-
-static bool is_import (const copy_tree *in, const item *directory, pid_t caller)
-{
-    char link[64], path[FULL_SIZE] = "";
-    pxi_format (link, sizeof link, "/proc/%d/exe", (int)caller);
-    if (readlink (link, path, sizeof path - 1) <= 0 ||
-        fnmatch ("*/@(python|pypy)*([!/])", path, FNM_EXTMATCH) != 0)
-        return false;
-    bool has_script = !strcmp (table_key (directory), in->plan.place->home);
-    DIR *all = opendir (copy_full_path (in, table_key (directory), path));
-    for (const struct dirent *entry; (entry = pxi_folder_next (&all));)
-        has_script |= fnmatch ("*.py", entry->d_name, 0) == 0;
-    return has_script;
-}
 
 /* A new directory is judged at the end, since the command may fill it later. */
 static bool is_finished (const copy_tree *in, const item *changed)
@@ -34,80 +18,59 @@ static bool is_finished (const copy_tree *in, const item *changed)
                                     : !changed->put.mode && !S_ISDIR (status.st_mode);
 }
 
-static item *find_parent (const copy_tree *in, const item *of)
-{
-    char parent[PATH_MAX];
-    path_parent (table_key (of), parent);
-    return strcmp (parent, table_key (of)) ? table_find (&in->items, parent) : NULL;
-}
-
 void listings_note_change (copy_tree *in, item *changed)
 {
-    if (changed->is_dropped || changed->is_in_changes || (changed->flags & FILE_IS_UNVALIDATED) ||
-        strstr (table_key (changed), "/__pycache__"))
+    if (changed->is_dropped || changed->listing.is_changed ||
+        (changed->flags & FILE_IS_UNVALIDATED) || strstr (table_key (changed), "/__pycache__"))
         return;
-    changed->is_in_changes = true;
-    changed->changed_before = in->last_changed;
+    item *parent = copy_parent_of (in, table_key (changed));
+    changed->listing.is_changed = true;
+    changed->listing.is_own = !changed->put.mode && parent && !(parent->uses & USE_LIST);
+    changed->listing.changed_before = in->last_changed;
     in->last_changed = changed;
-    in->n_changed++;
-    for (item *at = changed; at && at->is_in_changes; at = find_parent (in, at))
-        at->filled_at = in->n_changed;
+    if (parent)
+        parent->listing.has_own_module |= fnmatch ("*.py", table_key (changed), 0) == 0;
+    for (item *at = changed; at; at = copy_parent_of (in, table_key (at)))
+        at->listing.filled_ns = pxi_clock_ns ();
 }
 
+/* The observer sees neither a close (), nor the path by which a directory was opened. */
 void listings_note_use (copy_tree *in, item *directory, pid_t caller)
 {
-    patterns_add (&directory->patterns, caller);
-    if (directory->is_binding || (directory->flags & FILE_IS_UNVALIDATED))
+    const fact *known = table_find (&in->facts, table_key (directory));
+    if (!known || directory->is_dropped || (directory->flags & FILE_IS_UNVALIDATED))
         return;
-    directory->is_shown = true;
-    if (in->plan.is_once || is_import (in, directory, caller))
-        return;
-    directory->listed_at = in->n_changed + 1;
-    directory->is_binding = in->has_locked;
-    for (const item *at = in->last_changed; at && !directory->is_binding; at = at->changed_before)
-        directory->is_binding = is_finished (in, at);
+    text patterns = {0};
+    listing_use told = {table_key (directory), in->plan.place->home, &known->listing,
+                        pxi_clock_ns (), .has_own_module = directory->listing.has_own_module};
+    told.patterns = patterns_find (caller, &patterns);
+    told.may_be_import = patterns_is_python (caller);
+    bool *follows_write = &directory->listing.follows_write;
+    for (const item *at = transaction_is_import (&told) ? NULL : in->last_changed;
+         at && !*follows_write; at = at->listing.changed_before)
+        *follows_write = is_finished (in, at);
+    told.is_binding = in->has_locked || *follows_write;
+    transaction_note_listing (&in->shown, &told);
+    free (patterns.bytes);
 }
 
-static void add_claim (const copy_tree *in, item *above, const item *made, text *to)
+void listings_conclude (copy_tree *in, text *to)
 {
-    const char *path = table_key (made), *leaf = strrchr (path, '/') + 1;
-    const fact *listed = table_find (&in->facts, table_key (above));
-    const bool is_weak = !above->listed_at || (made->uses & USE_APPEND);
-    record saw = {RECORD_SAW_LISTING, SAW_STRICT | SAW_ONLY_DIRECTORIES,
-                  .state.size = listing_number (leaf), .path = table_key (above)};
-    if (!listed || !saw.state.size || table_find (&listed->names, leaf) ||
-        (is_weak && !listing_is_next (&listed->names, leaf)))
-        return;
-    if (is_weak || !S_ISDIR (made->now.mode)) {
-        record_add (to, &(record){RECORD_SAW, .path = path});
-    } else if (above->has_claimed_directory) {
-        above->is_binding = true;
-    } else {
-        above->has_claimed_directory = true;
-        listing_add_record (to, saw, NULL, &listed->listing);
+    char parent[PATH_MAX];
+    uint64_t finished_ns = UINT64_MAX;
+    TABLE_EACH (const item, at, &in->items) {
+        if (!at->listing.filled_ns || !at->now.mode)
+            continue;
+        path_parent (table_key (at), parent);
+        const name_use told = {parent, strrchr (table_key (at), '/') + 1,
+                               pxi_max (at->checked_ns, at->listing.missed_ns),
+                               S_ISDIR (at->now.mode), at->uses & USE_APPEND};
+        if (transaction_claim (&in->shown, &told, in->plan.is_once))
+            record_add (to, &(record){RECORD_SAW, .path = table_key (at)});
+        if (at->listing.is_own)
+            transaction_note_own (&in->shown, parent, told.leaf);
+        if (told.is_directory && !at->put.mode)
+            finished_ns = pxi_min (finished_ns, at->listing.filled_ns);
     }
-}
-
-void listings_add_claims (copy_tree *in, text *to)
-{
-    size_t finished_at = SIZE_MAX;
-    for (const item *at = in->last_changed; at; at = at->changed_before) {
-        item *above = find_parent (in, at);
-        if (above && above->is_shown && at->now.mode)
-            add_claim (in, above, at, to);
-        if (S_ISDIR (at->now.mode) && !at->put.mode && at->filled_at < finished_at)
-            finished_at = at->filled_at;
-    }
-    TABLE_EACH (item, at, &in->items)
-        at->is_binding |= at->listed_at > finished_at;
-}
-
-void listings_rebase (copy_tree *in)
-{
-    TABLE_EACH (item, at, &in->items) {
-        at->is_in_changes = at->is_shown = at->is_binding = at->has_claimed_directory = false;
-        at->listed_at = at->patterns.size = 0;
-    }
-    in->last_changed = NULL;
-    in->has_locked = false;
+    transaction_add_listings (&in->shown, finished_ns, in->plan.is_once, to);
 }

@@ -12,11 +12,7 @@ static uint32_t rights_of (const copy_tree *in, const item *of, const struct sta
     const mode_t mode = status->st_mode;
     if (of->has_rights && item_is_original (of, status) && mode == of->put.mode)
         return of->flags;
-    if (!in->plan.place->from.host.user)
-        return FILE_IS_OWNED | FILE_MAY_READ | FILE_MAY_WRITE |
-               (S_ISDIR (mode) || mode & 0111 ? FILE_MAY_EXECUTE : 0);
-    return FILE_IS_OWNED | (mode & S_IRUSR ? FILE_MAY_READ : 0) |
-           (mode & S_IWUSR ? FILE_MAY_WRITE : 0) | (mode & S_IXUSR ? FILE_MAY_EXECUTE : 0);
+    return transaction_rights_of (mode, !in->plan.place->from.host.user);
 }
 
 bool rights_allow (const copy_tree *in, const item *of, const struct stat *status, int access)

@@ -6,6 +6,7 @@
  *     host.c          paths outside the private directory
  *     interpreters.c  the files that the kernel opens to run a program
  *     links.c         hard links
+ *     listings.c      directory listings, for worker/transaction.c
  *     observer.c      the start of a command, and its paused calls
  *     request.c       the paths in a paused call
  *     rights.c        the permissions of the submitting user
@@ -24,6 +25,7 @@
 #include "commands/protocol/protocol.h"
 #include "commands/protocol/table.h"
 #include "commands/worker/copy/copy.h"
+#include "commands/worker/transaction.h"
 
 enum { FULL_SIZE = 2 * PATH_MAX, LINKS_MAX = 40 };
 
@@ -67,10 +69,9 @@ typedef struct item {
     uint32_t original_uses;       /* those before the command removed or replaced the copy */
     const struct item *linked_to; /* the commit makes this name a hard link to that one */
     uint64_t
-        checked_ns;  /* when it was compared with the submitter's; 0 = not in this transaction */
-    uint64_t sum;    /* of the content before a USE_WRITE */
-    text sums;       /* of the blocks of a racy file */
-    uint64_t listed; /* listing_sum () of a directory on the submitter */
+        checked_ns; /* when it was compared with the submitter's; 0 = not in this transaction */
+    uint64_t sum;   /* of the content before a USE_WRITE */
+    text sums;      /* of the blocks of a racy file */
     uint32_t n_subdirectories; /* that this host has put into a directory */
     uint32_t tested_locks;     /* a bit for each kind of lock that the submitter was asked about */
     bool has_rights;           /* `flags` has the permissions of the file that was put */
@@ -84,14 +85,14 @@ typedef struct item {
     bool is_dropped;           /* its changes stay on this host */
     bool is_regrouped;         /* the commit has to set its group */
 
-    /* For listings.c: */
-    const struct item *changed_before; /* in the list that in->last_changed begins */
-    bool is_in_changes;
-    bool is_shown, is_binding; /* the command has listed this directory, and relies on that */
-    bool has_claimed_directory;
-    text patterns;    /* of all its listings */
-    size_t filled_at; /* in->n_changed after the last change of it, or below it */
-    size_t listed_at; /* 1 + in->n_changed at its last listing that may be binding; 0 = none */
+    struct {                               /* for listings.c, in this transaction */
+        const struct item *changed_before; /* in the list that in->last_changed begins */
+        bool is_changed;                   /* it is in that list */
+        bool is_own;                       /* it was created before its directory was listed */
+        bool has_own_module, follows_write;
+        uint64_t missed_ns; /* when a call last found it missing */
+        uint64_t filled_ns; /* when the last name at or below it began to change; 0 = never */
+    } listing;
 } item;
 
 /* The facts of the submitter about a path. */
@@ -147,7 +148,7 @@ struct copy_tree {
     bool is_used;       /* the log of this transaction may have records, */
     bool is_changed;    /* and changes */
     const item *last_changed; /* of this transaction; NULL = none */
-    size_t n_changed;
+    listing_set shown;
     bool has_locked;  /* in this transaction */
     bool is_outdated; /* a guess has turned out wrong */
     bool has_spooled; /* the program has used the directory of --spool, so it has started up */
@@ -204,9 +205,7 @@ bool fetch_has_writer (const char *full);
 void listings_note_change (copy_tree *in, item *changed);
 /* Call this when a process lists a directory. */
 void listings_note_use (copy_tree *in, item *directory, pid_t caller);
-/* Add the numbered files that the command has created after a listing, and make a listing binding for a directory. */
-void listings_add_claims (copy_tree *in, text *to);
-void listings_rebase (copy_tree *in);
+void listings_conclude (copy_tree *in, text *to);
 
 /* ---- host.c: paths are this host's ------------------------------------------------------------ */
 

@@ -13,12 +13,9 @@
  * (refresh.c) if it precedes the command's writes: commands that start together under xargs can all find the file
  * empty. That would excuse a second header, too, which no user wants. So the look stays binding if what the command
  * writes first may be a header. */
-#include <ctype.h>
-#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/digest.h"
 #include "commands/worker/root/state.h"
 
 static fact *fact_before (const node *file)
@@ -137,13 +134,6 @@ void appends_note_look (vroot *in, node *file, bool is_seek)
     note_emptiness (in, file);
 }
 
-/* Return true for one line of text. A comment, a byte order mark and a line with further data may all be headers. */
-static bool is_log_entry (const char *bytes, size_t size)
-{
-    return size && size <= FIRST_LINE_MAX && isascii (*bytes) && *bytes != '#' &&
-           memchr (bytes, '\n', size) == bytes + size - 1;
-}
-
 void appends_note_write (vroot *in, node *file, const char *bytes, size_t size)
 {
     fact *before = fact_before (file);
@@ -152,9 +142,8 @@ void appends_note_write (vroot *in, node *file, const char *bytes, size_t size)
         show_size (in, file);
     if (!before || before->size_look != SIZE_IS_SETTLED || file->dirty != NOWHERE)
         return;
-    if (is_log_entry (bytes, size))
-        before->first_line = (first_line){size, pxi_checksum (bytes, size)};
-    else
+    before->first_line = transaction_first_line (bytes, size);
+    if (!before->first_line.size)
         before->size_look = SIZE_IS_BINDING;
 }
 

@@ -236,13 +236,6 @@ bool vroot_has_closed_live (const vroot *of)
 
 /* ---- after it --------------------------------------------------------------------------------- */
 
-static void forget_shown (vroot *in, const fact *directory)
-{
-    shown *listed = table_find (&in->shown, table_key (directory));
-    if (listed)
-        listings_forget (listed);
-}
-
 /* A publication with new names has validated the listings so far. Later ones must have those names. */
 static void release_listing (vroot *in, fact *directory)
 {
@@ -250,7 +243,7 @@ static void release_listing (vroot *in, fact *directory)
     if (!in->live.has_new_paths)
         return;
     directory->view.listed.checked_ns = 0;
-    forget_shown (in, directory);
+    transaction_forget_listings (&in->shown, table_key (directory));
 }
 
 /* Below a moved directory the submitter now has other files, so those facts are fetched again. */
@@ -268,7 +261,7 @@ static void release_facts (vroot *in, const selection *paths)
         refresh_pin (in, at);
         if (is_below || *moves) {
             catalog_forget (at);
-            forget_shown (in, at);
+            transaction_forget_listings (&in->shown, path);
         }
     }
 }

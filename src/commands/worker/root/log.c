@@ -440,8 +440,7 @@ static void add_changes (writer *by, bool only_selected)
 static void add_final (writer *by, node *of, char *const *returns)
 {
     char path[PATH_MAX];
-    mode_t mode = of->state.mode;
-    bool is_special = of->is_new && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
+    bool is_special = of->is_new && transaction_is_special (of->state.mode);
     bool is_sure = groups_are_sure (of) && !of->xattrs.size;
     if ((of->flags & FILE_IS_DISPOSABLE) || (!returns && !of->sets && !is_special && is_sure) ||
         !tree_path (by->root, of, NULL, path) || (returns && !log_matches (returns, path)))

@@ -8,7 +8,7 @@
  *     content.c   reading and writing regular files
  *     buffer.c    the latest writes, in memory
  *     appends.c   looks at the size of a file that is only appended to
- *     listings.c  the directory listings that must hold at the commit
+ *     listings.c  directory listings, for worker/transaction.c
  *     caller.c    the program and the system call behind a request
  *     live.c      files that are published while the command runs
  *     streams.c   large outputs that are sent while they grow
@@ -44,12 +44,12 @@
 #include "commands/protocol/table.h"
 #include "commands/worker/misses.h"
 #include "commands/worker/root/root.h"
+#include "commands/worker/transaction.h"
 
 #define NOWHERE UINT64_MAX /* as an offset */
 
 typedef struct node node;
 typedef struct reuse reuse;
-typedef struct shown shown;
 
 /* The replies, by their numbers, between which something is known to have held on the submitter. */
 typedef struct period {
@@ -247,7 +247,6 @@ struct node {
     uint32_t appender;          /* the thread that has last written since then; 0 = none */
     uint64_t size_shown; /* n_nodes when its size may have been used under a lock name; 0 = never */
     /* For listings.c: */
-    shown *shown;           /* of a directory; NULL = it was not listed */
     bool has_unseen_change; /* its names have changed since the kernel last got its attributes */
     uint64_t made_ns;       /* when it got its name, by a lookup or a change */
     uint64_t closed_ns;     /* when it was first closed after a change; 0 = not yet */
@@ -305,7 +304,8 @@ struct vroot {
     size_t unobserved; /* 1 + the offset there of a path in which misses go unnoticed; 0 = none */
     text drivers; /* the host's GPU drivers, if the command borrows; each path with a NUL byte */
     table lower;  /* the nodes of overlay.c, by the host's paths; they last as long as the mount */
-    table facts, inodes, acls, shown;
+    table facts, inodes, acls;
+    listing_set shown;
     table
         staging; /* the directory for the staged files of this transaction, by device; "" = none */
     uint32_t caller;            /* the process of the kernel's present request */
@@ -607,9 +607,6 @@ int listings_show (vroot *in, node *directory, bool may_be_import);
 void listings_add_reads (vroot *in, bool is_heartbeat, text *to);
 /* Add the record of any listed directory, which -j 1 validates. */
 void listings_add_fact (const vroot *in, const fact *of, text *to);
-/* Take the listings of one directory, or of all, out of the read set. */
-void listings_forget (shown *of);
-void listings_clear (vroot *in);
 
 /* ---- caller.c --------------------------------------------------------------------------------- */
 

@@ -14,7 +14,7 @@
 
 enum {
     FILE_MAY = FILE_MAY_READ | FILE_MAY_WRITE | FILE_MAY_EXECUTE,
-    FILE_OF_COMMAND = FILE_READS | FILE_WRITES | FILE_TAKES_NEW | FILE_IS_OWNED,
+    FILE_OF_COMMAND = FILE_READS | FILE_WRITES | FILE_TAKES_NEW,
 };
 
 /* ---- nodes ------------------------------------------------------------------------------------ */
@@ -93,14 +93,6 @@ bool tree_path (const vroot *in, node *of, const char *leaf, char path[PATH_MAX]
     if (leaf)
         strcpy (stpcpy (path + size, "/"), leaf);
     return true;
-}
-
-static uint32_t rights_of (const vroot *in, mode_t mode)
-{
-    bool is_root = !in->plan.place->from.host.user;
-    bool executes = is_root ? S_ISDIR (mode) || (mode & 0111) : mode & S_IXUSR;
-    return (is_root || (mode & S_IRUSR) ? FILE_MAY_READ : 0) |
-           (is_root || (mode & S_IWUSR) ? FILE_MAY_WRITE : 0) | (executes ? FILE_MAY_EXECUTE : 0);
 }
 
 void tree_observe (node *of, uint32_t saw)
@@ -213,7 +205,7 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
     } else if (known && (known->flags & FILE_IS_HIDDEN)) {
         in->was_overwriting |= !in->is_aborted && scratch_is_truncating (in);
         catalog_abort_hidden (in, path);
-    } else if (mode && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode)) {
+    } else if (transaction_is_special (mode)) {
         vroot_abort (in, ABORT_SPECIAL, path);
     } else if (known) {
         entry->fact = known;
@@ -463,8 +455,8 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
         return error;
     uint32_t cached = (entry->fact ? entry->fact->flags : parent->flags) & FILE_IS_CACHE;
     cached |= is_disposable (parent, entry) ? FILE_IS_DISPOSABLE : 0;
-    if (!(*made =
-              node_new (in, &state, FILE_OF_COMMAND | rights_of (in, mode) | cached, NULL, target)))
+    const uint32_t rights = transaction_rights_of (mode, !in->plan.place->from.host.user);
+    if (!(*made = node_new (in, &state, FILE_OF_COMMAND | rights | cached, NULL, target)))
         return EIO;
     (*made)->permissions = inherited;
     (*made)->is_reserved = error == RESERVED;
@@ -629,7 +621,8 @@ int tree_set_mode (vroot *in, node *of, mode_t mode)
     if (error)
         return error;
     of->state.mode = (of->state.mode & S_IFMT) | (mode & 07777);
-    of->flags = (of->flags & ~(uint32_t)FILE_MAY) | rights_of (in, of->state.mode);
+    of->flags = (of->flags & ~(uint32_t)FILE_MAY) |
+                transaction_rights_of (of->state.mode, !in->plan.place->from.host.user);
     if (of->permissions.owner & OWNER_NOT_MEMBER)
         of->state.mode &= ~(mode_t)S_ISGID;
     groups_set_mode (of);
@@ -674,7 +667,7 @@ static void clear_changes (vroot *in)
 
 void tree_close (vroot *in)
 {
-    listings_clear (in);
+    transaction_clear_listings (&in->shown);
     clear_changes (in);
     PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->nodes)
         node_free (at);
@@ -803,7 +796,7 @@ void vroot_rebase (vroot *of, record_reader written)
     if (!of->facts.n && !of->changes.size &&
         !PXI_LIST_FIND (node, at, in_root, &of->nodes, tree_is_held (at) && !at->n_open))
         return;
-    listings_clear (of);
+    transaction_clear_listings (&of->shown);
     mark_staying (of);
     PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
         if (at->stays)
