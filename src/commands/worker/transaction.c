@@ -136,16 +136,6 @@ bool transaction_is_import (const listing_use *use)
     return use->may_be_import && (!strcmp (use->directory, use->home) || has_modules (use));
 }
 
-/* A script in the start directory lists it once for its imports. */
-static void note_import (listing_set *in, shown *of, const listing_use *use)
-{
-    if (!of->n_imports++ && use->is_absolute && !strcmp (use->directory, use->home) &&
-        has_modules (use))
-        return;
-    keep_sight (in, &of->sights[of->sights[FIRST_IMPORT].seen_ns ? LAST_IMPORT : FIRST_IMPORT], use,
-                use->now_ns);
-}
-
 void transaction_note_listing (listing_set *in, const listing_use *use)
 {
     const char *patterns = use->patterns ? use->patterns : LISTING_ALL;
@@ -159,7 +149,11 @@ void transaction_note_listing (listing_set *in, const listing_use *use)
     PXI_ASSERT (!of->n_sights == !first->seen_ns);
     add_patterns (&of->all_patterns, patterns);
     if (transaction_is_import (use)) {
-        note_import (in, of, use);
+        /* A script in the start directory lists it once for its imports. */
+        const bool is_home = !strcmp (use->directory, use->home);
+        const int which = of->sights[FIRST_IMPORT].seen_ns ? LAST_IMPORT : FIRST_IMPORT;
+        if (of->n_imports++ || !use->is_absolute || !is_home || !has_modules (use))
+            keep_sight (in, &of->sights[which], use, use->now_ns);
         return;
     }
     add_patterns (&of->patterns, patterns);
@@ -211,13 +205,12 @@ void transaction_clear_listings (listing_set *in)
 
 /* ---- the read set ----------------------------------------------------------------------------- */
 
-static const table *index_of (listing_set *in, sight *seen)
+bool transaction_index_names (const text *listing, table *index)
 {
-    const text *all = &seen->names;
-    for (size_t at = seen->index.n ? all->size : 0; at < all->size;
-         at += strlen (all->bytes + at + 1) + 2)
-        in->has_failed |= !table_get (&seen->index, all->bytes + at + 1, 0);
-    return &seen->index;
+    size_t at = index->n ? listing->size : 0;
+    while (at < listing->size && table_get (index, listing->bytes + at + 1, 0))
+        at += strlen (listing->bytes + at + 1) + 2;
+    return at >= listing->size;
 }
 
 static bool precedes (const sight *seen, const name_use *use)
@@ -235,9 +228,11 @@ bool transaction_claim (listing_set *in, const name_use *use, bool is_once)
                is_weak = is_import || is_once || use->is_log;
     sight *first = &of->sights[is_import ? FIRST_IMPORT : FIRST],
           *last = &of->sights[is_import ? LAST_IMPORT : LAST];
-    if (!precedes (first, use) || table_find (index_of (in, first), use->leaf) ||
-        (is_weak && !listing_is_next (index_of (in, first), use->leaf) &&
-         !listing_is_next (index_of (in, last), use->leaf)))
+    in->has_failed |= !transaction_index_names (&first->names, &first->index) ||
+                      !transaction_index_names (&last->names, &last->index);
+    if (!precedes (first, use) || table_find (&first->index, use->leaf) ||
+        (is_weak && !listing_is_next (&first->index, use->leaf) &&
+         !listing_is_next (&last->index, use->leaf)))
         return false;
     in->has_failed |= !table_get (&of->claimed, use->leaf, 0);
     if (is_weak || !use->is_directory)

@@ -13,6 +13,8 @@ uint32_t transaction_rights_of (mode_t mode, bool is_root);
 first_line transaction_first_line (const char *bytes, size_t size);
 /* Return true if so many looks at a name, in so many rounds over this time, are polling. */
 bool transaction_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t age_ns);
+/* Make the names of a listing the keys of a table, unless it has them. False: out of memory. */
+bool transaction_index_names (const text *listing, table *index);
 
 /* The listings of one transaction, by the submitter's paths. Zeros = none. */
 typedef struct listing_set {

@@ -353,18 +353,14 @@ static void use_two (request *of, const struct call *call, uint64_t flags)
                       !links ? moves : USE_WRITE | (flags & AT_SYMLINK_FOLLOW ? 0 : NO_FOLLOW));
     const item *source = of->copy && of->exists && !of->copy->is_dropped ? of->copy : NULL;
     const bool is_missing = of->copy && !of->exists && !of->error;
-    const uint64_t device =
-        source ? rights_device (of->in, copy_parent_of (of->in, table_key (source))) : 0;
+    const uint64_t device = source ? rights_device (of->in, source) : 0;
     if (is_missing || of->error)
         return;
     request_use_path (of, n == 1 ? NONE : call->directory + n, call->path + n,
                       swaps            ? moves
                       : links || flags ? MAKES
                                        : USE_CREATE | REMOVES);
-    const uint64_t other =
-        of->copy && !of->copy->is_dropped
-            ? rights_device (of->in, copy_parent_of (of->in, table_key (of->copy)))
-            : 0;
+    const uint64_t other = of->copy && !of->copy->is_dropped ? rights_device (of->in, of->copy) : 0;
     if (device && other && device != other)
         of->error = EXDEV;
     /* A file that is moved into a cache would be lost. */

@@ -167,13 +167,19 @@ static void *map (copy_tree *in, int fd, size_t size, int protection)
     return made.bytes;
 }
 
+file_state copy_state_of (const char *full)
+{
+    struct stat status;
+    return lstat (full, &status) == 0 ? file_state_of (&status) : (file_state){0};
+}
+
 struct timespec copy_time_of (int64_t ns)
 {
     const int64_t second = 1000000000, rest = (ns % second + second) % second;
     return (struct timespec){(ns - rest) / second, rest};
 }
 
-static bool set_time (const char *full, int64_t mtime_ns)
+bool copy_set_time (const char *full, int64_t mtime_ns)
 {
     return utimensat (AT_FDCWD, full, (struct timespec[]){{0, UTIME_OMIT}, copy_time_of (mtime_ns)},
                       AT_SYMLINK_NOFOLLOW) == 0;
@@ -192,7 +198,7 @@ void copy_end_naming (const copy_tree *in, const char *path, int64_t mtime_ns, i
     item *parent = copy_parent_of (in, path);
     if (!parent)
         return;
-    set_time (copy_full_path (in, table_key (parent), full), mtime_ns);
+    copy_set_time (copy_full_path (in, table_key (parent), full), mtime_ns);
     parent->n_subdirectories += (uint32_t)n_directories;
 }
 
@@ -255,7 +261,6 @@ static bool is_vacant (const copy_tree *in, const char *path)
 
 bool copy_put (copy_tree *in, const record *file, const record *content, int source)
 {
-    struct stat status;
     char full[FULL_SIZE], name[NAME_MAX + 2];
     mode_t mode = file->state.mode;
     item *made = table_get (&in->items, file->path, sizeof *made),
@@ -282,12 +287,11 @@ bool copy_put (copy_tree *in, const record *file, const record *content, int sou
     bool is_put = content          ? put_file (in, made, full, content, source)
                   : S_ISLNK (mode) ? put_link (in, file, full)
                                    : put_directory (made, full);
-    if (!is_put || (!content && !set_time (full, file->state.mtime_ns)) ||
-        lstat (full, &status) != 0)
+    if (!is_put || (!content && !copy_set_time (full, file->state.mtime_ns)) ||
+        !(made->put = copy_state_of (full)).mode)
         return false;
     copy_end_naming (in, file->path, parents_ns, S_ISDIR (mode));
     made->n_subdirectories = 0;
-    made->put = file_state_of (&status);
     pxi_format (name, sizeof name, "%s", strrchr (file->path, '/'));
     if (parent)
         parent->names += listing_sum (name, strlen (name) + 1);

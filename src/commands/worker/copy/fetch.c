@@ -36,19 +36,6 @@ enum {
 
 /* ---- facts ------------------------------------------------------------------------------------ */
 
-static bool learn_listing (fact *of, const record *told)
-{
-    text_add (&of->listing, told->size ? told->bytes : "", told->size);
-    if (of->listing.failed)
-        return false;
-    EACH_NAME (name, &of->listing)
-    {
-        if (!table_get (&of->names, name, 1))
-            return false;
-    }
-    return true;
-}
-
 /* The first fact about a path holds, since the newest snapshot comes first. */
 static bool learn (copy_tree *in, const record *told)
 {
@@ -57,8 +44,10 @@ static bool learn (copy_tree *in, const record *told)
     fact *of = table_get (&in->facts, told->path, sizeof *of);
     if (!of)
         return false;
-    if (told->kind == RECORD_LISTING)
-        return of->listing.bytes || learn_listing (of, told);
+    if (told->kind == RECORD_LISTING && !of->listing.bytes) {
+        text_add (&of->listing, told->size ? told->bytes : "", told->size);
+        return !of->listing.failed && transaction_index_names (&of->listing, &of->names);
+    }
     if (told->kind != RECORD_FILE || of->file.path)
         return true;
     of->bytes.size = 0;
@@ -148,10 +137,11 @@ const record *fetch_fact (copy_tree *in, const char *path)
     return of && of->file.path ? &of->file : NULL;
 }
 
-/* The command needs what no snapshot has. After a conflict, the submitter adds the path to the next one. */
-static void abort_unsent (copy_tree *in, const char *path)
+/* The command needs what was not sent. After a conflict, the submitter adds the path to the next snapshot. */
+static void abort_unsent (copy_tree *in, const char *path, bool is_exported)
 {
-    copy_abort (in, in->plan.is_detached ? ABORT_NOT_IN_SNAPSHOT : ABORT_CHANGED, path);
+    const abort_cause cause = in->plan.is_detached ? ABORT_NOT_IN_SNAPSHOT : ABORT_CHANGED;
+    copy_abort (in, is_exported ? cause : ABORT_NOT_EXPORTED, path);
 }
 
 /* ---- contents --------------------------------------------------------------------------------- */
@@ -207,7 +197,7 @@ static void sum_blocks (copy_tree *in, item *of, int fd)
 static void fill (copy_tree *in, item *of)
 {
     char full[FULL_SIZE];
-    struct stat before, after;
+    struct stat before;
     const char *path = table_key (of);
     const fact *known = table_find (&in->facts, path);
     const bool is_sent =
@@ -215,9 +205,7 @@ static void fill (copy_tree *in, item *of)
     if (!of->is_sparse || lstat (copy_full_path (in, path, full), &before) != 0)
         return;
     if (!is_sent && !in->plan.ask) {
-        if (of->flags & FILE_READS)
-            abort_unsent (in, path);
-        copy_abort (in, ABORT_NOT_EXPORTED, path);
+        abort_unsent (in, path, of->flags & FILE_READS);
         return;
     }
     const mode_t mode = before.st_mode & 07777;
@@ -229,8 +217,7 @@ static void fill (copy_tree *in, item *of)
     if (fd >= 0 && of->is_racy)
         sum_blocks (in, of, fd);
     const bool is_done = fd >= 0 && fchmod (fd, mode) == 0 &&
-                         futimens (fd, (struct timespec[]){before.st_atim, before.st_mtim}) == 0 &&
-                         fstat (fd, &after) == 0;
+                         futimens (fd, (struct timespec[]){before.st_atim, before.st_mtim}) == 0;
     if (!pxi_file_close (fd, is_done))
         observer_fail (in);
     if (mode & 0111) { /* wait for children that have inherited the descriptor */
@@ -238,7 +225,7 @@ static void fill (copy_tree *in, item *of)
         pthread_rwlock_unlock (&copy_starts);
     }
     if (is_done && file_state_holds (&of->put, (file_state[]){file_state_of (&before)}))
-        of->put = file_state_of (&after);
+        of->put = copy_state_of (full);
     of->is_sparse = false;
     in->n_fetched += of->sent.size;
 }
@@ -258,56 +245,36 @@ static void put (copy_tree *in, item *of, const record *file)
 static bool substitute (copy_tree *in, item *of, bool is_missing)
 {
     char found[PATH_MAX], full[FULL_SIZE];
-    struct stat status;
     if (!host_find_substitute (in, table_key (of), is_missing, found))
         return false;
     const int64_t parents_ns = copy_begin_naming (in, table_key (of));
     unlink (copy_full_path (in, table_key (of), full));
-    if (symlink (found, full) != 0 || lstat (full, &status) != 0) {
+    if (symlink (found, full) != 0) {
         observer_fail (in);
         return true;
     }
     copy_end_naming (in, table_key (of), parents_ns, 0);
-    of->put = file_state_of (&status);
+    of->put = copy_state_of (full);
     of->is_hosts = of->is_dropped = true;
     of->is_stub = of->is_sparse = false;
     return true;
 }
 
-/* Return true if the copy is as the last transaction has left it. */
-static bool is_untouched (const item *of, const char *full)
-{
-    struct stat status;
-    const file_state now = lstat (full, &status) == 0 ? file_state_of (&status) : (file_state){0};
-    return file_state_holds (&of->put, &now);
-}
-
 /* A file that a persistent worker keeps open for writing must keep its inode. */
 static void renew_open (copy_tree *in, item *of, const record *file, const char *full)
 {
-    struct stat status;
-    if (truncate (full, 0) != 0 || truncate (full, (off_t)file->state.size) != 0 ||
-        lstat (full, &status) != 0) {
+    if (truncate (full, 0) != 0 || truncate (full, (off_t)file->state.size) != 0) {
         observer_fail (in);
         return;
     }
     of->sent = file->state;
-    of->put = file_state_of (&status);
+    of->put = copy_state_of (full);
     of->is_sparse = file->state.size;
     of->is_racy = file->flags & FILE_IS_RACY;
     if (of->uses & (USE_WRITE | USE_OVERWRITE)) {
         fill (in, of);
         of->sum = copy_sum (full);
     }
-}
-
-static bool remove_copy (const copy_tree *in, const item *of, const char *full)
-{
-    const int64_t parents_ns = copy_begin_naming (in, table_key (of));
-    if (remove (full) != 0)
-        return false;
-    copy_end_naming (in, table_key (of), parents_ns, S_ISDIR (of->put.mode) ? -1 : 0);
-    return true;
 }
 
 /* Make the copy match a fact. */
@@ -318,30 +285,27 @@ static void apply (copy_tree *in, item *of, const record *file)
     copy_full_path (in, file->path, full);
     const bool is_older = !in->plan.ask && state->mode && state->ctime_ns < of->sent.ctime_ns;
     if (of->put.mode && !of->is_stub &&
-        (file_state_holds (&of->sent, state) || is_older || !is_untouched (of, full)))
+        (file_state_holds (&of->sent, state) || is_older ||
+         !file_state_holds (&of->put, (file_state[]){copy_state_of (full)})))
         return;
     of->flags = file->flags;
     if (of->uses & USES_OF_WRITERS && S_ISREG (of->put.mode) && S_ISREG (state->mode)) {
         renew_open (in, of, file, full);
         return;
     }
-    if (of->put.mode && !remove_copy (in, of, full)) {
-        copy_abort (in, ABORT_CHANGED, file->path);
-        return;
+    if (of->put.mode) {
+        const int64_t parents_ns = copy_begin_naming (in, file->path);
+        if (remove (full) != 0) {
+            copy_abort (in, ABORT_CHANGED, file->path);
+            return;
+        }
+        copy_end_naming (in, file->path, parents_ns, S_ISDIR (of->put.mode) ? -1 : 0);
     }
     of->put = of->sent = (file_state){0};
     of->is_sparse = of->has_rights = false;
     of->is_stub = file->flags & FILE_IS_HIDDEN || transaction_is_special (state->mode);
     if (state->mode && !of->is_stub)
         put (in, of, file);
-}
-
-static const fact *listing_above (const copy_tree *in, const char *path)
-{
-    char parent[PATH_MAX];
-    pxi_format (parent, sizeof parent, "%.*s", (int)(strrchr (path, '/') - path), path);
-    const fact *above = table_find (&in->facts, parent);
-    return above && above->listing.bytes ? above : NULL;
 }
 
 static void check (copy_tree *in, item *of, const item *parent)
@@ -356,7 +320,9 @@ static void check (copy_tree *in, item *of, const item *parent)
         substitute (in, of, false))
         return;
     const record *file = is_new ? NULL : fetch_fact (in, path);
-    const fact *above = is_new || file ? NULL : listing_above (in, path);
+    const fact *above =
+        is_new || file || !parent ? NULL : table_find (&in->facts, table_key (parent));
+    above = above && above->listing.bytes ? above : NULL;
     if (file) {
         apply (in, of, file);
     } else if (!of->put.mode) {
@@ -402,7 +368,7 @@ static void refuse (copy_tree *in, item *of)
     const char *path = table_key (of);
     const record *file = fetch_fact (in, path);
     if (!file)
-        abort_unsent (in, path);
+        abort_unsent (in, path, true);
     else if (substitute (in, of, false))
         return;
     else if (!in->plan.may_retry && !of->put.mode && host_has_keys_at (path))
@@ -414,21 +380,20 @@ static void refuse (copy_tree *in, item *of)
 item *fetch_name (copy_tree *in, const char *path, uint32_t uses)
 {
     char full[FULL_SIZE];
-    struct stat status;
     item *of = find (in, path);
     if (!of)
         return NULL;
     in->is_used = true;
     in->has_spooled |= is_within (path, in->plan.place->spool);
-    const bool exists = lstat (copy_full_path (in, path, full), &status) == 0;
-    if (!exists)
+    const file_state now = copy_state_of (copy_full_path (in, path, full));
+    if (!now.mode)
         of->listing.missed_ns = pxi_clock_ns ();
-    if (of->put.mode && (!exists || status.st_ino != of->put.inode)) {
+    if (of->put.mode && now.inode != of->put.inode) {
         of->is_gone = true;
         of->is_sparse = false;
     }
     const bool is_original = of->is_settled && !of->is_hosts && !of->is_gone;
-    const bool is_missing = is_original && !exists && !(of->uses & USES_THAT_CHANGE);
+    const bool is_missing = is_original && !now.mode && !(of->uses & USES_THAT_CHANGE);
     if (is_original && of->is_stub)
         refuse (in, of);
     else if (is_original && S_ISREG (of->put.mode) && !(of->flags & FILE_READS) && !of->uses)
@@ -453,15 +418,12 @@ static bool join (const char *directory, const char *name, char path[PATH_MAX])
 static void put_stub (copy_tree *in, item *of, unsigned char type)
 {
     char full[FULL_SIZE];
-    struct stat status;
     copy_full_path (in, table_key (of), full);
     const int64_t parents_ns = copy_begin_naming (in, table_key (of));
     const mode_t kind = type == DT_FIFO ? S_IFIFO : type == DT_SOCK ? S_IFSOCK : S_IFREG;
-    if ((type == DT_DIR ? mkdir (full, 0700) : mknod (full, kind | 0600, 0)) == 0 &&
-        lstat (full, &status) == 0)
-        of->put = file_state_of (&status);
-    else
+    if ((type == DT_DIR ? mkdir (full, 0700) : mknod (full, kind | 0600, 0)) != 0)
         observer_fail (in);
+    of->put = copy_state_of (full);
     copy_end_naming (in, table_key (of), parents_ns, type == DT_DIR);
     if (type == DT_CHR || type == DT_BLK)
         copy_abort (in, ABORT_SPECIAL, table_key (of));
@@ -508,16 +470,6 @@ static void complete (copy_tree *in, item *of)
     of->is_listed = true;
 }
 
-static void require_listing (copy_tree *in, item *of)
-{
-    complete (in, of);
-    if (of->is_listed || of->is_dropped)
-        return;
-    if (!(of->flags & FILE_READS))
-        copy_abort (in, ABORT_NOT_EXPORTED, table_key (of));
-    abort_unsent (in, table_key (of));
-}
-
 /* The log has a moved directory as removed and new files. */
 static void move_entries (copy_tree *in, const item *directory)
 {
@@ -561,11 +513,12 @@ static bool lists_late_names (const copy_tree *in)
 
 static void use_directory (copy_tree *in, item *of, uint32_t uses)
 {
+    const bool needs_names = uses & (USE_LIST | USE_REMOVE | USE_MOVE);
     /* Programs such as gzip open a directory only to find one file in it. */
-    if (uses & USE_READ && !lists_late_names (in))
+    if (needs_names || (uses & USE_READ && !lists_late_names (in)))
         complete (in, of);
-    if (uses & (USE_LIST | USE_REMOVE | USE_MOVE))
-        require_listing (in, of);
+    if (needs_names && !of->is_listed && !of->is_dropped)
+        abort_unsent (in, table_key (of), of->flags & FILE_READS);
     if (uses & USE_MOVE)
         move_entries (in, of);
 }
@@ -661,11 +614,8 @@ bool fetch_has_writer (const char *full)
 /* Move the modification time back, so that a write in the same tick of the clock still shows. */
 static void watch_writer (item *of, const char *full)
 {
-    struct stat status;
-    const int64_t second = 1000000000, ns = of->put.mtime_ns - 1;
-    utimensat (AT_FDCWD, full, (struct timespec[]){{0, UTIME_OMIT}, {ns / second, ns % second}}, 0);
-    if (lstat (full, &status) == 0)
-        of->put = file_state_of (&status);
+    if (copy_set_time (full, of->put.mtime_ns - 1))
+        of->put = copy_state_of (full);
     if (of->uses & (USE_WRITE | USE_OVERWRITE)) {
         of->uses = USE_WRITE;
         of->sum = copy_sum (full);

@@ -41,7 +41,6 @@ bool host_has_keys_at (const char *path)
 bool host_find_substitute (const copy_tree *in, const char *path, bool is_missing,
                            char found[PATH_MAX])
 {
-    struct stat status;
     const char *home = in->plan.home, *start = in->plan.place->home;
     const bool is_in_home = is_within (path, home) && *hosts_home ();
     const char *rest = is_in_home ? path + strlen (home) : path;
@@ -53,7 +52,7 @@ bool host_find_substitute (const copy_tree *in, const char *path, bool is_missin
              pxi_format (found, PATH_MAX, "%s%s", is_in_home ? hosts_home () : "", rest) >=
                  PATH_MAX)
         return false;
-    return lstat (found, &status) == 0;
+    return copy_state_of (found).mode;
 }
 
 void host_warn (copy_tree *in, char kind, const char *path)
@@ -152,17 +151,12 @@ static bool is_same_file (const record *file, const struct stat *status)
 
 /* ---- kinds of paths --------------------------------------------------------------------------- */
 
-static const char *parent_path (const char *path, char parent[PATH_MAX])
-{
-    pxi_format (parent, PATH_MAX, "%.*s", (int)(strrchr (path, '/') - path), path);
-    return *parent ? parent : "/";
-}
-
 /* Write the entry of a temporary directory that contains the path. False: there is none. */
 static bool find_temporary (const copy_tree *in, const char *path, char entry[PATH_MAX])
 {
     char own[PATH_MAX];
-    const char *const all[] = {parent_path (in->root.path, own), "/tmp", "/var/tmp", "/dev/shm"};
+    path_parent (in->root.path, own);
+    const char *const all[] = {own, "/tmp", "/var/tmp", "/dev/shm"};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         const size_t size = strlen (all[i]);
         if (is_within (path, all[i])) {
@@ -217,13 +211,12 @@ static void note_own (copy_tree *in, const char *path, own_name how)
 /* Names in a temporary directory that are created exclusively, as by mktemp, are no outputs. */
 static void create (copy_tree *in, const char *path, uint32_t uses)
 {
-    char entry[PATH_MAX], buffer[PATH_MAX];
-    struct stat status;
+    char entry[PATH_MAX], parent[PATH_MAX];
     const record *file = NULL;
-    const char *parent = parent_path (path, buffer);
+    path_parent (path, parent);
     const bool is_temporary = find_temporary (in, path, entry) &&
                               (!strcmp (entry, path) || look_at (in, entry, &file) != IS_PRESENT);
-    if (lstat (parent, &status) != 0) {
+    if (!copy_state_of (parent).mode) {
         if (host_expect_missing (in, parent))
             copy_abort (in, ABORT_HOST_PATH, path);
     } else if ((!is_temporary && in->plan.may_retry) ||
@@ -244,10 +237,9 @@ static bool is_output (const struct stat *status, uint32_t uses)
 static bool has_new_copy (const copy_tree *in, const char *path)
 {
     char full[FULL_SIZE];
-    struct stat status;
     const item *copy = table_find (&in->items, path);
     return copy && copy->uses & USE_CREATE && !copy->is_dropped &&
-           lstat (copy_full_path (in, path, full), &status) == 0;
+           copy_state_of (copy_full_path (in, path, full)).mode;
 }
 
 bool host_lacks_file (copy_tree *in, const char *path)
@@ -339,12 +331,13 @@ void host_use (copy_tree *in, const char *path, const struct stat *status, uint3
 
 void host_find_outputs (copy_tree *in)
 {
-    char buffer[PATH_MAX];
-    struct stat status, above;
+    char parent[PATH_MAX];
+    struct stat above;
     const record *file = NULL;
     TABLE_EACH (own_name, at, &in->own) {
-        const char *path = table_key (at), *parent = parent_path (path, buffer);
-        if (!at->is_output || lstat (path, &status) != 0 || lstat (parent, &above) != 0)
+        const char *path = table_key (at);
+        path_parent (path, parent);
+        if (!at->is_output || !copy_state_of (path).mode || lstat (parent, &above) != 0)
             continue;
         at->is_output = false;
         const bool has_parent = look_at (in, parent, &file) == IS_PRESENT;

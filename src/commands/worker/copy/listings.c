@@ -11,11 +11,10 @@
 static bool is_finished (const copy_tree *in, const item *changed)
 {
     char full[FULL_SIZE];
-    struct stat status;
-    if (lstat (copy_full_path (in, table_key (changed), full), &status) != 0)
+    const mode_t mode = copy_state_of (copy_full_path (in, table_key (changed), full)).mode;
+    if (!mode)
         return changed->put.mode != 0;
-    return S_ISREG (status.st_mode) ? !fetch_has_writer (full)
-                                    : !changed->put.mode && !S_ISDIR (status.st_mode);
+    return S_ISREG (mode) ? !fetch_has_writer (full) : !changed->put.mode && !S_ISDIR (mode);
 }
 
 void listings_note_change (copy_tree *in, item *changed)

@@ -21,21 +21,17 @@ static void lose_sight (const request *of)
         copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
 }
 
-static int open_memory (const request *of, int flags)
+/* Copy bytes from or to the memory of the process, and return their number. */
+static size_t transfer (const request *of, uint64_t address, void *bytes, size_t size, bool writes)
 {
     char path[32];
-    pxi_format (path, sizeof path, "/proc/%u/mem", of->asked.pid);
-    return open (path, flags | O_CLOEXEC);
-}
-
-size_t request_read (const request *of, uint64_t address, void *to, size_t size)
-{
-    size = pxi_min (size, PAGE_MIN - address % PAGE_MIN);
-    const struct iovec here = {to, size}, there = {(void *)(uintptr_t)address, size};
-    ssize_t n = process_vm_readv ((pid_t)of->asked.pid, &here, 1, &there, 1, 0);
+    const struct iovec here = {bytes, size}, there = {(void *)(uintptr_t)address, size};
+    ssize_t n = (writes ? process_vm_writev : process_vm_readv) ((pid_t)of->asked.pid, &here, 1,
+                                                                 &there, 1, 0);
     if (n < 0 && (errno == EPERM || errno == ENOSYS)) { /* as under the filter of an older Docker */
-        const int fd = open_memory (of, O_RDONLY);
-        n = fd < 0 ? -1 : pread (fd, to, size, (off_t)address);
+        pxi_format (path, sizeof path, "/proc/%u/mem", of->asked.pid);
+        const int fd = open (path, (writes ? O_WRONLY : O_RDONLY) | O_CLOEXEC);
+        n = fd < 0 ? -1 : (writes ? pwritev : preadv) (fd, &here, 1, (off_t)address);
         pxi_descriptor_close (fd);
     }
     if (n < 0)
@@ -43,18 +39,14 @@ size_t request_read (const request *of, uint64_t address, void *to, size_t size)
     return n < 0 ? 0 : (size_t)n;
 }
 
+size_t request_read (const request *of, uint64_t address, void *to, size_t size)
+{
+    return transfer (of, address, to, pxi_min (size, PAGE_MIN - address % PAGE_MIN), false);
+}
+
 bool request_write (const request *of, uint64_t address, void *bytes, size_t size)
 {
-    const struct iovec here = {bytes, size}, there = {(void *)(uintptr_t)address, size};
-    ssize_t n = process_vm_writev ((pid_t)of->asked.pid, &here, 1, &there, 1, 0);
-    if (n < 0 && (errno == EPERM || errno == ENOSYS)) {
-        const int fd = open_memory (of, O_WRONLY);
-        n = fd < 0 ? -1 : pwrite (fd, bytes, size, (off_t)address);
-        pxi_descriptor_close (fd);
-    }
-    if (n < 0)
-        lose_sight (of);
-    return n == (ssize_t)size;
+    return transfer (of, address, bytes, size, true) == size;
 }
 
 bool request_read_string (request *of, uint64_t address, size_t size)

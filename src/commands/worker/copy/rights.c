@@ -60,7 +60,7 @@ static bool is_reproduced (const copy_tree *in, const item *of, const struct sta
         (!(rights_of (in, of, status) & FILE_IS_OWNED) || of->put.mode != of->sent.mode))
         return false;
     return !(uses & (USE_REMOVE | USE_MOVE)) || !S_ISDIR (status->st_mode) || !parent ||
-           rights_device (in, parent) == rights_device (in, of);
+           !of->has_rights || rights_device (in, of) == of->sent.device;
 }
 
 void rights_check_move (copy_tree *in, const item *of, const struct stat *status)
@@ -108,8 +108,9 @@ bool rights_allow_result (const copy_tree *in, const item *of)
             (!S_ISDIR (of->put.mode) || of->sent.device == parent->sent.device));
 }
 
-uint64_t rights_device (const copy_tree *in, const item *directory)
+uint64_t rights_device (const copy_tree *in, const item *of)
 {
+    const item *directory = copy_parent_of (in, table_key (of));
     while (directory && (!directory->has_rights || directory->is_gone))
         directory = copy_parent_of (in, table_key (directory));
     return directory ? directory->sent.device : 0;

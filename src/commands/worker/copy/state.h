@@ -172,7 +172,10 @@ static inline bool item_is_original (const item *of, const struct stat *status)
 char *copy_full_path (const copy_tree *in, const char *path, char full[FULL_SIZE]);
 /* NULL: the path is in /, or its directory is not known. */
 item *copy_parent_of (const copy_tree *in, const char *path);
+/* Return the state of a name on this host, without following a link. Zeros = it is missing. */
+file_state copy_state_of (const char *full);
 struct timespec copy_time_of (int64_t ns);
+bool copy_set_time (const char *full, int64_t mtime_ns);
 /* Call these before and after this host adds or removes a name. Its directory then keeps its modification time. */
 int64_t copy_begin_naming (const copy_tree *in, const char *path);
 void copy_end_naming (const copy_tree *in, const char *path, int64_t mtime_ns, int n_directories);
@@ -256,8 +259,8 @@ int rights_check_change (copy_tree *in, const item *of, const struct stat *statu
 void rights_check_move (copy_tree *in, const item *of, const struct stat *status);
 /* After a command that was not observed, return true if a local run could have changed a name as that command has. */
 bool rights_allow_result (const copy_tree *in, const item *of);
-/* Return the device on which a directory is, or will be, on the submitter; 0 = it is not known. */
-uint64_t rights_device (const copy_tree *in, const item *directory);
+/* Return the device on which a file's directory is, or will be, on the submitter; 0 = it is not known. */
+uint64_t rights_device (const copy_tree *in, const item *of);
 
 /* ---- status.c --------------------------------------------------------------------------------- */
 

@@ -98,21 +98,16 @@ static void add_locks (const vroot *of, text *to)
         if (!path)
             continue;
         uint32_t taken = at->is_new ? SAW_TAKEN | SAW_TAKEN_LOCKED : 0;
-        const file_state missing = {0};
-        record_add (to, &(record){.kind = RECORD_SAW,
-                                  .flags = at->locks | SAW_IDENTITY | taken,
-                                  .state = at->is_new ? missing : at->base,
-                                  .path = path});
+        record_add (to, &(record){RECORD_SAW, at->locks | SAW_IDENTITY | taken,
+                                  .state = at->is_new ? (file_state){0} : at->base, .path = path});
     }
 }
 
 static void add_published_file (const node *file, text *to)
 {
     if (file->is_published && file->origin)
-        record_add (to, &(record){.kind = RECORD_SAW,
-                                  .flags = SAW_IS_PUBLISHED,
-                                  .state = file->base,
-                                  .path = file->origin});
+        record_add (
+            to, &(record){RECORD_SAW, SAW_IS_PUBLISHED, .state = file->base, .path = file->origin});
 }
 
 /* A command relies on nobody else changing the published files that it has read again, or updates under a lock. */
@@ -248,23 +243,17 @@ bool log_is_blind (const node *file)
 static void add_write (writer *by, const change *step)
 {
     node *file = step->node;
-    bool is_cut = file->cut != NOWHERE;
-    if (!file->is_new && !is_cut && file->dirty == NOWHERE && !log_is_blind (file))
+    const bool is_cut = file->cut != NOWHERE, is_blind = log_is_blind (file);
+    if (!file->is_new && !is_cut && file->dirty == NOWHERE && !is_blind)
         return;
     uint32_t flags = step->flags | (file->is_published ? WRITE_CREATES : 0) |
-                     (file->was_rewritten ? WRITE_REWRITES : 0) |
+                     (file->was_rewritten ? WRITE_REWRITES : 0) | (is_blind ? WRITE_IS_BLIND : 0) |
                      (is_cut               ? WRITE_TRUNCATES
                       : file->only_appends ? WRITE_APPENDS
                                            : 0);
-    add (by, &(record){RECORD_WRITE,
-                       flags | (log_is_blind (file) ? WRITE_IS_BLIND : 0),
-                       is_cut ? file->cut : 0,
-                       {.mode = log_is_blind (file) && !file->is_new ? file->base.mode : step->mode,
-                        .n_links = file->base.n_links,
-                        .size = file->state.size},
-                       step->path,
-                       NULL,
-                       0});
+    const file_state state = {is_blind && !file->is_new ? file->base.mode : step->mode,
+                              file->base.n_links, .size = file->state.size};
+    add (by, &(record){RECORD_WRITE, flags, is_cut ? file->cut : 0, state, .path = step->path});
     add_data (by, file);
 }
 
@@ -322,13 +311,8 @@ static void add_change (writer *by, const change *step)
     } else if (step->kind == RECORD_SET && step->flags == SET_GROUP) {
         add_group (by, step->node, step->path);
     } else if (step->kind != RECORD_SET || step->flags) {
-        add (by, &(record){step->kind,
-                           step->flags,
-                           0,
-                           {.mode = step->mode},
-                           step->path,
-                           bytes,
-                           bytes ? strlen (bytes) + 1 : 0});
+        add (by, &(record){step->kind, step->flags, .state.mode = step->mode, .path = step->path,
+                           .bytes = bytes, .size = bytes ? strlen (bytes) + 1 : 0});
     } else if (step->node->state.n_links && !tree_path (by->root, step->node, NULL, path)) {
         add_time (by, step->node,
                   step->path); /* in the end, it only has links that are not known here */
@@ -389,13 +373,8 @@ static void add_directories (writer *by, node *directory)
         return;
     directory->is_needed = true;
     add_directories (by, directory->parent);
-    add (by, &(record){RECORD_MKDIR,
-                       MKDIR_IF_MISSING,
-                       0,
-                       {.mode = directory->state.mode | S_IRWXU},
-                       path,
-                       NULL,
-                       0});
+    add (by, &(record){RECORD_MKDIR, MKDIR_IF_MISSING, .path = path,
+                       .state.mode = directory->state.mode | S_IRWXU});
     add_permissions (by, directory, path);
 }
 

@@ -322,11 +322,6 @@ static int add_change (vroot *in, change *added, const char *path, const char *o
     return root_fail (in);
 }
 
-static bool is_writable (uint32_t flags)
-{
-    return flags & FILE_IS_CHANGEABLE;
-}
-
 int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags)
 {
     char path[PATH_MAX];
@@ -351,11 +346,9 @@ static int open_name (vroot *in, node *parent, const char *leaf, name **entry, c
     if (!parent->is_of_host && (~parent->flags & (FILE_MAY_WRITE | FILE_MAY_EXECUTE)))
         return EACCES;
     const name *at = *entry;
-    refresh_note_write (in, at->fact,
-                        at->fact ? at->fact->flags : (at->node ? at->node : parent)->flags);
-    bool is_allowed = at->fact   ? is_writable (at->fact->flags)
-                      : at->node ? is_writable (at->node->flags)
-                                 : !parent->is_of_host;
+    const uint32_t flags = at->fact ? at->fact->flags : (at->node ? at->node : parent)->flags;
+    refresh_note_write (in, at->fact, flags);
+    const bool is_allowed = at->fact || at->node ? flags & FILE_IS_CHANGEABLE : !parent->is_of_host;
     return is_allowed ? 0 : root_abort_at (in, ABORT_NOT_WRITABLE, parent, leaf);
 }
 
@@ -438,14 +431,10 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
     if (error || entry->node)
         return error ? error : EEXIST;
     int64_t now_ns = root_now_ns (in);
-    const file_state state = {mode | (S_ISDIR (mode) ? parent->state.mode & S_ISGID : 0),
-                              S_ISDIR (mode) ? 2 : 1,
-                              parent->state.device,
-                              .size = target           ? strlen (target)
-                                      : S_ISDIR (mode) ? 4096
-                                                       : 0,
-                              now_ns,
-                              now_ns};
+    file_state state = {mode, 1, parent->state.device, .mtime_ns = now_ns, .ctime_ns = now_ns};
+    state.mode |= S_ISDIR (mode) ? parent->state.mode & S_ISGID : 0;
+    state.n_links += S_ISDIR (mode);
+    state.size = target ? strlen (target) : S_ISDIR (mode) ? 4096 : 0;
     const permissions inherited =
         permissions_inherit (&parent->permissions, parent->state.mode, mode);
     bool is_shared = S_ISDIR (mode) && reservations_can_share (in, entry);
@@ -496,7 +485,7 @@ int tree_link (vroot *in, node *old, node *parent, const char *leaf)
         return error ? error : EEXIST;
     if (old->state.device != parent->state.device)
         return EXDEV;
-    if (!is_writable (old->flags) || !(old->flags & (FILE_IS_OWNED | FILE_MAY_WRITE)) ||
+    if (!(old->flags & FILE_IS_CHANGEABLE) || !(old->flags & (FILE_IS_OWNED | FILE_MAY_WRITE)) ||
         !tree_path (in, old, NULL, old_path))
         return root_abort_at (in, ABORT_NOT_WRITABLE, old, NULL);
     if (is_disposable (parent, entry) != !!(old->flags & FILE_IS_DISPOSABLE))
@@ -600,7 +589,7 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
 
 static int open_attributes (vroot *in, node *of, uint32_t rights)
 {
-    if (!is_writable (of->flags))
+    if (!(of->flags & FILE_IS_CHANGEABLE))
         return root_abort_at (in, ABORT_NOT_WRITABLE, of, NULL);
     if (!(of->flags & rights))
         return rights == FILE_IS_OWNED ? EPERM : EACCES;
