@@ -7,7 +7,7 @@ fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').parti
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
   'protocol/causes.c', 'protocol/describe.c', 'protocol/locks.c', 'protocol/pacing.c', 'protocol/permissions.c',
   'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/rerun.c',
-  'protocol/fallback.c', 'protocol/system.c', 'protocol/shell.c', 'protocol/table.c',
+  'protocol/fallback.c', 'protocol/fingerprint.c', 'protocol/system.c', 'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
 
@@ -39,7 +39,7 @@ commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1
   'client/identity.c', 'client/learning.c', 'client/losses.c', 'client/numbers.c', 'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
   'client/advice.c', 'client/misplaced.c',
-  'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c')
+  'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c', 'client/versions.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
   'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_desk_src
 
@@ -64,7 +64,7 @@ command_interface = custom_target('command-interface', output: 'command_interfac
   input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/request.h', 'worker/copy/restarts.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
     'worker/transaction.h', 'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/estimate.h', 'protocol/outage.h',
     'protocol/pacing.c', 'protocol/pacing.h', 'protocol/rerun.c', 'protocol/rerun.h', 'protocol/modes.h',
-    'protocol/system.c', 'protocol/system.h',
+    'protocol/system.c', 'protocol/system.h', 'protocol/fingerprint.c', 'protocol/fingerprint.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
     'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
     'protocol/locks.c', 'protocol/permissions.c', 'protocol/permissions.h',

@@ -385,7 +385,12 @@ Test (commands_exports, only_a_job_that_may_lend_tells_which_settings_exist)
                                                     .words = LIST ("true"),
                                                     .may_lend = may_lend});
         exports *command = exports_for_command (job, &(exports_names){.words = LIST ("true")});
-        cr_expect_eq (lending_serve (command, &request, &reply), may_lend);
+        reply.size = 0;
+        cr_expect (lending_answer (&(lender){.command = command}, &request, &reply));
+        record told;
+        record_reader from = records_of (reply.bytes, reply.size);
+        cr_assert (record_next (&from, &told));
+        cr_expect_eq (told.state.mode != 0, may_lend);
         exports_free (&command);
         exports_free (&job);
     }

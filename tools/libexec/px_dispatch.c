@@ -30,13 +30,13 @@ enum { OUTPUT_MAX = 1 << 30 };
 
 struct settings {
     list_option join;
-    const char *key, *cluster, *transport, *need;
+    const char *key, *cluster, *transport, *need, *software;
     uint64_t slots;
 };
 
 #define AT(member) offsetof (struct settings, member)
-static const option_entry ENTRIES[] = {
-    CALL_ENTRIES (AT (join), AT (key), AT (cluster), AT (transport), AT (need), AT (slots))};
+static const option_entry ENTRIES[] = {CALL_ENTRIES (
+    AT (join), AT (key), AT (cluster), AT (transport), AT (need), AT (software), AT (slots))};
 static const option_table TABLE = {
     .program = CALL_DISPATCHER,
     .usage = "[OPTION]...",
@@ -116,6 +116,8 @@ int main (int argc, char **argv)
     if (getrlimit (RLIMIT_NOFILE, &files) == 0)
         setrlimit (RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     all.wanted = settings.need;
+    all.keeps_software = settings.software != NULL;
+    pthread_mutex_init (&all.lock, NULL);
     all.slots_given = (uint32_t)settings.slots;
     all.bell = eventfd (0, EFD_CLOEXEC | EFD_NONBLOCK);
     all.peer = all.bell < 0 ? NULL : open_peer (&settings, &all, secrets, why);

@@ -18,20 +18,20 @@ struct settings {
 };
 
 #define AT(member) offsetof (struct settings, member)
-static const option_entry ENTRIES[] = {CALL_ENTRIES (AT (join), AT (cluster.key),
-                                                     AT (cluster.cluster), AT (cluster.transport),
-                                                     AT (cluster.need), AT (cluster.slots))};
+static const option_entry ENTRIES[] = {
+    CALL_ENTRIES (AT (join), AT (cluster.key), AT (cluster.cluster), AT (cluster.transport),
+                  AT (cluster.need), AT (cluster.software), AT (cluster.slots))};
 static const option_table TABLE = {
     .program = "peer-cc",
     .usage = "[OPTION]... COMPILER [ARGUMENT]...",
     .purpose = "Distribute gcc or clang over the cluster, like distcc.\n"
-               "Remote hosts need the same compiler, but none of your sources or headers.",
+               "Remote hosts need neither your compiler nor your sources and headers.",
     .examples = "# Compile on all hosts of your cluster\n"
                 "make -j 32 CC='peer-cc gcc' CXX='peer-cc g++'\n"
                 "# Do the same in a CMake project\n"
                 "cmake -B build -DCMAKE_C_COMPILER_LAUNCHER=peer-cc\n"
                 "cmake --build build -j 32\n",
-    .groups = (const option_group[]){{"Where commands run", "jobs need"},
+    .groups = (const option_group[]){{"Where commands run", "jobs need software"},
                                      {"Choosing the cluster", "cluster join key transport"},
                                      {NULL, NULL}},
     .main_options = "jobs need join key",

@@ -23,7 +23,8 @@ struct settings {
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
     CALL_ENTRIES (AT (join), AT (plan.cluster.key), AT (plan.cluster.cluster),
-                  AT (plan.cluster.transport), AT (plan.cluster.need), AT (plan.cluster.slots)),
+                  AT (plan.cluster.transport), AT (plan.cluster.need), AT (plan.cluster.software),
+                  AT (plan.cluster.slots)),
     {TEXT ("shell", AT (plan.shell), "SHELL",
            "shell that runs the command, such as bash; default: the SHELL of the makefile, "
            "$PEEREXEC_SHELL, or /bin/sh")},
@@ -47,7 +48,7 @@ static const option_table TABLE = {
                 "# Distribute the tests of a Meson project\n"
                 "meson test --num-processes 64 --wrapper 'peer-sh --exec'\n",
     .groups = (const option_group[]){{"Running the command", "shell exec with env"},
-                                     {"Where commands run", "jobs need"},
+                                     {"Where commands run", "jobs need software"},
                                      {"Choosing the cluster", "cluster join key transport"},
                                      {NULL, NULL}},
     .main_options = "jobs need with shell",

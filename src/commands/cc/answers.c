@@ -142,8 +142,6 @@ void answers_tell_withheld (dispatcher *by, client *call)
                 names);
     if (*names && answers_is_news (by, names))
         send_line (&call->channel, line);
-    if (by->hosts->has_warning && answers_is_news (by, by->hosts->warning))
-        send_line (&call->channel, by->hosts->warning);
 }
 
 static void tell_waste (void *context, const char *line)

@@ -149,7 +149,9 @@ static bool commit (dispatcher *by, client *call, const command_result *result)
     if (verdict.answer == COMMIT_ABORT && !call->kind)
         answers_tell_stay (by, call, why);
     if (judge (by, call, result,
-               verdict.answer == COMMIT_CONFLICT ? DISCARD_CONFLICT : DISCARD_ABORT) == RERUN_HERE)
+               verdict.answer == COMMIT_CONFLICT   ? DISCARD_CONFLICT
+               : verdict.why.code == ABORT_BORROWS ? DISCARD_SOFTWARE
+                                                   : DISCARD_ABORT) == RERUN_HERE)
         note_abort (by, call, result->run_ns);
     discard (by, call, result, verdict.answer == COMMIT_CONFLICT ? WASTE_CONFLICT : WASTE_ABORT,
              verdict.why.what, &verdict.why);
@@ -162,12 +164,14 @@ static void take_result (dispatcher *by, client *call, const command_result *res
     size_t size = sizeof *result + result->output_size + result->error_size;
     const char *log = (const char *)result + size;
     bool has_log = call->sent.serial != 0, is_aborted = result->flags & RESULT_IS_ABORTED;
+    hosts_take_notices (by->hosts, &by->lines); /* this client may be the last one */
+    answers_flush (by);
     pxi_format (host, sizeof host, "%.*s", PX_NAME_SIZE_MAX, result->peer);
     if (result->flags & RESULT_HOST_PAUSES) {
         causes_last_words (result, call->failure);
         leave_out (by, host, call->failure, true);
         discard (by, call, result, WASTE_FAILURE, call->failure, NULL);
-    } else if (has_log && !(result->flags & RESULT_LARGE_FILES) &&
+    } else if (has_log && !(result->flags & (RESULT_LARGE_FILES | RESULT_HAS_BORROWED)) &&
                request_has_escaped (&by->maker, &call->sent, log, result->files_size)) {
         call->stays = call->n_starts >= STARTS_MAX || call->has_printed;
         if (call->stays)

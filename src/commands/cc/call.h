@@ -26,12 +26,15 @@
 #define CALL_PROJECT "PEEREXEC_BUILD" /* the directory of the outermost make, which is exported */
 
 /* The options of peer-cc and peer-sh, which the dispatcher has, too. */
-#define CALL_ENTRIES(join_at, key_at, cluster_at, transport_at, need_at, slots_at)                 \
+#define CALL_ENTRIES(join_at, key_at, cluster_at, transport_at, need_at, software_at, slots_at)    \
     {LIST ("join", join_at, "ADDRESS", "address of any peer of the cluster (repeatable)")},        \
         KEY_ENTRY (key_at), CLUSTER_ENTRY (cluster_at, "--join and --key"),                        \
         TRANSPORT_ENTRY (transport_at),                                                            \
         {TEXT ("need", need_at, "NEED",                                                            \
                "use only hosts that match this constraint, such as 'memory>=4G'")},                \
+        {CHOICE ("software", software_at, "host",                                                  \
+                 "never lend this host's /usr and /etc; a command "                                \
+                 "runs locally if a remote host lacks its software")},                             \
     {                                                                                              \
         NUMBER ("jobs", slots_at, "N", 1, 1024,                                                    \
                 "number of commands to run at once on this host; default: the slots of its "       \

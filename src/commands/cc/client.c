@@ -54,6 +54,7 @@ static void add_arguments (text *to, const char *program, const call_cluster *cl
     add_option (to, "--cluster", cluster->cluster,
                 cluster->cluster && strchr (cluster->cluster, '/'));
     add_option (to, "--need", cluster->need, false);
+    add_option (to, "--software", cluster->software, false);
     add_option (to, "--transport", cluster->transport, false);
     add_option (to, "--jobs", cluster->slots ? slots : NULL, false);
 }

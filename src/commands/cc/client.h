@@ -7,8 +7,8 @@
 
 /* Calls with the same of these share a dispatcher. */
 typedef struct call_cluster {
-    const char *const *join;                      /* NULL last */
-    const char *key, *cluster, *need, *transport; /* NULL = not given */
+    const char *const *join;                                 /* NULL last */
+    const char *key, *cluster, *need, *software, *transport; /* NULL = not given */
     uint64_t slots; /* of this host; 0 = those of its peerd, or its processors */
 } call_cluster;
 

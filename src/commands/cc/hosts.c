@@ -1,6 +1,5 @@
 #include "commands/cc/hosts.h"
 
-#include <stdatomic.h>
 #include <string.h>
 #include <sys/eventfd.h>
 
@@ -21,11 +20,25 @@ void hosts_wake (void *context)
 
 void hosts_note_system (void *context, system_notice kind, const char *peer, const char *about)
 {
+    char line[PX_WHY_SIZE];
     hosts *of = context;
-    if (kind != NOTICE_UNOBSERVED || atomic_exchange (&of->is_warning_begun, true))
-        return;
-    system_explain_unobserved (peer, about, of->warning);
-    of->has_warning = true;
+    pthread_mutex_lock (&of->lock);
+    const bool is_news =
+        kind != NOTICE_USES && system_explain (kind, peer, about, of->n_notices, line);
+    if (is_news)
+        text_push (&of->notices, line);
+    pthread_mutex_unlock (&of->lock);
+    if (is_news)
+        hosts_wake (of);
+}
+
+void hosts_take_notices (hosts *of, text *to)
+{
+    pthread_mutex_lock (&of->lock);
+    if (of->notices.size)
+        text_add (to, of->notices.bytes, of->notices.size);
+    of->notices.size = 0;
+    pthread_mutex_unlock (&of->lock);
 }
 
 void hosts_take_log (void *context, px_log_level level, const char *scope, const char *line)

@@ -2,6 +2,8 @@
 #ifndef PXI_COMMANDS_CC_HOSTS_H
 #define PXI_COMMANDS_CC_HOSTS_H
 
+#include <pthread.h>
+
 #include <peerexec/job.h>
 
 #include "commands/protocol/rerun.h"
@@ -22,6 +24,7 @@ typedef struct hosts {
     px_peer *peer;
     int bell;             /* an eventfd that wakes the dispatcher */
     const char *wanted;   /* --need; NULL = none */
+    bool keeps_software;  /* --software host */
     uint32_t slots_given; /* of this host; 0 = none were */
     /* As of the last hosts_look (). */
     uint32_t slots_here, slots_away;
@@ -31,14 +34,17 @@ typedef struct hosts {
     call_host known[HOSTS_MAX];
     size_t n;
     rerun_policy policy;
-    char warning[PX_WHY_SIZE]; /* about the first NOTICE_UNOBSERVED */
-    _Atomic bool is_warning_begun, has_warning;
+    pthread_mutex_t lock; /* protects what follows */
+    text notices;         /* about system software, each with a NUL byte */
+    unsigned n_notices[NOTICES];
 } hosts;
 
 /* Ring the bell. Any thread may call this. */
 void hosts_wake (void *context);
 /* The note_system of the desk, in any thread. */
 void hosts_note_system (void *context, system_notice kind, const char *peer, const char *about);
+/* Move the messages of those notes to a text. */
+void hosts_take_notices (hosts *of, text *to);
 /* The log of the peer, which rings when a host comes or goes. */
 void hosts_take_log (void *context, px_log_level level, const char *scope, const char *line);
 void hosts_look (hosts *of);

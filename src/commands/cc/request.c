@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -81,7 +82,8 @@ static bool add_ticket (request_maker *by, request *to, const parts *of, const t
     const exports_plan plan = {.directory = of->place.home,
                                .environment = (char *const *)(uintptr_t)of->place.ambient,
                                .words = programs,
-                               .secrets = by->secrets};
+                               .secrets = by->secrets,
+                               .may_lend = by->may_lend};
     to->common = programs ? policies_acquire (&by->policies, &plan, to->is_compiler) : NULL;
     if (to->common && words && inputs &&
         desk_add (by->desk,
@@ -106,10 +108,17 @@ static const char *add_rooted (request_maker *by, request *to, const parts *all,
     const char **programs = list_strings (&all->required),
                **versions = list_strings (&all->versions);
     bool is_added = programs && versions && add_ticket (by, to, all, named, earlier);
-    checked.plan.has_desk = checked.plan.has_fallback = checked.plan.same_programs = true;
+    checked.plan.has_desk = checked.plan.has_fallback = true;
     checked.plan.modes = MODES_ROOT;
-    /* A compiler is known to be the same program, and gets the submitter's headers. */
-    checked.plan.system = to->is_compiler ? SYSTEM_UNOBSERVED : SYSTEM_ABORTS;
+    /* A compiler is known to be the same program, or is borrowed, and gets the submitter's headers. */
+    checked.plan.system = to->is_compiler ? SYSTEM_UNOBSERVED
+                          : by->may_lend  ? SYSTEM_RESTARTS
+                                          : SYSTEM_ABORTS;
+    checked.plan.if_different = by->may_lend ? DIFFERENCE_BORROWS : DIFFERENCE_IGNORED;
+    checked.plan.run = by->run;
+    struct utsname own = {0};
+    uname (&own);
+    pxi_format (checked.plan.machine, sizeof checked.plan.machine, "%s", own.machine);
     checked.place.programs = programs;
     checked.place.versions = versions;
     if (is_added)
@@ -154,7 +163,7 @@ static char **list_search_variables (const command_place *place)
     return (char **)(uintptr_t)all;
 }
 
-/* Only hosts with the same programs compile. Those outside the system's directories come from this host. So do the
+/* A host needs the same programs, or has to borrow them. Those outside the system's directories come from this host. So do the
  * compiler's own include directories, so that no header of the remote host is used. NULL: it is no gcc or clang. */
 static const toolchain *add_toolchain (request_maker *by, request *to, parts *all,
                                        const char *compiler, const compilation *of)

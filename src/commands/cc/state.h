@@ -76,7 +76,7 @@ void answers_fail (dispatcher *by, client *call, const char *why);
 bool answers_is_news (dispatcher *by, const char *about);
 void answers_tell_stay (dispatcher *by, client *call, const char *why);
 void answers_send_early (client *call);
-/* Report what a remote recipe may have lacked: variables, or files whose absence its host cannot detect. */
+/* Report the variables that a remote recipe may have lacked. */
 void answers_tell_withheld (dispatcher *by, client *call);
 /* Report an attempt of the call that does not count. */
 void answers_tell_discarded (dispatcher *by, client *call, waste_loss loss);

@@ -16,11 +16,13 @@
 
 #include "agent/spec.h"
 #include "api/joining.h"
+#include "base/capacity.h"
 #include "base/clock.h"
 #include "base/delay.h"
 #include "base/error.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "commands/client/versions.h"
 #include "commands/client/wakeup.h"
 #include "commands/protocol/causes.h"
 #include "commands/protocol/describe.h"
@@ -87,7 +89,6 @@ struct fleet {
     px_peer_other others[OTHERS_MAX];
     size_t n_others;
     atomic_bool has_changed;
-    atomic_uint n_notices[NOTICES];
     atomic_bool has_announced; /* that a host runs commands in place */
     uint64_t flush_ns;         /* when `waiting` leaves at the latest; 0 = not decided */
     text waiting;              /* requests that leave together, */
@@ -104,6 +105,8 @@ struct fleet {
     pthread_mutex_t lock; /* protects what follows */
     struct heard *first, *last;
     text printed, heartbeats;
+    unsigned n_notices[NOTICES];
+    versions versions;
 };
 
 #define EACH_LANE(at, of)                                                                          \
@@ -212,6 +215,8 @@ static bool has_live_files (const fleet_plan *plan)
 /* With --spool, the packets name the files that a task needs. */
 static uint32_t modes_of (const fleet_plan *plan, bool has_spool)
 {
+    if (plan->lends)
+        return MODES_ROOT;
     return modes_allow ((mode_options){.copies = plan->copies,
                                        .is_bound = plan->not_here || plan->need ||
                                                    plan->head.is_detached || has_spool,
@@ -352,6 +357,17 @@ static bool open_reserve (fleet *of)
 
 /* ---- the jobs --------------------------------------------------------------------------------- */
 
+/* The constraint that --memory adds comes after any that the user has typed. */
+static system_difference choose_difference (const fleet *of, const fleet_plan *plan)
+{
+    const bool has_typed_need = plan->need && (!plan->head.memory || strchr (plan->need, ' '));
+    if (has_typed_need || plan->head.same_programs)
+        return DIFFERENCE_IGNORED;
+    return of->local_peer && plan->head.memory <= pxi_capacity_memory_bytes ()
+               ? DIFFERENCE_BORROWS
+               : DIFFERENCE_REPORTED;
+}
+
 static void make_input (fleet *of)
 {
     const fleet_plan *plan = &of->plan;
@@ -363,7 +379,9 @@ static void make_input (fleet *of)
     head.has_need = plan->need != NULL;
     head.system = !head.has_desk          ? SYSTEM_UNOBSERVED
                   : plan->place->software ? SYSTEM_WARNS
+                  : plan->lends           ? SYSTEM_BORROWED
                                           : SYSTEM_RESTARTS;
+    head.if_different = choose_difference (of, plan);
     struct utsname own = {0};
     uname (&own);
     pxi_format (head.machine, sizeof head.machine, "%s", own.machine);
@@ -371,6 +389,7 @@ static void make_input (fleet *of)
               of->local_peer ? px_peer_name (of->local_peer) : "");
     if (getrandom (&head.nonce, sizeof head.nonce, GRND_NONBLOCK) != sizeof head.nonce)
         head.nonce = pxi_clock_unix_ns ();
+    head.run = head.nonce;
     of->plan.head = head;
     text_add (&of->input, (const char *)&head, sizeof head);
     for (size_t i = 0; i < head.n_words; i++)
@@ -800,22 +819,22 @@ static void add_heartbeat (void *context, uint64_t serial, uint64_t attempt, con
 
 static void tell_system (void *context, system_notice kind, const char *peer, const char *about)
 {
-    enum { MISSES_MAX = 3 };
-    char clean[PX_WHY_SIZE];
+    char line[PX_WHY_SIZE];
     fleet *of = context;
-    const unsigned n_before = of->n_notices[kind]++;
-    pxi_text_clean (clean, sizeof clean - 1, about, strlen (about));
-    if (kind == NOTICE_BORROWS && !n_before)
-        output_tell ("peer-run: %s lacks %s, so it uses this host's system software; to use each "
-                     "host's own, add --software host\n",
-                     peer, clean);
-    else if (kind == NOTICE_MISSES && n_before < MISSES_MAX)
-        output_tell ("peer-run: warning: a command on %s does not find %s, which this host has, so "
-                     "its result may differ; install that file's package on %s\n",
-                     peer, clean, peer);
-    else if (kind == NOTICE_UNOBSERVED && !n_before)
-        output_tell ("peer-run: %s\n",
-                     system_explain_unobserved (peer, clean, (char[PX_WHY_SIZE]){0}));
+    pthread_mutex_lock (&of->lock); /* no other host gets /etc before the line is printed */
+    if (kind == NOTICE_USES)
+        versions_add (&of->versions, peer, about);
+    else if (system_explain (kind, peer, about, of->n_notices, line))
+        output_tell ("peer-run: %s\n", line);
+    pthread_mutex_unlock (&of->lock);
+}
+
+bool fleet_tell_versions (fleet *of)
+{
+    pthread_mutex_lock (&of->lock);
+    const bool has_any = versions_tell (&of->versions);
+    pthread_mutex_unlock (&of->lock);
+    return has_any;
 }
 
 static void add_claim (void *context, uint64_t serial, uint64_t attempt, const char *peer,
@@ -948,6 +967,8 @@ static int open_lane (fleet *of, fleet_terms terms, char *why)
     head.has_fallback &= !terms.once;
     head.modes = terms.is_shared ? MODES_SHARED : head.modes;
     head.has_need |= *terms.need != '\0';
+    if (terms.has_own_need)
+        head.if_different = DIFFERENCE_IGNORED;
     head.isolates &= !terms.is_local; /* a driver asks for that to share files with the command */
     if (terms.is_local && *of->reserve)
         strcpy (head.own_peer, of->reserve);
@@ -1020,6 +1041,7 @@ int fleet_home (fleet *of, const driver_request *options, const char *need,
     if (terms.is_local)
         *terms.need = '\0';
     add_need (&terms, need);
+    terms.has_own_need = *need;
     EACH_LANE (at, of) {
         if (has_terms (at, &terms) && !at->is_refused)
             return (int)(at - of->lanes);
@@ -1248,6 +1270,7 @@ void fleet_close (fleet **of)
     local_end (&closed->local);
     pthread_mutex_destroy (&closed->lock);
     free (closed->printed.bytes);
+    versions_tell (&closed->versions);
     free (closed->heartbeats.bytes);
     free (closed->waiting.bytes);
     free (closed->input.bytes);

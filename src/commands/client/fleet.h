@@ -35,6 +35,7 @@ typedef struct fleet_plan {
     uint32_t local_slots;     /* of N/: in the host list; 0 = not given */
     bool not_here;
     bool copies;          /* --copy */
+    bool lends;           /* --software mine */
     bool is_left_out;     /* not_here comes from the cluster file or from -S, not from the option */
     bool has_only_listed; /* its user has listed all hosts, which may include this one by name */
     bool is_managed;      /* peer-up starts the hosts, so they may come later */
@@ -58,9 +59,10 @@ typedef struct fleet_terms {
     char need[2 * PXI_NEED_SIZE];
     int32_t priority;
     bool once;
-    bool is_local;    /* only the slots of this process run it, in place */
-    bool is_isolated; /* the same, but with --isolate */
-    bool is_shared;   /* hosts that share the user's directory run it, in place */
+    bool has_own_need; /* of a driver's request, which the submitting host may not match */
+    bool is_local;     /* only the slots of this process run it, in place */
+    bool is_isolated;  /* the same, but with --isolate */
+    bool is_shared;    /* hosts that share the user's directory run it, in place */
 } fleet_terms;
 
 enum { FLEET_FULL = -1, FLEET_REFUSED = -2 }; /* in place of a lane */
@@ -199,6 +201,8 @@ void fleet_cancel (fleet *of);
 bool fleet_take (fleet *of, fleet_end *end);
 /* If a host is paused, append its name and the reason to a text. */
 void fleet_name_paused (const fleet *of, char *line, size_t size);
+/* Warn of the programs and fonts that commands have used in another version. Return false if there were none. */
+bool fleet_tell_versions (fleet *of);
 /* End the job, in which no command runs, and list the peers that did not help, as px_job_bystanders () does. */
 size_t fleet_finish (fleet *of, px_bystander *bystanders, size_t n_max);
 /* True if the peer of this name has the slots of this host. */

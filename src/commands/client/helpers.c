@@ -133,7 +133,10 @@ bool helpers_report (struct run *in, int exit_code)
                   why);
         all[n_left++] = all[i];
     }
+    const bool has_told_versions = in->fleet && fleet_tell_versions (in->fleet);
     for (size_t i = 0; i < in->policy.n && n_left < BYSTANDERS_MAX; i++) {
+        if (has_told_versions)
+            *in->policy.hosts[i].differs = '\0';
         all[n_left] = (px_bystander){.cause = PX_BYSTANDER_UNABLE};
         strcpy (all[n_left].peer_name, in->policy.hosts[i].name);
         n_left += tell_judged (&in->policy.hosts[i], all[n_left].why);

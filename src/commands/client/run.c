@@ -472,10 +472,12 @@ static int hand_over (struct run *in)
         return EXIT_OTHER;
     const template_values values = run_values (in, &only, 1);
     char **words = template_fill (in->template, &values);
+    const bool keeps_software = in->settings.uses_hosts_software || plan->head.same_programs;
     const call_plan call = {CALL_SHARED,
                             (const char *const *)words,
                             &in->origin,
-                            {plan->join, plan->key, plan->cluster, plan->need, plan->transport, 0}};
+                            {plan->join, plan->key, plan->cluster, plan->need,
+                             keeps_software ? "host" : NULL, plan->transport, 0}};
     bool is_ready =
         words && setenv ("PARALLEL_SEQ", "1", 1) == 0 && setenv ("PARALLEL_JOBSLOT", "1", 1) == 0;
     if (!is_ready)

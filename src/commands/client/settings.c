@@ -105,9 +105,10 @@ static const option_entry ENTRIES[] = {
            "use only hosts that match this constraint, such as 'memory>=4G gpu=a100'")},
     {FLAG ("same-programs", AT (fleet.head.same_programs),
            "use only hosts whose programs in /usr are identical to the local ones")},
-    {TEXT ("software", AT (software), "host",
-           "use the programs and environments installed on each remote host instead of your own. "
-           "Earlier releases took a size here, which is now ignored")},
+    {TEXT ("software", AT (software), "host|mine",
+           "'host' uses the programs and environments installed on each remote host instead of "
+           "your own; 'mine' always uses this host's /usr and /etc. Earlier releases took a size "
+           "here, which is now ignored")},
     {FLAG (
         "detach", AT (fleet.head.is_detached),
         "print the job's id and exit; 'peer-run --attach ID' later fetches the output and files")},
@@ -364,8 +365,15 @@ static bool read_host (struct settings *settings)
     uint64_t unused;
     const char *software = settings->software ? settings->software : "0";
     settings->uses_hosts_software = !strcmp (software, "host");
-    return settings->uses_hosts_software || units_read_size (software, &unused) ||
-           output_complain ("--software", "expected the word 'host', as in --software host");
+    fleet_plan *plan = &settings->fleet;
+    plan->lends = !strcmp (software, "mine");
+    if (plan->lends &&
+        (plan->head.is_detached || plan->copies || settings->shared || plan->head.same_programs))
+        return output_complain ("--software mine",
+                                "cannot be combined with --detach, --copy, --shared or "
+                                "--same-programs, whose commands use the software of their hosts");
+    return settings->uses_hosts_software || plan->lends || units_read_size (software, &unused) ||
+           output_complain ("--software", "expected the word 'host' or 'mine'");
 }
 
 /* Hosts with less memory than one command needs run none. */

@@ -140,6 +140,8 @@ static fact look (facts *of, const char *path, bool with_rights)
     if (size < 0 || size == PATH_MAX)
         return hidden;
     of->target[size] = '\0';
+    if (size)
+        lending_follow (of->command, path, of->target);
     found.flags |= permissions_of (of->command->job->user, parent, name, &status);
     found.owner = owner_of (of->command->job, &status);
     found.flags |= changes_of (of, path, verdict, &found);

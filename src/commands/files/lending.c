@@ -1,31 +1,33 @@
 #include "commands/files/lending.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/assert.h"
+#include "base/print.h"
 #include "commands/files/rules.h"
-#include "commands/protocol/system.h"
+#include "commands/protocol/programs.h"
 
-bool lending_begin (const exports *command)
-{
-    exports *job = (exports *)(uintptr_t)command->job;
-    job->is_lending = job->may_lend;
-    return job->may_lend;
-}
+/* ---- questions -------------------------------------------------------------------------------- */
 
 /* The worker's path is canonical on its own host, but may lead through symbolic links on this one. */
-bool lending_serve (const exports *command, const record *request, text *to)
+static bool has_path (const exports *job, const char *path, uint32_t flags, struct stat *status)
+{
+    return (system_has (system_software, path) ||
+            (job->may_lend && system_has (system_settings, path))) &&
+           (stat (path, status) == 0 || ((flags & WANT_LIBRARY) && system_has_library (path)));
+}
+
+static void answer_want (const lender *by, const record *request, text *to)
 {
     char real[PATH_MAX];
     struct stat status = {0};
     const char *path = request->path;
-    const bool is_software = system_has (system_software, path) ||
-                             (command->job->may_lend && system_has (system_settings, path));
-    const bool exists =
-        is_software && (stat (path, &status) == 0 ||
-                        ((request->flags & WANT_LIBRARY) && system_has_library (path)));
+    const bool exists = has_path (by->command->job, path, request->flags, &status);
     record told = {RECORD_FILE, .state = {.mode = exists ? S_IFREG : 0}, .path = path};
-    facts with = {.command = command};
+    facts with = {.command = by->command};
     text names = {0};
     if (exists && (request->flags & WANT_NAMES) && realpath (path, real) &&
         system_has (system_software, real) && facts_list (&with, real, SIZE_MAX, &names) >= 0)
@@ -34,8 +36,126 @@ bool lending_serve (const exports *command, const record *request, text *to)
     record_add (to, &told);
     facts_close (&with);
     free (names.bytes);
-    return exists;
+    if (exists && (request->flags & WANT_WARNING))
+        by->tell (by->context, NOTICE_MISSES, path);
+    if (exists && request->state.inode && by->earlier)
+        recall_note_miss (by->earlier, request->state.inode, path);
 }
+
+static bool answer_offer (const lender *by, const record *request, text *to)
+{
+    char missed[PATH_MAX];
+    system_offer offer;
+    exports *job = (exports *)(uintptr_t)by->command->job;
+    memcpy (&offer, request->bytes, sizeof offer);
+    const char *lack = (const char *)request->bytes + sizeof offer;
+    uint32_t parts = 0;
+    if (offer.use == SYSTEM_RESTARTS && offer.if_different != DIFFERENCE_IGNORED) {
+        const fingerprint own = fingerprint_take (rules_variable (job, "PATH"), 0);
+        parts = fingerprint_compare (&own, &offer.host);
+    }
+    const bool was_missed = by->earlier && recall_find_miss (by->earlier, offer.key, missed) &&
+                            has_path (job, missed, WANT_LIBRARY, &(struct stat){0});
+    system_use use = system_choose (&offer, parts != 0, was_missed);
+    if (use == SYSTEM_BORROWED && !job->may_lend)
+        use = SYSTEM_WARNS;
+    if (use == SYSTEM_RESTARTS && !by->earlier)
+        use = SYSTEM_ABORTS;
+    PXI_ASSERT (use != SYSTEM_UNDECIDED || was_missed);
+    if (use == SYSTEM_BORROWED && (parts || *lack))
+        by->tell (by->context, parts ? NOTICE_DIFFERS : NOTICE_BORROWS,
+                  parts ? fingerprint_name (parts) : lack);
+    if (use == SYSTEM_BORROWED)
+        job->is_lending = true;
+    record_add (to, &(record){RECORD_SOFTWARE, use, use == SYSTEM_BORROWED ? 0 : parts,
+                              .path = was_missed ? missed : "/"});
+    return use != SYSTEM_UNDECIDED;
+}
+
+/* Write where this host has the program or the library that a host has at a path. False: it has none. */
+static bool find_counterpart (const exports *job, const char *path, char found[PATH_MAX])
+{
+    char directory[PATH_MAX];
+    text searched = {0};
+    bool is_searched = false;
+    if (access (strcpy (found, path), F_OK) == 0)
+        return true;
+    path_parent (path, directory);
+    fingerprint_list_programs (rules_variable (job, "PATH"), &searched);
+    for (const char *at; (at = text_pop (&searched));)
+        is_searched |= !strcmp (at, directory);
+    free (searched.bytes);
+    const char *leaf = strrchr (path, '/') + 1;
+    if (is_searched)
+        return program_find (&(program_search){job->environment.all, job->directory}, leaf, found);
+    pxi_format (found, PATH_MAX, "/usr/lib/%s", leaf);
+    return system_has_library (found);
+}
+
+/* A search that finds the same name in a later directory has missed nothing. */
+static void take_notice (const lender *by, const record *notice)
+{
+    char own[PATH_MAX];
+    const char *path = notice->path;
+    const bool is_font = notice->flags == NOTICE_USES && system_has (fingerprint_fonts, path);
+    if (notice->flags == NOTICE_UNOBSERVED ||
+        (notice->flags == NOTICE_HIDES && !find_counterpart (by->command->job, path, own)))
+        by->tell (by->context, (system_notice)notice->flags, path);
+    else if (is_font || (notice->flags == NOTICE_USES && system_has (system_software, path) &&
+                         find_counterpart (by->command->job, path, own) &&
+                         fingerprint_file (own) != notice->state.inode))
+        by->tell (by->context, NOTICE_USES, is_font ? SYSTEM_FONTS : strrchr (path, '/') + 1);
+}
+
+bool lending_answer (const lender *by, const record *request, text *to)
+{
+    if (request->kind == RECORD_WANT_SYSTEM)
+        answer_want (by, request, to);
+    if (request->kind == RECORD_NOTICE)
+        take_notice (by, request);
+    return request->kind != RECORD_SOFTWARE || request->size <= sizeof (system_offer) ||
+           answer_offer (by, request, to);
+}
+
+/* ---- the data of packages --------------------------------------------------------------------- */
+
+static pthread_mutex_t linked_lock = PTHREAD_MUTEX_INITIALIZER;
+static table linked; /* the entries of /var/lib into which links of the system software lead */
+
+/* Write the entry of /var/lib that is or contains a path. False: there is none. */
+static bool find_package (const char *path, char package[PATH_MAX])
+{
+    const size_t size = strlen ("/var/lib/");
+    return !strncmp (path, "/var/lib/", size) &&
+           pxi_format (package, PATH_MAX, "%.*s", (int)(size + strcspn (path + size, "/")), path);
+}
+
+void lending_follow (const exports *of, const char *link, const char *target)
+{
+    char package[PATH_MAX];
+    way on;
+    if (!of->job->is_lending || !system_has (system_software, link) || !strstr (target, "var/lib/"))
+        return;
+    for (way_begin (&on, of, link); way_next (&on, of);) {
+        pthread_mutex_lock (&linked_lock);
+        if (find_package (on.path, package))
+            table_get (&linked, package, 1);
+        pthread_mutex_unlock (&linked_lock);
+    }
+}
+
+static bool is_lent_data (const exports *of, const char *path)
+{
+    char package[PATH_MAX];
+    if (!of->job->is_lending || !find_package (path, package))
+        return false;
+    pthread_mutex_lock (&linked_lock);
+    const bool is_linked = table_find (&linked, package) != NULL;
+    pthread_mutex_unlock (&linked_lock);
+    return is_linked;
+}
+
+/* ---- the policy ------------------------------------------------------------------------------- */
 
 /* Return true if a path in a system directory is exported for a reason of its own. */
 static bool is_exported_itself (const exports *of, const char *path, uint32_t verdict)
@@ -52,7 +172,8 @@ uint32_t lending_judge (const exports *of, const char *path, uint32_t verdict)
     const char *leaf = strrchr (path, '/') + 1;
     if (verdict & ALLOWS_READ
             ? !system_has (among_software, path) || is_exported_itself (of, path, verdict)
-            : !of->job->is_lending || of->job->saved_fault || !system_has (system_settings, path) ||
+            : !of->job->is_lending || of->job->saved_fault ||
+                  (!system_has (system_settings, path) && !is_lent_data (of, path)) ||
                   system_has (system_identity, path))
         return verdict;
     while (rest) {
@@ -61,14 +182,15 @@ uint32_t lending_judge (const exports *of, const char *path, uint32_t verdict)
     }
     const bool is_standard = !strcmp (leaf, "ld.so.cache") || !strcmp (leaf, "openssl.cnf") ||
                              !strcmp (leaf, "java.security");
-    return verdict | ALLOWS_READ | (is_standard ? 0 : IS_EXAMINED);
+    return verdict | ALLOWS_READ | IS_LENT | (is_standard ? 0 : IS_EXAMINED);
 }
 
 bool lending_withholds (const exports *of, const char *path, uint32_t verdict)
 {
     char at[PATH_MAX];
     struct stat status;
-    if ((!system_has (system_software, path) && !system_has (system_settings, path)) ||
+    if ((!system_has (system_software, path) && !system_has (system_settings, path) &&
+         !(verdict & IS_LENT)) ||
         is_exported_itself (of, path, verdict))
         return false;
     mode_t needed = S_IROTH;

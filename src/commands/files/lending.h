@@ -2,11 +2,18 @@
 #ifndef PXI_COMMANDS_FILES_LENDING_H
 #define PXI_COMMANDS_FILES_LENDING_H
 
-#include "commands/files/exports.h"
+#include "commands/files/recall.h"
+#include "commands/protocol/system.h"
 
-/* Answer a RECORD_WANT_SYSTEM. Return true if this host has the path. */
-bool lending_serve (const exports *command, const record *request, text *to);
-/* Export the system's settings from now on, if the job may lend its software. Return true if it does. */
-bool lending_begin (const exports *command);
+typedef struct lender {
+    const exports *command;
+    recall *earlier; /* NULL = misses cannot be remembered */
+    void (*tell) (void *context, system_notice kind, const char *about);
+    void *context;
+} lender;
+
+/* Answer a RECORD_SOFTWARE, a RECORD_WANT_SYSTEM or a RECORD_NOTICE, and ignore other requests. The user is told before
+ * the system's settings are exported. Return false if the host has to ask again before it can start. */
+bool lending_answer (const lender *by, const record *request, text *to);
 
 #endif

@@ -1,6 +1,7 @@
 #include "commands/files/recall.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,10 +9,12 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "base/prng.h"
 #include "commands/files/rules.h"
 #include "store/budget.h"
 
-enum { PATHS_MAX = 8192, RECENT_LOGS = 32, FILE_BYTES_MAX = 64 << 20 };
+enum { PATHS_MAX = 8192, RECENT_LOGS = 32, FILE_BYTES_MAX = 64 << 20, MISSES_MAX = 256 };
+#define SCRIPT "*.@(*sh|py|[Rr]|pl|rb|jl|js|lua|m|awk)"
 
 /* Logs are numbered from 1. */
 typedef struct recalled {
@@ -19,14 +22,28 @@ typedef struct recalled {
     uint32_t flags;             /* SAW_CONTENT, and SAW_STRICT for a listing */
 } recalled;
 
-/* The file is a RECORD_DIGEST of the command line with the number of logs, and a RECORD_SAW for each path. Command
- * lines share 256 files, which bounds the cache. */
+/* A command that no longer needs the submitter's software may need the host's. So a miss is forgotten when a script on
+ * the command line changes, and when the commands of a run have borrowed for it without using its name. */
+typedef struct miss {
+    uint64_t key;
+    bool is_doubtful, is_confirmed;
+    char path[PATH_MAX];
+} miss;
+
+#define EACH_MISS(at, in)                                                                          \
+    for (miss *at = (void *)(in)->misses.bytes;                                                    \
+         at && (char *)at < (in)->misses.bytes + (in)->misses.size; at++)
+
+/* The file is a RECORD_DIGEST of the command line with the number of logs, a RECORD_ABORT for each miss, and a
+ * RECORD_SAW for each path. Command lines share 256 files, which bounds the cache. */
 struct recall {
     char file[PATH_MAX]; /* "" = none */
     uint64_t file_bytes; /* when it was loaded */
     uint8_t key[BLOCK_DIGEST_SIZE];
+    uint64_t scripts;     /* a checksum of their states; 0 = misses are not saved */
     pthread_mutex_t lock; /* protects what follows */
     table paths;
+    text misses; /* an array */
     uint64_t n_logs;
     bool has_changed;
 };
@@ -34,6 +51,38 @@ struct recall {
 static bool is_recent (const recall *of, uint64_t log)
 {
     return log && of->n_logs - log < RECENT_LOGS;
+}
+
+/* NULL: there is no room. */
+static miss *add_miss (recall *to, uint64_t key, const char *path)
+{
+    miss *found = NULL;
+    EACH_MISS (at, to)
+    found = at->key == key ? at : found;
+    if (!found && to->misses.size < MISSES_MAX * sizeof *found)
+        found = (miss *)(void *)text_grow (&to->misses, sizeof *found);
+    if (found) {
+        *found = (miss){.key = key};
+        strcpy (found->path, path);
+    }
+    return found;
+}
+
+static uint64_t sum_scripts (const char *const *words)
+{
+    uint64_t sum = 0;
+    text word = {0};
+    split_word where;
+    for (; words && *words; words++) {
+        for (size_t at = 0; split_next (*words, &at, &word, &where);) {
+            const file_state state = file_state_at (word.bytes);
+            if (S_ISREG (state.mode) &&
+                ((state.mode & 0111) || fnmatch (SCRIPT, word.bytes, FNM_EXTMATCH) == 0))
+                sum = pxi_mix64 (sum ^ (uint64_t)state.ctime_ns);
+        }
+    }
+    free (word.bytes);
+    return sum | 1;
 }
 
 static void load (recall *to)
@@ -49,7 +98,10 @@ static void load (recall *to)
         !memcmp (read.bytes, to->key, sizeof to->key))
         to->n_logs = read.offset;
     while (to->n_logs && to->paths.n < PATHS_MAX && record_next (&from, &read)) {
-        recalled *item = table_get (&to->paths, read.path, sizeof *item);
+        recalled *item =
+            read.kind == RECORD_SAW ? table_get (&to->paths, read.path, sizeof *item) : NULL;
+        if (read.kind == RECORD_ABORT && read.state.device == to->scripts)
+            add_miss (to, read.state.inode, read.path);
         if (item)
             *item = (recalled){read.offset, read.state.size, read.flags};
     }
@@ -74,10 +126,16 @@ recall *recall_open (const char *directory, const char *const *words)
             pxi_format (made->file, PATH_MAX, "%s/%s/%02x", root, pxi_cache_name (PXI_CACHE_RECALL),
                         made->key[0]) >= PATH_MAX)
             *made->file = '\0';
+        made->scripts = sum_scripts (words);
         load (made);
     }
     free (line.bytes);
     return made;
+}
+
+void recall_isolate (recall *of)
+{
+    of->scripts = of->misses.size = 0;
 }
 
 static void save (const recall *of)
@@ -87,6 +145,13 @@ static void save (const recall *of)
     text all = {0};
     record_add (&all, &(record){RECORD_DIGEST, .offset = of->n_logs, .path = "/", .bytes = of->key,
                                 .size = sizeof of->key});
+    EACH_MISS (at, of)
+    {
+        if (of->scripts && (at->is_confirmed || !at->is_doubtful))
+            record_add (&all, &(record){RECORD_ABORT, ABORT_BORROWS,
+                                        .state = {.device = of->scripts, .inode = at->key},
+                                        .path = at->path});
+    }
     TABLE_EACH (const recalled, item, &of->paths) {
         if (is_recent (of, item->last))
             record_add (&all, &(record){RECORD_SAW,
@@ -110,6 +175,7 @@ void recall_close (recall **of)
     if ((*of)->has_changed && *(*of)->file)
         save (*of);
     table_clear (&(*of)->paths);
+    free ((*of)->misses.bytes);
     pthread_mutex_destroy (&(*of)->lock);
     free (*of);
     *of = NULL;
@@ -159,9 +225,36 @@ void recall_learn (recall *by, const exports *command, const void *log, size_t s
         if ((read.kind == RECORD_SAW || read.kind == RECORD_SAW_LISTING) &&
             !table_find (&written, read.path) && !(rules_at (command, read.path) & RULE_INPUT))
             note (by, &read);
+        /* The two hosts may have the file in different directories. */
+        EACH_MISS (at, by)
+        at->is_confirmed |=
+            at->is_doubtful && !strcmp (strrchr (at->path, '/'), strrchr (read.path, '/'));
     }
     pthread_mutex_unlock (&by->lock);
     table_clear (&written);
+}
+
+void recall_note_miss (recall *by, uint64_t key, const char *path)
+{
+    pthread_mutex_lock (&by->lock);
+    miss *added = add_miss (by, key, path);
+    if (added)
+        added->is_confirmed = by->has_changed = true;
+    pthread_mutex_unlock (&by->lock);
+}
+
+bool recall_find_miss (recall *in, uint64_t key, char path[PATH_MAX])
+{
+    *path = '\0';
+    pthread_mutex_lock (&in->lock);
+    EACH_MISS (at, in)
+    {
+        at->is_doubtful |= at->key == key;
+        if (at->key == key)
+            strcpy (path, at->path);
+    }
+    pthread_mutex_unlock (&in->lock);
+    return *path;
 }
 
 static int by_path (const void *one, const void *other)

@@ -1,7 +1,10 @@
-/* The paths that earlier commands of a command line have read, so that later ones get them in one exchange. The list is
- * kept in the user's cache between runs; losing it only costs time. Any thread. */
+/* The paths that earlier commands of a command line have read, so that later ones get them in one exchange, and those
+ * that they have missed in a host's system software. Both are kept in the user's cache between runs; losing them only
+ * costs time. Any thread. */
 #ifndef PXI_COMMANDS_FILES_RECALL_H
 #define PXI_COMMANDS_FILES_RECALL_H
+
+#include <limits.h>
 
 #include "commands/files/exports.h"
 
@@ -9,9 +12,15 @@ typedef struct recall recall;
 
 /* Load the list of a command line, whose words may have replacement strings. NULL: out of memory. */
 recall *recall_open (const char *directory, const char *const *words);
+/* Keep misses only for this run, because other programs have the same command line. */
+void recall_isolate (recall *of);
 /* Save the list if it has changed, and free it. */
 void recall_close (recall **of);
 /* Learn from the log of a command. */
 void recall_learn (recall *by, const exports *command, const void *log, size_t size);
+/* Note that a command with the key of a system_offer has missed a path. */
+void recall_note_miss (recall *by, uint64_t key, const char *path);
+/* Write the path that was last missed with this key. False: there is none. */
+bool recall_find_miss (recall *in, uint64_t key, char path[PATH_MAX]);
 
 #endif

@@ -98,6 +98,7 @@ enum {
     IS_EXAMINED = 1 << 12,  /* the same, but a large file is taken for data */
     IS_PRIVATE = 1 << 13,   /* by a line of the saved list */
     IS_REACHED = 1 << 14,   /* by exports_widen () */
+    IS_LENT = 1 << 15,      /* only lending exports it */
 };
 
 /* Names that begin with this, or with a dot and this, hold the redo records and the staged files of commits. */
@@ -169,6 +170,8 @@ bool listed_matches (const exports *of, pattern_list which, const char *name);
 
 /* lending.c: apply the rules for system settings to a verdict of rules_judge (). */
 uint32_t lending_judge (const exports *of, const char *path, uint32_t verdict);
+/* Lend the directory in /var/lib to which a symbolic link of the lent software leads, as those of aspell do. */
+void lending_follow (const exports *of, const char *link, const char *target);
 /* Return true for a file or a listing of the system that not every user may read, unless the user has exported it. */
 bool lending_withholds (const exports *of, const char *path, uint32_t verdict);
 

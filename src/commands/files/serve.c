@@ -176,7 +176,8 @@ static bool is_of_dialogue (const record *request)
 {
     return request->kind == RECORD_SAW || request->kind == RECORD_LOCK ||
            request->kind == RECORD_RESERVATION || request->kind == RECORD_WANT_STAGING ||
-           request->kind == RECORD_WANT_SYSTEM || request->kind == RECORD_NOTICE;
+           request->kind == RECORD_WANT_SYSTEM || request->kind == RECORD_NOTICE ||
+           request->kind == RECORD_SOFTWARE;
 }
 
 bool serve_requests (const exports *command, const void *requests, size_t size, text *to)

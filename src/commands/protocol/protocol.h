@@ -88,6 +88,8 @@ typedef struct command_plan {
         fixes_remote_slots; /* -j: so many commands start there without pacing */
     uint32_t modes;         /* MODES_ flags of commands/protocol/modes.h */
     uint32_t system;        /* the system_use that the options allow (commands/protocol/system.h) */
+    uint32_t if_different;  /* a system_difference */
+    uint64_t run;           /* the same for all jobs of the submitting process */
     char machine[16];       /* the submitter's architecture, as uname () has it */
     uint32_t branch_number; /* of a detached job: commands that may be unfinished; 0 = any number */
 } command_plan;
@@ -172,11 +174,12 @@ enum {
     RESULT_HOST_SHARES = 1 << 8, /* its host could run the command in place, as the user */
     RESULT_IS_UNSHARED =
         1 << 9, /* it has not started in place, since one of its paths is not shared */
-    RESULT_IS_OBSERVED = 1 << 24, /* its host observes commands in copy mode, */
-    RESULT_CANNOT_ASK = 1 << 25,  /* but cannot fetch files on demand */
-    RESULT_HOST_PAUSES = 1 << 12, /* its fault is transient: see protocol/outage.h */
-    RESULT_HAS_USAGE = 1 << 20,   /* cpu_ms and peak_kib are set; stored results may lack them */
-    RESULT_RAN_OUT = 1 << 21,     /* the kernel has killed it for memory, and not --job-memory */
+    RESULT_IS_OBSERVED = 1 << 24,  /* its host observes commands in copy mode, */
+    RESULT_CANNOT_ASK = 1 << 25,   /* but cannot fetch files on demand */
+    RESULT_HOST_PAUSES = 1 << 12,  /* its fault is transient: see protocol/outage.h */
+    RESULT_HAS_BORROWED = 1 << 13, /* the command had the submitter's system software */
+    RESULT_HAS_USAGE = 1 << 20,    /* cpu_ms and peak_kib are set; stored results may lack them */
+    RESULT_RAN_OUT = 1 << 21,      /* the kernel has killed it for memory, and not --job-memory */
     RESULT_WANTS_COPIES =
         128, /* it has not started, since it lacks snapshots. Standard error has the cure */
 };

@@ -91,8 +91,9 @@ static bool has_valid_bytes (const record *read)
         return read->size == sizeof (lock_request);
     case RECORD_ABORT:
         return read->flags < ABORT_CAUSES;
+    case RECORD_SOFTWARE:
+        return !read->size || !bytes[read->size - 1];
     case RECORD_SYMLINK:
-    case RECORD_NOTICE:
         return is_string (bytes, read->size);
     case RECORD_LINK:
     case RECORD_RENAME:

@@ -82,12 +82,18 @@ typedef enum record_kind {
     RECORD_GRANT, /* in place of a RECORD_BLOCK. bytes: a block_grant (files/grants.h) */
 
     /* System software (system.h). */
-    RECORD_WANT_SYSTEM, /* does this path exist? flags: WANT_NAMES, WANT_WARNING, WANT_LIBRARY */
-    RECORD_NOTICE,      /* for the user. flags: a system_notice. bytes: a string */
+    /* Does this path exist? flags: WANT_NAMES, WANT_WARNING, WANT_LIBRARY. state.inode: the key of a system_offer if
+     * the command restarts in that case; else 0. */
+    RECORD_WANT_SYSTEM,
+    RECORD_NOTICE, /* for the user. flags: a system_notice */
 
     /* The reply to WANT_RENEWAL. bytes: a RECORD_FILE for each sibling, with their checksum in state.inode. There are
      * no bytes if the request had that checksum. */
     RECORD_SIBLINGS,
+
+    /* It begins a QUESTION_BEGIN. bytes: a system_offer, and a string with what the host lacks. In the reply, flags is
+     * the system_use, `offset` has the parts of the fingerprint to report, and the path is what was missed before. */
+    RECORD_SOFTWARE,
     RECORD_KINDS
 } record_kind;
 

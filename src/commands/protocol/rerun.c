@@ -8,7 +8,7 @@
 #define AGAIN_NS UINT64_C (60000000000) /* a command that has run for longer gets no trial */
 
 enum { CONFLICTS_MAX = 100 /* of a command that cannot run locally */, BLAMES_MAX = 3 };
-enum { BORROWS_MAX = 16 /* each host finds out for itself what it lacks */ };
+enum { BORROWS_MAX = 16 /* hosts with different software lack different files */ };
 
 typedef enum state { STATE_NEW, STATE_TRIED, STATE_DOUBTED, STATE_FINAL, STATE_REDONE } state;
 

@@ -5,13 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/print.h"
+#include "wire/text.h"
 
 const char *const system_software[] = {"/usr",   "/bin",   "/sbin",   "/lib",
                                        "/lib32", "/lib64", "/libx32", NULL};
 
 const char *const system_settings[] = {"/etc",
                                        "/var/cache/fontconfig",
+                                       "/var/lib/aspell",
                                        "/var/lib/ca-certificates",
                                        "/var/lib/ghostscript",
                                        "/var/lib/texmf",
@@ -19,9 +22,10 @@ const char *const system_settings[] = {"/etc",
 
 /* Name resolution, accounts, disks and GPUs. */
 const char *const system_identity[] = {
-    "/etc/hosts",    "/etc/hostname", "/etc/resolv.conf", "/etc/nsswitch.conf", "/etc/host.conf",
-    "/etc/gai.conf", "/etc/networks", "/etc/machine-id",  "/etc/passwd",        "/etc/group",
-    "/etc/fstab",    "/etc/ssh",      "/etc/OpenCL",      "/etc/vulkan",        NULL};
+    "/etc/hosts",     "/etc/hostname", "/etc/resolv.conf", "/etc/nsswitch.conf",
+    "/etc/host.conf", "/etc/gai.conf", "/etc/networks",    "/etc/machine-id",
+    "/etc/passwd",    "/etc/group",    "/etc/fstab",       "/etc/ssh",
+    "/etc/OpenCL",    "/etc/vulkan",   "/usr/lib/wsl",     NULL};
 
 bool system_has (const char *const *list, const char *path)
 {
@@ -49,13 +53,49 @@ bool system_has_library (const char *path)
     return has_it;
 }
 
-char *system_explain_unobserved (const char *peer, const char *directory, char to[PX_WHY_SIZE])
+system_use system_choose (const system_offer *offer, bool is_different, bool was_missed)
 {
-    pxi_format (to, PX_WHY_SIZE,
-                "warning: %s cannot detect files that are missing from its %s, since %s; install "
-                "the same files on that host",
-                peer, directory,
-                strcmp (directory, "/usr") ? "commands may write there"
+    if (offer->use != SYSTEM_RESTARTS)
+        return offer->use < SYSTEM_UNDECIDED ? (system_use)offer->use : SYSTEM_WARNS;
+    if (is_different && offer->if_different == DIFFERENCE_BORROWS)
+        return SYSTEM_BORROWED;
+    if (was_missed && !offer->has_suspected)
+        return SYSTEM_UNDECIDED;
+    return offer->is_once ? SYSTEM_WARNS : SYSTEM_RESTARTS;
+}
+
+bool system_explain (system_notice kind, const char *peer, const char *about,
+                     unsigned n_before[NOTICES], char to[PX_WHY_SIZE])
+{
+    enum { PATHS_MAX = 3 };
+    char clean[PX_WHY_SIZE];
+    const bool borrows = kind == NOTICE_BORROWS || kind == NOTICE_DIFFERS;
+    PXI_ASSERT (kind < NOTICE_USES);
+    if (n_before[borrows ? NOTICE_BORROWS : kind]++ >=
+        (kind == NOTICE_MISSES || kind == NOTICE_HIDES ? PATHS_MAX : 1))
+        return false;
+    pxi_text_clean (clean, sizeof clean - 1, about, strlen (about));
+    if (borrows)
+        pxi_format (to, PX_WHY_SIZE,
+                    "%s %s %s, so it uses this host's system software; to use each host's own, add "
+                    "--software host",
+                    peer, kind == NOTICE_BORROWS ? "lacks" : "has other", clean);
+    else if (kind == NOTICE_MISSES)
+        pxi_format (to, PX_WHY_SIZE,
+                    "warning: a command on %s does not find %s, which this host has, so its result "
+                    "may differ; install that file's package on %s",
+                    peer, clean, peer);
+    else if (kind == NOTICE_HIDES)
+        pxi_format (to, PX_WHY_SIZE,
+                    "warning: a command on %s does not find that host's %s, since it uses this "
+                    "host's system software; if it needs that file, add --software host",
+                    peer, clean);
+    else
+        pxi_format (to, PX_WHY_SIZE,
+                    "warning: %s cannot detect files that are missing from its %s, since %s; "
+                    "install the same files on that host",
+                    peer, clean,
+                    strcmp (clean, "/usr") ? "commands may write there"
                                            : "that needs overlayfs and Linux 5.11");
-    return to;
+    return true;
 }

@@ -7,6 +7,8 @@
 
 #include <peerexec/peer.h>
 
+#include "commands/protocol/fingerprint.h"
+
 /* The result if a command misses a name in the host's software that the submitter has. */
 typedef enum system_use {
     SYSTEM_UNOBSERVED,
@@ -14,15 +16,40 @@ typedef enum system_use {
     SYSTEM_ABORTS,   /* the command runs locally */
     SYSTEM_RESTARTS, /* it starts again, with the submitter's software */
     SYSTEM_BORROWED, /* it has that software */
+    SYSTEM_UNDECIDED /* it depends on whether the host lacks what an earlier command has missed */
 } system_use;
 
-/* The flags of a RECORD_NOTICE. */
+/* The result if a host's fingerprint differs from the submitter's. */
+typedef enum system_difference {
+    DIFFERENCE_IGNORED,
+    DIFFERENCE_REPORTED, /* the command may rely on the host's software */
+    DIFFERENCE_BORROWS,  /* it could as well run on the submitter */
+} system_difference;
+
+/* The facts from which the submitter chooses the software of an attempt. */
+typedef struct system_offer {
+    fingerprint host;       /* zeros unless `use` is SYSTEM_RESTARTS */
+    uint64_t key;           /* of the kind of command and of `host`, under which a miss is kept */
+    uint32_t use;           /* the system_use that the options and this host allow */
+    uint32_t if_different;  /* a system_difference */
+    uint32_t is_once;       /* the command cannot restart */
+    uint32_t has_suspected; /* the host has the path of a SYSTEM_UNDECIDED */
+} system_offer;
+
+/* The flags of a RECORD_NOTICE, and news for the user. */
 typedef enum system_notice {
-    NOTICE_BORROWS,    /* bytes: what the host lacks */
+    NOTICE_BORROWS,    /* what the host lacks */
+    NOTICE_DIFFERS,    /* the same, because of this part of its fingerprint */
     NOTICE_MISSES,     /* the path, with SYSTEM_WARNS */
     NOTICE_UNOBSERVED, /* the host cannot observe this directory */
+    NOTICE_HIDES,      /* a command that borrows has missed this path, which its host has */
+    /* A command has used this program of the host, whose fingerprint_file () is state.inode, or this font. The user
+     * hears the name of a program that differs, or SYSTEM_FONTS. */
+    NOTICE_USES,
     NOTICES
 } system_notice;
+
+#define SYSTEM_FONTS "/fonts"
 
 /* These lists end with NULL. */
 extern const char *const system_software[]; /* the directories in which misses are observed */
@@ -34,7 +61,11 @@ bool system_has (const char *const *list, const char *path);
 /* Return true if `path` is the last place in which the dynamic loader looks for a library, and this host's
  * ld.so.cache has that library elsewhere. */
 bool system_has_library (const char *path);
-/* Write and return the warning for a NOTICE_UNOBSERVED. */
-char *system_explain_unobserved (const char *peer, const char *directory, char to[PX_WHY_SIZE]);
+/* Choose the software of an attempt. `was_missed`: a command with the offer's key has missed a path. */
+system_use system_choose (const system_offer *offer, bool is_different, bool was_missed);
+/* Write the message for a notice other than NOTICE_USES. `n_before` counts the earlier ones of each kind. False: the
+ * user has heard enough of this kind. */
+bool system_explain (system_notice kind, const char *peer, const char *about,
+                     unsigned n_before[NOTICES], char to[PX_WHY_SIZE]);
 
 #endif

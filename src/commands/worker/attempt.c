@@ -10,8 +10,10 @@
 #include "base/clock.h"
 #include "base/delay.h"
 #include "base/descriptor.h"
+#include "base/digest.h"
 #include "base/print.h"
 #include "base/prng.h"
+#include "commands/protocol/fallback.h"
 #include "commands/worker/misses.h"
 #include "commands/worker/outflow.h"
 #include "commands/worker/setup.h"
@@ -150,6 +152,7 @@ void attempt_end (work *of)
     wait_notify (&claimants);
     pthread_mutex_unlock (&claims_lock);
     text_free_all (of->live);
+    free (of->used.bytes);
 }
 
 bool attempt_look (void *context, const text *requests, record_reader *reply)
@@ -170,24 +173,68 @@ static void learn_snapshots (work *of, vroot_plan plan)
     vroot_learn (of->root, records_of ((const char *)of->request + of->size - size, size), 0);
 }
 
-reply_kind attempt_open_root (work *of)
+/* The tasks of a persistent worker are one kind. Work that needs a GPU may not be able to run on the submitter. */
+static system_offer make_offer (const work *of)
+{
+    const command_plan *plan = of->plan;
+    system_offer offer = {.use = *of->setup->lack ? SYSTEM_BORROWED : of->setup->system,
+                          .if_different = plan->if_different,
+                          .is_once = plan->once};
+    if (offer.use != SYSTEM_RESTARTS)
+        return offer;
+    if (of->needs.gpus && offer.if_different == DIFFERENCE_BORROWS)
+        offer.if_different = DIFFERENCE_REPORTED;
+    char **words = plan->server ? NULL : work_words (of);
+    offer.host = fingerprint_take (of->place.path, plan->run);
+    offer.key = (pxi_checksum (&offer.host, sizeof offer.host) ^
+                 (words ? fallback_key_of ((const char *const *)words).program : 0)) |
+                1;
+    free (words);
+    return offer;
+}
+
+/* Ask whether the attempt may begin. `choice` is the submitter's RECORD_SOFTWARE. */
+static reply_kind begin (work *of, const system_offer *offer, const char *lack, record *choice,
+                         record_reader *facts)
 {
     text requests = {0};
+    record_add_head (&requests, &(record){RECORD_SOFTWARE, .path = "/",
+                                          .size = sizeof *offer + strlen (lack) + 1});
+    text_add (&requests, (const char *)offer, sizeof *offer);
+    text_push (&requests, lack);
+    vroot_add_requests (&of->place, &requests);
+    const reply_kind reply = attempt_ask (of, QUESTION_BEGIN, requests.bytes, requests.size, facts);
+    free (requests.bytes);
+    record turn;
+    record_reader first = *facts;
+    of->may_be_direct = record_next (&first, &turn) && turn.kind == RECORD_TURN &&
+                        (turn.flags & TURN_ALLOWS_DIRECT);
+    if (!record_next (&first, choice) || choice->kind != RECORD_SOFTWARE)
+        *choice = (record){.flags = SYSTEM_UNOBSERVED};
+    return reply;
+}
+
+reply_kind attempt_open_root (work *of)
+{
+    char missed[PATH_MAX];
+    record choice;
     record_reader facts;
     if (*of->place.live)
         of->live = work_patterns (of, of->place.live);
-    char lack[LIMITS_WHY_SIZE];
-    const vroot_plan plan = {.place = &of->place,
-                             .system = setup_choose_system (of, lack),
-                             .keeps_software = of->setup->system == SYSTEM_WARNS,
-                             .ask = attempt_look,
-                             .task = of->task,
-                             .context = of,
-                             .is_persistent = of->plan->server != COMMAND_ENDS,
-                             .is_once = of->plan->once,
-                             .live = of->live,
-                             .inputs = &of->setup->inputs,
-                             .mounts = of->setup->mounts.proof ? &of->setup->mounts : NULL};
+    system_offer offer = make_offer (of);
+    vroot_plan plan = {.place = &of->place,
+                       .run = of->plan->run,
+                       .key = offer.key,
+                       .used = &of->used,
+                       .keeps_software = of->setup->system == SYSTEM_WARNS,
+                       .ask = attempt_look,
+                       .task = of->task,
+                       .context = of,
+                       .is_persistent = of->plan->server != COMMAND_ENDS,
+                       .is_once = of->plan->once,
+                       .live = of->live,
+                       .inputs = &of->setup->inputs,
+                       .mounts = of->setup->mounts.proof ? &of->setup->mounts : NULL};
     if (of->plan->is_detached) {
         learn_snapshots (of, plan);
         return REPLY_GO;
@@ -196,15 +243,14 @@ reply_kind attempt_open_root (work *of)
         vroot_continue (of->root, &plan);
         return REPLY_GO;
     }
-    if (plan.system == SYSTEM_BORROWED)
-        misses_add_notice (&requests, NOTICE_BORROWS, lack);
-    vroot_add_requests (&of->place, &requests);
-    reply_kind reply = attempt_ask (of, QUESTION_BEGIN, requests.bytes, requests.size, &facts);
-    free (requests.bytes);
-    record turn;
-    record_reader first = facts;
-    of->may_be_direct = record_next (&first, &turn) && turn.kind == RECORD_TURN &&
-                        (turn.flags & TURN_ALLOWS_DIRECT);
+    reply_kind reply = begin (of, &offer, of->setup->lack, &choice, &facts);
+    if (reply == REPLY_GO && choice.flags == SYSTEM_UNDECIDED) {
+        offer.has_suspected = access (strcpy (missed, choice.path), F_OK) == 0;
+        offer.use = offer.has_suspected ? offer.use : SYSTEM_BORROWED;
+        reply = begin (of, &offer, offer.has_suspected ? "" : missed, &choice, &facts);
+    }
+    plan.system = (system_use)choice.flags;
+    plan.differences = (uint32_t)choice.offset;
     if (reply == REPLY_GO && (of->root = vroot_new (&plan)))
         vroot_learn (of->root, facts, of->submitter_ns);
     return reply;
@@ -279,8 +325,9 @@ int attempt_open_log (void)
 
 int attempt_write_log (work *of)
 {
-    if (vroot_lack (of->root))
-        setup_borrow (of, vroot_lack (of->root));
+    if (of->used.size && !work_is_aborted (of))
+        misses_note_used (&(misses){.from = &of->place.from, attempt_look, of}, &of->used);
+    of->used.size = 0;
     if (!work_order (of->task).stop)
         outflow_drain (of);
     /* A short command has written little, and saves the round trip. */

@@ -1,9 +1,13 @@
 #include "commands/worker/misses.h"
 
+#include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,6 +15,7 @@
 #include "base/descriptor.h"
 #include "base/digest.h"
 #include "base/disk.h"
+#include "base/file.h"
 #include "base/print.h"
 #include "commands/protocol/table.h"
 
@@ -67,7 +72,9 @@ static bool ask (const misses *of, const char *path, uint32_t flags, record *tol
 {
     text request = {0};
     record_reader reply = {0};
-    record_add (&request, &(record){RECORD_WANT_SYSTEM, flags, .path = path});
+    const bool restarts = of->use == SYSTEM_RESTARTS && !(flags & WANT_NAMES);
+    record_add (&request, &(record){RECORD_WANT_SYSTEM, flags,
+                                    .state.inode = restarts ? of->key : 0, .path = path});
     bool has_answer = of->ask (of->context, &request, &reply);
     free (request.bytes);
     while (has_answer && (has_answer = record_next (&reply, told)) && told->kind == RECORD_TURN)
@@ -147,7 +154,7 @@ bool misses_are_possible (const misses *of, const char *path)
     place_host_read (&here);
     const bool is_same = own.inode == told.state.inode && own.ctime_ns == told.state.ctime_ns &&
                          (pxi_disk_is_networked (path) ||
-                          !strncmp (here.boot, of->from->host.boot, sizeof here.boot));
+                          (own.device == told.state.device && !strncmp (here.boot, of->from->host.boot, sizeof here.boot)));
     const bool has_files =
         told.kind == RECORD_LISTING ? told.size && !is_same : told.state.mode != 0;
     make_key (of, has_files ? 'p' : 'i', path, key);
@@ -155,8 +162,126 @@ bool misses_are_possible (const misses *of, const char *path)
     return has_files;
 }
 
-void misses_add_notice (text *to, system_notice kind, const char *about)
+/* ---- notices ---------------------------------------------------------------------------------- */
+
+/* Return true the first time in a run. */
+static bool is_news (const misses *of, char kind, const char *path)
 {
-    record_add (to, &(record){RECORD_NOTICE, kind, .path = "/", .bytes = about,
-                              .size = strlen (about) + 1});
+    char key[KEY_SIZE];
+    make_key (of, kind, path, key);
+    const bool is_known = recall (key, NULL);
+    remember (key, "", 0);
+    return !is_known && record_path_is_valid (path);
+}
+
+static void send_notices (const misses *of, text *notices)
+{
+    if (notices->size)
+        of->ask (of->context, notices, &(record_reader){0});
+    free (notices->bytes);
+}
+
+/* Return true if a path exists, and is no empty directory. */
+static bool is_substantial (const char *path)
+{
+    int n_names = 0;
+    DIR *all = opendir (path);
+    if (!all)
+        return access (path, F_OK) == 0;
+    while (n_names < 3 && readdir (all))
+        n_names++;
+    closedir (all);
+    return n_names == 3;
+}
+
+/* Translations are left out, since most programs probe for them. */
+static bool tell_hidden (const misses *of, const char *path)
+{
+    text notice = {0};
+    if (is_dispensable (path) || strstr (path, "/locale") || !is_news (of, 'h', path) ||
+        !is_substantial (path))
+        return false;
+    record_add (&notice, &(record){RECORD_NOTICE, NOTICE_HIDES, .path = path});
+    send_notices (of, &notice);
+    return true;
+}
+
+void misses_note_hidden (const misses *of, const char *path)
+{
+    if (system_has (system_software, path) || system_has (system_settings, path))
+        tell_hidden (of, path);
+}
+
+/* Interpreters and libraries list the places of their own parts, which always differ. So only data counts. */
+void misses_note_unlisted (const misses *of, const char *directory, const text *listing)
+{
+    char path[PATH_MAX + NAME_MAX + 2];
+    table listed = {0};
+    if (!system_has (system_software, directory) ||
+        fnmatch ("*/@(?(s)bin|lib?(32|x32|64|exec)|font*|perl*|tex*)?(/*)", directory,
+                 FNM_EXTMATCH) == 0 ||
+        !is_news (of, 'u', directory))
+        return;
+    for (size_t at = 0; at < listing->size; at += strlen (listing->bytes + at + 1) + 2)
+        table_get (&listed, listing->bytes + at + 1, 1);
+    DIR *all = opendir (directory);
+    bool is_told = false;
+    for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
+        pxi_format (path, sizeof path, "%s/%s", directory, entry->d_name);
+        is_told = is_told || (*entry->d_name != '.' && !table_find (&listed, entry->d_name) &&
+                              tell_hidden (of, path));
+    }
+    table_clear (&listed);
+}
+
+void misses_note_used (const misses *of, const text *paths)
+{
+    text notices = {0};
+    for (size_t at = 0; at < paths->size; at += strlen (paths->bytes + at) + 1) {
+        const char *path = paths->bytes + at;
+        const bool is_font = system_has (fingerprint_fonts, path);
+        if (!is_news (of, 'v', is_font ? fingerprint_fonts[0] : path))
+            continue;
+        const uint64_t version = is_font ? 1 : fingerprint_file (path);
+        if (version)
+            record_add (&notices, &(record){RECORD_NOTICE, NOTICE_USES, .state.inode = version,
+                                            .path = path});
+    }
+    send_notices (of, &notices);
+}
+
+/* ---- drivers ---------------------------------------------------------------------------------- */
+
+static void add_driver (table *to, const char *path)
+{
+    if (*path == '/' && fnmatch (MISSES_DRIVER, strrchr (path, '/') + 1, FNM_EXTMATCH) == 0 &&
+        access (path, F_OK) == 0)
+        table_get (to, path, 1);
+}
+
+/* The loader's cache has the paths of libraries as strings. Those come first, since it prefers them. */
+void misses_list_drivers (uint64_t run, text *to)
+{
+    char key[KEY_SIZE], *string = NULL;
+    size_t room = 0;
+    table all = {0};
+    glob_t found = {0};
+    pxi_format (key, sizeof key, "drivers %" PRIx64, run);
+    if (recall (key, to))
+        return;
+    FILE *cache = fopen ("/etc/ld.so.cache", "re");
+    while (cache && getdelim (&string, &room, '\0', cache) > 0)
+        add_driver (&all, string);
+    glob ("/usr/{lib/*-linux-gnu,lib64,lib,bin}/{libcuda*,libnv*,lib*_nvidia.so*,nvidia-smi}",
+          GLOB_BRACE, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        add_driver (&all, found.gl_pathv[i]);
+    TABLE_EACH (const char, item, &all)
+        text_push (to, table_key (item));
+    remember (key, to->size ? to->bytes : "", to->size);
+    if (cache)
+        fclose (cache);
+    globfree (&found);
+    table_clear (&all);
+    free (string);
 }

@@ -12,6 +12,7 @@ typedef struct misses {
     const place_process *from;
     bool (*ask) (void *context, const text *requests, record_reader *reply);
     void *context;
+    uint64_t key; /* of the attempt's system_offer */
 } misses;
 
 /* Note that a path is missing. Return false if the command must be aborted, with *cause. */
@@ -22,7 +23,18 @@ bool misses_list (const misses *of, const char *directory, text *to);
 /* Return false if the submitter has no files of its own at a path: it has nothing there, an empty directory, or the
  * very directory that this host has. */
 bool misses_are_possible (const misses *of, const char *path);
-/* Add a RECORD_NOTICE. */
-void misses_add_notice (text *to, system_notice kind, const char *about);
+/* Tell the submitter if this host has a path that a command which borrows has found missing. */
+void misses_note_hidden (const misses *of, const char *path);
+/* The same for the names that are missing from a borrowed listing. */
+void misses_note_unlisted (const misses *of, const char *directory, const text *listing);
+/* Tell the submitter that a command has used these programs and fonts, each path with a NUL byte. */
+void misses_note_used (const misses *of, const text *paths);
+/* Add the paths of this host's GPU drivers, each with a NUL byte. */
+void misses_list_drivers (uint64_t run, text *to);
+
+/* NVIDIA's libraries and tools must match the host's kernel module, and WSL's its Windows. */
+#define MISSES_DRIVER                                                                              \
+    "@(libcuda.so|libcudadebugger.so|libnvidia-|libnvcuvid.so|libnvoptix.so|lib*_nvidia.so|"       \
+    "nvidia-smi|libdxcore.so|libd3d12)*"
 
 #endif

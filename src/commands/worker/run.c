@@ -423,6 +423,7 @@ static px_err finish (work *of, char *const *words, const int streams[3])
                         : of->copy ? RESULT_WAS_COPIED | work_copy_flags (of)
                                    : 0;
     of->result.flags |= of->root && setup_shares (of) ? RESULT_HOST_SHARES : 0;
+    of->result.flags |= vroot_borrows (of->root) ? RESULT_HAS_BORROWED : 0;
     blame_host (of, streams[2]);
     if (work_is_aborted (of)) {
         of->result.flags |= RESULT_IS_ABORTED;

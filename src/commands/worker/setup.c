@@ -19,7 +19,6 @@
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "commands/cc/call.h"
-#include "commands/protocol/fallback.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/in_place.h"
 
@@ -204,20 +203,29 @@ static void read_process (setup *made, const place_process *from)
 
 static void setup_free (setup *of)
 {
-    table_clear (&of->borrowing);
     variables_free (&of->rooted);
     variables_free (&of->environment);
     free (of);
 }
 
-static system_use limit_system (const setup *in, const command_plan *plan)
+static bool is_foreign (const command_plan *plan)
 {
     struct utsname own = {0};
-    if (in->is_like_here || !px_task_ask)
-        return SYSTEM_UNOBSERVED;
-    const bool is_foreign = plan->system == SYSTEM_RESTARTS && uname (&own) == 0 &&
-                            strncmp (own.machine, plan->machine, sizeof plan->machine - 1) != 0;
-    return is_foreign ? SYSTEM_WARNS : (system_use)plan->system;
+    return uname (&own) == 0 && strncmp (own.machine, plan->machine, sizeof plan->machine - 1) != 0;
+}
+
+static void limit_system (setup *made, const work *of)
+{
+    const command_plan *plan = of->plan;
+    if (made->is_like_here)
+        return;
+    if (plan->system == SYSTEM_BORROWED && is_foreign (plan))
+        strcpy (made->refusal, COMMAND_LACKS "the CPU architecture for --software mine");
+    made->system = !px_task_ask ? SYSTEM_UNOBSERVED
+                   : plan->system != SYSTEM_RESTARTS || !is_foreign (plan)
+                       ? (system_use)plan->system
+                   : plan->is_call ? SYSTEM_ABORTS
+                                   : SYSTEM_WARNS;
 }
 
 static setup *setup_new (const work *of)
@@ -235,7 +243,7 @@ static setup *setup_new (const work *of)
                          made->host.mounts == place->from.host.mounts);
     read_process (made, &place->from);
     make_environment (made, of);
-    made->system = limit_system (made, of->plan);
+    limit_system (made, of);
     if (of->plan->spares_host && !made->is_own && place_host_is (&made->host, &place->from.host))
         snprintf (made->refusal, sizeof made->refusal, COMMAND_SAME_HOST);
     if (!made->environment.failed && !made->rooted.failed)
@@ -291,66 +299,22 @@ void setup_release (setup *of)
     pthread_mutex_unlock (&lock);
 }
 
-/* ---- system software -------------------------------------------------------------------------- */
+/* ---- admission -------------------------------------------------------------------------------- */
 
-enum { KIND_SIZE = 20 };
-
-/* The tasks of a persistent worker are one kind. */
-static void name_kind (const work *of, char kind[KIND_SIZE])
-{
-    char **words = of->plan->server ? NULL : work_words (of);
-    *kind = '\0';
-    if (words)
-        pxi_format (kind, KIND_SIZE, "%" PRIx64,
-                    fallback_key_of ((const char *const *)words).program);
-    free (words);
-}
-
-/* The lock is held. */
-static void add_borrowing (setup *to, const char *kind, const char *lack)
-{
-    char *kept = table_get (&to->borrowing, kind, LIMITS_WHY_SIZE);
-    if (kept && !*kept)
-        pxi_format (kept, LIMITS_WHY_SIZE, "%s", lack);
-}
-
-void setup_borrow (const work *of, const char *lack)
-{
-    char kind[KIND_SIZE];
-    name_kind (of, kind);
-    pthread_mutex_lock (&lock);
-    add_borrowing (of->setup, kind, lack);
-    pthread_mutex_unlock (&lock);
-}
-
-/* The lanes of a run share a setup, and only some of them may have --once. */
-system_use setup_choose_system (const work *of, char lack[LIMITS_WHY_SIZE])
-{
-    char kind[KIND_SIZE];
-    const table *all = &of->setup->borrowing;
-    pthread_mutex_lock (&lock);
-    const char *known = table_find (all, "");
-    if (!known && all->n) {
-        name_kind (of, kind);
-        known = table_find (all, kind);
-    }
-    pxi_format (lack, LIMITS_WHY_SIZE, "%s", known ? known : "");
-    const system_use use = of->setup->system;
-    pthread_mutex_unlock (&lock);
-    return known ? SYSTEM_BORROWED : use && of->plan->once ? SYSTEM_WARNS : use;
-}
-
-/* Note that this host lacks something that all commands need. */
+/* Note that this host lacks something that all commands need. A compiler that is not observed can borrow, too. */
 static void note_lack (const work *of, const char *lack)
 {
     setup *in = of->setup;
-    if (in->system == SYSTEM_RESTARTS && in->mode == FILE_MODE_ROOT && !of->plan->once)
-        add_borrowing (in, "", lack);
-    else
+    const command_plan *plan = of->plan;
+    const bool is_local_too = plan->if_different == DIFFERENCE_BORROWS;
+    const bool may_borrow = in->system == SYSTEM_RESTARTS
+                                ? is_local_too || !plan->once
+                                : is_local_too && !plan->system && !is_foreign (plan);
+    if (!may_borrow || in->mode != FILE_MODE_ROOT)
         pxi_format (in->refusal, sizeof in->refusal, COMMAND_LACKS "%s", lack);
+    else if (!*in->lack)
+        pxi_format (in->lack, sizeof in->lack, "%s", lack);
 }
-
-/* ---- admission -------------------------------------------------------------------------------- */
 
 /* Missing libraries show when a command fails, which costs nothing before. But a command that starts at most once, or a
  * program that stays, has no second chance. */
@@ -361,7 +325,7 @@ static void look_for_programs (work *of)
     const program_search search = {in->environment.all, of->place.folder};
     bool with_libraries = of->plan->once || of->plan->server || of->plan->is_detached;
     /* A program that only this host has would be missing from the submitter's software. */
-    for (size_t i = 0; of->place.programs[i] && in->system; i++) {
+    for (size_t i = 0; of->place.programs[i] && in->system == SYSTEM_RESTARTS; i++) {
         if (!strcmp (of->place.versions[i], PROGRAM_ABSENT) &&
             program_is_of_host (&search, of->place.programs[i], path))
             in->system = SYSTEM_WARNS;
@@ -384,9 +348,12 @@ static void look_for_programs (work *of)
         program_version (&search, name, version);
         if (strcmp (version, wanted))
             pxi_format (in->differs, sizeof in->differs, "%s", name);
-        if (in->differs[0] && of->plan->same_programs)
-            snprintf (in->refusal, sizeof in->refusal, COMMAND_LACKS "this version of %s%s",
-                      in->differs, of->plan->is_call ? "" : " (--same-programs)");
+        pxi_format (lack, sizeof lack, "this version of %s", name);
+        if (in->differs[0] && of->plan->is_call)
+            note_lack (of, lack);
+        else if (in->differs[0] && of->plan->same_programs)
+            pxi_format (in->refusal, sizeof in->refusal, COMMAND_LACKS "%s (--same-programs)",
+                        lack);
     }
 }
 
@@ -457,7 +424,7 @@ static setup_answer admit (work *of, char why[PX_WHY_SIZE])
     if ((of->is_shared = is_remote && in->mode == FILE_MODE_IN_PLACE))
         of->place.folder = of->place.home;
     of->is_copied = is_remote && in->mode == FILE_MODE_COPY;
-    if (!in->has_looked && !in->is_own)
+    if (!in->has_looked && !in->is_own && in->system != SYSTEM_BORROWED)
         look_for_programs (of);
     in->has_looked = true;
     strcpy (why, *in->refusal ? in->refusal : in->no_root);

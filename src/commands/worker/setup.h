@@ -8,7 +8,6 @@
 
 #include "commands/protocol/outage.h"
 #include "commands/protocol/questions.h"
-#include "commands/protocol/table.h"
 #include "commands/worker/mounts.h"
 #include "commands/worker/work.h"
 
@@ -26,6 +25,8 @@ struct setup {
     sigset_t ignored;           /* signals that commands would inherit as ignored */
     char refusal[PX_WHY_SIZE];  /* why this host runs no commands; "" = it does */
     char differs[NAME_MAX + 1]; /* a program that has another version here; "" = none */
+    system_use system;          /* that the options and this host allow */
+    char lack[LIMITS_WHY_SIZE]; /* what all commands need and have to borrow; "" = nothing */
     input_history inputs;
     atomic_uint n_running;   /* commands of the job */
     atomic_uint running_max; /* that fit into --job-memory together; 0 = not known */
@@ -40,8 +41,6 @@ struct setup {
     outage outage;
     char fault[PX_WHY_SIZE]; /* the last one of the outage */
     bool has_looked;         /* for the programs */
-    system_use system;       /* of commands that do not borrow */
-    table borrowing;         /* what this host lacks, by the kind of command; "" stands for all */
     struct setup *next;
 };
 
@@ -62,10 +61,6 @@ typedef enum setup_answer {
 /* Decide whether this host runs the command, and in which file mode. `why` says why it does not, or else why it has no
  * virtual root. */
 setup_answer setup_admit (work *of, char why[PX_WHY_SIZE]);
-/* Return whose system software a command gets in a virtual root. For the submitter's, write what this host lacks. */
-system_use setup_choose_system (const work *of, char lack[LIMITS_WHY_SIZE]);
-/* Let the commands of this kind borrow the submitter's system software from now on. */
-void setup_borrow (const work *of, const char *lack);
 /* Return true if a command that aborts here could run again in place on this host. */
 bool setup_shares (const work *of);
 /* Refuse the commands of the job for a while, after a transient fault. The command's result reports that. */

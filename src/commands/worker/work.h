@@ -91,6 +91,7 @@ typedef struct work {
     gated gate;
     /* attempt.c's own: */
     char **live; /* the patterns of --live; NULL = none */
+    text used;   /* as in vroot_plan */
     uint64_t attempt;
     pxi_list in_claims; /* zero unless it has asked for the claim */
     int64_t submitter_ns;

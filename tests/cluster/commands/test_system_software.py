@@ -1,6 +1,7 @@
-"""A command that misses something in a host's /usr gets the submitter's system software."""
+"""When a command gets the submitter's system software, and what the user is told."""
 
 import os
+import re
 
 import pytest
 
@@ -93,7 +94,7 @@ def test_a_directory_with_mounted_files_is_observed(cluster):
     worker = cluster.add_worker()
     as_root(worker, 'mount -n --bind /usr/bin/true /usr/bin/yes')
     run = run_step(cluster, 'yes; readlink /usr/bin/sh; ls /usr/bin | wc -l', '--not-here')
-    assert (run.code, run.errors) == (0, '')
+    assert (run.code, run.errors.count('\n')) == (0, 1) and 'used another version of yes,' in run.errors
     assert run.output.split() == [os.readlink('/usr/bin/sh'), str(len(os.listdir('/usr/bin')))]
     install_shout(cluster.near)
     assert run_step(cluster, 'echo a | shout | cat', '--not-here').output == 'A\n'
@@ -112,17 +113,39 @@ def test_python_calls_borrow_a_module(cluster):
     assert (run.code, run.output) == (0, "{(7, 'far1')}\n"), run.errors
 
 
-def test_a_recipe_that_misses_a_program_runs_locally(cluster):
+def start_recipes(cluster, script, *options):
+    """Start three recipes. The local slot is held, so the others go to the worker."""
+    cluster.put('step', f'#!/bin/sh\n{script} >$1; attend 1\n')
+    cluster.put('Makefile', 'all: a b c\na b c:\n\t./step $@\n')
+    return cluster.start('make', '-s', '-j', 3, ' '.join(['SHELL=peer-sh -j 1', *options]))
+
+
+def read_targets(cluster):
+    return [(cluster.project / name).read_text() for name in 'abc']
+
+
+@pytest.mark.parametrize('options', ['--software host', '--need name=far1'])
+def test_a_recipe_that_may_not_borrow_runs_locally(cluster, options):
     cluster.add_worker()
     install_shout(cluster.near)
-    cluster.put('step', '#!/bin/sh\necho a | shout 2>/dev/null | cat >$1; attend 1\n')
-    cluster.put('Makefile', 'all: a b c\na b c:\n\t./step $@\n')
-    run = cluster.start('make', '-s', '-j', 3, 'SHELL=peer-sh -j 1')
+    run = start_recipes(cluster, 'echo a | shout 2>/dev/null | cat', options)
     cluster.held()
     cluster.wait_for(lambda: 'it uses /usr/bin/shout, which that host lacks' in run.errors)
     cluster.release_all()
-    assert cluster.finish(run).code == 0
-    assert [(cluster.project / name).read_text() for name in 'abc'] == ['A\n'] * 3
+    assert (cluster.finish(run).code, read_targets(cluster)) == (0, ['A\n'] * 3) and NOTICE not in run.errors
+
+
+@pytest.mark.parametrize('script, says', [('echo a | shout 2>/dev/null | cat', 'far1 has other programs'),
+                                          ('cat /usr/share/table 2>/dev/null | cat', 'far1 lacks /usr/share/table')])
+def test_a_recipe_borrows(cluster, script, says):
+    """Only the program shows in the fingerprint."""
+    worker = cluster.add_worker()
+    install_shout(cluster.near) if 'shout' in script else change(cluster.near, '/usr/share', 'echo A >table')
+    run = start_recipes(cluster, script)
+    cluster.held(on=worker)
+    cluster.release_all()
+    assert (cluster.finish(run).code, read_targets(cluster)) == (0, ['A\n'] * 3)
+    assert run.errors.count(NOTICE) == 1 and f'{says}, {NOTICE}' in run.errors
 
 
 @pytest.mark.parametrize('options', [('--once',), ('--software', 'host')])
@@ -208,6 +231,196 @@ def test_name_resolution_and_gpu_drivers_stay_those_of_the_host(cluster):
                             'python3 -c "import ctypes; print(ctypes.CDLL(\'libcuda.so.1\').version())"', '--not-here')
     assert (run.code, run.output.split()) == (0, ['10.0.0.2', 'DATABASE', 'alice', '2']), run.errors
     assert NOTICE in run.errors
+
+
+def test_gpu_drivers_are_found_through_the_cache_of_the_loader(cluster):
+    """As under WSL, where the driver also needs other files of that directory."""
+    worker = cluster.add_worker()
+    change(worker, '/usr/lib', 'mkdir -p wsl/lib wsl/drivers; echo 7 >wsl/drivers/version; '
+                               'echo "int version (void) { return 7; }" | cc -shared -fPIC -xc - '
+                               '-Wl,-soname,libcuda.so.1 -o wsl/lib/libcuda.so.1')
+    as_root(worker, 'ldconfig -X -C /run/cache /usr/lib/wsl/lib; mount -n --bind /run/cache /etc/ld.so.cache')
+    run = run_step(cluster, 'python3 -c "import ctypes; print(ctypes.CDLL(\'libcuda.so.1\').version())"\n'
+                            'cat /usr/lib/wsl/drivers/version', '--not-here', '--software', 'mine')
+    assert (run.code, run.output, run.errors) == (0, '7\n7\n', '')
+
+
+@pytest.mark.parametrize('mode, is_sent', [(644, True), (640, False)])
+def test_links_into_var_lib_are_followed(cluster, mode, is_sent):
+    cluster.add_worker()
+    change(cluster.near, '/var/lib', f'mkdir words other; echo found | tee words/en other/en; chown alice words/en; '
+                                     f'chmod {mode} words/en')
+    change(cluster.near, '/usr/share', 'mkdir speller; ln -s ../../../var/lib/words/en speller/en')
+    for _ in 'first', 'with the paths of the first':
+        run = run_step(cluster, 'cat /usr/share/speller/en', '--not-here')
+        assert (run.code == 0, run.output) == (is_sent, 'found\n' * is_sent), run.errors
+    run = run_step(cluster, 'cat /usr/share/speller/en /var/lib/other/en', '--not-here')
+    assert run.code and 'which is not exported' in run.errors and run.output.count('found') <= is_sent
+
+
+HIDDEN = {
+    'a program': ('/usr/bin', 'cp true solver', 'solver 2>/dev/null', '/usr/bin/solver'),
+    'a data file': ('/usr/share', 'touch table', 'cat /usr/share/table 2>/dev/null', '/usr/share/table'),
+    'settings': ('/etc/default', 'touch solver', 'test -e /etc/default/solver', '/etc/default/solver'),
+    'a listed file': ('/usr/share/misc', 'touch a.tsv', 'echo /usr/share/misc/*.tsv', '/usr/share/misc/a.tsv'),
+    'a translation': ('/usr/share', 'mkdir -p locale/xx; touch locale/xx/a', 'test -e /usr/share/locale/xx', None),
+    'an empty directory': ('/usr/share', 'mkdir plugins', 'test -e /usr/share/plugins', None),
+    'a program that is found later': ('/usr/local/bin', 'cp /usr/bin/tac .', 'tac </dev/null', None),
+}
+
+
+@pytest.mark.parametrize('case', HIDDEN)
+def test_borrowing_names_what_it_hides(cluster, case):
+    directory, installs, script, named = HIDDEN[case]
+    worker = cluster.add_worker()
+    install_shout(cluster.near)
+    change(worker, directory, installs)
+    run = run_step(cluster, f'shout </dev/null; {script}; true', '--not-here', inputs=(1, 2, 3))
+    assert (run.code, run.errors.count('\n')) == (0, 1 + bool(named)), run.errors
+    assert not named or f"a command on far1 does not find that host's {named}," in run.errors
+
+
+# ---- hosts that differ ----
+
+def install_tally(host, option):
+    """The versions have the same size, like many builds of one program."""
+    change(host, '/usr/bin', rf'printf "#!/bin/sh\nexec wc {option}\n" >tally; chmod 755 tally')
+
+
+def run_on_both(cluster, worker, script, *options):
+    """Run four commands, of which the worker gets at least one."""
+    cluster.put('step', f'#!/bin/sh\nattend $1; {script}\n')
+    run = cluster.start('peer-run', '-k', '-j', 2, *options, '--', './step', ':::', 1, 2, 3, 4)
+    cluster.held(on=worker)
+    cluster.release_all()
+    return cluster.finish(run)
+
+
+DIFFERENCES = {
+    'programs': ('/usr/bin', 'rm yes'),
+    'packages': ('/var/lib/dpkg', 'echo "Package: extra" >>status'),
+    'fonts': ('/usr/share', 'mkdir -p fonts/extra; touch fonts/extra/a.ttf'),
+    'files in /usr/local': ('/usr/local', 'mkdir -p lib/python3.9/dist-packages/extra'),
+}
+
+
+@pytest.mark.parametrize('part', [*DIFFERENCES, None])
+def test_a_run_that_also_uses_its_own_host_borrows_from_the_start(cluster, part):
+    worker = cluster.add_worker()
+    for host in cluster.near, worker:  # which no fingerprint shows
+        change(host, '/usr/share/misc', f'echo {host.name} >origin')
+    if part:
+        change(worker, *DIFFERENCES[part])
+    run = run_on_both(cluster, worker, 'cat /usr/share/misc/origin')
+    assert (run.code, set(run.output.split()) == {'near'}) == (0, bool(part)), run.errors
+    assert run.errors.count(f'far1 has other {part}, {NOTICE}') == run.errors.count('\n') == bool(part)
+
+
+@pytest.mark.parametrize('options, borrows', [
+    (('--once',), True), (('--memory', '1M'), True), (('--software', 'host'), False), (('--same-programs',), False),
+    (('--need', 'name!=other'), False)])
+def test_options_decide_whether_a_different_host_borrows(cluster, options, borrows):
+    worker = cluster.add_worker()
+    install_tally(cluster.near, '-w')
+    install_tally(worker, '-l')
+    run = run_on_both(cluster, worker, 'echo a b c | tally', *options)
+    assert (run.code, '1' in run.output, NOTICE in run.errors) == (0, not borrows, borrows), run.errors
+    assert 'version' not in run.errors
+
+
+def test_a_run_on_other_hosts_names_what_it_has_used_in_another_version(cluster):
+    worker = cluster.add_worker()
+    install_tally(cluster.near, '-w')
+    change(worker, '/usr/bin', 'cp tac rev; cp tac unused; cp tac yes; cp wc tally')
+    change(cluster.near, '/usr/share', 'mkdir -p fonts/common fonts/extra')
+    change(worker, '/usr/share', 'mkdir -p fonts/common')
+    run = run_step(cluster, 'echo a b c | tally -l | rev | cat', '--not-here', inputs=range(5))
+    assert (run.code, run.output, run.errors.count('\n')) == (0, '1\n' * 5, 1), run.errors
+    assert re.search('far1 used other versions of (rev, tally|tally, rev), .* add --software mine', run.errors)
+    run = run_step(cluster, 'test -d /usr/share/fonts/common', '--not-here')
+    assert (run.code, run.errors.count('\n')) == (0, 1) and 'far1 used other fonts, so' in run.errors
+    assert run_step(cluster, 'cat </dev/null', '--not-here').errors == ''
+
+
+def test_software_mine_borrows_on_equal_hosts_too(cluster):
+    worker = cluster.add_worker()
+    for host in cluster.near, worker:
+        change(host, '/usr/share/misc', f'echo {host.name} >origin')
+    run = run_step(cluster, 'cat /usr/share/misc/origin', '--not-here', '--software', 'mine', '--once')
+    assert (run.code, run.output, run.errors) == (0, 'near\n', '')
+
+
+@pytest.mark.parametrize('has_fuse, prefix, says', [(False, (), 'virtual root'),
+                                                    (True, ('setarch', 'linux32'), 'CPU architecture')])
+def test_software_mine_leaves_out_a_host_that_cannot_borrow(cluster, has_fuse, prefix, says):
+    cluster.add_worker(has_fuse=has_fuse)
+    run = cluster.run(*prefix, 'peer-run', '--not-here', '--software', 'mine', '--', 'echo', ':::', 1)
+    assert run.code and not run.output and says in run.errors
+
+
+@pytest.mark.parametrize('option', ['--detach', '--copy', '--same-programs'])
+def test_software_mine_is_refused_where_it_would_have_no_effect(cluster, option):
+    run = cluster.run('peer-run', '--software', 'mine', option, '--', 'echo', ':::', 1)
+    assert run.code and not run.output and '--software mine: cannot be combined' in run.errors
+
+
+@pytest.mark.parametrize('compiler', ['rm gcc cc', 'rm gcc; cp true gcc'])
+def test_a_host_without_the_same_compiler_borrows_it(cluster, compiler):
+    worker = cluster.add_worker()
+    change(worker, '/usr/bin', compiler)
+    cluster.put('a.c', '#include <stdio.h>\nint main (void) { return puts (__VERSION__); }\n')
+    holder = cluster.start('peer-sh', '-j', 1, '-c', 'attend 1')
+    cluster.held(on=cluster.near)
+    run = cluster.run('peer-sh', '-j', 1, '-c', 'gcc -g -c a.c')
+    assert run.code == 0 and NOTICE in run.errors, run.errors
+    cluster.release_all()
+    assert cluster.finish(holder).code == 0
+    assert cluster.run('sh', '-c', 'gcc -g -c a.c -o local.o && cmp a.o local.o').code == 0
+
+
+# ---- misses that are remembered ----
+
+def count_attempts(cluster, *inputs):
+    before = len(cluster.witness.attempts)
+    run = cluster.run('peer-run', '-k', '--not-here', '--', './step', ':::', *inputs)
+    assert run.code == 0, run.errors
+    return len(cluster.witness.attempts) - before, run.output
+
+
+def test_a_later_run_borrows_at_once_until_that_is_needless(cluster):
+    worker = cluster.add_worker('--slots', 1)
+    change(cluster.near, '/usr/share', 'echo a >table')
+    change(worker, '/usr/share', 'echo b >own')
+    cluster.release_all()
+    cluster.put('step', '#!/bin/sh\nattend $1; . ./last\n')
+    cluster.put('last', 'cat /usr/share/table\n')
+    assert count_attempts(cluster, 1) == (2, 'a\n')
+    assert count_attempts(cluster, 2) == (1, 'a\n')
+    cluster.put('last', 'cat /usr/share/own 2>/dev/null; true\n')
+    assert count_attempts(cluster, 3) == (1, '')
+    assert count_attempts(cluster, 4) == (1, 'b\n'), 'the last run has not used the path'
+    cluster.put('last', 'cat /usr/share/table\n')
+    assert count_attempts(cluster, 5) == (2, 'a\n')
+    cluster.put('step', '#!/bin/sh\nattend $1; cat /usr/share/own\n')
+    assert count_attempts(cluster, 6) == (1, 'b\n'), 'the script has changed'
+
+
+def test_a_host_that_has_got_the_file_no_longer_borrows(cluster):
+    worker = cluster.add_worker()
+    change(cluster.near, '/usr/share', 'echo a >table')
+    cluster.release_all()
+    cluster.put('step', '#!/bin/sh\nattend $1; cat /usr/share/table\n')
+    assert count_attempts(cluster, 1) == (2, 'a\n')
+    change(worker, '/usr/share', 'echo b >table')
+    assert count_attempts(cluster, 2) == (1, 'b\n')
+
+
+def test_simultaneous_runs_keep_their_decisions(cluster):
+    cluster.add_worker('--slots', 1)
+    change(cluster.near, '/usr/share', 'echo a >table')
+    cluster.put('step', '#!/bin/sh\ncat /usr/share/table\n')
+    runs = [cluster.start('peer-run', '--not-here', '--', './step', ':::', i) for i in range(8)]
+    assert [(cluster.finish(run).code, run.output) for run in runs] == [(0, 'a\n')] * 8
 
 
 # ---- writable mounts below the system directories ----

@@ -45,28 +45,32 @@ static void take_chunk (desk *in, ticket *of, const question_head *asked, const 
     record_add (to, &(record){RECORD_DATA, .offset = next, .path = "/"});
 }
 
-static void serve_system (desk *in, const ticket *of, const exports *policy, const record *request,
-                          text *to)
+typedef struct asker {
+    const desk *in;
+    const char *peer;
+} asker;
+
+static void tell_system (void *context, system_notice kind, const char *about)
 {
-    char peer[sizeof of->progress.peer];
-    const bool is_notice = request->kind == RECORD_NOTICE;
-    const bool is_news =
-        !is_notice ? lending_serve (policy, request, to) && (request->flags & WANT_WARNING)
-        : request->flags == NOTICE_BORROWS ? lending_begin (policy)
-                                           : request->flags < NOTICES;
-    if (!is_news || !in->plan.note_system)
-        return;
-    pthread_mutex_lock (&in->lock);
-    strcpy (peer, of->progress.peer);
-    pthread_mutex_unlock (&in->lock);
-    in->plan.note_system (in->plan.context,
-                          is_notice ? (system_notice)request->flags : NOTICE_MISSES, peer,
-                          is_notice ? request->bytes : request->path);
+    const asker *of = context;
+    if (of->in->plan.note_system)
+        of->in->plan.note_system (of->in->plan.context, kind, of->peer, about);
+}
+
+/* Return false if the host has to ask again before it can start. */
+static bool serve_system (const ticket *of, const exports *policy, asker *by,
+                          record_reader requests, text *to)
+{
+    const lender own = {policy, of->told.earlier, tell_system, by};
+    bool is_decided = true;
+    for (record request; is_decided && record_next (&requests, &request);)
+        is_decided = lending_answer (&own, &request, to);
+    return is_decided;
 }
 
 /* Answer requests, or validate the read set of a heartbeat. */
-static reply_kind serve (desk *in, ticket *of, const question_head *head, const char *bytes,
-                         size_t size, text *to)
+static reply_kind serve (desk *in, ticket *of, const question_head *head, const char *peer,
+                         const char *bytes, size_t size, text *to)
 {
     commit_fault fault = {0};
     const exports *policy = ticket_policy (in, of, head->proof);
@@ -91,8 +95,9 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
     record first = {0};
     record_reader requests = records_of (bytes, size);
     const bool has_first = record_next (&requests, &first);
-    if (has_first && (first.kind == RECORD_WANT_SYSTEM || first.kind == RECORD_NOTICE))
-        serve_system (in, of, policy, &first, to);
+    if (head->kind != QUESTION_ALIVE &&
+        !serve_system (of, policy, &(asker){in, peer}, records_of (bytes, size), to))
+        return REPLY_GO;
     if (head->kind == QUESTION_BEGIN)
         serve_start (policy, of->told.earlier, to);
     if (has_first && first.kind == RECORD_WANT_STAGING) {
@@ -106,8 +111,8 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
 }
 
 /* Return the reply to a question that was granted, and add its records. */
-static reply_kind carry_out (desk *in, ticket *of, const question_head *head, const char *bytes,
-                             size_t size, text *to)
+static reply_kind carry_out (desk *in, ticket *of, const question_head *head, const char *peer,
+                             const char *bytes, size_t size, text *to)
 {
     question_kind kind = (question_kind)head->kind;
     if (kind == QUESTION_CHUNK) {
@@ -138,7 +143,7 @@ static reply_kind carry_out (desk *in, ticket *of, const question_head *head, co
     if (kind == QUESTION_CLAIM || kind == QUESTION_ENDED || kind == QUESTION_ALONE ||
         kind == QUESTION_SETTLE || (kind == QUESTION_ALIVE && !size))
         return REPLY_GO;
-    return serve (in, of, head, bytes, size, to);
+    return serve (in, of, head, peer, bytes, size, to);
 }
 
 /* The submitter keeps the mode, because a host may run several executor processes for one run. */
@@ -204,7 +209,8 @@ static void answer_heartbeats (desk *in, px_question *asked)
         if (kind == REPLY_GO && in->plan.note_heartbeat)
             in->plan.note_heartbeat (in->plan.context, head.serial, head.attempt, asked->peer_name);
         if (kind == REPLY_GO)
-            carry_out (in, of, &head, one + sizeof head, size - sizeof head, &reply);
+            carry_out (in, of, &head, asked->peer_name, one + sizeof head, size - sizeof head,
+                       &reply);
         ticket_release (in, of);
     }
     px_question_answer (&asked, reply.bytes, reply.failed ? 0 : reply.size);
@@ -246,11 +252,11 @@ static void answer (desk *in, px_question *asked)
     if (kind == REPLY_GO)
         note_claim (in, &head, asked);
     text_add (&bytes, (const char *)&reply, sizeof reply);
-    reply.kind = kind == REPLY_GO
-                     ? carry_out (in, of, &head, (const char *)asked->bytes + sizeof head,
-                                  asked->size - sizeof head, &bytes)
-                 : kind == WAITS ? REPLY_BACK
-                                 : (reply_kind)kind;
+    reply.kind = kind == REPLY_GO ? carry_out (in, of, &head, asked->peer_name,
+                                               (const char *)asked->bytes + sizeof head,
+                                               asked->size - sizeof head, &bytes)
+                 : kind == WAITS  ? REPLY_BACK
+                                  : (reply_kind)kind;
     reply.now_ns =
         head.kind == QUESTION_BEGIN && of && of->told.job ? exports_now_ns (of->told.job) : 0;
     if (!bytes.failed)

@@ -300,7 +300,7 @@ void host_miss_software (copy_tree *in, const char *path)
 {
     abort_cause cause;
     const copy_plan *plan = &in->plan;
-    const misses all = {plan->system, &plan->place->from, plan->ask, plan->context};
+    const misses all = {plan->system, &plan->place->from, plan->ask, plan->context, 0};
     if (plan->system && plan->ask && system_has (system_software, path) &&
         !misses_note (&all, path, &cause))
         copy_abort (in, cause, path);

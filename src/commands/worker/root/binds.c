@@ -2,7 +2,6 @@
  * They are made by the child that has mounted the file system (mount.c). */
 #include <errno.h>
 #include <fnmatch.h>
-#include <glob.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -34,14 +33,6 @@ static const char *const HOST_PATHS[] = {"/dev",
                                          "/run/systemd/userdb",
                                          NULL};
 
-/* NVIDIA's libraries and tools must match the host's kernel module. */
-#define DRIVERS                                                                                    \
-    "{libcuda.so,libcudadebugger.so,libnvidia-,libnvcuvid.so,libnvoptix.so,lib*_nvidia.so,nvidia-" \
-    "smi}*"
-#define DRIVER                                                                                     \
-    "@(libcuda.so|libcudadebugger.so|libnvidia-|libnvcuvid.so|libnvoptix.so|lib*_nvidia.so|"       \
-    "nvidia-smi)*"
-
 /* A library is also shown here, because the submitter's loader may not search the host's directory. */
 static const char *const DRIVER_PLACES[] = {"/usr/lib", "/usr/lib64", NULL};
 
@@ -59,19 +50,14 @@ static void list_host (const vroot *in, const char *const *lists[HOST_LISTS])
 
 void binds_find_drivers (vroot *in)
 {
-    glob_t found;
-    if (!vroot_borrows (in) ||
-        glob ("/usr/{lib/*-linux-gnu,lib64,lib,bin}/" DRIVERS, GLOB_BRACE, NULL, &found) != 0)
-        return;
-    for (size_t i = 0; i < found.gl_pathc; i++)
-        text_push (&in->drivers, found.gl_pathv[i]);
-    globfree (&found);
+    if (vroot_borrows (in))
+        misses_list_drivers (in->plan.run, &in->drivers);
 }
 
 static bool is_driver (const vroot *in, const char *path)
 {
     return vroot_borrows (in) && system_has (system_software, path) &&
-           fnmatch (DRIVER, strrchr (path, '/') + 1, FNM_EXTMATCH) == 0;
+           fnmatch (MISSES_DRIVER, strrchr (path, '/') + 1, FNM_EXTMATCH) == 0;
 }
 
 /* Return the host's driver that is shown at a path; NULL = none. */
@@ -186,7 +172,8 @@ static bool bind_drivers (const vroot *in)
         for (const char *const *place = DRIVER_PLACES;; place++) {
             pxi_format (path, sizeof path, "%s%s", *place ? *place : "",
                         *place ? strrchr (at, '/') : at);
-            if (find_driver (in, path) == at && !bind_at (at, path) && outage_is_shortage (errno))
+            if (is_driver (in, path) && find_driver (in, path) == at && !bind_at (at, path) &&
+                outage_is_shortage (errno))
                 return false;
             if (!*place)
                 break;
@@ -258,7 +245,7 @@ bool binds_make (const vroot *in, bool *is_observed)
     for (int i = overlay_is_observing (in); is_bound && i < HOST_LISTS; i++)
         is_bound = bind_list (in, lists[i]);
     is_bound = is_bound && bind_drivers (in) &&
-               (!overlay_is_observing (in) || overlay_mount_all (is_observed));
+               (!overlay_is_observing (in) || overlay_mount_all (in, is_observed));
     EACH_PATH (at, in->writable)
         is_bound &=
             mount (at, at + 1, NULL, MS_BIND | MS_REC, NULL) == 0 || !outage_is_shortage (errno);
@@ -305,6 +292,8 @@ uint64_t binds_key (const vroot *in)
     describe_path ("/etc/passwd", &all);
     describe_path ("/etc/group", &all);
     text_add (&all, (const char *)&in->system, sizeof in->system);
+    EACH_PATH (at, in->watched)
+        text_push (&all, at);
     const char *const *lists[HOST_LISTS];
     list_host (in, lists);
     for (int i = 0; i < HOST_LISTS; i++) {

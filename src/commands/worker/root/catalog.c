@@ -58,6 +58,8 @@ static bool learn (vroot *in, const record *told)
         vroot_abort (in, (abort_cause)told->flags, told->path);
     if (told->kind == RECORD_LOCK)
         locks_learn (in, told);
+    if (told->kind == RECORD_SOFTWARE)
+        return true;
     fact *known = table_get (&in->facts, told->path, sizeof *known);
     if (!known)
         return false;
@@ -273,6 +275,8 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
         if (!found->is_known)
             catalog_abort_hidden (in, path);
     }
+    if (!found->is_used && !found->state.mode && !(found->flags & FILE_IS_HIDDEN))
+        overlay_note_hidden (in, path, NULL);
     above->n_uses += !found->is_used;
     found->is_known = found->is_used = true;
     return in->is_aborted ? NULL : found;
@@ -292,6 +296,8 @@ fact *catalog_list (vroot *in, const node *directory)
     abort_cause cause = directory->flags & FILE_READS ? ABORT_CHANGED : ABORT_NOT_EXPORTED;
     if (!found->listing.bytes)
         vroot_abort (in, in->plan.ask ? cause : ABORT_NOT_IN_SNAPSHOT, directory->origin);
+    else if (!found->is_listed)
+        overlay_note_hidden (in, directory->origin, &found->listing);
     found->is_listed = true;
     return in->is_aborted ? NULL : found;
 }

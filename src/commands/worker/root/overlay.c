@@ -7,7 +7,10 @@
  *
  * No overlay can write into its host's directory, so the host's writable mounts are bound over it where that is safe.
  *
- * The nodes of the lower layer live as long as the mount, and belong to no transaction. */
+ * If the hosts differ, a third layer lies on top. It has only the watched directories, so the kernel asks it for each
+ * name that is used in them.
+ *
+ * The nodes of both layers live as long as the mount, and belong to no transaction. */
 #include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
@@ -26,7 +29,9 @@
 #include "commands/worker/root/state.h"
 
 #define LOWER ".peerexec-lower" /* in the top directory, which does not list it */
-#define SKELETONS "/sys"        /* of the old root, which nothing needs any more */
+#define UPPER ".peerexec-upper" /* the same. The keys of its nodes begin with UPPER_MARK */
+#define UPPER_MARK "+"
+#define SKELETONS "/sys" /* of the old root, which nothing needs any more */
 
 #ifndef SYS_open_tree
 #define SYS_open_tree 428
@@ -43,7 +48,7 @@ static bool ask (void *context, const text *requests, record_reader *reply)
 
 static misses misses_of (vroot *in)
 {
-    return (misses){in->system, &in->plan.place->from, ask, in};
+    return (misses){in->system, &in->plan.place->from, ask, in, in->plan.key};
 }
 
 bool overlay_is_observing (const vroot *in)
@@ -62,25 +67,63 @@ bool overlay_note_miss (vroot *in, const char *path)
 
 bool overlay_has_name (const vroot *in, const node *parent, const char *leaf)
 {
-    return parent->is_lower || (parent == in->top && in->mount < 0 && !strcmp (leaf, LOWER));
+    return parent->is_lower ||
+           (parent == in->top && in->mount < 0 && (!strcmp (leaf, LOWER) || !strcmp (leaf, UPPER)));
+}
+
+void overlay_find_watched (vroot *in)
+{
+    if (in->plan.differences)
+        fingerprint_list_programs (in->plan.place->path, &in->watched);
+    for (const char *const *path = fingerprint_fonts;
+         *path && (in->plan.differences & 1U << FINGERPRINT_FONTS); path++)
+        text_push (&in->watched, *path);
+}
+
+/* Return true if a path is watched, or with `or_above` also if it leads to such a directory. */
+static bool is_watched (const vroot *in, const char *path, bool or_above)
+{
+    const size_t size = strlen (path);
+    EACH_PATH (at, in->watched) {
+        if (!strncmp (at, path, size) && (!at[size] || (or_above && at[size] == '/')))
+            return true;
+    }
+    return false;
+}
+
+/* Return true if the upper layer has this directory. Any other name in a watched directory counts as used. */
+static bool look_from_above (vroot *in, const char *directory, const char *path)
+{
+    if (is_watched (in, path, true))
+        return true;
+    if (is_watched (in, directory, false))
+        text_push (in->plan.used, path);
+    return false;
 }
 
 int overlay_lookup (vroot *in, const node *parent, const char *leaf, node **found)
 {
-    char path[PATH_MAX] = "";
+    char key[PATH_MAX];
     struct stat status = {.st_mode = S_IFDIR};
-    if (parent->is_lower &&
-        pxi_format (path, sizeof path, "%s/%s", table_key (parent), leaf) >= PATH_MAX)
+    if (!parent->is_lower)
+        strcpy (key, strcmp (leaf, UPPER) ? "" : UPPER_MARK);
+    else if (pxi_format (key, sizeof key, "%s/%s", table_key (parent), leaf) >= PATH_MAX)
+        return 0;
+    const bool is_upper = *key == *UPPER_MARK;
+    const char *path = key + is_upper;
+    if (*path && is_upper && !look_from_above (in, table_key (parent) + 1, path))
         return 0;
     if (*path && lstat (path, &status) != 0)
-        return errno != ENOENT || overlay_note_miss (in, path) ? 0 : EIO;
+        return errno != ENOENT || is_upper || overlay_note_miss (in, path) ? 0 : EIO;
     if (!S_ISDIR (status.st_mode))
         return 0;
-    if (!(*found = table_get (&in->lower, path, sizeof **found)))
+    if (!(*found = table_get (&in->lower, key, sizeof **found)))
         return root_fail (in);
     if (!(*found)->is_lower)
         **found = (node){.number = UINT32_MAX - in->lower.n,
-                         .state = {.mode = S_IFDIR | 0755, .n_links = 2},
+                         .state = {.mode = S_IFDIR | 0755,
+                                   .n_links = 2,
+                                   .mtime_ns = file_state_of (&status).mtime_ns},
                          .flags = FILE_MAY_READ | FILE_MAY_EXECUTE,
                          .is_lower = true};
     return 0;
@@ -90,7 +133,7 @@ int overlay_list (vroot *in, const node *directory, text *to)
 {
     const misses all = misses_of (in);
     const char *path = table_key (directory);
-    if (*path && in->plan.ask && !misses_list (&all, path, to))
+    if (*path == '/' && in->plan.ask && !misses_list (&all, path, to))
         return root_abort_path (in, ABORT_CHANGED, path);
     errno = ENOMEM;
     return to->failed ? root_fail (in) : 0;
@@ -99,9 +142,22 @@ int overlay_list (vroot *in, const node *directory, text *to)
 void overlay_tell_unobserved (vroot *in)
 {
     text request = {0};
-    misses_add_notice (&request, NOTICE_UNOBSERVED,
-                       in->unobserved ? in->writable.bytes + in->unobserved - 1 : "/usr");
+    record_add (&request, &(record){RECORD_NOTICE, NOTICE_UNOBSERVED,
+                                    .path = in->unobserved ? in->writable.bytes + in->unobserved - 1
+                                                           : "/usr"});
     refresh_ask (in, &request);
+}
+
+/* The lookups that make the mount are not the command's. */
+void overlay_note_hidden (vroot *in, const char *path, const text *listing)
+{
+    const misses all = misses_of (in);
+    if (!vroot_borrows (in) || !in->plan.ask || in->mount < 0)
+        return;
+    if (listing)
+        misses_note_unlisted (&all, path, listing);
+    else
+        misses_note_hidden (&all, path);
 }
 
 /* ---- writable mounts -------------------------------------------------------------------------- */
@@ -181,6 +237,7 @@ void overlay_choose_writable (vroot *in)
 /* ---- in the child ----------------------------------------------------------------------------- */
 
 typedef struct laying {
+    const vroot *in;
     char path[sizeof LOWER + PATH_MAX]; /* LOWER, and then the host's path */
     uint32_t n_skeletons;
     bool is_whole; /* all directories so far are observed */
@@ -191,18 +248,23 @@ static const char *host_path (const laying *of)
     return of->path + strlen (LOWER);
 }
 
-/* Mount an overlay with this top layer at the present path. */
-static bool lay (const laying *at, const char *top, const struct statfs *disk)
+/* Mount an overlay at the present path, with `own` in place of the host's directory. */
+static bool lay (const laying *at, const char *own, const struct statfs *disk)
 {
-    char options[80];
-    const int layers[] = {open (top, O_PATH | O_CLOEXEC), open (at->path, O_PATH | O_CLOEXEC)};
-    pxi_format (options, sizeof options, "lowerdir=/proc/self/fd/%d:/proc/self/fd/%d", layers[0],
-                layers[1]);
+    char upper[sizeof UPPER + PATH_MAX], options[128];
+    pxi_printer to = {options, sizeof options, 0};
+    pxi_format (upper, sizeof upper, UPPER "%s", host_path (at));
+    const int flags = O_PATH | O_CLOEXEC,
+              layers[] = {is_watched (at->in, host_path (at), true) ? open (upper, flags) : -1,
+                          open (own, flags), open (at->path, flags)};
+    pxi_print (&to, "lowerdir=");
+    for (int i = layers[0] < 0; i < 3; i++)
+        pxi_print (&to, "/proc/self/fd/%d%s", layers[i], i < 2 ? ":" : "");
     const bool is_laid =
         mount ("overlay", host_path (at) + 1, "overlay",
                MS_RDONLY | (disk->f_flags & (ST_NOSUID | ST_NODEV | ST_NOEXEC)), options) == 0;
-    pxi_descriptor_close (layers[0]);
-    pxi_descriptor_close (layers[1]);
+    for (int i = 0; i < 3; i++)
+        pxi_descriptor_close (layers[i]);
     return is_laid;
 }
 
@@ -278,9 +340,9 @@ static bool cover (laying *at, int depth)
     return binds_add_host (path);
 }
 
-bool overlay_mount_all (bool *is_whole)
+bool overlay_mount_all (const vroot *in, bool *is_whole)
 {
-    laying at = {.is_whole = true};
+    laying at = {in, .is_whole = true};
     struct stat status;
     bool is_done = true;
     for (const char *const *path = system_software; is_done && *path; path++) {

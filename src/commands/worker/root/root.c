@@ -33,11 +33,6 @@ bool vroot_is_aborted (const vroot *of)
     return of && of->is_aborted;
 }
 
-const char *vroot_lack (const vroot *of)
-{
-    return vroot_is_aborted (of) && of->cause == ABORT_BORROWS ? of->path : NULL;
-}
-
 bool vroot_borrows (const vroot *of)
 {
     return of && of->system == SYSTEM_BORROWED;
@@ -259,6 +254,7 @@ vroot *vroot_new (const vroot_plan *plan)
     made->system = plan->system;
     binds_find_drivers (made);
     overlay_find_writable (made);
+    overlay_find_watched (made);
     pxi_format (made->scratch, sizeof made->scratch, "%s/root-%06x",
                 within && *within == '/' ? within : "/tmp", (unsigned)pxi_clock_ns () & 0xffffff);
     if (((made->reuse && !plan->is_once) || root_make_scratch (made)) && tree_open (made))
@@ -322,6 +318,7 @@ void vroot_free (vroot **of)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
     free (freed->served.bytes);
     free (freed->drivers.bytes);
+    free (freed->watched.bytes);
     free (freed->writable.bytes);
     free (freed->closings.bytes);
     free (freed->dropped_streams.bytes);

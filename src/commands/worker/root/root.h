@@ -34,12 +34,15 @@ typedef struct vroot_plan {
     const command_place *place; /* valid during each call, like `context` */
     vroot_ask_fn *ask;          /* NULL = there is only a snapshot */
     void *context;
-    px_task *task;       /* that asks */
-    system_use system;   /* a persistent root keeps its first one */
-    bool keeps_software; /* no command of the job borrows, as with --software host */
-    bool is_persistent;  /* several transactions follow each other */
-    bool is_once;        /* the command cannot run again, so only real conflicts may count */
-    char *const *live;   /* patterns of absolute paths, valid like `place`; NULL = none */
+    px_task *task;        /* that asks */
+    system_use system;    /* a persistent root keeps its first one */
+    uint64_t run, key;    /* as in command_plan and system_offer */
+    uint32_t differences; /* parts of the fingerprint whose use is reported */
+    text *used;           /* gets the paths of that use, each with a NUL byte; valid like `place` */
+    bool keeps_software;  /* no command of the job borrows, as with --software host */
+    bool is_persistent;   /* several transactions follow each other */
+    bool is_once;         /* the command cannot run again, so only real conflicts may count */
+    char *const *live;    /* patterns of absolute paths, valid like `place`; NULL = none */
     mounts *
         mounts; /* that this host shares under the user's own account, valid like `place`; NULL = none */
     input_history *inputs; /* valid like `place`; NULL = all inputs are cached */
@@ -102,9 +105,7 @@ bool vroot_has_processes (vroot *of);
 /* Kill the command. Only the first cause counts. */
 void vroot_abort (vroot *of, abort_cause cause, const char *path);
 bool vroot_is_aborted (const vroot *of);
-/* Return the path of an ABORT_BORROWS, or NULL. `of` may be NULL, also for the next function. */
-const char *vroot_lack (const vroot *of);
-/* Return true if the command has the submitter's system software. */
+/* Return true if the command has the submitter's system software. `of` may be NULL. */
 bool vroot_borrows (const vroot *of);
 /* Return what is wrong with this host, such as a full disk, as a phrase about it; "" = nothing. */
 const char *vroot_fault (const vroot *of);

@@ -303,6 +303,7 @@ struct vroot {
     text writable;     /* the host's paths that commands may write, each with a NUL byte */
     size_t unobserved; /* 1 + the offset there of a path in which misses go unnoticed; 0 = none */
     text drivers; /* the host's GPU drivers, if the command borrows; each path with a NUL byte */
+    text watched; /* the host's directories in which used names are reported, in the same form */
     table lower;  /* the nodes of overlay.c, by the host's paths; they last as long as the mount */
     table facts, inodes, acls;
     listing_set shown;
@@ -812,11 +813,14 @@ bool overlay_has_name (const vroot *in, const node *parent, const char *leaf);
 int overlay_lookup (vroot *in, const node *parent, const char *leaf, node **found);
 int overlay_list (vroot *in, const node *directory, text *to);
 /* Mount the host's software, as binds_make () does with other paths. */
-bool overlay_mount_all (bool *is_whole);
+bool overlay_mount_all (const vroot *in, bool *is_whole);
 void overlay_tell_unobserved (vroot *in);
+/* Note that a borrowed path is missing, or that a directory has this listing. The host may have more. */
+void overlay_note_hidden (vroot *in, const char *path, const text *listing);
 /* Put the host's writable mounts into in->writable. Then, once the submitter can be asked, choose among them. */
 void overlay_find_writable (vroot *in);
 void overlay_choose_writable (vroot *in);
+void overlay_find_watched (vroot *in);
 
 /* ---- mount.c ---------------------------------------------------------------------------------- */
 
