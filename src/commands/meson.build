@@ -19,7 +19,7 @@ commands = static_library('pxcommands', 'protocol/channel.c', 'protocol/reasons.
   'files/commit.c', 'files/cursor.c', 'files/explain.c', 'files/exports.c',
   'files/facts.c', 'files/grants.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c', 'files/publications.c', 'files/streams.c', 'files/marks.c', 'files/staging.c',
-  'files/unnamed.c', 'files/lending.c', 'files/accesses.c', 'files/temporaries.c',
+  'files/unnamed.c', 'files/lending.c', 'files/packs.c', 'files/accesses.c', 'files/temporaries.c',
   'files/changes.c', 'files/tenants.c', 'files/tenants/locks.c', 'files/tenants/reservations.c', 'files/tenants/versions.c',
   'files/credentials.c', 'files/listed.c', 'files/lookups.c', 'files/lists.c', default_exports,
   'files/attributes.c', 'files/clocks.c', 'files/commit/early.c', 'files/commit/sync.c', 'files/commit/times.c',
@@ -54,7 +54,7 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
   'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
   'worker/root/acls.c', 'worker/root/filter.c', 'worker/root/groups.c', 'worker/root/streams.c', 'worker/root/scratch.c', 'worker/root/writeback.c',
   'worker/root/refresh.c', 'worker/root/reservations.c', 'worker/root/reuse.c', 'worker/root/binds.c', 'worker/root/search.c',
-  'worker/root/buffer.c', 'worker/root/bypass.c',
+  'worker/root/buffer.c', 'worker/root/bypass.c', 'worker/root/bytecode.c', 'worker/root/packs.c',
   'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c',
   'worker/root/caller.c', 'worker/root/listings.c', 'worker/root/overlay.c', 'worker/misses.c',
   'worker/copy/listings.c', 'worker/patterns.c', 'worker/transaction.c')

@@ -200,7 +200,7 @@ TreeTest (commands_exports, a_lying_worker_reads_no_secret)
     want (RECORD_WANT_BLOCK, "to-id", 0, 0);
     want (RECORD_WANT_LISTING, "to-ssh", 0, 0);
     ask ();
-    serve_start (tree_command, NULL, &reply);
+    serve_start (tree_command, NULL, 0, &reply);
     cr_expect_not (find (RECORD_LISTING, "to-ssh").path);
     cr_expect_not (memmem (reply.bytes, reply.size, "SECRET", 6));
 }
@@ -314,7 +314,7 @@ TreeTest (commands_exports, the_start_has_named_files_and_their_ways)
                         .inputs = LIST ("/usr/bin")});
     tree_settle ();
     clear (&reply);
-    serve_start (tree_command, NULL, &reply);
+    serve_start (tree_command, NULL, 0, &reply);
     for (const char *const *path =
              LIST ("/", "/home", "", "/tmp", "/data", "/data/far", "2", "out");
          *path; path++)
@@ -351,7 +351,7 @@ static void start (recall **of, const char *word)
     *of = recall_open (tree_path (""), LIST (word));
     SHELL ("true");
     clear (&reply);
-    serve_start (tree_command, *of, &reply);
+    serve_start (tree_command, *of, 0, &reply);
 }
 
 TreeTest (commands_exports, common_reads_are_recalled_in_later_runs)

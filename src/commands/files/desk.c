@@ -44,6 +44,7 @@ bool desk_add (desk *to, const desk_ticket *added)
         return false;
     *made = (ticket){.told = *added, .receiving = PTHREAD_MUTEX_INITIALIZER, .n_users = 1};
     made->sent_ns = (int64_t)pxi_clock_unix_ns ();
+    made->submitted_ns = pxi_clock_ns ();
     for (int i = 0; i < LISTS; i++) {
         while (lists[i] && lists[i][made->n_strings[i]])
             text_push (&made->strings, lists[i][made->n_strings[i]++]);
@@ -219,13 +220,14 @@ desk *desk_open (const desk_plan *plan)
         return NULL;
     *made = (desk){.plan = *plan,
                    .tenants = tenants_new (),
+                   .packs = packs_new (),
                    .committing = PTHREAD_MUTEX_INITIALIZER,
                    .lock = PTHREAD_MUTEX_INITIALIZER,
                    .ticked_ns = pxi_clock_ns ()};
     pxi_map_init (&made->by_serial, TICKETS_MAX, 1);
     pxi_list_init (&made->tickets);
     int error = ENOMEM;
-    while (made->tenants && made->n_threads < THREADS &&
+    while (made->tenants && made->packs && made->n_threads < THREADS &&
            !(error = pthread_create (&made->threads[made->n_threads], NULL, answer_all, made)))
         made->n_threads++;
     if (!made->n_threads)
@@ -248,6 +250,7 @@ void desk_close (desk **of)
     PXI_LIST_EACH_OF_SAFE (ticket, at, in_desk, &closed->tickets)
         desk_remove (closed, at->told.serial);
     tenants_free (&closed->tenants);
+    packs_free (closed->packs);
     marks_remove (&closed->marks);
     staging_remove (&closed->staging);
     table_clear (&closed->modes);

@@ -138,7 +138,7 @@ static bool has_named_stem (const exports *of, char *path, char *name, uint32_t 
 
 /* The rules of a path's ancestors, applied from the root down, so that the most specific one wins. */
 typedef struct standing {
-    bool reads, writes, is_private, is_frozen, is_in_git, is_cache;
+    bool reads, writes, is_private, is_frozen, is_in_git, is_cache, is_software;
     /* The rules of the export lists. */
     bool is_listed, is_listed_writable, is_saved, is_settings, is_secret, is_disposable, is_named;
     bool is_withheld, shows_names;
@@ -194,6 +194,7 @@ static void apply (standing *to, const char *name, bool is_directory, uint32_t a
         to->is_private = to->is_frozen = false;
         to->reads = to->writes = true;
     }
+    to->is_software = (to->is_software || (own & RULE_SOFTWARE)) && !(own & RULE_CACHE);
     to->is_in_git |= *name == '.' && !strcasecmp (name, ".git");
     to->is_cache |= (own & RULE_CACHE) || !strcmp (name, "__pycache__");
 }
@@ -283,6 +284,9 @@ static uint32_t judge_exported (const exports *of, const char *path, mode_t mode
         verdict |= ALLOWS_CREATE;
     if (verdict & ALLOWS_CREATE)
         return verdict;
+    if ((verdict & (ALLOWS_READ | IS_DISPOSABLE)) == ALLOWS_READ && !now.writes &&
+        (now.is_software || (now.is_listed && !now.is_saved)))
+        verdict |= IS_SOFTWARE;
     if (now.is_private || now.is_frozen || now.is_in_git || (verdict & IS_DISPOSABLE))
         return verdict | IS_BARRED | (now.is_in_git ? IS_IN_GIT : 0);
     if (now.writes)
@@ -309,7 +313,7 @@ uint32_t rules_judge (const exports *of, const char *path, mode_t mode)
         return verdict;
     if (!(verdict & (IS_BARRED | IS_LISTED)))
         verdict |= ALLOWS_WRITE | ALLOWS_CREATE | ALLOWS_NEW_NAMES;
-    return verdict | ALLOWS_READ | IS_REACHED;
+    return (verdict & ~(uint32_t)IS_SOFTWARE) | ALLOWS_READ | IS_REACHED;
 }
 
 bool rules_is_secret (const exports *of, const file_state *state)
@@ -549,6 +553,7 @@ void exports_free (exports **of)
     table_clear (&freed->rules);
     table_clear (&freed->named);
     table_clear (&freed->programs);
+    table_clear (&freed->examined);
     variables_free (&freed->environment);
     free (freed->secrets.bytes);
     for (int i = 0; i < PATTERN_LISTS; i++)

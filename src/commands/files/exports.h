@@ -1,7 +1,7 @@
 /* The export policy: which of the submitter's files a remote command may read and write. A worker is not trusted, so
  * every request and every log is checked against this. A policy that is too narrow only costs a local run.
  *
- * An object never changes after it was made, so any thread may use it. */
+ * Its rules never change after it was made, so any thread may use it. */
 #ifndef PXI_COMMANDS_FILES_EXPORTS_H
 #define PXI_COMMANDS_FILES_EXPORTS_H
 

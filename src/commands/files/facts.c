@@ -2,16 +2,19 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "commands/files/attributes.h"
 #include "commands/files/clocks.h"
 #include "commands/files/rules.h"
 #include "commands/protocol/permissions.h"
+#include "core/limits.h"
 
 void facts_close (facts *of)
 {
@@ -109,15 +112,26 @@ static uint32_t changes_of (facts *of, const char *path, uint32_t verdict, const
     return flags | (S_ISDIR (mode) ? attributes_of (path) & FILE_HAS_ACL : 0);
 }
 
+/* Such a path can be examined without opening the directories on its way. */
+static bool is_in_directory (const facts *of, const char *path)
+{
+    char parent[PATH_MAX];
+    path_parent (path, parent);
+    return of->directories && (!parent[1] || table_find (of->directories, parent));
+}
+
 static fact look (facts *of, const char *path, bool with_rights)
 {
     const fact hidden = {.flags = FILE_IS_HIDDEN};
-    const char *name;
+    const char *name = path;
     struct stat status;
-    int parent = cursor_parent (&of->at, path, &name);
-    bool is_there = parent >= 0 && fstatat (parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+    int parent = !with_rights && is_in_directory (of, path) ? AT_FDCWD
+                                                            : cursor_parent (&of->at, path, &name);
+    bool is_there = parent != -1 && fstatat (parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
     if (!is_there && errno != ENOENT && errno != ENOTDIR)
         return hidden;
+    if (of->directories && is_there && S_ISDIR (status.st_mode))
+        table_get (of->directories, path, 1);
     uint32_t verdict = rules_judge (of->command, path, is_there ? status.st_mode : 0);
     if (is_there && S_ISREG (status.st_mode) && (verdict & ALLOWS_READ) && !of->is_prefetching)
         is_there = stamps_revalidate (&of->disk, &of->at, path, &status);
@@ -128,6 +142,7 @@ static fact look (facts *of, const char *path, bool with_rights)
         verdict &= ~(uint32_t)ALLOWS_READ;
     found.flags = (verdict & ALLOWS_READ ? FILE_READS : 0) |
                   (verdict & IS_CACHE ? FILE_IS_CACHE : 0) |
+                  (verdict & IS_SOFTWARE ? FILE_IS_SOFTWARE : 0) |
                   (verdict & IS_DISPOSABLE ? FILE_IS_DISPOSABLE : 0);
     if (!with_rights)
         return found;
@@ -279,6 +294,40 @@ void facts_write (facts *of, const char *path, const fact *file, uint32_t flags)
     free (acls.bytes);
 }
 
+typedef struct examined {
+    fact found;
+    uint32_t verdict;
+    uint64_t at_ns;
+} examined;
+
+/* Commands that wait together share one examination. The commit still validates what each of them has used. */
+static fact look_once (facts *of, const char *path)
+{
+    enum { EXAMINED_MAX = 1 << 15 };
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    table *all = (table *)(uintptr_t)&of->command->job->examined;
+    if (!of->submitted_ns || (rules_at (of->command, path) & RULE_INPUT))
+        return facts_look (of, path);
+    const uint64_t now_ns = pxi_clock_ns ();
+    pthread_mutex_lock (&lock);
+    examined *kept = table_find (all, path), own = kept ? *kept : (examined){0};
+    pthread_mutex_unlock (&lock);
+    if (own.at_ns >= of->submitted_ns && own.at_ns + PXI_SECOND > now_ns &&
+        own.verdict == rules_judge (of->command, path, own.found.state.mode))
+        return own.found;
+    own = (examined){facts_look (of, path), .at_ns = now_ns};
+    if ((own.found.flags & (FILE_WRITES | FILE_IS_DISPOSABLE)) || S_ISLNK (own.found.state.mode))
+        return own.found;
+    own.verdict = rules_judge (of->command, path, own.found.state.mode);
+    pthread_mutex_lock (&lock);
+    if (all->n >= EXAMINED_MAX)
+        table_clear (all);
+    if ((kept = table_get (all, path, sizeof *kept)))
+        *kept = own;
+    pthread_mutex_unlock (&lock);
+    return own.found;
+}
+
 fact *facts_add_entry (facts *of, const char *path, uint32_t hot)
 {
     size_t n_before = of->added.n;
@@ -287,7 +336,7 @@ fact *facts_add_entry (facts *of, const char *path, uint32_t hot)
     if (!item || of->added.n == n_before)
         return item;
     enum { HOT_BYTES_MAX = 8 << 20 };
-    *item = facts_look (of, path);
+    *item = look_once (of, path);
     if (S_ISREG (item->state.mode) && item->state.size <= HOT_BYTES_MAX)
         item->flags |= hot;
     /* Such a host reads the file without facts_open (). */

@@ -42,6 +42,10 @@ typedef struct facts {
     table added; /* of fact, by canonical path */
     cursor at;
     stamps disk;
+    /* When the command was submitted, by pxi_clock_ns (). It may get what was examined since then for other commands,
+     * unless that is writable. 0 = everything is examined now. */
+    uint64_t submitted_ns;
+    table *directories;    /* that were found to be no symbolic links; NULL = none are noted */
     bool is_prefetching;   /* attributes that NFS has cached are good enough */
     char target[PATH_MAX]; /* of the last symbolic link that facts_look () found */
 } facts;

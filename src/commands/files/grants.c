@@ -16,7 +16,7 @@
 #include "base/file.h"
 #include "base/prng.h"
 
-enum { GRANTED_BYTES_MIN = 64 << 10, SEEN_MAX = 1 << 14 };
+enum { SEEN_MAX = 1 << 14 };
 enum { CREDIT_FIRST = PX_ASK_AHEAD_MAX, CREDIT_OF_REPEAT = 2, CREDIT_MAX = 128 }; /* in blocks */
 
 static pxi_digest secret;
@@ -90,7 +90,7 @@ bool grants_add (facts *of, const record *want, uint64_t size)
     if (size < GRANTED_BYTES_MIN)
         return false;
     const uint32_t flags = facts_look (of, want->path).flags;
-    if (!is_likely_shared (want, flags & FILE_IS_INPUT))
+    if (!(flags & FILE_IS_SOFTWARE) && !is_likely_shared (want, flags & FILE_IS_INPUT))
         return false;
     uint32_t why;
     block_grant grant = {.size = size};

@@ -9,6 +9,8 @@
 
 #include "commands/files/facts.h"
 
+enum { GRANTED_BYTES_MIN = 64 << 10 };
+
 /* Append a grant for a block of `size` bytes. False: the block must be sent, or refused, in the usual way. */
 bool grants_add (facts *of, const record *want, uint64_t size);
 /* Return the block of the grant in `bytes`, which the caller frees. NULL: it is no grant, or the file has changed. */

@@ -178,11 +178,11 @@ uint32_t lending_judge (const exports *of, const char *path, uint32_t verdict)
         return verdict;
     while (rest) {
         if (listed_matches (of, PATTERNS_SECRET, strsep (&rest, "/")))
-            return (verdict & ~(uint32_t)ALLOWS_READ) | IS_SECRET;
+            return (verdict & ~(uint32_t)(ALLOWS_READ | IS_SOFTWARE)) | IS_SECRET;
     }
     const bool is_standard = !strcmp (leaf, "ld.so.cache") || !strcmp (leaf, "openssl.cnf") ||
                              !strcmp (leaf, "java.security");
-    return verdict | ALLOWS_READ | IS_LENT | (is_standard ? 0 : IS_EXAMINED);
+    return verdict | ALLOWS_READ | IS_LENT | IS_SOFTWARE | (is_standard ? 0 : IS_EXAMINED);
 }
 
 bool lending_withholds (const exports *of, const char *path, uint32_t verdict)

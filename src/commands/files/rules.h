@@ -75,8 +75,9 @@ struct exports {
     uid_t user;
     gid_t group;
     bool is_compiler, has_options, may_lend;
-    _Atomic bool is_lending;         /* the only field that changes; see lending.h */
+    _Atomic bool is_lending;         /* see lending.h */
     struct temporaries *temporaries; /* that requests have created; it has its own lock */
+    table examined;                  /* facts.c's own, under its lock */
     /* A worker may have planted the links and files that are newer, so those never widen the policy. */
     int64_t start_ns;
     uint64_t device; /* of the directory */
@@ -99,6 +100,7 @@ enum {
     IS_PRIVATE = 1 << 13,   /* by a line of the saved list */
     IS_REACHED = 1 << 14,   /* by exports_widen () */
     IS_LENT = 1 << 15,      /* only lending exports it */
+    IS_SOFTWARE = 1 << 16,  /* as FILE_IS_SOFTWARE */
 };
 
 /* Names that begin with this, or with a dot and this, hold the redo records and the staged files of commits. */

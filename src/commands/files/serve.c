@@ -35,11 +35,15 @@ static void add_recalled (facts *of, recall *earlier)
     free (list.bytes);
 }
 
-void serve_start (const exports *command, recall *earlier, text *to)
+void serve_start (const exports *command, recall *earlier, uint64_t submitted_ns, text *to)
 {
-    facts of = {.command = command, .to = to};
+    static const char *const above_mounts[] = {"/run",     "/run/systemd", "/var", "/var/cache",
+                                               "/var/lib", "/var/run",     NULL};
+    facts of = {.command = command, .to = to, .submitted_ns = submitted_ns};
     uint64_t room = command->narrow ? SHARED_INLINE_BYTES_MAX : INLINE_BYTES_MAX;
     facts_add_places (&of);
+    for (const char *const *path = above_mounts; *path; path++)
+        facts_add_entry (&of, *path, 0);
     if (earlier)
         add_recalled (&of, earlier);
     TABLE_EACH (const uint32_t, by, exports_named (command)) {

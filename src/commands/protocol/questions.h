@@ -51,6 +51,7 @@ typedef enum question_kind {
     /* A shared question: the head has only its kind, and a RECORD_GRANT follows. The answer is the bare block, or empty
      * if the file has changed. */
     QUESTION_BLOCK,
+    QUESTION_PACK, /* the same for the records of the pack (files/packs.h) whose index is `serial` */
 } question_kind;
 
 /* Return false if an attempt gives up its permission for a direct result by asking this. */
@@ -67,6 +68,7 @@ typedef struct question_head {
     uint64_t serial;    /* of the first request of the piece */
     uint64_t attempt;   /* 1 to INT64_MAX: the monotonic time of its claim, or else random */
     uint64_t proof;     /* the content of a mark (files/marks.h); 0 = none */
+    uint64_t next_pack; /* 1 + the first pack that it has not been referred to; 0 = it takes none */
 } question_head;
 
 typedef struct publish_head {

@@ -85,6 +85,8 @@ static bool has_valid_bytes (const record *read)
         return read->size == BLOCK_DIGEST_SIZE;
     case RECORD_GRANT:
         return read->size == sizeof (block_grant);
+    case RECORD_PACKS:
+        return read->size == sizeof (pack_referral);
     case RECORD_DISK:
         return read->size == sizeof (disk_state);
     case RECORD_LOCK:

@@ -94,6 +94,7 @@ typedef enum record_kind {
     /* It begins a QUESTION_BEGIN. bytes: a system_offer, and a string with what the host lacks. In the reply, flags is
      * the system_use, `offset` has the parts of the fingerprint to report, and the path is what was missed before. */
     RECORD_SOFTWARE,
+    RECORD_PACKS, /* it follows the RECORD_TURN of a reply. bytes: a pack_referral */
     RECORD_KINDS
 } record_kind;
 
@@ -134,6 +135,7 @@ enum {
     /* It may be changed, but the changes stay on the worker. So do all new names in a directory that the command
      * makes with this flag. */
     FILE_IS_DISPOSABLE = 1 << 15,
+    FILE_IS_SOFTWARE = 1 << 16, /* it is read-only for commands, and rarely changes */
     FILE_IS_RESERVED = 1 << 24, /* a directory that another command has made, but not committed */
 
     FILE_IS_UNVALIDATED = FILE_IS_CACHE | FILE_IS_DISPOSABLE,
@@ -285,6 +287,13 @@ typedef struct block_grant {
     uint64_t checksum; /* of the block of a racy file; else 0 */
     uint8_t mac[16];
 } block_grant;
+
+/* The packs (files/packs.h) that a host should fetch before it repeats its requests for files. */
+typedef struct pack_referral {
+    uint64_t first, end;
+    uint64_t fresh;   /* the first one whose metadata the command may use */
+    uint64_t wait_ns; /* until the last one is complete */
+} pack_referral;
 
 typedef struct record {
     record_kind kind;

@@ -30,9 +30,13 @@ void attempt_begin_question (work *of, question_kind kind, text *question)
 {
     if (!of->attempt)
         of->attempt = pxi_mix64 (pxi_clock_unix_ns () ^ px_task_peer_id (of->task)) >> 1 | 1;
-    const question_head head = {
-        kind, of->setup->is_own || of->setup->is_same_host ? (uint32_t)getpid () : 0,
-        of->request->serial, of->attempt, of->setup->mounts.proof};
+    const question_head head = {kind,
+                                of->setup->is_own || of->setup->is_same_host ? (uint32_t)getpid ()
+                                                                             : 0,
+                                of->request->serial,
+                                of->attempt,
+                                of->setup->mounts.proof,
+                                kind == QUESTION_LOOK ? vroot_next_pack (of->root) : 0};
     /* It is stored only once, since other threads begin the heartbeats of a waiting attempt. */
     if (of->may_be_direct && !question_keeps_direct (kind))
         of->may_be_direct = false;
@@ -202,7 +206,6 @@ static reply_kind begin (work *of, const system_offer *offer, const char *lack, 
                                           .size = sizeof *offer + strlen (lack) + 1});
     text_add (&requests, (const char *)offer, sizeof *offer);
     text_push (&requests, lack);
-    vroot_add_requests (&of->place, &requests);
     const reply_kind reply = attempt_ask (of, QUESTION_BEGIN, requests.bytes, requests.size, facts);
     free (requests.bytes);
     record turn;
@@ -328,6 +331,8 @@ int attempt_write_log (work *of)
     if (of->used.size && !work_is_aborted (of))
         misses_note_used (&(misses){.from = &of->place.from, attempt_look, of}, &of->used);
     of->used.size = 0;
+    if (of->root && vroot_has_changes (of->root))
+        vroot_keep_bytecode (of->root);
     if (!work_order (of->task).stop)
         outflow_drain (of);
     /* A short command has written little, and saves the round trip. */

@@ -79,15 +79,34 @@ static void take_block (void *context, const void *block, size_t size)
     of->untaken.at = of->untaken.end;
 }
 
+/* If some replies are known, leave only their requests, and move the others to `later`. */
+static void answer_known (const download *from, text *requests, text *replies, text *later)
+{
+    text known = {.failed = requests->failed};
+    record wanted;
+    for (record_reader all = records_of (requests->bytes, requests->size);
+         from->answer && record_next (&all, &wanted);)
+        record_add (from->answer (from->context, &wanted, replies) ? &known : later, &wanted);
+    later->size = known.size ? later->size : 0;
+    free (known.size ? requests->bytes : known.bytes);
+    *requests = known.size ? known : *requests;
+}
+
 /* If a grant cannot be redeemed, the plain request follows, and reports any error. */
 uint32_t download_blocks (const download *from, text *requests, download_take_fn *take,
                           void *context)
 {
     uint32_t refusal = 0;
     for (int n_waits = 0; !refusal && (requests->size || requests->failed);) {
-        record_reader reply = {0};
-        const bool has_reply = from->ask (from->context, requests, &reply);
-        exchange next = {records_of (requests->bytes, requests->size), reply, reply, .take = take,
+        text known = {0}, later = {0};
+        answer_known (from, requests, &known, &later);
+        record_reader reply = records_of (known.bytes, known.size);
+        const bool has_reply = known.size || from->ask (from->context, requests, &reply);
+        exchange next = {records_of (requests->bytes, requests->size),
+                         reply,
+                         reply,
+                         .again = later,
+                         .take = take,
                          .context = context};
         if (has_reply && px_task_ask_shared)
             px_task_ask_shared (from->task, PX_ASK_AHEAD_MAX, ask_next, take_block, &next);
@@ -97,6 +116,7 @@ uint32_t download_blocks (const download *from, text *requests, download_take_fn
         refusal = !has_reply || next.requests.at != next.requests.end || n_waits > WAITS_MAX
                       ? BLOCK_CHANGED
                       : next.refusal;
+        free (known.bytes);
         free (next.question.bytes);
         free (requests->bytes);
         *requests = next.again;

@@ -12,6 +12,8 @@ typedef struct download {
     /* The reply is valid until the next call. False: the download ends. */
     bool (*ask) (void *context, const text *requests, record_reader *reply);
     void *context;
+    /* Add the reply to a request without asking. False: it is not known. May be NULL. */
+    bool (*answer) (void *context, const record *wanted, text *reply);
 } download;
 
 /* Take a RECORD_BLOCK or a RECORD_DIGEST. Return false if the block itself is wanted after its digest. */

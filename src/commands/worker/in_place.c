@@ -45,8 +45,8 @@ static bool fetch_content (work *of, const char *path, int fd)
     while (file.kind != RECORD_FILE && record_next (&reply, &file))
         continue;
     const bool is_whole =
-        S_ISREG (file.state.mode) &&
-        !download_file (&(download){of->task, attempt_look, of}, path, &file.state, fd, &error);
+        S_ISREG (file.state.mode) && !download_file (&(download){of->task, attempt_look, of, NULL},
+                                                     path, &file.state, fd, &error);
     errno = error ? error : ESTALE;
     return is_whole && !error;
 }

@@ -86,11 +86,15 @@ commit_answer reads_validate (transaction *in, record_kind kind)
     record read;
     if (kind == RECORD_SAW_LISTING) /* the first pass: directories may have moved during staging */
         cursor_close (&in->facts.at);
+    table directories = {0};
+    in->facts.directories = &directories;
     for (record_reader from = records_of (in->plan->log, in->plan->size);
          !answer && record_next (&from, &read);) {
         if (read.kind == kind)
             answer = (kind == RECORD_SAW ? check_saw : check_listing) (in, &read);
     }
+    in->facts.directories = NULL;
+    table_clear (&directories);
     return answer;
 }
 

@@ -99,14 +99,26 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
         !serve_system (of, policy, &(asker){in, peer}, records_of (bytes, size), to))
         return REPLY_GO;
     if (head->kind == QUESTION_BEGIN)
-        serve_start (policy, of->told.earlier, to);
+        serve_start (policy, of->told.earlier, visit.is_ordered ? 0 : of->submitted_ns, to);
     if (has_first && first.kind == RECORD_WANT_STAGING) {
         pthread_mutex_lock (&of->receiving);
         staging_serve (&in->staging, policy, of->told.serial, &first, &of->streamed, to);
         pthread_mutex_unlock (&of->receiving);
     }
-    if (head->kind != QUESTION_ALIVE)
-        tenants_serve (in->tenants, &visit, policy, bytes, size, to);
+    if (head->kind == QUESTION_ALIVE)
+        return REPLY_GO;
+    const bool has_packs = head->next_pack && !policy->narrow && !visit.is_ordered;
+    const packs_visit by = {policy, peer, head->next_pack - 1, of->submitted_ns, pxi_clock_ns ()};
+    const size_t before = to->size;
+    text rest = {0};
+    const bool is_referred =
+        has_packs && packs_refer (in->packs, &by, records_of (bytes, size), to, &rest);
+    tenants_serve (in->tenants, &visit, policy, is_referred ? rest.bytes : bytes,
+                   is_referred ? rest.size : size, to);
+    if (has_packs && !to->failed)
+        packs_collect (in->packs, &by, records_of (to->bytes + before, to->size - before));
+    to->failed |= rest.failed;
+    free (rest.bytes);
     return REPLY_GO;
 }
 
@@ -230,6 +242,11 @@ static void answer (desk *in, px_question *asked)
     }
     if (head.kind == QUESTION_BLOCK && asked->size > sizeof head) {
         answer_block (asked);
+        return;
+    }
+    if (head.kind == QUESTION_PACK) {
+        const text records = packs_read (in->packs, head.serial);
+        px_question_answer_owned (&asked, records.bytes, records.size);
         return;
     }
     if (head.kind == QUESTION_MODE && asked->size > sizeof head) {

@@ -16,6 +16,7 @@
 #include "base/map.h"
 #include "commands/files/desk.h"
 #include "commands/files/marks.h"
+#include "commands/files/packs.h"
 #include "commands/files/publications.h"
 #include "commands/files/staging.h"
 #include "commands/files/tenants.h"
@@ -55,6 +56,7 @@ typedef struct ticket {
     uint64_t direct, direct_proof;   /* the attempt that may return a direct result; 0 = none */
     desk_progress progress;
     int64_t sent_ns;                /* Unix time */
+    uint64_t submitted_ns;          /* by pxi_clock_ns () */
     uint64_t added_ns, expected_ns; /* the latter: when its outputs are overdue */
     uint64_t sender, sender_ns;     /* the attempt that may send chunks, and until when */
 } ticket;
@@ -64,6 +66,7 @@ struct desk {
     pthread_t threads[THREADS];
     int n_threads;
     tenants *tenants;
+    packs *packs;
     marks marks;
     staging staging;
     pthread_mutex_t committing;

@@ -149,7 +149,7 @@ static void abort_unsent (copy_tree *in, const char *path, bool is_exported)
 static void fill_by_asking (copy_tree *in, const item *of, int fd)
 {
     int error;
-    const download from = {in->plan.task, in->plan.ask, in->plan.context};
+    const download from = {in->plan.task, in->plan.ask, in->plan.context, NULL};
     const uint32_t refusal = download_file (&from, table_key (of), &of->sent, fd, &error);
     if ((errno = error))
         observer_fail (in);

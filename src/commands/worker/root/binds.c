@@ -117,14 +117,6 @@ bool vroot_is_hosts (const command_place *place, const char *path)
            system_has (HOST_PATHS, path) || vroot_is_hosts_software (place, path);
 }
 
-void vroot_add_requests (const command_place *place, text *to)
-{
-    static const char *const above[] = {"/var", "/var/cache",   "/var/lib", "/var/run",
-                                        "/run", "/run/systemd", NULL};
-    for (const char *const *path = above; *path; path++)
-        record_add (to, &(record){RECORD_WANT_FILE, .path = *path});
-}
-
 /* ---- in the child ----------------------------------------------------------------------------- */
 
 /* A write into the host's system would stay on the host. A user namespace has to keep the other flags of a mount. */

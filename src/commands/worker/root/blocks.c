@@ -246,6 +246,43 @@ static int keep (const vroot *in, int directory, const record *wanted, const rec
     return put_linked (in, directory, wanted, told, hex);
 }
 
+bool blocks_put (vroot *in, const record *block, bool replaces, uint8_t digest[BLOCK_DIGEST_SIZE])
+{
+    char hex[NAME_SIZE];
+    block_digest (block->bytes, block->size, digest);
+    write_name (digest, hex);
+    const int directory = open_cache (in);
+    const bool is_there = !replaces && is_cached (in, directory, &block->state, block->offset);
+    const int fd = is_there ? -1 : put_linked (in, directory, block, block, hex);
+    const pxi_cache grown = current_cache ();
+    if (fd >= 0)
+        pxi_cache_add (&grown, block->size + 2 * PXI_CACHE_ENTRY_BYTES);
+    pxi_descriptor_close (fd);
+    pxi_descriptor_close (directory);
+    return is_there || fd >= 0;
+}
+
+text blocks_get (vroot *in, file_state key)
+{
+    char link[NAME_SIZE], hex[NAME_SIZE] = "";
+    struct stat status;
+    text found = {0};
+    const int directory = open_cache (in);
+    name_link (in, &key, 0, link);
+    const bool is_there = readlinkat (directory, link, hex, NAME_SIZE - 1) == NAME_SIZE - 1 &&
+                          !strchr (hex, '/') && fstatat (directory, hex, &status, 0) == 0 &&
+                          status.st_size <= BLOCK_BYTES;
+    const int fd = is_there ? open_block (directory, link, hex, (uint64_t)status.st_size) : -1;
+    char *bytes = fd >= 0 ? text_grow (&found, (size_t)status.st_size) : NULL;
+    if (bytes && pxi_file_read_at (fd, bytes, found.size, 0) != status.st_size) {
+        free (found.bytes);
+        found = (text){0};
+    }
+    pxi_descriptor_close (fd);
+    pxi_descriptor_close (directory);
+    return found;
+}
+
 /* ---- fetching --------------------------------------------------------------------------------- */
 
 typedef struct batch {
@@ -305,10 +342,17 @@ static bool ask (void *context, const text *requests, record_reader *reply)
     return root_ask (of->in, requests, reply);
 }
 
+static bool answer (void *context, const record *wanted, text *reply)
+{
+    const batch *of = context;
+    packs_follow (of->in);
+    return packs_answer (of->in, wanted, reply);
+}
+
 static uint32_t fetch_all (batch *of)
 {
     const uint32_t refusal =
-        download_blocks (&(download){of->in->plan.task, ask, of}, &of->requests, take, of);
+        download_blocks (&(download){of->in->plan.task, ask, of, answer}, &of->requests, take, of);
     account (of);
     return refusal;
 }

@@ -58,7 +58,7 @@ static bool learn (vroot *in, const record *told)
         vroot_abort (in, (abort_cause)told->flags, told->path);
     if (told->kind == RECORD_LOCK)
         locks_learn (in, told);
-    if (told->kind == RECORD_SOFTWARE)
+    if (told->kind == RECORD_SOFTWARE || told->kind == RECORD_PACKS)
         return true;
     fact *known = table_get (&in->facts, told->path, sizeof *known);
     if (!known)
@@ -126,21 +126,37 @@ static bool learn_siblings (vroot *in, const record *told)
     return is_learned;
 }
 
+void catalog_learn_one (vroot *in, const record *told)
+{
+    errno = ENOMEM;
+    if (!(told->kind == RECORD_SIBLINGS ? learn_siblings : learn) (in, told))
+        root_fail (in);
+}
+
 void catalog_learn (vroot *in, record_reader facts)
 {
     in->view.n_replies++;
-    for (record told; record_next (&facts, &told);) {
-        errno = ENOMEM;
-        if (!(told.kind == RECORD_SIBLINGS ? learn_siblings : learn) (in, &told))
-            root_fail (in);
-    }
+    for (record told; record_next (&facts, &told);)
+        catalog_learn_one (in, &told);
+}
+
+/* After a referral, the request is repeated unless the packs have answered it. */
+static void fetch (vroot *in, const record *want)
+{
+    const fact *known;
+    do {
+        text request = {0};
+        record_add (&request, want);
+        refresh_ask (in, &request);
+        known = table_find (&in->facts, want->path);
+    } while (packs_follow (in) &&
+             !(known &&
+               (want->kind == RECORD_WANT_FILE ? known->is_known : known->listing.bytes != NULL)));
 }
 
 void catalog_fetch (vroot *in, record_kind kind, uint32_t flags, const char *path)
 {
-    text request = {0};
-    record_add (&request, &(record){.kind = kind, .flags = flags, .path = path});
-    refresh_ask (in, &request);
+    fetch (in, &(record){.kind = kind, .flags = flags, .path = path});
 }
 
 static bool has_old_listing (const vroot *in, const fact *directory)
@@ -180,7 +196,6 @@ static void expire (vroot *in, fact *above, fact *found)
 static void fetch_name (vroot *in, fact *above, const char *path)
 {
     const uint32_t n = above->n_misses++;
-    text request = {0};
     record want = {
         .kind = RECORD_WANT_FILE, .flags = n == MISSES_SMALL ? WANT_SIBLINGS : 0, .path = path};
     if (n >= MISSES_LARGE && !(n & (n - 1))) {
@@ -189,8 +204,7 @@ static void fetch_name (vroot *in, fact *above, const char *path)
         want.state.size =
             above->is_listed ? 0 : pxi_max (SIBLINGS_LEAST, (uint64_t)n * SIBLINGS_PER_MISS);
     }
-    record_add (&request, &want);
-    refresh_ask (in, &request);
+    fetch (in, &want);
     if (want.flags & WANT_RENEWAL)
         above->view.siblings.checked_ns = pxi_clock_ns ();
 }
@@ -277,6 +291,8 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
     }
     if (!found->is_used && !found->state.mode && !(found->flags & FILE_IS_HIDDEN))
         overlay_note_hidden (in, path, NULL);
+    if (!found->is_used && !found->state.mode && (found->flags & FILE_IS_CACHE))
+        bytecode_supply (in, found);
     above->n_uses += !found->is_used;
     found->is_known = found->is_used = true;
     return in->is_aborted ? NULL : found;
@@ -344,9 +360,10 @@ void catalog_forget (fact *of)
     free (of->bytes);
     free (of->listing.bytes);
     free (of->siblings.bytes);
+    free (of->offers.bytes);
     table_clear (&of->listed);
     of->bytes = NULL;
-    of->listing = of->siblings = (text){0};
+    of->listing = of->siblings = of->offers = (text){0};
     of->siblings_sum = 0;
     of->is_known = of->is_used = of->is_listed = of->is_promised = false;
 }

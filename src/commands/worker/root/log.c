@@ -51,8 +51,7 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
 {
     const bool has_mutex = !is_heartbeat && may_have_mutex (of);
     TABLE_EACH (fact, at, &of->facts) {
-        if ((at->flags & FILE_IS_DISPOSABLE) ||
-            (is_heartbeat && !refresh_is_checked (at, of->view.n_replies)))
+        if ((at->flags & FILE_IS_DISPOSABLE) || (is_heartbeat && !refresh_is_checked (of, at)))
             continue;
         record saw = refresh_describe (at);
         bool is_seen = at->n_lookups || (saw.flags & SAW_EMPTINESS);

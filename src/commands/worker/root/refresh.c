@@ -22,12 +22,10 @@
 #define OLD_PER_NAME_NS UINT64_C (200000)
 
 enum { POLL_SHARE = 20 /* such questions take at most this fraction of the time */ };
-/* A command polls a name if it has looked in several rounds over some time, or very often. One operation of a program
- * often looks twice, so the looks of a round count as one. A file that stays open is polled, too. */
+/* One operation of a program often looks twice, so the looks of a round count as one. A file that stays open is
+ * polled. */
 #define ROUND_NS UINT64_C (20000000)
-#define POLLED_NS UINT64_C (1000000000)
 #define FOLLOWED_NS UINT64_C (2000000000)
-enum { POLLED_ROUNDS = 3, POLLED_LOOKS = 32 };
 
 enum { WATCHED_LOOKS = 2, NAME_BYTES = 16 /* in a listing, on average */ };
 
@@ -231,18 +229,12 @@ static bool is_excusable (const vroot *in, const fact *of)
                                  : !is_due (of) || !is_ordered (in);
 }
 
-bool refresh_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t first_ns)
-{
-    return n_looks >= POLLED_LOOKS ||
-           (n_rounds >= POLLED_ROUNDS && pxi_clock_ns () - first_ns >= POLLED_NS);
-}
-
 /* A program that locks a file expects others to have changed it before. */
 static bool is_polled (const vroot *in, const fact *of)
 {
     const uint64_t age_ns = pxi_clock_ns () - of->view.first_ns;
     return of->view.was_polled ||
-           refresh_is_polling (of->view.n_looks, of->view.n_rounds, of->view.first_ns) ||
+           transaction_is_polling (of->view.n_looks, of->view.n_rounds, age_ns) ||
            (is_open (of) && (age_ns >= FOLLOWED_NS || of->file == in->view.locking));
 }
 
@@ -332,11 +324,15 @@ void refresh_conclude (vroot *in)
     }
 }
 
-bool refresh_is_checked (fact *of, uint32_t n_replies)
+/* Software has thousands of files, so each is confirmed once for each use. A later change only matters at the next. */
+bool refresh_is_checked (const vroot *in, fact *of)
 {
-    if ((of->flags & FILE_IS_RESERVED) || (may_change (of) && of->view.is_outdated))
+    const bool is_confirmed = (of->flags & FILE_IS_SOFTWARE) && !in->plan.is_once &&
+                              ((of->flags & FILE_IS_CACHE) || (of->view.sent && !is_due (of) &&
+                                                               !is_open (of) && !is_watched (of)));
+    if (is_confirmed || (of->flags & FILE_IS_RESERVED) || (may_change (of) && of->view.is_outdated))
         return false;
-    of->view.sent = of->n_lookups ? n_replies : 0;
+    of->view.sent = of->n_lookups ? in->view.n_replies : 0;
     return true;
 }
 
@@ -430,6 +426,7 @@ static void forget (vroot *in, fact *of)
     unwatch (in, of);
     free (of->bytes);
     free (of->siblings.bytes);
+    free (of->offers.bytes);
     *of = (fact){.listing = of->listing,
                  .listed = of->listed,
                  .view = {.listed = of->view.listed,

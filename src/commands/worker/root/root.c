@@ -95,6 +95,9 @@ bool root_ask (vroot *in, const text *requests, record_reader *reply)
     record turn;
     if (!in->is_aborted && record_next (reply, &turn))
         in->view.turn = turn.flags;
+    record_reader rest = in->is_aborted ? (record_reader){0} : *reply;
+    if (record_next (&rest, &turn) && turn.kind == RECORD_PACKS)
+        memcpy (&in->referral, turn.bytes, sizeof in->referral);
     return !in->is_aborted;
 }
 

@@ -60,8 +60,6 @@ bool vroot_is_hosts (const command_place *place, const char *path);
 bool vroot_is_hosts_software (const command_place *place, const char *path);
 /* Return true if the kernel has at least this version. */
 bool root_has_linux (const char *version);
-/* Add the requests that every virtual root needs at its start. */
-void vroot_add_requests (const command_place *place, text *to);
 
 /* NULL: errno says why. */
 vroot *vroot_new (const vroot_plan *plan);
@@ -141,6 +139,11 @@ bool vroot_write_live_log (vroot *of, int fd);
 void vroot_take_published (vroot *of, record_reader changed);
 /* `refusal` is the submitter's RECORD_ABORT; NULL = try again later. */
 void vroot_take_unpublished (vroot *of, const record *refusal);
+
+/* Return the `next_pack` of a question. `of` may be NULL. */
+uint64_t vroot_next_pack (const vroot *of);
+/* Keep the bytecode that Python has written into the user's software. Call this before the log is written. */
+void vroot_keep_bytecode (vroot *of);
 
 /* Return the number of paths that the transaction knows, which bounds its read set. */
 size_t vroot_count_paths (const vroot *of);

@@ -2,6 +2,8 @@
  *
  *     catalog.c   facts: what the submitter said about its paths, and which of them the command relied on
  *     blocks.c    the content of the submitter's files, in this host's cache
+ *     packs.c     what other hosts have asked for before
+ *     bytecode.c  Python's bytecode for the user's software
  *     bypass.c    large inputs that are not cached
  *     direct.c    the submitter's files on a shared file system
  *     tree.c      nodes and names: the file system as the command has changed it
@@ -108,6 +110,7 @@ typedef struct fact {
     uint32_t n_uses;       /* names in it that were first used since `siblings` came */
     text siblings;         /* the bytes of its last RECORD_SIBLINGS, */
     uint64_t siblings_sum; /* and their checksum */
+    text offers;           /* RECORD_DIGESTs and RECORD_GRANTs for its blocks, from packs */
     size_t ahead;          /* the offset in `listing` at which read-ahead continues */
     /* The kernel looks a name up once for each system call, until it may cache it. An open () that truncates or appends
      * takes its own lookup back. So 0 means that the command does not depend on what was there. */
@@ -320,6 +323,7 @@ struct vroot {
     uint64_t n_nodes, device; /* of the start directory */
     text changes;             /* an array */
     view view;
+    pack_referral referral; /* the latest one; `first` is `end` once it was followed */
     lock_state locks;
     uint32_t unanswered; /* the thread whose call on an ACL was last left to the kernel */
     uint32_t n_mappable; /* of all nodes */
@@ -380,6 +384,7 @@ bool root_ask (vroot *in, const text *requests, record_reader *reply);
 /* ---- catalog.c -------------------------------------------------------------------------------- */
 
 void catalog_learn (vroot *in, record_reader facts);
+void catalog_learn_one (vroot *in, const record *told);
 /* Return the fact of a name in a directory of the submitter. Unless it is known, it has the state and flags of
  * `assumed`, or is fetched if that is NULL. NULL: the command was aborted. */
 fact *catalog_find (vroot *in, const char *directory, const char *leaf, const node *assumed);
@@ -439,12 +444,10 @@ bool refresh_is_settled (const vroot *in, const fact *of);
 /* Return true if the command has waited for this state, which may therefore change again. `has_mutex`: it may have used
  * a name as a lock. */
 bool refresh_is_awaited (const vroot *in, const fact *of, bool has_mutex);
-/* Return true if so many looks, in so many rounds since `first_ns`, are polling. */
-bool refresh_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t first_ns);
 /* Return true if a read of a fact at this moment would be settled, were there no writes. This may ask the submitter. */
 bool refresh_holds_now (vroot *in, fact *of);
 /* Return true if a heartbeat should carry a fact, and note that it does. */
-bool refresh_is_checked (fact *of, uint32_t n_replies);
+bool refresh_is_checked (const vroot *in, fact *of);
 
 /* ---- reservations.c --------------------------------------------------------------------------- */
 
@@ -469,6 +472,22 @@ bool blocks_are_summed (const node *file);
 void blocks_prefetch (vroot *in);
 /* Remove the blocks of the inputs that the command has changed or removed: nothing will read them again. */
 void blocks_drop_consumed (vroot *in);
+/* Cache a block that was not requested, and write its digest. False: it cannot be kept. */
+bool blocks_put (vroot *in, const record *block, bool replaces, uint8_t digest[BLOCK_DIGEST_SIZE]);
+/* Return the only block that is cached under a state, whatever its size is. Empty = there is none. */
+text blocks_get (vroot *in, file_state key);
+
+/* ---- packs.c ---------------------------------------------------------------------------------- */
+
+/* Fetch the packs of the last reply's referral. False: there is none. */
+bool packs_follow (vroot *in);
+/* Add the reply to a RECORD_WANT_BLOCK, if a pack had it. */
+bool packs_answer (vroot *in, const record *wanted, text *reply);
+
+/* ---- bytecode.c ------------------------------------------------------------------------------- */
+
+/* Turn the fact of a missing name into that of a file or directory, if this host has kept bytecode for it. */
+void bytecode_supply (vroot *in, fact *missing);
 
 /* ---- bypass.c --------------------------------------------------------------------------------- */
 
