@@ -320,6 +320,19 @@ static pxi_coming **place_of (pxi_programs *programs, uint64_t key)
     return place;
 }
 
+/* Return true if the program is this installation's px_command.so, which then need not be fetched. */
+static bool begin_installed (pxi_agent *agent, uint64_t key)
+{
+    const pxi_kept *file = &agent->program.commands;
+    pxi_digest *digest = &agent->travel->programs.installed;
+    if (!file->path || file->fd < 0 || pxi_kept_is_replaced (file) ||
+        (!pxi_digest_key (digest) && pxi_digest_file (file->path, digest) != PX_OK) ||
+        pxi_digest_key (digest) != key)
+        return false;
+    begin_executor (agent, file->path, digest);
+    return true;
+}
+
 /* Begin the file before looking for a complete one, which another peer may have made just before. */
 bool pxi_programs_near (pxi_agent *agent, const pxi_message *bring)
 {
@@ -331,7 +344,7 @@ bool pxi_programs_near (pxi_agent *agent, const pxi_message *bring)
         return false;
     if (bring->offset)
         return true; /* the first part was asked for just before, with the same answer */
-    if (is_known (agent, key))
+    if (is_known (agent, key) || begin_installed (agent, key))
         return true;
     if (!agent->travel->programs.cache.folder[0] &&
         pxi_cache_open (&agent->travel->programs.cache, PXI_CACHE_PROGRAMS, why) != PX_OK) {

@@ -27,6 +27,7 @@ typedef struct pxi_programs {
         uint64_t key, offset;
         pxi_bytes *bytes; /* NULL = none */
     } given[PXI_PROGRAMS_GIVEN];
+    pxi_digest installed; /* of px_command.so; zeros = not computed yet */
 } pxi_programs;
 
 typedef struct pxi_agent_files {
