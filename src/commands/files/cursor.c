@@ -1,6 +1,7 @@
 #include "commands/files/cursor.h"
 
 #include <fcntl.h>
+#include <stdint.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
@@ -27,12 +28,26 @@ static bool descend (cursor *at, int from, const char *name, size_t size)
     return true;
 }
 
+/* Since Linux 5.6, one call opens a directory without following any link. After a failure, the steps tell why. */
+static void leap (cursor *at, const char *path, size_t size)
+{
+    enum { OPENAT2 = 437, NO_SYMLINKS = 4 };
+    const uint64_t how[] = {O_PATH | O_DIRECTORY | O_CLOEXEC, 0, NO_SYMLINKS};
+    memcpy (at->path, path, size);
+    at->path[size] = '\0';
+    const int fd = (int)syscall (OPENAT2, AT_FDCWD, at->path, how, sizeof how);
+    if (fd >= 0)
+        at->open[at->n++] = (struct cursor_level){.fd = fd, .size = size};
+}
+
 int cursor_parent (cursor *at, const char *path, const char **name)
 {
     size_t size = (size_t)(strrchr (path, '/') - path);
     *name = path[1] ? path + size + 1 : ".";
     while (at->n && !leads_to (at, path, size))
         close (at->open[--at->n].fd);
+    if (!at->n && size)
+        leap (at, path, size);
     if (!at->n && !descend (at, AT_FDCWD, "/", 0))
         return -1;
     for (size_t done; (done = at->open[at->n - 1].size) < size;) {

@@ -1,6 +1,5 @@
-/* A cursor opens directories one component at a time and never follows a symbolic link. It keeps the last chain of
- * directories open, so that neighbouring paths cost one system call each. Paths are as record_path_is_valid () wants
- * them. */
+/* A cursor opens directories without following any symbolic link. It keeps the last chain of directories open, so that
+ * neighbouring paths cost one system call each. Paths are as record_path_is_valid () wants them. */
 #ifndef PXI_COMMANDS_FILES_CURSOR_H
 #define PXI_COMMANDS_FILES_CURSOR_H
 

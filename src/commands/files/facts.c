@@ -117,7 +117,8 @@ static bool is_in_directory (const facts *of, const char *path)
 {
     char parent[PATH_MAX];
     path_parent (path, parent);
-    return of->directories && (!parent[1] || table_find (of->directories, parent));
+    return of->directories &&
+           (!parent[1] || !strcmp (parent, "/dev") || table_find (of->directories, parent));
 }
 
 static fact look (facts *of, const char *path, bool with_rights)

@@ -37,8 +37,8 @@ static void add_recalled (facts *of, recall *earlier)
 
 void serve_start (const exports *command, recall *earlier, uint64_t submitted_ns, text *to)
 {
-    static const char *const above_mounts[] = {"/run",     "/run/systemd", "/var", "/var/cache",
-                                               "/var/lib", "/var/run",     NULL};
+    static const char *const above_mounts[] = {"/run",       "/run/systemd", "/var",
+                                               "/var/cache", "/var/lib",     NULL};
     facts of = {.command = command, .to = to, .submitted_ns = submitted_ns};
     uint64_t room = command->narrow ? SHARED_INLINE_BYTES_MAX : INLINE_BYTES_MAX;
     facts_add_places (&of);

@@ -58,13 +58,13 @@ static bool learn (vroot *in, const record *told)
         vroot_abort (in, (abort_cause)told->flags, told->path);
     if (told->kind == RECORD_LOCK)
         locks_learn (in, told);
-    if (told->kind == RECORD_SOFTWARE || told->kind == RECORD_PACKS)
+    if (told->kind == RECORD_DISK)
+        memcpy (&in->disk, told->bytes, sizeof in->disk);
+    if (told->kind == RECORD_DISK || told->kind == RECORD_SOFTWARE || told->kind == RECORD_PACKS)
         return true;
     fact *known = table_get (&in->facts, told->path, sizeof *known);
     if (!known)
         return false;
-    if (told->kind == RECORD_DISK)
-        memcpy (&in->disk, told->bytes, sizeof in->disk);
     if (told->kind == RECORD_SERVED && mount_host_part (in, told->path) >= HOST_BELOW)
         text_push (&in->served, told->path);
     if (told->kind == RECORD_LISTING && !is_frozen (in, known))
