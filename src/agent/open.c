@@ -6,6 +6,7 @@
 #include "agent/open.h"
 
 #include <errno.h>
+#include <ifaddrs.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -598,15 +599,15 @@ static void read_others (pxi_agent *agent, void *argument)
     question->looks = pxi_members_read (agent, &question->n);
 }
 
-/* Describe a peer. Not in the loop, as this asks the kernel for the host's addresses. */
-static px_peer_other other_of (const pxi_agent *agent, const pxi_peer_look *look)
+static px_peer_other other_of (const pxi_agent *agent, const pxi_peer_look *look,
+                               const struct ifaddrs *own)
 {
     const pxi_address *address = &look->record.address;
     px_peer_other other = {.id = look->record.id,
                            .incarnation = look->record.incarnation,
                            .slots = look->record.slots,
                            .unresponsive = look->unresponsive || look->leaving,
-                           .same_host = address->kind && pxi_near_is_this_host (address),
+                           .same_host = address->kind && pxi_near_is_among (own, address),
                            .rtt_ns = look->rtt_ns,
                            .detect_ns =
                                pxi_max (agent->config.detect_ns, look->record.detect_ms * PXI_MS),
@@ -623,15 +624,20 @@ size_t pxi_agent_others (pxi_agent *agent, px_peer_other *others, size_t n_max)
 {
     struct others_question question;
     size_t n = 0;
+    struct ifaddrs *own = NULL; /* the loop must not wait for the kernel */
     pxi_agent_call (agent, read_others, &question);
+    if (question.n && getifaddrs (&own) != 0)
+        own = NULL;
     for (uint32_t i = 0; i < question.n; i++) {
         if (question.looks[i].left)
             continue;
         if (n < n_max)
-            others[n] = other_of (agent, &question.looks[i]);
+            others[n] = other_of (agent, &question.looks[i], own);
         n++;
     }
     free (question.looks);
+    if (own)
+        freeifaddrs (own);
     return n;
 }
 
