@@ -177,8 +177,20 @@ static void add_effort (pxi_effort *effort, const pxi_queued *queued)
                                                               : 100;
     effort->bytes += queued->plain_bytes;
     effort->took_ns += queued->took_ns * percent / 100;
-    if (effort->bytes > EFFORT_BYTES)
-        *effort = (pxi_effort){.bytes = effort->bytes / 2, .took_ns = effort->took_ns / 2};
+    if (effort->bytes > EFFORT_BYTES) {
+        effort->bytes /= 2;
+        effort->took_ns /= 2;
+    }
+}
+
+static void count_link (pxi_bandwidth *link, pxi_effort *effort, uint64_t size_bytes)
+{
+    const uint64_t period = 1 + effort->queued_bytes / EFFORT_BYTES;
+    effort->n_links[period % 2] += link->period != period;
+    link->period = period;
+    effort->queued_bytes += size_bytes;
+    if (1 + effort->queued_bytes / EFFORT_BYTES != period)
+        effort->n_links[(period + 1) % 2] = 0;
 }
 
 static uint64_t speed_of (const pxi_effort *effort)
@@ -202,6 +214,8 @@ void pxi_bandwidth_queued (pxi_bandwidth *link, pxi_effort *effort, const pxi_qu
     link->window.plain_bytes += queued->plain_bytes;
     link->window.wire_bytes += queued->wire_bytes;
     link->window.cpu_ns += queued->cpu_ns;
+    if (queued->plain_bytes >= TIMED_MIN)
+        count_link (link, effort, queued->plain_bytes);
     if (!queued->level) {
         link->skipped_bytes = pxi_above (link->skipped_bytes, queued->plain_bytes);
     } else if (queued->wire_bytes == queued->plain_bytes) {
@@ -218,13 +232,15 @@ void pxi_bandwidth_queued (pxi_bandwidth *link, pxi_effort *effort, const pxi_qu
 
 /* ---- deciding --------------------------------------------------------------------------------- */
 
-/* The compressor must have at least `margin_percent` of the link's speed. */
+/* The link's share of the compressor must have at least `margin_percent` of its speed. Links that share one network
+ * interface each seem slow, but the compressor has to keep up with their sum. */
 static int level_of (const pxi_bandwidth *link, const pxi_effort *effort, uint64_t margin_percent)
 {
     uint64_t rate = estimate (link);
     if (rate == RATE_MAX || link->pause_windows || link->skipped_bytes)
         return 0;
-    uint64_t speed = speed_of (effort);
+    uint64_t speed =
+        speed_of (effort) / pxi_max (pxi_max (effort->n_links[0], effort->n_links[1]), 1);
     if (speed * 100 < rate * margin_percent)
         return 0;
     return speed > 64 * rate ? LEVEL_STRONG : speed > 16 * rate ? LEVEL_DEFAULT : LEVEL_FAST;

@@ -18,6 +18,8 @@ typedef struct pxi_tcp_sample {
 /* Recent work of the compressor at its fastest level, for all links of a peer. All 0 at first. */
 typedef struct pxi_effort {
     uint64_t bytes, took_ns; /* elapsed time, so with waiting for a CPU */
+    uint64_t queued_bytes;   /* of all large parts, compressed or not; they define periods */
+    uint32_t n_links[2];     /* that have queued one in this period, and in the one before */
 } pxi_effort;
 
 /* The sizes and the cost of a part or a small message. */
@@ -49,6 +51,7 @@ typedef struct pxi_bandwidth {
     uint32_t n_pauses;          /* after losses; each is four times as long as the one before */
     uint32_t pause_windows;     /* that pass before compression is used again */
 
+    uint64_t period;           /* of the effort, when this link last queued a large part */
     uint32_t n_incompressible; /* attempts in a row that saved too little */
     uint64_t skipped_bytes;    /* that pass before the next attempt */
 } pxi_bandwidth;
