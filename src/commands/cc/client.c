@@ -132,10 +132,7 @@ static int start_dispatcher (const void *context, const struct sockaddr_un *addr
     const struct start *start = context;
     const text *arguments = start->arguments;
     pxi_child child;
-    size_t n = 0;
-    for (size_t i = 0; i < arguments->size; i++)
-        n += !arguments->bytes[i];
-    const char *at = arguments->bytes, **words = text_strings (&at, at + arguments->size, n);
+    const char **words = text_list (arguments);
     int listener = pxi_child_fd (socket (AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)),
         nowhere = pxi_child_fd (open ("/dev/null", O_WRONLY | O_CLOEXEC));
     const pxi_child_plan plan = {.program = arguments->bytes,

@@ -49,7 +49,6 @@ static void give_up (dry_run *of, const char *cause, const char *detail)
 
 static const char **list_arguments (const make_process *real, text *words)
 {
-    size_t n = 0;
     const char *const end = real->arguments.bytes + real->arguments.size;
     const char *word = real->arguments.bytes;
     text_push (words, word);
@@ -62,10 +61,7 @@ static const char **list_arguments (const make_process *real, text *words)
     text_push (words, "-j1");
     text_push (words, "-Onone");
     text_add (words, word, (size_t)(end - word));
-    for (size_t i = 0; i < words->size; i++)
-        n += !words->bytes[i];
-    word = words->bytes;
-    return words->failed ? NULL : text_strings (&word, word + words->size, n);
+    return text_list (words);
 }
 
 /* The library is named by its descriptor, because LD_PRELOAD cannot have paths with blanks. */

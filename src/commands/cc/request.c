@@ -29,6 +29,7 @@ typedef struct parts {
     command_place place;
     const char *script; /* of a recipe; NULL = it is none */
     const char **with;
+    bool only_compiles;
     text programs;           /* whose files are exported */
     text required, versions; /* the programs that a host must have, and for each a digest or "" */
 } parts;
@@ -56,16 +57,6 @@ static void add_input (request *to, const parts *of)
     free (piece.bytes);
 }
 
-/* Return an array of the strings of a text, which the caller frees. NULL: out of memory. */
-static const char **list_strings (const text *of)
-{
-    size_t n = 0;
-    const char *at = of->size ? of->bytes : "";
-    for (size_t i = 0; i < of->size; i++)
-        n += !at[i];
-    return of->failed ? NULL : text_strings (&at, at + of->size, n);
-}
-
 /* The paths of a recipe are those in its text, and the tree in which its build has begun. */
 static bool add_ticket (request_maker *by, request *to, const parts *of, const text *named,
                         recall *earlier)
@@ -77,8 +68,8 @@ static bool add_ticket (request_maker *by, request *to, const parts *of, const t
     for (const char *const *word = (const char *[]){"sh", "-c", of->script, project, NULL};
          of->script && *word; word++)
         text_push (&all, *word);
-    const char **programs = list_strings (&of->programs), **words = list_strings (&all),
-               **inputs = list_strings (&to->inputs);
+    const char **programs = text_list (&of->programs), **words = text_list (&all),
+               **inputs = text_list (&to->inputs);
     const exports_plan plan = {.directory = of->place.home,
                                .environment = (char *const *)(uintptr_t)of->place.ambient,
                                .words = programs,
@@ -105,15 +96,14 @@ static const char *add_rooted (request_maker *by, request *to, const parts *all,
                                recall *earlier)
 {
     parts checked = *all;
-    const char **programs = list_strings (&all->required),
-               **versions = list_strings (&all->versions);
+    const char **programs = text_list (&all->required), **versions = text_list (&all->versions);
     bool is_added = programs && versions && add_ticket (by, to, all, named, earlier);
     checked.plan.has_desk = checked.plan.has_fallback = true;
     checked.plan.modes = MODES_ROOT;
-    /* A compiler is known to be the same program, or is borrowed, and gets the submitter's headers. */
-    checked.plan.system = to->is_compiler ? SYSTEM_UNOBSERVED
-                          : by->may_lend  ? SYSTEM_RESTARTS
-                                          : SYSTEM_ABORTS;
+    if (by->may_lend && !all->only_compiles)
+        checked.plan.system = SYSTEM_RESTARTS;
+    else if (!to->is_compiler) /* which is known to be the same program, or is borrowed */
+        checked.plan.system = SYSTEM_ABORTS;
     checked.plan.if_different = by->may_lend ? DIFFERENCE_BORROWS : DIFFERENCE_IGNORED;
     checked.plan.run = by->run;
     struct utsname own = {0};
@@ -163,8 +153,8 @@ static char **list_search_variables (const command_place *place)
     return (char **)(uintptr_t)all;
 }
 
-/* A host needs the same programs, or has to borrow them. Those outside the system's directories come from this host. So do the
- * compiler's own include directories, so that no header of the remote host is used. NULL: it is no gcc or clang. */
+/* A host needs the same programs, or has to borrow them. Those outside the system's directories come from this host. So
+ * do the compiler's own include directories, so that no header of the remote host is used. NULL: no gcc or clang. */
 static const toolchain *add_toolchain (request_maker *by, request *to, parts *all,
                                        const char *compiler, const compilation *of)
 {
@@ -202,6 +192,7 @@ static const char *add_compilation (request_maker *by, request *to, parts *all,
     if (of->is_native && !with->native)
         return "-march=native can be distributed only with gcc for x86";
     add_compiler_words (all, words, with, has_terminal);
+    all->only_compiles = true;
     return add_rooted (by, to, all, &of->named, with->earlier);
 }
 
@@ -285,7 +276,7 @@ static const char *make_recipe (request_maker *by, request *to, parts *all,
     const char *obstacle = strerror (ENOMEM);
     const bool is_alone =
         recipe_find_compiler (all->script, &found) && (packet->flags & CALL_IS_PLAIN);
-    const char **compiler = list_strings (&found);
+    const char **compiler = text_list (&found);
     recipe_describe (all->script, to->subject, sizeof to->subject);
     all->plan.streams = true;
     all->plan.guards_input = packet->flags & CALL_HAS_INPUT;
@@ -349,7 +340,7 @@ bool request_has_escaped (request_maker *by, const request *of, const void *log,
     text paths = {0};
     if (!of->is_compiler)
         return false;
-    const char **inputs = list_strings (&of->inputs);
+    const char **inputs = text_list (&of->inputs);
     exports *served =
         inputs ? exports_for_command (of->common->job, &(exports_names){.inputs = inputs}) : NULL;
     bool has_escaped = !served || exports_list_unserved (served, log, size, &paths);

@@ -9,13 +9,9 @@
 /* Version 1 could write all files that a command got, which `named` adds to those of --with. */
 static exports *policy_of (const struct run *in, exports_names names, text *named)
 {
-    size_t n = 0;
     for (const char *const *path = names.with; *path; path++)
         text_push (named, *path);
-    for (size_t i = 0; i < named->size; i++)
-        n += !named->bytes[i];
-    const char *at = named->size ? named->bytes : "",
-               **with = named->failed ? NULL : text_strings (&at, at + named->size, n);
+    const char **with = text_list (named);
     names.with = with;
     exports *made = with ? exports_for_command (in->sharing.exports, &names) : NULL;
     free (with);

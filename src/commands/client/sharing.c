@@ -51,29 +51,22 @@ static bool check_with (const sharing *of, const struct settings *settings)
 }
 
 /* A loader finds some libraries only through its cache. If the user's lists any outside the system, commands get it. */
-static bool has_own_libraries (const char *cache)
+static bool has_own_libraries (void)
 {
-    char *string = NULL;
-    size_t room = 0;
+    text all = {0};
     bool has_any = false;
-    FILE *file = fopen (cache, "re");
-    while (file && !has_any && getdelim (&string, &room, '\0', file) > 0)
-        has_any = *string == '/' && strstr (string, ".so") && !path_is_of_host (string);
-    if (file)
-        fclose (file);
-    free (string);
+    system_list_libraries (&all);
+    for (const char *at; (at = text_pop (&all));)
+        has_any |= !path_is_of_host (at);
+    free (all.bytes);
     return has_any;
 }
 
 static bool leave_software (sharing *in, origin *to)
 {
-    size_t n = 0;
     exports_list_software (in->exports, &in->software);
-    for (size_t i = 0; i < in->software.size; i++)
-        n += !in->software.bytes[i];
-    const char *at = in->software.size ? in->software.bytes : "";
-    to->place.software = in->hosts_paths = text_strings (&at, at + in->software.size, n);
-    return in->hosts_paths && !in->software.failed;
+    to->place.software = in->hosts_paths = text_list (&in->software);
+    return in->hosts_paths != NULL;
 }
 
 /* Workers match canonical paths, so resolve the links in the longest plain prefix that exists, as in logs/{}.log. */
@@ -128,8 +121,8 @@ bool sharing_open (sharing *made, const struct settings *settings, const char *w
                                            plan->head.n_inputs)) ||
         !check_with (made, settings))
         return false;
-    const char *served[] = {"/etc/ld.so.cache", NULL};
-    bool serves = !settings->uses_hosts_software && has_own_libraries (served[0]);
+    const char *served[] = {SYSTEM_LOADER_CACHE, NULL};
+    bool serves = !settings->uses_hosts_software && has_own_libraries ();
     made->exports =
         exports_new (&(exports_plan){.directory = home,
                                      .environment = environ,

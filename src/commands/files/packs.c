@@ -197,7 +197,7 @@ static pack *open_pack (packs *in, const packs_visit *by)
 }
 
 /* Return the kind of request that a record answers for all commands; RECORD_KINDS = none. */
-static record_kind classify (const exports *job, const record *told)
+static record_kind classify (const exports *command, const record *told)
 {
     const bool is_block =
         told->kind == RECORD_GRANT || told->kind == RECORD_DIGEST ||
@@ -209,7 +209,8 @@ static record_kind classify (const exports *job, const record *told)
                                  ? RECORD_WANT_FILE
                                  : RECORD_KINDS;
     const mode_t mode = kind == RECORD_WANT_LISTING ? S_IFDIR : told->state.mode;
-    return kind != RECORD_KINDS && (rules_judge (job, told->path, mode) & IS_SOFTWARE)
+    return kind != RECORD_KINDS && (rules_judge (command->job, told->path, mode) &
+                                    rules_judge (command, told->path, mode) & IS_SOFTWARE)
                ? kind
                : RECORD_KINDS;
 }
@@ -220,7 +221,7 @@ void packs_collect (packs *in, const packs_visit *by, record_reader reply)
     for (record told; record_next (&reply, &told);) {
         if (told.kind == RECORD_SIBLINGS)
             packs_collect (in, by, records_of (told.bytes, told.size));
-        const record_kind kind = classify (by->command->job, &told);
+        const record_kind kind = classify (by->command, &told);
         if (kind == RECORD_KINDS)
             continue;
         make_key (kind, told.kind == RECORD_DIGEST, &told, key);

@@ -115,8 +115,8 @@ recall *recall_open (const char *directory, const char *const *words)
     char root[PATH_MAX];
     text line = {0};
     text_push (&line, directory);
-    for (; words && *words; words++)
-        text_push (&line, *words);
+    for (const char *const *word = words; word && *word; word++)
+        text_push (&line, *word);
     recall *made = line.failed ? NULL : calloc (1, sizeof *made);
     if (made) {
         pthread_mutex_init (&made->lock, NULL);

@@ -91,7 +91,5 @@ bool path_is_of_kernel (const char *path)
 
 bool path_is_of_host (const char *path)
 {
-    static const char *const folders[] = {"/bin",    "/lib",  "/lib32", "/lib64",
-                                          "/libx32", "/sbin", "/usr",   NULL};
-    return path_is_of_kernel (path) || system_has (folders, path);
+    return path_is_of_kernel (path) || system_has (system_software, path);
 }

@@ -92,6 +92,15 @@ const char **text_strings (const char **at, const char *end, uint64_t n)
     return strings;
 }
 
+const char **text_list (const text *of)
+{
+    size_t n = 0;
+    const char *at = of->size ? of->bytes : "";
+    for (size_t i = 0; i < of->size; i++)
+        n += !at[i];
+    return of->failed ? NULL : text_strings (&at, at + of->size, n);
+}
+
 void text_free_all (char **strings)
 {
     for (char **string = strings; string && *string; string++)

@@ -39,8 +39,14 @@ size_t text_count (const char *const *strings);
 /* Return an array of the next `n` strings, each with a NUL byte, and go behind them. NULL comes last. The caller frees
  * the array. NULL: there are not so many strings, or there is no memory. */
 const char **text_strings (const char **at, const char *end, uint64_t n);
+/* The same for all strings of a text. */
+const char **text_list (const text *of);
 /* Free an array with its strings, up to the NULL behind them. The array may be NULL itself. */
 void text_free_all (char **strings);
+
+#define EACH_PATH(at, list)                                                                        \
+    for (const char *at = (list).bytes; at && at < (list).bytes + (list).size;                     \
+         at += strlen (at) + 1)
 
 typedef enum shell_place {
     SHELL_BARE,

@@ -1,6 +1,7 @@
 #include "commands/protocol/system.h"
 
 #include <fnmatch.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,19 +38,29 @@ bool system_has (const char *const *list, const char *path)
     return false;
 }
 
-bool system_has_library (const char *path)
+void system_list_libraries (text *to)
 {
     char *string = NULL;
     size_t room = 0;
-    bool has_it = false;
-    FILE *cache = fnmatch ("/usr/lib?(64)/lib*.so*", path, FNM_EXTMATCH | FNM_PATHNAME) == 0
-                      ? fopen ("/etc/ld.so.cache", "re")
-                      : NULL;
-    while (cache && !has_it && getdelim (&string, &room, '\0', cache) > 0)
-        has_it = *string == '/' && !strcmp (strrchr (string, '/'), strrchr (path, '/'));
+    FILE *cache = fopen (SYSTEM_LOADER_CACHE, "re");
+    while (cache && getdelim (&string, &room, '\0', cache) > 0) {
+        if (*string == '/' && strstr (string, ".so") && strlen (string) < PATH_MAX)
+            text_push (to, string);
+    }
     if (cache)
         fclose (cache);
     free (string);
+}
+
+bool system_has_library (const char *path)
+{
+    text all = {0};
+    bool has_it = false;
+    if (fnmatch ("/usr/lib?(64)/lib*.so*", path, FNM_EXTMATCH | FNM_PATHNAME) == 0)
+        system_list_libraries (&all);
+    for (const char *at; (at = text_pop (&all));)
+        has_it |= !strcmp (strrchr (at, '/'), strrchr (path, '/'));
+    free (all.bytes);
     return has_it;
 }
 

@@ -50,6 +50,7 @@ typedef enum system_notice {
 } system_notice;
 
 #define SYSTEM_FONTS "/fonts"
+#define SYSTEM_LOADER_CACHE "/etc/ld.so.cache"
 
 /* These lists end with NULL. */
 extern const char *const system_software[]; /* the directories in which misses are observed */
@@ -58,6 +59,8 @@ extern const char *const system_identity[]; /* the paths among those that stay t
 
 /* Return true if a path is in a list, or lies below an entry. */
 bool system_has (const char *const *list, const char *path);
+/* Add the paths in the loader's cache, which has them as strings in all versions of its format. */
+void system_list_libraries (text *to);
 /* Return true if `path` is the last place in which the dynamic loader looks for a library, and this host's
  * ld.so.cache has that library elsewhere. */
 bool system_has_library (const char *path);

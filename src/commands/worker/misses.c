@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -17,7 +16,7 @@
 #include "base/disk.h"
 #include "base/file.h"
 #include "base/print.h"
-#include "commands/protocol/table.h"
+#include "commands/worker/transaction.h"
 
 enum { KEPT_MAX = 1 << 16, KEY_SIZE = PATH_MAX + 24 };
 
@@ -154,7 +153,8 @@ bool misses_are_possible (const misses *of, const char *path)
     place_host_read (&here);
     const bool is_same = own.inode == told.state.inode && own.ctime_ns == told.state.ctime_ns &&
                          (pxi_disk_is_networked (path) ||
-                          (own.device == told.state.device && !strncmp (here.boot, of->from->host.boot, sizeof here.boot)));
+                          (own.device == told.state.device &&
+                           !strncmp (here.boot, of->from->host.boot, sizeof here.boot)));
     const bool has_files =
         told.kind == RECORD_LISTING ? told.size && !is_same : told.state.mode != 0;
     make_key (of, has_files ? 'p' : 'i', path, key);
@@ -222,8 +222,7 @@ void misses_note_unlisted (const misses *of, const char *directory, const text *
                  FNM_EXTMATCH) == 0 ||
         !is_news (of, 'u', directory))
         return;
-    for (size_t at = 0; at < listing->size; at += strlen (listing->bytes + at + 1) + 2)
-        table_get (&listed, listing->bytes + at + 1, 1);
+    transaction_index_names (listing, &listed);
     DIR *all = opendir (directory);
     bool is_told = false;
     for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
@@ -237,8 +236,7 @@ void misses_note_unlisted (const misses *of, const char *directory, const text *
 void misses_note_used (const misses *of, const text *paths)
 {
     text notices = {0};
-    for (size_t at = 0; at < paths->size; at += strlen (paths->bytes + at) + 1) {
-        const char *path = paths->bytes + at;
+    EACH_PATH (path, *paths) {
         const bool is_font = system_has (fingerprint_fonts, path);
         if (!is_news (of, 'v', is_font ? fingerprint_fonts[0] : path))
             continue;
@@ -252,36 +250,27 @@ void misses_note_used (const misses *of, const text *paths)
 
 /* ---- drivers ---------------------------------------------------------------------------------- */
 
-static void add_driver (table *to, const char *path)
-{
-    if (*path == '/' && fnmatch (MISSES_DRIVER, strrchr (path, '/') + 1, FNM_EXTMATCH) == 0 &&
-        access (path, F_OK) == 0)
-        table_get (to, path, 1);
-}
-
-/* The loader's cache has the paths of libraries as strings. Those come first, since it prefers them. */
+/* The paths in the loader's cache come first, since it prefers them. */
 void misses_list_drivers (uint64_t run, text *to)
 {
-    char key[KEY_SIZE], *string = NULL;
-    size_t room = 0;
-    table all = {0};
+    char key[KEY_SIZE];
+    text all = {0};
     glob_t found = {0};
     pxi_format (key, sizeof key, "drivers %" PRIx64, run);
     if (recall (key, to))
         return;
-    FILE *cache = fopen ("/etc/ld.so.cache", "re");
-    while (cache && getdelim (&string, &room, '\0', cache) > 0)
-        add_driver (&all, string);
+    system_list_libraries (&all);
     glob ("/usr/{lib/*-linux-gnu,lib64,lib,bin}/{libcuda*,libnv*,lib*_nvidia.so*,nvidia-smi}",
           GLOB_BRACE, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++)
-        add_driver (&all, found.gl_pathv[i]);
-    TABLE_EACH (const char, item, &all)
-        text_push (to, table_key (item));
+        text_push (&all, found.gl_pathv[i]);
+    EACH_PATH (at, all) {
+        if (fnmatch (MISSES_DRIVER, strrchr (at, '/') + 1, FNM_EXTMATCH) == 0 &&
+            access (at, F_OK) == 0 &&
+            (!to->size || !memmem (to->bytes, to->size, at, strlen (at) + 1)))
+            text_push (to, at);
+    }
     remember (key, to->size ? to->bytes : "", to->size);
-    if (cache)
-        fclose (cache);
     globfree (&found);
-    table_clear (&all);
-    free (string);
+    free (all.bytes);
 }

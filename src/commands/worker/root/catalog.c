@@ -212,15 +212,11 @@ static void fetch_name (vroot *in, fact *above, const char *path)
 /* Return true if the listing of a directory is known, and lacks this name. */
 static bool is_unlisted (fact *directory, const char *leaf)
 {
-    const text *all = &directory->listing;
-    for (size_t at = directory->listed.n ? all->size : 0; at < all->size;
-         at += strlen (all->bytes + at + 1) + 2) {
-        if (!table_get (&directory->listed, all->bytes + at + 1, 1)) {
-            table_clear (&directory->listed);
-            return false;
-        }
+    if (!transaction_index_names (&directory->listing, &directory->listed)) {
+        table_clear (&directory->listed);
+        return false;
     }
-    return all->bytes && !table_find (&directory->listed, leaf);
+    return directory->listing.bytes && !table_find (&directory->listed, leaf);
 }
 
 /* Shorten a path to the next directory above it that the command has used, and return its fact. NULL: there is none. */

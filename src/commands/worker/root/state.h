@@ -803,10 +803,6 @@ void reuse_end (vroot *in);
 
 typedef enum host_part { HOST_NONE, HOST_ABOVE, HOST_BELOW, HOST_ITSELF } host_part;
 
-#define EACH_PATH(at, list)                                                                        \
-    for (const char *at = (list).bytes; at && at < (list).bytes + (list).size;                     \
-         at += strlen (at) + 1)
-
 /* Return whether this path shows the host's own file, or lies above or below such a path. */
 host_part mount_host_part (const vroot *in, const char *path);
 /* Abort the command if the submitter serves too many paths below the host's. */
