@@ -23,8 +23,7 @@ void hosts_note_system (void *context, system_notice kind, const char *peer, con
     char line[PX_WHY_SIZE];
     hosts *of = context;
     pthread_mutex_lock (&of->lock);
-    const bool is_news =
-        kind != NOTICE_USES && system_explain (kind, peer, about, of->n_notices, line);
+    const bool is_news = system_explain (&of->news, kind, peer, about, line);
     if (is_news)
         text_push (&of->notices, line);
     pthread_mutex_unlock (&of->lock);

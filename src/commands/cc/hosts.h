@@ -36,7 +36,7 @@ typedef struct hosts {
     rerun_policy policy;
     pthread_mutex_t lock; /* protects what follows */
     text notices;         /* about system software, each with a NUL byte */
-    unsigned n_notices[NOTICES];
+    system_news news;
 } hosts;
 
 /* Ring the bell. Any thread may call this. */

@@ -22,7 +22,6 @@
 #include "base/error.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/client/versions.h"
 #include "commands/client/wakeup.h"
 #include "commands/protocol/causes.h"
 #include "commands/protocol/describe.h"
@@ -105,8 +104,7 @@ struct fleet {
     pthread_mutex_t lock; /* protects what follows */
     struct heard *first, *last;
     text printed, heartbeats;
-    unsigned n_notices[NOTICES];
-    versions versions;
+    system_news news;
 };
 
 #define EACH_LANE(at, of)                                                                          \
@@ -822,19 +820,21 @@ static void tell_system (void *context, system_notice kind, const char *peer, co
     char line[PX_WHY_SIZE];
     fleet *of = context;
     pthread_mutex_lock (&of->lock); /* no other host gets /etc before the line is printed */
-    if (kind == NOTICE_USES)
-        versions_add (&of->versions, peer, about);
-    else if (system_explain (kind, peer, about, of->n_notices, line))
+    if (system_explain (&of->news, kind, peer, about, line))
         output_tell ("peer-run: %s\n", line);
     pthread_mutex_unlock (&of->lock);
 }
 
 bool fleet_tell_versions (fleet *of)
 {
+    text line = {0};
     pthread_mutex_lock (&of->lock);
-    const bool has_any = versions_tell (&of->versions);
+    system_explain_versions (&of->news, &line);
     pthread_mutex_unlock (&of->lock);
-    return has_any;
+    if (line.size)
+        output_tell ("peer-run: %s\n", line.bytes);
+    free (line.bytes);
+    return line.size;
 }
 
 static void add_claim (void *context, uint64_t serial, uint64_t attempt, const char *peer,
@@ -1268,9 +1268,9 @@ void fleet_close (fleet **of)
     px_peer_close (&closed->local_peer, 0);
     px_peer_close (&closed->submitter, 0);
     local_end (&closed->local);
+    fleet_tell_versions (closed);
     pthread_mutex_destroy (&closed->lock);
     free (closed->printed.bytes);
-    versions_tell (&closed->versions);
     free (closed->heartbeats.bytes);
     free (closed->waiting.bytes);
     free (closed->input.bytes);

@@ -41,8 +41,7 @@ typedef struct desk_plan {
     /* Notified when an attempt starts in place on a remote host; may be NULL. `why` is as for vroot_probe (). */
     void (*note_claim) (void *context, uint64_t serial, uint64_t attempt, const char *peer,
                         const char *why);
-    /* Notified of news about a host's system software; may be NULL. */
-    void (*note_system) (void *context, system_notice kind, const char *peer, const char *about);
+    system_note_fn *note_system; /* of news about a host's system software; may be NULL */
 } desk_plan;
 
 typedef struct desk_ticket {

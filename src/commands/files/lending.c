@@ -12,6 +12,12 @@
 
 /* ---- questions -------------------------------------------------------------------------------- */
 
+static void tell (const lender *by, system_notice kind, const char *about)
+{
+    if (by->note)
+        by->note (by->context, kind, by->peer, about);
+}
+
 /* The worker's path is canonical on its own host, but may lead through symbolic links on this one. */
 static bool has_path (const exports *job, const char *path, uint32_t flags, struct stat *status)
 {
@@ -37,7 +43,7 @@ static void answer_want (const lender *by, const record *request, text *to)
     facts_close (&with);
     free (names.bytes);
     if (exists && (request->flags & WANT_WARNING))
-        by->tell (by->context, NOTICE_MISSES, path);
+        tell (by, NOTICE_MISSES, path);
     if (exists && request->state.inode && by->earlier)
         recall_note_miss (by->earlier, request->state.inode, path);
 }
@@ -63,8 +69,7 @@ static bool answer_offer (const lender *by, const record *request, text *to)
         use = SYSTEM_ABORTS;
     PXI_ASSERT (use != SYSTEM_UNDECIDED || was_missed);
     if (use == SYSTEM_BORROWED && (parts || *lack))
-        by->tell (by->context, parts ? NOTICE_DIFFERS : NOTICE_BORROWS,
-                  parts ? fingerprint_name (parts) : lack);
+        tell (by, parts ? NOTICE_DIFFERS : NOTICE_BORROWS, parts ? fingerprint_name (parts) : lack);
     if (use == SYSTEM_BORROWED)
         job->is_lending = true;
     record_add (to, &(record){RECORD_SOFTWARE, use, use == SYSTEM_BORROWED ? 0 : parts,
@@ -100,21 +105,24 @@ static void take_notice (const lender *by, const record *notice)
     const bool is_font = notice->flags == NOTICE_USES && system_has (fingerprint_fonts, path);
     if (notice->flags == NOTICE_UNOBSERVED ||
         (notice->flags == NOTICE_HIDES && !find_counterpart (by->command->job, path, own)))
-        by->tell (by->context, (system_notice)notice->flags, path);
+        tell (by, (system_notice)notice->flags, path);
     else if (is_font || (notice->flags == NOTICE_USES && system_has (system_software, path) &&
                          find_counterpart (by->command->job, path, own) &&
                          fingerprint_file (own) != notice->state.inode))
-        by->tell (by->context, NOTICE_USES, is_font ? SYSTEM_FONTS : strrchr (path, '/') + 1);
+        tell (by, NOTICE_USES, is_font ? SYSTEM_FONTS : strrchr (path, '/') + 1);
 }
 
-bool lending_answer (const lender *by, const record *request, text *to)
+bool lending_answer (const lender *by, record_reader requests, text *to)
 {
-    if (request->kind == RECORD_WANT_SYSTEM)
-        answer_want (by, request, to);
-    if (request->kind == RECORD_NOTICE)
-        take_notice (by, request);
-    return request->kind != RECORD_SOFTWARE || request->size <= sizeof (system_offer) ||
-           answer_offer (by, request, to);
+    for (record request; record_next (&requests, &request);) {
+        if (request.kind == RECORD_WANT_SYSTEM)
+            answer_want (by, &request, to);
+        else if (request.kind == RECORD_NOTICE)
+            take_notice (by, &request);
+        else if (request.kind == RECORD_SOFTWARE && request.size > sizeof (system_offer))
+            return answer_offer (by, &request, to);
+    }
+    return true;
 }
 
 /* ---- the data of packages --------------------------------------------------------------------- */

@@ -7,13 +7,14 @@
 
 typedef struct lender {
     const exports *command;
-    recall *earlier; /* NULL = misses cannot be remembered */
-    void (*tell) (void *context, system_notice kind, const char *about);
+    recall *earlier;      /* NULL = misses cannot be remembered */
+    const char *peer;     /* that asks */
+    system_note_fn *note; /* may be NULL */
     void *context;
 } lender;
 
-/* Answer a RECORD_SOFTWARE, a RECORD_WANT_SYSTEM or a RECORD_NOTICE, and ignore other requests. The user is told before
+/* Answer each RECORD_SOFTWARE, RECORD_WANT_SYSTEM and RECORD_NOTICE, and ignore the others. The user is told before
  * the system's settings are exported. Return false if the host has to ask again before it can start. */
-bool lending_answer (const lender *by, const record *request, text *to);
+bool lending_answer (const lender *by, record_reader requests, text *to);
 
 #endif

@@ -58,7 +58,7 @@ static miss *add_miss (recall *to, uint64_t key, const char *path)
 {
     miss *found = NULL;
     EACH_MISS (at, to)
-    found = at->key == key ? at : found;
+        found = at->key == key ? at : found;
     if (!found && to->misses.size < MISSES_MAX * sizeof *found)
         found = (miss *)(void *)text_grow (&to->misses, sizeof *found);
     if (found) {
@@ -145,8 +145,7 @@ static void save (const recall *of)
     text all = {0};
     record_add (&all, &(record){RECORD_DIGEST, .offset = of->n_logs, .path = "/", .bytes = of->key,
                                 .size = sizeof of->key});
-    EACH_MISS (at, of)
-    {
+    EACH_MISS (at, of) {
         if (of->scripts && (at->is_confirmed || !at->is_doubtful))
             record_add (&all, &(record){RECORD_ABORT, ABORT_BORROWS,
                                         .state = {.device = of->scripts, .inode = at->key},
@@ -227,8 +226,8 @@ void recall_learn (recall *by, const exports *command, const void *log, size_t s
             note (by, &read);
         /* The two hosts may have the file in different directories. */
         EACH_MISS (at, by)
-        at->is_confirmed |=
-            at->is_doubtful && !strcmp (strrchr (at->path, '/'), strrchr (read.path, '/'));
+            at->is_confirmed |=
+                at->is_doubtful && !strcmp (strrchr (at->path, '/'), strrchr (read.path, '/'));
     }
     pthread_mutex_unlock (&by->lock);
     table_clear (&written);
@@ -247,8 +246,7 @@ bool recall_find_miss (recall *in, uint64_t key, char path[PATH_MAX])
 {
     *path = '\0';
     pthread_mutex_lock (&in->lock);
-    EACH_MISS (at, in)
-    {
+    EACH_MISS (at, in) {
         at->is_doubtful |= at->key == key;
         if (at->key == key)
             strcpy (path, at->path);

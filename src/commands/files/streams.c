@@ -97,14 +97,9 @@ received_stream *streams_find (streams *in, const record *data)
 
 /* ---- staged files ----------------------------------------------------------------------------- */
 
-#define EACH_DIRECTORY(at, in)                                                                     \
-    for (const char *at = (in)->directories.bytes;                                                 \
-         at && at < (in)->directories.bytes + (in)->directories.size; at += strlen (at) + 1)
-
 static bool has_directory (const streams *in, const char *path)
 {
-    EACH_DIRECTORY (at, in)
-    {
+    EACH_PATH (at, in->directories) {
         if (!strcmp (at, path))
             return true;
     }
@@ -137,8 +132,7 @@ void streams_clear (streams *of)
 {
     scratch removed;
     end_all (of);
-    EACH_DIRECTORY (at, of)
-    {
+    EACH_PATH (at, of->directories) {
         strcpy (removed.path, at);
         scratch_remove (&removed);
     }

@@ -75,17 +75,22 @@ system_use system_choose (const system_offer *offer, bool is_different, bool was
     return offer->is_once ? SYSTEM_WARNS : SYSTEM_RESTARTS;
 }
 
-bool system_explain (system_notice kind, const char *peer, const char *about,
-                     unsigned n_before[NOTICES], char to[PX_WHY_SIZE])
+bool system_explain (system_news *so_far, system_notice kind, const char *peer, const char *about,
+                     char to[PX_WHY_SIZE])
 {
     enum { PATHS_MAX = 3 };
     char clean[PX_WHY_SIZE];
     const bool borrows = kind == NOTICE_BORROWS || kind == NOTICE_DIFFERS;
-    PXI_ASSERT (kind < NOTICE_USES);
-    if (n_before[borrows ? NOTICE_BORROWS : kind]++ >=
+    PXI_ASSERT (kind < NOTICES);
+    pxi_text_clean (clean, sizeof clean - 1, about, strlen (about));
+    if (kind == NOTICE_USES) {
+        table_get (&so_far->hosts, peer, 0);
+        table_get (&so_far->programs, clean, 0);
+        return false;
+    }
+    if (so_far->n[borrows ? NOTICE_BORROWS : kind]++ >=
         (kind == NOTICE_MISSES || kind == NOTICE_HIDES ? PATHS_MAX : 1))
         return false;
-    pxi_text_clean (clean, sizeof clean - 1, about, strlen (about));
     if (borrows)
         pxi_format (to, PX_WHY_SIZE,
                     "%s %s %s, so it uses this host's system software; to use each host's own, add "
@@ -109,4 +114,24 @@ bool system_explain (system_notice kind, const char *peer, const char *about,
                     strcmp (clean, "/usr") ? "commands may write there"
                                            : "that needs overlayfs and Linux 5.11");
     return true;
+}
+
+static void move_keys (table *from, const char *before, text *to)
+{
+    TABLE_EACH (const char, item, from) {
+        text_put (to, before);
+        text_put (to, table_key (item));
+        before = ", ";
+    }
+    table_clear (from);
+}
+
+void system_explain_versions (system_news *of, text *to)
+{
+    move_keys (&of->hosts, "warning: commands on ", to);
+    move_keys (&of->programs,
+               of->programs.n > 1 ? " used other versions of " : " used another version of ", to);
+    if (to->size)
+        text_put (to, ", so their results may differ from local ones; to use this host's software, "
+                      "add --software mine");
 }

@@ -8,6 +8,7 @@
 #include <peerexec/peer.h>
 
 #include "commands/protocol/fingerprint.h"
+#include "commands/protocol/table.h"
 
 /* The result if a command misses a name in the host's software that the submitter has. */
 typedef enum system_use {
@@ -49,7 +50,16 @@ typedef enum system_notice {
     NOTICES
 } system_notice;
 
-#define SYSTEM_FONTS "/fonts"
+/* The notices of a run. Zeros: there were none. */
+typedef struct system_news {
+    unsigned n[NOTICES];
+    table hosts, programs; /* of NOTICE_USES */
+} system_news;
+
+typedef void system_note_fn (void *context, system_notice kind, const char *peer,
+                             const char *about);
+
+#define SYSTEM_FONTS "the fonts"
 #define SYSTEM_LOADER_CACHE "/etc/ld.so.cache"
 
 /* These lists end with NULL. */
@@ -66,9 +76,10 @@ void system_list_libraries (text *to);
 bool system_has_library (const char *path);
 /* Choose the software of an attempt. `was_missed`: a command with the offer's key has missed a path. */
 system_use system_choose (const system_offer *offer, bool is_different, bool was_missed);
-/* Write the message for a notice other than NOTICE_USES. `n_before` counts the earlier ones of each kind. False: the
- * user has heard enough of this kind. */
-bool system_explain (system_notice kind, const char *peer, const char *about,
-                     unsigned n_before[NOTICES], char to[PX_WHY_SIZE]);
+/* Add a notice, and write its message. False: it has none, or the user has heard enough of its kind. */
+bool system_explain (system_news *so_far, system_notice kind, const char *peer, const char *about,
+                     char to[PX_WHY_SIZE]);
+/* Add one warning about all NOTICE_USES, if there are any, and forget them. */
+void system_explain_versions (system_news *of, text *to);
 
 #endif

@@ -206,14 +206,8 @@ static bool tell_hidden (const misses *of, const char *path)
     return true;
 }
 
-void misses_note_hidden (const misses *of, const char *path)
-{
-    if (system_has (system_software, path) || system_has (system_settings, path))
-        tell_hidden (of, path);
-}
-
 /* Interpreters and libraries list the places of their own parts, which always differ. So only data counts. */
-void misses_note_unlisted (const misses *of, const char *directory, const text *listing)
+static void tell_unlisted (const misses *of, const char *directory, const text *listing)
 {
     char path[PATH_MAX + NAME_MAX + 2];
     table listed = {0};
@@ -231,6 +225,14 @@ void misses_note_unlisted (const misses *of, const char *directory, const text *
                               tell_hidden (of, path));
     }
     table_clear (&listed);
+}
+
+void misses_note_hidden (const misses *of, const char *path, const text *listing)
+{
+    if (listing)
+        tell_unlisted (of, path, listing);
+    else if (system_has (system_software, path) || system_has (system_settings, path))
+        tell_hidden (of, path);
 }
 
 void misses_note_used (const misses *of, const text *paths)

@@ -23,10 +23,9 @@ bool misses_list (const misses *of, const char *directory, text *to);
 /* Return false if the submitter has no files of its own at a path: it has nothing there, an empty directory, or the
  * very directory that this host has. */
 bool misses_are_possible (const misses *of, const char *path);
-/* Tell the submitter if this host has a path that a command which borrows has found missing. */
-void misses_note_hidden (const misses *of, const char *path);
-/* The same for the names that are missing from a borrowed listing. */
-void misses_note_unlisted (const misses *of, const char *directory, const text *listing);
+/* Tell the submitter if this host has a path that a command which borrows has found missing, or names that `listing`
+ * lacks if the path is a borrowed directory. */
+void misses_note_hidden (const misses *of, const char *path, const text *listing);
 /* Tell the submitter that a command has used these programs and fonts, each path with a NUL byte. */
 void misses_note_used (const misses *of, const text *paths);
 /* Add the paths of this host's GPU drivers, each with a NUL byte. */

@@ -9,10 +9,6 @@
 
 enum { FD_PATH_SIZE = 32 };
 
-#define EACH_AREA(at, in)                                                                          \
-    for (const char *at = (in)->areas.bytes; at && at < (in)->areas.bytes + (in)->areas.size;      \
-         at += strlen (at) + 1)
-
 static const char *name_descriptor (int fd, char path[FD_PATH_SIZE])
 {
     pxi_format (path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);
@@ -32,7 +28,7 @@ static bool announce (transaction *in, const char *directory, const char *suffix
     if (pxi_format (path, PATH_MAX, "%s/." RULES_REDO "-%s%s", directory[1] ? directory : "",
                     in->redo.id, suffix) >= PATH_MAX - FD_PATH_SIZE)
         return errno = ENAMETOOLONG, false;
-    EACH_AREA (area, in) {
+    EACH_PATH (area, in->areas) {
         if (!strcmp (area, path))
             return errno = EEXIST, false;
     }
@@ -67,7 +63,7 @@ static bool park (transaction *in, const step *of, int fd, const char *temporary
 {
     char at[PATH_MAX], records[PATH_MAX];
     struct stat status;
-    EACH_AREA (area, in) {
+    EACH_PATH (area, in->areas) {
         if (move_into (in, area, of, temporary))
             return true;
         if (errno == ENOSPC || errno == EDQUOT)
@@ -136,7 +132,7 @@ int area_create (transaction *in, const step *of, const char *directory, bool *i
 bool area_find (const transaction *in, const step *of, char path[PATH_MAX])
 {
     struct stat status;
-    EACH_AREA (area, in) {
+    EACH_PATH (area, in->areas) {
         name_staged (in, area, of, path);
         if (lstat (path, &status) == 0)
             return true;
@@ -198,7 +194,7 @@ int area_open (const transaction *in, const step *of)
 bool area_sync_all (const transaction *in)
 {
     char parent[PATH_MAX];
-    EACH_AREA (area, in) {
+    EACH_PATH (area, in->areas) {
         path_parent (area, parent);
         if (!redo_sync_directory (area) || !redo_sync_directory (parent))
             return false;
@@ -225,7 +221,7 @@ static bool remove_area (const char *path)
 
 bool area_remove_all (transaction *in)
 {
-    EACH_AREA (area, in) {
+    EACH_PATH (area, in->areas) {
         if (rules_is_redo (strrchr (area, '/') + 1) && !remove_area (area))
             return false;
     }

@@ -45,29 +45,6 @@ static void take_chunk (desk *in, ticket *of, const question_head *asked, const 
     record_add (to, &(record){RECORD_DATA, .offset = next, .path = "/"});
 }
 
-typedef struct asker {
-    const desk *in;
-    const char *peer;
-} asker;
-
-static void tell_system (void *context, system_notice kind, const char *about)
-{
-    const asker *of = context;
-    if (of->in->plan.note_system)
-        of->in->plan.note_system (of->in->plan.context, kind, of->peer, about);
-}
-
-/* Return false if the host has to ask again before it can start. */
-static bool serve_system (const ticket *of, const exports *policy, asker *by,
-                          record_reader requests, text *to)
-{
-    const lender own = {policy, of->told.earlier, tell_system, by};
-    bool is_decided = true;
-    for (record request; is_decided && record_next (&requests, &request);)
-        is_decided = lending_answer (&own, &request, to);
-    return is_decided;
-}
-
 /* Answer requests, or validate the read set of a heartbeat. */
 static reply_kind serve (desk *in, ticket *of, const question_head *head, const char *peer,
                          const char *bytes, size_t size, text *to)
@@ -95,8 +72,8 @@ static reply_kind serve (desk *in, ticket *of, const question_head *head, const 
     record first = {0};
     record_reader requests = records_of (bytes, size);
     const bool has_first = record_next (&requests, &first);
-    if (head->kind != QUESTION_ALIVE &&
-        !serve_system (of, policy, &(asker){in, peer}, records_of (bytes, size), to))
+    const lender own = {policy, of->told.earlier, peer, in->plan.note_system, in->plan.context};
+    if (head->kind != QUESTION_ALIVE && !lending_answer (&own, records_of (bytes, size), to))
         return REPLY_GO;
     if (head->kind == QUESTION_BEGIN)
         serve_start (policy, of->told.earlier, visit.is_ordered ? 0 : of->submitted_ns, to);

@@ -69,14 +69,7 @@ void observer_fail (copy_tree *in)
 
 bool copy_has_processes (copy_tree *of)
 {
-    if (!of || !of->pid || *of->aborted)
-        return false;
-    struct pollfd users = {.fd = of->listener};
-    if (kill (-of->pid, 0) == 0 ||
-        (of->listener >= 0 && root_has_linux ("5.8") && !poll (&users, 1, 0)))
-        return true;
-    of->pid = 0; /* the number is free for other processes */
-    return false;
+    return of && !*of->aborted && root_has_processes (&of->pid, of->listener);
 }
 
 /* ---- paused calls ------------------------------------------------------------------------------ */

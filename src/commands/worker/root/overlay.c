@@ -152,12 +152,8 @@ void overlay_tell_unobserved (vroot *in)
 void overlay_note_hidden (vroot *in, const char *path, const text *listing)
 {
     const misses all = misses_of (in);
-    if (!vroot_borrows (in) || !in->plan.ask || in->mount < 0)
-        return;
-    if (listing)
-        misses_note_unlisted (&all, path, listing);
-    else
-        misses_note_hidden (&all, path);
+    if (vroot_borrows (in) && in->plan.ask && in->mount >= 0)
+        misses_note_hidden (&all, path, listing);
 }
 
 /* ---- writable mounts -------------------------------------------------------------------------- */

@@ -170,16 +170,18 @@ void vroot_await (vroot *of, int fd)
 
 /* From Linux 5.8 on, the listener of the seccomp filter reports when its last process has ended. That includes
  * processes which have left the group. */
+bool root_has_processes (pid_t *group, int listener)
+{
+    struct pollfd users = {.fd = listener};
+    if (*group && kill (-*group, 0) != 0 &&
+        (listener < 0 || !root_has_linux ("5.8") || poll (&users, 1, 0)))
+        *group = 0; /* the number is free for other processes */
+    return *group;
+}
+
 bool vroot_has_processes (vroot *of)
 {
-    if (!of || of->is_aborted || !of->pid)
-        return false;
-    struct pollfd users = {.fd = of->listener};
-    if (kill (-of->pid, 0) == 0 ||
-        (of->listener >= 0 && root_has_linux ("5.8") && !poll (&users, 1, 0)))
-        return true;
-    of->pid = 0; /* the number is free for other processes */
-    return false;
+    return of && !of->is_aborted && root_has_processes (&of->pid, of->listener);
 }
 
 /* ---- beginning and end ------------------------------------------------------------------------ */

@@ -60,6 +60,8 @@ bool vroot_is_hosts (const command_place *place, const char *path);
 bool vroot_is_hosts_software (const command_place *place, const char *path);
 /* Return true if the kernel has at least this version. */
 bool root_has_linux (const char *version);
+/* Return true if a process group, or the seccomp filter of `listener`, has processes left. Else clear *group. */
+bool root_has_processes (pid_t *group, int listener);
 
 /* NULL: errno says why. */
 vroot *vroot_new (const vroot_plan *plan);
