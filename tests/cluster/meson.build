@@ -157,6 +157,8 @@ test('cluster-interleavings', pytest, args: files('commands/test_interleavings.p
   timeout: 600, depends: [cluster_fixture_needs, peer_tune])
 test('cluster-system-software', pytest, args: files('commands/test_system_software.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [cluster_fixture_needs, peer_tune])
+test('cluster-cold-start', pytest, args: files('commands/test_cold_start.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [cluster_fixture_needs, peer_tune])
 test('cluster-open-files', pytest, args: files('commands/test_open_files.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: [peerd, peer_run, px_command, px_exec])
 test('cluster-reuse', pytest, args: files('commands/test_reuse.py'), protocol: 'tap', suite: 'cluster',

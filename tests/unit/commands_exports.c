@@ -378,7 +378,8 @@ TreeTest (commands_exports, common_reads_are_recalled_in_later_runs)
 
 Test (commands_exports, only_a_job_that_may_lend_tells_which_settings_exist)
 {
-    const record request = {RECORD_WANT_SYSTEM, .path = "/etc/passwd"};
+    text request = {0};
+    record_add (&request, &(record){RECORD_WANT_SYSTEM, .path = "/etc/passwd"});
     for (int may_lend = 0; may_lend < 2; may_lend++) {
         exports *job = exports_new (&(exports_plan){.directory = "/tmp",
                                                     .environment = (char *[]){NULL},
@@ -386,7 +387,8 @@ Test (commands_exports, only_a_job_that_may_lend_tells_which_settings_exist)
                                                     .may_lend = may_lend});
         exports *command = exports_for_command (job, &(exports_names){.words = LIST ("true")});
         reply.size = 0;
-        cr_expect (lending_answer (&(lender){.command = command}, &request, &reply));
+        cr_expect (lending_answer (&(lender){.command = command},
+                                   records_of (request.bytes, request.size), &reply));
         record told;
         record_reader from = records_of (reply.bytes, reply.size);
         cr_assert (record_next (&from, &told));
@@ -394,4 +396,5 @@ Test (commands_exports, only_a_job_that_may_lend_tells_which_settings_exist)
         exports_free (&command);
         exports_free (&job);
     }
+    free (request.bytes);
 }

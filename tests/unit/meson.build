@@ -81,7 +81,7 @@ units = {
   'commands-desk': {'sources': ['commands_desk.c', commands_desk_src],
     'needs': [commands_dep, base_dep, peerexec_dep]},
   'commands-exports': {'sources': ['commands_commit.c', 'commands_exports.c', 'commands_grants.c', 'commands_lists.c', 'commands_tenants.c',
-      'commands_tree.c'],
+      'commands_packs.c', 'commands_tree.c'],
     'needs': [commands_dep, base_dep], 'timeout': 60},
   'commands-root': {'sources': ['commands_root.c', 'commands_patterns.c', 'commands_transaction.c'], 'timeout': 120,
     'needs': [declare_dependency(link_with: static_library('pxworker', objects: px_command.extract_objects(px_command_src))),

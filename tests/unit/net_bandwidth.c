@@ -125,6 +125,19 @@ Test (bandwidth, a_slower_link_gets_a_stronger_level)
     }
 }
 
+Test (bandwidth, links_share_the_compressor_only_while_they_send)
+{
+    pxi_effort effort = {0};
+    pxi_bandwidth links[15] = {{.rates = {30 * MB}}};
+    const pxi_queued part = {.plain_bytes = PART, .wire_bytes = PART};
+    for (size_t i = 0; i < sizeof links / sizeof *links; i++)
+        pxi_bandwidth_queued (&links[i], &effort, &part);
+    cr_expect_eq (pxi_bandwidth_part_level (&links[0], &effort), 0);
+    for (uint64_t sent = 0; sent < 17 * MIB; sent += PART)
+        pxi_bandwidth_queued (&links[0], &effort, &part);
+    cr_expect_eq (pxi_bandwidth_part_level (&links[0], &effort), 1);
+}
+
 Test (bandwidth, incompressible_data_is_rarely_tried_and_later_text_is_compressed)
 {
     world in = {.link_rate = 12 * MB, .percent = 100};

@@ -239,6 +239,17 @@ def unfit(site, name, says, *options, **more):
     return code == 0 and f'{name} is not used: it lacks {says}' in said, said
 
 
+def other_assembler(site):
+    """The local slot is taken, so the call can only end on a host whose assembler writes nothing."""
+    assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
+    wanted = site.end(site.start(*SAME[0]))
+    with site.worker('other', script=f'mount --bind /bin/true {assembler}'), site.busy():
+        code, output, errors, made = site.end(site.call(*SAME[0]))
+    is_told = "other lacks this version of as, so it uses this host's" in errors
+    own = ''.join(line for line in errors.splitlines(True) if not line.startswith('peer-cc: '))
+    return is_told and (code, output, own, made) == wanted, (code, output, errors, list(made))
+
+
 def full_remote_disk(site):
     """The local slot is taken, so the second call can only end on the remote host."""
     disk = site.scratch / 'disk'
@@ -321,8 +332,7 @@ def all_cases(site):
         yield site.compare(*SAME[0]), 'a peerd that is not root'
     yield from here(site)
     yield from full_disk(site)
-    assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
-    yield unfit(site, 'other', 'this version of as', script=f'mount --bind /bin/true {assembler}'), 'another as'
+    yield other_assembler(site), 'a host with another as borrows the compiler'
     yield unfit(site, 'closed', 'a virtual root: allow user namespaces', '--confine'), 'a host without one'
     yield full_remote_disk(site), 'a host is used again after its disk was full'
     yield from frozen(site)

@@ -124,7 +124,7 @@ def versions(scene):
     other = Masked(scene.lan.host(), script=f'mount --bind {shutil.which("cat")} {shutil.which("tac")}')
     peer = scene.add('other', other)
     done = scene.there('--', 'echo {} | tac', ':::', *INPUTS, peer=peer)
-    yield done.stdout == ALL and done.stderr.count("other has another version of 'tac'") == 1, \
+    yield done.stdout == ALL and done.stderr.count('other used another version of tac') == 1, \
         'a host with another version of a program is named once', done
     done = scene.there('--same-programs', '--', 'echo {} | tac', ':::', 'x', peer=peer)
     yield done.returncode == 255 and 'tac' in done.stderr, '--same-programs leaves it out', done

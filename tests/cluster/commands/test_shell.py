@@ -80,17 +80,20 @@ def alone(build, scratch):
 
 
 @pytest.fixture
-def site(build, scratch, lan):
-    """The remote host has a program `rev` that cannot start. `far` is what WHERE prints there."""
+def site(build, scratch, lan, request):
+    """`far` is what WHERE prints remotely. A parameter names a program that cannot start there, and is not borrowed."""
+    broken = getattr(request, 'param', None)
     if not harness.has_virtual_root():
         pytest.skip('no virtual root here')
     here, there, key = lan.host(), lan.host(), scratch / 'key'
     harness.run(build / 'tools/peerd', '--new-key', key, check=True)
     (scratch / 'home').mkdir()
-    host = harness.Masked(there, scratch / 'home', script=f'mount --bind /dev/null {shutil.which("rev")}')
+    host = harness.Masked(there, scratch / 'home',
+                          script=f'mount --bind /dev/null {shutil.which(broken)}' if broken else ':')
     with harness.Peerd(build, scratch, 'far', '--key', key, '--listen', f'tcp://{there.address}:*', host=host,
                        modules=(), slots=2, cwd='/', env=harness.without_programs(scratch)) as worker:
-        made = Site(build, scratch, here, '--key', key, '--join', worker.address)
+        software = ['--software', 'host'] if broken else []
+        made = Site(build, scratch, here, '--key', key, '--join', worker.address, *software)
         made.far, made.worker = harness.run(*WHERE.split(), host=there).stdout, worker
         yield made
         stop_dispatchers()
@@ -306,6 +309,7 @@ def test_ctrl_c_ends_local_remote_and_waiting_recipes(site):
     assert os.listdir(site.work) == ['Makefile']
 
 
+@pytest.mark.parametrize('site', ['rev'], indirect=True)
 def test_recipes_that_abort_cost_others_nothing(site):
     site.write(private='cat ~/tables/legs\n')
     (site.scratch / 'home/tables').mkdir()

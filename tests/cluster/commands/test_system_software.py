@@ -338,7 +338,7 @@ def test_a_run_on_other_hosts_names_what_it_has_used_in_another_version(cluster)
     assert (run.code, run.output, run.errors.count('\n')) == (0, '1\n' * 5, 1), run.errors
     assert re.search('far1 used other versions of (rev, tally|tally, rev), .* add --software mine', run.errors)
     run = run_step(cluster, 'test -d /usr/share/fonts/common', '--not-here')
-    assert (run.code, run.errors.count('\n')) == (0, 1) and 'far1 used other fonts, so' in run.errors
+    assert (run.code, run.errors.count('\n')) == (0, 1) and 'far1 used another version of the fonts, so' in run.errors
     assert run_step(cluster, 'cat </dev/null', '--not-here').errors == ''
 
 
@@ -362,6 +362,18 @@ def test_software_mine_leaves_out_a_host_that_cannot_borrow(cluster, has_fuse, p
 def test_software_mine_is_refused_where_it_would_have_no_effect(cluster, option):
     run = cluster.run('peer-run', '--software', 'mine', option, '--', 'echo', ':::', 1)
     assert run.code and not run.output and '--software mine: cannot be combined' in run.errors
+
+
+def test_a_recipe_with_a_compiler_and_another_program_borrows(cluster):
+    worker = cluster.add_worker()
+    install_tally(cluster.near, '-w')
+    install_tally(worker, '-l')
+    cluster.put('a.c', '#include <stdio.h>\nint a;\n')
+    cluster.put('Makefile', 'all: a b c\na b c:\n\tgcc -c a.c -o $@.o; echo x y | tally >$@; attend 1\n')
+    run = cluster.start('make', '-s', '-j', 3, 'SHELL=peer-sh -j 1')
+    cluster.held(on=worker)
+    cluster.release_all()
+    assert (cluster.finish(run).code, read_targets(cluster)) == (0, ['2\n'] * 3), run.errors
 
 
 @pytest.mark.parametrize('compiler', ['rm gcc cc', 'rm gcc; cp true gcc'])

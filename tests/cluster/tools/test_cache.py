@@ -206,7 +206,10 @@ def cluster(user, lan):
 def test_a_worker_keeps_its_limit_and_evicts_other_kinds(user, cluster, by_variable):
     old = [put(user.root / ENTRIES[kind], MIB, HOUR) for kind in ('programs', 'opencl', 'software')]
     memo = put(user.root / 'calls' / digest_name(1), MIB, 2 * HOUR)
-    with cluster.start(**({'PEEREXEC_CACHE_LIMIT': '16M'} if by_variable else {})) as worker:
+    module, other = user.build / 'tools/px_command.so', user.scratch / 'other.so'
+    other.write_bytes(module.read_bytes() + b'\0')  # so the worker fetches the submitter's
+    with cluster.start(f'mount --bind {other} {module}',
+                       **({'PEEREXEC_CACHE_LIMIT': '16M'} if by_variable else {})) as worker:
         if not by_variable:
             assert user.ask('--set-limit', '16M')['removed_bytes'] == 0
         cluster.read(worker, 24, 3 * MIB)

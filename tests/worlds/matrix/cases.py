@@ -63,6 +63,12 @@ PINNED = [
     'python+wildcards+memmap+not-here',
     'python+wildcards+memmap+killed+ssh',
     'python+memmap+full-submitter+0.6.0',
+    'commands+other-packages+killed+settings+dotfiles+caches',
+    'commands+other-packages+once+second-user+0.6.0',
+    'commands+other-packages+not-here+shared-home+team',
+    'python+other-packages+partition+ssh+outside',
+    'python+other-packages+full-worker+memory',
+    'make+peer-sh+other-packages+ssh+rerun',
 ]
 
 
@@ -80,7 +86,8 @@ class Case:
         seed = int(words.pop(0)) if words[0].isdigit() else 0
         if not words or words[0] not in INTERFACES:
             raise ValueError(f'"{text}" must begin with an interface: {", ".join(INTERFACES)}')
-        known = [*RELEASES, *ACCIDENTS, *HOSTS, *TRANSPORTS, *USER, *sorted(INTERFACES[words[0]]), 'second-user']
+        known = [*RELEASES, *ACCIDENTS, *HOSTS, *TRANSPORTS, *USER, *sorted(INTERFACES[words[0]]), 'second-user',
+                 'other-packages']
         if unknown := [word for word in words[1:] if word not in known]:
             raise ValueError(f'{words[0]} does not have "{unknown[0]}"; choose from: {", ".join(known)}')
         if len({*words} & {*ACCIDENTS}) > 1:
@@ -134,6 +141,7 @@ def draw(seed):
     words += ['peer-sh'] * (interface == 'make' and seed not in SEEDS and rng.random() < 0.5)
     if seed not in SEEDS:
         words += [word for word, probability in HABITS.items() if rng.random() < probability and word in options]
+        words += ['other-packages'] * (rng.random() < 0.3)  # the workers borrow the user's system software
     if seed // (len(INTERFACES) * len(ACCIDENTS)) % 2 == 0:
         words = [word for word in words if word not in OBSTACLES]
     return Case((interface, accident, *(word for word in words if word in options or word not in OPTIONS)), seed)

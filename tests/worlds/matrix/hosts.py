@@ -39,6 +39,9 @@ class Site(namespaces.Site):
                         Host(self, 'far2', case.has('shared-home'))]
         self.desk = Host(self, 'desk') if case.has('second-user') else None
         self.hosts = [self.near, *self.workers, *filter(None, [self.desk])]
+        for host in self.workers if case.has('other-packages') else ():
+            harness.run('nsenter', '-t', host.init, '-m', 'mount', '-n', '-t', 'tmpfs', 'none', '/var/lib/dpkg',
+                        check=True)
         (self.start_sshd if case.has('ssh') else self.start_peerd)()
 
     def start_peerd(self):
