@@ -348,7 +348,7 @@ static void learn (recall *by, const char *input, const char *also)
 static void start (recall **of, const char *word)
 {
     recall_close (of);
-    *of = recall_open (tree_path (""), LIST (word));
+    *of = recall_open (tree_path (""), LIST (word), true);
     SHELL ("true");
     clear (&reply);
     serve_start (tree_command, *of, 0, &reply);

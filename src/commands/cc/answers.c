@@ -73,6 +73,7 @@ static void send_line (channel *to, const char *line)
 void answers_flush (dispatcher *by)
 {
     client *to = NULL;
+    hosts_take_notices (by->hosts, &by->lines);
     EACH_CLIENT (at, by)
         to = at->request.size && !at->is_over ? at : to;
     for (size_t at = 0; to && at < by->lines.size; at += strlen (by->lines.bytes + at) + 1)

@@ -164,8 +164,7 @@ static void take_result (dispatcher *by, client *call, const command_result *res
     size_t size = sizeof *result + result->output_size + result->error_size;
     const char *log = (const char *)result + size;
     bool has_log = call->sent.serial != 0, is_aborted = result->flags & RESULT_IS_ABORTED;
-    hosts_take_notices (by->hosts, &by->lines); /* this client may be the last one */
-    answers_flush (by);
+    answers_flush (by); /* this client may be the last one */
     pxi_format (host, sizeof host, "%.*s", PX_NAME_SIZE_MAX, result->peer);
     if (result->flags & RESULT_HOST_PAUSES) {
         causes_last_words (result, call->failure);

@@ -332,7 +332,6 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
                       .counts = PX_REPORT_INIT,
                       .maker = {.desk = desk_open (&plan),
                                 .secrets = secrets,
-                                .run = pxi_clock_unix_ns (),
                                 .may_lend = !with->wanted && !with->keeps_software},
                       .samples = pxi_samples_open (getenv (PXI_BENCH_VARIABLE)),
                       .alone_ns = is_quiet ? 0 : px_deadline_ns (ALONE_NS)};
@@ -352,7 +351,6 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
         if (own.n_clients)
             wake_at (&own, px_deadline_ns (DESK_TICK_NS));
         decide (&own);
-        hosts_take_notices (with, &own.lines);
         answers_flush (&own);
         answers_tell_sums (&own);
         if (own.samples >= 0)

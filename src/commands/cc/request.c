@@ -105,7 +105,7 @@ static const char *add_rooted (request_maker *by, request *to, const parts *all,
     else if (!to->is_compiler) /* which is known to be the same program, or is borrowed */
         checked.plan.system = SYSTEM_ABORTS;
     checked.plan.if_different = by->may_lend ? DIFFERENCE_BORROWS : DIFFERENCE_IGNORED;
-    checked.plan.run = by->run;
+    checked.plan.run = pxi_clock_unix_ns () / PXI_SECOND; /* a dispatcher outlives its builds */
     struct utsname own = {0};
     uname (&own);
     pxi_format (checked.plan.machine, sizeof checked.plan.machine, "%s", own.machine);
@@ -239,7 +239,7 @@ static recall *find_recall (request_maker *by, const parts *of)
     recall **known = by->recalls.n < RECALLS_MAX ? table_get (&by->recalls, key, sizeof (recall *))
                                                  : table_find (&by->recalls, key);
     if (known && !*known)
-        *known = recall_open (of->place.home, (const char *[]){key, NULL});
+        *known = recall_open (of->place.home, (const char *[]){key, NULL}, true);
     return known ? *known : NULL;
 }
 

@@ -18,7 +18,6 @@ typedef struct request_maker {
     table recalls; /* for each kind of recipe, a pointer to the paths that earlier ones have read */
     table linked;  /* paths in the system's directories to which links of headers have led */
     uint64_t n_tickets;
-    uint64_t run;  /* as in command_plan */
     bool may_lend; /* the system software */
 } request_maker;
 

@@ -110,8 +110,7 @@ const toolchain *toolchain_find (toolchain **known, const program_search *in, co
     text_add (&key, (const char *)&state, sizeof state);
     for (char *const *variable = in->environment; *variable; variable++)
         text_push (&key, *variable);
-    for (size_t at = 0; at < of->target.size; at += strlen (of->target.bytes + at) + 1) {
-        const char *word = of->target.bytes + at;
+    EACH_PATH (word, of->target) {
         text_push (&key, word);
         /* Other options may have relative paths. */
         text_push (&key, fnmatch ("-@(m|nostd|stdlib)*", word, FNM_EXTMATCH) ? in->folder : "");
@@ -122,7 +121,8 @@ const toolchain *toolchain_find (toolchain **known, const program_search *in, co
     if (!found && !key.failed && (found = calloc (1, sizeof *found))) {
         *found = (toolchain){.key = key, .next = *known};
         *known = found;
-        found->earlier = recall_open (in->folder, (const char *[]){compiler, of->language, NULL});
+        found->earlier =
+            recall_open (in->folder, (const char *[]){compiler, of->language, NULL}, true);
     } else {
         free (key.bytes);
     }

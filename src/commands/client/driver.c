@@ -179,7 +179,6 @@ static const char *read_input (const struct run *in, const channel_message *from
 static const char *read_call (channel_message *from, call_info *to)
 {
     driver_call head;
-    size_t n = 0;
     if (!channel_take (from, &head, sizeof head) || !head.size || head.size > from->size ||
         from->bytes[head.size - 1])
         return "the request sets flag 8, which announces a function name and paths, but these are "
@@ -187,12 +186,11 @@ static const char *read_call (channel_message *from, call_info *to)
     if (!(to->strings = malloc (head.size)))
         return strerror (ENOMEM);
     channel_take (from, to->strings, head.size);
-    for (size_t i = 0; i < head.size; i++)
-        n += !to->strings[i];
-    const char *at = to->strings + strlen (to->strings) + 1;
+    const size_t name_size = strlen (to->strings) + 1;
     to->kind = head.kind;
     to->name = to->strings;
-    to->paths = text_strings (&at, to->strings + head.size, n - 1);
+    to->paths =
+        text_list (&(text){.bytes = to->strings + name_size, .size = head.size - name_size});
     return to->paths ? NULL : strerror (ENOMEM);
 }
 

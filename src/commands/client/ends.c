@@ -195,6 +195,8 @@ static bool run_again (struct run *in, struct command *command, fleet_end *ended
                            .n_rivals = in->is_serial ? in->n_used : 0});
     if (!place)
         return false;
+    if (ended->verdict.why.code == ABORT_BORROWS && (ended->result->flags & RESULT_HAS_BORROWED))
+        recall_forget_inherited (in->sharing.earlier);
     const bool is_local = place == RERUN_HERE || place == RERUN_ISOLATED;
     serialize_copies (in, command, ended);
     losses_note_rerun (in, command, ended, is_local);

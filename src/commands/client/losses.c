@@ -125,9 +125,8 @@ static bool is_open (const attempt_seen *of)
 
 bool losses_has_host (const struct run *in, const char *peer)
 {
-    const text *all = &in->lost_hosts;
-    for (size_t at = 0; !all->failed && at < all->size; at += strlen (all->bytes + at) + 1) {
-        if (!strcmp (all->bytes + at, peer))
+    EACH_PATH (lost, in->lost_hosts) {
+        if (!strcmp (lost, peer))
             return true;
     }
     return false;

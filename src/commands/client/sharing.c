@@ -133,9 +133,7 @@ bool sharing_open (sharing *made, const struct settings *settings, const char *w
                                      .reads = settings->reads.items,
                                      .has_options = !settings->driver && !settings->control,
                                      .may_lend = !settings->uses_hosts_software});
-    made->earlier = recall_open (home, plan->words);
-    if (made->earlier && settings->driver)
-        recall_isolate (made->earlier);
+    made->earlier = recall_open (home, plan->words, !settings->driver);
     return (made->exports && made->earlier &&
             (!settings->uses_hosts_software || leave_software (made, from))) ||
            output_complain ("files", strerror (ENOMEM));

@@ -1,5 +1,6 @@
 #include "commands/files/lending.h"
 
+#include <fnmatch.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,18 +51,19 @@ static void answer_want (const lender *by, const record *request, text *to)
 
 static bool answer_offer (const lender *by, const record *request, text *to)
 {
-    char missed[PATH_MAX];
+    char missed[PATH_MAX] = "";
     system_offer offer;
     exports *job = (exports *)(uintptr_t)by->command->job;
     memcpy (&offer, request->bytes, sizeof offer);
     const char *lack = (const char *)request->bytes + sizeof offer;
     uint32_t parts = 0;
     if (offer.use == SYSTEM_RESTARTS && offer.if_different != DIFFERENCE_IGNORED) {
-        const fingerprint own = fingerprint_take (rules_variable (job, "PATH"), 0);
-        parts = fingerprint_compare (&own, &offer.host);
+        const fingerprint own = fingerprint_take (rules_variable (job, "PATH"), offer.run);
+        for (int i = 0; i < FINGERPRINT_PARTS; i++)
+            parts |= (uint32_t)(own.parts[i] != offer.host.parts[i]) << i;
     }
-    const bool was_missed = by->earlier && recall_find_miss (by->earlier, offer.key, missed) &&
-                            has_path (job, missed, WANT_LIBRARY, &(struct stat){0});
+    const bool is_inherited = by->earlier && recall_find_miss (by->earlier, offer.key, missed);
+    const bool was_missed = has_path (job, missed, WANT_LIBRARY, &(struct stat){0});
     system_use use = system_choose (&offer, parts != 0, was_missed);
     if (use == SYSTEM_BORROWED && !job->may_lend)
         use = SYSTEM_WARNS;
@@ -73,7 +75,7 @@ static bool answer_offer (const lender *by, const record *request, text *to)
     if (use == SYSTEM_BORROWED)
         job->is_lending = true;
     record_add (to, &(record){RECORD_SOFTWARE, use, use == SYSTEM_BORROWED ? 0 : parts,
-                              .path = was_missed ? missed : "/"});
+                              .state.size = is_inherited, .path = was_missed ? missed : "/"});
     return use != SYSTEM_UNDECIDED;
 }
 
@@ -103,8 +105,11 @@ static void take_notice (const lender *by, const record *notice)
     char own[PATH_MAX];
     const char *path = notice->path;
     const bool is_font = notice->flags == NOTICE_USES && system_has (fingerprint_fonts, path);
-    if (notice->flags == NOTICE_UNOBSERVED ||
-        (notice->flags == NOTICE_HIDES && !find_counterpart (by->command->job, path, own)))
+    const bool hides =
+        notice->flags == NOTICE_HIDES && !find_counterpart (by->command->job, path, own);
+    if (hides && by->earlier)
+        recall_forget_inherited (by->earlier);
+    if (hides || notice->flags == NOTICE_UNOBSERVED)
         tell (by, (system_notice)notice->flags, path);
     else if (is_font || (notice->flags == NOTICE_USES && system_has (system_software, path) &&
                          find_counterpart (by->command->job, path, own) &&
@@ -128,37 +133,31 @@ bool lending_answer (const lender *by, record_reader requests, text *to)
 /* ---- the data of packages --------------------------------------------------------------------- */
 
 static pthread_mutex_t linked_lock = PTHREAD_MUTEX_INITIALIZER;
-static table linked; /* the entries of /var/lib into which links of the system software lead */
-
-/* Write the entry of /var/lib that is or contains a path. False: there is none. */
-static bool find_package (const char *path, char package[PATH_MAX])
-{
-    const size_t size = strlen ("/var/lib/");
-    return !strncmp (path, "/var/lib/", size) &&
-           pxi_format (package, PATH_MAX, "%.*s", (int)(size + strcspn (path + size, "/")), path);
-}
+static table linked; /* the paths in /var/lib to which links of the system software lead */
 
 void lending_follow (const exports *of, const char *link, const char *target)
 {
-    char package[PATH_MAX];
     way on;
     if (!of->job->is_lending || !system_has (system_software, link) || !strstr (target, "var/lib/"))
         return;
+    pthread_mutex_lock (&linked_lock);
     for (way_begin (&on, of, link); way_next (&on, of);) {
-        pthread_mutex_lock (&linked_lock);
-        if (find_package (on.path, package))
-            table_get (&linked, package, 1);
-        pthread_mutex_unlock (&linked_lock);
+        if (fnmatch ("/var/lib/?*", on.path, 0) == 0 &&
+            (S_ISLNK (on.state.mode) || !on.rest[strspn (on.rest, "/")]))
+            table_get (&linked, on.path, 0);
     }
+    pthread_mutex_unlock (&linked_lock);
 }
 
+/* The accounts of services have their home directories there. */
 static bool is_lent_data (const exports *of, const char *path)
 {
-    char package[PATH_MAX];
-    if (!of->job->is_lending || !find_package (path, package))
+    bool is_linked = false;
+    if (!path_is_within (path, "/var/lib") || path_is_within (path, of->job->home))
         return false;
     pthread_mutex_lock (&linked_lock);
-    const bool is_linked = table_find (&linked, package) != NULL;
+    TABLE_EACH (const char, at, &linked)
+        is_linked |= path_is_within (path, table_key (at));
     pthread_mutex_unlock (&linked_lock);
     return is_linked;
 }

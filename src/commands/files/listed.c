@@ -298,9 +298,8 @@ void listed_add_pytest (exports *command, const char *word)
 
 bool listed_matches (const exports *of, pattern_list which, const char *name)
 {
-    const text *all = &of->job->patterns[which];
-    for (size_t at = 0; at < all->size; at += strlen (all->bytes + at) + 1) {
-        if (fnmatch (all->bytes + at, name, FNM_CASEFOLD) == 0)
+    EACH_PATH (pattern, of->job->patterns[which]) {
+        if (fnmatch (pattern, name, FNM_CASEFOLD) == 0)
             return true;
     }
     return false;

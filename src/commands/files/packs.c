@@ -49,10 +49,7 @@ struct packs {
 
 packs *packs_new (void)
 {
-    packs *made = calloc (1, sizeof *made);
-    if (made)
-        pthread_mutex_init (&made->lock, NULL);
-    return made;
+    return calloc (1, sizeof (packs)); /* zeros are PTHREAD_MUTEX_INITIALIZER */
 }
 
 static void drop_first (packs *in)

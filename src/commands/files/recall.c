@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +14,7 @@
 #include "commands/files/rules.h"
 #include "store/budget.h"
 
-enum { PATHS_MAX = 8192, RECENT_LOGS = 32, FILE_BYTES_MAX = 64 << 20, MISSES_MAX = 256 };
+enum { PATHS_MAX = 8192, RECENT_LOGS = 32, FILE_BYTES_MAX = 64 << 20, SAVED_MISSES_MAX = 256 };
 #define SCRIPT "*.@(*sh|py|[Rr]|pl|rb|jl|js|lua|m|awk)"
 
 /* Logs are numbered from 1. */
@@ -23,16 +24,11 @@ typedef struct recalled {
 } recalled;
 
 /* A command that no longer needs the submitter's software may need the host's. So a miss is forgotten when a script on
- * the command line changes, and when the commands of a run have borrowed for it without using its name. */
+ * the command line changes, and by recall_forget_inherited (). */
 typedef struct miss {
-    uint64_t key;
-    bool is_doubtful, is_confirmed;
+    bool is_inherited; /* from an earlier run */
     char path[PATH_MAX];
 } miss;
-
-#define EACH_MISS(at, in)                                                                          \
-    for (miss *at = (void *)(in)->misses.bytes;                                                    \
-         at && (char *)at < (in)->misses.bytes + (in)->misses.size; at++)
 
 /* The file is a RECORD_DIGEST of the command line with the number of logs, a RECORD_ABORT for each miss, and a
  * RECORD_SAW for each path. Command lines share 256 files, which bounds the cache. */
@@ -42,8 +38,7 @@ struct recall {
     uint8_t key[BLOCK_DIGEST_SIZE];
     uint64_t scripts;     /* a checksum of their states; 0 = misses are not saved */
     pthread_mutex_t lock; /* protects what follows */
-    table paths;
-    text misses; /* an array */
+    table paths, misses;  /* the latter by their keys */
     uint64_t n_logs;
     bool has_changed;
 };
@@ -53,19 +48,20 @@ static bool is_recent (const recall *of, uint64_t log)
     return log && of->n_logs - log < RECENT_LOGS;
 }
 
-/* NULL: there is no room. */
-static miss *add_miss (recall *to, uint64_t key, const char *path)
+static miss *get_miss (recall *in, uint64_t key, bool adds)
 {
-    miss *found = NULL;
-    EACH_MISS (at, to)
-        found = at->key == key ? at : found;
-    if (!found && to->misses.size < MISSES_MAX * sizeof *found)
-        found = (miss *)(void *)text_grow (&to->misses, sizeof *found);
-    if (found) {
-        *found = (miss){.key = key};
-        strcpy (found->path, path);
+    char name[24];
+    pxi_format (name, sizeof name, "%" PRIu64, key);
+    return adds ? table_get (&in->misses, name, sizeof (miss)) : table_find (&in->misses, name);
+}
+
+static void add_miss (recall *to, uint64_t key, const char *path, bool is_inherited)
+{
+    miss *added = get_miss (to, key, true);
+    if (added) {
+        added->is_inherited = is_inherited;
+        strcpy (added->path, path);
     }
-    return found;
 }
 
 static uint64_t sum_scripts (const char *const *words)
@@ -101,7 +97,7 @@ static void load (recall *to)
         recalled *item =
             read.kind == RECORD_SAW ? table_get (&to->paths, read.path, sizeof *item) : NULL;
         if (read.kind == RECORD_ABORT && read.state.device == to->scripts)
-            add_miss (to, read.state.inode, read.path);
+            add_miss (to, read.state.inode, read.path, true);
         if (item)
             *item = (recalled){read.offset, read.state.size, read.flags};
     }
@@ -110,7 +106,7 @@ static void load (recall *to)
     free (bytes);
 }
 
-recall *recall_open (const char *directory, const char *const *words)
+recall *recall_open (const char *directory, const char *const *words, bool saves_misses)
 {
     char root[PATH_MAX];
     text line = {0};
@@ -126,16 +122,11 @@ recall *recall_open (const char *directory, const char *const *words)
             pxi_format (made->file, PATH_MAX, "%s/%s/%02x", root, pxi_cache_name (PXI_CACHE_RECALL),
                         made->key[0]) >= PATH_MAX)
             *made->file = '\0';
-        made->scripts = sum_scripts (words);
+        made->scripts = saves_misses ? sum_scripts (words) : 0;
         load (made);
     }
     free (line.bytes);
     return made;
-}
-
-void recall_isolate (recall *of)
-{
-    of->scripts = of->misses.size = 0;
 }
 
 static void save (const recall *of)
@@ -145,11 +136,13 @@ static void save (const recall *of)
     text all = {0};
     record_add (&all, &(record){RECORD_DIGEST, .offset = of->n_logs, .path = "/", .bytes = of->key,
                                 .size = sizeof of->key});
-    EACH_MISS (at, of) {
-        if (of->scripts && (at->is_confirmed || !at->is_doubtful))
-            record_add (&all, &(record){RECORD_ABORT, ABORT_BORROWS,
-                                        .state = {.device = of->scripts, .inode = at->key},
-                                        .path = at->path});
+    size_t n_misses = 0;
+    TABLE_EACH (const miss, at, &of->misses) {
+        const file_state key = {.device = of->scripts,
+                                .inode = strtoull (table_key (at), NULL, 10)};
+        if (of->scripts && *at->path && n_misses++ < SAVED_MISSES_MAX)
+            record_add (&all,
+                        &(record){RECORD_ABORT, ABORT_BORROWS, .state = key, .path = at->path});
     }
     TABLE_EACH (const recalled, item, &of->paths) {
         if (is_recent (of, item->last))
@@ -174,7 +167,7 @@ void recall_close (recall **of)
     if ((*of)->has_changed && *(*of)->file)
         save (*of);
     table_clear (&(*of)->paths);
-    free ((*of)->misses.bytes);
+    table_clear (&(*of)->misses);
     pthread_mutex_destroy (&(*of)->lock);
     free (*of);
     *of = NULL;
@@ -224,10 +217,6 @@ void recall_learn (recall *by, const exports *command, const void *log, size_t s
         if ((read.kind == RECORD_SAW || read.kind == RECORD_SAW_LISTING) &&
             !table_find (&written, read.path) && !(rules_at (command, read.path) & RULE_INPUT))
             note (by, &read);
-        /* The two hosts may have the file in different directories. */
-        EACH_MISS (at, by)
-            at->is_confirmed |=
-                at->is_doubtful && !strcmp (strrchr (at->path, '/'), strrchr (read.path, '/'));
     }
     pthread_mutex_unlock (&by->lock);
     table_clear (&written);
@@ -236,23 +225,30 @@ void recall_learn (recall *by, const exports *command, const void *log, size_t s
 void recall_note_miss (recall *by, uint64_t key, const char *path)
 {
     pthread_mutex_lock (&by->lock);
-    miss *added = add_miss (by, key, path);
-    if (added)
-        added->is_confirmed = by->has_changed = true;
+    add_miss (by, key, path, false);
+    by->has_changed = true;
     pthread_mutex_unlock (&by->lock);
 }
 
 bool recall_find_miss (recall *in, uint64_t key, char path[PATH_MAX])
 {
-    *path = '\0';
     pthread_mutex_lock (&in->lock);
-    EACH_MISS (at, in) {
-        at->is_doubtful |= at->key == key;
-        if (at->key == key)
-            strcpy (path, at->path);
-    }
+    const miss *found = get_miss (in, key, false);
+    const bool is_inherited = found && found->is_inherited && *found->path;
+    strcpy (path, found ? found->path : "");
     pthread_mutex_unlock (&in->lock);
-    return *path;
+    return is_inherited;
+}
+
+void recall_forget_inherited (recall *in)
+{
+    pthread_mutex_lock (&in->lock);
+    TABLE_EACH (miss, at, &in->misses) {
+        if (at->is_inherited)
+            *at->path = '\0';
+    }
+    in->has_changed = true;
+    pthread_mutex_unlock (&in->lock);
 }
 
 static int by_path (const void *one, const void *other)

@@ -172,7 +172,7 @@ bool listed_matches (const exports *of, pattern_list which, const char *name);
 
 /* lending.c: apply the rules for system settings to a verdict of rules_judge (). */
 uint32_t lending_judge (const exports *of, const char *path, uint32_t verdict);
-/* Lend the directory in /var/lib to which a symbolic link of the lent software leads, as those of aspell do. */
+/* Lend the path in /var/lib to which a symbolic link of the lent software leads, as those of aspell do. */
 void lending_follow (const exports *of, const char *link, const char *target);
 /* Return true for a file or a listing of the system that not every user may read, unless the user has exported it. */
 bool lending_withholds (const exports *of, const char *path, uint32_t verdict);

@@ -17,8 +17,8 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "base/prng.h"
+#include "commands/protocol/records.h"
 #include "commands/protocol/system.h"
-#include "commands/protocol/table.h"
 
 enum { HEAD_BYTES = 64 << 10, KEPT_MAX = 32 /* runs that use one host at once */ };
 
@@ -99,22 +99,14 @@ static uint64_t sum_directory (int parent, const char *name, detail by, int dept
     return sum;
 }
 
-static uint64_t sum_path (const char *path, detail by, int depth)
-{
-    struct stat status;
-    if (by == BY_SIZE)
-        return stat (path, &status) == 0 ? (uint64_t)status.st_size : 0;
-    if (by != BY_CONTENT)
-        return sum_directory (AT_FDCWD, path, by, depth);
-    const int fd = open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    const uint64_t sum = fd >= 0 ? pxi_checksum_file (fd) : 0;
-    pxi_descriptor_close (fd);
-    return sum;
-}
-
 static void add_path (uint64_t *to, const char *path, detail by, int depth)
 {
-    *to += sum_path (path, by, depth) * (pxi_checksum (path, strlen (path)) | 1);
+    const int fd = by == BY_CONTENT ? open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    const uint64_t sum = fd >= 0         ? pxi_checksum_file (fd)
+                         : by == BY_SIZE ? file_state_at (path).size
+                                         : sum_directory (AT_FDCWD, path, by, depth);
+    pxi_descriptor_close (fd);
+    *to += sum * (pxi_checksum (path, strlen (path)) | 1);
 }
 
 static fingerprint compute (const char *search_path)
@@ -158,14 +150,6 @@ fingerprint fingerprint_take (const char *search_path, uint64_t run)
     const fingerprint found = kept[i].value;
     pthread_mutex_unlock (&lock);
     return found;
-}
-
-uint32_t fingerprint_compare (const fingerprint *one, const fingerprint *other)
-{
-    uint32_t parts = 0;
-    for (int i = 0; i < FINGERPRINT_PARTS; i++)
-        parts |= (uint32_t)(one->parts[i] != other->parts[i]) << i;
-    return parts;
 }
 
 const char *fingerprint_name (uint32_t parts)

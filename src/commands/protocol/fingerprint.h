@@ -23,9 +23,7 @@ extern const char *const fingerprint_fonts[]; /* the directories of fonts; NULL 
 
 /* Return this host's fingerprint for a value of PATH, which may be NULL. It is computed once for each `run`. */
 fingerprint fingerprint_take (const char *search_path, uint64_t run);
-/* Return a bit for each part in which two fingerprints differ. */
-uint32_t fingerprint_compare (const fingerprint *one, const fingerprint *other);
-/* Return the first of these parts, as a plural noun. */
+/* Return the first of the parts whose bits are set, as a plural noun. */
 const char *fingerprint_name (uint32_t parts);
 /* Add the system's directories in a value of PATH, as canonical paths, each once and with a NUL byte. */
 void fingerprint_list_programs (const char *search_path, text *to);

@@ -89,7 +89,7 @@ typedef struct command_plan {
     uint32_t modes;         /* MODES_ flags of commands/protocol/modes.h */
     uint32_t system;        /* the system_use that the options allow (commands/protocol/system.h) */
     uint32_t if_different;  /* a system_difference */
-    uint64_t run;           /* the same for all jobs of the submitting process */
+    uint64_t run;           /* jobs with the same value share one fingerprint of each host */
     char machine[16];       /* the submitter's architecture, as uname () has it */
     uint32_t branch_number; /* of a detached job: commands that may be unfinished; 0 = any number */
 } command_plan;

@@ -92,7 +92,8 @@ typedef enum record_kind {
     RECORD_SIBLINGS,
 
     /* It begins a QUESTION_BEGIN. bytes: a system_offer, and a string with what the host lacks. In the reply, flags is
-     * the system_use, `offset` has the parts of the fingerprint to report, and the path is what was missed before. */
+     * the system_use, `offset` has the parts of the fingerprint to report, and the path is what was missed before;
+     * state.size is 1 if that was in an earlier run. */
     RECORD_SOFTWARE,
     RECORD_PACKS, /* it follows the RECORD_TURN of a reply. bytes: a pack_referral */
     RECORD_KINDS

@@ -44,6 +44,7 @@ const char **text_list (const text *of);
 /* Free an array with its strings, up to the NULL behind them. The array may be NULL itself. */
 void text_free_all (char **strings);
 
+/* Visit the strings of a text, such as paths. */
 #define EACH_PATH(at, list)                                                                        \
     for (const char *at = (list).bytes; at && at < (list).bytes + (list).size;                     \
          at += strlen (at) + 1)

@@ -31,6 +31,7 @@ typedef enum system_difference {
 typedef struct system_offer {
     fingerprint host;       /* zeros unless `use` is SYSTEM_RESTARTS */
     uint64_t key;           /* of the kind of command and of `host`, under which a miss is kept */
+    uint64_t run;           /* as in command_plan */
     uint32_t use;           /* the system_use that the options and this host allow */
     uint32_t if_different;  /* a system_difference */
     uint32_t is_once;       /* the command cannot restart */

@@ -181,7 +181,8 @@ static void learn_snapshots (work *of, vroot_plan plan)
 static system_offer make_offer (const work *of)
 {
     const command_plan *plan = of->plan;
-    system_offer offer = {.use = *of->setup->lack ? SYSTEM_BORROWED : of->setup->system,
+    system_offer offer = {.run = plan->run,
+                          .use = *of->setup->lack ? SYSTEM_BORROWED : of->setup->system,
                           .if_different = plan->if_different,
                           .is_once = plan->once};
     if (offer.use != SYSTEM_RESTARTS)
@@ -226,7 +227,6 @@ reply_kind attempt_open_root (work *of)
         of->live = work_patterns (of, of->place.live);
     system_offer offer = make_offer (of);
     vroot_plan plan = {.place = &of->place,
-                       .run = of->plan->run,
                        .key = offer.key,
                        .used = &of->used,
                        .keeps_software = of->setup->system == SYSTEM_WARNS,
@@ -250,6 +250,8 @@ reply_kind attempt_open_root (work *of)
     if (reply == REPLY_GO && choice.flags == SYSTEM_UNDECIDED) {
         offer.has_suspected = access (strcpy (missed, choice.path), F_OK) == 0;
         offer.use = offer.has_suspected ? offer.use : SYSTEM_BORROWED;
+        of->borrows_on_trial = !offer.has_suspected && choice.state.size && !offer.is_once &&
+                               offer.if_different != DIFFERENCE_BORROWS;
         reply = begin (of, &offer, offer.has_suspected ? "" : missed, &choice, &facts);
     }
     plan.system = (system_use)choice.flags;

@@ -81,10 +81,12 @@ static bool ask (const misses *of, const char *path, uint32_t flags, record *tol
     return has_answer;
 }
 
-/* Small images leave out these files, which change no result. */
+/* Small images leave out these files, which change no result. Python reads the last kind at each start, but an import
+ * of that package would miss its directory. */
 static bool is_dispensable (const char *path)
 {
-    return strstr (path, "/__pycache__") || !strcmp (path, "/usr/share/locale/locale.alias");
+    return strstr (path, "/__pycache__") || !strcmp (path, "/usr/share/locale/locale.alias") ||
+           strstr (path, "-nspkg.pth");
 }
 
 bool misses_note (const misses *of, const char *path, abort_cause *cause)
@@ -253,14 +255,10 @@ void misses_note_used (const misses *of, const text *paths)
 /* ---- drivers ---------------------------------------------------------------------------------- */
 
 /* The paths in the loader's cache come first, since it prefers them. */
-void misses_list_drivers (uint64_t run, text *to)
+void misses_list_drivers (text *to)
 {
-    char key[KEY_SIZE];
     text all = {0};
     glob_t found = {0};
-    pxi_format (key, sizeof key, "drivers %" PRIx64, run);
-    if (recall (key, to))
-        return;
     system_list_libraries (&all);
     glob ("/usr/{lib/*-linux-gnu,lib64,lib,bin}/{libcuda*,libnv*,lib*_nvidia.so*,nvidia-smi}",
           GLOB_BRACE, NULL, &found);
@@ -268,11 +266,9 @@ void misses_list_drivers (uint64_t run, text *to)
         text_push (&all, found.gl_pathv[i]);
     EACH_PATH (at, all) {
         if (fnmatch (MISSES_DRIVER, strrchr (at, '/') + 1, FNM_EXTMATCH) == 0 &&
-            access (at, F_OK) == 0 &&
-            (!to->size || !memmem (to->bytes, to->size, at, strlen (at) + 1)))
+            access (at, F_OK) == 0)
             text_push (to, at);
     }
-    remember (key, to->size ? to->bytes : "", to->size);
     globfree (&found);
     free (all.bytes);
 }

@@ -29,7 +29,7 @@ void misses_note_hidden (const misses *of, const char *path, const text *listing
 /* Tell the submitter that a command has used these programs and fonts, each path with a NUL byte. */
 void misses_note_used (const misses *of, const text *paths);
 /* Add the paths of this host's GPU drivers, each with a NUL byte. */
-void misses_list_drivers (uint64_t run, text *to);
+void misses_list_drivers (text *to);
 
 /* NVIDIA's libraries and tools must match the host's kernel module, and WSL's its Windows. */
 #define MISSES_DRIVER                                                                              \

@@ -198,8 +198,7 @@ static bool is_outside_script (pid_t pid)
 static bool has_settings (const text *environment)
 {
     bool has_any = !environment->size, is_remote = false, is_nested = false;
-    for (size_t at = 0; at < environment->size; at += strlen (environment->bytes + at) + 1) {
-        const char *variable = environment->bytes + at;
+    EACH_PATH (variable, *environment) {
         has_any |= matches ("@(BASH_ENV|BASHOPTS|PS4|BASH_FUNC_command_not_found*)=*", variable);
         is_remote |= matches ("SSH?(2)_CLIENT=*", variable);
         is_nested |= matches ("SHLVL=[1-9]*", variable);

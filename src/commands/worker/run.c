@@ -408,6 +408,8 @@ static px_err finish (work *of, char *const *words, const int streams[3])
 {
     for (int i = 1; i < 3 && of->copy; i++)
         (of->plan->streams ? copy_check_streamed : copy_restore_paths) (of->copy, streams[i]);
+    if (of->borrows_on_trial && of->result.exit_code && !of->result.was_ended)
+        vroot_abort (of->root, ABORT_BORROWS, "/usr");
     int log = of->root || of->copy ? attempt_write_log (of) : -1;
     bool may_repeat = (of->root || of->copy) && !of->plan->once && !of->result.was_ended;
     if (may_repeat && (*vroot_fault (of->root) || (log < 0 && outage_is_shortage (errno)))) {

@@ -101,12 +101,10 @@ char **work_inputs (const work *of, size_t *n)
         return NULL;
     const char *at = (const char *)(request + 1),
                *end = at + size - request->files_size - request->block_size;
-    *n = 0;
-    for (const char *byte = at; byte < end; byte++)
-        *n += !*byte;
-    if (at < end && end[-1])
-        return NULL;
-    return (char **)(uintptr_t)text_strings (&at, end, *n);
+    const text all = {(char *)(uintptr_t)at, (size_t)(end - at), .failed = at < end && end[-1]};
+    const char **inputs = text_list (&all);
+    *n = text_count (inputs);
+    return (char **)(uintptr_t)inputs;
 }
 
 char **work_words (const work *of)

@@ -121,3 +121,25 @@ def test_the_installed_module_is_not_fetched(cluster):
     worker = cluster.add_worker()
     assert cluster.run('peer-run', '--not-here', '--', 'echo', ':::', 1).output == '1\n'
     assert not harness.run('find', worker.root / 'home', '-path', '*/programs/*', '-size', '+100k').stdout
+
+
+def test_bytecode_is_not_used_for_a_source_with_the_old_size_and_time(site):
+    site.add_worker('--slots', 1)
+    site.release_all()
+    for value in 7, 8:
+        replace = f'cd {PACKAGE}/m7; echo VALUE = {value} >__init__.py; touch -d 2020-01-01 __init__.py'
+        assert site.run('sh', '-ec', replace).code == 0
+        run = site.finish(start_job(site, 1))
+        assert (run.code, run.output.split()[0]) == (0, str(TOTAL - 7 + value)), run.errors
+
+
+@pytest.mark.parametrize('options', [(), ('--once',)])
+def test_a_command_sees_the_names_that_were_added_before_it_lists(site, options):
+    first, second = (site.add_worker('--slots', 1) for _ in range(2))
+    site.put('.venv/bin/count', f'#!/bin/sh\nattend $1; n=$(ls {PACKAGE} | wc -l); attend $1; echo $n\n')
+    run = site.start('peer-run', '--not-here', *options, '--', '.venv/bin/count', ':::', 1, 2)
+    site.held(2)
+    import_on(site, first)
+    site.put(f'{PACKAGE}/added', '')
+    site.release_all()
+    assert site.finish(run).code == 0 and str(N_MODULES + 3) in run.output.split(), run.errors

@@ -1,5 +1,6 @@
 """When a command gets the submitter's system software, and what the user is told."""
 
+import itertools
 import os
 import re
 
@@ -248,14 +249,24 @@ def test_gpu_drivers_are_found_through_the_cache_of_the_loader(cluster):
 @pytest.mark.parametrize('mode, is_sent', [(644, True), (640, False)])
 def test_links_into_var_lib_are_followed(cluster, mode, is_sent):
     cluster.add_worker()
-    change(cluster.near, '/var/lib', f'mkdir words other; echo found | tee words/en other/en; chown alice words/en; '
+    change(cluster.near, '/var/lib', f'mkdir words; echo found | tee words/en words/de; chown alice words/en; '
                                      f'chmod {mode} words/en')
     change(cluster.near, '/usr/share', 'mkdir speller; ln -s ../../../var/lib/words/en speller/en')
     for _ in 'first', 'with the paths of the first':
         run = run_step(cluster, 'cat /usr/share/speller/en', '--not-here')
         assert (run.code == 0, run.output) == (is_sent, 'found\n' * is_sent), run.errors
-    run = run_step(cluster, 'cat /usr/share/speller/en /var/lib/other/en', '--not-here')
+    run = run_step(cluster, 'cat /usr/share/speller/en /var/lib/words/de', '--not-here')
     assert run.code and 'which is not exported' in run.errors and run.output.count('found') <= is_sent
+
+
+def test_a_link_does_not_export_a_home_directory_in_var_lib(cluster):
+    cluster.add_worker()
+    change(cluster.near, '/var/lib', 'mkdir -p builder/notes; echo private >builder/notes/a; chown -R alice builder')
+    change(cluster.near, '/usr/share', 'ln -s /var/lib/builder/notes notes')
+    cluster.put('step', '#!/bin/sh\ncat /usr/share/notes/a\n')
+    run = cluster.run('env', 'HOME=/var/lib/builder', 'XDG_CONFIG_HOME=/home/alice/.config',
+                      'peer-run', '--not-here', '--', './step', ':::', 1)
+    assert run.code and '~/notes/a, which is not exported' in run.errors and not run.output, run.errors
 
 
 HIDDEN = {
@@ -410,11 +421,42 @@ def test_a_later_run_borrows_at_once_until_that_is_needless(cluster):
     assert count_attempts(cluster, 2) == (1, 'a\n')
     cluster.put('last', 'cat /usr/share/own 2>/dev/null; true\n')
     assert count_attempts(cluster, 3) == (1, '')
-    assert count_attempts(cluster, 4) == (1, 'b\n'), 'the last run has not used the path'
+    assert count_attempts(cluster, 4) == (1, 'b\n'), 'borrowing has hidden a file'
     cluster.put('last', 'cat /usr/share/table\n')
     assert count_attempts(cluster, 5) == (2, 'a\n')
     cluster.put('step', '#!/bin/sh\nattend $1; cat /usr/share/own\n')
     assert count_attempts(cluster, 6) == (1, 'b\n'), 'the script has changed'
+
+
+def test_a_command_that_fails_because_of_a_remembered_miss_restarts(cluster):
+    worker = cluster.add_worker('--slots', 1)
+    change(cluster.near, '/usr/share', 'echo a >mine')
+    change(worker, '/usr/share', 'echo b >theirs')
+    cluster.release_all()
+    cluster.put('step', '#!/bin/sh\nattend 1; cat /usr/share/$1\n')
+    assert count_attempts(cluster, 'mine') == (2, 'a\n')
+    assert count_attempts(cluster, 'theirs', 'theirs') == (3, 'b\nb\n')
+    assert count_attempts(cluster, 'mine') == (2, 'a\n')
+    run = cluster.run('peer-run', '--not-here', '--', './step', ':::', 'nowhere')
+    assert run.code == 1 and run.errors.count('cat: ') == 1, run.errors
+
+
+def test_hundreds_of_programs_may_miss_a_file(cluster):
+    cluster.add_worker()
+    change(cluster.near, '/usr/share', 'echo a >table')
+    names = [f'./{"".join(letters)}' for letters in itertools.product('abcdefg', repeat=3)][:270]
+    for name in names:
+        cluster.put(name, '#!/bin/sh\ncat /usr/share/table\n')
+    run = cluster.run('peer-run', '--not-here', '--', ':::', *names)
+    assert (run.code, run.output) == (0, 'a\n' * len(names)), run.errors
+
+
+def test_a_namespace_package_of_the_submitter_hides_no_module(cluster):
+    worker, packages = cluster.add_worker(), '/usr/lib/python3/dist-packages'
+    change(cluster.near, packages, 'echo import sys >plots-1.0-nspkg.pth')
+    change(worker, packages, 'echo VALUE = 7 >theirs.py')
+    run = run_step(cluster, '/usr/bin/python3 -c "import theirs; print(theirs.VALUE)"', '--not-here')
+    assert (run.code, run.output, run.errors) == (0, '7\n', '')
 
 
 def test_a_host_that_has_got_the_file_no_longer_borrows(cluster):

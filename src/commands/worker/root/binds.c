@@ -48,12 +48,6 @@ static void list_host (const vroot *in, const char *const *lists[HOST_LISTS])
     lists[3] = in->plan.place->software;
 }
 
-void binds_find_drivers (vroot *in)
-{
-    if (vroot_borrows (in))
-        misses_list_drivers (in->plan.run, &in->drivers);
-}
-
 static bool is_driver (const vroot *in, const char *path)
 {
     return vroot_borrows (in) && system_has (system_software, path) &&

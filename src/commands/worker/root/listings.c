@@ -29,13 +29,16 @@ void listings_prepare (vroot *in, const node *directory)
 
 int listings_show (vroot *in, node *directory, bool may_be_import)
 {
-    const fact *known = directory->origin ? table_find (&in->facts, directory->origin) : NULL;
+    fact *known = directory->origin ? table_find (&in->facts, directory->origin) : NULL;
     if (!known || (directory->flags & FILE_IS_UNVALIDATED))
         return 0;
     text patterns = {0};
     listing_use use = {directory->origin, in->plan.place->home, &known->listing, pxi_clock_ns (),
                        .is_binding = in->view.has_locked};
     use.may_be_import = use.is_absolute = may_be_import;
+    /* A pack may be older than a file that the command has waited for. */
+    if (in->referral.end && (directory->flags & FILE_IS_SOFTWARE) && !transaction_is_import (&use))
+        known->saw |= SAW_STRICT;
     if (!transaction_is_import (&use))
         use.patterns = patterns_find ((pid_t)in->caller, &patterns);
     else if (!(directory->flags & FILE_TAKES_NEW))

@@ -11,6 +11,7 @@
 #include "base/print.h"
 #include "commands/protocol/outage.h"
 #include "commands/protocol/protocol.h"
+#include "commands/worker/misses.h"
 #include "commands/worker/root/state.h"
 
 enum { DEPTH_MAX = 4 };
@@ -257,7 +258,8 @@ vroot *vroot_new (const vroot_plan *plan)
     }
     made->plan = *plan;
     made->system = plan->system;
-    binds_find_drivers (made);
+    if (vroot_borrows (made))
+        misses_list_drivers (&made->drivers);
     overlay_find_writable (made);
     overlay_find_watched (made);
     pxi_format (made->scratch, sizeof made->scratch, "%s/root-%06x",

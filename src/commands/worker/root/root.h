@@ -36,7 +36,7 @@ typedef struct vroot_plan {
     void *context;
     px_task *task;        /* that asks */
     system_use system;    /* a persistent root keeps its first one */
-    uint64_t run, key;    /* as in command_plan and system_offer */
+    uint64_t key;         /* as in system_offer */
     uint32_t differences; /* parts of the fingerprint whose use is reported */
     text *used;           /* gets the paths of that use, each with a NUL byte; valid like `place` */
     bool keeps_software;  /* no command of the job borrows, as with --software host */

@@ -812,7 +812,6 @@ void binds_limit (vroot *in);
 bool binds_make (const vroot *in, bool *is_observed);
 /* Bind one path of the host, unless it is missing or a symbolic link. */
 bool binds_add_host (const char *path);
-void binds_find_drivers (vroot *in);
 /* Get the status of what the host shows at a path that is HOST_ITSELF. False: it shows nothing. */
 bool binds_examine (const vroot *in, const char *path, struct stat *status);
 /* Return a checksum of the submitting process, and of all that binds_make () takes from it and from this host. */
