@@ -71,6 +71,7 @@ typedef struct call_packet {
     uint32_t flags;        /* of a recipe */
     uint64_t n_with;
     uint32_t pid, parent; /* of the client, and of that of the enclosing recipe; 0 = none */
+    uint64_t make;        /* the pid of the make that runs the recipe; 0 = none */
     uint64_t pipes[2];    /* inodes of a recipe's standard input and output; 0 = no pipe */
 } call_packet;
 

@@ -372,6 +372,7 @@ static void add_request (text *to, const call_plan *plan, const call_recipe *rec
         .parent = parent && *parent ? (uint32_t)strtoul (parent + 1, NULL, 10) : 0};
     if (recipe) {
         packet.flags = recipe->flags;
+        packet.make = recipe->make;
         packet.n_with = text_count (recipe->with);
         packet.pipes[0] = inode_of_pipe (STDIN_FILENO);
         packet.pipes[1] = inode_of_pipe (STDOUT_FILENO);

@@ -22,7 +22,7 @@ typedef struct call_plan {
 typedef struct call_recipe {
     const char *script;      /* the command as shell text */
     const char *const *with; /* NULL last */
-    uint32_t flags;          /* as in call_packet */
+    uint32_t flags, make;    /* as in call_packet */
 } call_recipe;
 
 /* Return true if this process is part of a call that has a slot for all that it starts. */

@@ -105,7 +105,6 @@ static const char *add_rooted (request_maker *by, request *to, const parts *all,
     else if (!to->is_compiler) /* which is known to be the same program, or is borrowed */
         checked.plan.system = SYSTEM_ABORTS;
     checked.plan.if_different = by->may_lend ? DIFFERENCE_BORROWS : DIFFERENCE_IGNORED;
-    checked.plan.run = pxi_clock_unix_ns () / PXI_SECOND; /* a dispatcher outlives its builds */
     struct utsname own = {0};
     uname (&own);
     pxi_format (checked.plan.machine, sizeof checked.plan.machine, "%s", own.machine);
@@ -313,7 +312,9 @@ const char *request_make (request_maker *by, const call_packet *packet, const te
     const bool is_recipe = packet->kind == CALL_RECIPE;
     const char **front = at ? text_strings (&at, end, is_recipe ? 2 + packet->n_with : 0) : NULL;
     const char **words = packet->n_words && front ? text_strings (&at, end, packet->n_words) : NULL;
+    /* A dispatcher outlives its builds, so fingerprints are renewed for each make, and every few seconds. */
     parts all = {.plan = {.nonce = pxi_mix64 (pxi_clock_unix_ns ()) ^ (uint64_t)getpid (),
+                          .run = packet->make << 32 | pxi_clock_unix_ns () / (8 * PXI_SECOND),
                           .ending = {1, {{SIGTERM, 2000}}},
                           .spares_host = true,
                           .is_call = true},

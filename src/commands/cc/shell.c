@@ -305,7 +305,8 @@ static int run (const shell_plan *plan, const invocation *of, bool is_of_make,
         note_project ();
     if (script.failed || recipe_needs_no_slot (script.bytes))
         foreground_become (words);
-    call_recipe recipe = {script.bytes, plan->with, describe_streams (is_of_make)};
+    call_recipe recipe = {script.bytes, plan->with, describe_streams (is_of_make),
+                          is_of_make ? (uint32_t)getppid () : 0};
     if (make_has_passed_jobserver () || recipe_names_descriptor (script.bytes))
         recipe.flags |= CALL_STAYS;
     if (of->is_plain)

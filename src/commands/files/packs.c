@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/digest.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "base/prng.h"
 #include "commands/files/grants.h"
 #include "commands/files/rules.h"
 #include "core/limits.h"
@@ -81,7 +81,7 @@ static const char *make_key (record_kind kind, bool is_digest, const record *of,
 
 static uint64_t peer_of (const packs_visit *by)
 {
-    return pxi_checksum (by->peer, strlen (by->peer));
+    return pxi_mix_text (0, by->peer);
 }
 
 static bool is_fresh (const packs *in, const packs_visit *by, uint64_t index)

@@ -65,12 +65,10 @@ static uint64_t sum_head (int directory, const char *name, const struct stat *st
 /* A package gives a file the same time on all hosts, in whole seconds. Other files have to be read. */
 static uint64_t sum_version (int directory, const struct dirent *entry)
 {
-    char target[PATH_MAX];
+    char target[PATH_MAX] = "";
     struct stat status;
-    const ssize_t size =
-        entry->d_type == DT_REG ? -1 : readlinkat (directory, entry->d_name, target, sizeof target);
-    if (size >= 0)
-        return pxi_checksum (target, (size_t)size);
+    if (entry->d_type != DT_REG && readlinkat (directory, entry->d_name, target, PATH_MAX - 1) > 0)
+        return pxi_mix_text (0, target);
     if (fstatat (directory, entry->d_name, &status, 0) != 0 || !S_ISREG (status.st_mode))
         return 0;
     return status.st_mode ^ (status.st_mtim.tv_nsec ? sum_head (directory, entry->d_name, &status)
@@ -89,7 +87,7 @@ static uint64_t sum_directory (int parent, const char *name, detail by, int dept
     for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
         if (fnmatch (IGNORED, entry->d_name, FNM_EXTMATCH) == 0)
             continue;
-        uint64_t own = pxi_checksum (entry->d_name, strlen (entry->d_name));
+        uint64_t own = pxi_mix_text (0, entry->d_name);
         if (by == BY_FILES && entry->d_type != DT_DIR)
             own ^= sum_version (fd, entry);
         if (depth && (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN))
@@ -106,7 +104,7 @@ static void add_path (uint64_t *to, const char *path, detail by, int depth)
                          : by == BY_SIZE ? file_state_at (path).size
                                          : sum_directory (AT_FDCWD, path, by, depth);
     pxi_descriptor_close (fd);
-    *to += sum * (pxi_checksum (path, strlen (path)) | 1);
+    *to += sum * (pxi_mix_text (0, path) | 1);
 }
 
 static fingerprint compute (const char *search_path)
@@ -136,8 +134,7 @@ fingerprint fingerprint_take (const char *search_path, uint64_t run)
         fingerprint value;
     } kept[KEPT_MAX];
     static size_t n_ever;
-    const char *searched = search_path ? search_path : "";
-    const uint64_t key = (pxi_checksum (searched, strlen (searched)) ^ pxi_mix64 (run)) | 1;
+    const uint64_t key = pxi_mix_text (pxi_mix64 (run), search_path ? search_path : "") | 1;
     size_t i = 0;
     pthread_mutex_lock (&lock);
     while (i < KEPT_MAX && kept[i].key != key)
@@ -145,7 +142,7 @@ fingerprint fingerprint_take (const char *search_path, uint64_t run)
     if (i == KEPT_MAX) {
         i = n_ever++ % KEPT_MAX;
         kept[i].key = key;
-        kept[i].value = compute (searched);
+        kept[i].value = compute (search_path);
     }
     const fingerprint found = kept[i].value;
     pthread_mutex_unlock (&lock);

@@ -149,6 +149,21 @@ def test_a_recipe_borrows(cluster, script, says):
     assert run.errors.count(NOTICE) == 1 and f'{says}, {NOTICE}' in run.errors
 
 
+def test_the_next_make_notices_an_upgrade(cluster):
+    worker = cluster.add_worker()
+    for host in cluster.near, worker:
+        change(host, '/usr/bin', 'echo echo old >tally; chmod +x tally')
+    cluster.put('Makefile', 'all:\n\t{ tally; hostname; } | cat\n')
+    holder = cluster.start('peer-sh', '-j', 1, '-c', 'attend 0')  # keeps the local slot, and the dispatcher
+    cluster.held(on=cluster.near)
+    make = 'make', '-s', 'SHELL=peer-sh -j 1'
+    assert cluster.run(*make).output == 'old\nfar1\n'
+    change(cluster.near, '/usr/bin', 'echo echo new >tally')
+    assert cluster.run(*make).output == 'new\nfar1\n'
+    cluster.release_all()
+    assert cluster.finish(holder).code == 0
+
+
 @pytest.mark.parametrize('options', [('--once',), ('--software', 'host')])
 def test_a_command_that_may_not_borrow_gets_a_warning(cluster, options):
     cluster.add_worker()
