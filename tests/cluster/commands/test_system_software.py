@@ -288,7 +288,6 @@ HIDDEN = {
     'a program': ('/usr/bin', 'cp true solver', 'solver 2>/dev/null', '/usr/bin/solver'),
     'a data file': ('/usr/share', 'touch table', 'cat /usr/share/table 2>/dev/null', '/usr/share/table'),
     'settings': ('/etc/default', 'touch solver', 'test -e /etc/default/solver', '/etc/default/solver'),
-    'a listed file': ('/usr/share/misc', 'touch a.tsv', 'echo /usr/share/misc/*.tsv', '/usr/share/misc/a.tsv'),
     'a translation': ('/usr/share', 'mkdir -p locale/xx; touch locale/xx/a', 'test -e /usr/share/locale/xx', None),
     'an empty directory': ('/usr/share', 'mkdir plugins', 'test -e /usr/share/plugins', None),
     'a program that is found later': ('/usr/local/bin', 'cp /usr/bin/tac .', 'tac </dev/null', None),
@@ -304,6 +303,14 @@ def test_borrowing_names_what_it_hides(cluster, case):
     run = run_step(cluster, f'shout </dev/null; {script}; true', '--not-here', inputs=(1, 2, 3))
     assert (run.code, run.errors.count('\n')) == (0, 1 + bool(named)), run.errors
     assert not named or f"a command on far1 does not find that host's {named}," in run.errors
+
+
+@pytest.mark.parametrize('own', ['', 'touch tables/README'])
+def test_a_file_is_named_whatever_its_directory_has_on_the_submitter(cluster, own):
+    change(cluster.add_worker(), '/usr/share', 'mkdir tables; touch tables/a.tsv')
+    change(cluster.near, '/usr/share', f'mkdir tables; {own}')
+    run = run_step(cluster, 'echo /usr/share/tables/*.tsv', '--not-here', '--software', 'mine')
+    assert run.code == 0 and "does not find that host's /usr/share/tables/a.tsv," in run.errors, run.errors
 
 
 # ---- hosts that differ ----
