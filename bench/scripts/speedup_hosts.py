@@ -47,7 +47,10 @@ class Host:
                                 script=f'echo {self.name} >/proc/sys/kernel/hostname && mkdir -p {temporary}')
         self.enter = ['taskset', '-c', str(place.cpu), 'unshare', '--uts', '--ipc', *masked.enter]
         self.environment = {'HOME': str(home), 'TMPDIR': str(home / 'tmp'),
-                            **{name: harness.ENVIRONMENT[name] for name in ('PATH', harness.MARK)}}
+                            harness.MARK: harness.ENVIRONMENT[harness.MARK],
+                            # The builds must compile, so ccache's compilers are left out.
+                            'PATH': ':'.join(part for part in harness.ENVIRONMENT['PATH'].split(':')
+                                             if 'ccache' not in part)}
         if self.group:
             harness.run(*f'tc qdisc add dev eth0 {SHAPE}'.split(), host=self.network, check=True)
             harness.run(*f'tc qdisc add dev {self.network.port} {SHAPE}'.split(), check=True)
