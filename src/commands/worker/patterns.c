@@ -22,6 +22,7 @@
     "@(.|alias|builtin|case|command|compgen|coproc|declare|enable|eval|fc|function|let|local|"     \
     "mapfile|readarray|readonly|shopt|source|typeset)"
 
+#define PYTHON "*/@(python|pypy)*([!/])"
 enum { PROC_BYTES_MAX = 1 << 17 };
 
 static bool matches (const char *pattern, const char *string)
@@ -243,7 +244,7 @@ static bool add_announced (pid_t thread, text *to)
 bool patterns_is_python (pid_t thread)
 {
     char program[PATH_MAX];
-    return matches ("*/@(python|pypy)*([!/])", read_link (thread, "", "exe", program));
+    return matches (PYTHON, read_link (thread, "", "exe", program));
 }
 
 const char *patterns_find (pid_t thread, text *room)
@@ -252,6 +253,6 @@ const char *patterns_find (pid_t thread, text *room)
     text_put (room, "/");
     const bool is_known = matches ("*/[bd]ash", read_link (thread, "", "exe", program))
                               ? add_shell (thread, matches ("*/bash", program), room)
-                              : patterns_is_python (thread) && add_announced (thread, room);
+                              : matches (PYTHON, program) && add_announced (thread, room);
     return is_known && room->size > 1 && !room->failed ? room->bytes : LISTING_ALL;
 }

@@ -36,13 +36,13 @@ int listings_show (vroot *in, node *directory, bool may_be_import)
     listing_use use = {directory->origin, in->plan.place->home, &known->listing, pxi_clock_ns (),
                        .is_binding = in->view.has_locked};
     use.may_be_import = use.is_absolute = may_be_import;
-    /* A pack may be older than a file that the command has waited for. */
-    if (in->referral.end && (directory->flags & FILE_IS_SOFTWARE) && !transaction_is_import (&use))
-        known->saw |= SAW_STRICT;
-    if (!transaction_is_import (&use))
-        use.patterns = patterns_find ((pid_t)in->caller, &patterns);
-    else if (!(directory->flags & FILE_TAKES_NEW))
+    const bool is_import = transaction_is_import (&use);
+    if (is_import && !(directory->flags & FILE_TAKES_NEW))
         return 0;
+    /* A pack may be older than a file that the command has waited for. */
+    if (!is_import && in->referral.end && (directory->flags & FILE_IS_SOFTWARE))
+        known->saw |= SAW_STRICT;
+    use.patterns = is_import ? NULL : patterns_find ((pid_t)in->caller, &patterns);
     transaction_note_listing (&in->shown, &use);
     free (patterns.bytes);
     return 0;
