@@ -5,8 +5,8 @@
  * Hosts that start together would ask in lockstep, and the packs would stay tiny. So a host waits for an open pack, for
  * a small part of the time that the collecting has taken. Nobody is elected: whoever asks for something new leads.
  *
- * A command gets only metadata that is newer than its submission, and its commit validates what it has used.
- * Contents are named by their file's state, and do not age. Any thread. */
+ * A command gets only metadata that is newer than its submission. Its commit validates what it has used, except
+ * Python's search for modules in a listing. Contents are named by their file's state, and do not age. Any thread. */
 #ifndef PXI_COMMANDS_FILES_PACKS_H
 #define PXI_COMMANDS_FILES_PACKS_H
 

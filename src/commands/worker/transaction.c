@@ -1,5 +1,5 @@
 /* Which directory listings must still hold at the commit. Validating all of them would restart every command that lists
- * a directory in which others write, so a listing is binding only in these cases:
+ * a directory in which others write, so these rules make a listing binding only in two cases:
  *
  * - It follows a finished write or a lock, so it may decide which command is the last one (as in root/refresh.c).
  *   A file that is still open, such as that of `> out`, is no finished write. Nor is a directory that is filled later.

@@ -92,7 +92,7 @@ typedef struct work {
     /* attempt.c's own: */
     char **live;           /* the patterns of --live; NULL = none */
     text used;             /* as in vroot_plan */
-    bool borrows_on_trial; /* for a miss of an earlier run; it restarts if it fails */
+    bool borrows_on_trial; /* for a miss of an earlier run; run.c restarts it if it fails */
     uint64_t attempt;
     pxi_list in_claims; /* zero unless it has asked for the claim */
     int64_t submitter_ns;

@@ -10,7 +10,7 @@
  * If the hosts differ, a third layer lies on top. It has only the watched directories, so the kernel asks it for each
  * name that is used in them.
  *
- * The nodes of both layers live as long as the mount, and belong to no transaction. */
+ * The nodes of the lower and the third layer live as long as the mount, and belong to no transaction. */
 #include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
