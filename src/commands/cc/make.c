@@ -107,7 +107,7 @@ static void take_flags (make_process *to, const char *variable)
 
 static void take_environment (make_process *to, const text *all)
 {
-    for (const char *at = all->bytes; at < all->bytes + all->size; at += strlen (at) + 1) {
+    EACH_PATH (at, *all) {
         if (strchr (at, '=') && (variable_is (at, "MAKEFLAGS") || variable_is (at, "GNUMAKEFLAGS")))
             take_flags (to, at);
         else
@@ -120,7 +120,7 @@ static void take_arguments (make_process *to, const text *all, const char *outer
 {
     const bool is_inherited = to->shell.size;
     bool follows_eval = false;
-    for (const char *at = all->bytes; at < all->bytes + all->size; at += strlen (at) + 1) {
+    EACH_PATH (at, *all) {
         const char *value = follows_eval ? NULL : shell_assigned (at);
         follows_eval = fnmatch ("-@(*([a-zA-Z])E|-ev?(a|al))", at, FNM_EXTMATCH) == 0;
         if (fnmatch ("-@(*([bBdeikLmnpqrRsStvw])f|-f|-mak)*", at, FNM_EXTMATCH) == 0) {

@@ -252,8 +252,8 @@ static const char *add_recipe (request_maker *by, request *to, parts *all, const
         return OTHER_CPU;
     recipe_list_programs (all->script, &all->programs);
     require_program (all, words[0]);
-    for (size_t at = 0; at < all->programs.size; at += strlen (all->programs.bytes + at) + 1)
-        require_program (all, all->programs.bytes + at);
+    EACH_PATH (name, all->programs)
+        require_program (all, name);
     text_push (&all->programs, words[0]);
     if (*compiler) {
         compilation read;

@@ -190,8 +190,8 @@ static void add_operand (lister *by, const char *operand, uint32_t rules)
         return;
     }
     add_matches (by, home, *operand == '~' ? strlen (home) : 0, rest, rules);
-    for (size_t at = 0; at < by->aliases.size; at += strlen (by->aliases.bytes + at) + 1) {
-        const char *value = value_of (by->job, by->aliases.bytes + at, &rest);
+    EACH_PATH (alias, by->aliases) {
+        const char *value = value_of (by->job, alias, &rest);
         if (path_is_within (operand, ++rest))
             add_values (by, value, operand + strlen (rest), rules);
     }

@@ -260,8 +260,8 @@ static void take_listed (snapshot *to)
 {
     const exports *job = to->plan.command->job;
     uint64_t room = LISTED_MAX;
-    for (size_t at = 0; at < job->links.size; at += strlen (job->links.bytes + at) + 1)
-        facts_add_path (&to->facts, job->links.bytes + at);
+    EACH_PATH (at, job->links)
+        facts_add_path (&to->facts, at);
     for (int is_late = 0; is_late < 2; is_late++) {
         TABLE_EACH (const uint32_t, rules, &job->rules) {
             const char *path = table_key (rules);

@@ -72,8 +72,8 @@ static bool has_no_wildcard (const char *expansion, const char *script, const te
     bool is_safe = environment->size && size && size < sizeof name &&
                    !matches (SET_BY_SHELL, name) &&
                    (begin == expansion || strspn (begin + size, "}%#"));
-    for (size_t at = 0; at < environment->size; at += strlen (environment->bytes + at) + 1)
-        is_safe &= !matches (assignment, environment->bytes + at);
+    EACH_PATH (variable, *environment)
+        is_safe &= !matches (assignment, variable);
     bool takes_names = false;
     for (size_t at = 0, end = 0; is_safe && split_next (script, &at, &word, &where); end = at) {
         takes_names &= end + strcspn (script + end, "\n;&|") >= where.begin;

@@ -10,8 +10,8 @@
 static bool host_lacks (vroot *in, char *path)
 {
     struct stat status;
-    for (size_t at = 0; at < in->served.size; at += strlen (in->served.bytes + at) + 1) {
-        if (!strncmp (path, in->served.bytes + at, strlen (in->served.bytes + at)))
+    EACH_PATH (at, in->served) {
+        if (!strncmp (path, at, strlen (at)))
             return false;
     }
     for (char *end = path; *end;) {
