@@ -22,14 +22,16 @@ INPUTS = [str(number) for number in range(6)]
 
 
 class Scene:
-    """Only the host of peer-run sees `own`."""
+    """Only the hosts of peer-run see `own`. Each peer has its own such host: if a run got the address and port of an
+    earlier run with the other peer, the two peers would meet and share their commands."""
 
     def __init__(self, scratch, lan, stack):
-        self.scratch, self.here, self.key, self.own = scratch, lan.host(), scratch / 'key', scratch / 'own'
+        self.scratch, self.here, self.key, self.own = scratch, {}, scratch / 'key', scratch / 'own'
         self.own.mkdir()
         harness.run(BUILD / 'tools/peerd', '--new-key', self.key)
         self.peers, self.environment = {}, harness.without_programs(scratch)
         for name, script in (('far', ':'), ('bare', '{ [ ! -e /dev/fuse ] || mount --bind /dev/null /dev/fuse; }')):
+            self.here[name] = lan.host()
             host = Masked(lan.host(), self.own, script=script)
             self.peers[name] = stack.enter_context(Peerd(
                 BUILD, scratch, name, '--key', self.key, '--listen', f'tcp://{host.address}:*', '--devices', 'none',
@@ -43,7 +45,7 @@ class Scene:
 
     def run(self, peer, *arguments, env=None, **more):
         return harness.run(BUILD / 'tools/peer-run', '--key', self.key, '--join', self.peers[peer].address, *arguments,
-                           host=self.here, cwd=self.start,
+                           host=self.here[peer], cwd=self.start,
                            env={**self.environment, **(env or {})}, **more)
 
     def copy(self, *arguments, **more):
