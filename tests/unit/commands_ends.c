@@ -170,7 +170,7 @@ void learning_note_end (struct run *in, const struct command *of, const command_
 void numbers_release (struct run *in, const struct command *ended, uint64_t run_ns) {}
 bool copies_notice (struct run *in, const fleet_end *ended) { return false; }
 const char *sharing_find_scratch (sharing *of, uint64_t number, const char *note, size_t size) { return NULL; }
-bool driver_is_exit (const struct run *in, const queue_item *item) { return false; }
+bool driver_is_counted (const struct run *in, const queue_item *item) { return true; }
 void driver_report_files (struct run *in, const struct command *of, const fleet_end *ended) {}
 void driver_complete (struct run *in, const struct command *of, const fleet_end *ended, const control_death *death) {}
 void kept_settle (struct kept *of, const struct command *command, bool has_failed) {}

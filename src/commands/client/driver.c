@@ -15,6 +15,8 @@
 
 #define FAILED_ON "this call, which ran on %s, has failed: "
 #define KILL_NS (150 * PXI_MS) /* for a request to kill to reach its worker, before the next one */
+#define SLOW_START_NS                                                                              \
+    (5 * PXI_SECOND) /* of a worker, after which the user learns why its host was not used */
 
 /* A request that has not started. */
 typedef struct pending {
@@ -124,14 +126,19 @@ static driven_task head_of (const struct run *in, const queue_item *item)
     return head;
 }
 
-bool driver_is_exit (const struct run *in, const queue_item *item)
+bool driver_is_counted (const struct run *in, const queue_item *item)
 {
-    return head_of (in, item).flags & DRIVEN_EXITS;
+    return !(head_of (in, item).flags & (DRIVEN_EXITS | DRIVEN_PREPARES));
 }
 
 bool driver_is_upkeep (const struct run *in, const queue_item *item)
 {
     return head_of (in, item).flags & (DRIVEN_EXITS | DRIVEN_DROPS | DRIVEN_RELEASES);
+}
+
+static bool prepares (const struct run *in, const queue_item *item)
+{
+    return head_of (in, item).flags & DRIVEN_PREPARES;
 }
 
 static void pending_free (pending *of)
@@ -147,7 +154,7 @@ static void complete_unstarted (struct run *in, pending *of, driver_status statu
 {
     channel_complete (&in->driver.channel, of->item.number, (driver_completion){.status = status},
                       why, NULL, 0);
-    in->driver.n_requests -= !driver_is_exit (in, &of->item);
+    in->driver.n_requests -= driver_is_counted (in, &of->item);
     pending_free (of);
 }
 
@@ -217,7 +224,7 @@ static bool take_request (struct run *in, channel_message *from)
     made->options.flags &= (uint16_t)~DRIVER_HAS_CALL;
     if (!fault)
         fault = read_input (in, from, &made->item.inputs);
-    in->driver.n_requests += !driver_is_exit (in, &made->item);
+    in->driver.n_requests += driver_is_counted (in, &made->item);
     if (fault)
         complete_unstarted (in, made, DRIVER_REFUSED, fault);
     return true;
@@ -230,7 +237,7 @@ static void cancel (struct run *in, uint64_t id)
         if (at->item.number != id)
             continue;
         at->is_cancelled = true;
-        if (!head_of (in, &at->item).worker.peer)
+        if (!head_of (in, &at->item).worker.peer || prepares (in, &at->item))
             complete_unstarted (in, at, DRIVER_CANCELLED,
                                 "the call was cancelled before it started");
         return;
@@ -293,6 +300,28 @@ static bool take_message (struct run *in, channel_message *message)
     return true;
 }
 
+/* End a cancelled DRIVEN_PREPARES without its host, which may be slow, unless its files are being committed. */
+static void withdraw (struct run *in, struct command *start)
+{
+    desk *files = fleet_desk (in->fleet);
+    const char *host = start->attempts[0].last.peer;
+    const uint64_t age_ns = px_now_ns () - start->begun_ns;
+    const rerun_host *known = rerun_find (&in->policy, host, false);
+    if (!start->is_away || (files && !desk_accept (files, start->serial)))
+        return;
+    if (age_ns >= SLOW_START_NS && *host && !fleet_is_here (in->fleet, host) &&
+        !(known && known->n_successes) && !in->driver.has_told_of_start) {
+        output_tell ("peer-run: %s was not used: its workers were still starting after %.0f s\n",
+                     host, (double)age_ns / 1e9);
+        in->driver.has_told_of_start = true;
+    }
+    channel_complete (&in->driver.channel, start->item.number,
+                      (driver_completion){.status = DRIVER_CANCELLED}, "", NULL, 0);
+    in->driver.has_withdrawn = true;
+    ends_drop (in, start);
+    wakeup_ring (NULL);
+}
+
 /* Workers see only the latest request to kill, and may miss it. So the cancelled commands take turns until they have
  * ended. */
 static void kill_next (struct run *in)
@@ -301,6 +330,9 @@ static void kill_next (struct run *in)
     uint32_t n = 0;
     EACH_COMMAND (at, in)
     {
+        if (at->is_cancelled && prepares (in, &at->item) &&
+            !(head_of (in, &at->item).flags & DRIVEN_INTERRUPTS))
+            withdraw (in, at);
         if (!at->is_cancelled)
             continue;
         n++;
@@ -394,7 +426,8 @@ static bool admit (struct run *in, const pending *request, tokens *granted)
         .is_bound = peer || *request->need || needs->gpus ||
                     (needs->memory && needs->memory > pxi_capacity_memory_bytes ())};
     *granted = (tokens){0};
-    return driver_is_upkeep (in, &request->item) || numbers_admit (in, &wanted, granted);
+    return driver_is_upkeep (in, &request->item) || prepares (in, &request->item) ||
+           numbers_admit (in, &wanted, granted);
 }
 
 /* A request for which there is no lane or token now lets later ones pass. */

@@ -293,7 +293,8 @@ static bool take_files (struct run *in, struct command *command, fleet_end *ende
     commit_files (in, command, ended);
     commit_answer answer = ended->verdict.answer;
     if (answer == COMMIT_DONE) {
-        losses_note_commit (in, command, result);
+        if (driver_is_counted (in, &command->item))
+            losses_note_commit (in, command, result);
         return true;
     }
     if (answer != COMMIT_FAILED && !in->cancel_ns && !is_hosts_fault (result) &&
@@ -346,7 +347,7 @@ static void settle (struct run *in, struct command *command, fleet_end *ended,
         driver_report_files (in, command, ended);
     forget_files (ended);
     const command_result *result = ended->result;
-    const bool is_counted = !driver_is_exit (in, &command->item);
+    const bool is_counted = driver_is_counted (in, &command->item);
     if (is_counted) {
         report_end (in->report, name_of_host (in, command, result), result ? result->run_ns : 0,
                     death->exit_code || death->signal);
@@ -570,6 +571,7 @@ void ends_take (struct run *in, struct command *command, fleet_end *ended)
         return;
     }
     bool has_run = result && result->err == PX_OK;
+    command->has_run |= has_run;
     if (has_run) {
         copies_notice (in, ended);
         warn_of_scratch (in, command, ended);
@@ -672,6 +674,23 @@ static void take_for_abort (fleet_end *of)
     of->note = "";
 }
 
+void ends_drop (struct run *in, struct command *command)
+{
+    control_drop (in->control, command->item.number);
+    numbers_release (in, command, 0);
+    run_forget (command);
+}
+
+/* A worker was not ready for a driver's request. That says nothing about the host or the request, and is not counted. */
+static void take_declined (struct run *in, struct command *command, fleet_end *ended)
+{
+    live_trim (command, ended);
+    driver_complete (in, command, ended, &(control_death){0});
+    in->driver.n_requests--;
+    free (ended->memory);
+    ends_drop (in, command);
+}
+
 void ends_take_next (struct run *in, const fleet_end *ended)
 {
     fleet_end next = *ended;
@@ -687,6 +706,12 @@ void ends_take_next (struct run *in, const fleet_end *ended)
     }
     if (!command) {
         free (next.memory);
+        return;
+    }
+    if (in->settings.fleet.head.is_driven && in->settings.driver && next.result &&
+        next.verdict.answer == COMMIT_DONE &&
+        driven_is_declined (next.output, next.result->output_size)) {
+        take_declined (in, command, &next);
         return;
     }
     losses_note_end (in, command, next.result);

@@ -623,7 +623,8 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
     if (server && !piece->failed) {
         request.block_size = piece->size - at;
         memcpy (piece->bytes + at - sizeof request, &request, sizeof request);
-        if (head.flags)
+        if (of->plan.head.is_driven &&
+            begun->inputs->block_size >= COMMAND_PACKET_HEAD + sizeof head)
             memcpy (piece->bytes + at + COMMAND_PACKET_HEAD, &head, sizeof head);
     }
     if (files && files->size)
@@ -652,6 +653,13 @@ void fleet_kill (fleet *of, uint32_t number)
 {
     const command_head head = {.is_order = COMMAND_KILLS, .killed = number};
     of->killed = number;
+    EACH_LANE (at, of)
+        tell (at, &head, sizeof head);
+}
+
+void fleet_abandon (fleet *of)
+{
+    const command_head head = {.is_order = COMMAND_ABANDONS};
     EACH_LANE (at, of)
         tell (at, &head, sizeof head);
 }

@@ -174,6 +174,8 @@ text fleet_take_heartbeats (fleet *of);
 void fleet_order (fleet *of, const command_order *order);
 /* Kill the command with this number, or its persistent worker, now or before the next such call. */
 void fleet_kill (fleet *of, uint32_t number);
+/* Let the jobs succeed without the commands that still run. Hosts kill those, and their ends do not follow. */
+void fleet_abandon (fleet *of);
 /* With head.is_detached, fleet_begin () only collects commands. Leave them to other peers, and print the id of their
  * job. `is_private`: no journal may have them. False: what is wrong was said. */
 bool fleet_detach (fleet *of, const control_limits *limits, const text *memo, bool is_private);

@@ -113,6 +113,8 @@ bool helpers_report (struct run *in, int exit_code)
     report_finish (in->report, run_count (in, &is_whole), queue_skipped (in->queue));
     if (in->fleet && (in->cancel_ns || in->has_no_hosts))
         fleet_cancel (in->fleet);
+    else if (in->driver.has_withdrawn)
+        fleet_abandon (in->fleet);
     size_t n = has_others ? fleet_finish (in->fleet, all, BYSTANDERS_MAX) : 0, n_left = 0;
     if (lacks_key)
         tell_missing_key (in);

@@ -97,6 +97,8 @@ void learning_expect (struct run *in, struct command *sent, const fleet_command 
     /* In a list of commands, each may have another program. Hosts then pace the unknown ones as one kind. */
     if (!in->shape.words[0] && !(told.flags & ESTIMATE_IS_KNOWN))
         told.kind = 0;
+    /* A start needs no more than the call that causes it, but says nothing about that call. */
+    told.kind += !driver_is_counted (in, &sent->item);
     if (!may_reserve (in, sent, &to->driven))
         told.flags &= ~(uint32_t)ESTIMATE_RESERVES;
     const bool is_bound = in->hosts.hosts < 2 || sent->tokens.is_pinned || to->driven.worker.peer ||
@@ -111,7 +113,7 @@ void learning_expect (struct run *in, struct command *sent, const fleet_command 
 void learning_note_end (struct run *in, const struct command *of, const command_result *result)
 {
     if (!is_measured (in, of) || result->err != PX_OK || result->fault || result->exit_code ||
-        result->signal || result->was_ended)
+        result->signal || result->was_ended || !driver_is_counted (in, &of->item))
         return;
     pxi_learned_row row = describe (in, of);
     row.run_ns = result->run_ns;

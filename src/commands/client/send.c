@@ -207,6 +207,8 @@ void send_command (struct run *in, struct command *sent)
     command.names.arguments = sent->call.paths;
     if (in->settings.fleet.head.is_driven)
         driven_read (command.inputs->block, command.inputs->block_size, &command.driven);
+    if (sent->has_run) /* the driver would send it again without the history of its reruns */
+        command.driven.flags &= (uint16_t)~DRIVEN_NEEDS_READY;
     const driven_worker *worker = &command.driven.worker;
     if (worker->peer && !sent->lane && !sent->is_unfit && fleet_has_lane (in->fleet, worker->lane))
         sent->lane = worker->lane == sent->home ? 0 : worker->lane;

@@ -73,7 +73,7 @@ struct command {
     px_resources resources;      /* of its request; all 0 = those of the plan */
     bool is_cancelled;           /* by the driver */
     bool is_unfit;               /* its resources fit no host of a lane other than `home` */
-    bool has_started;
+    bool has_started, has_run;
     bool is_away; /* that start has not ended */
     rerun_history history;
     uint32_t n_wasted;    /* runs that transient faults of hosts have ended */
@@ -159,6 +159,8 @@ struct run {
         driver_hosts hosts;       /* as in the last notice */
         bool has_ended, is_gone;
         bool reports; /* it describes the job itself */
+        bool has_told_of_start;
+        bool has_withdrawn; /* a DRIVEN_PREPARES, which may still run */
     } driver;
     char program[PX_NAME_SIZE_MAX + 1]; /* see identity.c */
     pxi_digest code;                    /* of its script; zeros = it has none */
@@ -315,9 +317,9 @@ void released_serve (struct run *in, bool is_readable);
 /* Fill a free command with the next request that can start. */
 queue_answer driver_next (struct run *in, struct command *next);
 void driver_notify (struct run *in, driver_kind kind, uint64_t id, const void *bytes, size_t size);
-/* Return true for a DRIVEN_EXITS, which is no command of the user: it is neither counted nor logged. */
-bool driver_is_exit (const struct run *in, const queue_item *item);
-/* Return true for that, and for other requests that only manage the workers and their values. */
+/* Return false for DRIVEN_EXITS and DRIVEN_PREPARES, which are no commands of the user, and are not logged. */
+bool driver_is_counted (const struct run *in, const queue_item *item);
+/* Return true for a request that only ends a worker or frees values. */
 bool driver_is_upkeep (const struct run *in, const queue_item *item);
 /* Send the accesses of a final end, before its completion. */
 void driver_report_files (struct run *in, const struct command *of, const fleet_end *ended);
@@ -418,6 +420,8 @@ void ends_take_next (struct run *in, const fleet_end *ended);
 void ends_take_due (struct run *in);
 /* The job has ended, and all commands with it. */
 void ends_take_all (struct run *in);
+/* Forget a command that has no outcome. An end that arrives later is ignored. */
+void ends_drop (struct run *in, struct command *command);
 /* Print what no running command comes before, or everything if the order does not matter. */
 void ends_print (struct run *in);
 

@@ -301,6 +301,13 @@ void control_halt_now (control *of)
     of->limits.halt.when = HALT_NOW;
 }
 
+void control_drop (control *of, uint64_t number)
+{
+    slot *dropped = find_number (of, number);
+    PXI_ASSERT (dropped);
+    dropped->state = STATE_FREE;
+}
+
 void control_return (control *of, uint64_t number)
 {
     slot *returned = find_number (of, number);

@@ -128,6 +128,8 @@ bool control_halts (const control *of);
 void control_halt_now (control *of);
 /* A command has not started: it will be started again, and this start does not count. */
 void control_return (control *of, uint64_t number);
+/* The same for one that is not started again. It has neither failed nor succeeded. */
+void control_drop (control *of, uint64_t number);
 int control_exit_code (const control *of);
 
 /* How many commands are in flight: those that run, and those that wait behind them, so that no slot waits for peer-run.

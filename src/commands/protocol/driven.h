@@ -47,6 +47,12 @@ enum {
     DRIVEN_RELEASES = 4,
     /* Set by peer-run: no attempt of this task will run in place, so an answer without files needs no verdict */
     DRIVEN_IS_UNCLAIMED = 8,
+    /* A worker that is not ready for the task declines it with DRIVEN_IS_DECLINED. So does a host without an idle one */
+    DRIVEN_NEEDS_READY = 0x10,
+    /* The task only gets `worker` ready. It is not counted, and a cancellation does not wait for its host */
+    DRIVEN_PREPARES = 0x20,
+    /* With that: `worker` has state to lose, so a cancellation only sends it SIGURG, and the run waits for its answer */
+    DRIVEN_INTERRUPTS = 0x40,
     /* `worker` exits when it has read the task, and the host sends an empty answer afterwards. No worker is started */
     DRIVEN_EXITS = 0x100,
 };
@@ -71,6 +77,8 @@ enum {
         1, /* the worker keeps this task, and is useless if the answer does not count */
     DRIVEN_IS_IMPATIENT =
         2, /* it keeps a task that should not have to wait for another one to end */
+    DRIVEN_IS_DECLINED = 4, /* the task has not begun, and the answer has only this head */
+    DRIVEN_IS_OWN = 8,      /* set by the host: the worker has a slot of peer-run itself */
 };
 
 /* Why the host has ended the previous worker of a slot. */
@@ -117,6 +125,12 @@ static inline bool driven_read_answer (const char *packet, size_t size, driven_a
         return false;
     memcpy (head, packet + COMMAND_PACKET_HEAD, sizeof *head);
     return true;
+}
+
+static inline bool driven_is_declined (const char *packet, size_t size)
+{
+    driven_answer head;
+    return driven_read_answer (packet, size, &head) && (head.flags & DRIVEN_IS_DECLINED);
 }
 
 /* Read one of the files of a task. Return false if its name is malformed. */

@@ -140,7 +140,7 @@ enum {
 
 /* The beginning of a piece for the root. Notes follow, each with a NUL byte behind it, and then a request. */
 typedef struct command_head {
-    uint32_t is_order;   /* 1 or COMMAND_KILLS: nothing follows */
+    uint32_t is_order;   /* 1, COMMAND_KILLS or COMMAND_ABANDONS: nothing follows */
     uint32_t notes_size; /* a multiple of 8: empty notes fill it */
     union {
         command_order order;
@@ -148,7 +148,10 @@ typedef struct command_head {
     };
 } command_head;
 
-enum { COMMAND_KILLS = 2 };
+enum {
+    COMMAND_KILLS = 2,
+    COMMAND_ABANDONS, /* the root succeeds without the commands that have not ended */
+};
 
 /* A request to run a command. The command's inputs follow, each with a NUL byte. Last
  * come its snapshots, if any (commands/files/snapshot.h).

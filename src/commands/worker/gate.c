@@ -179,7 +179,7 @@ static uint64_t find_worker_mib (const work *of)
 static bool is_paced (const work *of)
 {
     const command_plan *plan = of->plan;
-    return !of->needs.memory && !work_wanted_slot (of) &&
+    return !of->needs.memory && (!work_wanted_slot (of) || (of->driven.flags & DRIVEN_PREPARES)) &&
            !(of->driven.flags & (DRIVEN_DROPS | DRIVEN_RELEASES | DRIVEN_EXITS)) &&
            !(of->setup->is_own ? plan->fixes_local_slots : plan->fixes_remote_slots);
 }

@@ -176,6 +176,10 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
     while (err == PX_OK && (err = px_task_hear (task, &piece, &size)) == PX_OK) {
         command_head head = {0};
         memcpy (&head, piece, size < sizeof head ? size : sizeof head);
+        if (head.is_order == COMMAND_ABANDONS) {
+            px_branch_close (commands);
+            break;
+        }
         if (head.is_order == COMMAND_KILLS)
             announce_kill (task, &n_kills, head.killed);
         else if (head.is_order)

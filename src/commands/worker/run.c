@@ -596,6 +596,8 @@ static px_err run_in_turn (work *of, reservation *reserved)
     of->setup->limited_ns = is_limited ? pxi_clock_ns () : 0;
     if (is_limited)
         return return_unstarted (of, why);
+    if (server_must_decline (of))
+        return slots_take (of) ? server_decline (of) : PX_ECANCELLED;
     if (!gate_enter (of))
         return px_task_cancelled (of->task) ? PX_ECANCELLED : return_unstarted (of, "");
     const bool awaits_gpu =

@@ -81,6 +81,7 @@ typedef struct place {
     char *answer; /* as far as it has come */
     size_t size, room;
     uint64_t exit_number;      /* of the task at which its program has exited; 0 = none */
+    atomic_bool is_idle;       /* it has a program, which has no task */
     driven_restart restart;    /* why its previous program was ended */
     atomic_bool has_suspended; /* its program keeps tasks that will be resumed */
     atomic_bool is_impatient;  /* see DRIVEN_IS_IMPATIENT; only with has_suspended */
@@ -117,7 +118,7 @@ typedef struct exchange {
     const char *files; /* driven_file of each that was fetched for it */
     size_t n_files;
     size_t seen; /* bytes of the answer that have no newline */
-    bool is_packet, has_host_fault;
+    bool is_packet, has_host_fault, is_interrupted;
     bool is_begun; /* the program has read some of the message, or will print nothing */
     bool is_deaf;  /* it has closed its standard input */
     uint64_t start_ns;
@@ -213,7 +214,7 @@ static void end (const exchange *of, bool by_itself, pxi_child_death *death)
     drain *own = of->work->drain;
     of->work->drain = &of->place->drain; /* which may be that of another slot */
     of->place->program = NULL;
-    of->place->has_suspended = false;
+    of->place->has_suspended = of->place->is_idle = false;
     gate_forget_worker ((uint32_t)(of->place - places) + 1);
     close_both (ended->pipes);
     pxi_descriptor_close (ended->order);
@@ -382,10 +383,15 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
     *how = now_ns < until_ns ? END_CANCELLED : END_LATE;
     if (now_ns >= until_ns)
         return true;
+    const bool is_killed = now_ns >= of->start_ns + QUICK_NS &&
+                           work_is_killed (of->task, of->request->number),
+               interrupts = of->work->driven.flags & DRIVEN_INTERRUPTS;
+    if (is_killed && interrupts && !of->is_interrupted)
+        of->is_interrupted = kill (-with->child.pid, SIGURG) == 0;
     /* A program that answers at once is worth keeping, so only a call that has run for a while is killed. */
     if (now_ns < of->start_ns + QUICK_NS)
         until_ns = pxi_min (until_ns, of->start_ns + QUICK_NS);
-    else if (px_task_cancelled (of->task) || work_is_killed (of->task, of->request->number) ||
+    else if (px_task_cancelled (of->task) || (is_killed && !interrupts) ||
              work_order (of->task).stop == COMMAND_END_ALL)
         return true;
     else
@@ -631,8 +637,16 @@ static void publish (const exchange *of, px_data *value)
     text_add (&of->left->values, (const char *)value, sizeof *value);
 }
 
+static void sign_answer (const work *by, driven_answer *head)
+{
+    head->worker = (driven_worker){px_task_peer_id (by->task), (uint16_t)by->result.slot,
+                                   (uint8_t)(by->result.serial >> COMMAND_LANE_SHIFT),
+                                   (uint8_t)__builtin_ffsll ((long long)by->gpus), 0};
+    head->flags |= by->setup->is_own ? DRIVEN_IS_OWN : 0;
+}
+
 /* Fill in the head of a driven answer, and publish its values. */
-static void complete_answer (const exchange *of, const command_result *result)
+static void complete_answer (const exchange *of)
 {
     driven_answer head;
     px_data value;
@@ -642,10 +656,8 @@ static void complete_answer (const exchange *of, const command_result *result)
     head.restart = (uint16_t)of->place->restart;
     const size_t n_values = pxi_min (
         head.worker.n_values, (of->place->size - COMMAND_PACKET_HEAD - sizeof head) / sizeof value);
-    head.worker =
-        (driven_worker){px_task_peer_id (of->task), (uint16_t)result->slot,
-                        (uint8_t)(result->serial >> COMMAND_LANE_SHIFT),
-                        (uint8_t)__builtin_ffsll ((long long)of->work->gpus), (uint32_t)n_values};
+    sign_answer (of->work, &head);
+    head.worker.n_values = (uint32_t)n_values;
     if (head.value.id)
         publish (of, &head.value);
     for (size_t i = n_values; i; i--) {
@@ -715,6 +727,27 @@ static void retire (exchange *of, command_result *result, text *to)
     add_result (to, in, result, 0);
 }
 
+/* A speculative attempt must not be declined, since that answer would end the first attempt. */
+static end_kind exchange_or_insist (exchange *of, command_result *result)
+{
+    driven_task head = of->work->driven;
+    const char *message = of->message;
+    end_kind how = exchange_message (of, result);
+    const bool insists = how == END_ANSWERED && (head.flags & DRIVEN_NEEDS_READY) &&
+                         driven_is_declined (of->place->answer, of->place->size) &&
+                         attempt_has_twin (of->work);
+    char *changed = insists ? malloc (of->size) : NULL;
+    if (!changed)
+        return how;
+    head.flags &= (uint16_t)~DRIVEN_NEEDS_READY;
+    of->message = memcpy (changed, message, of->size);
+    memcpy (changed + COMMAND_PACKET_HEAD, &head, sizeof head);
+    how = exchange_message (of, result);
+    of->message = message;
+    free (changed);
+    return how;
+}
+
 /* Have the program answer one message, and add the result. */
 static void answer (exchange *of, command_result *result, text *to)
 {
@@ -734,14 +767,14 @@ static void answer (exchange *of, command_result *result, text *to)
     }
     of->start_ns = pxi_clock_ns ();
     result->start_ns = pxi_clock_unix_ns ();
-    end_kind how = exchange_message (of, result);
+    end_kind how = exchange_or_insist (of, result);
     result->run_ns = pxi_clock_ns () - began_ns - of->work->suspension.total_ns;
     store_release_files (of->work, of->files, of->n_files);
     size_t size = how == END_ANSWERED ? in->size : 0;
     copy_check_answer (in->copy, in->answer, size);
     result->err = how == END_TOO_LARGE ? PX_ETOOBIG : check_size (of->task, to, size);
     if (how == END_ANSWERED && of->work->plan->is_driven)
-        complete_answer (of, result);
+        complete_answer (of);
     if (how == END_TOO_LARGE)
         say (in,
              "the answer is too large: %.1f MiB received so far; write large results to a file\n",
@@ -948,10 +981,12 @@ static px_err answer_all (work *from, place *in)
                                   : 0;
         result.flags |= in->root && setup_shares (from) ? RESULT_HOST_SHARES : 0;
         last = results.size;
+        in->is_idle = false;
         if (is_unfit)
             add_result (&results, in, &result, 0);
         else
             answer (&of, &result, &results);
+        in->is_idle = in->program != NULL;
         if (!is_unfit && work_is_aborted (from) && !results.failed)
             last = give_back (&results, last);
         const bool is_killed = result.fault == FAULT_CROWDED || result.fault == FAULT_HUNGRY;
@@ -1006,6 +1041,31 @@ static px_err answer_copied (work *from, place *in)
     err = err == PX_EFULL ? work_give_back (from, errno) : err;
     discard (from, in);
     return err;
+}
+
+/* The idle program of another slot may take the task, or decline it by itself. A GPU may choose the slot later. */
+bool server_must_decline (work *of)
+{
+    if (!(of->driven.flags & DRIVEN_NEEDS_READY) || (of->needs.gpus && !of->gpus))
+        return false;
+    for (uint32_t i = 0; i < RUN_SLOTS_MAX; i++) {
+        if (places[i].is_idle)
+            return false;
+    }
+    return !attempt_has_twin (of);
+}
+
+px_err server_decline (work *of)
+{
+    char packet[sizeof of->result + COMMAND_PACKET_HEAD + sizeof (driven_answer)];
+    const uint32_t length = htobe32 (sizeof (driven_answer));
+    driven_answer head = {.flags = DRIVEN_IS_DECLINED};
+    sign_answer (of, &head);
+    of->result.output_size = sizeof length + sizeof head;
+    char *at = mempcpy (packet, &of->result, sizeof of->result);
+    memcpy (mempcpy (at, &length, sizeof length), &head, sizeof head);
+    PX_TRY (px_task_return (of->task, packet, sizeof packet));
+    return attempt_finish (of, packet, sizeof packet, NULL, NULL);
 }
 
 bool server_has_suspended (uint32_t slot)

@@ -173,6 +173,10 @@ uint32_t work_copy_flags (const work *of);
 px_err work_give_back (work *of, int error);
 /* server.c: have the program of this slot answer all requests, one after the other. The task returns their results. */
 px_err server_answer (work *of);
+/* server.c: return true if a task needs a program that is ready, and this host has none for it. */
+bool server_must_decline (work *of);
+/* server.c: answer such a task at once. It has a slot, which the answer names. */
+px_err server_decline (work *of);
 /* server.c: return true if the program of this slot keeps suspended tasks. */
 bool server_has_suspended (uint32_t slot);
 /* The same for such a task that waits for the first of its subtasks, or with a timeout. */
