@@ -136,11 +136,12 @@ static void lose (struct run *in, const struct command *command, attempt_seen *l
 {
     if (!losses_has_host (in, lost->last.peer))
         text_push (&in->lost_hosts, lost->last.peer);
-    add (in, command,
-         (waste_loss){.cause = is_twin ? WASTE_TWIN : WASTE_LOST,
-                      .host = lost->last.peer,
-                      .why = is_twin ? "another attempt finished first" : LOST,
-                      .run_ns = lost->last.heard_ns - lost->first_ns + QUESTION_ALIVE_NS});
+    if (!is_twin || !in->settings.driver) /* a driver would show it as a warning */
+        add (in, command,
+             (waste_loss){.cause = is_twin ? WASTE_TWIN : WASTE_LOST,
+                          .host = lost->last.peer,
+                          .why = is_twin ? "another attempt finished first" : LOST,
+                          .run_ns = lost->last.heard_ns - lost->first_ns + QUESTION_ALIVE_NS});
     lost->is_told = true;
     in->numbers.n_lost += !is_twin;
 }

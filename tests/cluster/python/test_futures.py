@@ -386,9 +386,11 @@ def test_a_restart_names_its_own_cause(build, scratch, lan, step, cause):
         assert re.findall('restarted because of (.*?):', site.run(RESTARTS.format(step))) == [cause] * bool(cause)
 
 
-def test_the_loser_of_a_speculation_restarts_without_a_warning(build, scratch, lan):
-    """A call gets a second attempt while its host does not respond."""
+@pytest.mark.parametrize('lost_s', [0, 5])
+def test_the_loser_of_a_speculation_restarts_without_a_warning(build, scratch, lan, lost_s):
+    """A call gets a second attempt while its host does not respond. For a command, a long loss would be reported."""
     with two_hosts(build, scratch, lan, names=('a', 'b'), slots=1, more=['--detect-ms', 60000]) as site:
+        site.user['env']['LOST_S'] = str(lost_s)
         assert site.run('''
             import signal, socket
             def work(address):
@@ -409,6 +411,7 @@ def test_the_loser_of_a_speculation_restarts_without_a_warning(build, scratch, l
                 server, executor = socket.create_server(('10.9.0.3', 0)), start()
                 before, future = meet_both(), executor.submit(work, server.getsockname())
                 slow, host, loser = accept()
+                time.sleep(int(os.environ['LOST_S']))
                 os.kill(peerd := int(os.environ['PID_' + host]), signal.SIGSTOP)
                 accept()[0].close(), future.result()
                 os.kill(peerd, signal.SIGCONT), slow.recv(1)
