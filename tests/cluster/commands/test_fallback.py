@@ -438,6 +438,21 @@ assert find(list(range(100_000)), [{'key': '/last'}]) == [b'/last']
 ''')
 
 
+def test_a_costly_search_for_paths_is_repeated_only_for_a_new_slash(scratch):
+    check_path_finder(scratch, '''import numpy, peerexecutor.paths
+searches, search = [], peerexecutor.paths.find_strings
+peerexecutor.paths.find_strings = lambda *arguments: searches.append(1) or search(*arguments)
+finder, tree = PathFinder('/project', '/project'), [{'depth': 47, 'text': 'a/b\\n'} for _ in range(300)]
+def find_beside(value):
+    return finder.find(dumps((tree, value)), len, (tree, value), {})
+for n in range(5):
+    assert find_beside(numpy.random.default_rng(n).random(1000)) == b'' and len(searches) == 1
+for value in 'a/b', b'a/b', pathlib.Path('a/b'), numpy.array(['a/b']), numpy.array([b'a/b']), {'a/b': 1}:
+    assert find_beside(None) == b'' and find_beside(value) == find_beside(value) == b'a/b\\0'
+assert find_beside('..') == b'..\\0'
+''', modules=['numpy'])
+
+
 def test_the_search_for_paths_looks_into_arrays(scratch):
     check_path_finder(scratch, '''import numpy
 for dtype in str, bytes, object:

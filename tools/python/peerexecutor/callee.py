@@ -9,7 +9,7 @@ import types
 from typing import Any
 
 from .base import is_chunk
-from .paths import FUNCTION, SCALARS, contents_of
+from .paths import FUNCTION, SCALARS, find_reader
 from .sources import attribute
 
 OBJECTS_MAX, ITEMS_MAX = 64, 16  # that are visited for one call, and in one container
@@ -32,7 +32,7 @@ def find_callee(function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) ->
     queue = [function, *args[:ITEMS_MAX], *kwargs.values()]
     try:
         for value in queue:
-            kind = type(value)
+            kind: Any = type(value)
             if kind in LEAVES:
                 continue
             if kind is METHOD:
@@ -40,7 +40,7 @@ def find_callee(function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) ->
             if kind is FUNCTION and is_of_user(value.__module__):
                 return value
             if len(queue) < OBJECTS_MAX:
-                queue += [item for item in itertools.islice(contents_of(value, kind), ITEMS_MAX)
+                queue += [item for item in itertools.islice(find_reader(kind)(value), ITEMS_MAX)
                           if type(item) not in LEAVES]
     except RuntimeError:  # another thread has changed a container
         pass

@@ -10,7 +10,7 @@ import sys
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Callable, Optional
 
-from .paths import FUNCTION, contents_of
+from .paths import FUNCTION, find_reader
 
 STORES = ('dask', 'store_chunk'), ('dask', 'load_store_chunk'), ('xarray', '_finalize_store')  # the last closes a file
 OBJECTS_MAX, ITEMS_MAX = 512, 32  # that are visited in one task, and in one container
@@ -26,9 +26,9 @@ def list_parts(task: Any) -> list[Any]:
     """Return the functions and arguments near the top of a task, in the form of any version of Dask."""
     parts = [task]
     for part in parts:
-        kind = type(part)
+        kind: Any = type(part)
         if len(parts) < OBJECTS_MAX and (kind in (tuple, list, dict, functools.partial) or package_of(part) == 'dask'):
-            parts += itertools.islice(contents_of(part, kind), ITEMS_MAX)
+            parts += itertools.islice(find_reader(kind)(part), ITEMS_MAX)
     return parts
 
 

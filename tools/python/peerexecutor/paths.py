@@ -9,10 +9,12 @@ import contextlib
 import functools
 import itertools
 import logging
+import operator
 import os
+import re
 import sys
 import types
-from typing import Any, Iterable
+from typing import Any, Callable, Iterable
 
 from .base import is_chunk
 from .pickles import Pickled
@@ -24,30 +26,40 @@ PATH_SIZE_MAX = 4095
 ATTRIBUTES_MAX = 64                     # of an object that counts as small
 FEW = 8                                 # items of a list that are always visited
 SCALARS = frozenset([int, float, complex, bool, type(None), types.BuiltinFunctionType])
+COSTLY = 512                            # objects of a search
+SLASHES = re.compile(rb'/[^\x94]{0,64}')  # in a pickle; the byte 0x94 follows each string
 FUNCTION, ENCODING = types.FunctionType, sys.getfilesystemencoding()
 SEQUENCES = list, tuple, set, frozenset, collections.deque
 # The attributes of these are not sent with a call.
 OPAQUE = type, types.ModuleType, logging.Logger, concurrent.futures.Future, concurrent.futures.Executor, Shared
 
 
-def may_have_paths(pickled: Pickled) -> bool:
+def may_have_paths(pickled: Pickled, harmless: set[bytes]) -> bool:
     """pathlib may pickle the components of a path separately."""
     if pickled.size >= LARGE:
         return True
-    data = pickled.parts[1] if len(pickled.parts) == 2 else b''.join(pickled.parts)
-    return type(data) is not bytes or 47 in data or data.find(b'..') >= 0 or data.find(b'pathlib') >= 0
+    data = pickled.parts[1] if len(pickled.parts) == 2 else join_texts(pickled)
+    if type(data) is not bytes or data.find(b'\2..') >= 0 or data.find(b'pathlib') >= 0:
+        return True
+    return 47 in data and not (harmless and all(found[0] in harmless for found in SLASHES.finditer(data)))
 
 
-def attributes_of(value: Any) -> list[Any]:
+def join_texts(pickled: Pickled) -> bytes:
+    """Return the parts of a pickle, without the table and the contents of numeric arrays."""
+    kinds = [getattr(getattr(getattr(part, 'obj', None), 'dtype', None), 'kind', 'U') for part in pickled.parts]
+    return b''.join([part for part, kind in zip(pickled.parts[1:], kinds[1:]) if kind not in 'iufc'])
+
+
+def attributes_of(slots: list[Any], value: Any) -> list[Any]:
     """No __getattr__ () or property of the user runs."""
-    found = []
-    with contextlib.suppress(AttributeError, TypeError):
+    try:
         own = object.__getattribute__(value, '__dict__')
-        found += own.values() if len(own) <= ATTRIBUTES_MAX else ()
-    for kind in type(value).__mro__:
-        for slot in vars(kind).values() if '__slots__' in vars(kind) else ():
-            with contextlib.suppress(AttributeError):
-                found += [slot.__get__(value)] if isinstance(slot, types.MemberDescriptorType) else ()
+        found = list(own.values()) if len(own) <= ATTRIBUTES_MAX else []
+    except (AttributeError, TypeError):
+        found = []
+    for slot in slots:
+        with contextlib.suppress(AttributeError):
+            found.append(slot.__get__(value))
     return found
 
 
@@ -63,25 +75,35 @@ def items_of_array(array: Any) -> Iterable[Any]:
     return array.flat if is_a(type(array), 'numpy', 'ndarray') else array.array
 
 
-def contents_of(value: Any, kind: type) -> Iterable[Any]:
+def values_of_function(function: Any) -> list[Any]:
+    cells = []
+    for cell in function.__closure__ or ():
+        with contextlib.suppress(ValueError):  # it is empty
+            cells.append(cell.cell_contents)
+    return [*cells, *(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]
+
+
+@functools.lru_cache(256)
+def find_reader(kind: type) -> Callable[[Any], Iterable[Any]]:
+    """Return a function that lists the contents of such an object."""
     if kind is FUNCTION:
-        cells = []
-        for cell in value.__closure__ or ():
-            with contextlib.suppress(ValueError):  # it is empty
-                cells.append(cell.cell_contents)
-        return [*cells, *(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()]
+        return values_of_function
     if issubclass(kind, functools.partial):
-        return value.func, value.args, value.keywords
+        return operator.attrgetter('func', 'args', 'keywords')
     if issubclass(kind, types.MethodType):
-        return [value.__self__]
+        return lambda value: [value.__self__]
     if issubclass(kind, dict):
-        return itertools.chain.from_iterable(dict.items(value))
+        return lambda value: itertools.chain.from_iterable(dict.items(value))
     for base in SEQUENCES:
         if issubclass(kind, base):
-            return base.__iter__(value)  # type: ignore[attr-defined]
+            return base.__iter__  # type: ignore[attr-defined]
     if is_a(kind, 'numpy', 'ndarray') or is_a(kind, 'pandas', 'Series'):
-        return items_of_array(value)
-    return () if issubclass(kind, OPAQUE) else attributes_of(value)
+        return items_of_array
+    if issubclass(kind, OPAQUE):
+        return lambda _: ()
+    slots = [slot for base in kind.__mro__ if '__slots__' in vars(base) for slot in vars(base).values()
+             if isinstance(slot, types.MemberDescriptorType)]
+    return functools.partial(attributes_of, slots)
 
 
 def is_numeric(values: Any) -> bool:
@@ -96,7 +118,7 @@ def find_strings(queue: list[Any], n_max: int) -> list[str]:
     found: list[str] = []
     seen: set[int] = set()
     for value in queue:
-        kind = type(value)
+        kind: Any = type(value)
         if kind is str:
             found.append(value)
         elif kind is tuple or kind is list:
@@ -112,7 +134,7 @@ def find_strings(queue: list[Any], n_max: int) -> list[str]:
                 found += [] if issubclass(kind, bytes) and len(value) > PATH_SIZE_MAX else [os.fsdecode(value)]
         else:
             seen.add(id(value))
-            queue += itertools.islice(contents_of(value, kind), max(n_max - len(queue), 0) // 2)
+            queue += itertools.islice(find_reader(kind)(value), max(n_max - len(queue), 0) // 2)
     return found
 
 
@@ -138,6 +160,7 @@ class PathFinder:
         # Elsewhere, a name without a slash is in the project, which is exported anyway.
         self.takes_names = cwd != start or os.path.join(os.path.realpath(os.path.expanduser('~')), '').startswith(
             os.path.join(cwd, ''))
+        self.harmless: set[bytes] = set()  # SLASHES of the last costly search that found no path, such as integers
 
     def find(self, pickled: Pickled, function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         """Return the paths of a call, each with a NUL byte."""
@@ -146,7 +169,7 @@ class PathFinder:
 
     def search(self, pickled: Pickled, function: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         takes_names = self.takes_names
-        if not takes_names and not may_have_paths(pickled):
+        if not takes_names and not may_have_paths(pickled, self.harmless):
             return b''
         values = [function.args[0] if is_chunk(function) else function, *args, *kwargs.values()]
         try:
@@ -156,4 +179,6 @@ class PathFinder:
         paths = [os.path.expanduser(path) if path[:2] == '~/' else path for path in strings
                  if 0 < len(path) <= PATH_SIZE_MAX and ('/' in path or takes_names or path == '..') and
                  '\0' not in path and '\n' not in path][:PATHS_MAX]
+        if COSTLY < len(values) < OBJECTS_MAX // 2 and not (paths or takes_names) and pickled.size < LARGE:
+            self.harmless = set(SLASHES.findall(join_texts(pickled)))
         return encode([os.path.join(self.cwd, path) for path in paths] if self.cwd else paths)

@@ -11,7 +11,7 @@ import types
 from typing import Any, NamedTuple
 
 from .callee import is_of_user
-from .paths import FUNCTION, contents_of
+from .paths import FUNCTION, values_of_function
 from .sources import namespace_of
 
 Key = tuple[str, str]  # a module, and a dotted path in it
@@ -95,7 +95,7 @@ class Reads:
         variables = function.__globals__
         module = name_of_module(variables.get('__name__'))
         if self.is_new(function.__code__ if module else function, is_copied):
-            self.queue += contents_of(function, FUNCTION)
+            self.queue += values_of_function(function)
             self.queue += [vars(function)[name] for name in WRAPPED if name in vars(function)]
             names = find_names(function.__code__) if module else Names(frozenset(), frozenset())
             self.mentioned |= names.others
