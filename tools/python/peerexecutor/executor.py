@@ -33,6 +33,7 @@ from .settings import Options, check, explain_keywords
 from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
 from .spool import LARGE, Shared, Spool, make_spool, remove
 from .subtasks import current_executor
+from .toplevel import append_logs
 from .transport import OWN_NAME, START, Client, Runner
 from .values import Handle, SpoolShelf
 from .variables import Inherit, Variables, check_inherit
@@ -284,6 +285,7 @@ class PeerExecutor(BaseExecutor):
     def take_environment(self) -> None:
         """The workers of a ProcessPoolExecutor start with the first call, and inherit what was changed until then."""
         self.workers_cwd = os.getcwd()
+        append_logs()
         self.finder = PathFinder(self.workers_cwd, self.cwd)
         if read_process_state() != self.own_state:
             self.variables = worker_environment(self.more_variables)

@@ -56,7 +56,7 @@ class SentFinder(importlib.machinery.FileFinder):
 class SentFirst:
     """Gives the sent source to modules that other finders locate, such as those of `pip install -e`."""
     # Returns a context in which to run a module; None = the import is part of another one, or on a foreign thread.
-    surround: Callable[[], Optional[ContextManager[object]]] = type(None)
+    surround: Callable[[bool], Optional[ContextManager[object]]] = staticmethod(lambda is_sent: None)
 
     @classmethod
     def find_spec(cls, name: str, path: Any = None, target: Any = None) -> Optional[importlib.machinery.ModuleSpec]:
@@ -64,7 +64,7 @@ class SentFirst:
             if spec := hasattr(finder, 'find_spec') and finder.find_spec(name, path, target):
                 if type(spec.loader) is importlib.machinery.SourceFileLoader and spec.origin in sent:
                     spec.loader = SentLoader(name, str(spec.origin))
-                if isinstance(spec.loader, importlib.machinery.SourceFileLoader) and cls.surround():
+                if isinstance(spec.loader, importlib.machinery.SourceFileLoader) and cls.surround(False):
                     cls.wrap(spec.loader)
                 return spec
         return None
@@ -75,6 +75,6 @@ class SentFirst:
 
         def exec_module(module: Any) -> None:
             loader.exec_module = execute
-            with cls.surround() or contextlib.nullcontext():
+            with cls.surround(isinstance(loader, SentLoader)) or contextlib.nullcontext():
                 execute(module)
         loader.exec_module = exec_module

@@ -26,6 +26,7 @@ from .pickles import Pickled, checksum_of, dumps, loads, pickling
 from .server import PASSED_ON, Frame, Reply, Request, Server
 from .sources import AUTHKEY, Script, attribute, is_installed
 from .spool import FOLDER, load_copy, map_file
+from .toplevel import spare_files
 
 MIB = 1 << 20
 EXIT_UNFIT = 69  # tells peer-run that this host cannot help
@@ -111,16 +112,17 @@ class Worker(Server):
             with self.threads.set_up():
                 self.inheritance.settle()
 
-    def surround_import(self) -> Optional[ContextManager[None]]:
+    def surround_import(self, is_sent: bool) -> Optional[ContextManager[None]]:
         """Only the outermost import of a call or of the initializer needs a context."""
         is_inner = self.is_loading or getattr(self.importing, 'is_active', False)
-        return None if is_inner or not self.threads.runs_calls() else self.import_module()
+        return None if is_inner or not self.threads.runs_calls() else self.import_module(is_sent)
 
     @contextlib.contextmanager
-    def import_module(self) -> Iterator[None]:
+    def import_module(self, is_sent: bool) -> Iterator[None]:
+        """The submitter has imported the user's modules that a pickle names."""
         self.importing.is_active = True
         try:
-            with self.threads.set_up():
+            with self.threads.set_up(), spare_files() if is_sent and self.is_preparing else contextlib.nullcontext():
                 yield
         finally:
             self.importing.is_active = False
@@ -129,8 +131,8 @@ class Worker(Server):
         if not self.is_preparing:
             self.settle()
 
-    def run_main(self) -> None:
-        main = types.ModuleType('__mp_main__')
+    def run_main(self, removes: bool = False) -> None:
+        main = types.ModuleType('__mp_main__' if self.script.main_name or self.script.main_path else '__main__')
         code = None
         if self.script.main_name:
             spec: Any = importlib.util.find_spec(self.script.main_name)
@@ -143,8 +145,17 @@ class Worker(Server):
             loader = importlib.machinery.SourcelessFileLoader if path.endswith('.pyc') else SentLoader
             code = loader('__mp_main__', path).get_code('__mp_main__')
         sys.modules['__main__'] = sys.modules['__mp_main__'] = main
-        if code:
-            exec(code, vars(main))
+        if not code:
+            return
+        try:
+            with spare_files(removes) as diversion:
+                exec(code, vars(main))
+        except Exception:
+            if not diversion.removed:
+                raise
+            self.run_main(removes=True)
+            self.notices.append(f'each worker removes {diversion.removed[0][:-1]}, since the top level of your script '
+                                "does so, and fails otherwise: move that code under if __name__ == '__main__':")
 
     def initialize(self) -> None:
         if self.script.initializer:
