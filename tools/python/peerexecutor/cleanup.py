@@ -45,7 +45,8 @@ def exit_worker(is_orderly: bool, seconds: Optional[float], host: str) -> NoRetu
     if seconds is not None:
         with contextlib.suppress(RuntimeError):  # no thread can be started
             threading.Thread(target=give_up, args=[seconds, host, threading.get_ident()], daemon=True).start()
-            faulthandler.dump_traceback_later(seconds + GRACE_S, file=2, exit=True)  # also while Python finalizes
+            # This timer also works while Python finalizes.
+            faulthandler.dump_traceback_later(seconds + GRACE_S, file=os.open(os.devnull, os.O_WRONLY), exit=True)
     if is_orderly and threading.current_thread() is threading.main_thread():
         sys.exit(0)
     if is_orderly:  # the main thread is in a call that was abandoned while it waited

@@ -138,6 +138,9 @@ class PeerExecutor(BaseExecutor):
             as the precision of `decimal`. By default, a warning names each of these that differs in the workers.
             `False` turns that warning off."""
 
+    interface = 'PeerExecutor'       # as messages name this class,
+    spellings: dict[str, str] = {}  # and its keywords
+
     @explain_keywords
     def __init__(self, *options: Union[str, int], max_workers: Optional[int] = None,
                  initializer: Optional[Callable[..., object]] = None, initargs: Iterable[Any] = (),
@@ -150,14 +153,15 @@ class PeerExecutor(BaseExecutor):
                  exit_timeout: Optional[float] = 10, inherit: Inherit = None) -> None:
         if worker.current and worker.current.is_loading:
             raise RuntimeError("each worker runs the script again: "
-                               "create the PeerExecutor under if __name__ == '__main__':")
+                               f"create the {self.interface} under if __name__ == '__main__':")
         if options and isinstance(options[0], int):
             max_workers, options = options[0], options[1:]
         if options and options[0] is None:  # as in ProcessPoolExecutor(None)
             options = options[1:]
         if options and not str(options[0]).startswith('-'):
             raise ValueError(f'{options[0]!r} is not an option of peer-run: name hosts with ssh=..., a cluster file '
-                             'with cluster=..., or a number of workers with max_workers=...')
+                             'with cluster=..., or a number of workers with '
+                             f'{self.spellings.get("max_workers", "max_workers")}=...')
         if max_workers is not None and max_workers < 1:
             raise ValueError('max_workers must be greater than 0')
         if not isinstance(max_tasks_per_child, (int, type(None))):
@@ -218,9 +222,9 @@ class PeerExecutor(BaseExecutor):
         self.rules = Rules(max_workers, '--once' in self.options, is_bound, not counts, exit_timeout)
         self.dispatcher = Dispatcher(self.launch, self.end, self.files, Hosts(not max_tasks_per_child), self.rules,
                                      name_script())
-        remove_spool.detach()
-        executors.add(self)
         self.dispatcher.start()
+        remove_spool.detach()
+        executors.add(self)  # last, since the exit waits for the dispatcher's threads
 
     def launch(self, client: Client) -> Runner:
         variables = {**self.variables, 'PEEREXEC_PROGRAM': self.main_file}  # names its profile and measurements
@@ -321,7 +325,8 @@ class PeerExecutor(BaseExecutor):
                                 self.worker_version, self.result_max,
                                 self.initializer[0].name if self.initializer else '', self.calls_max,
                                 self.rules.exit_timeout, tuple(logs.find_loggers()),
-                                {key: tuple(known) for key, known in self.inherited.expected.items()}, has_managers)
+                                {key: tuple(known) for key, known in self.inherited.expected.items()},
+                                self.interface, has_managers)
                 self.code = Code((self.main, self.workers_cwd, self.worker_version, *self.inherited.digest()),
                                  dict(self.sources.files), list(sys.argv), self.more_variables, not name_script())
                 first = self.files.add(dumps(tuple(script)))
@@ -342,7 +347,7 @@ class PeerExecutor(BaseExecutor):
     def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
                     options: Options) -> 'Future[T]':
         if self not in executors and self.pid != os.getpid():
-            raise RuntimeError('a forked process cannot use the executor of its parent: create a new one')
+            raise RuntimeError(f'a forked process cannot use the {self.interface} of its parent: create a new one')
         self.dispatcher.refuse_if_shut()
         if isinstance(fn, FUNCTION) and fn.__name__ == 'batch_execute_tasks':  # from dask.config.set (pool=...)
             from . import dask_stores

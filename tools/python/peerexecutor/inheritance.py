@@ -13,12 +13,10 @@ from .interpreter import RECURSION_LIMIT, SETTINGS, read_settings, write_setting
 from .outlines import Outline
 from .paths import FUNCTION
 from .pickles import loads
-from .reads import ABSENT, Key, label_of, look_up, name_of_module, namespace_of, resolve
+from .reads import ABSENT, MAINS, Key, label_of, look_up, name_of_module, namespace_of, resolve
 from .spool import load_copy
 from .threads import attributes_of
 from .variables import SETTING, Expectation
-
-CAUSE = 'workers are not forked, but run your script again without its main block'
 
 
 def describe(key: Key, expected: Expectation, is_missing: bool = False) -> str:
@@ -30,7 +28,10 @@ def describe(key: Key, expected: Expectation, is_missing: bool = False) -> str:
         advice = f'inherit=[{label_of(key)!r}]'
     if expected.obstacle:
         return f'{subject}, and yours cannot be sent ({expected.obstacle}); set it in an initializer'
-    return f'{subject}, because {CAUSE}; to send yours, pass {advice}; if each is to keep its own, pass inherit=False'
+    cause = 'run your script again without its main block' if sys.modules[MAINS[0]].__name__ == MAINS[1] else \
+        'import your modules again, and run no cell of your notebook and no code of your session'
+    return f'{subject}, because workers are not forked, but {cause}; to send yours, pass {advice}; if each is to ' \
+        'keep its own, pass inherit=False'
 
 
 def fill(holder: Any, content: Any) -> None:

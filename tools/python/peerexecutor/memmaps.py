@@ -314,8 +314,7 @@ def as_buffer(span: Span) -> Optional[Source]:
 
 def reduce_input(preserve: Preserve, value: Any) -> Any:
     """A reducer_override of a pickler."""
-    if not isinstance(value, getattr(sys.modules.get('numpy'), 'ndarray', ())) or value.nbytes < INPUT_MIN or \
-            pickling.is_key or (memmap := find_memmap(value, ('r',))) is None:
+    if value.nbytes < INPUT_MIN or pickling.is_key or (memmap := find_memmap(value, ('r',))) is None:
         return NotImplemented
     offset = memmap.offset + address_of(value) - address_of(memmap)
     attributes = {name: getattr(value, name) for name in ('filename', 'offset', 'mode') if hasattr(value, '_mmap')}

@@ -20,6 +20,7 @@ from typing import Any, Callable, Iterable, Optional
 
 from .memmaps import find_memmap
 from .paths import FUNCTION
+from .pickles import HOST_BOUND
 from .reads import MAINS, WRAPPED, Key, name_of_module, namespace_of
 from .threads import ATOMS, LOCAL, attributes_of
 
@@ -30,7 +31,7 @@ BYTES_MAX = 64 << 20  # of an array
 OPAQUE = 'builtins', 'itertools', '_io', '_thread', 'threading', 'logging', 'concurrent', 'asyncio', 'peerexecutor'
 TRANSPARENT = object, range, slice, types.MethodType
 # A forked worker shares these objects with its parent.
-SHARED = 'multiprocessing.synchronize', 'multiprocessing.queues', 'multiprocessing.sharedctypes', 'multiprocessing.heap'
+SHARED = *HOST_BOUND, 'multiprocessing.heap'
 
 
 def combine(*parts: object) -> int:

@@ -15,6 +15,10 @@ from typing import Any, Callable, Iterable, NamedTuple, Optional, Union
 Part = Union[bytes, memoryview]
 ADVICE = ('Functions, arguments and results are pickled, because they are sent between processes. Create objects such '
           'as locks, open files and connections inside the function, and pass or return only plain data.')
+UNSHARED = ("multiprocessing's {} cannot be sent to workers, also not in initargs, because they share no memory and "
+            'may run on other hosts.\nReturn values instead, and combine or print them in the main process. For tqdm, '
+            'leave out set_lock, and write tqdm(pool.imap(function, items), total=len(items)).')
+HOST_BOUND = 'multiprocessing.synchronize', 'multiprocessing.queues', 'multiprocessing.sharedctypes'
 ALIGNMENT = 64
 COLUMN_MIN = 1 << 14
 IMMUTABLE = frozenset([str, bytes, int, float, bool, type(None), datetime.date, datetime.datetime])
@@ -46,7 +50,7 @@ def checksum_of(parts: Iterable[Part]) -> int:
 
 def is_text_column(array: Any) -> bool:
     """Return whether this is a long NumPy array of immutable objects, as pandas has for strings."""
-    return type(array).__module__ == 'numpy' and array.dtype.kind == 'O' and array.size >= COLUMN_MIN and \
+    return type(array) is sys.modules['numpy'].ndarray and array.size >= COLUMN_MIN and array.dtype.kind == 'O' and \
         IMMUTABLE.issuperset(map(type, array.flat))
 
 
@@ -84,7 +88,11 @@ class Main:
             if self.meet:
                 self.meet(value)
             return NotImplemented
-        if pickling.nests and type(value).__name__ == 'ndarray' and is_text_column(value):
+        if type(value).__module__ in HOST_BOUND:
+            raise RuntimeError(UNSHARED.format(type(value).__name__))
+        if not isinstance(value, getattr(sys.modules.get('numpy'), 'ndarray', ())):
+            return NotImplemented
+        if pickling.nests and is_text_column(value):
             return pickle.loads, (pickle.dumps(value, 5),)  # which makes it one part, the same in every call
         return self.reduce(value) if self.reduce else NotImplemented
 

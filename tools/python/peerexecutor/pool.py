@@ -157,6 +157,11 @@ def chunk_tasks(function: Callable[..., Any], calls: Iterator[Any], chunksize: i
     return ((work, [chunk], {}) for chunk in cut_chunks(calls, chunksize))
 
 
+class PoolExecutor(PeerExecutor):
+    interface = 'Pool'
+    spellings = {'max_workers': 'processes', 'max_tasks_per_child': 'maxtasksperchild', 'mp_context': 'context'}
+
+
 class Pool:
     """A replacement for `multiprocessing.Pool` whose workers run on all hosts of a cluster.
 
@@ -182,8 +187,10 @@ class Pool:
             raise TypeError('initializer must be a callable')
         if isinstance(options, str):
             raise TypeError(f'options must be a list of words, such as {options.split()}')
+        if 'max_workers' in keywords:
+            raise TypeError("Pool() got an unexpected keyword argument 'max_workers': did you mean 'processes'?")
         keywords.setdefault('mp_context', context)
-        self.executor = PeerExecutor(*map(str, options), max_workers=processes, initializer=initializer,
+        self.executor = PoolExecutor(*map(str, options), max_workers=processes, initializer=initializer,
                                      initargs=initargs, **keywords)
         try:
             self.executor.inherited.fix()  # multiprocessing forks now

@@ -69,18 +69,21 @@ def explain_keywords(function: F) -> F:
     code = function.__code__
     known = code.co_varnames[code.co_argcount:code.co_argcount + code.co_kwonlyargcount]
 
-    def advise(name: str) -> str:
+    def advise(name: str, spellings: dict[str, str]) -> str:
         if name in RULES:
-            return f'this option is set per call, so use executor.with_options({name}=...)'
+            way = 'decorate the function with @peerexecutor.options' if spellings else 'use executor.with_options'
+            return f'this option is set per call, so {way}({name}=...)'
         import difflib  # only here, because it would slow down the start of each worker
-        meant = [SYNONYMS[name]] if name in SYNONYMS else difflib.get_close_matches(name, known, 1, 0.75)
-        return f'did you mean {meant[0]!r}?' if meant else f'leave it out, or choose from {", ".join(known)}'
+        names = [spellings.get(one, one) for one in known]
+        meant = difflib.get_close_matches(spellings.get(usual := SYNONYMS.get(name, name), usual), names, 1, 0.75)
+        return f'did you mean {meant[0]!r}?' if meant else f'leave it out, or choose from {", ".join(names)}'
 
     @functools.wraps(function)
-    def checked(self: object, *arguments: Any, **keywords: Any) -> None:
-        faults = [f'an unexpected keyword argument {name!r}: {advise(name)}' for name in keywords if name not in known]
+    def checked(self: Any, *arguments: Any, **keywords: Any) -> None:
+        faults = [f'an unexpected keyword argument {name!r}: {advise(name, self.spellings)}'
+                  for name in keywords if name not in known]
         if faults:
-            raise TypeError(f'{type(self).__name__}() got ' + '\nIt also got '.join(faults))
+            raise TypeError(f'{self.interface}() got ' + '\nIt also got '.join(faults))
         function(self, *arguments, **keywords)
     return cast(F, checked)
 

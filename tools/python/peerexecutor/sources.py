@@ -37,6 +37,7 @@ class Script(NamedTuple):
     # Plain tuples, since a worker may be unable to import this package by its name yet:
     loggers: tuple[Any, ...]               # logs.Loggers
     variables: dict[Any, tuple[Any, ...]]  # variables.Expectation
+    interface: str           # the class that the user has created
     has_authkey: bool        # the file AUTHKEY has the key of multiprocessing's managers
 
 

@@ -251,7 +251,7 @@ class Worker(Server):
     def pack(self, result: Pickled, request: Request) -> Reply:
         if self.result_max and result.size > self.result_max - (1 << 12):  # peer-run adds some
             raise ValueError(f'the result has {result.size / MIB:.1f} MiB, and the limit is {self.result_max // MIB}'
-                             ' MiB, including a small header: raise it with PeerExecutor(result_mib=...)')
+                             f' MiB, including a small header: raise it with {self.script.interface}(result_mib=...)')
         if result.size >= request.stays_from and (reference := store.keep(result.parts, result.size)):
             needs_sum = self.may_lose_values or request.details.is_repeat
             details = AnswerDetails(checksum=checksum_of(result.parts)) if needs_sum else None
