@@ -313,7 +313,8 @@ class PeerExecutor(BaseExecutor):
             if self.inherited.unread or self.inherited.has_news:
                 is_new |= self.inherited.update()
             has_managers = 'multiprocessing.managers' in sys.modules
-            state = sys.path, logs.glance(), has_managers, self.common_paths
+            has_trees = current_executor.__name__ in self.inherited.reads.mentioned
+            state = sys.path, logs.glance(), has_managers, has_trees, self.common_paths
             if is_new or state != self.state:
                 self.state = None  # so an interrupt loses no news
                 if has_managers and not os.path.exists(path := os.path.join(self.spool, AUTHKEY)):
@@ -326,7 +327,7 @@ class PeerExecutor(BaseExecutor):
                                 self.initializer[0].name if self.initializer else '', self.calls_max,
                                 self.rules.exit_timeout, tuple(logs.find_loggers()),
                                 {key: tuple(known) for key, known in self.inherited.expected.items()},
-                                self.interface, has_managers)
+                                self.interface, has_trees, has_managers)
                 self.code = Code((self.main, self.workers_cwd, self.worker_version, *self.inherited.digest()),
                                  dict(self.sources.files), list(sys.argv), self.more_variables, not name_script())
                 first = self.files.add(dumps(tuple(script)))

@@ -12,6 +12,7 @@ import atexit
 import collections
 import contextlib
 import errno
+import importlib
 import io
 import itertools
 import os
@@ -35,7 +36,7 @@ from .overwrites import Watch
 from .paths import PathFinder
 from .pickles import Part, Pickled
 from .spool import unload_shared
-from .threads import Threads
+from .threads import Private, Threads
 
 DETACH_S = 0.005  # for which submitted subtasks wait for further ones
 IDLE_MAX = 8      # threads that are kept
@@ -113,8 +114,8 @@ class Server:
         self.batch_at = self.call_at = 0.0                            # when the batch and its last call began
         self.parts: list[Part] = []                                   # of its answer so far
         self.blobs: list[bytes] = []                                  # that the host is to publish with it
-        self.size, self.has_suspended = 0, False
-        self.own = threading.local()  # `frame` of each thread
+        self.size, self.has_suspended, self.has_trees = 0, False, False
+        self.own = Private()          # `frame` of each thread
         self.lock = threading.Lock()  # protects what follows, and the requests of frames that have subtasks
         self.running: Optional[Frame] = None
         self.frames: dict[bytes, Frame] = {}  # those with subtasks, by key
@@ -342,6 +343,13 @@ class Server:
         exit_worker(True, self.exit_timeout, self.host)
 
     # ---- for calls with subtasks ----
+
+    def allow_trees(self) -> None:
+        """Only task trees need these changes to the interpreter."""
+        if not self.has_trees:
+            self.has_trees = True
+            self.threads.watch_locals()
+            importlib.import_module('.waits', __package__).install()
 
     def register(self, frame: Frame, subtasks: Any) -> None:
         frame.subtasks, frame.key, frame.mail = subtasks, b'%s%d' % (self.token, next(self.keys)), queue.SimpleQueue()

@@ -38,6 +38,7 @@ class Script(NamedTuple):
     loggers: tuple[Any, ...]               # logs.Loggers
     variables: dict[Any, tuple[Any, ...]]  # variables.Expectation
     interface: str           # the class that the user has created
+    has_trees: bool          # the called code names current_executor
     has_authkey: bool        # the file AUTHKEY has the key of multiprocessing's managers
 
 

@@ -273,5 +273,6 @@ def current_executor() -> BaseExecutor:
         raise RuntimeError('current_executor() works only in a call that a PeerExecutor runs')
     with server.lock:
         if not frame.subtasks:
+            server.allow_trees()
             server.register(frame, Subtasks(server, frame))
     return frame.subtasks

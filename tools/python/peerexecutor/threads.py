@@ -7,6 +7,7 @@ pool. The settings that a waiting call has changed are put aside until it resume
 
 import contextlib
 import contextvars
+import gc
 import threading
 import weakref
 from typing import Any, Iterator
@@ -16,12 +17,12 @@ from .reads import ABSENT
 
 COPIED_MAX = 4096  # items of a container; a larger one is shared between the threads
 ATOMS = frozenset([type(None), bool, int, float, complex, str, bytes])
-LOCAL: Any = threading.local  # as it is before install ()
+LOCAL: Any = threading.local  # as it is before watch_locals ()
 all_locals: 'weakref.WeakValueDictionary[int, Local]' = weakref.WeakValueDictionary()
 
 
 class Local(LOCAL):
-    """Replaces threading.local in a worker, since Python keeps no list of its instances."""
+    """Replaces threading.local in a worker with task trees, since Python keeps no list of its instances."""
     __slots__ = ()
 
     def __new__(cls, *arguments: Any, **keywords: Any) -> 'Local':
@@ -30,9 +31,8 @@ class Local(LOCAL):
         return made
 
 
-def install() -> None:
-    Local.__module__, Local.__name__, Local.__qualname__ = 'threading', 'local', 'local'
-    setattr(threading, 'local', Local)
+class Private(LOCAL):
+    """Thread-local data of this package, which is no state of a call."""
 
 
 def attributes_of(local: Any) -> dict[str, Any]:
@@ -86,9 +86,18 @@ class Threads:
         self.state = read_state()                  # after all setups
         self.changes: list[Any] = list(self.state)  # its keys, in the order in which they were set
         self.locals: dict[int, Local] = {}         # those in the keys, so that their ids are not reused
-        self.own = LOCAL()                # of each thread that runs calls: `n_taken` of the changes, `depth`
+        self.own = Private()              # of each thread that runs calls: `n_taken` of the changes, `depth`
         self.own.n_taken = len(self.changes)
         self.has_warned = False
+
+    def watch_locals(self) -> None:
+        """What the thread-local objects hold so far counts as set up."""
+        Local.__module__, Local.__name__, Local.__qualname__ = 'threading', 'local', 'local'
+        setattr(threading, 'local', Local)
+        before = read_state()
+        all_locals.update({id(value): value for value in gc.get_objects() if issubclass(type(value), LOCAL) and
+                           not str(type(value).__module__).startswith(f'{__package__}.')})
+        self.record(before, read_state())
 
     def runs_calls(self) -> bool:
         return hasattr(self.own, 'n_taken')
@@ -107,7 +116,7 @@ class Threads:
                 self.record(before, read_state())
 
     def record(self, before: dict[Any, Any], after: dict[Any, Any]) -> None:
-        is_current = self.own.n_taken == len(self.changes)
+        is_current = getattr(self.own, 'n_taken', -1) == len(self.changes)
         for key, value in after.items():
             if (is_equal if type(key) is str else is_same)(before.get(key, ABSENT), value):
                 continue

@@ -1,21 +1,26 @@
 """`concurrent.futures.wait ()` and `as_completed ()` for the futures of subtasks.
 
 Such a future changes only while its call is suspended, and the standard functions would block without suspending it. So
-a worker replaces them before it loads the script. Calls without a subtask's future go to the originals."""
+a worker with task trees redirects them. Calls without a subtask's future go to copies of the originals."""
 
 import concurrent.futures
 import contextlib
-import functools
 import queue
-import sys
 import time
+import types
 from concurrent.futures import ALL_COMPLETED, FIRST_COMPLETED, FIRST_EXCEPTION, Future
 from typing import Any, Generator, Iterable, Iterator, Optional
 
 from .messages import ALL, ANY
 from .subtasks import SubtaskFuture, Subtasks
 
-standard_wait, standard_as_completed = concurrent.futures.wait, concurrent.futures.as_completed
+REDIRECTIONS = '''def wait(fs, timeout, return_when):
+    return redirected[0](fs, timeout, return_when)
+def as_completed(fs, timeout):
+    fs = redirected[1](fs, timeout)
+    yield from fs'''
+ORIGINALS: Any = concurrent.futures.wait, concurrent.futures.as_completed
+standard_wait, standard_as_completed = (types.FunctionType(one.__code__, one.__globals__) for one in ORIGINALS)
 
 
 def find_owner(futures: set[Future[Any]]) -> Optional[Subtasks]:
@@ -51,8 +56,7 @@ def find_completions(owner: Subtasks, pending: set[Future[Any]], wants_all: bool
         owner.listeners.remove(ended)
 
 
-@functools.wraps(standard_wait)
-def wait(fs: Iterable[Future[Any]], timeout: Optional[float] = None, return_when: str = ALL_COMPLETED) -> Any:
+def wait(fs: Iterable[Future[Any]], timeout: Optional[float], return_when: str) -> Any:
     futures = set(fs)
     if not (owner := find_owner(futures)) or return_when not in (ALL_COMPLETED, FIRST_COMPLETED, FIRST_EXCEPTION):
         return standard_wait(futures, timeout, return_when)
@@ -62,11 +66,10 @@ def wait(fs: Iterable[Future[Any]], timeout: Optional[float] = None, return_when
             if return_when == FIRST_COMPLETED or \
                     return_when == FIRST_EXCEPTION and not future.cancelled() and future.exception() is not None:
                 break
-    return standard_wait(futures, 0)
+    return standard_wait(futures, 0, ALL_COMPLETED)
 
 
-@functools.wraps(standard_as_completed)
-def as_completed(fs: Iterable[Future[Any]], timeout: Optional[float] = None) -> Iterator[Future[Any]]:
+def as_completed(fs: Iterable[Future[Any]], timeout: Optional[float]) -> Iterator[Future[Any]]:
     pending = set(fs)
     del fs  # a future that was yielded is not kept
     if not (owner := find_owner(pending)):
@@ -81,6 +84,9 @@ def as_completed(fs: Iterable[Future[Any]], timeout: Optional[float] = None) -> 
 
 
 def install() -> None:
-    """A function that is sent by value refers to them by the module that defines them."""
-    for module in concurrent.futures, sys.modules[standard_wait.__module__]:
-        vars(module).update(wait=wait, as_completed=as_completed)
+    """Modules may have imported the originals already, so their code is replaced, and not their names."""
+    redirections: dict[str, Any] = {}
+    exec(REDIRECTIONS, redirections)
+    for original in ORIGINALS:
+        original.__globals__['redirected'] = wait, as_completed
+        original.__code__ = redirections[original.__name__].__code__

@@ -14,7 +14,7 @@ import traceback
 import types
 from typing import Any, Callable, ContextManager, Iterator, NoReturn, Optional
 
-from . import chains, memmaps, patterns, store, threads, waits
+from . import chains, memmaps, patterns, store, threads
 from .edits import Edit
 from .hosts import WRITES, find_suspicion
 from .importer import SentFinder, SentFirst, SentLoader, sent
@@ -57,10 +57,8 @@ class Worker(Server):
         self.inheritance = Inheritance(self.notices)
         self.is_preparing = False  # the script or a call is being loaded, so variables are examined only afterwards
         self.has_imported = False  # since they were examined last
-        self.importing = threading.local()  # `is_active` for each thread
+        self.importing = threads.Private()  # `is_active` for each thread
         self.may_lose_values = False
-        threads.install()
-        waits.install()
         patterns.install()
 
     def is_elsewhere(self) -> bool:
@@ -217,6 +215,8 @@ class Worker(Server):
         self.exit_timeout = self.script.exit_timeout
         if self.is_elsewhere():
             self.check_version(self.script.worker_version, 'the script needs')
+        if self.script.has_trees:
+            self.allow_trees()
         self.unpack()
         self.follow_path()
         changed = self.take_edits()
