@@ -50,11 +50,15 @@ def is_chunk(function: Any) -> bool:
     return type(function) is functools.partial and function.func is run_chunk
 
 
-def name_of_function(function: Any) -> str:
+def unwrap(function: Any) -> Any:
     while isinstance(function, functools.partial):
         function = function.args[0] if function.func is run_chunk else function.func
-    if type(function).__name__ == 'BatchedCalls' and function.items:  # of joblib
-        return name_of_function(function.items[0][0])
+    is_batch = type(function).__name__ == 'BatchedCalls' and function.items  # of joblib
+    return unwrap(function.items[0][0]) if is_batch else function
+
+
+def name_of_function(function: Any) -> str:
+    function = unwrap(function)
     return str(getattr(function, '__name__', '') or type(function).__name__)
 
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Optional
 from .accesses import Footprint
 from .memmaps import Mapped
 from .memo import Code
-from .messages import (ALL_WRITABLE, CALL, FILE, FILES_MAX, INSIDE_MAX, IS_ANCHORED, NOBODY, PRESERVED_WRITABLE,
+from .messages import (ALL_WRITABLE, CALL, FILE, FILES_MAX, INSIDE_MAX, MODULES, NOBODY, PRESERVED_WRITABLE,
                        READ_ONLY, SUBTASK_LARGE, TASK, Input, Resumption)
 from .protocol import CALL_HEAD
 from .settings import Options
@@ -24,6 +24,7 @@ class Call:
     """Most attributes keep the defaults of the class."""
     pickle = b''
     name = b''                             # of its function
+    modules = b''                          # that a worker has to import for it, separated by spaces
     paths = b''                            # among its arguments, each with a NUL byte
     arguments: list[Handle] = []           # values of the futures among its arguments, and then its blobs
     n_blobs = 0
@@ -50,6 +51,7 @@ class Call:
     cpu_seconds = 0.0                      # that were measured before its last answer
     n_awaited = 0                          # inputs that are not ready
     n_failures = n_restarts = 0
+    n_prepared = 0                         # workers that have declined it, and have finished their start since
     weight = 0                             # in the window
     seconds = 0.0                          # that the present attempt has run
     key = ''                               # under which it is memoized
@@ -84,6 +86,7 @@ class Call:
         made.pickle, made.n_blobs, made.digest, made.is_urgent = self.pickle, self.n_blobs, self.digest, True
         made.name, made.paths, made.is_subtask, made.outer = self.name, self.paths, self.is_subtask, self.outer
         made.mapped, made.n_copied, made.first_number = self.mapped, self.n_copied, self.first_number or self.number
+        made.modules = self.modules
         return made
 
     def may_share(self) -> bool:
@@ -93,16 +96,12 @@ class Call:
         return not (self.arguments or self.delivered) or \
             all(handle.value.data is not None and len(handle.value.data) <= SMALL for handle in self.inputs)
 
-    def encode_head(self, is_anchored: bool, files: list[Shared[Any]], references: list[bytes]) -> bytes:
+    def encode_head(self, worker: bytes, flags: int, files: list[Shared[Any]], references: list[bytes]) -> bytes:
         """Return the beginning of a request whose first call this is. `files` and `references` are of the inputs."""
-        files = list(dict.fromkeys([*self.files, *files])) if files else self.files
         timeout = self.options.timeout
         timeout_ns = int(max(min(timeout - self.seconds, 1e9), 1e-3) * 1e9) if timeout else 0
-        large = [FILE.pack(file.name.encode(), file.is_reused) for file in files
-                 if file.size >= LARGE and not file.is_mapped or file.is_blob]
-        del large[FILES_MAX:]
-        return b''.join([TASK.pack(self.worker, timeout_ns, len(references), IS_ANCHORED * is_anchored, len(large)),
-                         *references, *large, '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode()])
+        files = list(dict.fromkeys([*self.files, *files])) if files else self.files
+        return encode_task(worker, timeout_ns, flags, files, references)
 
     def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
         body = b'' if self.resumption else self.pickle
@@ -111,6 +110,19 @@ class Call:
             if barred or inputs or self.resumption or self.first_number or writable else b''
         stays_from = INSIDE_MAX if self.is_wanted else SUBTASK_LARGE if self.is_subtask else LARGE
         return CALL.pack(by_value or self.by_value, self.n_blobs, stays_from, len(details), len(body)) + details + body
+
+
+def encode_task(worker: bytes, timeout_ns: int, flags: int, files: list[Shared[Any]], references: list[bytes]) -> bytes:
+    large = [FILE.pack(file.name.encode(), file.is_reused) for file in files
+             if file.size >= LARGE and not file.is_mapped or file.is_blob]
+    del large[FILES_MAX:]
+    return b''.join([TASK.pack(worker, timeout_ns, len(references), flags, len(large)), *references, *large,
+                     '\0'.join([OWN_NAME, *[file.name for file in files], '\0']).encode()])
+
+
+def encode_modules(batch: list[Call], number: int = 0) -> bytes:
+    modules = b' '.join({call.modules: None for call in batch})
+    return MODULES.pack(number, len(modules)) + modules
 
 
 def describe(batch: list[Call]) -> bytes:

@@ -241,7 +241,7 @@ class Dispatcher:
 
     def run(self) -> None:
         try:
-            while not self.has_collected():
+            while not (self.has_collected() and self.scheduler.exits.end_starts()):
                 self.turn()
             if self.has_spared():
                 self.linger()

@@ -15,7 +15,7 @@ from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Callable, Iterable, Mapping, Optional, TypeVar, Union
 
 from . import bundle, logs, memmaps, worker
-from .base import BaseExecutor, is_chunk, name_of_function
+from .base import BaseExecutor, is_chunk, name_of_function, unwrap
 from .blobs import Blobs
 from .callee import find_callee
 from .calls import Call
@@ -32,6 +32,7 @@ from .scheduler import Rules
 from .settings import Options, check, explain_keywords
 from .sources import AUTHKEY, Script, Sources, find_guarded, find_main
 from .spool import LARGE, Shared, Spool, make_spool, remove
+from .starts import list_imports
 from .subtasks import current_executor
 from .toplevel import append_logs
 from .transport import OWN_NAME, START, Client, Runner
@@ -366,6 +367,8 @@ class PeerExecutor(BaseExecutor):
         callee = find_callee(fn, args, kwargs)
         call.name = self.name_of(callee, kind if callee is fn else kind_of(callee))
         call.paths = self.finder.find(pickled, fn, args, kwargs)
+        if not options.timeout:  # which includes these imports
+            call.modules = ' '.join(dict.fromkeys(pickled.modules + list_imports(unwrap(fn)))).encode(errors='replace')
         if pickled.awaited:
             call.arguments = [future.as_input(self.names) for future in pickled.awaited]
         if pickled.memmaps:  # recomputing a resident result would write to them again

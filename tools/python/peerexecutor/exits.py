@@ -25,12 +25,22 @@ class Exits:
         self.loop, self.timeout = loop, timeout
         self.is_wanted = self.is_orderly = True  # terminate_workers () changes these
         self.workers: dict[tuple[Runner, bytes], tuple[str, bytes]] = {}  # the host, and the last exported paths
+        self.starts: dict[tuple[Runner, bytes], tuple[int, bool]] = {}  # the request, and whether the worker is local
         self.changed_at = self.heard_at = 0.0
 
     def meet(self, runner: Runner, answer: Answer, batch: list[Call]) -> None:
         """The worker may keep files open that only these calls have exported."""
         paths = [*{call.paths for call in batch}, *[file.paths for file in batch[0].files]]
         self.workers[runner, answer.worker] = answer.host, b''.join(paths)
+
+    def end_starts(self) -> bool:
+        """Cancel the starts of workers, and return whether those of new ones have ended. A local one writes to the
+        user's files directly, so an orderly exit lets it finish."""
+        for key, (request, is_own) in self.starts.items():
+            if not (is_own and self.is_orderly):
+                key[0].cancel(request)
+                self.starts[key] = 0, is_own
+        return self.starts.keys() <= self.workers.keys()
 
     def begin(self) -> None:
         """`workers` is empty once all have exited."""

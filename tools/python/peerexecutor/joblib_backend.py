@@ -50,7 +50,6 @@ class Names(Main):
 NAMES = Names(None, functools.partial(memmaps.reduce_any, memmaps.as_buffer))  # for the keys of pools
 lock = threading.RLock()  # protects `idle`, and the pool of each backend
 idle: list[tuple[object, Pool]] = []  # the last pools with their keys; the next Parallel reuses their workers
-WARM_BYTES = 32 << 20
 FRESH_S = 10  # for which a count of slots is reused
 counted: dict[str, tuple[float, int]] = {}  # by the choice of hosts: until when, and their slots
 
@@ -88,10 +87,6 @@ class Polled:
             if error is not self.result.outcome.value:
                 raise
             raise sys.modules['joblib.my_exceptions'].WorkerInterrupt() from error
-
-
-def warm_up() -> None:
-    """Have a worker start and import joblib, while the script stores the arrays of its first call."""
 
 
 def start_pool(settings: dict[str, Any]) -> Pool:
@@ -214,10 +209,6 @@ class PeerBackend(AutoBatchingMixin, ParallelBackendBase):
         func.items = [(function, tuple(self.protect(value, views) for value in arguments),
                        {name: self.protect(value, views) for name, value in keywords.items()})
                       for function, arguments, keywords in func.items]
-        if views and not pool.executor.script and not pool.executor.calls_max and \
-                sum(view.nbytes for view in views.values()) >= WARM_BYTES:
-            for _ in range(self.n_slots):
-                pool.executor.submit(warm_up)
         return pool.apply_async(func, callback=callback, error_callback=callback)
 
     def start_call(self) -> None:

@@ -5,6 +5,7 @@ import collections
 from .calls import Call
 from .progress import Progress
 from .settings import DEFAULTS
+from .starts import Starts
 from .transport import Runner
 from .window import Window
 
@@ -13,7 +14,7 @@ IDLE_MAX = 64  # lanes; beyond that, one is forgotten with its last call
 
 class Lane:
     def __init__(self, runner: Runner, key: object, cpus: int) -> None:
-        self.runner, self.key, self.cpus, self.window = runner, key, cpus, Window()
+        self.runner, self.key, self.cpus, self.window, self.starts = runner, key, cpus, Window(), Starts()
         self.resumptions: collections.deque[Call] = collections.deque()
         self.waiting: collections.deque[Call] = collections.deque()  # urgent ones are added in front
         self.n_calls = 0     # that wait here, run, or are suspended

@@ -15,11 +15,13 @@ from .accesses import UNOBSERVED, Accesses
 LENGTH = struct.Struct('>I')
 TASK = struct.Struct('<16sQIHH')  # driven_task: the worker, the timeout in ns, the number of values, flags, and files
 IS_ANCHORED, DROPS, RELEASES, EXITS = 1, 2, 4, 0x100  # its flags
+NEEDS_READY, PREPARES, INTERRUPTS = 0x10, 0x20, 0x40
 IS_ORDERLY = 0x200                # with EXITS; only the worker reads it
 NOBODY = bytes(16)                # a driven_worker that stands for any
 REFERENCE = struct.Struct('<Q16xQ32x')  # px_data: the size and the id
 FILE = struct.Struct('<64x31s?')        # driven_file: the name, and whether later calls will need it
 FILES_MAX = 256                         # of them in a request
+MODULES = struct.Struct('<II')          # after the names: the number of a new worker, and the size of Call.modules
 STORE_FD, STORE_VARIABLE, FILE_PREFIX = 4, 'PEEREXEC_STORE', 'spool-'
 
 # Whether the call has functions by value; how many of its inputs, the last ones, are blobs; the size from which on its
@@ -30,7 +32,9 @@ INSIDE_MAX = 60 << 20  # bytes of a result inside an answer, within the default 
 # suspended, the Restart, and how many suspended calls the worker keeps in all. Then the worker's token and host. The
 # px_data of the blobs end the packet.
 ANSWER = struct.Struct('<12sI64sHHI8s32s')
-IS_IMPATIENT = 2         # beside the flag of a suspension
+IS_IMPATIENT, IS_DECLINED, IS_OWN = 2, 4, 8  # beside the flag of a suspension
+HAS_STARTED = 0x100                          # with IS_DECLINED, for the executor: the worker only lacks modules
+DECLINED = struct.Struct('<16s64xH2xI')      # only the driven_answer: the worker, these flags, and the suspended calls
 SUBTASK_LARGE = 1 << 14  # bytes from which on the arguments and results of subtasks stay on the workers
 # The Status; the elapsed and CPU seconds; the peak memory in KiB, or 0 if neither was measured; and the sizes of the
 # details and of the pickle.

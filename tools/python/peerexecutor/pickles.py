@@ -22,6 +22,7 @@ HOST_BOUND = 'multiprocessing.synchronize', 'multiprocessing.queues', 'multiproc
 ALIGNMENT = 64
 COLUMN_MIN = 1 << 14
 IMMUTABLE = frozenset([str, bytes, int, float, bool, type(None), datetime.date, datetime.datetime])
+NAMED = types.ModuleType, types.FunctionType, type
 CLOUDPICKLES = 'cloudpickle', 'joblib.externals.cloudpickle'
 
 
@@ -34,6 +35,7 @@ class Pickled(NamedTuple):
     awaited: list[Any]  # futures, which the pickle names by their index here
     memmaps: list[Any] = []  # writable ones that are passed by reference
     mapped: list[Any] = []   # memmaps.Mapped of read-only ones that are passed as files
+    modules: list[str] = []  # that loading it imports, in that order, with repetitions
 
     def divide(self) -> tuple[list[Part], list[Part]]:
         """Return the parts of the pickle itself, and its buffers."""
@@ -56,9 +58,18 @@ def is_text_column(array: Any) -> bool:
 
 def is_registered(value: Any) -> bool:
     """Return whether this is a function or class of a module that was given to register_pickle_by_value ()."""
-    return isinstance(value, (type, types.FunctionType)) and any(
-        f'{value.__module__}.'.startswith(f'{module}.') for name in CLOUDPICKLES
-        for module in getattr(sys.modules.get(name), 'list_registry_pickle_by_value', set)())
+    for name in CLOUDPICKLES if isinstance(value, (type, types.FunctionType)) else ():
+        for module in getattr(sys.modules.get(name), 'list_registry_pickle_by_value', tuple)():
+            if f'{value.__module__}.'.startswith(f'{module}.'):
+                return True
+    return False
+
+
+def note_module(value: Any, reduced: Any) -> Any:
+    """Record the module of a value that is pickled by its name. Return `reduced`."""
+    if reduced is NotImplemented and issubclass(type(value), NAMED) and pickling.named:
+        pickling.named[4].append(str(getattr(value, '__name__' if type(value) is NAMED[0] else '__module__', '')))
+    return reduced
 
 
 class Main:
@@ -99,9 +110,11 @@ class Main:
     @functools.cached_property
     def pickler(self) -> Callable[..., pickle.Pickler]:
         def reducer_override(_: object, value: Any) -> Any:
+            if not isinstance(value, NAMED):
+                return self.reduce_other(value)
             if not self.is_in_workers(value) if self.owns(value) else self.sends_registered and is_registered(value):
                 raise pickle.PicklingError(f'workers cannot import {value.__qualname__}')
-            return self.reduce_other(value)
+            return note_module(value, self.reduce_other(value))
         if self is WHOLE:
             return pickle.Pickler
         return type('Pickler', (pickle.Pickler,), {'reducer_override': reducer_override})
@@ -111,8 +124,9 @@ class Main:
         def reducer_override(pickler: Any, value: Any) -> Any:
             if (reduced := self.reduce_other(value)) is not NotImplemented:
                 return reduced
-            is_named = self.owns(value) and self.is_in_workers(value)
-            return NotImplemented if is_named else base.reducer_override(pickler, value)
+            if self.owns(value) and self.is_in_workers(value):
+                return NotImplemented
+            return note_module(value, base.reducer_override(pickler, value))
         if not self.cloud and (cloudpickle := find_cloudpickle()):
             base = cloudpickle.CloudPickler
             self.cloud = type('CloudPickler', (base,), {'reducer_override': reducer_override})
@@ -123,7 +137,7 @@ WHOLE = Main(frozenset())
 
 
 class Pickling(threading.local):
-    named: Optional[tuple[list[Any], ...]] = None  # the four lists of the present Pickled
+    named: Optional[tuple[list[Any], ...]] = None  # the five lists of the present Pickled
     load: Any = None                               # returns the value of such a future, by its index
     view: Any = None                               # returns the bytes of a blob, by its index
     files: list[str] = []                          # of the spool directory, that the subtask will have
@@ -145,7 +159,7 @@ def dump(value: Any, pickler: Callable[..., pickle.Pickler], by_value: bool) -> 
     frames = Frames()
     buffers: list[pickle.PickleBuffer] = []
     outer = pickling.named
-    named = pickling.named = [], [], [], []
+    named = pickling.named = [], [], [], [], []
     try:
         pickler(frames, 5, buffer_callback=buffers.append).dump(value)
     finally:

@@ -9,7 +9,7 @@ from typing import Any
 from .calls import Call
 from .exits import Exits
 from .loop import Loop
-from .messages import CALL, FILE, IS_ANCHORED, RELEASES, TASK, RequestDetails
+from .messages import CALL, FILE, IS_ANCHORED, MODULES, RELEASES, TASK, RequestDetails
 from .protocol import CALL_HEAD, ONLY_CALL
 from .spares import SPARE_S
 from .spool import LARGE, Shared
@@ -46,7 +46,8 @@ class Releases:
     def send(self, name: str, users: set[Worker]) -> None:
         """Like an exit, the request exports the worker's last paths, which it may still have open."""
         details = pickle.dumps(tuple(RequestDetails(released=name)))
-        rest = FILE.pack(name.encode(), True) + f'{OWN_NAME}\0\0'.encode() + CALL.pack(False, 0, 0, len(details), 0)
+        rest = FILE.pack(name.encode(), True) + f'{OWN_NAME}\0\0'.encode() + MODULES.pack(0, 0) + \
+            CALL.pack(False, 0, 0, len(details), 0)
         for runner, worker in users:
             if (known := self.exits.workers.get((runner, worker))) and runner.is_open():
                 strings = NAME + b'\0' + known[1]

@@ -3,6 +3,7 @@
     begin ()     the call is new
     advance ()   it waits until its inputs are ready, and then in the queue of its lane
     send ()      there is room in the lane's window
+    declined ()  its worker was not ready
     answered ()  it has ended, or is suspended, or has to be sent again
     finish ()    its value has the outcome"""
 
@@ -14,7 +15,7 @@ from typing import Any, Callable, NamedTuple, Optional
 
 from . import chains, logs
 from .accesses import UNOBSERVED, Accesses
-from .calls import Call, describe
+from .calls import Call, describe, encode_modules, encode_task
 from .exits import Exits
 from .futures import load
 from .hosts import REFUSED, UNMAPPED, WRITES, Hosts, is_surely_hosts
@@ -22,12 +23,14 @@ from .lanes import Lane
 from .loop import Loop
 from .memmaps import find_change
 from .memo import Memo
-from .messages import NO_VALUE, NOBODY, PASSED, Answer, InputLost, Status, size_of
+from .messages import (HAS_STARTED, INTERRUPTS, IS_ANCHORED, IS_OWN, NEEDS_READY, NO_VALUE, NOBODY, PASSED, PREPARES,
+                       Answer, InputLost, Status, size_of)
 from .protocol import ONLY_CALL
 from .releases import Releases
 from .settings import DEFAULTS
 from .spares import SPARE_S
 from .spool import Spool
+from .starts import PREPARED_MAX, numbers
 from .trees import Children
 from .values import ARGUMENT_MAX, INPUTS_MAX, Handle, Value, Values
 
@@ -137,12 +140,17 @@ class Scheduler:
             if len(lane.resumptions) > 2:
                 lane.resumptions = collections.deque(sorted(lane.resumptions, key=lambda call: call.worker))
             for calls in lane.resumptions, lane.waiting:
-                while not self.may_grow(calls, lane) and (batch := self.take_batch(calls, lane)):
+                while self.may_send(calls, lane) and (batch := self.take_batch(calls, lane)):
                     if len(batch) == 1 and batch[0].value.consumer and self.rules.may_batch:
                         chains.extend(batch, lane.window, self.mark_begun)
                     self.send(batch, lane)
             if not lane.resumptions and not lane.waiting:
                 del self.lanes[lane]
+
+    def may_send(self, calls: 'collections.deque[Call]', lane: Lane) -> bool:
+        n_slots = lane.window.slots if lane.runner.slots else 1
+        return not self.may_grow(calls, lane) and (calls is lane.resumptions or lane.starts.admits(
+            len(calls), lane.n_requests, n_slots, self.rules.max_workers))
 
     def may_grow(self, calls: 'collections.deque[Call]', lane: Lane) -> bool:
         """As in Nagle's algorithm, a small batch waits for further calls or for room while all slots have work."""
@@ -200,7 +208,7 @@ class Scheduler:
     def send(self, batch: list[Call], lane: Lane) -> None:
         parts: list[bytes] = []
         by_value, first, request = False, batch[0], lane.runner.last_id + 1
-        is_killed = False
+        is_killed, host = False, lane.starts.choose_host(lane.n_requests)
         lane.n_requests += 1
         self.n_requests += 1
         self.n_sent += len(batch)
@@ -214,7 +222,12 @@ class Scheduler:
                 return self.failed(batch, error, False)
             if not parts:
                 # A speculative attempt that loses has its worker killed, and suspended calls would be lost with it.
-                parts.append(call.encode_head(self.n_suspended > 0, files, references))
+                worker = call.worker if call.resumption or references else host
+                flags = IS_ANCHORED * (self.n_suspended > 0 or worker != NOBODY)
+                flags |= NEEDS_READY * (not call.resumption and call.n_prepared < PREPARED_MAX)
+                # With one slot, declining a call for its modules would only let later calls overtake it.
+                modules = encode_modules(batch if lane.window.slots > 1 else [])
+                parts += call.encode_head(worker, flags, files, references), modules
                 by_value = any(file.by_value for file in (*call.files, *files))
             parts.append(call.encode(by_value, self.hosts.barred, inputs))
             call.request, call.epoch = request, self.values.epoch
@@ -238,15 +251,52 @@ class Scheduler:
         return batch[0].lane
 
     def answered(self, batch: list[Call], answers: list[Answer]) -> None:
-        lane, first = self.count_out(batch), answers[0]
-        if first.token not in self.hosts.workers:
-            self.hosts.meet(first, (lane.runner.process.pid, first.worker))
-        self.exits.meet(lane.runner, first, batch)
-        self.releases.meet((lane.runner, first.worker), batch[0], answers[-1].details.mapped)
+        lane = self.count_out(batch)
+        self.meet(lane, batch, answers)
         for call in reversed(batch[len(answers):]):
             self.defer(call)
         for call, answer in zip(batch, answers):
             self.take_answer(call, lane, answer)
+
+    def meet(self, lane: Lane, batch: list[Call], answers: list[Answer]) -> None:
+        """Note the worker that has answered, and pass on its log records and notices."""
+        first = answers[0]
+        lane.starts.ready.add(first.worker)
+        lane.starts.answered = first.worker
+        if first.token not in self.hosts.workers:
+            self.hosts.meet(first, (lane.runner.process.pid, first.worker))
+        self.exits.meet(lane.runner, first, batch)
+        self.releases.meet((lane.runner, first.worker), batch[0], answers[-1].details.mapped)
+        for answer in answers:
+            for line in answer.details.records:
+                self.deeds.append((self.records.handle, line))
+            for text in answer.details.notices:
+                self.hosts.note(text)
+
+    def declined(self, batch: list[Call], worker: bytes, flags: int) -> None:
+        """Prepare the worker: see starts.py. It also fetches the large arguments that many calls have."""
+        lane, first = self.count_out(batch), batch[0]
+        is_own, has_started = bool(flags & IS_OWN), bool(flags & HAS_STARTED)
+        if worker not in lane.starts.starting:
+            patience = lane.starts.begin(worker, is_own, time.monotonic())
+            self.loop.later(patience, functools.partial(lane.starts.awaited.discard, worker))
+            files = [*first.files, *(file for blob in first.blobs if (file := blob.value.file) and file.is_reused)]
+            request = lane.runner.last_id + 1
+            self.exits.starts[lane.runner, worker] = request, is_own
+            lane.runner.starts[request] = functools.partial(self.prepared, lane, worker, first, first.copy())
+            lane.runner.send([], first.options.encode(first.is_local) + describe(batch),
+                             encode_task(worker, 0, IS_ANCHORED | PREPARES | INTERRUPTS * has_started, files, []) +
+                             encode_modules(batch, 0 if has_started else next(numbers)))
+        for call in reversed(batch):
+            self.defer(call)
+
+    def prepared(self, lane: Lane, worker: bytes, cause: Call, copy: Call, answers: list[Answer]) -> None:
+        """`copy` keeps the files of the call. If the start has failed, the call is to get that error by itself."""
+        lane.starts.end(worker)
+        self.exits.starts.pop((lane.runner, worker), None)
+        cause.n_prepared += 1 if answers else PREPARED_MAX
+        if answers:
+            self.meet(lane, [copy], answers)
 
     def defer(self, call: Call) -> None:
         """Send a call again before those that wait."""
@@ -257,10 +307,6 @@ class Scheduler:
 
     def take_answer(self, call: Call, lane: Lane, answer: Answer) -> None:
         status, details = answer.status, answer.details
-        for line in details.records:
-            self.deeds.append((self.records.handle, line))
-        for text in details.notices:
-            self.hosts.note(text)
         for index, handle in enumerate(call.inputs):
             if index in details.missing:
                 handle.value.is_relayed = True

@@ -30,8 +30,9 @@ from .cleanup import exit_worker, flush_files
 from .context import Context, Origin, find_origin, start_afresh
 from .interpreter import SWITCHED, read_settings, write_settings
 from .logs import Forwarder
-from .messages import (ANSWER, ANY, CALL, EXITS, FILE, INSIDE_MAX, IS_IMPATIENT, IS_ORDERLY, LENGTH, NO_VALUE, NOBODY,
-                       OUTCOME, PASSED, REFERENCE, TASK, AnswerDetails, Input, RequestDetails, Status)
+from .messages import (ANSWER, ANY, CALL, DECLINED, EXITS, FILE, HAS_STARTED, INSIDE_MAX, IS_DECLINED, IS_IMPATIENT,
+                       IS_ORDERLY, LENGTH, MODULES, NEEDS_READY, NO_VALUE, NOBODY, OUTCOME, PASSED, PREPARES, REFERENCE,
+                       TASK, AnswerDetails, Input, RequestDetails, Status)
 from .overwrites import Watch
 from .paths import PathFinder
 from .pickles import Part, Pickled
@@ -56,6 +57,7 @@ class Request(NamedTuple):
     is_timed: bool
     details: RequestDetails
     call: memoryview
+    start: Optional[tuple[int, bytes]] = None  # in place of a call: the worker's number, and modules to import
 
 
 class Reply(NamedTuple):
@@ -128,6 +130,9 @@ class Server:
     def run(self, frame: Frame, request: Request) -> Reply:
         raise NotImplementedError
 
+    def is_ready(self, modules: bytes) -> bool:
+        raise NotImplementedError
+
     @staticmethod
     def leave(why: str) -> NoReturn:
         raise NotImplementedError
@@ -152,8 +157,16 @@ class Server:
             exit_worker(bool(flags & IS_ORDERLY), self.exit_timeout, self.host)
         begin = TASK.size + n_values * REFERENCE.size + n_files * FILE.size
         end = packet.index(b'\0\0', begin)
-        names, at = packet[begin:end].decode().split('\0'), end + 2
-        self.batch_at = time.monotonic()
+        number, size = MODULES.unpack_from(packet, end + 2)
+        names, at = packet[begin:end].decode().split('\0'), end + 2 + MODULES.size + size
+        modules, self.batch_at = bytes(packet[at - size:at]), time.monotonic()
+        if flags & PREPARES:
+            self.batch.append(Request(names, False, 0, 0, False, NO_DETAILS, memoryview(b''), (number, modules)))
+        elif flags & NEEDS_READY and not self.running and not self.is_ready(modules):
+            self.answers.write(LENGTH.pack(DECLINED.size) + DECLINED.pack(
+                NOBODY, IS_DECLINED | IS_IMPATIENT * bool(self.impatient) | HAS_STARTED * self.has_answered,
+                len(self.frames)))
+            return self.answers.flush()
         while at < len(packet):
             by_value, n_blobs, stays_from, told, size = CALL.unpack_from(packet, at)
             at += CALL.size + told + size
@@ -164,7 +177,7 @@ class Server:
                                       memoryview(packet[at - size:at])))
 
     def read(self) -> Request:
-        if not self.batch:
+        while not self.batch:
             self.read_batch()
         self.call_at = time.monotonic()
         return self.batch.popleft()

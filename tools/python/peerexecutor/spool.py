@@ -36,6 +36,7 @@ class Shared(Generic[T]):
         """Without parts, the caller puts the file in place."""
         self.path, self.name, self.size = path, os.path.basename(path), pickled.size
         self.by_value, self.shared, self.mapped = pickled.by_value, pickled.shared, pickled.mapped
+        self.modules = list(dict.fromkeys(pickled.modules))
         self.paths = b''  # in the object, each with a NUL byte
         removal = weakref.finalize(self, remove, path, os.getpid())
         removal.atexit = False  # calls that finish at exit still need it
@@ -50,6 +51,7 @@ class Shared(Generic[T]):
     def __reduce__(self) -> tuple[Callable[[str], Any], tuple[str]]:
         if pickling.named:
             pickling.named[0].extend([self, *self.shared])
+            pickling.named[4].extend(self.modules)
         return load_shared, (self.name,)
 
 

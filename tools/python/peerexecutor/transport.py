@@ -22,7 +22,7 @@ from . import logs, notices, protocol
 from .accesses import UNOBSERVED, Accesses
 from .interrupts import Sentinel
 from .loop import Loop, own_thread, start_thread
-from .messages import ANSWER, NO_VALUE, OUTCOME, REFERENCE, Answer, AnswerDetails, Status
+from .messages import ANSWER, DECLINED, NO_VALUE, OUTCOME, REFERENCE, Answer, AnswerDetails, Status
 from .protocol import COMPLETION, COMPLETION_HEAD, HEADER, REQUEST
 
 CHUNK = 1 << 18     # bytes of one read
@@ -54,6 +54,7 @@ class Client(Protocol):
     records: logs.Receiver
 
     def answered(self, calls: list[Any], answers: list[Answer]) -> None: ...
+    def declined(self, calls: list[Any], worker: bytes, flags: int) -> None: ...
     def deferred(self, answer: Answer) -> None: ...
     def unplaced(self, calls: list[Any], why: str) -> None: ...
     def failed(self, calls: list[Any], error: BaseException, is_late: bool) -> None: ...
@@ -132,6 +133,7 @@ class Runner:
         self.chunk, self.events = memoryview(bytearray(CHUNK)), 0  # for reading; what the loop watches the socket for
         self.running: dict[int, list[Any]] = {}  # calls, by the id of their request
         self.fetches: dict[int, Fetched] = {}
+        self.starts: dict[int, Callable[[list[Answer]], None]] = {}  # the list is empty after a failure
         self.accesses = 0, UNOBSERVED            # of the request with this id, whose completion follows
         self.exit_code: Optional[int] = None  # set once all output is read
         self.slots = self.n_hosts = 0         # of the cluster; 0 = not known
@@ -175,7 +177,7 @@ class Runner:
         self.put(REQUEST, self.last_id, options, packet)
 
     def cancel(self, request: int) -> None:
-        if request in self.running:
+        if request in self.running or request in self.starts:
             self.put(protocol.CANCEL, request)
 
     def fetch(self, reference: bytes, then: Fetched) -> None:
@@ -243,6 +245,8 @@ class Runner:
         at, calls = at + COMPLETION_HEAD.size, self.running.pop(number, None)
         accesses = self.accesses[1] if self.accesses[0] == number else UNOBSERVED
         answers = read_answers(view, at + size, end, accesses) if not status and at + size + ANSWER.size < end else []
+        if calls and not status and not answers:
+            return self.client.declined(calls, *DECLINED.unpack_from(view, at + size)[:2])
         if answers and answers[0].status > SUSPENDED:
             self.client.deferred(answers[0])
         if calls and not status:
@@ -260,6 +264,8 @@ class Runner:
                 self.client.failed(calls, error, status == protocol.TIMED_OUT)
         elif then := self.fetches.pop(number, None):
             then(status, why)
+        elif started := self.starts.pop(number, None):
+            started(answers)
 
     def take_notice(self, kind: int, number: int, body: bytes) -> None:
         if kind == protocol.HOSTS:
@@ -299,6 +305,8 @@ class Runner:
         how += '; it has printed the reason on standard error' if code > 0 else ''
         while self.running:
             self.client.failed(self.running.popitem()[1], concurrent.futures.BrokenExecutor(f'peer-run {how}'), False)
+        while self.starts:
+            self.starts.popitem()[1]([])
         while self.fetches:
             self.loop.soon(self.fetches.popitem()[1], protocol.LOST, '')
 

@@ -4,8 +4,10 @@ import contextlib
 import importlib
 import importlib.machinery
 import importlib.util
+import multiprocessing.process
 import os
 import re
+import signal
 import sys
 import tempfile
 import threading
@@ -24,7 +26,7 @@ from .messages import NO_VALUE, PASSED, PRESERVED_WRITABLE, READ_ONLY, AnswerDet
 from .paths import PathFinder
 from .pickles import Pickled, checksum_of, dumps, loads, pickling
 from .server import PASSED_ON, Frame, Reply, Request, Server
-from .sources import AUTHKEY, Script, attribute, is_installed
+from .sources import AUTHKEY, Script, attribute, is_installed, namespace_of
 from .spool import FOLDER, load_copy, map_file
 from .toplevel import spare_files
 
@@ -39,6 +41,29 @@ def observed(directory: str) -> str:
     """Return where an observed worker finds a directory of the submitter's sys.path."""
     is_hosts = is_installed(directory) and directory.startswith(('/usr/', '/lib'))
     return OBSERVED + directory if os.path.isabs(directory) and not is_hosts else directory
+
+
+def is_imported(entry: str) -> bool:
+    """`entry` is one of Call.modules."""
+    module, _, name = entry.partition(':')
+    return module in sys.modules and (not name or name in namespace_of(sys.modules[module]))
+
+
+@contextlib.contextmanager
+def allow_interrupt() -> Iterator[None]:
+    """The host sends SIGURG to end an import that keeps the worker from its exit."""
+    with contextlib.ExitStack() as stack:
+        if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGURG) == signal.SIG_DFL:
+            stack.callback(signal.signal, signal.SIGURG, signal.signal(signal.SIGURG, signal.default_int_handler))
+        yield
+
+
+def become_child(number: int) -> None:
+    """Programs name files after their process, and test whether it is the main one. The parent never ends."""
+    process: Any = multiprocessing.process
+    process._parent_process = process._ParentProcess('MainProcess', os.getppid(), os.pipe()[0])
+    own = process.current_process()
+    own.name, own._identity, own._parent_pid = f'PeerWorker-{number}', (number,), os.getppid()
 
 
 class Worker(Server):
@@ -59,6 +84,8 @@ class Worker(Server):
         self.has_imported = False  # since they were examined last
         self.importing = threads.Private()  # `is_active` for each thread
         self.may_lose_values = False
+        self.tried: set[str] = set()          # imports of Call.modules
+        self.checked: Optional[bytes] = None  # the last Call.modules that lacked none
         patterns.install()
 
     def is_elsewhere(self) -> bool:
@@ -222,7 +249,7 @@ class Worker(Server):
         changed = self.take_edits()
         self.inheritance.expect(self.script.variables, self.root)
         if self.script.has_authkey and not self.is_elsewhere():
-            importlib.import_module('multiprocessing').current_process().authkey = bytes(map_file(AUTHKEY))
+            multiprocessing.current_process().authkey = bytes(map_file(AUTHKEY))
         if is_first:
             self.start()
         elif changed and self.failure:  # the reload may have been the fix
@@ -247,6 +274,25 @@ class Worker(Server):
             self.check_version(self.script.version, 'lambdas and interactively defined functions need')
         if self.failure:
             raise self.failure
+
+    def list_missing(self, modules: bytes) -> list[str]:
+        return [entry for entry in modules.decode().split() if entry not in self.tried and not is_imported(entry)]
+
+    def is_ready(self, modules: bytes) -> bool:
+        if modules != self.checked and self.script_name and not self.list_missing(modules):
+            self.checked = modules
+        return modules == self.checked or bool(self.failure)
+
+    def import_all(self, modules: bytes) -> None:
+        """Import in the order of a call: first for its pickle. The call gets an error when it repeats the import."""
+        for entry in sorted(self.list_missing(modules), key=lambda entry: ':' in entry):
+            module, is_in_function, name = entry.partition(':')
+            self.tried.add(entry)
+            if is_in_function:
+                self.is_preparing = False
+                self.settle()
+            with contextlib.suppress(Exception):
+                __import__(module, fromlist=name.split())
 
     def pack(self, result: Pickled, request: Request) -> Reply:
         if self.result_max and result.size > self.result_max - (1 << 12):  # peer-run adds some
@@ -286,8 +332,14 @@ class Worker(Server):
     def run(self, frame: Frame, request: Request) -> Reply:
         function, has_mapped, self.is_preparing = None, False, True
         try:
+            if not self.script_name:  # a call that runs again may start a worker, which then draws its own number
+                become_child(request.start and request.start[0] or int.from_bytes(os.urandom(5), 'big'))
             self.prepare(request.names[1], request.by_value)
-            if request.is_timed and not self.has_answered:  # peer-run times no first request, which includes the start
+            if request.start:
+                self.is_preparing = True
+                with allow_interrupt():
+                    self.import_all(request.start[1])
+            if request.start or request.is_timed and not self.has_answered:  # peer-run times no first request
                 return Reply(Status.DEFERRED)
             self.begin(frame, request.names)
             if inputs := request.details.inputs:
