@@ -229,3 +229,17 @@ executor = PeerExecutor('-j', '1', '--join', '{peer.address}', *{key}, initializ
         (scratch / 'work/gate').touch()
         kernel.run('executor.shutdown()')
         assert sum(notice in message['content'].get('text', '') for message in kernel.messages) == 1
+
+
+def test_the_cells_of_a_notebook_share_their_variables_with_the_initializer(notebook, scratch):
+    with notebook() as kernel:
+        kernel.run(START, 'import multiprocessing, peerexecutor', 'factor, offsets = 1, [0]', '''def prepare(value):
+    global factor
+    factor = value''', 'def scale(x):\n    return factor * x + offsets[-1]',
+                   "pool = peerexecutor.Pool(2, prepare, (10,), cluster='none')")
+        assert kernel.run('print(pool.map(scale, [1, 2, 3]))') == '[10, 20, 30]'
+        assert kernel.run('offsets.append(5)', 'print(pool.map(scale, [1, 2, 3], 1))') == '[15, 25, 35]'
+        assert kernel.run('def scale(x):\n    return -factor * x', 'print(pool.map(scale, [1, 2]))') == '[-10, -20]'
+        assert kernel.run('print(pool.apply(lambda: multiprocessing.current_process().name))').startswith('PeerWorker-')
+        kernel.run('pool.close(); pool.join()')
+        assert not any(message['content'].get('name') == 'stderr' for message in kernel.messages)

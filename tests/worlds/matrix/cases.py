@@ -6,7 +6,7 @@ import random
 # The options that each interface has.
 INTERFACES = {
     'commands': {'cpus', 'memory', 'priority', 'once', 'not-here', 'wildcards'},
-    'python': {'cpus', 'memory', 'priority', 'once', 'not-here', 'wildcards', 'memmap'},
+    'python': {'cpus', 'memory', 'priority', 'once', 'not-here', 'wildcards', 'memmap', 'lambda'},
     'c': {'cpus', 'memory', 'priority', 'once', 'not-here'},
     'cpp': {'cpus', 'memory', 'priority', 'not-here'},
     'make': {'memory', 'peer-sh'},  # the latter in place of peer-cc
@@ -20,8 +20,9 @@ USER = {'settings': 0.5, 'dotfiles': 0.2, 'caches': 0.2, 'team': 0.6, 'outside':
 OPTIONS = {'cpus': 0.15, 'memory': 0.15, 'priority': 0.3, 'once': 0.25, 'not-here': 0.4, 'second-user': 0.3}
 # --transport zeromq for the user's program and the hosts of ssh, and for far1 unless it runs an earlier release.
 TRANSPORTS = {'zeromq': 0.2, 'zeromq-worker': 0.2}
-# Tasks remove their files by a pattern; calls get a memmap whose file is reused. Only seeds beyond SEEDS draw these.
-HABITS = {'wildcards': 0.4, 'memmap': 0.3}
+# Tasks remove their files by a pattern; calls get a memmap whose file is reused; the function is a lambda, whose global
+# variables come from an initializer or change between submissions. Only seeds beyond SEEDS draw these.
+HABITS = {'wildcards': 0.4, 'memmap': 0.3, 'lambda': 0.4}
 # These can keep tasks from remote hosts, and would then hide all other faults. So half of the seeds have none of them.
 OBSTACLES = {'no-fuse', 'dotfiles', 'caches', 'outside', *RELEASES}
 N_TASKS = 20
@@ -63,6 +64,9 @@ PINNED = [
     'python+wildcards+memmap+not-here',
     'python+wildcards+memmap+killed+ssh',
     'python+memmap+full-submitter+0.6.0',
+    'python+lambda+killed+not-here+second-user',
+    'python+lambda+partition+no-fuse+memory+0.6.0',
+    'python+lambda+full-submitter+ssh+once',
     'commands+other-packages+killed+settings+dotfiles+caches',
     'commands+other-packages+once+second-user+0.6.0',
     'commands+other-packages+not-here+shared-home+team',

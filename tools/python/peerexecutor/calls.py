@@ -24,6 +24,8 @@ class Call:
     """Most attributes keep the defaults of the class."""
     pickle = b''
     name = b''                             # of its function
+    payload = b''                          # the global variables that it uses, for namespace.py
+    variables: dict[str, None] = {}        # their names
     modules = b''                          # that a worker has to import for it, separated by spaces
     paths = b''                            # among its arguments, each with a NUL byte
     arguments: list[Handle] = []           # values of the futures among its arguments, and then its blobs
@@ -54,6 +56,7 @@ class Call:
     n_prepared = 0                         # workers that have declined it, and have finished their start since
     weight = 0                             # in the window
     seconds = 0.0                          # that the present attempt has run
+    has_definitions = False                # its key covers definitions that its inputs name
     key = ''                               # under which it is memoized
     doubt: Optional[tuple[str, str]] = None  # a host on which it has failed, and how
     verdict: Optional[BaseException] = None  # replaces the outcome of the present attempt
@@ -86,12 +89,12 @@ class Call:
         made.pickle, made.n_blobs, made.digest, made.is_urgent = self.pickle, self.n_blobs, self.digest, True
         made.name, made.paths, made.is_subtask, made.outer = self.name, self.paths, self.is_subtask, self.outer
         made.mapped, made.n_copied, made.first_number = self.mapped, self.n_copied, self.first_number or self.number
-        made.modules = self.modules
+        made.modules, made.payload = self.modules, self.payload
         return made
 
     def may_share(self) -> bool:
         """Return whether the call can be in a batch, which has one list of files and one timeout."""
-        if self.is_alone or len(self.pickle) > SMALL or self.options.timeout or self.options.once:
+        if self.is_alone or len(self.pickle) + len(self.payload) > SMALL or self.options.timeout or self.options.once:
             return False
         return not (self.arguments or self.delivered) or \
             all(handle.value.data is not None and len(handle.value.data) <= SMALL for handle in self.inputs)
@@ -106,8 +109,8 @@ class Call:
     def encode(self, by_value: bool, barred: dict[str, str], inputs: list[Input]) -> bytes:
         body = b'' if self.resumption else self.pickle
         writable = ALL_WRITABLE if self.copies else PRESERVED_WRITABLE if self.options.once else READ_ONLY
-        details = pickle.dumps((barred, inputs, self.resumption, '', self.first_number > 0, writable)) \
-            if barred or inputs or self.resumption or self.first_number or writable else b''
+        details = pickle.dumps((barred, inputs, self.resumption, '', self.first_number > 0, writable, self.payload)) \
+            if barred or inputs or self.resumption or self.first_number or writable or self.payload else b''
         stays_from = INSIDE_MAX if self.is_wanted else SUBTASK_LARGE if self.is_subtask else LARGE
         return CALL.pack(by_value or self.by_value, self.n_blobs, stays_from, len(details), len(body)) + details + body
 

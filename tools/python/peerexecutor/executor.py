@@ -21,6 +21,7 @@ from .callee import find_callee
 from .calls import Call
 from .cluster import Logins, ask_peers, cluster_options, find_page, keeps_host_free, values_of
 from .copies import Copies
+from .definitions import Sharing
 from .dispatcher import Dispatcher
 from .hosts import Hosts
 from .interpreter import read_umask
@@ -196,12 +197,14 @@ class PeerExecutor(BaseExecutor):
         self.copies = Copies(self.files, self.wait_for_spool)
         reduce = functools.partial(memmaps.reduce_input, self.copies.preserve)
         self.inherited = Variables(inherit, guarded, self.send_variable, reduce)
-        self.names = Main(guarded, reduce, None if inherit is False else self.inherited.meet)
         self.common_paths = b''  # that all calls may read
         self.finder, self.blobs = PathFinder(os.getcwd(), os.getcwd()), Blobs(SpoolShelf(self.files))
+        self.names = Main(guarded, reduce, self.inherited.meet)
+        self.sharing: Optional[Sharing] = Sharing(self.names, self.files, bool(initializer))
         self.function_names: dict[object, bytes] = {}  # by kind
         self.has_mapped = False
         self.initializer = [self.share((initializer, tuple(initargs)))] if initializer else []
+        self.first_variables = self.sharing.pack(self.initializer[0].variables if initializer else {})[0]
         self.calls_max, self.worker_version, self.pid = max_tasks_per_child or 0, find_version(python), os.getpid()
         self.lock = threading.RLock()  # protects the script
         self.script: list[Shared[Any]] = []
@@ -258,11 +261,11 @@ class PeerExecutor(BaseExecutor):
 
         Each host receives the value once, in its present state. Functions get the value itself, and must not modify it.
         Its arrays are read-only."""
-        pickled = dumps(value, self.names)
+        pickled, variables = self.sharing.dumps_shared(value) if self.sharing else (dumps(value, self.names), {})
         if pickled.awaited:
             raise pickle.PicklingError('a shared object cannot contain futures: pass them as arguments of submit()')
         shared = self.files.share(pickled)
-        shared.paths = self.finder.find(pickled, None, (value,), {})
+        shared.paths, shared.variables = self.finder.find(pickled, None, (value,), {}), variables
         if pickled.mapped:  # workers keep these files open
             self.add_common_paths(encode([one.file.path for one in pickled.mapped]))
             self.has_mapped = True
@@ -325,7 +328,8 @@ class PeerExecutor(BaseExecutor):
                                 sys.argv, '' if values_of(self.options, '--workdir', '--wd') else self.workers_cwd,
                                 *self.main, self.spool, os.path.realpath('/proc/self'), sys.version_info[:2],
                                 self.worker_version, self.result_max,
-                                self.initializer[0].name if self.initializer else '', self.calls_max,
+                                self.initializer[0].name if self.initializer else '',
+                                bytes(self.first_variables.parts[0]), self.calls_max,
                                 self.rules.exit_timeout, tuple(logs.find_loggers()),
                                 {key: tuple(known) for key, known in self.inherited.expected.items()},
                                 self.interface, has_trees, has_managers)
@@ -334,7 +338,8 @@ class PeerExecutor(BaseExecutor):
                 first = self.files.add(dumps(tuple(script)))
                 first.paths, first.by_value = self.common_paths, self.inherited.by_value
                 self.script = [first, *(file for own in self.initializer for file in (own, *own.shared)),
-                               *self.inherited.list_files()]
+                               *self.inherited.list_files(), *(file for file in self.first_variables.shared
+                                                               if file.is_blob)]
                 self.dispatcher.scheduler.has_mapped |= self.has_mapped
                 self.state = list(sys.path), *state[1:]
             return self.script
@@ -347,7 +352,8 @@ class PeerExecutor(BaseExecutor):
         return name
 
     def submit_call(self, fn: Callable[..., T], args: tuple[Any, ...], kwargs: dict[str, Any],
-                    options: Options) -> 'Future[T]':
+                    options: Options, series: object = None) -> 'Future[T]':
+        """The calls of one `series`, or of one map (), pickle their global variables only once."""
         if self not in executors and self.pid != os.getpid():
             raise RuntimeError(f'a forked process cannot use the {self.interface} of its parent: create a new one')
         self.dispatcher.refuse_if_shut()
@@ -355,7 +361,9 @@ class PeerExecutor(BaseExecutor):
             from . import dask_stores
             if future := dask_stores.store_here(self, fn, args[0]):
                 return future
-        pickled, kind = dumps_call((fn, args, kwargs), self.names, options.memoize), kind_of(fn)
+        whole, kind, series = (fn, args, kwargs), kind_of(fn), series or is_chunk(fn) and fn
+        pickled, payload, variables = self.sharing.dumps_call(whole, options.memoize, series) if self.sharing else \
+            (dumps_call(whole, self.names, options.memoize), b'', {})
         if pickled.awaited and any(other.owner is not self.dispatcher for other in pickled.awaited):
             raise pickle.PicklingError('a future of another executor cannot be an argument: pass its result() instead')
         files = self.find_script(kind)
@@ -363,14 +371,15 @@ class PeerExecutor(BaseExecutor):
             self.dispatcher.rename(name_of_function(fn))
         files = [*files, *dict.fromkeys(pickled.shared)] if pickled.shared else files
         call = Call(self.code, files, pickled.by_value, kind, options, is_chunk(fn))
-        self.last_call = weakref.ref(call)
+        self.last_call, call.payload, call.variables = weakref.ref(call), payload, variables
         callee = find_callee(fn, args, kwargs)
         call.name = self.name_of(callee, kind if callee is fn else kind_of(callee))
         call.paths = self.finder.find(pickled, fn, args, kwargs)
         if not options.timeout:  # which includes these imports
             call.modules = ' '.join(dict.fromkeys(pickled.modules + list_imports(unwrap(fn)))).encode(errors='replace')
         if pickled.awaited:
-            call.arguments = [future.as_input(self.names) for future in pickled.awaited]
+            call.arguments = [self.sharing.as_input(future) if self.sharing else future.as_input(self.names)
+                              for future in pickled.awaited]
         if pickled.memmaps:  # recomputing a resident result would write to them again
             call.memmaps, call.is_local, call.is_wanted = pickled.memmaps, True, True
         if pickled.mapped or self.has_mapped:
@@ -379,7 +388,9 @@ class PeerExecutor(BaseExecutor):
             for file in pickled.shared:
                 call.n_copied, file.weight = call.n_copied + file.weight, 0
         if options.memoize:
-            call.digest = digest_call(pickled, options)
+            definitions = self.sharing and self.sharing.find_definitions(pickled.awaited)
+            keyed, call.has_definitions = (*whole, definitions) if definitions else whole, bool(definitions)
+            call.digest = digest_call(dumps_call(keyed, self.names, True) if pickled.by_value else pickled, options)
         if pickled.size < SpoolShelf.least:
             call.pickle, self.comparing_s = b''.join(pickled.parts), 0
             return self.dispatcher.add(call, call.n_copied)

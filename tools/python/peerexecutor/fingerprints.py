@@ -18,6 +18,7 @@ ATOMS = frozenset([type(None), bool, int, float, str, bytes])
 ACCIDENTS = b'cloudpickle', b'load_shared', b'\x8f\x94', b'\x91\x94'  # the last two begin a set and end a frozenset
 TRACKED = '_make_skeleton_class', '_make_skeleton_enum', '_make_typevar'  # constructors that get a random id
 SHARED = (f'{__package__}.spool', 'load_shared'), (f'{__package__}.memmaps', 'load_shared_memmap')
+TRANSPARENT = (f'{__package__}.namespace', 'ignore'), (f'{__package__}.namespace', 'main_variables')
 SETTERS = '_function_setstate', '_class_setstate'
 # Caches that Python adds to a class, its line, and the submodules that happen to be imported.
 IGNORED = '__slotnames__', '__firstlineno__', '_cloudpickle_submodules'
@@ -65,6 +66,8 @@ class Name(type):
     term: Optional[Term] = None
 
     def __call__(cls, *args: Any) -> Any:
+        if cls.path in TRANSPARENT:
+            return args[0]
         made = super().__call__(*args)
         if cls.builtin in SETTERS:
             return (args[0].term if isinstance(args[0], Name) else args[0]).changes.append(('definition', args[1]))
@@ -235,11 +238,14 @@ class Walk:
         return digest
 
 
-def find_fingerprint(stream: bytes, buffers: Sequence[memoryview], has_version: bool) -> Fingerprint:
+def find_fingerprint(stream: bytes, buffers: Sequence[memoryview], has_version: bool,
+                     has_definitions: bool = False) -> Fingerprint:
+    """`has_definitions`: workers have copies of the classes of `__main__`, so their pickles share other strings."""
     loader, walk = Loader(stream, buffers), Walk(has_version)
+    walk.has_accidents = has_definitions and b'__main__' in stream
     try:
         root, digest = loader.load(), b''
-        if any(mark in stream for mark in ACCIDENTS):
+        if walk.has_accidents or any(mark in stream for mark in ACCIDENTS):
             digest = walk.digest(root)
             # The result of a state setter is discarded, and so is not reached from the root.
             effects = [call for call in loader.calls if id(call) not in walk.seen and len(call.args) == 2 and

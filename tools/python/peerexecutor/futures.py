@@ -99,7 +99,7 @@ class Result(Future, Generic[T]):
 
     def __init__(self, owner: Owner, call: Any, handle: Handle) -> None:
         super().__init__()
-        self.owner, self.call = owner, call
+        self.owner, self.call, self.variables = owner, call, call.variables
         self.handle: Optional[Handle] = handle  # of the original value; None = the outcome is in this object only
         self.claims: list[str] = []             # the first one decides between the start and a cancellation
 

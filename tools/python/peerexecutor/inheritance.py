@@ -10,6 +10,7 @@ import sys
 from typing import Any, Iterator, Optional
 
 from .interpreter import RECURSION_LIMIT, SETTINGS, read_settings, write_settings
+from .namespace import Namespace
 from .outlines import Outline
 from .paths import FUNCTION
 from .pickles import loads
@@ -47,8 +48,8 @@ def fill(holder: Any, content: Any) -> None:
 
 
 class Inheritance:
-    def __init__(self, notices: list[str]) -> None:
-        self.notices, self.root = notices, ''
+    def __init__(self, notices: list[str], namespace: Namespace) -> None:
+        self.notices, self.namespace, self.root = notices, namespace, ''
         self.known: dict[Key, Expectation] = {}
         self.pending: dict[Key, Expectation] = {}  # their modules are not imported
         self.missing: dict[str, Key] = {}          # by their last names; a call that reads one fails
@@ -90,6 +91,8 @@ class Inheritance:
     def examine(self, key: Key, expected: Expectation) -> None:
         """Settings and functions are compared again after they were taken, since that may have no effect."""
         ours = self.outline(key, outline := Outline(self.root))
+        if key[0] == MAINS[0]:
+            self.namespace.outlines.setdefault(key[1], ours)
         if expected.value and (expected.proof is None or (ours, outline.proof()) != (expected.outline, expected.proof)):
             try:
                 self.take(key, expected.value)
@@ -99,10 +102,10 @@ class Inheritance:
             except Exception as error:
                 obstacle = f'{type(error).__name__}: {error}'[:200]
             expected = self.known[key] = expected._replace(obstacle=obstacle)
-        if ours is None:
-            self.missing[key[1].rpartition('.')[2]] = key
-        elif ours == expected.outline or not expected.matters:
+        if ours == expected.outline or not expected.matters:
             pass
+        elif ours is None:
+            self.missing[key[1].rpartition('.')[2]] = key
         elif self.doubts is not None:
             self.doubts[key] = ours
         else:
@@ -124,12 +127,13 @@ class Inheritance:
         self.doubts = {}
         self.settle()
         before = {name: dict(namespace_of(module)) for name, module in sys.modules.copy().items()
-                  if name_of_module(name) == name} if self.known else {}
+                  if name_of_module(name) == name}
         settings = read_settings([key[1] for key in self.known if key[0] == SETTING])
         try:
             yield
         finally:
             doubts, self.doubts = self.doubts, None
+        self.namespace.note_initializer(before[MAINS[0]])
         for name, old in before.items():
             self.initialized.update((name, variable) for variable, value in namespace_of(sys.modules.get(name)).items()
                                     if old.get(variable, ABSENT) is not value)

@@ -93,7 +93,8 @@ def start_pool(settings: dict[str, Any]) -> Pool:
     settings = {'inherit': False, **settings}  # like loky
     pool = Pool(**settings)
     reduce = functools.partial(memmaps.reduce_any, pool.executor.copies.preserve)
-    pool.executor.names = Names(None, reduce, pool.executor.names.meet)  # workers do not run the script
+    pool.executor.names = Names(None, reduce, None if settings['inherit'] is False else pool.executor.names.meet)
+    pool.executor.sharing = None  # like loky
     pool.dispatcher.exits_in_order = True  # nobody closes the last pool
     return pool
 

@@ -137,7 +137,8 @@ class Memo:
     def find_key(self, call: 'Call') -> Key:
         """The call's inputs are on this host."""
         version = call.options.memoize if isinstance(call.options.memoize, str) else None
-        files, values = call.files[1:], [handle.value for handle in call.arguments[:-call.n_blobs or None]]
+        files = [file for file in call.files[1:] if not file.is_blob]  # of variables, which the digest covers
+        values = [handle.value for handle in call.arguments[:-call.n_blobs or None]]
         shared = {file.name: file for file in [*files, *(file for value in values if value.file
                                                          for file in value.file.shared)]}
 
@@ -146,11 +147,11 @@ class Memo:
             return found._replace(digest=digest_of(found.digest, inner) if found.digest else of_bytes)
 
         def examine(owner: object, source: Union[bytes, Shared[Any]], of_bytes: bytes) -> Fingerprint:
-            known, key = self.fingerprints.setdefault(owner, {}), (of_bytes, version is not None)
+            known, key = self.fingerprints.setdefault(owner, {}), (of_bytes, version is not None, call.has_definitions)
             if key not in known:
                 stream, buffers = split(view_of(open(source.path, 'rb')) if isinstance(source, Shared) else
                                         memoryview(source))
-                known[key] = complete(find_fingerprint(bytes(stream), buffers, key[1]), of_bytes)
+                known[key] = complete(find_fingerprint(bytes(stream), buffers, *key[1:]), of_bytes)
             return known[key]
 
         def examine_file(file: Shared[Any]) -> Fingerprint:

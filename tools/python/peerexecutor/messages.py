@@ -97,6 +97,7 @@ class RequestDetails(NamedTuple):
     released: str = ''           # in place of a call: a shared object that was freed
     is_repeat: bool = False      # the call recomputes a lost result, so its checksum is needed
     writable: int = READ_ONLY
+    variables: bytes = b''       # Call.payload
 
 
 class Subtask(NamedTuple):

@@ -76,6 +76,8 @@ class Main:
     """Knows which functions and classes of __main__ a worker finds by their names."""
 
     sends_registered = False  # modules that were given to register_pickle_by_value () are sent by value
+    has_received = False      # this is a worker whose __main__ has definitions from namespace.py
+    has_initializer = False   # of that worker
 
     def __init__(self, guarded: Optional[frozenset[str]], reduce: Optional[Callable[[Any], Any]] = None,
                  meet: Optional[Callable[[Any], None]] = None) -> None:
@@ -89,7 +91,9 @@ class Main:
         found: Any = sys.modules['__main__']
         for name in names:
             found = getattr(found, name, None)
-        return self.guarded is not None and names[0] not in self.guarded and found is value
+        # A subtask gets private copies of its parent's variables, unless it needs those of its worker's initializer.
+        is_copied = self.has_received and (pickling.is_key or not (isinstance(value, type) or self.has_initializer))
+        return self.guarded is not None and names[0] not in self.guarded and found is value and not is_copied
 
     def owns(self, value: Any) -> bool:
         return isinstance(value, (type, types.FunctionType)) and value.__module__ == '__main__'
@@ -107,6 +111,10 @@ class Main:
             return pickle.loads, (pickle.dumps(value, 5),)  # which makes it one part, the same in every call
         return self.reduce(value) if self.reduce else NotImplemented
 
+    def rebind(self, value: Any, reduced: Any) -> Any:
+        """Return what replaces the result of cloudpickle's reducer_override."""
+        return reduced
+
     @functools.cached_property
     def pickler(self) -> Callable[..., pickle.Pickler]:
         def reducer_override(_: object, value: Any) -> Any:
@@ -115,8 +123,6 @@ class Main:
             if not self.is_in_workers(value) if self.owns(value) else self.sends_registered and is_registered(value):
                 raise pickle.PicklingError(f'workers cannot import {value.__qualname__}')
             return note_module(value, self.reduce_other(value))
-        if self is WHOLE:
-            return pickle.Pickler
         return type('Pickler', (pickle.Pickler,), {'reducer_override': reducer_override})
 
     def cloud_pickler(self) -> Optional[Callable[..., pickle.Pickler]]:
@@ -126,7 +132,8 @@ class Main:
                 return reduced
             if self.owns(value) and self.is_in_workers(value):
                 return NotImplemented
-            return note_module(value, base.reducer_override(pickler, value))
+            reduced = note_module(value, base.reducer_override(pickler, value))
+            return reduced if reduced is NotImplemented else self.rebind(value, reduced)
         if not self.cloud and (cloudpickle := find_cloudpickle()):
             base = cloudpickle.CloudPickler
             self.cloud = type('CloudPickler', (base,), {'reducer_override': reducer_override})
@@ -213,8 +220,9 @@ def advise(error: Exception) -> None:
 
 
 def dumps(value: Any, main: Main = WHOLE) -> Pickled:
+    plain: Any = pickle.Pickler if main is WHOLE and not main.has_received else main.pickler
     try:
-        return dump(value, main.pickler, False)
+        return dump(value, plain, False)
     except (pickle.PicklingError, AttributeError, TypeError) as error:  # the last for modules, views of dicts and so on
         if not (pickler := main.cloud_pickler()):
             if isinstance(error, TypeError):

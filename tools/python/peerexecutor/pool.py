@@ -10,7 +10,7 @@ import weakref
 from concurrent.futures import Future
 from typing import Any, Callable, Iterable, Iterator, NoReturn, Optional, TypeVar
 
-from .base import cut_chunks, run_chunk
+from .base import cut_chunks, options_of, run_chunk
 from .executor import PeerExecutor
 from .outcomes import AsyncResult, Callback, Collector, IMapIterator, MapResult, Outcome
 
@@ -19,13 +19,18 @@ Task = tuple[Callable[..., Any], Iterable[Any], dict[str, Any]]  # a function, i
 AHEAD = 4096  # calls that are submitted and not yet collected; so the input of imap () may be endless
 
 
+class Series:
+    """Requests that were all made before the feeder began with the first, and so can share their global variables."""
+
+
 class Dispatcher:
     """Runs the two threads of a pool. The feeder reads the inputs and submits calls, so that no request blocks. The
     collector stores outcomes and runs callbacks, so that no callback blocks the executor."""
 
     def __init__(self, executor: PeerExecutor) -> None:
         self.executor, self.pid = executor, os.getpid()
-        self.requests: queue.SimpleQueue[Optional[tuple[Collector, Iterable[Task]]]] = queue.SimpleQueue()
+        self.requests: queue.SimpleQueue[Optional[tuple[Collector, Iterable[Task], Series]]] = queue.SimpleQueue()
+        self.series = Series()
         self.events: queue.SimpleQueue[Optional[Callable[[], None]]] = queue.SimpleQueue()  # for the collector
         self.room = threading.Semaphore(AHEAD)
         self.lock = threading.RLock()  # protects what follows; a finalizer may call close () anywhere
@@ -45,7 +50,7 @@ class Dispatcher:
         with self.lock:
             self.refuse_if_closed()
             self.balance[result] = 0
-            self.requests.put((result, tasks))
+            self.requests.put((result, tasks, self.series))
 
     def feed(self) -> None:
         while request := self.requests.get():
@@ -54,25 +59,26 @@ class Dispatcher:
         self.executor.shutdown()
         self.events.put(None)
 
-    def submit_all(self, result: Collector, tasks: Iterable[Task]) -> int:
+    def submit_all(self, result: Collector, tasks: Iterable[Task], series: Series) -> int:
         """Return the number of outcomes that will arrive. An exception of the input is the last of them."""
-        n = 0
+        n, self.series = 0, Series() if series is self.series else self.series
         try:
             for task in tasks:
                 self.room.acquire()
                 if self.is_terminated:
                     break
-                self.submit(result, n, *task)
+                self.submit(result, n, series, *task)
                 n += 1
         except BaseException as error:
             self.events.put(functools.partial(self.add, result, n, Outcome(False, error)))
             n += 1
         return n
 
-    def submit(self, result: Collector, index: int, function: Callable[..., Any], arguments: Iterable[Any],
-               keywords: dict[str, Any]) -> None:
+    def submit(self, result: Collector, index: int, series: Series, function: Callable[..., Any],
+               arguments: Iterable[Any], keywords: dict[str, Any]) -> None:
         try:
-            future: Future[Any] = self.executor.submit(function, *arguments, **keywords)
+            future: Future[Any] = self.executor.submit_call(function, tuple(arguments), dict(keywords),
+                                                            options_of(function, {}), series)
         except Exception as error:  # such as an argument that cannot be pickled
             future = Future()
             future.set_exception(error)

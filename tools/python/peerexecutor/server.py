@@ -33,6 +33,7 @@ from .logs import Forwarder
 from .messages import (ANSWER, ANY, CALL, DECLINED, EXITS, FILE, HAS_STARTED, INSIDE_MAX, IS_DECLINED, IS_IMPATIENT,
                        IS_ORDERLY, LENGTH, MODULES, NEEDS_READY, NO_VALUE, NOBODY, OUTCOME, PASSED, PREPARES, REFERENCE,
                        TASK, AnswerDetails, Input, RequestDetails, Status)
+from .namespace import Namespace
 from .overwrites import Watch
 from .paths import PathFinder
 from .pickles import Part, Pickled
@@ -104,7 +105,7 @@ class Server:
         self.host, self.token, self.pid = os.environ.get('PEEREXEC_PEER', ''), os.urandom(8), os.getpid()
         self.forwarder = Forwarder()
         self.notices: list[str] = []  # for the next answer
-        self.threads = Threads(self.notices)
+        self.threads, self.namespace = Threads(self.notices), Namespace(self.notices)
         self.finder: Optional[PathFinder] = None  # on the submitting host
         self.has_answered, self.ready_at = False, 0.0
         self.measure_at, self.cpu_seconds = 0.0, time.process_time()
@@ -387,6 +388,7 @@ class Server:
         request = frame.mail.get()
         if self.switch(frame):
             write_settings(settings)
+            self.namespace.take(request.details.variables)
             self.notices += watch.find_changes()
         return request
 

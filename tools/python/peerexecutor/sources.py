@@ -32,6 +32,7 @@ class Script(NamedTuple):
     worker_version: tuple[int, ...]  # of the Python that runs the calls here; empty = not known
     result_max: int
     initializer: str         # name of its file
+    first_variables: bytes   # that it uses, for namespace.py
     calls_max: int           # of a worker; 0 = any number
     exit_timeout: Optional[float]
     # Plain tuples, since a worker may be unable to import this package by its name yet:

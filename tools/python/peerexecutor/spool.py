@@ -30,6 +30,7 @@ class Shared(Generic[T]):
     is_blob = False
     is_mapped = False  # a private copy of a memmap, which hosts read on demand
     weight = 0
+    variables: dict[str, None] = {}  # of __main__, that functions in the value use
     is_reused = True  # hosts are to keep it
 
     def __init__(self, path: str, pickled: Pickled, spares: Spares) -> None:

@@ -88,6 +88,7 @@ class Children:
                     False)
         call.arguments = [handle for index in subtask.inputs if (handle := self.all[index].handle)] + blobs
         call.pickle, call.n_blobs, call.digest = subtask.pickle, len(blobs), subtask.memo
+        call.payload = parent.payload
         call.lanes, call.is_urgent, call.is_subtask, call.outer = parent.lanes, True, True, self.footprint
         self.footprint.is_observed &= not subtask.options.once  # so that the tree need not run again
         # A remote worker must not choose what is exported to it, so a subtask gets the paths of its parent.

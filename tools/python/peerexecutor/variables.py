@@ -162,7 +162,8 @@ class Variables:
 
     def expect(self, key: Key, value: Any, outlined: Any, is_sent: bool) -> None:
         outline = Outline(meet=self.reads.add, content=self.content_of)
-        expectation = Expectation(outline.of(outlined), proof=outline.proof() if outlined is value else None)
+        expectation = Expectation(outline.of(outlined), proof=outline.proof() if outlined is value else None,
+                                  matters=self.inherit is not False)
         try:
             expectation = expectation._replace(value=self.pack(value)) if is_sent else expectation
         except Exception as error:
@@ -186,7 +187,7 @@ class Variables:
 
     def update(self) -> bool:
         """Return whether `expected` has changed."""
-        if self.inherit is False:
+        if self.inherit is False and not self.runs_main:  # otherwise namespace.py needs to know what the script uses
             self.unread.clear()
             return False
         before, self.has_news = {} if self.has_news else dict(self.expected), False
@@ -203,7 +204,8 @@ class Variables:
             if key not in self.expected and (self.runs_main or key[0] != MAINS[0]):
                 self.reads.add(value)
                 self.expect(key, value, value, self.inherit is True)
-        self.expect_settings()
+        if self.inherit is not False:
+            self.expect_settings()
         return self.expected != before
 
     def list_files(self) -> list[Shared[Any]]:

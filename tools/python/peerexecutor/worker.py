@@ -79,7 +79,7 @@ class Worker(Server):
         self.initializer_module = ''
         self.failure: Optional[BaseException] = None  # of the script or the initializer
         self.passed: list[Callable[[], Any]] = []     # returns the result of the last call, for the next one
-        self.inheritance = Inheritance(self.notices)
+        self.inheritance = Inheritance(self.notices, self.namespace)
         self.is_preparing = False  # the script or a call is being loaded, so variables are examined only afterwards
         self.has_imported = False  # since they were examined last
         self.importing = threads.Private()  # `is_active` for each thread
@@ -185,6 +185,7 @@ class Worker(Server):
     def initialize(self) -> None:
         if self.script.initializer:
             memmaps.writable = PRESERVED_WRITABLE  # since no retry could give the worker a copy later
+            self.namespace.take(self.script.first_variables)
             initializer, arguments = load_copy(self.script.initializer)
             memmaps.writable = READ_ONLY
             self.initializer_module = getattr(getattr(initializer, 'func', initializer), '__module__', '')
@@ -199,7 +200,7 @@ class Worker(Server):
         sys.argv[:] = self.script.argv
         self.may_lose_values = self.is_elsewhere() or not store.is_spool()
         self.finder = None if self.is_elsewhere() else PathFinder(self.script.cwd, '')
-        memmaps.is_worker, memmaps.root = True, OBSERVED
+        memmaps.is_worker, memmaps.root, self.namespace.root = True, OBSERVED, self.root
         memmaps.submitter = '' if self.is_elsewhere() else self.script.process
         SentFirst.surround = self.surround_import
         sys.path_hooks.insert(0, SentFinder)
@@ -348,6 +349,7 @@ class Worker(Server):
                 pickling.view = lambda index: store.view(inputs[index])
             self.is_preparing = True
             memmaps.writable, n_loaded = request.details.writable, memmaps.n_loaded
+            self.namespace.take(request.details.variables)
             function, arguments, keywords = frame.call = loads(request.call)
             self.is_preparing, memmaps.writable, has_mapped = False, READ_ONLY, n_loaded != memmaps.n_loaded
             if self.has_imported:

@@ -20,6 +20,8 @@ MAPPINGS = [None]  # a worker keeps its last mapping, as a cached numpy.memmap w
 BALLAST = bytearray(300_000)
 REUSED = '/run/reused'
 SEPARATOR = ' '  # until the main program sets it
+CURRENT = [0]  # the number of the call that is being submitted
+FACTOR = 0  # until the initializer sets it
 
 
 def change_files(number, answer):
@@ -81,6 +83,16 @@ def task(number, ballast, mapped, *tables):
     return answer, change_files(number, answer.encode())  # the result of a large input is resident
 
 
+def set_factor():
+    global FACTOR
+    FACTOR = 1
+
+
+def function_for(number):
+    CURRENT[0] = number
+    return (lambda _, *rest: task(FACTOR * CURRENT[0], *rest)) if 'lambda' in os.environ['USES'] else task
+
+
 def report(number, result):
     sys.stdout.write(f'{number} {result[0]}-{zlib.crc32(result[1])}\n')
     sys.stdout.flush()
@@ -93,10 +105,12 @@ def main(settings, count, *tables):
             report(number, task(number, ballast_for(number), memmap_for(number), *tables))
         return code
     arguments, keywords, options = json.loads(settings)
+    if 'lambda' in os.environ['USES']:
+        keywords['initializer'] = set_factor
     with PeerExecutor(*arguments, **keywords, inherit=['SEPARATOR', 'BALLAST']) as executor:
         views = [executor.with_options(**each) for each in options]
-        futures = {views[number % len(views)].submit(task, number, ballast_for(number), memmap_for(number), *tables):
-                   number for number in numbers}
+        futures = {views[number % len(views)].submit(function_for(number), number, ballast_for(number),
+                                                     memmap_for(number), *tables): number for number in numbers}
         for future in concurrent.futures.as_completed(futures):
             number = futures.pop(future)
             try:
