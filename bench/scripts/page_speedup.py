@@ -16,10 +16,11 @@ OURS, SPLIT, LOCAL = 'peerexec', 'fixed split', 'local'
 DEFAULTS = {'hosts': '1,2,4,8,16', 'repeats': '3', 'scale': '1'}  # of the options of speedup.py
 TITLES = {'tree': ('Task tree', '{:,} queens'), 'loop': ('Loop', '{:,} rows'), 'steps': ('Time steps', '{:,} steps'),
           'bytes': ('16 steps that change 8 MB', '{:,} rounds')}
-COMMANDS = {'import': '**Import** of scikit-learn', 'xz': '**xz**, {} files', 'build': '**Build**, {} sources'}
-RIVALS = {'xz': 'TaskVine', 'build': 'distcc'}
+COMMANDS = {'import': '**Import** of scikit-learn', 'xz': '**xz**, {} files', 'build': '**Build**, {} sources',
+            'search': '**Grid search**, {} fits'}
+RIVALS = {'xz': 'TaskVine', 'build': 'distcc', 'search': 'Dask'}
 INSTALL = {'TaskVine': "install conda-forge's `ndcctools`, and name its Python with `--taskvine`",
-           'distcc': "install Debian's `distcc`"}
+           'distcc': "install Debian's `distcc`", 'Dask': 'install `distributed` into the environment of `--python`'}
 STYLES = {'ideal': 'stroke="#222" stroke-dasharray="3 3"', SPLIT: 'stroke="#b4b4b4" stroke-width="2.5"',
           OURS: 'stroke="#3d8fd1" stroke-width="2.5"'}
 PANEL_WIDTH, LEFT, TOP, SIDE = 245, 50, 58, 175
@@ -87,6 +88,12 @@ def command_rows(name: str, result: dict[str, Any]) -> list[str]:
     return rows
 
 
+def describe_search(result: dict[str, Any]) -> str:
+    busy = [f'{100 * statistics.median(values):.0f} % with {key.split("|")[1]}'
+            for key, values in result['figures'].items() if key.startswith('busy|')]
+    return f'In the grid search, the hosts are busy with fits for {" and ".join(reversed(busy))}.'
+
+
 def command_table(results: dict[str, Any]) -> str:
     """Return the table of the command workloads, and a note on each rival that was missing."""
     lines = ['| workload | hosts | peerexec | range | compared with | time | ratio | submitter sends | receives | '
@@ -94,8 +101,8 @@ def command_table(results: dict[str, Any]) -> str:
     lines += [line for name, result in results.items() for line in command_rows(name, result)]
     missing = [rival for name, rival in RIVALS.items()
                if name in results and not any(f'|{rival}|' in key for key in results[name]['figures'])]
-    return '\n\n'.join(['\n'.join(lines), *(f'{rival} was not found. To measure it, {INSTALL[rival]}.'
-                                            for rival in missing)])
+    return '\n\n'.join(['\n'.join(lines), *map(describe_search, filter(None, [results.get('search')])),
+                        *(f'{rival} was not found. To measure it, {INSTALL[rival]}.' for rival in missing)])
 
 
 def tables(results: dict[str, Any]) -> str:
@@ -171,7 +178,7 @@ def text(results: dict[str, Any]) -> str:
 
     if not results:
         return 'No results are stored. The option `--page` of `bench/scripts/speedup.py` measures and stores them.'
-    software = ', '.join(name for result in results.values() for name in result.get('software', []))
+    software = ', '.join({name: None for result in results.values() for name in result.get('software', [])})
     machine = textwrap.fill(
         f'Measured on {each("{day}")} with peerexec {each("{version}, {build} build, {compiler}, commit {commit}")}. '
         f'The machine: {each("{processor}, {processors} CPUs, Linux {kernel}")}.' +

@@ -13,7 +13,8 @@ of the work, without any communication. Every answer of peerexec is compared wit
 
 The command workloads run only on the largest number of hosts. In "import", every worker imports scikit-learn from the
 submitter's environment, beside one worker alone and a local import. "xz" compresses files with peer-run and with
-TaskVine. "build" compiles C sources with make, through peer-sh and through distcc.
+TaskVine. "build" compiles C sources with make, through peer-sh and through distcc. "search" is a grid search of
+scikit-learn on warm workers, through our joblib backend and through Dask's.
 
 Needs root, tc, and the cpu controller of cgroup v1 or v2. Exit: 0; 1 a run failed, or this machine cannot emulate the
 hosts; 2 usage; 130 interrupted."""
@@ -206,7 +207,8 @@ def scaled_size(name: str, scale: float) -> int:
 
 def summary(result: dict[str, Any]) -> str:
     load = '; the submitter sends {sent_mb:.1f} MB, receives {submitter_received_mb:.1f} MB, uses {cpu_s:.2f} s of CPU'
-    return ('{seconds:.1f} s' + load * ('cpu_s' in result)).format(**result)
+    busy = '; the hosts are {busy:.0%} busy with fits of {fit_s:.3f} s'
+    return ('{seconds:.1f} s' + load * ('cpu_s' in result) + busy * ('busy' in result)).format(**result)
 
 
 def figures_of(results: list[tuple[Point, dict[str, Any]]]) -> dict[str, list[float]]:

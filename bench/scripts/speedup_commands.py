@@ -7,6 +7,7 @@ and also the directories of the submitter's Python environment. Daemons start at
 from __future__ import annotations
 
 import contextlib
+import json
 import lzma
 import pathlib
 import select
@@ -23,7 +24,7 @@ import rival_isolation
 import spread
 from page import harness
 from page_speedup import LOCAL, OURS, RIVALS
-from speedup_hosts import Host, Place, Point, start_workers
+from speedup_hosts import PERIOD_US, QUOTA_US, Host, Place, Point, start_workers
 
 # A measured process prints a line when it is ready, starts when it reads one, and then prints its exit code. It stays
 # alive after that, so that its CPU time can be read. This shell does so for an ordinary command.
@@ -31,7 +32,8 @@ GATE = 'sh', '-c', 'echo && read -r _ && "$@" </dev/null >&2; echo $?; read -r _
 PR_SET_CHILD_SUBREAPER = 36
 OBSERVER = '10.9.0.254'  # the address of this process, which belongs to no host
 XZ, MAKE = ('xz', '-6', '-k'), ('make', '-s', '-j', 32)
-VINE_PORT, DISTCC_PORT = 9123, 3632
+VINE_PORT, DISTCC_PORT, DASK_PORT = 9123, 3632, 8786
+PACKAGES = pathlib.Path(__file__).resolve().parents[2] / 'tools/python'
 
 
 class Cluster(NamedTuple):
@@ -192,8 +194,51 @@ def run_build(cluster: Cluster, system: str, settings: dict[str, Any]) -> dict[s
     return result
 
 
+# ---- search ----
+
+def start_dask(cluster: Cluster, python: str) -> tuple[str, list[list[int]]]:
+    """Return the scheduler's address, and the processes of each host. Dask's workers need the code installed."""
+    submitter, address = cluster.hosts[0], f'tcp://{cluster.hosts[0].address}:{DASK_PORT}'
+    for host in cluster.hosts:
+        host.environment.update(PYTHONPATH=harness.ENVIRONMENT['PYTHONPATH'], DASK_LOGGING__DISTRIBUTED='critical')
+    scheduler = start_on(submitter, python, '-m', 'distributed.cli.dask_scheduler', '--host', address, '--no-dashboard')
+    wait_for_port(submitter, DASK_PORT, scheduler)
+    workers = [start_on(host, python, '-m', 'distributed.cli.dask_worker', address, '--nthreads', 1, '--no-nanny',
+                        '--no-dashboard', '--host', host.address) for host in cluster.hosts]
+    return address, [[scheduler.pid, workers[0].pid], *([worker.pid] for worker in workers[1:])]
+
+
+def run_search(cluster: Cluster, system: str, settings: dict[str, Any]) -> dict[str, Any]:
+    """"busy" is the share of all hosts' CPU time that goes into the fits and their scoring. The hosts warm up at
+    full speed."""
+    submitter = cluster.hosts[0]
+    if system == OURS:
+        words = ['peerexec', *cluster.tool('peer-run')]
+        submitter.environment.update(settings['environment'], PYTHONPATH=str(PACKAGES))
+        pids = [host.speed_up() for host in cluster.hosts]
+    else:
+        address, pids = start_dask(cluster, settings['python'])
+        words = ['dask', address]
+    submission = Submission(cluster, settings['python'], 'speedup_search.py', path := cluster.scratch / 'search.json',
+                            len(cluster.hosts), settings['n_fits'], *words)
+    select.select([submission.process.stdout], [], [])
+    for host, own in zip(cluster.hosts, pids):
+        for pid in own:
+            host.slow_down(pid)
+    submission.pids += pids[0]
+    submission.begin()
+    result = submission.finish()
+    submitter.speed_up()
+    print(file=submission.process.stdin, flush=True)
+    if submission.process.stdout.readline() != '\n' or not (found := json.loads(path.read_text()))['is_right']:
+        sys.exit('the scores differ from those of the serial search')
+    slowdown = PERIOD_US / QUOTA_US if submitter.group else 1
+    return {**result, 'fit_s': found['fits_cpu_s'] / settings['n_fits'],
+            'busy': slowdown * found['fits_cpu_s'] / len(cluster.hosts) / result['seconds']}
+
+
 RUNNERS: dict[str, Callable[[Cluster, str, dict[str, Any]], dict[str, Any]]] = {
-    'import': run_import, 'xz': run_xz, 'build': run_build}
+    'import': run_import, 'xz': run_xz, 'build': run_build, 'search': run_search}
 
 
 def run(build: pathlib.Path, scratch: pathlib.Path, point: Point, places: list[Place],
@@ -205,6 +250,7 @@ def run(build: pathlib.Path, scratch: pathlib.Path, point: Point, places: list[P
     harness.run('mount', '-t', 'tmpfs', 'none', home, check=True)  # like the workers' homes
     shutil.copytree(settings['project'], work := home / 'work')
     lan = harness.Lan()
-    hosts = [Host(lan, place, home, [*settings.get('hidden', []), home] if number else [])
+    hidden = settings.get('hidden', []) if point.system == OURS else []
+    hosts = [Host(lan, place, home, [*hidden, home] if number else [])
              for number, place in enumerate(places)]
     return RUNNERS[point.workload](Cluster(build, scratch, work, hosts), point.system, settings)

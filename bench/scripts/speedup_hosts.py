@@ -63,6 +63,14 @@ class Host:
             for child in harness.children_of(pid):
                 self.slow_down(child)
 
+    def speed_up(self) -> list[int]:
+        """Take all processes out of the host's quota, and return them."""
+        pids = pathlib.Path(self.group, 'cgroup.procs').read_text().split() if self.group else []
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                pathlib.Path(self.group).parents[1].joinpath('cgroup.procs').write_text(pid)
+        return list(map(int, pids))
+
 
 def start_workers(build: pathlib.Path, scratch: pathlib.Path, hosts: list[Host], prefix: str = '--') -> list[Any]:
     """Start a peerd on each host, wait until all have met, and return the options with which a program joins them."""

@@ -17,6 +17,7 @@ from page_speedup import INSTALL, LOCAL, OURS, RIVALS
 from speedup_hosts import Point
 
 N_FILES, N_SOURCES, SIZE_MIN = 80, 99, 4
+N_FITS, FOLDS = 120, 5
 DESCRIBE_SKLEARN = ('import json, sklearn, sys; '
                     'print(json.dumps([sys.executable, sys.prefix, sys.base_prefix, sklearn.__version__]))')
 DESCRIBE_TASKVINE = 'import ndcctools.taskvine, sys; print(sys.executable)'
@@ -64,8 +65,10 @@ def points_beside_rival(name: str, size: int, n_hosts: int, has_rival: bool) -> 
     return [Point(name, size, system, n_hosts) for system in [OURS] + [RIVALS[name]] * has_rival]
 
 
-def plan_import(options: argparse.Namespace, project: pathlib.Path) -> Plan:
-    """Describing the environment also loads it into the page cache, and lets Python write missing bytecode."""
+def describe_environment(options: argparse.Namespace) -> tuple[dict[str, Any], list[str]]:
+    """Return the settings for scikit-learn's environment, and its software.
+
+    Describing the environment also loads it into the page cache, and lets Python write missing bytecode."""
     advice = 'name the Python of a conda or virtual environment that has scikit-learn with --python'
     if not (described := output_of(options.python, '-I', '-c', DESCRIBE_SKLEARN)):
         raise Skipped(f'{options.python} cannot import scikit-learn; {advice}')
@@ -73,15 +76,31 @@ def plan_import(options: argparse.Namespace, project: pathlib.Path) -> Plan:
     is_conda = pathlib.Path(prefix, 'conda-meta').is_dir()
     if prefix == base and not is_conda:
         raise Skipped(f'{options.python} does not belong to an environment; {advice}')
-    (project / 'importer.py').write_text(IMPORTER)
     # The interpreter behind a virtual environment is the submitter's own too, unless it is system software.
     hidden = sorted({prefix, *([] if pathlib.Path(base).is_relative_to('/usr') else [base])}, reverse=True)
     activated = {'CONDA_PREFIX' if is_conda else 'VIRTUAL_ENV': prefix,
                  'PATH': os.pathsep.join([os.path.dirname(python), harness.ENVIRONMENT['PATH']])}
+    return ({'python': python, 'version': version, 'hidden': hidden, 'environment': activated},
+            [f'scikit-learn {version}', *version_of('Python', python)])
+
+
+def plan_import(options: argparse.Namespace, project: pathlib.Path) -> Plan:
+    settings, software = describe_environment(options)
+    (project / 'importer.py').write_text(IMPORTER)
     points = [Point('import', 1, OURS if n_hosts > 1 else LOCAL, n_hosts)
               for n_hosts in sorted({1, 2, options.hosts[-1]})]
-    return Plan(points, {'python': python, 'version': version, 'hidden': hidden, 'environment': activated},
-                {'software': [f'scikit-learn {version}', *version_of('Python', python)]})
+    return Plan(points, settings, {'software': software})
+
+
+def plan_search(options: argparse.Namespace, project: pathlib.Path) -> Plan:
+    settings, software = describe_environment(options)
+    if not output_of(options.python, '-I', '-c', 'import joblib, sklearn.svm; print(1)'):
+        raise Skipped(f'{options.python} cannot import joblib and sklearn.svm; install scikit-learn again')
+    shutil.copy(pathlib.Path(__file__).with_name('speedup_search.py'), project)
+    dask = output_of(options.python, '-I', '-c', 'import distributed; print("Dask", distributed.__version__)')
+    size = FOLDS * max(1, round(N_FITS * options.scale / FOLDS))
+    return Plan(points_beside_rival('search', size, options.hosts[-1], bool(dask)), {**settings, 'n_fits': size},
+                {'software': software + [dask] * bool(dask)})
 
 
 def plan_xz(options: argparse.Namespace, project: pathlib.Path) -> Plan:
@@ -107,7 +126,7 @@ def plan_build(options: argparse.Namespace, project: pathlib.Path) -> Plan:
                 {'software': rival})
 
 
-PLANNERS = {'import': plan_import, 'xz': plan_xz, 'build': plan_build}
+PLANNERS = {'import': plan_import, 'xz': plan_xz, 'build': plan_build, 'search': plan_search}
 
 
 def prepare(options: argparse.Namespace, scratch: pathlib.Path) -> dict[str, Plan]:

@@ -12,6 +12,7 @@ import venv
 import pytest
 
 import harness
+from python_site import PYTHON, need
 
 SCRIPT = pathlib.Path(__file__).resolve().parents[3] / 'bench/scripts/speedup.py'
 CGROUPS = pathlib.Path('/sys/fs/cgroup')
@@ -98,6 +99,15 @@ def test_every_command_workload_runs_and_a_missing_rival_leaves_a_note(build, sc
             set(result['figures'])
     assert {'seconds|local|1', 'seconds|peerexec|2'} <= set(results['import']['figures'])
     assert 'TaskVine was not found' in done.stdout and 'ndcctools' in done.stdout
+
+
+def test_the_grid_search_runs_on_all_hosts(build, scratch, commands_are_possible):
+    need('sklearn', 'joblib')
+    harness.run(PYTHON, '-m', 'venv', '--without-pip', '--system-site-packages', scratch / 'venv', check=True)
+    done = speedup(build, *TINY, '--full-speed', '--only', 'search', '--python', scratch / 'venv/bin/python', '--json',
+                   scratch / 'results')
+    assert done.returncode == 0 and 'the hosts are busy with fits for' in done.stdout, done.stderr
+    assert json.loads((scratch / 'results').read_text())['search']['figures']['busy|peerexec|2'][0] > 0
 
 
 def test_the_import_is_skipped_without_an_environment(build, scratch, commands_are_possible):
