@@ -43,6 +43,12 @@ PX_API px_err px_task_park (px_task *task, uint64_t timeout_ns);
  *  Since:     0.5 */
 PX_API void px_task_wake (px_task *task);
 
+/** If this host has accepted subtasks of the job that are waiting for a slot, let one of them run first. Otherwise,
+ *  return at once, and keep the slot. The task may continue on another thread.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.7 */
+PX_API void px_task_yield (px_task *task);
+
 #ifdef __cplusplus
 }
 #endif

@@ -22,6 +22,7 @@ enum {
     SHARERS_MAX = 16,
     FDS_INLINE = 16,
 };
+#define YIELD_NS (PXI_MS / 5) /* in which the thread takes a new run instead of the sleeper */
 #define FALLBACK_POLL_NS (25 * PXI_MS) /* if no eventfd can be created */
 
 typedef struct pxi_event_fd {
@@ -241,6 +242,13 @@ px_err px_task_sleep (px_task *task, uint64_t duration_ns)
         sleep_until (task, false, until_ns);
     while (outcome (task, false, until_ns) == PX_OK);
     return pxi_task_is_cancelled (task) ? PX_ECANCELLED : PX_OK;
+}
+
+/* Any sleep would let the peer offer the slot. */
+void px_task_yield (px_task *task)
+{
+    if (task && atomic_load (&task->fiber->pool->queued.n))
+        px_task_sleep (task, YIELD_NS);
 }
 
 void px_task_wake (px_task *task)

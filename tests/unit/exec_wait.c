@@ -93,9 +93,19 @@ static px_err reads (px_task *task, const void *input, size_t input_size)
     return PX_OK;
 }
 
-enum { WAITS, JOINS, ABANDONS, IMPROVES, COMES_LATE, READS, N };
-static const char *const NAMES[] = {"waits", "joins", "abandons", "improves", "late", "reads"};
-static px_task_fn *const FUNCTIONS[] = {waits, joins, abandons, improves, comes_late, reads};
+/* The first of two such runs ends only if it lets the second one run. */
+static px_err yields (px_task *task, const void *input, size_t input_size)
+{
+    for (n_returns++; n_returns < 2;)
+        px_task_yield (task);
+    return PX_OK;
+}
+
+enum { WAITS, JOINS, ABANDONS, IMPROVES, COMES_LATE, READS, YIELDS, N };
+static const char *const NAMES[] = {"waits", "joins", "abandons", "improves",
+                                    "late",  "reads", "yields"};
+static px_task_fn *const FUNCTIONS[] = {waits,      joins, abandons, improves,
+                                        comes_late, reads, yields};
 
 static struct rig_tasks rig_tasks (void)
 {
@@ -257,3 +267,15 @@ Test (exec_wait, a_cancellation_after_the_last_check_is_not_lost)
     pxi_delay_set_handler (NULL);
 }
 #endif
+
+Test (exec_wait, a_task_yields_its_only_slot_to_a_new_run)
+{
+    struct rig *rig = begin (1);
+    start (rig, YIELDS, 0);
+    while (!n_returns)
+        sched_yield ();
+    start (rig, YIELDS, 0);
+    expect_end (rig, PX_OK);
+    expect_end (rig, PX_OK);
+    rig_free (rig);
+}
