@@ -338,3 +338,12 @@ Test (commands_ends, each_command_ends_once_and_once_never_restarts)
     told_check (TEST_STORIES, "ends");
     TEST_NO_LEAKS ();
 }
+
+Test (commands_ends, an_unwanted_call_may_finish_if_that_is_cheaper_than_a_new_worker)
+{
+    const uint64_t ms = 1000000;
+    cr_assert_eq (driven_grace_ns (300 * ms, 500 * ms, 2000 * ms), 700 * ms);
+    cr_assert_eq (driven_grace_ns (300 * ms, 500 * ms, 600 * ms), 0, "a start is quicker");
+    cr_assert_eq (driven_grace_ns (1100 * ms, 500 * ms, 2000 * ms), 0, "it is a straggler");
+    cr_assert_eq (driven_grace_ns (300 * ms, 5000 * ms, 60000 * ms), 0, "the job may be ending");
+}

@@ -133,6 +133,15 @@ static inline bool driven_is_declined (const char *packet, size_t size)
     return driven_read_answer (packet, size, &head) && (head.flags & DRIVEN_IS_DECLINED);
 }
 
+/* Return how long to wait for a call that is no longer wanted, instead of killing its worker. It is expected within
+ * twice the time of the worker's last call, and waiting must cost less than a new worker. The job's end waits, too. */
+static inline uint64_t driven_grace_ns (uint64_t age_ns, uint64_t last_ns, uint64_t prepare_ns)
+{
+    const uint64_t most_ns = UINT64_C (3000000000);
+    const uint64_t rest_ns = 2 * last_ns > age_ns ? 2 * last_ns - age_ns : 0;
+    return rest_ns <= prepare_ns && rest_ns <= most_ns ? rest_ns : 0;
+}
+
 /* Read one of the files of a task. Return false if its name is malformed. */
 static inline bool driven_read_file (const char *files, size_t index, driven_file *file)
 {

@@ -31,6 +31,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include <peerexec/wait.h>
+
 #include "base/child.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
@@ -47,6 +49,8 @@
 #include "commands/worker/watch.h"
 #include "wire/text.h"
 
+#pragma weak px_task_yield /* releases up to 0.6.0 lack it */
+
 enum {
     NAME_MAX_SHOWN = 200,
     LINES_MAX_SHOWN = 200,
@@ -57,6 +61,7 @@ enum {
 };
 #define GRACE_NS UINT64_C (200000000) /* for a program to end that has closed its output */
 #define QUICK_NS (50 * PXI_MS)        /* for a cancelled call to end by itself */
+#define YIELD_NS (100 * PXI_MS)       /* for which a call may wait behind a DRIVEN_PREPARES */
 #define READ_NS (50 * PXI_MS)         /* for a program to read the rest of a page */
 
 enum { INPUT, OUTPUT };
@@ -67,6 +72,7 @@ typedef struct program {
     int order; /* an epoll instance: which of them became ready first. -1 = none. See is_early () */
     bool is_wide; /* its input's pipe has PIPE_WIDE bytes, not one page */
     uint64_t n_answers;
+    uint64_t prepare_ns, last_ns; /* that its DRIVEN_PREPARES have taken, and its last other task */
     char name[NAME_MAX_SHOWN];
 } program;
 
@@ -82,6 +88,7 @@ typedef struct place {
     size_t size, room;
     uint64_t exit_number;      /* of the task at which its program has exited; 0 = none */
     atomic_bool is_idle;       /* it has a program, which has no task */
+    atomic_bool is_preparing;  /* it has a DRIVEN_PREPARES */
     driven_restart restart;    /* why its previous program was ended */
     atomic_bool has_suspended; /* its program keeps tasks that will be resumed */
     atomic_bool is_impatient;  /* see DRIVEN_IS_IMPATIENT; only with has_suspended */
@@ -121,7 +128,7 @@ typedef struct exchange {
     bool is_packet, has_host_fault, is_interrupted;
     bool is_begun; /* the program has read some of the message, or will print nothing */
     bool is_deaf;  /* it has closed its standard input */
-    uint64_t start_ns;
+    uint64_t start_ns, yielded_ns;
     uint64_t timeout_ns; /* as in driven_task */
     uint32_t mark;       /* of blame_begin () */
     uint64_t n_streamed; /* bytes of standard error, with --line-buffer */
@@ -367,6 +374,30 @@ static bool is_early (exchange *of)
     return false;
 }
 
+/* Return until when a cancelled call may run on, as after a lost speculation, so that its program stays warm. */
+static uint64_t spared_until_ns (const exchange *of, uint64_t now_ns)
+{
+    const program *with = of->place->program;
+    const bool is_spared = !of->work->setup->is_own && !(of->work->driven.flags & DRIVEN_PREPARES);
+    return is_spared
+               ? now_ns + driven_grace_ns (now_ns - of->start_ns, with->last_ns, with->prepare_ns)
+               : now_ns;
+}
+
+/* A peer may accept a call for a slot that a start then gets, as when a lease lapses or the start fetches files. Let
+ * such calls run, so that they are declined. Return when to do so again. */
+static uint64_t yield_to_calls (exchange *of, uint64_t now_ns)
+{
+    if (!of->place->is_preparing || of->work->setup->is_own || !px_task_yield)
+        return UINT64_MAX;
+    if (now_ns >= of->yielded_ns + YIELD_NS) {
+        of->yielded_ns = now_ns;
+        watch_resign (of->work);
+        px_task_yield (of->task);
+    }
+    return of->yielded_ns + YIELD_NS;
+}
+
 /* Wait until the program reads, prints or ends. True: the task is cancelled, or its time is up. */
 static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
 {
@@ -391,11 +422,14 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
     /* A program that answers at once is worth keeping, so only a call that has run for a while is killed. */
     if (now_ns < of->start_ns + QUICK_NS)
         until_ns = pxi_min (until_ns, of->start_ns + QUICK_NS);
-    else if (px_task_cancelled (of->task) || (is_killed && !interrupts) ||
-             work_order (of->task).stop == COMMAND_END_ALL)
+    else if ((is_killed && !interrupts) || work_order (of->task).stop == COMMAND_END_ALL)
         return true;
+    else if (px_task_cancelled (of->task))
+        until_ns = pxi_min (until_ns, spared_until_ns (of, now_ns));
     else
-        until_ns = suspend_deadline_ns (of->work, until_ns);
+        until_ns = suspend_deadline_ns (of->work, pxi_min (until_ns, yield_to_calls (of, now_ns)));
+    if (px_task_cancelled (of->task) && until_ns <= now_ns)
+        return true;
     of->work->watch.outputs[0] = of->place->errors;
     outflow_poll (of->work, polled, 3, until_ns);
     *has_died = polled[1].revents && pxi_child_has_died (&with->child);
@@ -769,6 +803,10 @@ static void answer (exchange *of, command_result *result, text *to)
     result->start_ns = pxi_clock_unix_ns ();
     end_kind how = exchange_or_insist (of, result);
     result->run_ns = pxi_clock_ns () - began_ns - of->work->suspension.total_ns;
+    if (in->program && (of->work->driven.flags & DRIVEN_PREPARES))
+        in->program->prepare_ns += result->run_ns;
+    else if (in->program)
+        in->program->last_ns = result->run_ns;
     store_release_files (of->work, of->files, of->n_files);
     size_t size = how == END_ANSWERED ? in->size : 0;
     copy_check_answer (in->copy, in->answer, size);
@@ -982,11 +1020,13 @@ static px_err answer_all (work *from, place *in)
         result.flags |= in->root && setup_shares (from) ? RESULT_HOST_SHARES : 0;
         last = results.size;
         in->is_idle = false;
+        in->is_preparing = from->driven.flags & DRIVEN_PREPARES;
         if (is_unfit)
             add_result (&results, in, &result, 0);
         else
             answer (&of, &result, &results);
         in->is_idle = in->program != NULL;
+        in->is_preparing = false;
         if (!is_unfit && work_is_aborted (from) && !results.failed)
             last = give_back (&results, last);
         const bool is_killed = result.fault == FAULT_CROWDED || result.fault == FAULT_HUNGRY;
@@ -1060,6 +1100,9 @@ px_err server_decline (work *of)
     char packet[sizeof of->result + COMMAND_PACKET_HEAD + sizeof (driven_answer)];
     const uint32_t length = htobe32 (sizeof (driven_answer));
     driven_answer head = {.flags = DRIVEN_IS_DECLINED};
+    /* The task has the CPU of a start, so no further worker is to start. */
+    for (uint32_t i = 0; of->slot > slots_of_peer (of) && i < of->slot; i++)
+        of->result.slot = places[i].is_preparing ? i + 1 : of->result.slot;
     sign_answer (of, &head);
     of->result.output_size = sizeof length + sizeof head;
     char *at = mempcpy (packet, &of->result, sizeof of->result);
