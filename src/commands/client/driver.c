@@ -318,7 +318,9 @@ static void withdraw (struct run *in, struct command *start)
     channel_complete (&in->driver.channel, start->item.number,
                       (driver_completion){.status = DRIVER_CANCELLED}, "", NULL, 0);
     in->driver.has_withdrawn = true;
-    ends_drop (in, start);
+    control_drop (in->control, start->item.number);
+    numbers_release (in, start, 0);
+    run_forget (start);
     wakeup_ring (NULL);
 }
 

@@ -674,21 +674,16 @@ static void take_for_abort (fleet_end *of)
     of->note = "";
 }
 
-void ends_drop (struct run *in, struct command *command)
-{
-    control_drop (in->control, command->item.number);
-    numbers_release (in, command, 0);
-    run_forget (command);
-}
-
-/* A worker was not ready for a driver's request. That says nothing about the host or the request, and is not counted. */
+/* A worker was not ready for a driver's request. That says nothing about the host, and is not counted. */
 static void take_declined (struct run *in, struct command *command, fleet_end *ended)
 {
     live_trim (command, ended);
     driver_complete (in, command, ended, &(control_death){0});
     in->driver.n_requests--;
     free (ended->memory);
-    ends_drop (in, command);
+    control_drop (in->control, command->item.number);
+    numbers_release (in, command, 0);
+    run_forget (command);
 }
 
 void ends_take_next (struct run *in, const fleet_end *ended)

@@ -420,8 +420,6 @@ void ends_take_next (struct run *in, const fleet_end *ended);
 void ends_take_due (struct run *in);
 /* The job has ended, and all commands with it. */
 void ends_take_all (struct run *in);
-/* Forget a command that has no outcome. An end that arrives later is ignored. */
-void ends_drop (struct run *in, struct command *command);
 /* Print what no running command comes before, or everything if the order does not matter. */
 void ends_print (struct run *in);
 

@@ -47,11 +47,11 @@ enum {
     DRIVEN_RELEASES = 4,
     /* Set by peer-run: no attempt of this task will run in place, so an answer without files needs no verdict */
     DRIVEN_IS_UNCLAIMED = 8,
-    /* A worker that is not ready for the task declines it with DRIVEN_IS_DECLINED. So does a host without an idle one */
+    /* A worker that is not ready declines the task with DRIVEN_IS_DECLINED. So does a host without an idle one */
     DRIVEN_NEEDS_READY = 0x10,
     /* The task only gets `worker` ready. It is not counted, and a cancellation does not wait for its host */
     DRIVEN_PREPARES = 0x20,
-    /* With that: `worker` has state to lose, so a cancellation only sends it SIGURG, and the run waits for its answer */
+    /* With that: `worker` has state to lose, so a cancellation only sends it SIGURG, and the run waits for it */
     DRIVEN_INTERRUPTS = 0x40,
     /* `worker` exits when it has read the task, and the host sends an empty answer afterwards. No worker is started */
     DRIVEN_EXITS = 0x100,

@@ -91,7 +91,7 @@ class Threads:
         self.has_warned = False
 
     def watch_locals(self) -> None:
-        """What the thread-local objects hold so far counts as set up."""
+        """The present contents of the thread-local objects count as set up."""
         Local.__module__, Local.__name__, Local.__qualname__ = 'threading', 'local', 'local'
         setattr(threading, 'local', Local)
         before = read_state()
