@@ -194,7 +194,8 @@ def skip(why):
 def marked():
     """Processes that this test started, however indirectly: pid and command."""
     found, mark = {}, f'{MARK}={os.getpid()}'.encode()
-    for path in pathlib.Path('/proc').glob('[0-9]*/environ'):
+    for name in filter(str.isdigit, os.listdir('/proc')):  # glob () would fail for a process that is ending
+        path = pathlib.Path('/proc', name, 'environ')
         try:
             pid = int(path.parent.name)
             if pid != os.getpid() and mark in path.read_bytes().split(b'\0'):
