@@ -427,6 +427,22 @@ def test_appends_of_calls_are_no_conflict(site, call):
     assert (site / 'data').read_text() == 'old\n' + 'local\ncall\n' * 4
 
 
+def test_a_call_opens_a_file_for_appending_again_after_it_has_grown(site, call):
+    def grow_and_go(name):
+        site.meet()
+        with open(site / 'data', 'a') as file:
+            file.write('local\n')
+        (site / name).touch()
+
+    wait = 'meet()|while not os.path.exists("{}"): time.sleep(0.02)'.format
+    answer = call(f'open("data", "a").close()|{wait("go")}|with open("data", "a") as file: file.write("call\\n")|'
+                  f'{wait("end")}|print("done")')
+    grow_and_go('go')
+    grow_and_go('end')
+    assert answer() == 'done'
+    assert (site / 'data').read_text() == 'old\nlocal\nlocal\ncall\n'
+
+
 def test_a_call_takes_a_lock(site, call):
     for i in range(2):
         with open(site / 'lock') as held:

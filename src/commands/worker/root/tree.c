@@ -262,8 +262,12 @@ int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *
     name *entry = table_find (&parent->names, leaf);
     if (entry && is_revalidation (in, entry))
         return ESTALE;
+    const bool was_opened_blindly =
+        entry && entry->node && entry->fact && entry->fact->view.n_opens && !entry->fact->n_lookups;
     if (entry)
         refresh_before_lookup (in, entry);
+    if (was_opened_blindly && !entry->node)
+        return ESTALE; /* its node is retired now: see is_revalidation () */
     if (!(entry = find_name (in, parent, leaf)))
         return EIO;
     bool is_volatile = entry->fact && refresh_use (in, entry->fact);
