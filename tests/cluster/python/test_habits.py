@@ -42,14 +42,19 @@ TOPS = {
 
 @pytest.mark.parametrize('top', TOPS)
 def test_the_top_level_destroys_no_results(site, top):
+    """The file grows all the time, so a worker that depended on its size would have conflicts."""
     (site.work / 'out').mkdir()
     site.write('out/table', 'of the last run\n' * 9)
     site.write('settings.py', "table = open('out/table', 'w'); print('head', file=table)")
     assert site.run(f'''
         import shutil
         {TOPS[top]}
+        def grow():
+            while True:
+                os.write(table.fileno(), b' '), time.sleep(0.01)
         if __name__ == '__main__':
             print('first', file=table, flush=True)
+            threading.Thread(target=grow, daemon=True).start()
             with start(max_tasks_per_child=2) as executor:
                 for x in executor.map(abs, range(6)):
                     print(x, file=table, flush=True)

@@ -43,6 +43,15 @@ def is_below(path: Any, roots: tuple[str, ...]) -> bool:
     return normalize(path).startswith(roots)
 
 
+def is_writable_file(path: Any) -> bool:
+    """Unlike stat (), opening a file in order to append is no conflict with the submitter's writes. So ask it first."""
+    try:
+        os.close(os_open(path, APPEND | os.O_NOFOLLOW | os.O_NONBLOCK))
+    except OSError:
+        return False
+    return True
+
+
 class Diversion:
     """A method that replaces a function gets that function, and then its arguments."""
 
@@ -74,17 +83,18 @@ class Diversion:
             self.redirect(descriptor, os.devnull)
 
     def is_foreign(self, path: Any) -> bool:
-        return os.path.exists(path) and not is_below(path, self.created)
+        return not is_below(path, self.created) and (is_writable_file(path) or os.path.exists(path))
 
     def create(self, function: Callable[..., Any], path: Any, *args: Any, **kwargs: Any) -> Any:
         if function.__name__ == 'mkdir' and is_below(path, self.removed) and self.is_foreign(path):
             return None
-        is_new, result = not os.path.lexists(path), function(path, *args, **kwargs)
+        is_new = not is_writable_file(path) and not os.path.lexists(path)
+        result = function(path, *args, **kwargs)
         self.created += (normalize(path),) * is_new
         return result
 
     def remove(self, function: Callable[..., Any], path: Any, *args: Any, **kwargs: Any) -> None:
-        if not self.is_foreign(path) or os.path.islink(path):
+        if not self.is_foreign(path) or not is_writable_file(path) and os.path.islink(path):
             return function(path, *args, **kwargs)
         self.removed += (normalize(path),)
 
@@ -105,11 +115,11 @@ class Diversion:
                 if flags & os.O_RDWR and not is_text:  # it may be mapped, as by numpy.memmap
                     descriptor = function(path, flags & ~(os.O_TRUNC | os.O_CREAT | os.O_EXCL))
                 else:
-                    os.close(function(path, APPEND))  # unlike stat (), this is no conflict with the submitter's writes
+                    os.close(function(path, APPEND))  # for its errors
                     descriptor = patterns.create(b'diverted')
                 self.opened[descriptor] = os.readlink(f'/proc/self/fd/{descriptor}'), os.path.abspath(path)
                 return descriptor
-        return self.create(function, path, flags, mode)
+        return self.create(function, path, flags, mode) if flags & os.O_CREAT else function(path, flags, mode)
 
     def open(self, function: Callable[..., Any], file: Any, mode: str = 'r', *args: Any, **kwargs: Any) -> Any:
         if len(args) < 6 and not kwargs.get('opener') and not mode.startswith('r'):
