@@ -56,6 +56,12 @@ PX_API px_err px_job_report (px_job *job, const px_report *report);
  *  Since:     0.5 */
 PX_API px_err px_task_report (px_task *task, const px_report *report);
 
+/** Say that a subtask from another host only prepares or declines work. This host then does not count it as finished,
+ *  so it does not show `peer-up --slurm` that tasks fit into an allocation's time limit.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.7 */
+PX_API void px_task_discount (px_task *task);
+
 /** Count queued tasks for a metrics exporter: those of this peer's jobs, and of the submitters that use this peer. If
  *  several peers call this at least every two minutes, only one counts each task, so you can add their numbers.
  *  The call waits for the submitters until the deadline, and for one second at most.

@@ -242,7 +242,8 @@ static void on_finished (pxi_agent *agent, pxi_agent_executor *executor,
     if (!run || run->executor != executor || run->failure.is_held)
         return;
     pxi_lines_flush (agent, executor->process, run->id);
-    count_subtasks (agent, run, finished);
+    if (!finished->is_discounted)
+        count_subtasks (agent, run, finished);
     executor->quick = finished->run_ns < PXI_QUICK_NS;
     run->bound = finished->bound;
     run->sum = finished->sum;

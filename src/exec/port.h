@@ -265,9 +265,10 @@ typedef struct pxi_note_finished {
     uint64_t run, run_ns;
     pxi_result result;
     pxi_outcome outcome;
-    bool bound;   /* as in pxi_chain */
-    uint64_t sum; /* checksum of a result that stays; 0 = none */
-    int fd;       /* file without a name that has such a result, in place of the value; 0 = none */
+    bool bound;         /* as in pxi_chain */
+    bool is_discounted; /* by px_task_discount () */
+    uint64_t sum;       /* checksum of a result that stays; 0 = none */
+    int fd; /* file without a name that has such a result, in place of the value; 0 = none */
 } pxi_note_finished;
 
 typedef struct pxi_note_progress {

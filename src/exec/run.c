@@ -511,9 +511,10 @@ void pxi_run_finished (pxi_pool *pool, pxi_item *item)
         outcome.code = PX_ENOMEM;
     }
     outcome.chain = encode_chain (pool, run, &item->failures, item->bound);
-    pxi_notice notice = PXI_NOTICE (FINISHED, finished, .run = run->id, .result = result,
-                                    .run_ns = atomic_load (&run->slot_ns), .outcome = outcome,
-                                    .bound = item->bound, .sum = stayed.sum, .fd = stayed.fd);
+    pxi_notice notice =
+        PXI_NOTICE (FINISHED, finished, .run = run->id, .result = result,
+                    .run_ns = atomic_load (&run->slot_ns), .outcome = outcome, .bound = item->bound,
+                    .sum = stayed.sum, .fd = stayed.fd, .is_discounted = run->is_discounted);
     notice.wait_ns = delay_of_result (pool, notice.finished.run_ns, item->result_size);
     pxi_list_remove (&run->in_pool);
     if (atomic_load (&run->cancels))

@@ -117,6 +117,7 @@ typedef struct pxi_pool_run {
     uint32_t attempt;
     bool once, is_asked;     /* as in pxi_cmd_run */
     bool cannot;             /* its task has called px_task_cannot () */
+    bool is_discounted;      /* or px_task_discount () */
     bool stays;              /* its result does */
     _Atomic bool has_data;   /* it was given data, or has subtasks with data or resources */
     _Atomic bool has_calls;  /* some of its calls are packed or memoized */

@@ -221,6 +221,12 @@ px_err px_task_tell (px_task *task, const void *bytes, size_t size)
     return err;
 }
 
+void px_task_discount (px_task *task)
+{
+    if (task && !task->item->owner)
+        task->fiber->run->is_discounted = true;
+}
+
 px_err px_task_report (px_task *task, const px_report *report)
 {
     pxi_task_report copy;

@@ -128,6 +128,7 @@ static const frame_layout notices[] = {
                             {NOTE (finished.run_ns, run_ns)},
                             {NOTE (finished.outcome.code, code)},
                             {NOTE (finished.bound, flag)},
+                            {NOTE (finished.is_discounted, done)},
                             {NOTE (finished.sum, token)}},
                            {{NOTE_PART (finished.outcome.value, 0)},
                             {NOTE_PART (finished.outcome.chain, 1)}}},

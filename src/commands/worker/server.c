@@ -31,6 +31,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include <peerexec/report.h>
 #include <peerexec/wait.h>
 
 #include "base/child.h"
@@ -49,7 +50,9 @@
 #include "commands/worker/watch.h"
 #include "wire/text.h"
 
-#pragma weak px_task_yield /* releases up to 0.6.0 lack it */
+/* Releases up to 0.6.0 lack these. */
+#pragma weak px_task_discount
+#pragma weak px_task_yield
 
 enum {
     NAME_MAX_SHOWN = 200,
@@ -673,6 +676,9 @@ static void publish (const exchange *of, px_data *value)
 
 static void sign_answer (const work *by, driven_answer *head)
 {
+    if (px_task_discount &&
+        ((head->flags & DRIVEN_IS_DECLINED) || (by->driven.flags & DRIVEN_PREPARES)))
+        px_task_discount (by->task);
     head->worker = (driven_worker){px_task_peer_id (by->task), (uint16_t)by->result.slot,
                                    (uint8_t)(by->result.serial >> COMMAND_LANE_SHIFT),
                                    (uint8_t)__builtin_ffsll ((long long)by->gpus), 0};
