@@ -267,7 +267,7 @@ typedef struct pxi_note_finished {
     pxi_outcome outcome;
     bool bound;         /* as in pxi_chain */
     bool is_discounted; /* by px_task_discount () */
-    uint64_t sum;       /* checksum of a result that stays; 0 = none */
+    uint64_t sum;       /* checksum of a resident result; 0 = none */
     int fd; /* file without a name that has such a result, in place of the value; 0 = none */
 } pxi_note_finished;
 
