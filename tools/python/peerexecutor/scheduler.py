@@ -30,7 +30,7 @@ from .releases import Releases
 from .settings import DEFAULTS
 from .spares import SPARE_S
 from .spool import Spool
-from .starts import PREPARED_MAX, numbers
+from .starts import PATIENCE_S, PREPARED_MAX, numbers
 from .trees import Children
 from .values import ARGUMENT_MAX, INPUTS_MAX, Handle, Value, Values
 
@@ -261,8 +261,7 @@ class Scheduler:
     def meet(self, lane: Lane, batch: list[Call], answers: list[Answer]) -> None:
         """Note the worker that has answered, and pass on its log records and notices."""
         first = answers[0]
-        lane.starts.ready.add(first.worker)
-        lane.starts.answered = first.worker
+        lane.starts.meet(first.worker)
         if first.token not in self.hosts.workers:
             self.hosts.meet(first, (lane.runner.process.pid, first.worker))
         self.exits.meet(lane.runner, first, batch)
@@ -277,7 +276,9 @@ class Scheduler:
         """Prepare the worker: see starts.py. It also fetches the large arguments that many calls have."""
         lane, first = self.count_out(batch), batch[0]
         is_own, has_started = bool(flags & IS_OWN), bool(flags & HAS_STARTED)
-        if worker not in lane.starts.starting:
+        if others := lane.starts.refuse(worker, lane.n_requests, self.rules.max_workers):
+            self.loop.later(PATIENCE_S, functools.partial(lane.starts.awaited.difference_update, others))
+        elif worker not in lane.starts.starting:
             patience = lane.starts.begin(worker, is_own, time.monotonic())
             self.loop.later(patience, functools.partial(lane.starts.awaited.discard, worker))
             files = [*first.files, *(file for blob in first.blobs if (file := blob.value.file) and file.is_reused)]

@@ -17,6 +17,7 @@ from .paths import FUNCTION
 PATIENCE_S = 1       # after which a call that waits for a start may cause another one
 OWN_PATIENCE_S = 30  # the same for a new local worker, so that a slow initializer adds no remote ones
 PREPARED_MAX = 2     # workers that are started for one call; the next one must not decline it
+REFUSALS_MAX = 16    # in a row, after which a worker that seems idle is taken to have ended
 # Instructions of import statements, and those that precede the first statement of a function.
 IMPORTING = ('IMPORT', 'LOAD_CONST', 'LOAD_SMALL_INT', 'STORE_FAST', 'STORE_DEREF', 'POP_TOP', 'SWAP', 'ROT_TWO', 'NOP',
              'RESUME', 'MAKE_CELL', 'COPY_FREE_VARS', 'EXTENDED_ARG')
@@ -50,6 +51,24 @@ class Starts:
         self.own: set[bytes] = set()            # local ones
         self.answered = NOBODY                  # the last one, unless a request was sent since
         self.awaited: set[bytes] = set()       # those among them for which a call waits
+        self.n_refusals = 0                     # of requests for an idle worker, since the last answer
+
+    def meet(self, worker: bytes) -> None:
+        self.ready.add(worker)
+        self.answered, self.n_refusals = worker, 0
+
+    def refuse(self, worker: bytes, n_requests: int, max_workers: Optional[int]) -> set[bytes]:
+        """If the host of a new worker already has max_workers, return those that are starting, for which calls wait
+        again. Further workers there would only share its link and its memory."""
+        others = {one for one in self.ready.union(self.starting) if one[:8] == worker[:8]}
+        if not max_workers or worker in others or len(others) < max_workers or others <= self.ready:
+            return set()
+        starting = others - self.ready
+        self.awaited |= starting
+        self.n_refusals += n_requests < len(self.ready)
+        if self.n_refusals > REFUSALS_MAX and self.ready:
+            self.ready.pop()
+        return starting
 
     def begin(self, worker: bytes, is_own: bool, now: float) -> float:
         """Return for how long a call is to wait. That doubles, so a slow initializer causes few surplus workers."""
