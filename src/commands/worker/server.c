@@ -1048,6 +1048,8 @@ static px_err answer_all (work *from, place *in)
     }
     from->result.run_ns = run_ns;
     gate_leave (from);
+    if (in->is_idle && from->slot)
+        slots_note_answer (from);
     px_err err = has_host_fault  ? work_give_back (from, from->error)
                  : from->is_lost ? PX_OK
                                  : finish (from, in, &results, last, &left);
@@ -1115,6 +1117,11 @@ px_err server_decline (work *of)
     memcpy (mempcpy (at, &length, sizeof length), &head, sizeof head);
     PX_TRY (px_task_return (of->task, packet, sizeof packet));
     return attempt_finish (of, packet, sizeof packet, NULL, NULL);
+}
+
+bool server_is_idle (uint32_t slot)
+{
+    return places[slot - 1].is_idle;
 }
 
 bool server_has_suspended (uint32_t slot)

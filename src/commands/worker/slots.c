@@ -4,7 +4,9 @@
 #include <sys/resource.h>
 
 #include "base/cgroup.h"
+#include "base/clock.h"
 #include "commands/worker/wait.h"
+#include "core/limits.h"
 
 #pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
@@ -13,12 +15,15 @@ enum {
     SPARED_MAX = 2,  /* further workers that start so that those of impatient tasks stay free */
 };
 
+#define VERDICT_NS (500 * PXI_MS) /* for which a task waits for a worker that has answered */
+
 typedef struct slot {
     uint64_t nonce; /* of the run whose worker it has. That worker's environment names: */
     uint64_t gpus;
     uint32_t cpus;
     uint32_t n_wanting; /* tasks that wait for this worker */
     bool is_used;
+    bool has_answered; /* its task only waits for the verdict on its answer */
 } slot;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -86,15 +91,40 @@ static slot *await_wanted (const work *of, slot *wanted)
     return wanted->is_used ? NULL : wanted;
 }
 
+/* A driver sends its next call as soon as it has an answer, so the call can overtake the verdict. It must not start a
+ * further worker for that reason. */
+static bool is_overtaking (const work *of)
+{
+    const slot *next = of->driven.flags & DRIVEN_NEEDS_READY ? find_free (of) : NULL;
+    if (!next || server_is_idle ((uint32_t)(next - slots) + 1))
+        return false;
+    for (const slot *at = slots; at < next; at++) {
+        if (at->has_answered && suits (at, of))
+            return true;
+    }
+    return false;
+}
+
+void slots_note_answer (const work *of)
+{
+    pthread_mutex_lock (&lock);
+    slots[of->slot - 1].has_answered = true;
+    pthread_mutex_unlock (&lock);
+}
+
 bool slots_take (work *of)
 {
     const uint32_t wanted = work_wanted_slot (of);
+    const uint64_t until_ns = pxi_clock_ns () + VERDICT_NS;
     pthread_mutex_lock (&lock);
+    while (!wanted && is_overtaking (of) && pxi_clock_ns () < until_ns &&
+           wait_on (&waiting, &lock, of->task, until_ns))
+        continue;
     slot *taken = wanted ? await_wanted (of, &slots[wanted - 1]) : find_free (of);
     while (!wanted && !taken && wait_parked (&waiting, &lock, of->task, UINT64_MAX))
         taken = find_free (of);
     if (taken && taken->nonce != of->plan->nonce)
-        *taken = (slot){of->plan->nonce, of->gpus, of->needs.cpus, taken->n_wanting, false};
+        *taken = (slot){of->plan->nonce, of->gpus, of->needs.cpus, taken->n_wanting, false, false};
     if (taken)
         taken->is_used = true;
     pthread_mutex_unlock (&lock);
@@ -117,7 +147,7 @@ bool slots_borrow (uint32_t number)
 void slots_return (uint32_t number)
 {
     pthread_mutex_lock (&lock);
-    slots[number - 1].is_used = false;
+    slots[number - 1].is_used = slots[number - 1].has_answered = false;
     n_releases++;
     wait_notify (&waiting);
     pthread_mutex_unlock (&lock);

@@ -10,6 +10,8 @@ uint32_t slots_of_peer (const work *of);
 /* Set of->slot to the number that the piece names, or else to the lowest free one whose worker has the same CPUs and
  * GPUs. False: the task is cancelled. */
 bool slots_take (work *of);
+/* Note that the worker of the task's slot has answered, and will be free after the verdict. */
+void slots_note_answer (const work *of);
 void slots_release (work *of);
 /* Take a further number if it is free and no task waits for it, and give it back. */
 bool slots_borrow (uint32_t number);

@@ -177,6 +177,8 @@ px_err server_answer (work *of);
 bool server_must_decline (work *of);
 /* server.c: answer such a task at once. It has a slot, which the answer names. */
 px_err server_decline (work *of);
+/* server.c: return true if this slot has a program without a task. */
+bool server_is_idle (uint32_t slot);
 /* server.c: return true if the program of this slot keeps suspended tasks. */
 bool server_has_suspended (uint32_t slot);
 /* The same for such a task that waits for the first of its subtasks, or with a timeout. */

@@ -157,12 +157,13 @@ def test_no_more_local_workers_start_than_the_calls_need(local, n_calls, max_wor
 
 @pytest.mark.parametrize('max_workers', [1, 2])
 def test_a_slow_initializer_gives_no_host_more_than_max_workers(build, scratch, lan, max_workers):
+    """`--once` prevents speculative attempts, which may start workers of their own."""
     with two_hosts(build, scratch, lan, slots=6) as site:
         site.run(f'''
             def prepare():
                 time.sleep(3.5)
             if __name__ == '__main__':
-                with start(initializer=prepare, max_workers={max_workers}) as executor:
+                with start('--once', initializer=prepare, max_workers={max_workers}) as executor:
                     list(executor.map(time.sleep, [0.05] * 12))
                 assert next(peerexecutor.starts.numbers) == {max_workers} + 1  # the number of the next worker
             ''')
