@@ -217,7 +217,12 @@ typedef struct px_loop {
     /* Since 0.7; NULL = unused. Replaces unpack if items have moved memory between the objects, and moves it, too. */
     int (*unpack_moved) (void *context, int64_t begin, int64_t end, void *total, const void *bytes,
                          size_t size);
+    /* Since 0.7. The approximate bytes of a partial total; 0 = few, or unknown. */
+    size_t total_size;
 } px_loop;
+
+/* From this px_loop.total_size on, a loop runs its items in an order that needs few partial totals at once. */
+enum { PX_TOTAL_SIZE_LARGE = 64 << 10 };
 
 /** Run a loop, and wait for it. If a function ends the loop, all items before its range still run.
  *  Ownership: *total receives the total of a reduction with at least one item, which the caller frees, and else NULL.

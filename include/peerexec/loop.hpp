@@ -145,7 +145,8 @@ Total parallel_reduce (detail::located first, Index last, Total initial, Rest &&
             }
         };
         std::optional<Total> all;
-        detail::run_loop<Total> (first, int64_t (last), outputs, run, &combine, &all);
+        detail::run_loop<Total> (first, int64_t (last), outputs, run, &combine, &all,
+                                 detail::size_of_total (initial));
         if (all)
             initial = accumulates && !is_sum
                           ? std::move (*all)

@@ -245,14 +245,17 @@ static int run_items (void *context, int64_t begin, int64_t end, void *total)
     return total && !is_intact (total, of.total_size);
 }
 
-/* A total has cache lines of its own, and any alignment that a vector type needs. */
+/* A total has cache lines of its own, and any alignment that a vector type needs. The address of its block precedes it.
+ * glibc's aligned_alloc () cannot reuse a freed block of the same size, so the heap would grow by many totals. */
 static void *make_total (void *context)
 {
     enum { LINE = 64 };
     const items *of = context;
-    void *total = aligned_alloc (LINE, (of->total_size + GUARD_SIZE + LINE - 1) / LINE * LINE);
-    if (!total)
+    char *block = malloc (LINE + (of->total_size + GUARD_SIZE + LINE - 1) / LINE * LINE);
+    if (!block)
         return NULL;
+    void *total = block + LINE - (uintptr_t)block % LINE;
+    ((void **)total)[-1] = block;
     memset ((char *)total + of->total_size, GUARD_BYTE, GUARD_SIZE);
     return of->identity ? memcpy (total, of->identity, of->total_size)
                         : memset (total, 0, of->total_size);
@@ -266,7 +269,7 @@ static int combine_totals (void *context, void *total, void *part)
 
 static void free_total (void *context, void *total)
 {
-    free (total);
+    free (((void **)total)[-1]);
 }
 
 static int pack_total (void *context, int64_t begin, int64_t end, void *total, px_packing *to)
@@ -321,10 +324,12 @@ px_err px_loop_reduce (const char *name, size_t begin, size_t end, px_accumulate
     loop.free_total = free_total;
     loop.pack = pack_total;
     loop.unpack = unpack_total;
+    loop.total_size = total_size;
     const px_err err = px_loop_run (&loop, &all);
-    if (all)
+    if (all) {
         combine (total, all);
-    free (all);
+        free_total (&of, all);
+    }
     if (err != PX_EFAILED)
         return err;
     /* No result is right without this total, so the message does not depend on a log. */

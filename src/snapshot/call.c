@@ -52,7 +52,8 @@ static void run_ranges (void *context)
     pxi_call *of = own.of;
     const uint64_t wanted_ns = of->has_others ? SMALL_BATCH_NS : BATCH_NS;
     pxi_loop *loop = of->loop;
-    size_t at = own.member % of->slots * loop->n_work / of->slots;
+    const bool is_large = pxi_loop_has_large_totals (loop);
+    size_t at = is_large ? 0 : own.member % of->slots * loop->n_work / of->slots;
     uint64_t batch = of->first_batch, before_ns = pxi_clock_ns (), n_last = 0, n_untimed = 0;
     for (size_t i = 0; i < loop->n_work && !of->is_paused;) {
         pxi_units *range = &loop->work[at];
@@ -63,7 +64,8 @@ static void run_ranges (void *context)
             at = at + 1 < loop->n_work ? at + 1 : 0;
             continue;
         }
-        const uint64_t n = pxi_payoff_claim (left, batch, i ? of->slots : 2, of->has_others);
+        const uint64_t n =
+            is_large ? 1 : pxi_payoff_claim (left, batch, i ? of->slots : 2, of->has_others);
         if (!atomic_compare_exchange_weak (&range->next, &next, next + n))
             continue;
         pxi_loop_run (loop, next, next + n);

@@ -133,7 +133,7 @@ static void plan_round (pxi_round *round, bool is_free)
         round->homes = *of->site->homes;
     round->yield = pxi_yield_after (&of->site->yield);
     pthread_mutex_unlock (&of->loops->sites.lock);
-    const double unit_bytes = pxi_loop_unit_bytes (of->loop);
+    const double unit_bytes = pxi_loop_unit_bytes (of->loop) + (double)of->loop->def.total_size;
     const uint64_t slots = pxi_max ((uint64_t)round->share, 1);
     round->grain = pxi_payoff_grain (outlook.n_left, round->unit_ns, unit_bytes, slots);
     if (round->homes.work_ns > 0)

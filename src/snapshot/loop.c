@@ -43,8 +43,9 @@ uint64_t pxi_loop_items (const pxi_loop *loop, uint64_t begin, uint64_t end)
 }
 
 /* Replace the work by ranges of the units from `first` on. False: out of memory. */
-static bool divide_from (pxi_loop *loop, uint64_t first, size_t n_ranges)
+static bool divide_from (pxi_loop *loop, uint64_t first, size_t n_threads)
 {
+    const size_t n_ranges = pxi_loop_has_large_totals (loop) ? 1 : n_threads;
     const uint64_t n = loop->n_units - first;
     pxi_units *work = aligned_alloc (_Alignof(pxi_units), n_ranges * sizeof *work);
     if (!work)
@@ -55,13 +56,13 @@ static bool divide_from (pxi_loop *loop, uint64_t first, size_t n_ranges)
     free (loop->work);
     loop->work = work;
     loop->n_work = n_ranges;
-    loop->is_ordered = n_ranges == 1;
+    loop->is_ordered = n_threads == 1;
     return true;
 }
 
 void pxi_loop_divide (pxi_loop *loop, size_t n_ranges)
 {
-    if (n_ranges != loop->n_work)
+    if (n_ranges != loop->n_work || loop->is_ordered != (n_ranges == 1))
         divide_from (loop, loop->work->next, n_ranges);
 }
 

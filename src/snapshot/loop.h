@@ -47,6 +47,13 @@ typedef struct pxi_loop {
     uint32_t reserved_slot;     /* 1 plus the number of pxi_slot_reserve (); 0 = none */
 } pxi_loop;
 
+/* Each range of units that has run keeps several totals waiting for their siblings. So the threads of a loop with large
+ * totals share one range, and claim single units. */
+static inline bool pxi_loop_has_large_totals (const pxi_loop *loop)
+{
+    return loop->def.total_size >= PX_TOTAL_SIZE_LARGE;
+}
+
 /* Divide the loop into `n_ranges` ranges of work. False: out of memory. Call pxi_loop_end () in both cases. */
 bool pxi_loop_begin (pxi_loop *loop, const px_loop *def, size_t n_ranges);
 /* Divide the units from the first unclaimed one on anew, before other threads claim any. Without memory, it does

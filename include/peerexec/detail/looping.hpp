@@ -266,9 +266,19 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
     }
 };
 
+/* A total that owns memory may grow to any size. */
+template <class Total> size_t size_of_total ([[maybe_unused]] const Total &initial)
+{
+    size_t size = sizeof initial;
+    if constexpr (is_a<Total, std::vector>)
+        size += initial.size () * sizeof (typename Total::value_type);
+    return std::is_trivially_destructible_v<Total> ? size
+                                                   : std::max<size_t> (size, PX_TOTAL_SIZE_LARGE);
+}
+
 template <class Total, class Outputs, class Run, class Combine>
 void run_loop (const located &first, int64_t last, Outputs outputs, const Run &run, Combine combine,
-               [[maybe_unused]] std::optional<Total> *result)
+               [[maybe_unused]] std::optional<Total> *result, size_t total_size = 0)
 {
     using Loop = looping<Total, Outputs, Run, Combine>;
     std::apply ([&] (auto &...all) { ((all = all.from (first.index)), ...); }, outputs);
@@ -284,7 +294,8 @@ void run_loop (const located &first, int64_t last, Outputs outputs, const Run &r
                           Loop::combine, Loop::free_total,
                           nullptr,       Loop::pack,
                           unpack,        Loop::survey,
-                          Loop::destroy, unpack_moved};
+                          Loop::destroy, unpack_moved,
+                          total_size};
     void *total = nullptr;
     const px_err code = px_loop_run (&loop, &total);
     const std::unique_ptr<typename Loop::Part> owned (static_cast<typename Loop::Part *> (total));
