@@ -9,7 +9,8 @@ static void warn_of_inner_loop (const pxi_call *call, pxi_inner_stop inner)
     char why[PXI_LOG_TEXT_MAX];
     if (!pxi_sites_should_warn (&call->loops->sites, inner.point))
         return;
-    pxi_stop_explain (&inner.stop, &(px_loop){.code = inner.code}, inner.peer, why, sizeof why);
+    pxi_stop_explain (&inner.stop, NULL, &(px_loop){.code = inner.code}, inner.peer, why,
+                      sizeof why);
     pxi_call_warn (call, "the loop '%s' continues serially in its outer item: %s", inner.point,
                    why);
 }

@@ -11,13 +11,17 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
+#include "base/capacity.h"
+#include "base/cgroup.h"
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/number.h"
 #include "base/secrets.h"
 #include "base/thread.h"
+#include "core/limits.h"
 #include "snapshot/scan.h"
+#include "snapshot/worker/worker.h"
 
 /* The memory of an answer is no part of later snapshots, which would otherwise send it again. */
 typedef struct buffer {
@@ -45,7 +49,13 @@ struct pxi_capture {
     buffer *spare, *spare_shared;
     pthread_mutex_t asking; /* held while a child answers */
     shared *shared;
-    pthread_mutex_t taking; /* of the fields below */
+    pthread_mutex_t taking; /* of the fields below; without it, no snapshot is added or freed */
+    pthread_cond_t taken;
+    pthread_t watcher;
+    bool is_closed, is_watching;
+    uint64_t room_bytes, room_ns; /* the last reading of the free memory, and its time */
+    uint64_t reserve_bytes;       /* that must stay free while there are snapshots */
+    uint64_t copy_rate;           /* most bytes that the program rewrites in a nanosecond */
     uint64_t n_taken;
     pxi_snapshot_plan plan;
 };
@@ -155,6 +165,104 @@ bool pxi_snapshot_check_files (pxi_snapshot *snapshot, uint64_t *address)
     return is_unchanged;
 }
 
+/* ---- free memory ------------------------------------------------------------------------------ */
+
+/* The reserve covers what the program can rewrite between two readings. */
+enum { COPY_RATE_PER_CPU = 4, RESERVE_BYTES_MIN = 24 << 20 };
+#define WATCH_MIN_NS (2 * PXI_MS)
+#define WATCH_MAX_NS (200 * PXI_MS) /* other programs take memory, too */
+
+/* With `taking`. Kill all children, or those that no loop needs, and wait until their memory is free. */
+static void evict (pxi_capture *capture, bool is_all)
+{
+    for (pxi_snapshot *at = capture->snapshots; at; at = at->next) {
+        if (is_all || at->is_spare) {
+            at->is_evicted = true;
+            kill (at->child, SIGKILL);
+        }
+    }
+    for (const pxi_snapshot *at = capture->snapshots; at; at = at->next) {
+        if (at->is_evicted)
+            waitid (P_PID, (id_t)at->child, &(siginfo_t){0}, WEXITED | WNOWAIT | __WALL);
+    }
+}
+
+/* With `taking`. Return whether this much memory is free. A reading is too slow to take one for each short loop. */
+static bool make_room (pxi_capture *capture, uint64_t size)
+{
+    const uint64_t age_ns = pxi_clock_ns () - capture->room_ns;
+    if (age_ns < WATCH_MAX_NS && capture->room_bytes >= size + age_ns * capture->copy_rate)
+        return true;
+    if ((capture->room_bytes = pxi_host_room ()) < size) {
+        evict (capture, false);
+        capture->room_bytes = pxi_host_room ();
+    }
+    capture->room_ns = pxi_clock_ns ();
+    return capture->room_bytes >= size;
+}
+
+/* With `taking`. */
+static bool has_children (const pxi_capture *capture)
+{
+    const pxi_snapshot *at = capture->snapshots;
+    while (at && (at->is_dropped || at->is_evicted))
+        at = at->next;
+    return at != NULL;
+}
+
+/* It reads files only with `taking`, so that no snapshot contains a lock of stdio that it holds. */
+static void *watch_memory (void *argument)
+{
+    pxi_capture *capture = argument;
+    pthread_mutex_lock (&capture->taking);
+    while (!capture->is_closed) {
+        capture->is_watching = has_children (capture);
+        if (capture->is_watching && !make_room (capture, capture->reserve_bytes))
+            evict (capture, true);
+        const uint64_t safe_ns =
+            pxi_above (capture->room_bytes, capture->reserve_bytes) / capture->copy_rate;
+        pxi_wait (&capture->taking, &capture->taken,
+                  capture->is_watching
+                      ? pxi_max (capture->room_ns + pxi_min (safe_ns, WATCH_MAX_NS),
+                                 pxi_clock_ns () + WATCH_MIN_NS)
+                      : PX_FOREVER);
+    }
+    pthread_mutex_unlock (&capture->taking);
+    return NULL;
+}
+
+/* With `taking`. Return whether the old rows of a loop fit. A snapshot never grows beyond the program's size. */
+static bool has_room_for (pxi_capture *capture, const pxi_loop *loop, char *why)
+{
+    const uint64_t resident = pxi_capacity_resident_bytes (0);
+    capture->reserve_bytes =
+        pxi_min (RESERVE_BYTES_MIN + WATCH_MIN_NS * capture->copy_rate, resident);
+    const uint64_t size = pxi_min (pxi_loop_row_bytes (loop) + capture->reserve_bytes, resident);
+    if (make_room (capture, size))
+        return true;
+    pxi_fail (PX_ENOMEM, why,
+              "a snapshot keeps the old contents of all memory that the loop writes, and so needs "
+              "%llu MB, but this host or the program's memory limit leaves %llu MB. Give the "
+              "program more memory, or write less in one loop",
+              (unsigned long long)size / 1000000 + 1,
+              (unsigned long long)capture->room_bytes / 1000000);
+    return false;
+}
+
+const char *pxi_snapshot_loss (const pxi_snapshot *snapshot)
+{
+    siginfo_t death = {0};
+    if (snapshot->is_evicted)
+        return "its snapshot was ended because the program was about to run out of memory: a "
+               "snapshot keeps the old contents of all memory that the program writes. Give the "
+               "program more memory, or write less in one loop";
+    waitid (P_PID, (id_t)snapshot->child, &death, WEXITED | WNOHANG | WNOWAIT | __WALL);
+    return death.si_code == CLD_KILLED && death.si_status == SIGKILL
+               ? "the process px_snapshot, which holds its snapshot, was killed. The kernel does "
+                 "that when memory runs out: give the program more memory"
+               : NULL;
+}
+
 /* ---- snapshots -------------------------------------------------------------------------------- */
 
 typedef struct cloning {
@@ -241,7 +349,7 @@ static pxi_snapshot *take (pxi_capture *capture, const pxi_loop *loop, char *why
         .loop = loop,
         .scan = {.parent = getpid (), .plan = &capture->plan, .held = &capture->shared->held}};
     why[0] = '\0';
-    if (!list_live (capture, of.scan.live))
+    if (!list_live (capture, of.scan.live) || !has_room_for (capture, loop, why))
         return NULL;
     if (!pxi_secrets_are_known () || !(of.snapshot = malloc (sizeof *of.snapshot))) {
         pxi_fail (PX_ENOMEM, why, "out of memory while taking a snapshot");
@@ -262,6 +370,8 @@ static pxi_snapshot *take (pxi_capture *capture, const pxi_loop *loop, char *why
     of.snapshot->next = capture->snapshots;
     capture->snapshots = of.snapshot;
     pthread_mutex_unlock (&capture->lock);
+    if (!capture->is_watching)
+        pthread_cond_signal (&capture->taken);
     return of.snapshot;
 }
 
@@ -278,7 +388,7 @@ void pxi_snapshot_drop (pxi_snapshot *snapshot)
     if (!snapshot)
         return;
     pthread_mutex_lock (&snapshot->capture->lock);
-    snapshot->is_dropped = true;
+    snapshot->is_dropped = snapshot->is_spare = true;
     pthread_mutex_unlock (&snapshot->capture->lock);
     kill (snapshot->child, SIGKILL);
     pxi_snapshot_release (snapshot);
@@ -335,7 +445,14 @@ pxi_capture *pxi_capture_new (void)
     }
     pthread_mutex_init (&capture->lock, NULL);
     pthread_mutex_init (&capture->asking, NULL);
-    pthread_mutex_init (&capture->taking, NULL);
+    pxi_wait_init (&capture->taking, &capture->taken);
+    capture->copy_rate = (uint64_t)COPY_RATE_PER_CPU * pxi_processors ();
+    const int error = pxi_background_start (&capture->watcher, watch_memory, capture);
+    if (error) {
+        capture->is_closed = true;
+        pxi_capture_free (&capture);
+        errno = error;
+    }
     return capture;
 }
 
@@ -345,12 +462,20 @@ void pxi_capture_free (pxi_capture **capture_p)
     *capture_p = NULL;
     if (!capture)
         return;
+    pthread_mutex_lock (&capture->taking);
+    const bool has_watcher = !capture->is_closed;
+    capture->is_closed = true;
+    pthread_cond_signal (&capture->taken);
+    pthread_mutex_unlock (&capture->taking);
+    if (has_watcher)
+        pthread_join (capture->watcher, NULL);
     reap (capture, 0);
     for (buffer *spare; (spare = capture->spare);) {
         capture->spare = spare->next;
         munmap (spare, spare->size);
     }
     munmap (capture->shared, sizeof (shared));
+    pthread_cond_destroy (&capture->taken);
     pthread_mutex_destroy (&capture->taking);
     pthread_mutex_destroy (&capture->asking);
     pthread_mutex_destroy (&capture->lock);

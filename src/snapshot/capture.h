@@ -1,5 +1,6 @@
 /* The snapshots of this process. Each is a child process, which the kernel keeps unchanged by copying on write, so
- * nothing is read until a worker asks for it. Any thread may call these functions. */
+ * nothing is read until a worker asks for it. The child grows by each page that the program rewrites, so a thread kills
+ * it before memory runs out. Any thread may call these functions. */
 #ifndef PXI_SNAPSHOT_CAPTURE_H
 #define PXI_SNAPSHOT_CAPTURE_H
 
@@ -20,6 +21,8 @@ typedef struct pxi_snapshot {
     _Atomic double share; /* the answer to PXI_ASK_SHARE */
     atomic_bool is_void;  /* see withhold.h */
     atomic_bool has_read_files;
+    atomic_bool is_spare;       /* no loop runs in it any more */
+    atomic_bool is_evicted;     /* its child was killed because memory ran short */
     _Atomic uint32_t n_workers; /* that its loop expects */
     pxi_spread *spread;         /* the answerer's; NULL = none yet */
     /* Workers that may want to read ahead after the loop. Only the agent's loop writes these. */
@@ -30,7 +33,7 @@ typedef struct pxi_snapshot {
     /* Under the capture's lock. */
     struct pxi_snapshot *next;
     uint32_t n_users;
-    bool is_dropped;
+    atomic_bool is_dropped;
     pid_t child;
     int socket;
 } pxi_snapshot;
@@ -45,6 +48,9 @@ void pxi_capture_free (pxi_capture **capture);
 pxi_snapshot *pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why);
 /* End the snapshot. NULL is fine. */
 void pxi_snapshot_drop (pxi_snapshot *snapshot);
+
+/* Return why a snapshot has ended before it was dropped; NULL = it has not. */
+const char *pxi_snapshot_loss (const pxi_snapshot *snapshot);
 
 /* Wait until the children of dropped snapshots have exited. Until then, each page that the program writes is copied. */
 void pxi_capture_await_exits (pxi_capture *capture);

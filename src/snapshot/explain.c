@@ -392,8 +392,8 @@ static void print_crash (pxi_printer *to, const pxi_stop *stop, const pxi_item_t
     }
 }
 
-void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *peer, char *text,
-                       size_t size)
+void pxi_stop_explain (const pxi_stop *stop, const pxi_chunk_result *result, const px_loop *loop,
+                       const char *peer, char *text, size_t size)
 {
     pxi_printer to = {text, size, 0};
     pxi_item_trace trace = stop->trace;

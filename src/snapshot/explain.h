@@ -6,8 +6,9 @@
 
 #include "snapshot/format.h"
 
-/* Write what an item did on `peer`, and what the user can do about it. Call it in the thread that runs the loop. */
-void pxi_stop_explain (const pxi_stop *stop, const px_loop *loop, const char *peer, char *text,
-                       size_t size);
+/* Write what an item did on `peer`, and what the user can do about it. Call it in the thread that runs the loop.
+ * `result` contains the stop, or is NULL. */
+void pxi_stop_explain (const pxi_stop *stop, const pxi_chunk_result *result, const px_loop *loop,
+                       const char *peer, char *text, size_t size);
 
 #endif

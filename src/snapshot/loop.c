@@ -274,20 +274,34 @@ px_err pxi_loop_end (pxi_loop *loop, void **total)
 
 /* ---- outputs ---------------------------------------------------------------------------------- */
 
+static uint64_t n_rows (const pxi_loop *loop, const px_memory *memory)
+{
+    return pxi_min (loop->n_items, (uint64_t)memory->last - (uint64_t)memory->first);
+}
+
 double pxi_loop_unit_bytes (const pxi_loop *loop)
 {
     enum { ANYWHERE_BYTES_MAX = 16 << 20 }; /* a mere guess must not exceed the limit for results */
     double bytes = 0;
     PXI_EACH_MEMORY (at, &loop->def) {
         const double n =
-            at->kind == PX_MEMORY_ANYWHERE
-                ? (double)at->last
-                : (double)pxi_min (loop->n_items, (uint64_t)at->last - (uint64_t)at->first);
+            at->kind == PX_MEMORY_ANYWHERE ? (double)at->last : (double)n_rows (loop, at);
         const double all = at->kind == PX_MEMORY_SCRATCH ? 0 : n * (double)at->size;
         const double most = (double)loop->n_units * ANYWHERE_BYTES_MAX;
         bytes += at->kind == PX_MEMORY_ANYWHERE && all > most ? most : all;
     }
     return bytes / (double)loop->n_units;
+}
+
+uint64_t pxi_loop_row_bytes (const pxi_loop *loop)
+{
+    const double part_left = (double)pxi_loop_left (loop) / (double)loop->n_units;
+    double bytes = 0;
+    PXI_EACH_MEMORY (at, &loop->def) {
+        if (at->kind != PX_MEMORY_SCRATCH && at->kind != PX_MEMORY_ANYWHERE)
+            bytes += (double)n_rows (loop, at) * (double)at->size * part_left;
+    }
+    return bytes < (double)INT64_MAX ? (uint64_t)bytes : INT64_MAX;
 }
 
 bool pxi_loop_declares (const px_loop *def, px_memory_kind kind)

@@ -78,6 +78,8 @@ uint64_t pxi_loop_left (const pxi_loop *loop);
 uint64_t pxi_loop_items (const pxi_loop *loop, uint64_t begin, uint64_t end);
 /* Return the bytes that a unit writes to the outputs, on average. */
 double pxi_loop_unit_bytes (const pxi_loop *loop);
+/* Return the bytes of the rows of the units that have not run. */
+uint64_t pxi_loop_row_bytes (const pxi_loop *loop);
 
 /* Run units in this thread. Any number of threads may call this and the next three functions at once. */
 void pxi_loop_run (pxi_loop *loop, uint64_t begin, uint64_t end);

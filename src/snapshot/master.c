@@ -293,6 +293,7 @@ void pxi_master_finish (pxi_round *round)
     if (is_wanted && round->end == PXI_ROUND_DONE && master->root && !master->lingering &&
         !master->root->fiber->pool->elsewhere) {
         master->lingering = round->snapshot;
+        round->snapshot->is_spare = true;
         px_task_wake (master->root);
     } else {
         pxi_snapshot_drop (round->snapshot);

@@ -55,12 +55,14 @@ static void unlock (pxi_round *round)
 }
 
 /* With the lock. Keep the reason if the last event has changed how the round ends. */
-static void note_end (pxi_round *round, const char *peer, const pxi_stop *why)
+static void note_end (pxi_round *round, const char *peer, const pxi_stop *why, pxi_bytes *result)
 {
     if (round->end == round->arbiter.end)
         return;
     round->end = round->arbiter.end;
     round->stop = *why;
+    pxi_bytes_release (round->stopped);
+    round->stopped = result ? pxi_bytes_acquire (result) : NULL;
     pxi_format (round->peer, sizeof round->peer, "%s", peer);
 }
 
@@ -68,7 +70,7 @@ void pxi_round_stop (pxi_round *round, pxi_round_end end, const char *peer, pxi_
 {
     lock (round);
     pxi_arbiter_stop (&round->arbiter, end);
-    note_end (round, peer, &why);
+    note_end (round, peer, &why, NULL);
     unlock (round);
 }
 
@@ -104,12 +106,12 @@ static void arrive (pxi_proxy *proxy, size_t index, const px_outcome *outcome, p
     if (outcome->code == PX_OK && !outcome->bytes_size) /* of a local attempt */
         return;
     const pxi_chunk_result *result = pxi_result_of_outcome (outcome, index, &failure);
-    if (result->outcome > PXI_CHUNK_ENDS_LOOP) {
-        pxi_round_stop (round, PXI_ROUND_STOPPED, result->peer, pxi_result_stop (result));
-        return;
-    }
     lock (round);
-    if (pxi_arbiter_arrive (&round->arbiter, index, result)) {
+    if (result->outcome > PXI_CHUNK_ENDS_LOOP) {
+        const pxi_stop why = pxi_result_stop (result);
+        pxi_arbiter_stop (&round->arbiter, PXI_ROUND_STOPPED);
+        note_end (round, result->peer, &why, result == &failure.head ? NULL : value);
+    } else if (pxi_arbiter_arrive (&round->arbiter, index, result)) {
         round->results[index] = pxi_bytes_acquire (value);
         round->new_bytes += result->new_bytes;
         pxi_answerer_grant (round->answerer, pxi_payoff_earned_ns ((double)result->run_ns));
@@ -208,7 +210,7 @@ static pxi_arbiter_step report (pxi_round *round, pxi_arbiter_step step,
     lock (round);
     const pxi_arbiter_step next = pxi_arbiter_report (&round->arbiter, step, verdict);
     if (result)
-        note_end (round, ((const pxi_chunk_result *)pxi_bytes_data (result))->peer, why);
+        note_end (round, ((const pxi_chunk_result *)pxi_bytes_data (result))->peer, why, NULL);
     if (step.action == PXI_ARBITER_RUN)
         round->call->n_running--;
     unlock (round);
@@ -285,6 +287,19 @@ bool pxi_round_is_over (pxi_round *round)
     return is_over;
 }
 
+/* Without the snapshot, workers fail with reasons of their own. */
+static void explain_end (pxi_round *round)
+{
+    const char *loss = round->end < PXI_ROUND_NOBODY ? pxi_snapshot_loss (round->snapshot) : NULL;
+    if (loss) {
+        round->end = PXI_ROUND_FAILED;
+        pxi_format (round->why, sizeof round->why, "%s", loss);
+    } else if (round->end != PXI_ROUND_DONE) {
+        pxi_stop_explain (&round->stop, round->stopped ? pxi_bytes_data (round->stopped) : NULL,
+                          &round->call->loop->def, round->peer, round->why, sizeof round->why);
+    }
+}
+
 void pxi_round_finish (pxi_round *round)
 {
     pxi_loop *loop = round->call->loop;
@@ -299,8 +314,8 @@ void pxi_round_finish (pxi_round *round)
     if (round->end == PXI_ROUND_STOPPED && round->snapshot->is_void)
         round->end = PXI_ROUND_DONE;
     round->has_crashed = round->end != PXI_ROUND_DONE && round->stop.kind == PXI_STOP_CRASH;
-    if (round->end != PXI_ROUND_DONE)
-        pxi_stop_explain (&round->stop, &loop->def, round->peer, round->why, sizeof round->why);
+    explain_end (round);
+    pxi_bytes_release (round->stopped);
     pxi_arbiter_fini (&round->arbiter);
     free ((void *)round->results);
     pthread_mutex_destroy (&round->lock);

@@ -47,6 +47,7 @@ typedef struct pxi_round {
     uint64_t new_bytes; /* that workers have fetched for the first time */
     pxi_round_end end;
     pxi_stop stop;
+    pxi_bytes *stopped;              /* the result that contains it; NULL = none does */
     char peer[PX_NAME_SIZE_MAX + 1]; /* that has stopped */
     char why[PXI_LOG_TEXT_MAX];      /* unless the round ends with PXI_ROUND_DONE */
     /* Units and times of the chunks that count. */

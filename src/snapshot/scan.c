@@ -3,6 +3,7 @@
  * would reveal something about the secrets in its page. */
 #include "snapshot/scan.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -78,6 +79,14 @@ static void set_signals (void)
     sigdelset (&blocked, SIGBUS);
     need (sigaction (SIGSEGV, &action, NULL) == 0 && sigaction (SIGBUS, &action, NULL) == 0 &&
           sigprocmask (SIG_SETMASK, &blocked, NULL) == 0);
+}
+
+/* The program loses nothing with its snapshot, so the kernel should choose the child if memory runs out. */
+static void prefer_being_killed (void)
+{
+    const int fd = open ("/proc/self/oom_score_adj", O_WRONLY);
+    pxi_file_write (fd, "1000", strlen ("1000"));
+    close (fd);
 }
 
 static void read_regions (scanner *self)
@@ -264,6 +273,7 @@ static __attribute__ ((noinline)) void serve (const pxi_scan *scan)
     prctl (PR_SET_NAME, "px_snapshot");
     need (dup2 (scan->socket, FD_SOCKET) >= 0);
     pxi_close_from (FD_FIRST_CLOSED);
+    prefer_being_killed ();
     scanner *self = allocate (sizeof *self);
     self->scan = *scan;
     self->withheld = *scan->withheld;

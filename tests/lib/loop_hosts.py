@@ -144,10 +144,11 @@ class Cluster(contextlib.ExitStack):
         self.workers.append(self.enter_context(Worker(self, f'w{len(self.workers)}', host_name, *options, **more)))
         return self.workers[-1]
 
-    def start(self, *steps, options=('--px-not-here',), program='iterates', host_name='open', **environment):
+    def start(self, *steps, options=('--px-not-here',), program='iterates', host_name='open', prefix=(),
+              **environment):
         process = self.enter_context(harness.start(
             self.build / 'tests/cluster' / program, *steps, '--px-key', self.key, *self.joining('--px-'), '--px-slots',
-            1, *options, host=with_name(self.home, host_name), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            1, *options, host=with_name(self.home, host_name, *prefix), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             stderr=subprocess.PIPE, env={**harness.ENVIRONMENT, **environment}))
         self.callback(process.kill)
         return process

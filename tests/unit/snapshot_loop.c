@@ -128,6 +128,33 @@ Test (loop, totals_combine_along_one_tree_in_any_order)
     }
 }
 
+Test (loop, threads_share_one_range_of_large_totals)
+{
+    rig of = NO_FAILURES;
+    px_loop def = reduction (&of, 0, 1000);
+    pxi_loop loop;
+    def.total_size = PX_TOTAL_SIZE_LARGE;
+    cr_assert (pxi_loop_begin (&loop, &def, 4) && loop.n_work == 1 && !loop.is_ordered);
+    pxi_loop_divide (&loop, 1);
+    cr_assert (loop.n_work == 1 && loop.is_ordered);
+    pxi_loop_end (&loop, NULL);
+}
+
+Test (loop, a_snapshot_needs_room_for_the_rows_that_are_left)
+{
+    char bytes[1];
+    const px_memory memory[] = {px_memory_of (PX_MEMORY_ROWS, bytes, 1000),
+                                px_memory_of (PX_MEMORY_SCRATCH, bytes, 1 << 20),
+                                px_memory_anywhere (bytes, 1, 1 << 20),
+                                {0}};
+    const px_loop def = {.size = sizeof def, .name = "test", .end = 100, .memory = memory};
+    pxi_loop loop;
+    cr_assert (pxi_loop_begin (&loop, &def, 1) && pxi_loop_row_bytes (&loop) == 100000);
+    loop.work->next = 75;
+    cr_assert (pxi_loop_row_bytes (&loop) == 25000);
+    pxi_loop_end (&loop, NULL);
+}
+
 Test (loop, a_failure_frees_every_total)
 {
     for (int64_t at = 1; at < 37; at++) {

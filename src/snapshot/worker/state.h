@@ -15,6 +15,7 @@
 #include "snapshot/notes.h"
 #include "snapshot/worker/ahead.h"
 #include "snapshot/worker/system.h"
+#include "snapshot/worker/worker.h"
 
 /* The shared object also loads on hosts of earlier releases, to say that they are too old. */
 #if defined(PXI_LOOP_OBJECT)
@@ -219,8 +220,6 @@ void pxi_cpu_explain (const uint32_t cpu[PXI_CPU_WORDS], const char *library, ch
                       size_t size);
 /* Return an error if this host cannot store or map the layout. */
 px_err pxi_host_check (px_task *task, const pxi_layout *layout);
-/* Return the bytes that are free in this host and its control groups. */
-uint64_t pxi_host_room (void);
 /* Return whether this host and its control groups have room for `size_bytes` more. If not, write the reason, in which
  * `what` needs `total_bytes`. */
 bool pxi_host_has_room (uint64_t size_bytes, const char *what, uint64_t total_bytes,

@@ -1,6 +1,6 @@
-"""The memory of a worker that runs snapshot loops: its limit, and what remains after the program.
+"""The memory of snapshot loops: the limits of a worker and of the submitter, and what remains after the program.
 
-The files of the worker's control group are imitated, so no test changes a real group."""
+The files of control groups are imitated, so no test changes a real group."""
 
 import contextlib
 import os
@@ -12,7 +12,7 @@ import signal
 import pytest
 
 from harness import descendants_of, run, wait_for
-from loop_hosts import Cluster, finish, output_until_it_waits, resume
+from loop_hosts import Cluster, finish, named, output_until_it_waits, resume
 from test_snapshot_hosts import ALL_REMOTE, MIB, PAGE
 
 NO_ROOM = r'too little free memory for a snapshot of \d+ MB: it needs \d+ MB more than the memory limit of its control'
@@ -114,6 +114,32 @@ def test_the_kernel_kills_sandboxes_first_and_the_run_says_so(cluster):
     wait_for(kill_sandboxes)
     assert_refused(program, "too little free memory for what the loop's items allocate")
     assert len(killed) <= 4
+
+
+# ---- the submitter ----------------------------------------------------------------------------------------
+
+@pytest.mark.parametrize('free_mib, output', [(300, ALL_REMOTE), (20, '0 remote\n')])
+def test_a_snapshot_is_taken_only_if_there_is_room(cluster, free_mib, output):
+    cluster.add()
+    found, warnings, code = cluster.run('large', 'loop', prefix=Group(cluster.scratch, free_mib).prefix)
+    assert (found, code) == (output, 0) and ('memory limit leaves 20 MB' in warnings) == (free_mib == 20), warnings
+
+
+@pytest.mark.parametrize('ending, reason', [('watched', 'about to run out of memory'), ('killed', 'was killed')])
+def test_a_loop_survives_a_snapshot_that_outgrows_its_room(cluster, ending, reason):
+    group, worker = Group(cluster.scratch, 300), cluster.add('closed')
+    program = cluster.start('large', 'loop', prefix=group.prefix)
+    wait_for(worker.sandboxes)
+    child, = named(program.pid, 'px_snapshot')
+    assert pathlib.Path(f'/proc/{child}/oom_score_adj').read_text() == '1000\n'
+    if ending == 'watched':
+        group.use(295)
+    else:
+        os.kill(child, signal.SIGKILL)
+    wait_for(lambda: not os.path.exists(f'/proc/{child}/exe'))
+    worker.open()
+    _, warnings, code = finish(program)
+    assert code == 0 and warnings.count(reason) == 1, warnings
 
 
 # ---- what remains -----------------------------------------------------------------------------------------
