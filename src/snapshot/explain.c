@@ -322,12 +322,13 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
     case PXI_STOP_FREE:
         pxi_print (to, "frees ");
         print_memory (to, stop->address, loop);
-        return "Declare the container that owns this memory as an output, or resize and free it "
-               "outside the loop";
+        return "Resize and free this memory outside the loop. In C++, an element of an output can "
+               "also free its own memory, if all its types are serializable";
     case PXI_STOP_POINTER:
         pxi_print (to, "returns a pointer to memory that it has allocated");
-        return "Allocate the memory before the loop and declare it as an output, or make the C++ "
-               "object that owns it serializable";
+        return "Allocate the memory before the loop and declare it as an output. In C++, new "
+               "memory can belong to containers and std::unique_ptr of serializable types, but "
+               "not to std::shared_ptr or a plain pointer";
     case PXI_STOP_OMITTED:
         pxi_print (to, "changes a member that serialize () omits, in an object that has allocated "
                        "or freed memory");

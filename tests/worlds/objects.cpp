@@ -98,6 +98,8 @@ struct Cell {
     std::optional<std::vector<long>> optional;
     std::variant<long, std::string> variant;
     Matrix matrix;
+    std::unique_ptr<Particle> owned{new Particle{4, 5, {6}}}, other_owned;
+    std::vector<std::unique_ptr<Particle>> owners;
     /* Omitted. */
     double weight = 0;
     std::vector<long> cache = std::vector<long> (3);
@@ -107,7 +109,7 @@ struct Cell {
     {
         archive (fixed, growing, old_values, new_values, nested, flags, particles, text, ordered,
                  bag, hashed, list, deque, words, chain, queue, optional, variant, matrix,
-                 other_ordered, other_list);
+                 other_ordered, other_list, owned, other_owned, owners);
     }
 };
 
@@ -185,6 +187,13 @@ const struct {
          i.cell.other_list.splice (i.cell.other_list.end (), i.cell.list, i.cell.list.begin ());
          i.cell.list.splice (i.cell.list.end (), i.cell.other_list, i.cell.other_list.begin ());
      }},
+    {IN_PLACE, [] (Item i) { i.cell.owned.swap (i.cell.other_owned); }},
+    {ALLOCATES,
+     [] (Item i) {
+         i.cell.owners.resize (1 + size_t (i.x) % 4);
+         i.cell.owners.back ().reset (new Particle{int (i.x), 7, {i.x}});
+         std::reverse (i.cell.owners.begin (), i.cell.owners.end ());
+     }},
     {IS_BYTES, [] (Item i) { i.cell.weight += double (i.x); }},
     {IS_BYTES, [] (Item i) { i.cell.cache[1] += i.x; }},
     {IS_BYTES, [] (Item i) { i.cell.chosen = &i.cell.fixed[size_t (i.x) % 700]; }},
@@ -193,8 +202,8 @@ const struct {
     {STOPS, [] (Item i) { i.cell.list.push_back (i.x), i.cell.chosen = &i.cell.list.back (); }},
 };
 
-constexpr size_t n_pure = 27; /* the changes before the first one that IS_BYTES */
-constexpr size_t in_place[] = {0, 1, 2, 3, 20, 21, 22, 23, 24, n_pure, n_pure + 1, n_pure + 2};
+constexpr size_t n_pure = 29; /* the changes before the first one that IS_BYTES */
+constexpr size_t in_place[] = {0, 1, 2, 3, 20, 21, 22, 23, 24, 27, n_pure, n_pure + 1, n_pure + 2};
 
 template <class All> uint64_t digest (uint64_t sum, const All &all)
 {
@@ -215,6 +224,9 @@ uint64_t digest (const Cell &of)
     sum = digest (digest (sum, of.deque), of.other_list);
     for (const Particle &one : of.particles)
         sum = digest (mix (mix (sum, uint64_t (one.id)), uint64_t (one.n_hits)), one.path);
+    for (const auto &one : of.owners)
+        sum = one ? digest (mix (sum, uint64_t (one->id + one->n_hits)), one->path) : mix (sum, 0);
+    sum = digest (mix (sum, !of.owned), (of.owned ? of.owned : of.other_owned)->path);
     for (const auto *all : {&of.ordered, &of.other_ordered}) {
         for (const auto &[key, value] : *all)
             sum = mix (mix (sum, uint64_t (key)), uint64_t (value));
@@ -240,13 +252,14 @@ int main (int argc, char **argv)
     const pid_t own_pid = getpid ();
     const size_t n = std::array<size_t, 4>{2, 9, 40, 600}[draw (4)];
     std::vector<Cell> cells (n);
-    std::vector<std::array<long *, 6>> pointers;
+    std::vector<std::array<long *, 7>> pointers;
     std::vector<const long *> best (n);
     std::vector<int> was_remote (n);
     for (Cell &cell : cells) {
         cell.weight = double (draw (9));
         pointers.push_back ({&cell.fixed[3], &cell.nested[0][1], cell.particles[0].path.data (),
-                             &cell.ordered[0], &cell.list.front (), cell.old_values.data ()});
+                             &cell.ordered[0], &cell.list.front (), cell.old_values.data (),
+                             cell.owned->path.data ()});
     }
     for (int number = 0; number < 8; number++) {
         std::vector<size_t> drawn (1 + draw (8));

@@ -257,6 +257,21 @@ template <class Archive, class T> void transfer_closure (Archive &archive, T &va
         archive.raw (bytes, sizeof bytes);
 }
 
+/* An object that the receiver already has is read in place. */
+template <class Archive, class T> void transfer_unique (Archive &archive, std::unique_ptr<T> &owner)
+{
+    char has_object = owner != nullptr;
+    archive (has_object);
+    if constexpr (Archive::is_loading::value) {
+        if (has_object != (owner != nullptr))
+            owner = has_object ? std::make_unique<T> () : nullptr;
+    } else if (owner && detail::is_derived (*owner, true)) {
+        throw sliced ();
+    }
+    if (owner)
+        archive (*owner);
+}
+
 template <class Archive, class T>
 void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
 {
@@ -313,6 +328,8 @@ void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
         transfer_container (archive, value);
     } else if constexpr (of == kind::aggregate) {
         detail::use_members (value, [&] (auto &&...members) { archive (members...); });
+    } else if constexpr (of == kind::unique) {
+        detail::transfer_unique (archive, value);
     } else {
         (void)sizeof (refusal<T>);
     }
@@ -349,7 +366,8 @@ template <class Received, class T> void save_whole (writer &to, const T &value)
     to.derived.is_at_risk = false;
     to (value);
     if constexpr (kind_of<Received> () >= kind::member && kind_of<Received> () < kind::pointer &&
-                  std::is_default_constructible_v<Received>) {
+                  std::is_default_constructible_v<Received> &&
+                  std::is_move_constructible_v<Received>) {
         if (!to.to && to.derived.is_at_risk && !detail::survives<Received> (value, to.size - begin))
             throw sliced ();
     }

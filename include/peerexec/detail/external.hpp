@@ -59,44 +59,57 @@ template <class T> struct base_of {
 };
 template <class T> using with_base = decltype (T{std::declval<base_of<T>> ()});
 
-template <class T, class... Outer> constexpr bool is_built_in ();
+template <bool may_be_external, class T, class... Outer> constexpr bool is_shipped ();
 
-template <class... Outer, class... T> constexpr bool are_built_in (types<Outer...>, types<T...>)
+template <bool may_be_external, class... Outer, class... T>
+constexpr bool are_shipped (types<Outer...>, types<T...>)
 {
-    return (is_built_in<std::remove_cv_t<T>, Outer...> () && ...);
+    return (is_shipped<may_be_external, std::remove_cv_t<T>, Outer...> () && ...);
 }
 
 template <class T, size_t... index>
 types<std::tuple_element_t<index, T>...> elements_of (std::index_sequence<index...>);
 template <class... T> types<T...> alternatives_of (const std::variant<T...> *);
 
-/* Return whether T can be shipped without outside help, at any depth. `Outer` are the types that contain it. */
-template <class T, class... Outer> constexpr bool is_built_in ()
+/* Return the types that a T of this kind contains, as far as they are known. */
+template <kind of, class T> auto contents_of (T &value)
 {
-    constexpr kind of = built_in_kind_of<T> ();
-    [[maybe_unused]] constexpr types<T, Outer...> outer;
+    if constexpr (std::is_array_v<T> || of == kind::array)
+        return types<std::remove_reference_t<decltype (*std::begin (value))>> ();
+    else if constexpr (of == kind::optional || of == kind::adaptor || of == kind::container)
+        return types<typename T::value_type> ();
+    else if constexpr (of == kind::unique)
+        return types<typename T::element_type> ();
+    else if constexpr (of == kind::tuple)
+        return decltype (detail::elements_of<T> (
+            std::make_index_sequence<std::tuple_size_v<T>> ())) ();
+    else if constexpr (of == kind::variant)
+        return decltype (alternatives_of (std::addressof (value))) ();
+    else if constexpr (of == kind::aggregate)
+        return detail::use_members (value, list_types ());
+    else
+        return types<> ();
+}
+
+/* Return whether T can be shipped at any depth, with or without outside help. `Outer` are the types that contain it. */
+template <bool may_be_external, class T, class... Outer> constexpr bool is_shipped ()
+{
+    constexpr kind of = [] {
+        if constexpr (may_be_external)
+            return kind_of<T> ();
+        else
+            return built_in_kind_of<T> ();
+    }();
     if constexpr ((std::is_same_v<T, Outer> || ...))
         return true;
-    else if constexpr (std::is_array_v<T>)
-        return are_built_in (outer, types<std::remove_extent_t<T>> ());
-    else if constexpr (of == kind::array)
-        return are_built_in (
-            outer,
-            types<std::remove_reference_t<decltype (*std::begin (std::declval<T &> ()))>> ());
-    else if constexpr (of == kind::optional || of == kind::adaptor || of == kind::container)
-        return are_built_in (outer, types<typename T::value_type> ());
-    else if constexpr (of == kind::tuple)
-        return are_built_in (outer, decltype (detail::elements_of<T> (
-                                        std::make_index_sequence<std::tuple_size_v<T>> ())) ());
-    else if constexpr (of == kind::variant)
-        return are_built_in (outer, decltype (alternatives_of (std::declval<T *> ())) ());
-    else if constexpr (of != kind::aggregate)
-        return of < kind::pointer;
-    else if constexpr (has<with_base, T>)
+    else if constexpr (of >= kind::pointer)
+        return false;
+    else if constexpr (std::conjunction_v<std::bool_constant<of == kind::aggregate>,
+                                          detects<void, with_base, T>>)
         return false;
     else
-        return are_built_in (
-            outer, decltype (detail::use_members (std::declval<T &> (), list_types ())) ());
+        return are_shipped<may_be_external> (
+            types<T, Outer...> (), decltype (detail::contents_of<of> (std::declval<T &> ())) ());
 }
 
 template <class T>
@@ -147,7 +160,7 @@ template <class T> constexpr bool is_external ()
         return true;
     else if constexpr (!std::is_class_v<T> && !std::is_union_v<T>)
         return false;
-    else if constexpr (is_built_in<T> ())
+    else if constexpr (is_shipped<false, T> ())
         return false;
     else
         return has_function<T> () || has_function<T, unsigned> ();

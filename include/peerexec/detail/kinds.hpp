@@ -3,6 +3,7 @@
 #define PEEREXEC_KINDS_HPP
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <tuple>
@@ -126,6 +127,7 @@ enum class kind {
     adaptor,
     container,
     aggregate,
+    unique, /* a std::unique_ptr, which stands for its object */
     /* those that cannot be shipped */
     pointer,
     view,
@@ -217,10 +219,27 @@ template <class T> constexpr kind built_in_kind_of ()
         return kind_of_opaque<T> ();
 }
 
+template <class T> using complete = decltype (sizeof (T));
+
+/* Return whether T is a std::unique_ptr to one object that the receiver can construct and read. */
+template <class T> constexpr bool is_unique (const T *)
+{
+    return false;
+}
+template <class T> constexpr bool is_unique (const std::unique_ptr<T> *)
+{
+    if constexpr (std::conjunction_v<detects<void, complete, T>, std::is_default_constructible<T>>)
+        return kind_of<std::remove_cv_t<T>> () < kind::pointer;
+    else
+        return false;
+}
+
 template <class T> constexpr kind kind_of ()
 {
     if constexpr (is_external<T> ())
         return kind::external;
+    else if constexpr (is_a<T, std::unique_ptr>)
+        return is_unique (static_cast<T *> (nullptr)) ? kind::unique : kind::pointer;
     else
         return built_in_kind_of<T> ();
 }

@@ -69,9 +69,10 @@ template <class T> struct declared {
  * it, which the remote host notices. */
 template <class T> constexpr bool is_serialized ()
 {
-    if constexpr (std::is_trivially_destructible_v<T> || !std::is_copy_constructible_v<T> ||
-                  !std::is_copy_assignable_v<T>)
+    if constexpr (std::is_trivially_destructible_v<T>)
         return false;
+    else if constexpr (!std::is_copy_constructible_v<T> || !std::is_copy_assignable_v<T>)
+        return is_shipped<true, T> ();
     else
         return kind_of<T> () < kind::pointer;
 }

@@ -202,7 +202,9 @@ class object_writer : public archive<object_writer, false>
 
     template <class T> void write_members (T &value)
     {
-        if constexpr (kind_of<T> () != kind::container && kind_of<T> () != kind::adaptor)
+        if constexpr (kind_of<T> () == kind::unique)
+            write_unique (value);
+        else if constexpr (kind_of<T> () != kind::container && kind_of<T> () != kind::adaptor)
             detail::transfer (*this, value);
         else if constexpr (!std::is_same_v<serialized_as<T>, T>)
             each (static_cast<serialized_as<T> &> (value));
@@ -210,6 +212,20 @@ class object_writer : public archive<object_writer, false>
             detail::transfer (*this, value);
         else
             write_container (value);
+    }
+
+    /* The object is a place, like the buffer of a vector. */
+    template <class T> void write_unique (T &owner)
+    {
+        const moves::place at = {uintptr_t (owner.get ()), address_of_object (owner)};
+        const auto take = [&owner] { return detail::take_all (owner); };
+        if (is_listing ())
+            moved->visit (at, is_indirect, take);
+        if (see)
+            see (PX_PART_LINKS, std::addressof (owner), sizeof owner);
+        detail::transfer (*this, owner);
+        if (moved && !is_listing ())
+            moved->visit (at, is_indirect, take);
     }
 
     /* Each node is a place. A deque may keep any of its blocks, so its pointers and items all are. */
@@ -334,6 +350,10 @@ class object_reader : public archive<object_reader, true>
         constexpr kind of = kind_of<T> ();
         if constexpr (is_movable<T>)
             receive (value);
+        if constexpr (of == kind::unique) {
+            if (const uintptr_t remote = receive (value); remote != uintptr_t (value.get ()))
+                value.reset ();
+        }
         if constexpr (has<loader, T>)
             value = load<T> (from);
         else if constexpr (is_leaf<T> ())

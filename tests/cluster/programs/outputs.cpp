@@ -705,6 +705,149 @@ void swapped_in_inner_loop ()
         },
         [] (Rows &rows) { return rows[4].data (); }, [] (Rows &rows) { print (rows[0]); });
 }
+
+/* ---- objects that cannot be copied ------------------------------------------------------------ */
+
+struct Model {
+    std::vector<long> weights;
+    virtual ~Model () = default;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (weights);
+    }
+};
+
+struct Biased : Model {
+    long bias = 0;
+};
+
+struct Guarded {
+    std::mutex lock;
+    std::vector<long> values;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (values);
+    }
+};
+
+struct Node {
+    long value = 0;
+    std::unique_ptr<Node> next;
+};
+
+struct Foreign {
+    explicit Foreign (size_t size) : values (size, long (size))
+    {
+    }
+    std::vector<long> values;
+};
+} // namespace
+
+template <> struct px::serializer<std::unique_ptr<Foreign>> {
+    template <class Archive>
+    static void serialize (Archive &archive, std::unique_ptr<Foreign> &owner)
+    {
+        if (!owner)
+            owner = std::make_unique<Foreign> (0);
+        archive (owner->values);
+    }
+};
+
+namespace
+{
+/* Items keep, replace, create and free the objects. */
+void unique_pointers ()
+{
+    std::vector<std::unique_ptr<Model>> models (n);
+    for (size_t i = 0; i < n; i += 2)
+        models[i] = std::make_unique<Model> ();
+    const Model *const kept = models[2].get ();
+    loop (
+        [&] (size_t i) {
+            if (i % 4 != 2)
+                models[i] = i % 8 ? std::make_unique<Model> () : nullptr;
+            if (i % 8 == 4 || !models[i])
+                return;
+            models[i]->weights.assign (i, long (i));
+        },
+        px::writes (models));
+    print (kept->weights);
+    for (const auto &model : models)
+        print (model ? model->weights : std::vector<long>{-1});
+}
+
+void linked_nodes ()
+{
+    std::vector<Node> lists (n);
+    for (Node &list : lists)
+        list.next.reset (new Node{7, nullptr});
+    const Node *const last = lists[5].next.get ();
+    loop (
+        [&] (size_t i) {
+            lists[i].next.reset (new Node{long (i), std::move (lists[i].next)});
+        },
+        px::writes (lists));
+    std::cout << (lists[5].next->next.get () == last) << '\n';
+    for (const Node &list : lists)
+        print (std::array<long, 2>{list.next->value, list.next->next->value});
+}
+
+void immovable_objects ()
+{
+    std::vector<Guarded> all (n);
+    loop (
+        [&] (size_t i) {
+            const std::lock_guard<std::mutex> locked (all[i].lock);
+            all[i].values.assign (i, 3);
+        },
+        px::writes (all));
+    for (const Guarded &one : all)
+        print (one.values);
+}
+
+void pointer_with_serializer ()
+{
+    std::vector<std::unique_ptr<Foreign>> all (n);
+    loop ([&] (size_t i) { all[i] = std::make_unique<Foreign> (i); }, px::writes (all));
+    for (const auto &one : all)
+        print (one->values);
+}
+
+/* Such objects are sent as bytes. */
+void unserializable_members ()
+{
+    struct Counter {
+        std::mutex lock;
+        std::shared_ptr<long> step = std::make_shared<long> (3);
+        long count = 0;
+    };
+    std::vector<Counter> all (n);
+    loop ([&] (size_t i) { all[i].count += long (i) * *all[i].step; }, px::writes (all));
+    for (const Counter &one : all)
+        std::cout << one.count << '\n';
+}
+
+void derived_object ()
+{
+    std::vector<std::unique_ptr<Model>> models (n);
+    for (auto &model : models)
+        model = std::make_unique<Biased> ();
+    loop (
+        [&] (size_t i) {
+            models[i]->weights.push_back (1);
+            static_cast<Biased &> (*models[i]).bias = long (i);
+        },
+        px::writes (models));
+    for (const auto &model : models)
+        std::cout << static_cast<Biased &> (*model).bias << '\n';
+}
+
+void shared_pointers ()
+{
+    std::vector<std::shared_ptr<Model>> models (n);
+    loop ([&] (size_t i) { models[i] = std::make_shared<Model> (); }, px::writes (models));
+    print (models[3]->weights);
+}
 } // namespace
 
 int main (int argc, char **argv)
@@ -755,7 +898,14 @@ int main (int argc, char **argv)
                                                       CASE (swapped_classes),
                                                       CASE (swapped_and_checked),
                                                       CASE (swapped_behind_pointer),
-                                                      CASE (swapped_in_inner_loop)};
+                                                      CASE (swapped_in_inner_loop),
+                                                      CASE (unique_pointers),
+                                                      CASE (linked_nodes),
+                                                      CASE (immovable_objects),
+                                                      CASE (pointer_with_serializer),
+                                                      CASE (unserializable_members),
+                                                      CASE (derived_object),
+                                                      CASE (shared_pointers)};
     is_serial = argc > 2;
     cases.at (argv[1]) ();
     std::cerr << "remote " << std::accumulate (was_remote.begin (), was_remote.end (), 0) << '\n';
