@@ -11,13 +11,33 @@
 #ifndef PEEREXEC_LOOP_HPP
 #define PEEREXEC_LOOP_HPP
 
+#if __cplusplus < 201703L
+namespace px
+{
+#define PX_NEEDS_CXX17(name)                                                                       \
+    template <class... T> int name (T &&...)                                                       \
+    {                                                                                              \
+        static_assert (sizeof...(T) + 1 == 0,                                                      \
+                       "px::" #name                                                                \
+                       " () needs C++17: compile with -std=c++17, or use the C loops of loop.h");  \
+        return 0;                                                                                  \
+    }
+PX_NEEDS_CXX17 (parallel_for)
+PX_NEEDS_CXX17 (parallel_reduce)
+PX_NEEDS_CXX17 (writes)
+PX_NEEDS_CXX17 (writes_indirect)
+PX_NEEDS_CXX17 (writes_anywhere)
+PX_NEEDS_CXX17 (scratch)
+#undef PX_NEEDS_CXX17
+} // namespace px
+#else
 #include <peerexec/detail/looping.hpp>
 
 namespace px
 {
 /** Declare that item i of a loop writes `output[i]`, or the row of `row_length` elements from `output[i * row_length]`
  *  on. `output` is an array, a pointer, or a contiguous container such as std::vector. Elements may own memory if they
- *  are serializable, as strings and vectors are. */
+ *  are serializable, as strings, vectors and a std::unique_ptr to such a type are. */
 template <class Output> auto writes (Output &&output, size_t row_length = 1)
 {
     if constexpr (std::is_pointer_v<std::remove_reference_t<Output>>)
@@ -159,5 +179,6 @@ Total parallel_reduce (detail::located first, Index last, Total initial, Rest &&
     return initial;
 }
 } // namespace px
+#endif
 
 #endif

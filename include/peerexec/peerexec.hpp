@@ -364,8 +364,8 @@ using function_of = function<typename returning<typename shape<lambda>::output>:
         std::decay<decltype (px_lambda_##task_name)>::type>                                        \
         task_name = {px_run_##task_name, #task_name};
 
-#if __cplusplus >= 201703L
 #include <peerexec/loop.hpp>
+#if __cplusplus >= 201703L
 #include <peerexec/parallel.hpp>
 #endif
 
