@@ -3,18 +3,18 @@
 
 #include <dlfcn.h>
 #include <errno.h>
-#include <link.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/auxv.h>
 #include <unistd.h>
 
 #include "api/main_settings.h"
 #include "api/peer.h"
+#include "api/plugin.h"
 #include "base/print.h"
 #include "base/thread.h"
+#include "module/symbols.h"
 #include "snapshot/nest.h"
 #include "snapshot/slot.h"
 
@@ -31,6 +31,7 @@ static void set_up_process (void)
     const char *text = secure_getenv ("OMP_STACKSIZE");
     char shown[40];
     size_t size = 0;
+    pxi_plugin_pin (NULL);
     pthread_atfork (NULL, NULL, pxi_slots_after_fork);
     pxi_threads_fit_locals ();
     const bool is_valid = !text || !*text || pxi_item_stack_parse (text, &size);
@@ -104,39 +105,13 @@ static void catch_overflows (const px_peer *peer)
 
 /* ---- thread numbers of OpenMP ----------------------------------------------------------------- */
 
-typedef struct imports {
-    bool has_thread_number, has_region;
-} imports;
-
-static void note_imports (const struct link_map *object, imports *found)
-{
-    uintptr_t values[DT_NUM] = {0};
-    for (const Elf64_Dyn *entry = object->l_ld; entry && entry->d_tag != DT_NULL; entry++) {
-        if (entry->d_tag > 0 && entry->d_tag < DT_NUM)
-            values[entry->d_tag] = entry->d_un.d_val;
-    }
-    /* The addresses are relocated, unless the section is read-only. */
-    const uintptr_t base = values[DT_STRTAB] < object->l_addr ? object->l_addr : 0;
-    const char *names = (const char *)(base + values[DT_STRTAB]);
-    for (size_t at = 0; at < values[DT_STRSZ]; at += strlen (names + at) + 1) {
-        const char *name = names + at;
-        found->has_thread_number |=
-            !strcmp (name, "omp_get_thread_num") || !strcmp (name, "omp_get_thread_num_");
-        found->has_region |= !strncmp (name, "GOMP_parallel", strlen ("GOMP_parallel")) ||
-                             !strncmp (name, "__kmpc_fork", strlen ("__kmpc_fork"));
-    }
-}
-
 /* Compilers also call that function for each region, so it proves a mistake only in a file without any. */
 static void check_thread_numbers (const px_loop *loop)
 {
-    imports found = {0};
-    Dl_info info;
-    void *object;
-    if (dladdr1 ((void *)(uintptr_t)loop->code, &info, &object, RTLD_DL_LINKMAP) ||
-        dladdr1 ((void *)getauxval (AT_ENTRY), &info, &object, RTLD_DL_LINKMAP))
-        note_imports (object, &found);
-    if (found.has_thread_number && !found.has_region)
+    const void *code = (const void *)(uintptr_t)loop->code;
+    if (pxi_symbol_is_dynamic (code, "omp_get_thread_num") &&
+        !pxi_symbol_is_dynamic (code, "GOMP_parallel") &&
+        !pxi_symbol_is_dynamic (code, "__kmpc_fork"))
         fprintf (stderr,
                  "%s: the program calls omp_get_thread_num (), which returns 0 in all threads of a "
                  "peerexec loop. If items choose a buffer by that number, they overwrite each "

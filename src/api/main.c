@@ -22,6 +22,7 @@
 #include "api/fault.h"
 #include "api/joining.h"
 #include "api/peer.h"
+#include "api/plugin.h"
 #include "base/affinity.h"
 #include "core/limits.h"
 #include "snapshot/nest.h"
@@ -137,7 +138,8 @@ static void find_program (const char *name, char path[PATH_MAX])
          look_from (library.dli_fname, PX_BIN_FROM_LIBRARY, name, path) ||
          look_from (library.dli_fname, build_tree, name, path)))
         return;
-    snprintf (path, PATH_MAX, "%s/%s", PX_LIBEXEC_DIRECTORY, name);
+    snprintf (path, PATH_MAX, "%s/%s",
+              strncmp (name, "px_", 3) ? PX_BIN_DIRECTORY : PX_LIBEXEC_DIRECTORY, name);
 }
 
 /* Files that a peer of this program names. */
@@ -324,9 +326,14 @@ static bool start_copy (const main_settings *from, const px_peer *peer, pxi_chil
         from->copy[from->n_copy + 1] = from->texts[DEVICES];
     }
     const pxi_child_plan plan = {.program = "/proc/self/exe", .arguments = from->copy};
-    int result = pxi_child_start (copy, &plan);
+    char daemon[PATH_MAX];
+    find_program ("peerd", daemon);
+    const bool is_daemon = from->is_plugin && pxi_plugin_needs (daemon);
+    const int result = is_daemon ? pxi_plugin_start_peer (daemon, from->copy, copy)
+                                 : pxi_child_start (copy, &plan);
     if (result)
-        fprintf (stderr, "%s: cannot start a local peer: %s\n", program, strerror (result));
+        fprintf (stderr, "%s: cannot start %s for --px-local: %s\n", program,
+                 is_daemon ? daemon : "a local peer", strerror (result));
     return result == 0;
 }
 
@@ -373,21 +380,22 @@ static void watch_globals (pxi_session *session)
 }
 
 bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_module_def *module,
-                       bool is_started, int *code)
+                       pxi_caller caller, int *code)
 {
     *session = (pxi_session){.module = module};
     main_settings *settings = &session->settings;
     *code = pxi_main_settings_init (settings, argc, argv);
     if (*code)
         return false;
-    settings->is_started = is_started;
+    settings->is_started = caller.is_start;
+    settings->is_plugin = caller.application != NULL;
     if (settings->numbers[HELP]) {
         *code = pxi_main_settings_help (argv[0]) ? 0 : EXIT_OPEN;
         return false;
     }
     if (!settle_trial (settings)) {
         pxi_affinity_widen ();
-        *code = pxi_try (argv[0], argv, "--px-with");
+        *code = pxi_try (argv[0], caller.application ? caller.application : argv, "--px-with");
         return false;
     }
     if (settings->numbers[NEST_LOOPS])
@@ -433,6 +441,23 @@ static bool start_hosts (main_settings *from, pxi_up *hosts)
     return pxi_up_start (hosts, program, from->hosts);
 }
 
+static bool await_local_peers (const pxi_running *running, uint32_t n, const char *program)
+{
+    const uint64_t until_ns = px_deadline_ns (START_NS);
+    bool has_died = false;
+    while (!has_died && px_now_ns () < until_ns) {
+        if (px_peer_wait (running->peer, n, px_deadline_ns (START_NS / 100)) == PX_OK)
+            return true;
+        for (unsigned long i = 0; i < running->n_copies; i++)
+            has_died |= pxi_child_has_died (&running->copies[i]);
+    }
+    fprintf (stderr, "%s: the additional peers of --px-local %s\n", program,
+             has_died ? "have exited before they were ready: see their messages above"
+                      : "did not start in time: try fewer peers, or try again when this host is "
+                        "less busy");
+    return false;
+}
+
 /* Start the peers of --px-local and --px-processes, and wait until they have joined. */
 static bool start_local_peers (pxi_session *session)
 {
@@ -451,13 +476,7 @@ static bool start_local_peers (pxi_session *session)
             return false;
     }
     const uint32_t n = (uint32_t)n_local + (running->processes != NULL);
-    if (!n || px_peer_wait (running->peer, n, px_deadline_ns (START_NS)) == PX_OK)
-        return true;
-    fprintf (stderr,
-             "%s: the additional peers of --px-local did not start in time: try fewer peers, or "
-             "try again when this host is less busy\n",
-             from->rest[0]);
-    return false;
+    return !n || await_local_peers (running, n, from->rest[0]);
 }
 
 /* In a child of fork (): leave the parent's peer and processes to the parent. */

@@ -30,11 +30,16 @@ typedef struct pxi_session {
     pxi_running running;
 } pxi_session;
 
-/* Read the options, for px_start () if `is_started`. Return false if the program has to exit with *code instead of
+typedef struct pxi_caller {
+    bool is_start;      /* it has called px_start (), not px_main () */
+    char **application; /* the arguments of the process if the caller is a plugin; else NULL */
+} pxi_caller;
+
+/* Read the options. Return false if the program has to exit with *code instead of
  * doing its own work: after an invalid option, or when --px-help, --px-try or --px-serve is done. Call
  * pxi_session_fini () in both cases. */
 bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_module_def *module,
-                       bool is_started, int *code);
+                       pxi_caller caller, int *code);
 void pxi_session_fini (pxi_session *session);
 
 /* Open the peer, and start the hosts and copies that the options ask for. A child of fork () may open the session

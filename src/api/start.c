@@ -9,12 +9,14 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "api/keep.h"
 #include "api/launcher.h"
 #include "api/main.h"
 #include "api/peer.h"
+#include "api/plugin.h"
 #include "module/load.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -128,6 +130,17 @@ static char **read_arguments (int *argc)
     return argv;
 }
 
+/* The arguments that a plugin has made up may be unloaded with it. */
+static char **copy_arguments (int argc, char *const *argv)
+{
+    char **copy = calloc ((size_t)argc + 1, sizeof *copy);
+    for (int i = 0; i < argc; i++) {
+        if (!copy || !(copy[i] = strdup (argv[i])))
+            lack_memory ();
+    }
+    return copy;
+}
+
 /* The results of a task with a version are stored under its module's name. Many programs are called "main". */
 static void check_versions (const pxi_module *own)
 {
@@ -156,15 +169,19 @@ static bool is_first_start (void)
 void px_start_module (int *argc, char ***argv, const px_module_def *module)
 {
     PXI_KEEP_ERRNO;
-    static char **words; /* the session points into them */
-    int n_words, code;
+    static char **words, **own_words; /* the session points into them */
+    int n_words, n_own_words = 0, code;
     if (!is_first_start ())
         return;
     const bool has_arguments = argc && argv && *argv && *argc > 0;
-    n_words = has_arguments ? *argc : 0;
-    words = has_arguments ? *argv : read_arguments (&n_words);
-    if (!pxi_session_init (&started, n_words, words, pxi_module_has_tasks (module) ? module : NULL,
-                           true, &code))
+    const px_module_def *tasks = pxi_module_has_tasks (module) ? module : NULL;
+    const bool is_plugin = pxi_plugin_is_caller (has_arguments ? *argv : NULL, module);
+    pxi_plugin_pin (tasks);
+    own_words = is_plugin || !has_arguments ? read_arguments (&n_own_words) : NULL;
+    n_words = has_arguments ? *argc : n_own_words;
+    words = !has_arguments ? own_words : is_plugin ? copy_arguments (*argc, *argv) : *argv;
+    const pxi_caller caller = {.is_start = true, .application = is_plugin ? own_words : NULL};
+    if (!pxi_session_init (&started, n_words, words, tasks, caller, &code))
         exit (code);
     check_versions (started.own);
     if (has_arguments) {
@@ -218,7 +235,7 @@ int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run
     const int error = errno;
     pxi_session session;
     int code;
-    if (pxi_session_init (&session, argc, argv, module, false, &code)) {
+    if (pxi_session_init (&session, argc, argv, module, (pxi_caller){0}, &code)) {
         code = pxi_session_open (&session);
         if (!code) {
             pxi_session *before = replace_current (&session);

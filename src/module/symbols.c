@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 
 #include "module/elf_file.h"
 
@@ -40,6 +41,28 @@ bool pxi_symbol_file_of (const void *address, const char **path, uint64_t *in_fi
     return true;
 }
 
+bool pxi_symbol_is_dynamic (const void *address, const char *prefix)
+{
+    uintptr_t values[DT_NUM] = {0};
+    const struct link_map *object;
+    Dl_info info;
+    if (!dladdr1 (address, &info, (void **)&object, RTLD_DL_LINKMAP) &&
+        !dladdr1 ((void *)getauxval (AT_ENTRY), &info, (void **)&object, RTLD_DL_LINKMAP))
+        return false;
+    for (const ElfW (Dyn) *entry = object->l_ld; entry && entry->d_tag != DT_NULL; entry++) {
+        if (entry->d_tag > 0 && entry->d_tag < DT_NUM)
+            values[entry->d_tag] = entry->d_un.d_val;
+    }
+    /* The addresses are relocated, unless the section is read-only. */
+    const uintptr_t base = values[DT_STRTAB] < object->l_addr ? object->l_addr : 0;
+    const char *names = (const char *)(base + values[DT_STRTAB]);
+    for (size_t at = 0; at < values[DT_STRSZ]; at += strlen (names + at) + 1) {
+        if (!strncmp (names + at, prefix, strlen (prefix)))
+            return true;
+    }
+    return false;
+}
+
 /* ---- symbols ---------------------------------------------------------------------------------- */
 
 typedef struct wanted_symbol {
@@ -61,6 +84,7 @@ static bool take_symbol (const pxi_elf_symbol *entry, void *context)
         return false;
     wanted->is_found = pxi_elf_symbol_name (entry, wanted->found->name, PXI_SYMBOL_SIZE);
     wanted->found->offset = (size_t)offset;
+    wanted->found->size = (size_t)symbol->st_size;
     wanted->found->is_function = type == STT_FUNC;
     return wanted->is_found && !is_weak;
 }

@@ -12,12 +12,16 @@ enum { PXI_SYMBOL_SIZE = 1024 }; /* of a mangled name that can be demangled; lon
 typedef struct pxi_symbol_found {
     char name[PXI_SYMBOL_SIZE]; /* as in the file */
     size_t offset;              /* of the address from the symbol's beginning, in bytes */
+    size_t size;                /* of the symbol, in bytes */
     bool is_function;
 } pxi_symbol_found;
 
 /* Find the loaded file that contains an address of this process. Set *path, and set *in_file to the address that the
  * file's symbols use for it. False: no file contains the address, as with the heap. It allocates no memory. */
 bool pxi_symbol_file_of (const void *address, const char **path, uint64_t *in_file);
+/* Return whether the loaded file that contains an address, or else the program, imports or exports a name with this
+ * prefix. */
+bool pxi_symbol_is_dynamic (const void *address, const char *prefix);
 /* Find the function or variable of an ELF file that contains an address. It is async-signal-safe. */
 bool pxi_symbol_find (const char *path, uint64_t in_file, pxi_symbol_found *found);
 /* Write a symbol as the source code names it, cut to `size`: without the compiler's suffixes, and demangled if the

@@ -1,0 +1,80 @@
+#include "api/plugin.h"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <link.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/descriptor.h"
+#include "module/symbols.h"
+
+/* Return the name of the shared object that contains an address; NULL = none does, or the program. */
+static const char *library_at (const void *address)
+{
+    const struct link_map *object;
+    Dl_info info;
+    return dladdr1 (address, &info, (void **)&object, RTLD_DL_LINKMAP) && object->l_name[0]
+               ? object->l_name
+               : NULL;
+}
+
+static const char *own_library (void)
+{
+    static const char within = 1;
+    return library_at (&within);
+}
+
+void pxi_plugin_pin (const px_module_def *module)
+{
+    const char *const names[] = {own_library (), library_at (module)};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (names[i])
+            dlopen (names[i], RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
+    }
+}
+
+/* An application that passes its own arguments on to a library expects it to read them. */
+bool pxi_plugin_is_caller (char *const *argv, const px_module_def *module)
+{
+    return own_library () && (!module || library_at (module)) &&
+           !(argv && argv[0] == program_invocation_name) &&
+           !pxi_symbol_is_dynamic (NULL, "px_start");
+}
+
+bool pxi_plugin_needs (const char *daemon)
+{
+    return access (daemon, X_OK) == 0 || !dlsym (dlopen (NULL, RTLD_LAZY), "px_start");
+}
+
+/* The thread that starts peerd may end first. So the kernel kills it when a pipe closes, which is at our exit. */
+int pxi_plugin_start_peer (const char *daemon, const char *const *arguments, pxi_child *child)
+{
+    static const char *const shared[] = {"--join",      "--slots",        "--key",
+                                         "--transport", "--devices",      "--stack-kib",
+                                         "--input-mib", "--result-mib",   "--results-mib",
+                                         "--data-mib",  "--keep-results", "--keep-results-mib"};
+    enum { N_SHARED = sizeof shared / sizeof *shared, N_FIXED = 9 };
+    const char *words[N_FIXED + 2 * N_SHARED + 1] = {daemon,       "--cluster",   "none",
+                                                     "--commands", "no",          "--devices",
+                                                     "none",       "--log-level", "error"};
+    int ends[2];
+    for (size_t i = 0, n = N_FIXED; i < N_SHARED; i++, n += words[n] ? 2 : 0) {
+        for (const char *const *at = arguments + 1; *at; at++) {
+            if (!strncmp (*at, "--px-", 5) && !strcmp (*at + 5, shared[i] + 2) &&
+                (!words[n] || strcmp (*at, "--px-slots") != 0)) /* the first one is never 0 */
+                memcpy (words + n, (const char *[]){shared[i], at[1]}, 2 * sizeof *words);
+        }
+    }
+    if (pipe2 (ends, O_CLOEXEC) != 0)
+        return errno;
+    ends[0] = pxi_child_fd (ends[0]);
+    pxi_standard_avoid (ends[1]);
+    const pxi_child_plan plan = {.program = daemon, .arguments = words, .input = &ends[0]};
+    const int result = pxi_child_start (child, &plan);
+    if (!result && !fcntl (ends[0], F_SETOWN, child->pid) && !fcntl (ends[0], F_SETSIG, SIGKILL))
+        fcntl (ends[0], F_SETFL, O_ASYNC);
+    pxi_descriptor_close (ends[0]);
+    return result;
+}
