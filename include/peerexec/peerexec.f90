@@ -2,15 +2,16 @@
 !
 !     gfortran -O2 -frecursive $(pkg-config --variable=fortran peerexec) program.f90 $(pkg-config --libs peerexec)
 !
-! The body of a loop is a subroutine, usually an internal one:
+! The body of a loop is a subroutine. A context argument gives it the caller's variables:
 !
 !         call px_start ()
 !         ...
-!         call px_parallel_for (1, height, draw_row, px_writes (image))
-!     contains
-!         subroutine draw_row (y)
-!             integer, intent(in) :: y
-!             ...
+!         call px_parallel_for_with (1, height, draw_row, scene, px_writes (scene%image))
+!     ...
+!     subroutine draw_row (y, scene)
+!         integer, intent(in) :: y
+!         type(scene_type), intent(inout) :: scene
+!         ...
 !
 ! Remote hosts run items in a snapshot of this process. loop.h and docs/guides/loops.md have the rules.
 module peerexec
@@ -21,10 +22,12 @@ module peerexec
     public :: px_start, px_memory, px_writes, px_writes_anywhere, px_scratch, px_snapshot_exclude
     public :: px_loop_slot, px_loop_slots, px_nest_loops, px_scratch_library
     public :: px_parallel_for, px_parallel_sum, px_parallel_min, px_parallel_max, px_parallel_reduce
+    public :: px_parallel_for_with, px_total, px_sum_of, px_min_of, px_max_of
 
     integer, parameter :: memory_end = 0, memory_rows = 1, memory_scratch = 4, memory_anywhere = 5 ! px_memory_kind
     integer, parameter :: by_sum = 1, by_min = 2, by_max = 3
     integer, parameter :: of_int32 = 1, of_int64 = 2, of_real32 = 3, of_real64 = 4
+    integer, parameter :: totals_max = 8, alignment = 16
 
     type, bind(c) :: c_memory ! px_memory of loop.h
         integer(c_int64_t) :: kind = memory_end
@@ -42,7 +45,9 @@ module peerexec
         type(c_ptr) :: memory = c_null_ptr, context = c_null_ptr
         type(c_funptr) :: run = c_null_funptr, make_total = c_null_funptr, combine = c_null_funptr, &
                           free_total = c_null_funptr, isolate = c_null_funptr, pack = c_null_funptr, &
-                          unpack = c_null_funptr
+                          unpack = c_null_funptr, survey = c_null_funptr, destroy = c_null_funptr, &
+                          unpack_moved = c_null_funptr
+        integer(c_size_t) :: total_size = 0
     end type
 
     type, bind(c) :: c_packing ! px_packing of call.h
@@ -57,14 +62,24 @@ module peerexec
         logical :: has_lower = .false.
     end type
 
+    !> A total of a reduction. px_sum_of (), px_min_of () and px_max_of () create it.
+    type :: px_total
+        private
+        type(c_memory) :: memory
+        integer :: operation = 0, numbers = 0       ! 0 = the loop has a procedure that combines it
+        integer(c_size_t) :: offset = 0             ! in the block of all partial totals
+    end type
+
     ! The context of a loop's callbacks.
     type :: items
         type(c_funptr) :: body = c_null_funptr
         logical :: is_int32 = .false.               ! the kind of the body's index
-        type(c_ptr) :: identity = c_null_ptr        ! null = zeros
-        integer(c_size_t) :: total_size = 0         ! in bytes; 0 = the loop is no reduction
-        type(c_funptr) :: combine = c_null_funptr   ! null = `operation` on each of the `numbers`
-        integer :: operation = 0, numbers = 0
+        type(c_ptr) :: context = c_null_ptr         ! the body's last argument
+        integer :: n_arguments = 0                  ! of the body, after the index
+        type(c_funptr) :: combine = c_null_funptr
+        integer :: n_totals = 0
+        type(px_total) :: totals(totals_max)
+        integer(c_size_t) :: total_size = 0         ! in bytes, of all totals; 0 = the loop is no reduction
     end type
 
     abstract interface
@@ -76,12 +91,17 @@ module peerexec
             import
             integer(int64), intent(in) :: i
         end subroutine
-        ! A total has any type, and is passed by its address. On the supported CPUs, which are little-endian, the
-        ! address of the index is also that of a default integer with the same value.
-        subroutine accumulator (i, total)
+        ! Totals and the context have any type, and are passed by their addresses. On the supported CPUs, the address of
+        ! the index is also that of a default integer with the same value, and a procedure ignores surplus arguments.
+        subroutine item_with_one (i, a)
             import
             integer(int64), intent(in) :: i
-            type(c_ptr), value :: total
+            type(c_ptr), value :: a
+        end subroutine
+        subroutine item_with_many (i, a, b, c, d, e, f, g, h, k)
+            import
+            integer(int64), intent(in) :: i
+            type(c_ptr), value :: a, b, c, d, e, f, g, h, k
         end subroutine
         subroutine combiner (total, part)
             import
@@ -142,6 +162,11 @@ module peerexec
     !> `outputs` is one px_memory, such as px_writes (a), or an array of them. `name` is the loop's branch point.
     interface px_parallel_for
         module procedure for_int32, for_int64
+    end interface
+
+    !> Run a reduction with your own operation, or with several totals. The two procedures below describe these forms.
+    interface px_parallel_reduce
+        module procedure px_parallel_reduce, reduce_several
     end interface
 
 contains
@@ -241,19 +266,37 @@ contains
 
     ! ---- the callbacks of px_loop ---------------------------------------------------------------
 
+    ! Return the address of one total in a block of partial totals.
+    recursive type(c_ptr) function part_of (block, total)
+        type(c_ptr), value :: block
+        type(px_total), intent(in) :: total
+        part_of = transfer (transfer (block, 0_c_intptr_t) + total%offset, block)
+    end function
+
     recursive integer(c_int) function run_items (of, begin, end, total) bind(c, name='')
         type(c_ptr), value :: of, total
         integer(c_int64_t), value :: begin, end
         type(items), pointer :: loop
         procedure(item_int32), pointer :: body_int32
         procedure(item_int64), pointer :: body_int64
-        procedure(accumulator), pointer :: accumulate
+        procedure(item_with_one), pointer :: with_one
+        procedure(item_with_many), pointer :: with_many
+        type(c_ptr) :: a(totals_max + 1)
         integer(int64) :: i
         call c_f_pointer (of, loop)
-        if (c_associated (total)) then
-            call c_f_procpointer (loop%body, accumulate)
+        a = loop%context
+        do i = 1, loop%n_totals
+            a(i) = part_of (total, loop%totals(i))
+        end do
+        if (loop%n_arguments > 1) then
+            call c_f_procpointer (loop%body, with_many)
             do i = begin, end - 1
-                call accumulate (i, total)
+                call with_many (i, a(1), a(2), a(3), a(4), a(5), a(6), a(7), a(8), a(9))
+            end do
+        else if (loop%n_arguments == 1) then
+            call c_f_procpointer (loop%body, with_one)
+            do i = begin, end - 1
+                call with_one (i, a(1))
             end do
         else if (loop%is_int32) then
             call c_f_procpointer (loop%body, body_int32)
@@ -281,46 +324,52 @@ contains
         end do
     end subroutine
 
+    ! A partial sum starts as zeros, and any other partial total as a copy of the total.
     recursive type(c_ptr) function make_total (of) result (total) bind(c, name='')
         type(c_ptr), value :: of
         type(items), pointer :: loop
+        integer :: k
         call c_f_pointer (of, loop)
         total = c_calloc (1_c_size_t, loop%total_size)
-        if (c_associated (total) .and. c_associated (loop%identity)) call copy (total, loop%identity, loop%total_size)
+        do k = 1, merge (loop%n_totals, 0, c_associated (total))
+            associate (one => loop%totals(k))
+                if (one%operation /= by_sum) call copy (part_of (total, one), one%memory%address, one%memory%size)
+            end associate
+        end do
     end function
 
-    recursive subroutine combine_numbers (loop, total, part)
-        type(items), intent(in) :: loop
+    recursive subroutine combine_numbers (of, total, part)
+        type(px_total), intent(in) :: of
         type(c_ptr), value :: total, part
         integer(int32), pointer :: i4(:), j4(:)
         integer(int64), pointer :: i8(:), j8(:)
         real(real32), pointer :: x4(:), y4(:)
         real(real64), pointer :: x8(:), y8(:)
-        select case (loop%numbers)
+        select case (of%numbers)
         case (of_int32)
-            call c_f_pointer (total, i4, [loop%total_size / 4])
-            call c_f_pointer (part, j4, [loop%total_size / 4])
-            if (loop%operation == by_sum) i4 = i4 + j4
-            if (loop%operation == by_min) i4 = min (i4, j4)
-            if (loop%operation == by_max) i4 = max (i4, j4)
+            call c_f_pointer (total, i4, [of%memory%size / 4])
+            call c_f_pointer (part, j4, [of%memory%size / 4])
+            if (of%operation == by_sum) i4 = i4 + j4
+            if (of%operation == by_min) i4 = min (i4, j4)
+            if (of%operation == by_max) i4 = max (i4, j4)
         case (of_int64)
-            call c_f_pointer (total, i8, [loop%total_size / 8])
-            call c_f_pointer (part, j8, [loop%total_size / 8])
-            if (loop%operation == by_sum) i8 = i8 + j8
-            if (loop%operation == by_min) i8 = min (i8, j8)
-            if (loop%operation == by_max) i8 = max (i8, j8)
+            call c_f_pointer (total, i8, [of%memory%size / 8])
+            call c_f_pointer (part, j8, [of%memory%size / 8])
+            if (of%operation == by_sum) i8 = i8 + j8
+            if (of%operation == by_min) i8 = min (i8, j8)
+            if (of%operation == by_max) i8 = max (i8, j8)
         case (of_real32)
-            call c_f_pointer (total, x4, [loop%total_size / 4])
-            call c_f_pointer (part, y4, [loop%total_size / 4])
-            if (loop%operation == by_sum) x4 = x4 + y4
-            if (loop%operation == by_min) x4 = min (x4, y4)
-            if (loop%operation == by_max) x4 = max (x4, y4)
+            call c_f_pointer (total, x4, [of%memory%size / 4])
+            call c_f_pointer (part, y4, [of%memory%size / 4])
+            if (of%operation == by_sum) x4 = x4 + y4
+            if (of%operation == by_min) x4 = min (x4, y4)
+            if (of%operation == by_max) x4 = max (x4, y4)
         case (of_real64)
-            call c_f_pointer (total, x8, [loop%total_size / 8])
-            call c_f_pointer (part, y8, [loop%total_size / 8])
-            if (loop%operation == by_sum) x8 = x8 + y8
-            if (loop%operation == by_min) x8 = min (x8, y8)
-            if (loop%operation == by_max) x8 = max (x8, y8)
+            call c_f_pointer (total, x8, [of%memory%size / 8])
+            call c_f_pointer (part, y8, [of%memory%size / 8])
+            if (of%operation == by_sum) x8 = x8 + y8
+            if (of%operation == by_min) x8 = min (x8, y8)
+            if (of%operation == by_max) x8 = max (x8, y8)
         end select
     end subroutine
 
@@ -328,12 +377,15 @@ contains
         type(c_ptr), value :: of, total, part
         type(items), pointer :: loop
         procedure(combiner), pointer :: combine
+        integer :: k
         call c_f_pointer (of, loop)
         if (c_associated (loop%combine)) then
             call c_f_procpointer (loop%combine, combine)
             call combine (total, part)
         else
-            call combine_numbers (loop, total, part)
+            do k = 1, loop%n_totals
+                call combine_numbers (loop%totals(k), part_of (total, loop%totals(k)), part_of (part, loop%totals(k)))
+            end do
         end if
         combine_totals = 0
     end function
@@ -394,17 +446,17 @@ contains
         end do
     end subroutine
 
-    ! Run a loop. A reduction adds its result to the variable at `total`, or replaces the identity there.
-    recursive subroutine run_loop (first, last, of, total, outputs, name)
+    ! Run a loop. A reduction adds its sums to their variables, and replaces the other totals.
+    recursive subroutine run_loop (first, last, of, outputs, name)
         class(*), intent(in) :: first, last
         type(items), intent(in), target :: of
-        type(c_ptr), value :: total
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
         type(c_memory), allocatable, target :: list(:)
         character(128, c_char), target :: point
         type(c_loop) :: loop
         type(c_ptr) :: result
+        integer :: k
         point = 'parallel_do' // c_null_char
         if (present (name)) then
             if (name /= '') point = name(:min (len_trim (name), len (point) - 1)) // c_null_char
@@ -424,14 +476,16 @@ contains
             loop%free_total = c_funloc (free_total)
             loop%pack = c_funloc (pack_total)
             loop%unpack = c_funloc (unpack_total)
+            loop%total_size = of%total_size
         end if
         if (c_loop_run (loop, result) /= 0) call fail ('a parallel loop ran out of memory')
         if (.not. c_associated (result)) return
-        if (c_associated (of%identity)) then
-            call copy (total, result, of%total_size)
-        else
-            call combine_numbers (of, total, result)
-        end if
+        do k = 1, of%n_totals
+            associate (one => of%totals(k))
+                if (one%operation == by_sum) call combine_numbers (one, one%memory%address, part_of (result, one))
+                if (one%operation /= by_sum) call copy (one%memory%address, part_of (result, one), one%memory%size)
+            end associate
+        end do
         call c_free (result)
     end subroutine
 
@@ -441,7 +495,7 @@ contains
         procedure(item_int32) :: body
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
-        call run_loop (first, last, items (c_funloc (body), is_int32=.true.), c_null_ptr, outputs, name)
+        call run_loop (first, last, items (c_funloc (body), is_int32=.true.), outputs, name)
     end subroutine
 
     recursive subroutine for_int64 (first, last, body, outputs, name)
@@ -450,38 +504,51 @@ contains
         procedure(item_int64) :: body
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
-        call run_loop (first, last, items (c_funloc (body)), c_null_ptr, outputs, name)
+        call run_loop (first, last, items (c_funloc (body)), outputs, name)
+    end subroutine
+
+    ! Describe a body that takes partial totals, and then a context if there is one.
+    recursive type(items) function items_of (body, totals, context) result (of)
+        type(c_funptr), value :: body
+        type(px_total), intent(in) :: totals(:)
+        class(*), optional, target :: context(..)
+        type(c_memory) :: memory
+        integer :: k
+        if (size (totals) > totals_max) call fail ('a reduction has more than 8 totals: put some into an array')
+        if (present (context)) memory = memory_of (context, 'a context')
+        of = items (body, context=memory%address, n_totals=size (totals))
+        of%n_arguments = size (totals) + merge (1, 0, present (context))
+        do k = 1, size (totals)
+            if (totals(k)%memory%size == 0) call fail ('the total of a reduction is an empty array')
+            of%totals(k) = totals(k)
+            of%totals(k)%offset = (of%total_size + alignment - 1) / alignment * alignment
+            of%total_size = of%totals(k)%offset + totals(k)%memory%size
+        end do
+    end function
+
+    !> Like px_parallel_for (), but call `body (i, context)`. `context` is any variable, usually of a derived type. The
+    !> body declares it with `type`, not `class`, and an array with an explicit shape. Since 0.7.
+    recursive subroutine px_parallel_for_with (first, last, body, context, outputs, name)
+        class(*), intent(in) :: first, last
+        external :: body
+        class(*), target :: context(..)
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        call run_loop (first, last, items_of (c_funloc (body), [px_total ::], context), outputs, name)
     end subroutine
 
     ! ---- reductions -----------------------------------------------------------------------------
-
-    recursive type(items) function reduction_of (body, total) result (of)
-        type(c_funptr), value :: body
-        type(*), target :: total(..)
-        type(c_memory) :: memory
-        memory = memory_of (total, 'a reduction')
-        if (memory%size == 0) call fail ('the total of a reduction is an empty array')
-        of = items (body, identity=memory%address, total_size=memory%size)
-    end function
 
     recursive logical function has_type (total, example)
         class(*), intent(in) :: total(..), example
         has_type = same_type_as (total, example)
     end function
 
-    ! Each partial minimum or maximum starts as the total. A complex sum is a sum of twice as many reals.
-    recursive subroutine reduce_numbers (first, last, body, operation, total, outputs, name)
-        class(*), intent(in) :: first, last
-        type(c_funptr), value :: body
-        integer, value :: operation
+    ! A complex sum is a sum of twice as many reals.
+    recursive type(px_total) function total_of (total, operation) result (of)
         class(*), target :: total(..)
-        type(px_memory), intent(in), optional :: outputs(..)
-        character(*), intent(in), optional :: name
-        type(items) :: of
-        type(c_ptr) :: address
-        of = reduction_of (body, total)
-        address = of%identity
-        of%operation = operation
+        integer, value :: operation
+        of = px_total (memory_of (total, 'a reduction'), operation)
         if (has_type (total, 0_int32)) of%numbers = of_int32
         if (has_type (total, 0_int64)) of%numbers = of_int64
         if (has_type (total, 0.0_real32)) of%numbers = of_real32
@@ -489,57 +556,90 @@ contains
         if (operation == by_sum) then
             if (has_type (total, (0.0_real32, 0.0_real32))) of%numbers = of_real32
             if (has_type (total, (0.0_real64, 0.0_real64))) of%numbers = of_real64
-            of%identity = c_null_ptr
         end if
         if (of%numbers == 0) &
             call fail ('a sum, minimum or maximum needs numbers of 4 or 8 bytes: use px_parallel_reduce ()')
-        call run_loop (first, last, of, address, outputs, name)
+    end function
+
+    !> Declare a total as for px_parallel_sum (). Since 0.7.
+    recursive type(px_total) function px_sum_of (total)
+        class(*), intent(inout), target :: total(..)
+        px_sum_of = total_of (total, by_sum)
+    end function
+
+    !> Declare a total as for px_parallel_min (). Since 0.7.
+    recursive type(px_total) function px_min_of (total)
+        class(*), intent(inout), target :: total(..)
+        px_min_of = total_of (total, by_min)
+    end function
+
+    !> Declare a total as for px_parallel_max (). Since 0.7.
+    recursive type(px_total) function px_max_of (total)
+        class(*), intent(inout), target :: total(..)
+        px_max_of = total_of (total, by_max)
+    end function
+
+    !> Reduce up to eight totals in one loop. With `[px_sum_of (energy), px_max_of (error)]`, the loop calls
+    !> `body (i, energy_part, error_part [, context])`. Since 0.7.
+    recursive subroutine reduce_several (first, last, body, totals, outputs, name, context)
+        class(*), intent(in) :: first, last
+        external :: body
+        type(px_total), intent(in) :: totals(:)
+        type(px_memory), intent(in), optional :: outputs(..)
+        character(*), intent(in), optional :: name
+        class(*), optional, target :: context(..)
+        call run_loop (first, last, items_of (c_funloc (body), totals, context), outputs, name)
     end subroutine
 
     !> Run a loop like px_parallel_for (), and add the contributions of its items to `total`, which is an integer, real
     !> or complex scalar or array. `body (i, part)` adds item i to a partial total. It declares `part` with the type and
-    !> the explicit shape of `total`. The result has the same bits on every cluster.
-    recursive subroutine px_parallel_sum (first, last, body, total, outputs, name)
+    !> the explicit shape of `total`. The result has the same bits on every cluster. With `context=`, as for
+    !> px_parallel_for_with (), all reductions call `body (i, part, context)`.
+    recursive subroutine px_parallel_sum (first, last, body, total, outputs, name, context)
         class(*), intent(in) :: first, last
         external :: body
         class(*), intent(inout), target :: total(..)
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
-        call reduce_numbers (first, last, c_funloc (body), by_sum, total, outputs, name)
+        class(*), optional, target :: context(..)
+        call reduce_several (first, last, body, [px_sum_of (total)], outputs, name, context)
     end subroutine
 
     !> Like px_parallel_sum (), for the minimum of `total` and all items. `body (i, part)` lowers a partial minimum.
-    recursive subroutine px_parallel_min (first, last, body, total, outputs, name)
+    recursive subroutine px_parallel_min (first, last, body, total, outputs, name, context)
         class(*), intent(in) :: first, last
         external :: body
         class(*), intent(inout), target :: total(..)
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
-        call reduce_numbers (first, last, c_funloc (body), by_min, total, outputs, name)
+        class(*), optional, target :: context(..)
+        call reduce_several (first, last, body, [px_min_of (total)], outputs, name, context)
     end subroutine
 
     !> Like px_parallel_sum (), for the maximum of `total` and all items. `body (i, part)` raises a partial maximum.
-    recursive subroutine px_parallel_max (first, last, body, total, outputs, name)
+    recursive subroutine px_parallel_max (first, last, body, total, outputs, name, context)
         class(*), intent(in) :: first, last
         external :: body
         class(*), intent(inout), target :: total(..)
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
-        call reduce_numbers (first, last, c_funloc (body), by_max, total, outputs, name)
+        class(*), optional, target :: context(..)
+        call reduce_several (first, last, body, [px_max_of (total)], outputs, name, context)
     end subroutine
 
     !> Like px_parallel_sum (), for any associative operation. `combine (a, b)` adds the partial total b, whose items
     !> come later, to a. Each partial total starts as a copy of `total`, so `total` must be the operation's identity.
     !> Its type may have no allocatable components.
-    recursive subroutine px_parallel_reduce (first, last, body, combine, total, outputs, name)
+    recursive subroutine px_parallel_reduce (first, last, body, combine, total, outputs, name, context)
         class(*), intent(in) :: first, last
         external :: body, combine
         class(*), intent(inout), target :: total(..)
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
+        class(*), optional, target :: context(..)
         type(items) :: of
-        of = reduction_of (c_funloc (body), total)
+        of = items_of (c_funloc (body), [px_total (memory_of (total, 'a reduction'))], context)
         of%combine = c_funloc (combine)
-        call run_loop (first, last, of, of%identity, outputs, name)
+        call run_loop (first, last, of, outputs, name)
     end subroutine
 end module

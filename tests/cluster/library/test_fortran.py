@@ -3,10 +3,11 @@
 import pathlib
 import re
 import shutil
+import sys
 
 import pytest
 
-from harness import run, workers
+from harness import ENVIRONMENT, run, workers
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 ITEMS = 12
@@ -20,8 +21,9 @@ def programs(build, tmp_path_factory):
         pytest.skip('gfortran is not installed')
     directory = tmp_path_factory.mktemp('fortran')
     linked = 'peerexec.o', f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec'
-    for words in (('-Wall', '-Wextra', '-Werror', '-c', SOURCE / 'include/peerexec/peerexec.f90'),
+    for words in (('-Wall', '-Wextra', '-Werror', '-fPIC', '-c', SOURCE / 'include/peerexec/peerexec.f90'),
                   ('-o', 'loops', SOURCE / 'tests/cluster/programs/loops.f90', *linked),
+                  ('-shared', '-fPIC', '-o', 'library.so', SOURCE / 'tests/cluster/programs/library.f90', *linked),
                   ('-o', 'potential', SOURCE / 'examples/potential.f90', *linked)):
         done = run('gfortran', '-O2', *words, cwd=directory, timeout_s=240)
         assert done.returncode == 0, done.stderr
@@ -71,3 +73,17 @@ def test_the_example_prints_the_same_on_a_peerd(programs, elsewhere):
     alone, remote = (run(programs / 'potential', *options) for options in (('--px-cluster', 'none'), elsewhere))
     assert alone.stdout.startswith('mean potential: ') and remote.stdout == alone.stdout, remote.stderr
     assert 'the loop' not in remote.stderr
+
+
+@pytest.mark.parametrize('options, n_remote', [('--px-cluster none --px-slots 3', 0),
+                                               ('--px-local 1 --px-not-here', ITEMS)])
+def test_a_library_has_contexts_and_several_totals(programs, options, n_remote):
+    done = run(sys.executable, '-c', 'import ctypes; print(ctypes.CDLL("./library.so").run())', cwd=programs,
+               env={**ENVIRONMENT, 'PX_OPTIONS': options})
+    assert (done.stdout, done.stderr) == (f'{n_remote}\n', '')
+
+
+@pytest.mark.parametrize('name, is_executable', [('library.so', False), ('potential', False), ('loops', True)])
+def test_only_internal_procedures_need_an_executable_stack(programs, name, is_executable):
+    """glibc 2.41 does not load a library that needs one."""
+    assert bool(re.search('GNU_STACK.* RWE ', run('readelf', '-lW', programs / name).stdout)) == is_executable
