@@ -35,9 +35,9 @@ packages_test="ccache libcriterion-dev python3-pytest iproute2 tzdata strace g++
     sqlite3"
 
 # A compiler for the Fortran module; a library whose types need a free serialize (); allocators and numerical libraries
-# that the items of loops call.
+# that the items of loops call; a memory checker.
 packages_loops="gfortran libeigen3-dev libjemalloc-dev libgoogle-perftools-dev libmimalloc-dev libtbb-dev
-    libopenblas0-serial libopenblas0-pthread libopenblas0-openmp libfftw3-dev libgsl-dev"
+    libopenblas0-serial libopenblas0-pthread libopenblas0-openmp libfftw3-dev libgsl-dev valgrind"
 
 # The history and the linker for the releases; the check of the binary interface; an OpenCL implementation and its
 # loader; ssh; ACLs, and a file system that caches attributes; a firewall; plots; users of the Python executor.

@@ -2,6 +2,7 @@
 #include "snapshot/round.h"
 
 #include "snapshot/explain.h"
+#include "snapshot/memcheck.h"
 #include "snapshot/result.h"
 
 static void warn_of_inner_loop (const pxi_call *call, pxi_inner_stop inner)
@@ -15,12 +16,28 @@ static void warn_of_inner_loop (const pxi_call *call, pxi_inner_stop inner)
                    why);
 }
 
+/* A result omits the bytes that already had their new value by chance, so valgrind would take them as uninitialized. */
+static void define_outputs (const pxi_round *round, const pxi_chunk_units *chunk)
+{
+    const pxi_loop *loop = round->call->loop;
+    pxi_extent row;
+    PXI_EACH_MEMORY (at, &loop->def) {
+        pxi_rows rows =
+            pxi_rows_of (at, pxi_loop_item (loop, chunk->begin), pxi_loop_item (loop, chunk->end));
+        while (pxi_rows_next (&rows, &row))
+            pxi_memcheck_define (row);
+        if (at->kind == PX_MEMORY_ANYWHERE && !round->n_remote)
+            pxi_memcheck_define (pxi_memory_array (at));
+    }
+}
+
 /* Complete a result whose bytes are written. */
 static void unpack (pxi_round *round, const pxi_chunk_result *result)
 {
     pxi_call *call = round->call;
     const pxi_chunk_units *chunk = &round->chunks.all[result->index];
     const uint64_t n_items = pxi_loop_items (call->loop, chunk->begin, chunk->end);
+    define_outputs (round, chunk);
     pxi_result_unpack (result, call->loop, chunk->begin, chunk->end);
     round->n_remote += chunk->end - chunk->begin;
     round->n_remote_items += n_items;
@@ -52,6 +69,15 @@ static pxi_arbiter_verdict refuse (const pxi_round *round, size_t index, pxi_sto
                                        : PXI_ARBITER_INVALID;
 }
 
+/* Outputs need not be initialized. */
+static uintptr_t find_conflict (const pxi_chunk_result *result)
+{
+    pxi_memcheck_mute (true);
+    const uintptr_t address = pxi_result_find_conflict (result);
+    pxi_memcheck_mute (false);
+    return address;
+}
+
 static pxi_arbiter_verdict check (const pxi_round *round, const pxi_chunk_result *result,
                                   bool compares, pxi_stop *why)
 {
@@ -63,7 +89,7 @@ static pxi_arbiter_verdict check (const pxi_round *round, const pxi_chunk_result
     }
     if (!pxi_snapshot_check_files (round->snapshot, &address))
         return refuse (round, result->index, PXI_STOP_FILE, address, why);
-    if (compares && (address = pxi_result_find_conflict (result)))
+    if (compares && (address = find_conflict (result)))
         return refuse (round, result->index, PXI_STOP_CONFLICT, address, why);
     return PXI_ARBITER_OK;
 }
@@ -73,7 +99,7 @@ static pxi_arbiter_verdict apply (pxi_round *round, const pxi_chunk_result *resu
     const uintptr_t busy = pxi_overlap_lock (round->call->loop);
     if (busy)
         return refuse (round, result->index, PXI_STOP_BUSY, busy, why);
-    const uintptr_t conflict = pxi_result_find_conflict (result);
+    const uintptr_t conflict = find_conflict (result);
     if (!conflict)
         pxi_result_write (result);
     pxi_overlap_unlock ();

@@ -19,6 +19,7 @@
 #include "base/secrets.h"
 #include "snapshot/cpu.h"
 #include "snapshot/mappings.h"
+#include "snapshot/memcheck.h"
 #include "snapshot/page_sum.h"
 #include "snapshot/probe.h"
 #include "snapshot/sandbox/sandbox.h"
@@ -268,6 +269,7 @@ static bool read_question (scanner *self, pxi_scan_request *request,
 
 static __attribute__ ((noinline)) void serve (const pxi_scan *scan)
 {
+    pxi_memcheck_mute (true); /* it reads all memory, also what is free or uninitialized */
     set_signals ();
     setrlimit (RLIMIT_CORE, &(struct rlimit){0, 0});
     prctl (PR_SET_NAME, "px_snapshot");
