@@ -12,12 +12,14 @@
 
 #include "base/compat.h"
 #include "base/descriptor.h"
+#include "base/log.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "module/elf_file.h"
 #include "module/symbols.h"
 #include "snapshot/loop.h"
 #include "snapshot/libraries.h"
+#include "snapshot/notes.h"
 
 enum { NAME_SIZE = 100, CRASH_FRAMES = 8, SEARCHED_WORDS_MAX = 1 << 22 };
 
@@ -121,8 +123,9 @@ static int search_object (struct dl_phdr_info *object, size_t size, void *contex
 }
 
 /* Return the address of a global variable that points to the block of glibc's malloc () with this address, or 0. A
- * block's size precedes it. A mapping has no such header, and is only recognised near its beginning. */
-static uint64_t holder_of (uint64_t address)
+ * block's size precedes it. A mapping has no such header, and is only recognised near its beginning.
+ * Set *block if it is a block. */
+static uint64_t holder_of (uint64_t address, pxi_extent *block)
 {
     enum { NEAR = 1 << 16 };
     uint64_t unused;
@@ -137,6 +140,8 @@ static uint64_t holder_of (uint64_t address)
     pxi_descriptor_close (fd);
     const uint64_t offset = address - found.pointer;
     const bool is_block = has_size && offset + 8 < size / 16 * 16 && size < UINT64_C (1) << 40;
+    if (is_block)
+        *block = (pxi_extent){found.pointer, found.pointer + size / 16 * 16 - 8};
     return is_block || (found.pointer % PXI_PAGE == 0 && offset < NEAR) ? found.holder : 0;
 }
 
@@ -150,6 +155,25 @@ static bool is_on_own_stack (uint64_t address)
     pthread_attr_getstack (&attributes, &stack, &size);
     pthread_attr_destroy (&attributes);
     return address >= (uintptr_t)__builtin_frame_address (0) && address < (uintptr_t)stack + size;
+}
+
+/* Return whether memory is a counter of --coverage or -fprofile-generate. Those of LLVM's own format have no symbol. */
+static bool is_coverage (uint64_t address)
+{
+    const char *path;
+    uint64_t in_file;
+    pxi_symbol_found symbol;
+    pxi_elf file;
+    if (!pxi_symbol_file_of ((const void *)address, &path, &in_file))
+        return false;
+    if (pxi_symbol_find (path, in_file, &symbol))
+        return has_prefix (symbol.name, "__gcov") || has_prefix (symbol.name, "__llvm_gcov") ||
+               has_prefix (symbol.name, "__profc_");
+    if (!pxi_elf_open (path, &file))
+        return false;
+    const bool has_runtime = pxi_elf_has_function (&file, "__llvm_profile_write_file");
+    pxi_elf_close (&file);
+    return has_runtime;
 }
 
 /* Return whether the memory is the output of an item. */
@@ -170,9 +194,11 @@ static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop
             is_output = true;
         }
     }
-    const uint64_t holder = file ? 0 : holder_of (address);
+    const uint64_t holder = file ? 0 : holder_of (address, &(pxi_extent){0});
     const char *library = library_of (file ? address : holder, loop);
-    if (name_of (address, name))
+    if (is_coverage (address))
+        pxi_print (to, "the counters of a coverage tool");
+    else if (name_of (address, name))
         pxi_print (to, "the variable '%s'%s%s", name, library ? " of " : "",
                    library ? library : "");
     else if (file)
@@ -188,6 +214,60 @@ static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop
     else
         pxi_print (to, "memory at 0x%" PRIx64, address);
     return is_output;
+}
+
+/* Return the variable or block that contains an address, or else its page. */
+static pxi_extent extent_of (uint64_t address)
+{
+    pxi_extent found = {PXI_PAGE_OF (address), PXI_PAGE_OF (address) + PXI_PAGE};
+    const char *path;
+    uint64_t in_file;
+    pxi_symbol_found symbol;
+    if (!pxi_symbol_file_of ((const void *)address, &path, &in_file))
+        holder_of (address, &found);
+    else if (pxi_symbol_find (path, in_file, &symbol))
+        found = (pxi_extent){address - symbol.offset, address - symbol.offset + symbol.size};
+    return found;
+}
+
+/* List the memory that a stopped chunk has changed besides `first`, each name once. Memory without a name counts as
+ * one. Each lookup reads a file or searches all variables, so their number is limited. */
+static void print_other_changes (pxi_printer *to, const pxi_chunk_result *result, uint64_t first)
+{
+    enum { LOOKUPS_MAX = 256, SPARE_SIZE = 200 };
+    const pxi_chunk_note *note = NULL;
+    while ((note = pxi_result_next (result, note)) && note->kind != PXI_CHUNK_UNDECLARED)
+        continue;
+    char seen[2 * PXI_LOG_TEXT_MAX] = "", name[3 * NAME_SIZE];
+    const uint64_t *addresses = note ? (const uint64_t *)(note + 1) : NULL;
+    pxi_printer all = {seen, sizeof seen, 0};
+    pxi_extent known[LOOKUPS_MAX];
+    const char *separator = ". The items also change ";
+    for (size_t i = 0, n = 0; note && i <= note->size / sizeof first && n < LOOKUPS_MAX; i++) {
+        const uint64_t address = i ? addresses[i - 1] : first;
+        size_t at = n;
+        while (at && (address < known[at - 1].begin || address >= known[at - 1].end))
+            at--;
+        if (at)
+            continue;
+        known[n++] = extent_of (address);
+        pxi_printer one = {name, sizeof name, 0};
+        print_memory (&one, address, &(px_loop){0});
+        if (has_prefix (name, "memory at"))
+            pxi_format (name, sizeof name, "memory without a name");
+        if (strstr (seen, name))
+            continue;
+        pxi_print (&all, "%s\n", name);
+        if (!i)
+            continue;
+        if (to->needed + strlen (name) + SPARE_SIZE > to->size) {
+            pxi_print (to, "%sfurther variables", separator);
+            return;
+        }
+        pxi_print (to, "%s%s", separator,
+                   name + (has_prefix (name, "the variable ") ? strlen ("the variable ") : 0));
+        separator = ", ";
+    }
 }
 
 /* ---- libraries -------------------------------------------------------------------------------- */
@@ -261,7 +341,9 @@ static bool advise_library (pxi_printer *to, const pxi_stop *stop, size_t own, c
     uint64_t unused;
     const bool is_memory = stop->kind == PXI_STOP_WRITE || stop->kind == PXI_STOP_FREE;
     const bool is_variable = is_memory && file_of (stop->address, &unused);
-    const uint64_t holder = is_variable ? stop->address : is_memory ? holder_of (stop->address) : 0;
+    const uint64_t holder = is_variable ? stop->address
+                            : is_memory ? holder_of (stop->address, &(pxi_extent){0})
+                                        : 0;
     const char *owner = library_of (holder, loop);
     const bool is_of_program = is_memory && ((holder && !owner) || is_on_own_stack (stop->address));
     if (is_of_program || (!is_memory && stop->kind != PXI_STOP_CALL))
@@ -393,6 +475,21 @@ static void print_crash (pxi_printer *to, const pxi_stop *stop, const pxi_item_t
     }
 }
 
+/* Explain a stop that a profiler has caused, and return whether one has. With -pg, each call of a function counts. */
+static bool blame_profiler (pxi_printer *to, const pxi_stop *stop)
+{
+    if (stop->kind != PXI_STOP_WRITE)
+        return false;
+    if (pxi_symbol_is_dynamic (NULL, "__monstartup"))
+        pxi_print (to, "changes the call counters of gprof. Build without -pg to use other hosts");
+    else if (is_coverage (stop->address))
+        pxi_print (to, "changes the counters of a coverage tool such as gcov. Build without "
+                       "--coverage and -fprofile options to use other hosts");
+    else
+        return false;
+    return true;
+}
+
 void pxi_stop_explain (const pxi_stop *stop, const pxi_chunk_result *result, const px_loop *loop,
                        const char *peer, char *text, size_t size)
 {
@@ -416,6 +513,8 @@ void pxi_stop_explain (const pxi_stop *stop, const pxi_chunk_result *result, con
         print_crash (&to, stop, &trace);
         return;
     }
+    if (blame_profiler (&to, stop))
+        return;
     const bool has_call =
         own > 0 && own < trace.n_frames && name_of (trace.frames[own - 1], called) &&
         strcmp (called, "wait_for_threads") != 0; /* a replacement of the sandbox */
@@ -444,4 +543,6 @@ void pxi_stop_explain (const pxi_stop *stop, const pxi_chunk_result *result, con
         pxi_print (&to, "%s", advice);
     if (hides_allocator ())
         pxi_print (&to, ". If an allocator is linked into the program, do not strip the program");
+    if (result)
+        print_other_changes (&to, result, stop->address);
 }

@@ -246,6 +246,7 @@ typedef enum pxi_chunk_note_kind {
     PXI_CHUNK_STOP,       /* a pxi_stop */
     PXI_CHUNK_LEVEL,      /* a pxi_level_note */
     PXI_CHUNK_INNER_STOP, /* a pxi_inner_stop */
+    PXI_CHUNK_UNDECLARED, /* after a PXI_STOP_WRITE: addresses of changed bytes that are no output */
 } pxi_chunk_note_kind;
 
 /* `size` new bytes follow it. */

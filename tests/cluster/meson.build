@@ -207,6 +207,8 @@ if has_cpp and host_machine.cpu_family() == 'x86_64'
       override_options: 'optimization=0')])
   test('cluster-fortran', pytest, args: files('library/test_fortran.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
     depends: [peerd, px_exec, peerexec_shared])
+  test('cluster-loop-embedding', pytest, args: files('library/test_loop_embedding.py'), protocol: 'tap', suite: 'cluster',
+    timeout: 400, depends: [peerd, px_exec, px_program, peerexec_shared])
   test('cluster-loop-libraries', pytest, args: files('library/test_loop_libraries.py'), protocol: 'tap', suite: 'cluster',
     timeout: 600, depends: [peerd, px_exec, peerexec_shared])
 endif

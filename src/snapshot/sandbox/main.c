@@ -48,13 +48,13 @@ static void begin_result (void)
     pxi_sandbox_grow (&SANDBOX->result, sizeof (pxi_chunk_result));
 }
 
-/* Text and elements continue the previous note if they can, because they come in small pieces. */
+/* Text, elements and addresses continue the previous note if they can, because they come in small pieces. */
 void *pxi_sandbox_note (pxi_chunk_note_kind kind, uint64_t where, uint64_t size)
 {
     pxi_chunk_note *note = SANDBOX->last_note;
     uint64_t before = 0;
-    if ((kind == PXI_CHUNK_TEXT || kind == PXI_CHUNK_ELEMENTS) && note && note->kind == kind &&
-        note->where == where) {
+    if ((kind == PXI_CHUNK_TEXT || kind == PXI_CHUNK_ELEMENTS || kind == PXI_CHUNK_UNDECLARED) &&
+        note && note->kind == kind && note->where == where) {
         before = note->size;
         SANDBOX->result.end = (uintptr_t)note;
     }
@@ -102,6 +102,8 @@ void pxi_sandbox_report (pxi_stop *stop)
 {
     begin_result ();
     memcpy (pxi_sandbox_note (PXI_CHUNK_STOP, 0, sizeof *stop), stop, sizeof *stop);
+    if (stop->kind == PXI_STOP_WRITE)
+        pxi_objects_note_undeclared ();
     send_result (PXI_CHUNK_STOPPED, 0);
     __builtin_unreachable ();
 }

@@ -372,6 +372,31 @@ static uintptr_t take_change (pxi_extent change, const pxi_item_trace *trace)
     return change.end;
 }
 
+/* Only the submitter knows where variables end. After many addresses, a page whose end has changed gets only a few,
+ * so that a large array does not hide the other variables. */
+static uintptr_t note_undeclared (pxi_extent change, const pxi_item_trace *trace)
+{
+    enum { MANY = 1 << 17, FEW = 64, ADDRESSES_MAX = 1 << 19 };
+    const record *owned = block_at (change.begin);
+    if (owned || (owned = surveyed_part_at (change.begin)))
+        return pxi_min (change.end, owned->bytes.end);
+    const pxi_chunk_note *last = SANDBOX->last_note;
+    const uint64_t *all = (const uint64_t *)(last + 1);
+    const size_t n = last->kind == PXI_CHUNK_UNDECLARED ? last->size / sizeof *all : 0;
+    if (n == ADDRESSES_MAX ||
+        (n > MANY && PXI_PAGE_OF (all[n - FEW]) == PXI_PAGE_OF (change.begin) &&
+         pxi_audit_find_change ((pxi_extent){change.end - FEW, change.end}) < change.end))
+        return change.end;
+    *(uint64_t *)pxi_sandbox_note (PXI_CHUNK_UNDECLARED, 0, sizeof *all) = change.begin;
+    return change.begin + 1;
+}
+
+void pxi_objects_note_undeclared (void)
+{
+    SANDBOX->is_muted = true;
+    pxi_audit_each_change (note_undeclared);
+}
+
 /* A block that the objects have neither kept nor freed now belongs to something else. */
 static void destroy_and_check (const px_loop *def, int64_t begin, int64_t end)
 {

@@ -325,6 +325,8 @@ void pxi_objects_check_block (const void *memory, size_t size);
 /* Stop unless unpacking gives the same total. */
 bool pxi_objects_check_total (const px_loop *def, int64_t begin, int64_t end, void *total,
                               pxi_extent packed);
+/* Add the addresses of changed bytes that belong to no output to the result. */
+void pxi_objects_note_undeclared (void);
 /* Add the changes of all outputs to the result. Stop if anything else has changed. */
 bool pxi_objects_end (const px_loop *def, int64_t begin, int64_t end);
 
