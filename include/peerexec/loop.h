@@ -222,7 +222,7 @@ typedef struct px_loop {
 } px_loop;
 
 /* From this px_loop.total_size on, a loop runs its items in an order that needs few partial totals at once. */
-enum { PX_TOTAL_SIZE_LARGE = 64 << 10 };
+#define PX_TOTAL_SIZE_LARGE 65536
 
 /** Run a loop, and wait for it. If a function ends the loop, all items before its range still run.
  *  Ownership: *total receives the total of a reduction with at least one item, which the caller frees, and else NULL.

@@ -405,12 +405,12 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
         pxi_print (to, "frees ");
         print_memory (to, stop->address, loop);
         return "Resize and free this memory outside the loop. In C++, an element of an output can "
-               "also free its own memory, if all its types are serializable";
+               "free its own memory if it is a container, a std::unique_ptr, or has serialize ()";
     case PXI_STOP_POINTER:
         pxi_print (to, "returns a pointer to memory that it has allocated");
         return "Allocate the memory before the loop and declare it as an output. In C++, new "
-               "memory can belong to containers and std::unique_ptr of serializable types, but "
-               "not to std::shared_ptr or a plain pointer";
+               "memory can belong to containers and std::unique_ptr, but not to std::shared_ptr or "
+               "a plain pointer. A class, or a struct that cannot be copied, needs serialize ()";
     case PXI_STOP_OMITTED:
         pxi_print (to, "changes a member that serialize () omits, in an object that has allocated "
                        "or freed memory");

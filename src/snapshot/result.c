@@ -92,8 +92,9 @@ pxi_stop pxi_result_stop (const pxi_chunk_result *result)
     if (result->outcome == PXI_CHUNK_ENDS_LOOP)
         return (pxi_stop){.kind = PXI_STOP_FAILURE,
                           .path = "an item, or the serialization of its result, throws an "
-                                  "exception that it does not throw on this host, as for a pointer "
-                                  "to an object of a derived class"};
+                                  "exception that it does not throw on this host. If items "
+                                  "allocate, each std::unique_ptr of an output needs a "
+                                  "serializable type, no derived class, and a chain below 1000"};
     return (pxi_stop){
         .kind = PXI_STOP_FAILURE,
         .path = "items return a malformed result. Check the loop's body for writes out of bounds"};

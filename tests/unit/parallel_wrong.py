@@ -25,7 +25,7 @@ MISTAKES = {
     'no mistake': ('px::map (numbers, [n] (int i, const std::string &) { return i + n; }, text)', None),
     'a pointer as an argument': ('px::spawn ([] (int *p) { return *p; }, pointer)', 'a pointer: pass the value'),
     'a string literal': ('px::spawn ([] (std::string s) { return s; }, "text")', 'a pointer: pass the value'),
-    'a smart pointer as a result': ('px::spawn ([] { return std::make_unique<int> (); })', 'a pointer'),
+    'a smart pointer as a result': ('px::spawn ([] { return std::make_shared<int> (); })', 'a pointer'),
     'a pointer in a struct': ('px::spawn ([] (with_pointer) {}, with_pointer ())', 'a pointer'),
     'views in a vector': ('px::map (std::vector<std::string_view> (), [] (std::string_view) {})', 'pass a std::string'),
     'a capture by reference': ('px::for_each (0, 9, [&] (int i) { numbers[i] = n; })', 'capture or pass by value'),

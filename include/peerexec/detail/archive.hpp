@@ -30,6 +30,7 @@ template <class Self, bool loads> class archive : public archive_base
   public:
     using is_loading = std::bool_constant<loads>;
     using is_saving = std::bool_constant<!loads>;
+    size_t n_pointers = 0; /* that lead to the current value */
     template <class... T> Self &operator() (T &&...values)
     {
         Self &self = static_cast<Self &> (*this);
@@ -257,7 +258,7 @@ template <class Archive, class T> void transfer_closure (Archive &archive, T &va
         archive.raw (bytes, sizeof bytes);
 }
 
-/* An object that the receiver already has is read in place. */
+/* An object that the receiver already has is read in place. The receiver's stack must hold the recursion. */
 template <class Archive, class T> void transfer_unique (Archive &archive, std::unique_ptr<T> &owner)
 {
     char has_object = owner != nullptr;
@@ -268,8 +269,11 @@ template <class Archive, class T> void transfer_unique (Archive &archive, std::u
     } else if (owner && detail::is_derived (*owner, true)) {
         throw sliced ();
     }
+    if (++archive.n_pointers > 1000)
+        throw std::length_error ("peerexec cannot ship a chain of more than 1000 std::unique_ptr");
     if (owner)
         archive (*owner);
+    archive.n_pointers--;
 }
 
 template <class Archive, class T>

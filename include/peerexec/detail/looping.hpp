@@ -65,16 +65,30 @@ template <class T> struct declared {
     }
 };
 
+template <class T> constexpr bool is_plain_unique = false;
+template <class T> constexpr bool is_plain_unique<std::unique_ptr<T>> = true;
+
+template <class T> constexpr bool owns_opaque ()
+{
+    if constexpr (is_plain_unique<T>)
+        return !is_shipped<true, T> ();
+    else
+        return false;
+}
+
 /* All hosts have the same addresses, so the bytes of any element are valid unless the item has allocated memory for
- * it, which the remote host notices. */
+ * it, which the remote host notices. Listing the members of a struct can fail to compile, so one that cannot be copied
+ * is serialized only by its own function. The object of a std::unique_ptr can always change in place. */
 template <class T> constexpr bool is_serialized ()
 {
     if constexpr (std::is_trivially_destructible_v<T>)
         return false;
-    else if constexpr (!std::is_copy_constructible_v<T> || !std::is_copy_assignable_v<T>)
-        return is_shipped<true, T> ();
-    else
+    else if constexpr (std::is_copy_constructible_v<T> && std::is_copy_assignable_v<T>)
         return kind_of<T> () < kind::pointer;
+    else
+        return is_plain_unique<T> || has<cereal_member, T, reader> ||
+               has<boost_member, T, reader> || has<by_trait, T> || has_function<T> () ||
+               has_function<T, unsigned> ();
 }
 
 template <class T> auto rows (T *first, size_t length, size_t n_rows, size_t n_left = 0)
@@ -139,10 +153,22 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
         }
     }
 
-    template <class F> void for_objects (int64_t begin, int64_t end, F function) const
+    template <class F> void for_owners (int64_t begin, int64_t end, F function) const
     {
         std::apply ([&] (const auto &...all) { (all.for_each (begin, end, function), ...); },
                     outputs);
+    }
+
+    /* Only a survey may leave out objects that cannot be serialized. */
+    template <bool is_survey = false, class F>
+    void for_objects (int64_t begin, int64_t end, F function) const
+    {
+        for_owners (begin, end, [&] (auto &object) {
+            if constexpr (!owns_opaque<std::remove_reference_t<decltype (object)>> ())
+                function (object);
+            else if constexpr (!is_survey)
+                throw sliced ();
+        });
     }
 
     static int run (void *context, int64_t begin, int64_t end, void *part)
@@ -174,10 +200,11 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
     }
 
     /* Call a function with the total if there is one, and else with each object of the items. */
-    template <class F> void for_packed (int64_t begin, int64_t end, void *part, F function) const
+    template <bool is_survey = false, class F>
+    void for_packed (int64_t begin, int64_t end, void *part, F function) const
     {
         if (!part)
-            for_objects (begin, end, function);
+            for_objects<is_survey> (begin, end, function);
         else if constexpr (reduces && !is_raw)
             function (**static_cast<Part *> (part));
     }
@@ -256,25 +283,26 @@ template <class Total, class Outputs, class Run, class Combine> struct looping {
         return guard (context, begin, [=] (looping &self) {
             object_writer all;
             all.see = see;
-            self.for_packed (begin, end, part, [&] (auto &object) { all (object); });
+            self.template for_packed<true> (begin, end, part, [&] (auto &object) { all (object); });
         });
     }
 
     static void destroy (void *context, int64_t begin, int64_t end)
     {
-        static_cast<looping *> (context)->for_objects (
+        static_cast<looping *> (context)->for_owners (
             begin, end, [] (auto &object) { std::destroy_at (std::addressof (object)); });
     }
 };
 
-/* A total that owns memory may grow to any size. */
+/* A total that owns memory may grow to any size, but a vector that starts with elements rarely does. */
 template <class Total> size_t size_of_total ([[maybe_unused]] const Total &initial)
 {
-    size_t size = sizeof initial;
-    if constexpr (is_a<Total, std::vector>)
-        size += initial.size () * sizeof (typename Total::value_type);
-    return std::is_trivially_destructible_v<Total> ? size
-                                                   : std::max<size_t> (size, PX_TOTAL_SIZE_LARGE);
+    if constexpr (is_a<Total, std::vector>) {
+        if (std::is_trivially_destructible_v<typename Total::value_type> && !initial.empty ())
+            return initial.size () * sizeof (typename Total::value_type);
+    }
+    return std::max<size_t> (sizeof initial,
+                             std::is_trivially_destructible_v<Total> ? 0 : PX_TOTAL_SIZE_LARGE);
 }
 
 template <class Total, class Outputs, class Run, class Combine>

@@ -14,7 +14,7 @@ REMOTE = ['symmetric', 'scattered', 'also_scratch', 'swapped_pointers', 'pointer
           'sorted_structs', 'swapped_strings', 'swapped_nodes', 'spliced_nodes', 'swapped_queues', 'swapped_bits',
           'swapped_classes', 'swapped_behind_pointer', 'swapped_in_inner_loop', 'swapped_levels', 'inserted_nodes',
           'swapped_and_checked', 'unique_pointers', 'linked_nodes', 'immovable_objects', 'pointer_with_serializer',
-          'unserializable_members']
+          'unserializable_members', 'opaque_objects']
 STOPS = {
     'same_value': CONFLICT % 'counters',
     'other_bytes': CONFLICT % '.*sum',
@@ -28,7 +28,9 @@ STOPS = {
     'omitted_in_old_pointee': r'changes a member that serialize \(\) omits',
     'omitted_in_new_pointee': r'changes a member that serialize \(\) omits',
     'escaped_buffer': 'moves memory of an output',
-    'derived_object': 'object of a derived class',
+    'derived_object': 'no derived class',
+    'new_opaque_objects': 'needs a serializable type',
+    'long_chain': 'a chain below 1000',
     'shared_pointers': 'not to std::shared_ptr',
     'other_row': 'changes memory at',
     'declared_twice': 'two of its outputs contain the same objects'}

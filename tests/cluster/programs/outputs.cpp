@@ -733,6 +733,10 @@ struct Guarded {
 struct Node {
     long value = 0;
     std::unique_ptr<Node> next;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (value, next);
+    }
 };
 
 struct Foreign {
@@ -820,11 +824,59 @@ void unserializable_members ()
         std::mutex lock;
         std::shared_ptr<long> step = std::make_shared<long> (3);
         long count = 0;
+        unsigned is_done : 1;
+        union {
+            int number;
+            float fraction;
+        };
     };
     std::vector<Counter> all (n);
     loop ([&] (size_t i) { all[i].count += long (i) * *all[i].step; }, px::writes (all));
     for (const Counter &one : all)
         std::cout << one.count << '\n';
+}
+
+/* An item changes objects in place, which needs no serialization. */
+void opaque_objects ()
+{
+    struct Shape {
+        virtual ~Shape () = default;
+        virtual long grow () = 0;
+    };
+    struct Line : Shape {
+        std::vector<long> points{1, 2};
+        long grow () override
+        {
+            return points[1] *= 3;
+        }
+    };
+    std::vector<std::unique_ptr<Shape>> shapes;
+    std::vector<std::unique_ptr<long[]>> rows;
+    while (rows.size () < n)
+        shapes.emplace_back (new Line), rows.emplace_back (new long[2]());
+    loop ([&] (size_t i) { rows[i][1] = shapes[i]->grow () + long (i); }, px::writes (shapes),
+          px::writes (rows));
+    for (size_t i = 0; i < n; i++)
+        print (std::array<long, 2>{shapes[i]->grow (), rows[i][1]});
+}
+
+void new_opaque_objects ()
+{
+    std::vector<std::unique_ptr<long[]>> rows (n);
+    loop ([&] (size_t i) { rows[i].reset (new long[1]{long (i)}); }, px::writes (rows));
+    std::cout << rows[n - 1][0] << '\n';
+}
+
+void long_chain ()
+{
+    std::vector<Node> lists (n);
+    loop (
+        [&] (size_t i) {
+            for (long k = 0; k < 1500; k++)
+                lists[i].next.reset (new Node{k, std::move (lists[i].next)});
+        },
+        px::writes (lists));
+    std::cout << lists[n - 1].next->value << '\n';
 }
 
 void derived_object ()
@@ -904,6 +956,9 @@ int main (int argc, char **argv)
                                                       CASE (immovable_objects),
                                                       CASE (pointer_with_serializer),
                                                       CASE (unserializable_members),
+                                                      CASE (opaque_objects),
+                                                      CASE (new_opaque_objects),
+                                                      CASE (long_chain),
                                                       CASE (derived_object),
                                                       CASE (shared_pointers)};
     is_serial = argc > 2;

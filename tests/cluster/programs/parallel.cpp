@@ -133,6 +133,15 @@ static void values ()
     echoes ("standard containers", all, [&] (const nested &back) { return back == all; });
     const tree root = {
         "root", {1, 2}, std::nullopt, {{"child", {3, 4}, plain{'c', {1, 2, 3}}, {}}}};
+    remotely ("std::unique_ptr", [] (bool &good) {
+        const auto box = [] (int i) { return std::pair (std::make_unique<int> (i), slow_pid ()); };
+        bool was_remote = false;
+        for (const auto &[back, pid] : px::map (std::vector<int> (6, 7), box)) {
+            good &= *back == 7;
+            was_remote |= pid != getpid ();
+        }
+        return was_remote;
+    });
     echoes ("aggregates", root, [] (const tree &back) {
         return back.sizes[1] == 2 && !back.leaf && back.children.at (0).name == "child" &&
                back.children[0].leaf->numbers[2] == 3;

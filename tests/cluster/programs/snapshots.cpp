@@ -372,8 +372,8 @@ void thread ()
 
 void pointer ()
 {
-    std::vector<std::unique_ptr<size_t>> boxes (n);
-    loop ([&] (size_t i) { return *(boxes[i] = std::make_unique<size_t> (i)); },
+    std::vector<std::shared_ptr<size_t>> boxes (n);
+    loop ([&] (size_t i) { return *(boxes[i] = std::make_shared<size_t> (i)); },
           px::writes (boxes));
     for (const auto &box : boxes)
         std::cout << *box << ' ';
@@ -381,9 +381,9 @@ void pointer ()
 
 void frees ()
 {
-    std::vector<std::unique_ptr<size_t>> boxes;
+    std::vector<std::shared_ptr<size_t>> boxes;
     while (boxes.size () < n)
-        boxes.push_back (std::make_unique<size_t> ());
+        boxes.push_back (std::make_shared<size_t> ());
     loop ([&] (size_t i) { return boxes[i].reset (), i; }, px::writes (boxes));
 }
 
