@@ -16,6 +16,7 @@
 #include "api/loop_setup.h"
 #include "api/main.h"
 #include "api/peer.h"
+#include "api/plugin.h"
 #include "base/affinity.h"
 #include "base/cgroup.h"
 #include "base/number.h"
@@ -109,10 +110,20 @@ static px_err run_in_task (const px_loop *loop, void **total)
 /* A program cannot go on without the results of a loop, and need not check for this error. */
 static px_err run_with_peer (const px_loop *loop, void **total)
 {
+    static atomic_bool has_warned;
     px_peer *peer = px_default_peer ();
     if (!set_up (peer, loop))
         return PX_ENOMEM;
-    const pxi_loop_hosts hosts = hosts_of (peer);
+    pxi_loop_hosts hosts = hosts_of (peer);
+    if (hosts.peer && pxi_plugin_is_loading ()) {
+        hosts.peer = NULL;
+        if (pxi_agent_has_others (hosts.agent) != PXI_OTHERS_NONE &&
+            !atomic_exchange (&has_warned, true))
+            fprintf (stderr,
+                     "%s: loops run on this host only while dlopen () runs the constructors of a "
+                     "library: call them afterwards\n",
+                     program_invocation_name);
+    }
     warn_of_libraries (&hosts);
     if (peer)
         peer->n_unfinished++; /* before an item can call exit () */

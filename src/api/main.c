@@ -25,6 +25,7 @@
 #include "api/plugin.h"
 #include "base/affinity.h"
 #include "core/limits.h"
+#include "snapshot/memcheck.h"
 #include "snapshot/nest.h"
 #include "store/rendezvous.h"
 #include "store/unread.h"
@@ -41,6 +42,8 @@ static bool settle_trial (main_settings *to)
     to->is_tried = role == PXI_TRY_HELPED;
     if (role != PXI_TRY_LEADS)
         to->texts[CLUSTER] = "none";
+    if (role == PXI_TRY_ALONE)
+        to->numbers[NOT_HERE] = 0;
     if (to->is_tried)
         to->numbers[SLOTS] = pxi_try_slots ();
     if (to->is_tried && !to->numbers[SERVE]) {
@@ -328,7 +331,9 @@ static bool start_copy (const main_settings *from, const px_peer *peer, pxi_chil
     const pxi_child_plan plan = {.program = "/proc/self/exe", .arguments = from->copy};
     char daemon[PATH_MAX];
     find_program ("peerd", daemon);
-    const bool is_daemon = from->is_plugin && pxi_plugin_needs (daemon);
+    /* Under valgrind, /proc/self/exe starts valgrind's own tool. */
+    const bool is_daemon =
+        (from->is_plugin || pxi_memcheck_is_running ()) && pxi_plugin_needs (daemon);
     const int result = is_daemon ? pxi_plugin_start_peer (daemon, from->copy, copy)
                                  : pxi_child_start (copy, &plan);
     if (result)

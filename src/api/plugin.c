@@ -1,17 +1,20 @@
+/* Such an application may unload its libraries, and rejects our options if it is started again as a peer. */
 #include "api/plugin.h"
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <execinfo.h>
 #include <fcntl.h>
 #include <link.h>
+#include <stdatomic.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <unistd.h>
 
 #include "base/descriptor.h"
 #include "module/symbols.h"
 
-/* Return the name of the shared object that contains an address; NULL = none does, or the program. */
-static const char *library_at (const void *address)
+const char *pxi_plugin_file (const void *address)
 {
     const struct link_map *object;
     Dl_info info;
@@ -23,12 +26,12 @@ static const char *library_at (const void *address)
 static const char *own_library (void)
 {
     static const char within = 1;
-    return library_at (&within);
+    return pxi_plugin_file (&within);
 }
 
 void pxi_plugin_pin (const px_module_def *module)
 {
-    const char *const names[] = {own_library (), library_at (module)};
+    const char *const names[] = {own_library (), pxi_plugin_file (module)};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (names[i])
             dlopen (names[i], RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
@@ -38,9 +41,34 @@ void pxi_plugin_pin (const px_module_def *module)
 /* An application that passes its own arguments on to a library expects it to read them. */
 bool pxi_plugin_is_caller (char *const *argv, const px_module_def *module)
 {
-    return own_library () && (!module || library_at (module)) &&
+    return own_library () && (!module || pxi_plugin_file (module)) &&
            !(argv && argv[0] == program_invocation_name) &&
            !pxi_symbol_is_dynamic (NULL, "px_start");
+}
+
+static int count_loads (struct dl_phdr_info *object, size_t size, void *context)
+{
+    return (int)(object->dlpi_adds % INT32_MAX) + 1;
+}
+
+/* The dynamic linker is on the stack, but not at its bottom as during the program's start. */
+bool pxi_plugin_is_loading (void)
+{
+    enum { FRAMES_MAX = 128 };
+    static atomic_int n_finished;
+    const int n_loads = dl_iterate_phdr (count_loads, NULL);
+    void *frames[FRAMES_MAX];
+    bool has_linker = false;
+    Dl_info info;
+    for (int i = 0, n = n_loads == n_finished ? 0 : backtrace (frames, FRAMES_MAX); i < n; i++) {
+        const bool is_known = dladdr (frames[i], &info);
+        if (is_known && (uintptr_t)info.dli_fbase == getauxval (AT_BASE))
+            has_linker = true;
+        else if (is_known && has_linker)
+            return true;
+    }
+    atomic_store_explicit (&n_finished, n_loads, memory_order_relaxed);
+    return false;
 }
 
 bool pxi_plugin_needs (const char *daemon)

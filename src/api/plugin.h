@@ -6,11 +6,15 @@
 
 #include "base/child.h"
 
+/* Return the name of the shared object that contains an address; NULL = none does, or the program. */
+const char *pxi_plugin_file (const void *address);
 /* Keep dlclose () from unloading peerexec, whose threads and handlers last as long as the process, and the file with
  * the tasks of `module`, which may be NULL. */
 void pxi_plugin_pin (const px_module_def *module);
 /* Return whether px_start () was called by such a library, so that the application would not serve as a peer. */
 bool pxi_plugin_is_caller (char *const *argv, const px_module_def *module);
+/* Return whether dlopen () is running the caller, as a constructor. Other threads then cannot look up symbols. */
+bool pxi_plugin_is_loading (void);
 /* Return whether its local peers are this peerd. Without one, an application that links the library is still tried. */
 bool pxi_plugin_needs (const char *daemon);
 /* Start peerd with the arguments that a copy of a program would get. Return 0 or an errno. */

@@ -157,6 +157,20 @@ static void check_versions (const pxi_module *own)
     }
 }
 
+/* Tasks are found by their names, so a second plugin would silently run the code of the first. */
+static void check_later_module (const px_module_def *module)
+{
+    const px_module_def *first = started.module;
+    if (!first || !pxi_module_has_tasks (module) || strcmp (first->name, module->name) != 0 ||
+        pxi_plugin_file (first) == pxi_plugin_file (module))
+        return;
+    fprintf (stderr,
+             "%s: px_start (): another library with the module '%s' has already started peerexec, "
+             "and its tasks cannot be replaced: restart the application, or use px_peer_open ()\n",
+             program_invocation_name, module->name);
+    exit (EXIT_OPEN);
+}
+
 static bool is_first_start (void)
 {
     pthread_mutex_lock (&lock);
@@ -171,8 +185,10 @@ void px_start_module (int *argc, char ***argv, const px_module_def *module)
     PXI_KEEP_ERRNO;
     static char **words, **own_words; /* the session points into them */
     int n_words, n_own_words = 0, code;
-    if (!is_first_start ())
+    if (!is_first_start ()) {
+        check_later_module (module);
         return;
+    }
     const bool has_arguments = argc && argv && *argv && *argc > 0;
     const px_module_def *tasks = pxi_module_has_tasks (module) ? module : NULL;
     const bool is_plugin = pxi_plugin_is_caller (has_arguments ? *argv : NULL, module);

@@ -5,17 +5,24 @@
 
 #include "snapshot/format.h"
 
-static inline void pxi_memcheck_request (uintptr_t code, uintptr_t first, uintptr_t second)
+static inline uintptr_t pxi_memcheck_request (uintptr_t code, uintptr_t first, uintptr_t second)
 {
+    uintptr_t result = 0;
 #if defined(__x86_64__)
     const uintptr_t words[6] = {code, first, second};
-    uintptr_t result = 0;
     __asm__ volatile("rolq $3, %%rdi; rolq $13, %%rdi; rolq $61, %%rdi; rolq $51, %%rdi;"
                      "xchgq %%rbx, %%rbx"
                      : "+d"(result)
                      : "a"(words)
                      : "cc", "memory");
 #endif
+    return result;
+}
+
+static inline bool pxi_memcheck_is_running (void)
+{
+    enum { RUNNING_ON_VALGRIND = 0x1001 };
+    return pxi_memcheck_request (RUNNING_ON_VALGRIND, 0, 0) != 0;
 }
 
 /* Stop or resume the reports of errors in this thread. */

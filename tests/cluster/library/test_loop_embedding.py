@@ -83,8 +83,22 @@ input()''', '--px-local 2 --px-not-here --px-stack-kib 4096')
 
 
 def test_a_plugin_can_be_tried(interpreter):
-    done = interpret(interpreter, 'library.run()', '--px-try')
+    done = interpret(interpreter, 'library.run()', '--px-try --px-not-here')
     assert done.returncode == 0 and 'ready for a cluster: the results were the same' in done.stdout, done
+
+
+def test_a_loop_in_the_constructor_of_a_plugin_stays_local(interpreter, compiled):
+    compiled('-shared', '-fPIC', '-DIS_LIBRARY', '-DHAS_CONSTRUCTOR', name='library.so')
+    done = interpret(interpreter, 'library.run()', '--px-local 1 --px-not-here')
+    assert (done.returncode, done.stdout) == (0, 2 * ANSWER), done.stderr
+    assert done.stderr.count('constructors') == 1 and done.stderr.endswith('remote 0\n' + ALL_REMOTE), done.stderr
+
+
+def test_a_second_plugin_does_not_run_the_tasks_of_the_first(interpreter, compiled):
+    for name in 'library.so', 'other.so':
+        compiled('-shared', '-fPIC', '-DIS_LIBRARY', '-DHAS_TASKS', name=name)
+    done = interpret(interpreter, 'library.run(); library.run(); ctypes.CDLL("./other.so").run()', '--px-cluster none')
+    assert (done.returncode, done.stdout) == (1, 2 * ANSWER) and 'cannot be replaced' in done.stderr, done.stderr
 
 
 # ---- porting ----------------------------------------------------------------------------------------------
@@ -132,9 +146,10 @@ def test_a_warning_names_the_profiler(compiled, elsewhere, scratch, compiler, op
     assert (done.returncode, done.stdout) == (0, ANSWER) and cause in done.stderr, done.stderr
 
 
-def test_valgrind_reports_no_error(compiled, elsewhere):
+def test_valgrind_reports_no_error(compiled):
     if not shutil.which('valgrind'):
         pytest.skip('valgrind is not installed')
-    done = run('valgrind', '-q', '--error-exitcode=9', compiled(), 'squares', *elsewhere, timeout_s=240)
+    done = run('valgrind', '-q', '--error-exitcode=9', compiled(), 'squares', '--px-local', 1, '--px-not-here',
+               timeout_s=240)
     reports = re.sub(r'(?m)^--\d+-- .*\n', '', done.stderr)  # an old valgrind remarks on new system calls
     assert (done.returncode, done.stdout, reports) == (0, ANSWER, ALL_REMOTE)

@@ -56,6 +56,14 @@ static int sum_squares (px_item_fn *item)
     return 0;
 }
 
+#ifdef HAS_TASKS
+static int twice (int x)
+{
+    return 2 * x;
+}
+PX_FUNCTION (twice, int, int)
+#endif
+
 #ifdef IS_LIBRARY
 int run (void);
 int run (void)
@@ -63,6 +71,13 @@ int run (void)
     px_start (NULL, NULL);
     return sum_squares (square_slowly);
 }
+
+#ifdef HAS_CONSTRUCTOR
+static __attribute__ ((constructor)) void construct (void)
+{
+    run ();
+}
+#endif
 
 int run_with_arguments (void);
 int run_with_arguments (void)
