@@ -14,6 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
+
 const pxi_cgroup_files pxi_cgroup_own = {"/proc/self/cgroup", "/proc/self/mountinfo"};
 
 typedef struct group {
@@ -198,11 +200,10 @@ uint32_t pxi_cgroup_processors (const pxi_cgroup_files *files)
     return permille == UINT64_MAX ? UINT32_MAX : (uint32_t)((permille + 999) / 1000);
 }
 
-/* Return the number in a line such as "oom_kill 3". 0 = there is no such line. */
-static uint64_t read_named (const group *at, const char *file_name, const char *name)
+/* Return the number in a line such as "oom_kill 3", or `n` if there is no such line. */
+static uint64_t read_named (const group *at, const char *file_name, const char *name, uint64_t n)
 {
     char line[128];
-    uint64_t n = 0;
     size_t size = strlen (name);
     FILE *file = open_in (at, file_name);
     while (file && fgets (line, sizeof line, file)) {
@@ -232,8 +233,8 @@ static uint64_t memory_left_in (const group *at)
         return most;
     uint64_t used = read_number (at, at->unified ? "memory.current" : "memory.usage_in_bytes");
     const uint64_t cache =
-        read_named (at, "memory.stat", at->unified ? "inactive_file" : "total_inactive_file") +
-        read_named (at, "memory.stat", at->unified ? "active_file" : "total_active_file");
+        read_named (at, "memory.stat", at->unified ? "inactive_file" : "total_inactive_file", 0) +
+        read_named (at, "memory.stat", at->unified ? "active_file" : "total_active_file", 0);
     used -= cache < used ? cache : used;
     return most > used ? most - used : 0;
 }
@@ -260,12 +261,23 @@ uint64_t pxi_cgroup_memory_left (const pxi_cgroup_files *files)
     return least_of (files, memory_left_in);
 }
 
+uint64_t pxi_memory_available (void)
+{
+    return read_named (&(group){.path = "/proc"}, "meminfo", "MemAvailable:", UINT64_MAX >> 10)
+           << 10;
+}
+
+uint64_t pxi_memory_left (void)
+{
+    return pxi_min (pxi_memory_available (), pxi_cgroup_memory_left (&pxi_cgroup_own));
+}
+
 uint64_t pxi_cgroup_out_of_memory (const pxi_cgroup_files *files)
 {
     group at;
     if (find (files, "memory", &at))
-        return read_named (&at, "memory.oom_control", "oom_kill");
-    return find (files, NULL, &at) ? read_named (&at, "memory.events", "oom_kill") : 0;
+        return read_named (&at, "memory.oom_control", "oom_kill", 0);
+    return find (files, NULL, &at) ? read_named (&at, "memory.events", "oom_kill", 0) : 0;
 }
 
 /* ---- processors ------------------------------------------------------------------------------ */

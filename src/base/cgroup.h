@@ -25,6 +25,10 @@ uint64_t pxi_cgroup_memory_left (const pxi_cgroup_files *files);
 /* Return how many processes of the group the kernel has killed because memory ran out. */
 uint64_t pxi_cgroup_out_of_memory (const pxi_cgroup_files *files);
 
+/* Return the bytes that the host has available; nearly UINT64_MAX = it does not tell. */
+uint64_t pxi_memory_available (void);
+/* The same, within the limits of this process's control groups. */
+uint64_t pxi_memory_left (void);
 /* Return how many processors this process may use, at least 1: those that it may run on, and no more than the quota of
  * its control groups lets work at once. */
 uint32_t pxi_processors (void);

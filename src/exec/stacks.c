@@ -119,8 +119,7 @@ static uint64_t left_to_fill (void)
 {
     if (!is_filled_at_once ())
         return NO_LIMIT;
-    return least (left_of (RLIMIT_MEMLOCK, "VmLck:"),
-                  read_bytes ("/proc/meminfo", "MemAvailable:"));
+    return least (left_of (RLIMIT_MEMLOCK, "VmLck:"), pxi_memory_available ());
 }
 
 /* Return how much memory this process may still map. Untouched stacks cost nothing as a rule, but some limits count
@@ -144,10 +143,7 @@ size_t pxi_stacks_usual_size (void)
 /* Return how many further stacks of this size there may be, so that enough is left for everything else. */
 static uint32_t room_for (size_t size)
 {
-    uint64_t available = read_bytes ("/proc/meminfo", "MemAvailable:");
-    uint64_t memory =
-        least (available ? available : NO_LIMIT, pxi_cgroup_memory_left (&pxi_cgroup_own));
-    uint64_t n = least (pxi_stacks_room () / 2 / size, memory / 2 / WAITING_BYTES);
+    uint64_t n = least (pxi_stacks_room () / 2 / size, pxi_memory_left () / 2 / WAITING_BYTES);
     return (uint32_t)least (n, UINT32_MAX / 2);
 }
 

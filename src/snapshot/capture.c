@@ -21,7 +21,6 @@
 #include "base/thread.h"
 #include "core/limits.h"
 #include "snapshot/scan.h"
-#include "snapshot/worker/worker.h"
 
 /* The memory of an answer is no part of later snapshots, which would otherwise send it again. */
 typedef struct buffer {
@@ -193,9 +192,9 @@ static bool make_room (pxi_capture *capture, uint64_t size)
     const uint64_t age_ns = pxi_clock_ns () - capture->room_ns;
     if (age_ns < WATCH_MAX_NS && capture->room_bytes >= size + age_ns * capture->copy_rate)
         return true;
-    if ((capture->room_bytes = pxi_host_room ()) < size) {
+    if ((capture->room_bytes = pxi_memory_left ()) < size) {
         evict (capture, false);
-        capture->room_bytes = pxi_host_room ();
+        capture->room_bytes = pxi_memory_left ();
     }
     capture->room_ns = pxi_clock_ns ();
     return capture->room_bytes >= size;

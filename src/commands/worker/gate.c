@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 
+#include "base/cgroup.h"
 #include "base/number.h"
 #include "base/thread.h"
 #include "commands/worker/attempt.h"
@@ -154,7 +155,7 @@ static uint64_t find_free_mib (uint64_t now_ns)
 {
     const uint64_t limit_mib = sampling_limit_mib ();
     if (!looked_ns || now_ns - looked_ns >= FRESH_NS) {
-        kernel_free_mib = limits_free_bytes () >> 20;
+        kernel_free_mib = pxi_memory_left () >> 20;
         own_mib = limit_mib ? sampling_read_process (getpid ()).used_mib : 0;
         looked_ns = now_ns;
     }

@@ -28,22 +28,6 @@ bool limits_allow (const command_limits *limits, const limits_host *host, char w
     return false;
 }
 
-/* Return the first number behind `name` in a file of the kernel; `otherwise` if there is none. */
-static uint64_t read_number (const char *path, const char *name, uint64_t otherwise)
-{
-    char line[256];
-    uint64_t value = otherwise;
-    FILE *file = fopen (path, "re");
-    while (file && fgets (line, sizeof line, file)) {
-        const char *found = strstr (line, name);
-        if (found && sscanf (found + strlen (name), "%" SCNu64, &value) == 1)
-            break;
-    }
-    if (file)
-        fclose (file);
-    return value;
-}
-
 static uint64_t count_running (void)
 {
     unsigned n = 1;
@@ -55,16 +39,9 @@ static uint64_t count_running (void)
     return n ? n - 1 : 0; /* without this thread */
 }
 
-uint64_t limits_free_bytes (void)
-{
-    uint64_t free = read_number ("/proc/meminfo", "MemAvailable:", UINT64_MAX >> 10) << 10;
-    uint64_t left = pxi_cgroup_memory_left (&pxi_cgroup_own);
-    return pxi_min (free, left);
-}
-
 static limits_host look (void)
 {
-    return (limits_host){count_running (), pxi_processors (), limits_free_bytes ()};
+    return (limits_host){count_running (), pxi_processors (), pxi_memory_left ()};
 }
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows */

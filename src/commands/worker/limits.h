@@ -30,7 +30,4 @@ limits_turn limits_take_turn (const command_limits *limits, uint64_t *until_ns);
 /* Note that a command has ended, so that the next one does not wait to see what it needs. */
 void limits_end_turn (void);
 
-/* Return the memory that the kernel and the control groups have left. */
-uint64_t limits_free_bytes (void);
-
 #endif

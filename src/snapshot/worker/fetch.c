@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/cgroup.h"
 #include "base/number.h"
 #include "snapshot/page_pack.h"
 
@@ -91,7 +92,7 @@ px_err pxi_fetch_check_room (pxi_visit *visit)
     const uint64_t more = pxi_max (worker->refused_bytes, CHECKED_BYTES);
     worker->checked_bytes = size;
     uint64_t *limit = &visit->copy->base->limit_bytes;
-    const uint64_t limit_now = size + pxi_min (pxi_host_room (), INT64_MAX);
+    const uint64_t limit_now = size + pxi_min (pxi_memory_left (), INT64_MAX);
     *limit = *limit ? *limit : limit_now;
     if (pxi_host_has_room (more + pxi_above (limit_now, *limit), "a snapshot", size + more,
                            worker->no_room)) {

@@ -15,7 +15,6 @@
 #include "snapshot/notes.h"
 #include "snapshot/worker/ahead.h"
 #include "snapshot/worker/system.h"
-#include "snapshot/worker/worker.h"
 
 /* The shared object also loads on hosts of earlier releases, to say that they are too old. */
 #if defined(PXI_LOOP_OBJECT)

@@ -6,7 +6,6 @@
 
 #if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -70,32 +69,10 @@ static bool miscounts_zeros (const uint32_t cpu[PXI_CPU_WORDS])
            ((cpu[PXI_CPU_7_EBX] & bit_BMI) && trailing != 32);
 }
 
-/* Return UINT64_MAX if it is not known. */
-static uint64_t available_bytes (void)
-{
-    char text[512] = "";
-    uint64_t kib = 0;
-    const int fd = open ("/proc/meminfo", O_RDONLY | O_CLOEXEC);
-    const bool is_read = fd >= 0 && read (fd, text, sizeof text - 1) > 0;
-    const char *at = is_read ? strstr (text, "MemAvailable:") : NULL;
-    if (fd >= 0)
-        close (fd);
-    if (!at)
-        return UINT64_MAX;
-    for (at += strcspn (at, "0123456789"); *at >= '0' && *at <= '9'; at++)
-        kib = 10 * kib + (uint64_t)(*at - '0');
-    return kib << 10;
-}
-
-uint64_t pxi_host_room (void)
-{
-    return pxi_min (available_bytes (), pxi_cgroup_memory_left (&pxi_cgroup_own));
-}
-
 bool pxi_host_has_room (uint64_t size_bytes, const char *what, uint64_t total_bytes,
                         char why[PX_BYSTANDER_WHY_SIZE])
 {
-    const uint64_t in_host = available_bytes (),
+    const uint64_t in_host = pxi_memory_available (),
                    in_group = pxi_cgroup_memory_left (&pxi_cgroup_own);
     const uint64_t left = in_group < in_host ? in_group : in_host;
     if (size_bytes + RESERVE_BYTES <= left)

@@ -5,6 +5,7 @@
 
 #include <poll.h>
 
+#include "base/cgroup.h"
 #include "base/number.h"
 
 #define STALLED_NS UINT64_C (20000000)
@@ -25,7 +26,7 @@ static pxi_extent segment_around (uint64_t address)
 static bool has_spare_memory (pxi_worker *worker, uint64_t more_bytes)
 {
     const uint64_t size = worker->cache.size_bytes + more_bytes;
-    if (size > worker->spare_until_bytes && pxi_host_room () > more_bytes + SPARE_BYTES)
+    if (size > worker->spare_until_bytes && pxi_memory_left () > more_bytes + SPARE_BYTES)
         worker->spare_until_bytes = size + SPARE_BYTES / 8;
     return size <= worker->spare_until_bytes;
 }

@@ -20,7 +20,4 @@ px_err pxi_worker_read_ahead (px_task *task, const void *input, size_t input_siz
 /* Fail: the root task runs only in the submitter. */
 px_err pxi_worker_run_root (px_task *task, const void *input, size_t input_size);
 
-/* Return the bytes that are free in this host and its control groups. */
-uint64_t pxi_host_room (void);
-
 #endif
