@@ -19,8 +19,8 @@ OWN_PATIENCE_S = 30  # the same for a new local worker, so that a slow initializ
 PREPARED_MAX = 2     # workers that are started for one call; the next one must not decline it
 REFUSALS_MAX = 16    # in a row, after which a worker that seems idle is taken to have ended
 # Instructions of import statements, and those that precede the first statement of a function.
-IMPORTING = ('IMPORT', 'LOAD_CONST', 'LOAD_SMALL_INT', 'STORE_FAST', 'STORE_DEREF', 'POP_TOP', 'SWAP', 'ROT_TWO', 'NOP',
-             'RESUME', 'MAKE_CELL', 'COPY_FREE_VARS', 'EXTENDED_ARG')
+IMPORTING = ('IMPORT', 'LOAD_CONST', 'LOAD_COMMON_CONSTANT', 'LOAD_SMALL_INT', 'STORE_FAST', 'STORE_DEREF', 'POP_TOP',
+             'SWAP', 'ROT_TWO', 'NOP', 'RESUME', 'MAKE_CELL', 'COPY_FREE_VARS', 'EXTENDED_ARG')
 numbers = itertools.count(1)  # of workers; as in multiprocessing, all pools of a process share them
 
 

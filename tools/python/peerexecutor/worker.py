@@ -64,6 +64,8 @@ def become_child(number: int) -> None:
     process._parent_process = process._ParentProcess('MainProcess', os.getppid(), os.pipe()[0])
     own = process.current_process()
     own.name, own._identity, own._parent_pid = f'PeerWorker-{number}', (number,), os.getppid()
+    if sys.version_info >= (3, 14):  # the default, forkserver, leaves a socket, which makes a remote call run locally
+        setattr(multiprocessing.context._default_context, '_default_context', multiprocessing.get_context('spawn'))
 
 
 class Worker(Server):
