@@ -276,7 +276,7 @@ class Scheduler:
         """Prepare the worker: see starts.py. It also fetches the large arguments that many calls have."""
         lane, first = self.count_out(batch), batch[0]
         is_own, has_started = bool(flags & IS_OWN), bool(flags & HAS_STARTED)
-        if others := lane.starts.refuse(worker, lane.n_requests, self.rules.max_workers):
+        if (others := lane.starts.refuse(worker, lane.n_requests, self.rules.max_workers)) is not None:
             self.loop.later(PATIENCE_S, functools.partial(lane.starts.awaited.difference_update, others))
         elif worker not in lane.starts.starting:
             patience = lane.starts.begin(worker, is_own, time.monotonic())

@@ -57,12 +57,12 @@ class Starts:
         self.ready.add(worker)
         self.answered, self.n_refusals = worker, 0
 
-    def refuse(self, worker: bytes, n_requests: int, max_workers: Optional[int]) -> set[bytes]:
+    def refuse(self, worker: bytes, n_requests: int, max_workers: Optional[int]) -> Optional[set[bytes]]:
         """If the host of a new worker already has max_workers, return those that are starting, for which calls wait
         again. Further workers there would only share its link and its memory."""
         others = {one for one in self.ready.union(self.starting) if one[:8] == worker[:8]}
-        if not max_workers or worker in others or len(others) < max_workers or others <= self.ready:
-            return set()
+        if not max_workers or worker in others or len(others) < max_workers:
+            return None
         starting = others - self.ready
         self.awaited |= starting
         self.n_refusals += n_requests < len(self.ready)
