@@ -111,11 +111,12 @@ static px_err run_in_task (const px_loop *loop, void **total)
 static px_err run_with_peer (const px_loop *loop, void **total)
 {
     static atomic_bool has_warned;
+    static atomic_int n_loads;
     px_peer *peer = px_default_peer ();
     if (!set_up (peer, loop))
         return PX_ENOMEM;
     pxi_loop_hosts hosts = hosts_of (peer);
-    if (hosts.peer && pxi_plugin_is_loading ()) {
+    if (hosts.peer && pxi_plugin_is_loading (&n_loads)) {
         hosts.peer = NULL;
         if (pxi_agent_has_others (hosts.agent) != PXI_OTHERS_NONE &&
             !atomic_exchange (&has_warned, true))

@@ -6,7 +6,6 @@
 #include <execinfo.h>
 #include <fcntl.h>
 #include <link.h>
-#include <stdatomic.h>
 #include <string.h>
 #include <sys/auxv.h>
 #include <unistd.h>
@@ -52,22 +51,21 @@ static int count_loads (struct dl_phdr_info *object, size_t size, void *context)
 }
 
 /* The dynamic linker is on the stack, but not at its bottom as during the program's start. */
-bool pxi_plugin_is_loading (void)
+bool pxi_plugin_is_loading (atomic_int *n_finished)
 {
     enum { FRAMES_MAX = 128 };
-    static atomic_int n_finished;
     const int n_loads = dl_iterate_phdr (count_loads, NULL);
     void *frames[FRAMES_MAX];
     bool has_linker = false;
     Dl_info info;
-    for (int i = 0, n = n_loads == n_finished ? 0 : backtrace (frames, FRAMES_MAX); i < n; i++) {
+    for (int i = 0, n = n_loads == *n_finished ? 0 : backtrace (frames, FRAMES_MAX); i < n; i++) {
         const bool is_known = dladdr (frames[i], &info);
         if (is_known && (uintptr_t)info.dli_fbase == getauxval (AT_BASE))
             has_linker = true;
         else if (is_known && has_linker)
             return true;
     }
-    atomic_store_explicit (&n_finished, n_loads, memory_order_relaxed);
+    atomic_store_explicit (n_finished, n_loads, memory_order_relaxed);
     return false;
 }
 

@@ -2,6 +2,8 @@
 #ifndef PXI_API_PLUGIN_H
 #define PXI_API_PLUGIN_H
 
+#include <stdatomic.h>
+
 #include <peerexec/module.h>
 
 #include "base/child.h"
@@ -13,8 +15,9 @@ const char *pxi_plugin_file (const void *address);
 void pxi_plugin_pin (const px_module_def *module);
 /* Return whether px_start () was called by such a library, so that the application would not serve as a peer. */
 bool pxi_plugin_is_caller (char *const *argv, const px_module_def *module);
-/* Return whether dlopen () is running the caller, as a constructor. Other threads then cannot look up symbols. */
-bool pxi_plugin_is_loading (void);
+/* Return whether dlopen () is running the caller, as a constructor. Other threads then cannot look up symbols.
+ * The function keeps a count of the loads in *n_finished, and searches the stack only after a new one. */
+bool pxi_plugin_is_loading (atomic_int *n_finished);
 /* Return whether its local peers are this peerd. Without one, an application that links the library is still tried. */
 bool pxi_plugin_needs (const char *daemon);
 /* Start peerd with the arguments that a copy of a program would get. Return 0 or an errno. */

@@ -161,7 +161,8 @@ static void check_versions (const pxi_module *own)
 static void check_later_module (const px_module_def *module)
 {
     const px_module_def *first = started.module;
-    if (!first || !pxi_module_has_tasks (module) || strcmp (first->name, module->name) != 0 ||
+    if (!first || !module || !pxi_module_has_tasks (module) ||
+        strcmp (first->name, module->name) != 0 ||
         pxi_plugin_file (first) == pxi_plugin_file (module))
         return;
     fprintf (stderr,

@@ -45,9 +45,10 @@ static int sum_squares (px_item_fn *item)
 {
     long *rows = malloc (ITEMS * sizeof *rows), *elements = malloc (ITEMS * sizeof *rows), sum = 0;
     own_pid = getpid ();
-    PX_TRY (px_parallel_for (0, ITEMS, item, rows, PX_WRITES (rows), PX_WRITES (was_remote)));
-    PX_TRY (px_parallel_for (0, ITEMS, item, elements, PX_WRITES_ANYWHERE (elements, ITEMS),
-                             PX_WRITES (was_remote)));
+    if (px_parallel_for (0, ITEMS, item, rows, PX_WRITES (rows), PX_WRITES (was_remote)) ||
+        px_parallel_for (0, ITEMS, item, elements, PX_WRITES_ANYWHERE (elements, ITEMS),
+                         PX_WRITES (was_remote)))
+        abort ();
     for (int i = 0; i < ITEMS; i++)
         sum += rows[i] == elements[i] ? rows[i] : -1;
     print (sum);
