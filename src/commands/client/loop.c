@@ -157,6 +157,8 @@ static void review (struct run *in, uint64_t now_ns)
     in->hosts.is_settled = now_ns >= in->settled_ns;
     if (!in->hosts.is_settled)
         in->review_ns = pxi_min (in->review_ns, in->settled_ns);
+    if (now_ns - in->reviewed_ns > WAITS_NS / 2 && in->started_ns != UINT64_MAX)
+        in->started_ns = 0; /* this process was suspended, which is no wait for hosts */
     in->reviewed_ns = now_ns;
     numbers_review (in);
     look_for_any (in);
