@@ -150,7 +150,7 @@ def test_a_task_fails_only_if_it_fits_nowhere_and_an_estimate_excludes_no_host(c
 
     large.kill()
     path, = (cluster.near.root / LEARNED).iterdir()
-    path.write_text(re.sub(r' 0 3\d\d 1 0 ', ' 0 900000 64 0 ', path.read_text()))
+    path.write_text(re.sub(r' 0 [23]\d\d 1 0 ', ' 0 900000 64 0 ', path.read_text()))
     assert learned(cluster)[0][4:] == ['900000', '64']
     cluster.put('small', '')
     cluster.release_all()
