@@ -100,8 +100,8 @@ done
 # The same files give the same digest, so hosts keep their copy when the archive is made again.
 # tar also exits with 1 if a file has only got a new hard link, for example from a backup program.
 before=$(describe '%i %s %y')
-tar -C "$stage" -I 'gzip -1n' --sort=name --mtime=@1000000000 -chf "$stage/archive" peerexec ||
-    { [ $? = 1 ] && [ "$(describe '%i %s %y')" = "$before" ]; } || exit
+tar -C "$stage" -I 'gzip -1n' --sort=name --mtime=@1000000000 -chf "$stage/archive" peerexec 2>"$stage/errors" ||
+    { [ $? = 1 ] && [ "$(describe '%i %s %y')" = "$before" ]; } || { cat "$stage/errors" >&2 && exit 1; }
 digest=$(digest_of "$stage/archive")
 archive=$(name_archive)
 mv -f "$stage/archive" "$archive"
