@@ -330,10 +330,11 @@ static bool start_copy (const main_settings *from, const px_peer *peer, pxi_chil
     }
     const pxi_child_plan plan = {.program = "/proc/self/exe", .arguments = from->copy};
     char daemon[PATH_MAX];
-    find_program ("peerd", daemon);
     /* Under valgrind, /proc/self/exe starts valgrind's own tool. */
-    const bool is_daemon =
-        (from->is_plugin || pxi_memcheck_is_running ()) && pxi_plugin_needs (daemon);
+    const bool prefers_daemon = from->is_plugin || pxi_memcheck_is_running ();
+    if (prefers_daemon)
+        find_program ("peerd", daemon);
+    const bool is_daemon = prefers_daemon && pxi_plugin_needs (daemon);
     const int result = is_daemon ? pxi_plugin_start_peer (daemon, from->copy, copy)
                                  : pxi_child_start (copy, &plan);
     if (result)

@@ -37,7 +37,8 @@ static void unpack (pxi_round *round, const pxi_chunk_result *result)
     pxi_call *call = round->call;
     const pxi_chunk_units *chunk = &round->chunks.all[result->index];
     const uint64_t n_items = pxi_loop_items (call->loop, chunk->begin, chunk->end);
-    define_outputs (round, chunk);
+    if (pxi_memcheck_is_running ())
+        define_outputs (round, chunk);
     pxi_result_unpack (result, call->loop, chunk->begin, chunk->end);
     round->n_remote += chunk->end - chunk->begin;
     round->n_remote_items += n_items;
