@@ -52,7 +52,8 @@ PX_API int px_main (int argc, char **argv, const px_module_def *module, px_main_
  *  It reads the options of px_main () from the environment variable PX_OPTIONS and from the arguments, and removes them
  *  from *argc and *argv. If `argc` or `argv` is NULL, it reads the arguments of the process, and leaves them in place.
  *  With an option, the peer opens at once, and otherwise when it is first used. exit () closes the peer. A second call
- *  does nothing. PX_MODULE () is optional: without it, the module has the name of the calling source file.
+ *  does nothing, but exits with 1 if it comes from another library with tasks and the same module name. PX_MODULE () is
+ *  optional: without it, the module has the name of the calling source file.
  *
  *  px_start is a macro, which passes the program's tasks. Other languages call the function, which passes none.
  *  Errors:    The program exits with the codes of px_main (): within this call after an invalid option, `--px-help`,

@@ -68,7 +68,7 @@ enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies
 typedef struct main_settings {
     bool is_tried;    /* this is the run of --px-try with other peers, or one of these */
     bool is_started;  /* by px_start () */
-    bool is_plugin;   /* has called it (plugin.h) */
+    bool is_plugin;   /* px_start () was called by a plugin (plugin.h) */
     bool has_options; /* at least one is given */
     char *variable;   /* the words of PX_OPTIONS, each with a NUL; NULL = none */
     const char *texts[N_TEXTS];

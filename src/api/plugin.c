@@ -1,4 +1,5 @@
-/* Such an application may unload its libraries, and rejects our options if it is started again as a peer. */
+/* An application that does not know peerexec may unload its libraries, and rejects our options if it is started again
+ * as a peer. So the library stays loaded, and its local peers are peerd. */
 #include "api/plugin.h"
 
 #include <dlfcn.h>

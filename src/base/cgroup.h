@@ -1,5 +1,5 @@
 /* The limits that control groups set for this process, version 1 and 2. No other system call tells those of containers
- * and systemd units. */
+ * and systemd units. Also the host's free memory, which those limits reduce. */
 #ifndef PXI_BASE_CGROUP_H
 #define PXI_BASE_CGROUP_H
 

@@ -54,7 +54,8 @@ static inline bool pxi_loop_has_large_totals (const pxi_loop *loop)
     return loop->def.total_size >= PX_TOTAL_SIZE_LARGE;
 }
 
-/* Divide the loop into `n_ranges` ranges of work. False: out of memory. Call pxi_loop_end () in both cases. */
+/* Divide the loop into `n_ranges` ranges of work, or into one that as many threads share. False: out of memory. Call
+ * pxi_loop_end () in both cases. */
 bool pxi_loop_begin (pxi_loop *loop, const px_loop *def, size_t n_ranges);
 /* Divide the units from the first unclaimed one on anew, before other threads claim any. Without memory, it does
  * nothing. */
