@@ -127,6 +127,8 @@ static_assert (PXI_CARRIED_MAX <= PXI_KEYS_MAX, "a full probe is cancelled by on
 #define PXI_DETECT_MAX_NS (600 * PXI_SECOND)
 /* Wait for the first answer of a peer that accepts connections, unless the detection time is longer. */
 #define PXI_SLOW_ANSWER_NS (30 * PXI_SECOND)
+/* For which a job waits for the only host that can do its work. */
+#define PXI_RETURN_NS (30 * PXI_SECOND)
 
 /* Longest wait for a silent peer whose work no other peer can take. peer-up closes a silent session after this time. */
 #define PXI_PATIENCE_NS (120 * PXI_SECOND)

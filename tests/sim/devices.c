@@ -346,8 +346,24 @@ Test (launches, fail_only_when_the_last_device_is_lost)
     launch_init (&rig, 1, 2);
     crash (&rig, &fault, 1);
     struct launch_trace seen = launch (&rig);
-    cr_assert (seen.n_failed == 1 && seen.took_ns < PXI_SECOND + 4 * rig.config.core.detect_ns,
+    cr_assert (seen.n_failed == 1 && seen.took_ns > PXI_RETURN_NS &&
+                   seen.took_ns < PXI_SECOND + PXI_RETURN_NS + 3 * rig.config.core.detect_ns,
                "%u failed, after %.3f s", seen.n_failed, (double)seen.took_ns * 1e-9);
+}
+
+Test (launches, wait_for_the_only_device_while_its_host_is_away)
+{
+    for (uint64_t away_s = 5; away_s <= 25; away_s += 5) {
+        struct rig rig;
+        pxi_fault fault;
+        launch_init (&rig, away_s, 2);
+        crash (&rig, &fault, 1);
+        fault.kind = PXI_FAULT_ISOLATE;
+        fault.duration_ns = away_s * PXI_SECOND;
+        const struct launch_trace seen = launch (&rig);
+        cr_expect (!seen.n_failed && seen.took_ns > fault.duration_ns, "away for %d s",
+                   (int)away_s);
+    }
 }
 
 Test (launches, fail_after_a_few_tries_of_each_device_that_refuses)

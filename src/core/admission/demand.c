@@ -30,9 +30,8 @@ enum {
 #define CHANGE_NS (50 * PXI_MS)    /* between two changes of one claim */
 #define LOOK_NS PXI_SECOND         /* for peers whose pause is over */
 #define RELEASED_RENEW_NS (1500 * PXI_MS)
-/* For which subtasks that fit no host wait for one: in a new job, and in one that has run or is detached. */
+/* For which subtasks that fit no host wait for one in a new job. One that has run or is detached has PXI_RETURN_NS. */
 #define MET_NS PXI_SECOND
-#define RETURN_NS (30 * PXI_SECOND)
 
 static void look_at (pxi_job *job, uint64_t at_ns)
 {
@@ -173,7 +172,7 @@ static bool fail_one (pxi_core *core, pxi_job *job)
         const bool is_patient =
             job->id.origin != core->self.id ||
             pxi_size_fits (&job->sized->largest, &pxi_sized_first (queue)->spec.resources);
-        if (core->now_ns >= queue->hoped_ns + (is_patient ? RETURN_NS : MET_NS) &&
+        if (core->now_ns >= queue->hoped_ns + (is_patient ? PXI_RETURN_NS : MET_NS) &&
             !is_on_trial (core, job)) {
             fail (core, pxi_sized_first (queue), &most);
             return true;

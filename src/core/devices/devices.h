@@ -78,6 +78,7 @@ typedef struct pxi_job_range {
     uint64_t
         retried_ns; /* time when devices that had found nothing to take were last let try again */
     uint64_t served_ns; /* time of the last result of a device, or of the first report */
+    uint64_t server;    /* the peer of that result; 0 = there was none */
     pxi_map *tries;     /* since the last result, by peer or device; NULL = none */
 } pxi_job_range;
 

@@ -7,11 +7,13 @@
  *
  * A launch that needs a device fails when none of its chunks is away, and no candidate has been left for the time in
  * which a lost peer is noticed. That is long enough to meet the peers of a cluster, too. A record may be older than its
- * peer's search for devices, so in that time the peers that claim to have none are asked as well. */
+ * peer's search for devices, so in that time the peers that claim to have none are asked as well. If the
+ * host of the job's last result is away, or has lost its devices, it has PXI_RETURN_NS to come back. */
 #include "core/bystander.h"
 #include "core/devices/devices.h"
 #include "core/fit.h"
 #include "core/members/handshake.h"
+#include "core/members/view.h"
 #include "core/pick.h"
 #include "core/programs/programs.h"
 #include "core/straggler.h"
@@ -65,6 +67,7 @@ void pxi_launch_served (pxi_core *core, pxi_job *job, const pxi_peer *peer, uint
         job->away.n_attempts > 1) /* it could repeat a chunk */
         pxi_timer_set (core, &job->straggler->timer, pxi_straggler_timer, job, core->now_ns + 1);
     job->range->served_ns = core->now_ns;
+    job->range->server = peer ? peer->record.id : core->self.id;
 }
 
 void pxi_launch_forget (pxi_core *core, pxi_job *job)
@@ -140,6 +143,15 @@ static bool may_go_on (const pxi_core *core, const pxi_job *job)
                           subtask->range_flags && subtask->spec.task == job->range->task) != NULL;
 }
 
+static bool is_away (pxi_core *core, uint64_t id)
+{
+    const pxi_peer *peer = id == core->self.id ? NULL : pxi_view_find (core, id);
+    if (id == core->self.id)
+        return !(core->self.flags & PXI_PEER_DEVICES);
+    return !peer || peer->leaving || peer->gone || peer->unresponsive ||
+           !(peer->record.flags & PXI_PEER_DEVICES);
+}
+
 void pxi_launch_look (pxi_core *core, pxi_job *job)
 {
     pxi_job_range *range = job->range;
@@ -155,8 +167,9 @@ void pxi_launch_look (pxi_core *core, pxi_job *job)
     range->lacks_device = !may_go_on (core, job);
     if (!lacked)
         range->lacks_since_ns = core->now_ns;
-    if (!range->lacks_device ||
-        pxi_silent_ns (core, range->lacks_since_ns) < core->config.detect_ns) {
+    const uint64_t patience_ns = range->server && is_away (core, range->server) ? PXI_RETURN_NS : 0;
+    if (!range->lacks_device || pxi_silent_ns (core, range->lacks_since_ns) <
+                                    pxi_max (patience_ns, core->config.detect_ns)) {
         pxi_device_wake_at (core, core->now_ns + LOOK_NS);
         return;
     }
