@@ -15,14 +15,12 @@ struct device_rig {
 };
 
 /* cache of the fake helper: its role. */
-static inline struct device_rig device_rig_new (const char *program, const char *cache,
-                                                uint64_t memory_max)
+static inline struct device_rig device_rig_new (const char *program, const char *cache)
 {
     pxi_device_client_config config = pxi_device_client_config_default ();
     config.program.program = program;
     config.program.cache = cache;
     config.program.threads = 2;
-    config.program.memory_max = memory_max;
     struct device_rig rig = {pxi_device_client_new (&config), SECOND};
     cr_assert_not_null (rig.client);
     pxi_device_step (rig.client, rig.now_ns);

@@ -52,14 +52,14 @@ packages_disks="e2fsprogs xfsprogs btrfs-progs"
 # The emulator, and the client with which tests log in to its guests. tests/machines/image.py has the guests' packages.
 packages_machines="$packages_package $packages_system $packages_disks qemu-system-x86 openssh-client"
 
-# clang with its sanitizers and fuzzer; checks of man pages and completion; a second OpenCL implementation; a rival for
+# clang with its sanitizers and fuzzer; checks of man pages and completion; two more OpenCL drivers; a rival for
 # peer-bench; a browser for the dashboard; checks of the packages; another linker, and an editor of ELF files;
 # Slurm; programs that run as commands; libraries that use the Python executor; GNU parallel, rsync, curl and jq, for
 # the examples of the manual; a locale with a decimal comma.
 # python3-full depends on CPython's tests of its executors, whose own package has the version in its name.
 packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system clang libclang-rt-dev
-    llvm mandoc groff-base zsh oclgrind chromium lintian lld patchelf slurmctld slurmd slurm-client munge
-    cmake golang-go samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full python3-sklearn
+    llvm mandoc groff-base zsh oclgrind mesa-opencl-icd chromium lintian lld patchelf slurmctld slurmd slurm-client
+    munge cmake golang-go samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full python3-sklearn
     python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales $packages_disks"
 
 # These packages of the lists above start services. They are left out unless the system forbids that, as containers and

@@ -1,5 +1,5 @@
-/* OFF -> STARTING -> READY -> (ENDING) -> OFF again, or first QUARANTINED or ABSENT. A helper is killed in two
- * cases: what it has is over its time limit, or what it says is nonsense; either way its death comes
+/* OFF -> STARTING -> READY -> (ENDING) -> OFF again, or first QUARANTINED or ABSENT. A helper is killed in three
+ * cases: it is idle, what it has is over its time limit, or what it says is nonsense; either way its death comes
  * through its pidfd, and all that was in it is settled there and only there. */
 #include "device/client.h"
 
@@ -79,6 +79,11 @@ const char *pxi_device_reason (const pxi_device_client *client)
 const pxi_device_info *pxi_device_client_info (const pxi_device_client *client)
 {
     return &client->info;
+}
+
+void pxi_device_hold_open (pxi_device_client *client, bool has_storages)
+{
+    client->has_storages = has_storages;
 }
 
 pid_t pxi_device_pid (const pxi_device_client *client)
@@ -162,15 +167,21 @@ static uint64_t oldest_until_ns (const pxi_device_client *client)
                               : UINT64_MAX;
 }
 
+static uint64_t idle_until_ns (const pxi_device_client *client)
+{
+    return client->n_expected || client->has_storages ? UINT64_MAX
+                                                      : later (client->used_ns, PXI_DEVICE_IDLE_NS);
+}
+
 uint64_t pxi_device_wake_ns (const pxi_device_client *client)
 {
     switch (client->state) {
     case PXI_DEVICE_OFF:
-        return 0;
+        return client->rests ? UINT64_MAX : 0;
     case PXI_DEVICE_STARTING:
         return client->starting_until_ns;
     case PXI_DEVICE_READY:
-        return oldest_until_ns (client);
+        return pxi_min (oldest_until_ns (client), idle_until_ns (client));
     case PXI_DEVICE_QUARANTINED:
     case PXI_DEVICE_ABSENT:
         return client->quarantined_until_ns;
@@ -208,7 +219,8 @@ static bool send_program (pxi_device_client *client, pxi_device_code *code, uint
     pxi_device_message_init (&message, PXI_DEVICE_MSG_BUILD, code->id);
     message.size = code->source_size;
     message.line = code->line;
-    message.is_open = code->is_open;
+    message.is_open = code->scope != 0;
+    message.job = code->scope;
     for (uint32_t i = 0; i < PXI_DEVICE_WORDS; i++)
         pxi_device_message_add (&message, code->words[i]);
     if (!pxi_device_request (client, &message, code->source.fd))
@@ -261,6 +273,7 @@ static bool send_run (pxi_device_client *client, pxi_device_place *place, uint64
         return false;
     place->helper = client->helper;
     place->state = PXI_DEVICE_SLOT_SENT;
+    place->text[0] = '\0';
     expect (client, PXI_DEVICE_MSG_RUN, place->id, run->limit_ns, now_ns);
     return true;
 }
@@ -360,6 +373,7 @@ px_err pxi_device_run (pxi_device_client *client, uint32_t slot, const pxi_devic
     }
     place->run = *run;
     place->id = ++client->ids;
+    client->rests = false;
     place->state = PXI_DEVICE_SLOT_WAITING;
     if (client->state == PXI_DEVICE_ABSENT || client->state == PXI_DEVICE_QUARANTINED)
         pxi_device_end (client, place,
@@ -390,6 +404,7 @@ static bool on_ready (pxi_device_client *client, pxi_device_message *message, ui
     client->info.platform[PXI_DEVICE_NAME_SIZE - 1] = '\0';
     client->state = PXI_DEVICE_READY;
     client->was_ready = true;
+    client->absent_since_ns = 0;
     return true;
 }
 
@@ -398,7 +413,11 @@ static bool on_refused (pxi_device_client *client, pxi_device_message *message, 
     if (client->state != PXI_DEVICE_STARTING)
         return false;
     snprintf (client->reason, sizeof client->reason, "%.*s", PX_WHY_SIZE - 1, message->text);
+    client->absent_since_ns = client->absent_since_ns ? client->absent_since_ns : now_ns;
     suspend (client, PXI_DEVICE_ABSENT, now_ns);
+    if (client->used_ns) /* a reset takes seconds, and so may another program's turn */
+        client->quarantined_until_ns = pxi_min (
+            client->quarantined_until_ns, now_ns + SECOND + (now_ns - client->absent_since_ns) / 4);
     end_waiting (client, PX_ENOMODULE);
     return true;
 }
@@ -408,10 +427,8 @@ static bool on_built (pxi_device_client *client, pxi_device_message *message, ui
     if (!answered (client, PXI_DEVICE_MSG_BUILD, message->id, now_ns))
         return false;
     pxi_device_code *code = pxi_device_code_find (client, message->id);
-    if (code) {
+    if (code)
         code->failed = message->err != PX_OK;
-        code->cached = message->cached;
-    }
     return true;
 }
 
@@ -450,7 +467,6 @@ static void end_ran (pxi_device_client *client, pxi_device_place *place,
                     cause ? cause->text : message->text);
     const pxi_device_code *code = pxi_device_code_find (client, place->run.program);
     place->completion.program_failed = code && code->failed;
-    place->completion.cached = code && code->cached;
     place->completion.first = message->first;
     place->completion.total_ns = message->total_ns;
     place->completion.kernel_ns = message->kernel_ns;
@@ -508,6 +524,11 @@ static bool on_running (pxi_device_client *client, pxi_device_message *message, 
         oldest->limit_ns =
             oldest->limit_ns < message->total_ns ? message->total_ns : oldest->limit_ns;
     }
+    for (pxi_device_place *place = client->places; place < client->places + PXI_DEVICE_SLOTS;
+         place++) {
+        if (place->state == PXI_DEVICE_SLOT_SENT && place->id == message->id && message->text_size)
+            snprintf (place->text, sizeof place->text, ": %.250s", message->text);
+    }
     return true;
 }
 
@@ -520,6 +541,8 @@ static bool on_message (pxi_device_client *client, pxi_device_message *message, 
         [PXI_DEVICE_MSG_RAN] = on_ran,         [PXI_DEVICE_MSG_RELEASED] = on_released,
         [PXI_DEVICE_MSG_PRINTED] = on_printed, [PXI_DEVICE_MSG_RUNNING] = on_running};
     bool is_answer = message->kind < sizeof handlers / sizeof *handlers && handlers[message->kind];
+    if (client->was_ready || message->kind == PXI_DEVICE_MSG_READY)
+        client->used_ns = now_ns;
     return is_answer && handlers[message->kind](client, message, now_ns);
 }
 
@@ -567,7 +590,7 @@ static void start (pxi_device_client *client, uint64_t now_ns)
     client->helper++;
     client->n_expected = 0;
     client->timed_out = 0;
-    client->was_ready = client->reason_is_told = false;
+    client->was_ready = client->reason_is_told = client->is_dismissed = false;
     client->state = PXI_DEVICE_STARTING;
     client->starting_until_ns = later (now_ns, client->config.start_ns);
     if (!watch (client, client->process.fd) || !watch (client, client->process.child.fd))
@@ -578,7 +601,7 @@ static void start (pxi_device_client *client, uint64_t now_ns)
  * blamed for a crash: each of these kernels runs alone from now on, so that the next crash shows which one it is. */
 static bool settle (pxi_device_client *client, int code)
 {
-    char text[PX_WHY_SIZE];
+    char text[2 * PX_WHY_SIZE];
     bool had_chunks = false, is_mixed = false;
     uint64_t late = client->timed_out;
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {
@@ -600,8 +623,8 @@ static bool settle (pxi_device_client *client, int code)
                             "the OpenCL helper process (px_device) exited, perhaps because another "
                             "subtask crashed it");
         } else {
-            snprintf (text, sizeof text, "%.350s, in kernel '%.100s'", client->reason,
-                      kernel->words[1]);
+            snprintf (text, sizeof text, "%.350s, in kernel '%.100s'%.252s", client->reason,
+                      kernel->words[1], place->text);
             pxi_device_end (client, place, PX_ECRASH, text);
         }
     }
@@ -624,6 +647,10 @@ static void on_death (pxi_device_client *client, const char *how, int code, uint
 {
     if (client->state == PXI_DEVICE_ABSENT)
         return; /* it had said why */
+    if (client->is_dismissed) {
+        client->state = PXI_DEVICE_OFF;
+        return;
+    }
     if (!client->timed_out && !client->reason_is_told)
         snprintf (client->reason, sizeof client->reason, "the OpenCL helper process died of %s%s",
                   how, client->was_ready ? "" : " before it was ready");
@@ -655,6 +682,11 @@ static void check_limits (pxi_device_client *client, uint64_t now_ns)
                                                         : "running the kernel on a chunk",
                   (unsigned long long)(oldest->limit_ns / 1000000));
         kill_helper (client);
+    } else if (client->state == PXI_DEVICE_READY && now_ns >= idle_until_ns (client) &&
+               !oldest_waiting (client)) {
+        client->is_dismissed = client->rests = true;
+        client->reason[0] = '\0';
+        kill_helper (client);
     }
 }
 
@@ -673,7 +705,7 @@ void pxi_device_step (pxi_device_client *client, uint64_t now_ns)
         pxi_device_process_end (&client->process); /* a helper that has refused, and not exited */
         client->state = PXI_DEVICE_OFF;
     }
-    if (client->state == PXI_DEVICE_OFF)
+    if (client->state == PXI_DEVICE_OFF && !client->rests)
         start (client, now_ns);
     send_waiting (client, now_ns);
 }

@@ -23,6 +23,7 @@
 #include "device/process.h"
 
 enum { PXI_DEVICE_FAILURES_MAX = 3 };
+#define PXI_DEVICE_IDLE_NS UINT64_C (20000000000)
 
 typedef struct pxi_device_client pxi_device_client;
 
@@ -43,7 +44,7 @@ typedef enum pxi_device_state {
     PXI_DEVICE_READY,       /* it takes chunks */
     PXI_DEVICE_ENDING,      /* killed: its death is awaited */
     PXI_DEVICE_QUARANTINED, /* for a while no helper: see reason */
-    PXI_DEVICE_ABSENT, /* no such device, or the helper cannot start; see reason. Tried again as after quarantine */
+    PXI_DEVICE_ABSENT, /* no such device, or the helper cannot start; see reason. Tried again later */
 } pxi_device_state;
 
 /* Copied, also what it points to. */
@@ -80,15 +81,14 @@ typedef struct pxi_device_completion {
     uint64_t context;
     px_err err;
     bool program_failed;
-    bool cached; /* the kernel came from the cache: nobody compiled it for this helper */
-    bool first;  /* something was compiled: the times say nothing of the next chunk */
+    bool first; /* something was compiled: the times say nothing of the next chunk */
     /* In the helper: copies and kernel, from when no chunk was before it any more; the kernel alone, 0 = the
        device does not tell. */
     uint64_t total_ns, kernel_ns;
     uint64_t check_ns;   /* the part of total_ns in which declarations were checked */
     const char *printed; /* by the kernel, until the slot is released */
     size_t printed_size; /* more than PXI_DEVICE_PRINTED_MAX = some text is missing */
-    const char *text;    /* why, or the compiler's log; until the slot is released */
+    const char *text;    /* why, the compiler's log, or a warning; until the slot is released */
 } pxi_device_completion;
 
 /* NULL when out of memory or descriptors. No helper is started before the first step. */
@@ -120,6 +120,9 @@ px_err pxi_device_keep (pxi_device_client *client, const void *data, size_t size
 /* PX_ESTATE: a chunk uses it; PX_ESTALE. */
 px_err pxi_device_drop (pxi_device_client *client, uint64_t kept);
 
+/* Say whether the caller has storages on the device. Without them, a helper ends after PXI_DEVICE_IDLE_NS without work,
+ * since some GPUs serve only one process at a time. The next chunk starts another. */
+void pxi_device_hold_open (pxi_device_client *client, bool has_storages);
 /* Have the next step free a storage, by its pxi_device_storage_key (). */
 void pxi_device_release_storage (pxi_device_client *client, uint64_t key);
 

@@ -38,6 +38,12 @@ static uint64_t hash_of (uint64_t hash, const void *bytes, size_t size)
     return hash;
 }
 
+void pxi_history_recall (pxi_history *history)
+{
+    for (size_t i = 0; i < sizeof history->shapes / sizeof *history->shapes; i++)
+        history->shapes[i] -= history->shapes[i] % CHECK_EVERY;
+}
+
 bool pxi_history_is_parameter (const pxi_launch_arg *arg)
 {
     return (arg->kind == PXI_LAUNCH_SCALAR || arg->kind == PXI_LAUNCH_WHOLE) && arg->size &&
@@ -142,11 +148,12 @@ bool pxi_history_plan (pxi_check *check, uint64_t now_ns)
         return false;
     for (uint32_t i = 0; i < check->launch->n_args && !is_new; i++) {
         if (check->parameters[i] &&
-            check->parameters[i] !=
+            (check->parameters[i] ^ check->shape) !=
                 atomic_load (ENTRY (check->history->parameters, check->shape + i)))
             add_cause (check, i);
     }
     check->is_whole = check->causes != 0;
+    check->is_repeat = !is_new && !check->is_whole;
     if (is_new || before % CHECK_EVERY == 0)
         add_cause (check, PERIOD);
     if (!is_new && !check->causes && before % CHECK_EVERY)
@@ -195,7 +202,7 @@ bool pxi_history_passed (pxi_check *check, uint64_t now_ns)
     for (uint32_t cause = 0; cause < CAUSES; cause++) {
         if (cause < PX_KERNEL_ARGS_MAX && check->parameters[cause])
             atomic_store (ENTRY (history->parameters, check->shape + cause),
-                          check->parameters[cause]);
+                          check->parameters[cause] ^ check->shape);
         if (!(check->causes >> cause & 1))
             continue;
         struct pxi_budget *budget = budget_of (check, cause);
@@ -203,5 +210,6 @@ bool pxi_history_passed (pxi_check *check, uint64_t now_ns)
             pxi_max (budget->paid_ns, check->began_ns) + BUDGET_PART * (now_ns - check->began_ns);
     }
     atomic_store (ENTRY (history->shapes, check->shape), check->shape * CHECK_EVERY + 1);
+    history->n_news += !check->is_repeat;
     return false;
 }

@@ -3,13 +3,15 @@
 #define PXI_DEVICE_HISTORY_H
 
 #include <stdatomic.h>
+#include <stddef.h>
 
 #include "device/launch.h"
 
 /* The launches that were checked lately. All 0 at first. Threads may share it. A collision costs a further check. */
 typedef struct pxi_history {
     _Atomic uint64_t shapes[256]; /* a hash, and in its low bits the chunks since the last check */
-    _Atomic uint64_t parameters[512]; /* hashes of the values in the last check */
+    _Atomic uint64_t parameters[512]; /* hashes of a shape and the values in its last check */
+    _Atomic uint64_t n_news;          /* passed checks that were no repeats */
     struct pxi_budget {
         _Atomic uint64_t key, n_occasions;
         _Atomic uint64_t
@@ -19,6 +21,9 @@ typedef struct pxi_history {
     } budgets[256];
 } pxi_history;
 
+/* The first bytes of a history say which checks have passed. They hold for later runs, too. */
+#define PXI_HISTORY_PASSED_SIZE offsetof (pxi_history, n_news)
+
 typedef struct pxi_check {
     /* Set by the caller. */
     pxi_history *history;
@@ -26,14 +31,17 @@ typedef struct pxi_check {
     uint64_t kernel, job;
     bool has_written; /* the checked row has changed an output */
     /* Set by pxi_history_plan (). */
-    uint64_t row;  /* first of one row of work groups */
-    bool is_whole; /* the guards cover the whole buffers */
+    uint64_t row;   /* first of one row of work groups */
+    bool is_whole;  /* the guards cover the whole buffers */
+    bool is_repeat; /* the same check has passed before */
     bool suspects_planes;
     bool is_wide;     /* all work groups of the row run, not only some */
     uint32_t n_edges; /* of the range that have been considered */
     uint64_t parameters[PX_KERNEL_ARGS_MAX], declarations, shape, causes, began_ns;
 } pxi_check;
 
+/* Note that those bytes are from an earlier run. The data may differ, so a repeat of each check is due. */
+void pxi_history_recall (pxi_history *history);
 /* Return whether an argument is a scalar, or a whole input as small as one, which often holds parameters. */
 bool pxi_history_is_parameter (const pxi_launch_arg *arg);
 void pxi_history_add_parameter (pxi_check *check, uint32_t index, const void *value);

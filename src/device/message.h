@@ -5,7 +5,7 @@
  *     peer                                  helper
  *                                        <- DEVICE ... LISTED      (started to list)
  *                                        <- READY | REFUSED        (started for one device)
- *     BUILD + source                     -> BUILT                  log, from the cache or not
+ *     BUILD + source                     -> BUILT                  log
  *     KEEP + bytes                       -> KEPT                   a shared input, until DROP
  *     RUN (+ the slot's memory, if new)  -> PRINTED ... RAN        in any order
  *     RELEASE                            -> RELEASED               storages of resident buffers
@@ -86,26 +86,27 @@ typedef enum pxi_device_kind {
     PXI_DEVICE_MSG_LISTED,     /* no more; text = why there is none */
     PXI_DEVICE_MSG_READY,      /* info */
     PXI_DEVICE_MSG_REFUSED,    /* err, text */
-    /* id, memory = source; line; text = options, kernel, file, prelude, each with a NUL */
+    /* id, memory = source; line; job = scope; text = options, kernel, file, prelude, each with a NUL */
     PXI_DEVICE_MSG_BUILD,
-    PXI_DEVICE_MSG_BUILT,    /* id, err, cached, text = log */
-    PXI_DEVICE_MSG_FORGET,   /* id of a program; no answer */
-    PXI_DEVICE_MSG_KEEP,     /* id, memory, size */
-    PXI_DEVICE_MSG_KEPT,     /* id, err, text */
-    PXI_DEVICE_MSG_DROP,     /* id; no answer */
-    PXI_DEVICE_MSG_RELEASE,  /* id, text = keys of storages */
-    PXI_DEVICE_MSG_RUN,      /* id, program, slot, n_items, args; memory where the slot's is new */
-    PXI_DEVICE_MSG_RAN,      /* id, err, text, first, total_ns, kernel_ns, check_ns */
+    PXI_DEVICE_MSG_BUILT,   /* id, err, text = log */
+    PXI_DEVICE_MSG_FORGET,  /* id of a program; no answer */
+    PXI_DEVICE_MSG_KEEP,    /* id, memory, size */
+    PXI_DEVICE_MSG_KEPT,    /* id, err, text */
+    PXI_DEVICE_MSG_DROP,    /* id; no answer */
+    PXI_DEVICE_MSG_RELEASE, /* id, text = keys of storages */
+    PXI_DEVICE_MSG_RUN,     /* id, program, slot, n_items, args; memory where the slot's is new */
+    PXI_DEVICE_MSG_RAN,     /* id, err, text (or a warning), first, total_ns, kernel_ns, check_ns */
     PXI_DEVICE_MSG_RELEASED, /* id */
     PXI_DEVICE_MSG_PRINTED,  /* id of a RUN, text */
-    PXI_DEVICE_MSG_RUNNING, /* id of a RUN, whose time limit starts again; total_ns = its least length */
+    /* id of a RUN, whose time limit starts again; total_ns = its least length; text = the likely cause of a crash */
+    PXI_DEVICE_MSG_RUNNING,
 } pxi_device_kind;
 
 typedef struct pxi_device_message {
     uint32_t version, kind;
     uint64_t id;
     uint32_t err; /* px_err */
-    uint32_t line, cached, first, slot, n_args;
+    uint32_t line, unused, first, slot, n_args;
     uint32_t is_open;           /* BUILD: the source may include files of this host */
     uint32_t verifies, is_step; /* RUN: these and `job` as in pxi_device_run_spec */
     uint64_t job, check_ns;

@@ -17,18 +17,16 @@ enum { ARGUMENTS_MAX = 16 };
 
 static int spawn (pxi_child *child, const pxi_device_program_config *config, int32_t device, int fd)
 {
-    char index[16], threads[16], memory[24];
+    char index[16], threads[16];
     snprintf (index, sizeof index, "%" PRId32, device);
     snprintf (threads, sizeof threads, "%" PRIu32, config->threads);
-    snprintf (memory, sizeof memory, "%" PRIu64, config->memory_max);
     char name[PXI_KEPT_NAME_SIZE];
     int fds[2] = {fd};
     uint32_t n_fds = 1;
     const char *program =
         config->file ? pxi_kept_lend (config->file, fds, &n_fds, name) : config->program;
-    const char *arguments[ARGUMENTS_MAX] = {config->program, "--threads", threads, "--memory",
-                                            memory};
-    uint32_t n = 5;
+    const char *arguments[ARGUMENTS_MAX] = {config->program, "--threads", threads};
+    uint32_t n = 3;
     arguments[n++] = device == PXI_DEVICE_LIST ? "--list" : "--device";
     if (device != PXI_DEVICE_LIST)
         arguments[n++] = index;

@@ -11,7 +11,6 @@ typedef struct pxi_device_program_config {
     const pxi_kept *file; /* the file that was there at first; NULL = whatever is there */
     const char *cache;    /* directory of binaries; NULL = px_device's own choice */
     uint32_t threads;     /* of a device that is the CPU; 0 = all */
-    uint64_t memory_max;  /* of the device; 0 = all it has */
     const char *user;     /* that kernels run as; NULL = ours. Stays the caller's */
     bool is_confined;     /* they can signal no other process */
     bool is_idle;         /* they get only the CPU time that nobody else wants */

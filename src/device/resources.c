@@ -118,7 +118,7 @@ static px_err code_fill (pxi_device_code *code, const pxi_device_program_spec *s
     memcpy (code->source.data, spec->source, size);
     code->source_size = size;
     code->line = spec->line;
-    code->is_open = spec->scope != 0;
+    code->scope = spec->scope;
     return PX_OK;
 }
 

@@ -27,9 +27,12 @@ enum {
     GUARD_STRIDES = 16,
     BLOCK = 1 << 20, /* bytes of a guard that are copied at once */
     MARKS = 4,
+    PROOF_RUNS = 48,     /* before an argument is blamed */
     VERIFIED_PARTS = 64, /* of a chunk, which are checked one by one */
     PART_PATTERNS = 3,   /* with which such a part is checked */
     VARIED_UNITS = 251,  /* after which the pattern VARIED repeats: a prime, so rows differ */
+    SEED = VARIED_UNITS *
+           32, /* bytes of a pattern that a device multiplies by itself: whole periods */
 };
 
 /* As floats and as doubles: a NaN, a large positive number, a large negative one, and zero. A minimum or a maximum
@@ -68,7 +71,7 @@ static void set_fills (stage_pass *pass, uint32_t pattern)
         set_fill (pass, i, pattern);
 }
 
-/* Return the size of an argument's guards. To save time, a sample looks for distant writes with only two patterns: a
+/* Return the size of an argument's guards. To save time, a sample looks for writes beyond the next row with only two patterns: a
  * NaN, which an assignment changes, and small numbers, which any arithmetic changes. */
 static uint64_t guard_of (const stage_pass *pass, uint32_t index, bool is_compared)
 {
@@ -77,7 +80,7 @@ static uint64_t guard_of (const stage_pass *pass, uint32_t index, bool is_compar
     const bool finds_writes =
         (pattern == patterns[0] || pattern == VARIED) && !(pass->stage->read_only >> index & 1);
     const bool finds_reads = !is_compared && arg->kind != PXI_LAUNCH_OUT;
-    if (pass->guard == NARROW)
+    if (pass->guard == NARROW || (pass->is_sample && is_compared && !finds_writes))
         return arg->stride + GUARD;
     if (pass->guard == WHOLE && (!pass->is_sample || finds_writes || finds_reads))
         return arg->size;
@@ -185,6 +188,24 @@ static px_err write_fill (stage_pass *pass, uint32_t index, pxi_span piece)
     return pass->stage->ops->write (pass->stage->context, index, piece, pass->block, piece.size);
 }
 
+static px_err write_fills (stage_pass *pass, uint32_t index, pxi_span span)
+{
+    const pxi_stage *stage = pass->stage;
+    pxi_span pieces[2];
+    if (!stage->ops->copy || planes_of (pass, index) > 1 || pass->fills[index] == ECHO ||
+        span.size < 8 * (uint64_t)SEED)
+        return for_pieces (pass, index, &span, 1, write_fill);
+    pxi_span_pieces (span, stage->launch->args[index].size, pieces);
+    for (const pxi_span *piece = pieces; piece < pieces + 2 && piece->size; piece++) {
+        PX_TRY (write_fill (pass, index, (pxi_span){piece->at, pxi_min (piece->size, SEED)}));
+        for (uint64_t done = SEED; done < piece->size; done *= 2)
+            PX_TRY (stage->ops->copy (stage->context, index,
+                                      (pxi_span){piece->at, pxi_min (done, piece->size - done)},
+                                      piece->at + done));
+    }
+    return PX_OK;
+}
+
 static px_err write_input (stage_pass *pass, uint32_t index, pxi_span piece)
 {
     const pxi_stage *stage = pass->stage;
@@ -251,9 +272,10 @@ static px_err upload (stage_pass *pass, uint32_t index)
     const pxi_span *window = &pass->layout.window[index];
     pxi_span guards[2];
     pxi_span_flanks (*window, guard_of (pass, index, false), arg->size, guards);
-    PX_TRY (for_pieces (pass, index, guards, 2, write_fill));
-    return for_pieces (pass, index, window, 1,
-                       arg->kind == PXI_LAUNCH_OUT ? write_fill : write_input);
+    PX_TRY (write_fills (pass, index, guards[0]));
+    PX_TRY (write_fills (pass, index, guards[1]));
+    return arg->kind == PXI_LAUNCH_OUT ? write_fills (pass, index, *window)
+                                       : for_pieces (pass, index, window, 1, write_input);
 }
 
 static px_err download (stage_pass *pass, uint32_t index, char *result)
@@ -313,25 +335,46 @@ static px_err run_once (stage_pass *pass, char *result)
 
 /* ---- reads outside the windows --------------------------------------------------------------- */
 
-/* Return whether two runs have written the same. `first` had the first pattern, and `other` the present fills. */
-static bool are_same (const stage_pass *pass, const char *first, const char *other)
+/* The results of two runs. `first` had the first pattern, and `other` the present fills. */
+typedef struct stage_results {
+    char *first, *other;
+    char *cleared; /* at the first byte of each element: 1 = the patterns do not decide its value */
+} stage_results;
+
+static bool differs (const stage_pass *pass, const stage_results *results, uint32_t index,
+                     uint64_t at)
+{
+    const pxi_launch_arg *arg = &pass->stage->launch->args[index];
+    return memcmp (results->first + at, results->other + at, arg->element_size) != 0 &&
+           !(pxi_launch_is_mark (arg, results->first + at, patterns[0] ^ OUTPUT_BITS) &&
+             pxi_launch_is_mark (arg, results->other + at, pass->fills[index]));
+}
+
+typedef enum stage_expectation { SAME, DIFFERENT, UNKNOWN } stage_expectation;
+
+/* Run again, and clear the elements that do not meet the expectation. Set whether any others meet it, or for UNKNOWN,
+ * whether any differ. */
+static px_err run_and_compare (stage_pass *pass, stage_results *results, stage_expectation expected,
+                               bool *any)
 {
     const pxi_launch *launch = pass->stage->launch;
+    PX_TRY (run_once (pass, results->other));
+    *any = false;
     for (uint32_t i = 0; i < launch->n_args; i++) {
-        const pxi_launch_arg *arg = &launch->args[i];
-        uint64_t at = pass->layout.out_at[i], size = output_size (pass, i);
-        if (!pxi_launch_is_written (arg) || memcmp (first + at, other + at, size) == 0)
+        const uint64_t begin = pass->layout.out_at[i], size = output_size (pass, i);
+        if (!pxi_launch_is_written (&launch->args[i]) ||
+            (expected == UNKNOWN &&
+             memcmp (results->first + begin, results->other + begin, size) == 0))
             continue;
-        if (arg->kind != PXI_LAUNCH_OUT)
-            return false;
-        for (uint64_t end = at + size; at < end; at += arg->element_size) {
-            if (memcmp (first + at, other + at, arg->element_size) != 0 &&
-                !(pxi_launch_is_mark (arg, first + at, patterns[0] ^ OUTPUT_BITS) &&
-                  pxi_launch_is_mark (arg, other + at, pass->fills[i])))
-                return false;
+        for (uint64_t at = begin; at < begin + size; at += launch->args[i].element_size) {
+            const bool meets =
+                !results->cleared[at] && differs (pass, results, i, at) == (expected != SAME);
+            *any |= meets;
+            if (expected != UNKNOWN)
+                results->cleared[at] = (char)!meets;
         }
     }
-    return true;
+    return PX_OK;
 }
 
 static px_err blame (const stage_pass *pass, uint32_t index)
@@ -356,23 +399,31 @@ static px_err blame (const stage_pass *pass, uint32_t index)
         arg->halo / pxi_max (arg->stride, 1));
 }
 
-/* A pattern has changed the results. Find the argument by adding the pattern to one after the other. A kernel whose
- * results differ even with the same patterns, for example through atomics, cannot be checked. */
-static px_err find_culprit (stage_pass *pass, uint32_t pattern, const char *first, char *other)
+/* The results have changed with a pattern. That may be chance: atomic sums, for example, depend on the order of the work
+ * groups. So an element must follow the pattern as that comes and goes irregularly. Then find the argument, by adding
+ * the pattern to one after the other. */
+static px_err find_culprit (stage_pass *pass, uint32_t pattern, stage_results *results)
 {
     const pxi_launch *launch = pass->stage->launch;
+    bool any = true;
+    for (uint32_t i = 0; i < PROOF_RUNS && any; i++) {
+        const bool has_pattern = pxi_mix64 (i + 1) & 1;
+        set_fills (pass, has_pattern ? pattern : patterns[0]);
+        PX_TRY (run_and_compare (pass, results, has_pattern ? DIFFERENT : SAME, &any));
+    }
     set_fills (pass, patterns[0]);
-    PX_TRY (run_once (pass, other));
-    if (!are_same (pass, first, other))
-        return PX_OK;
-    for (uint32_t i = 0; i < launch->n_args; i++) {
+    for (uint32_t i = 0; i < launch->n_args && any; i++) {
+        bool is_culprit = false;
         if (!pxi_launch_is_sliced (&launch->args[i]))
             continue;
         set_fill (pass, i, pattern);
-        PX_TRY (run_once (pass, other));
-        if (!are_same (pass, first, other))
+        PX_TRY (run_and_compare (pass, results, UNKNOWN, &is_culprit));
+        if (is_culprit)
             return blame (pass, i);
     }
+    if (pass->stage->is_noisy)
+        *pass->stage->is_noisy = true;
+    memset (results->cleared, 0, pass->layout.result_size);
     return PX_OK;
 }
 
@@ -396,16 +447,17 @@ static bool has_written (const stage_pass *pass, const char *result)
     return false;
 }
 
-static px_err compare_patterns (stage_pass *pass, uint32_t n_patterns, char *first, char *other)
+static px_err compare_patterns (stage_pass *pass, uint32_t n_patterns, stage_results *results)
 {
     set_fills (pass, patterns[0]);
-    PX_TRY (run_once (pass, first));
-    pass->has_written = has_written (pass, first);
+    PX_TRY (run_once (pass, results->first));
+    pass->has_written = has_written (pass, results->first);
     for (uint32_t i = 1; i < n_patterns; i++) {
+        bool any = false;
         set_fills (pass, patterns[i]);
-        PX_TRY (run_once (pass, other));
-        if (!are_same (pass, first, other))
-            return find_culprit (pass, patterns[i], first, other);
+        PX_TRY (run_and_compare (pass, results, UNKNOWN, &any));
+        if (any)
+            PX_TRY (find_culprit (pass, patterns[i], results));
     }
     return PX_OK;
 }
@@ -417,11 +469,12 @@ static px_err check_rows (stage_pass *pass, uint64_t begin, uint64_t end, stage_
     pass->end = end;
     pass->guard = guard;
     pxi_launch_lay_out (pass->stage->launch, begin, end, &pass->layout);
-    char *first = malloc (pass->layout.result_size), *other = malloc (pass->layout.result_size);
-    px_err err = first && other ? compare_patterns (pass, n_patterns, first, other)
-                                : pxi_fail (PX_ENOMEM, pass->why, "%s", px_err_text (PX_ENOMEM));
-    free (first);
-    free (other);
+    const size_t size = pass->layout.result_size;
+    char *all = calloc (3, size);
+    const px_err err =
+        all ? compare_patterns (pass, n_patterns, &(stage_results){all, all + size, all + 2 * size})
+            : pxi_fail (PX_ENOMEM, pass->why, "%s", px_err_text (PX_ENOMEM));
+    free (all);
     return err;
 }
 

@@ -14,6 +14,8 @@ typedef struct pxi_stage_ops {
     /* Run the kernel for these rows. For a sample, some of their work groups are enough: the same ones each time. */
     px_err (*run) (void *context, uint64_t begin, uint64_t end, bool is_sample);
     uint64_t (*now_ns) (void);
+    /* Copy a span of an argument's buffer to a place after it, without a transfer. It need not block. May be NULL. */
+    px_err (*copy) (void *context, uint32_t arg, pxi_span span, uint64_t to);
 } pxi_stage_ops;
 
 typedef struct pxi_stage {
@@ -26,6 +28,8 @@ typedef struct pxi_stage {
     pxi_history *history; /* NULL = reads are not checked, and writes only next to the own parts */
     uint64_t kernel, job; /* keys in the history */
     bool verifies;        /* check the whole chunk, whatever the history says */
+    bool *
+        is_noisy; /* set if results vary by themselves, so that they cannot be checked; may be NULL */
     const pxi_stage_ops *ops;
     void *context;
 } pxi_stage;

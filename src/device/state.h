@@ -27,11 +27,11 @@ typedef struct pxi_device_code {
     pxi_digest digest;
     char *words[PXI_DEVICE_WORDS]; /* options, kernel, file, prelude */
     uint32_t line;
-    bool is_open;
+    uint64_t scope;
     size_t source_size;
     pxi_device_memory source;
-    uint64_t helper;     /* which of them has it; 0 = none */
-    bool failed, cached; /* its build */
+    uint64_t helper; /* which of them has it; 0 = none */
+    bool failed;     /* its build */
     uint64_t
         built_ns; /* when that began. A failed build is repeated, since a full disk may be its cause */
     bool
@@ -83,6 +83,11 @@ struct pxi_device_client {
     uint32_t failures;  /* in a row */
     uint64_t timed_out; /* id of what took too long, in the helper that is ending; 0 = nothing */
     bool was_ready, reason_is_told; /* of this helper */
+    bool is_dismissed;              /* this helper was ended for lack of work */
+    bool has_storages;
+    uint64_t absent_since_ns; /* 0 = the last helper could open the device */
+    bool rests;               /* none is started before the next chunk */
+    uint64_t used_ns;         /* of the last answer of a helper that was ready; 0 = none */
     char reason[PX_WHY_SIZE];
     uint64_t ids, uses, ends;
     uint64_t *released; /* keys of storages that the helper has yet to hear of */

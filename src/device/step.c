@@ -16,7 +16,7 @@ bool pxi_step_parse (const void *input, size_t size, pxi_step_view *view)
     if (size < sizeof *head)
         return false;
     memcpy (&view->head, input, sizeof *head);
-    if (head->kind < PXI_STEP_GREET || head->kind > PXI_STEP_TRIAL ||
+    if (head->kind < PXI_STEP_GREET || head->kind > PXI_STEP_QUEUE ||
         head->n_writes > PXI_STEP_COPIES_MAX || head->n_reads > PXI_STEP_COPIES_MAX)
         return false;
     const uint64_t launch_at =

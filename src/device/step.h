@@ -6,7 +6,10 @@
  *
  * The first reference pins the step to its device, and the second names the kernel's source, if it is not empty. The
  * device's peer fetches the others, and appends their bytes to the data. A step writes, then runs its chunk, and then
- * reads. */
+ * reads.
+ *
+ * A queue has no chunk of its own. Its data is a series of steps without references and copies, whose kernels run
+ * without a wait between them. Each names its kernel by the key that an earlier step has given it on this device. */
 #ifndef PXI_DEVICE_STEP_H
 #define PXI_DEVICE_STEP_H
 
@@ -27,13 +30,15 @@ typedef enum pxi_step_kind {
     PXI_STEP_OPEN, /* allocate storages[0], which exists as long as the step's resident result does */
     PXI_STEP_WORK,
     PXI_STEP_TRIAL, /* as WORK, but the chunk runs on copies, only to be checked and timed */
+    PXI_STEP_QUEUE, /* fails with PX_ESTALE, and runs nothing, if the device has forgotten a kernel */
 } pxi_step_kind;
 
 typedef struct pxi_step {
     uint32_t kind, n_writes, n_reads;
     uint32_t launch_size;  /* 0 = it runs no kernel */
     uint64_t storage_size; /* OPEN */
-    uint64_t reserved;
+    uint64_t
+        key; /* OPEN: of the task. WORK: of the kernel, for queues. 0 = none, as always from 0.6.0 */
     uint64_t storages[PX_KERNEL_ARGS_MAX]; /* by argument; 0 = none */
 } pxi_step;
 
@@ -47,6 +52,7 @@ typedef struct pxi_step_greeting {
     uint32_t n_devices; /* of the peer */
     uint32_t units;     /* pxi_device_wave_units () */
     uint64_t memory_size, alloc_size_max;
+    uint64_t has_queues; /* the greeting of 0.6.0 ends before it */
 } pxi_step_greeting;
 
 typedef struct pxi_step_view {

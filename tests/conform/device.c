@@ -5,7 +5,6 @@
 #include "leak.h"
 #include "opencl.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <math.h>
 #include <signal.h>
@@ -66,9 +65,9 @@ static void need_device (void)
         opencl_end_without_device (finder.reason);
 }
 
-static struct device_rig rig_new (const char *cache, uint64_t memory_max)
+static struct device_rig rig_new (const char *cache)
 {
-    return device_rig_new (TEST_DEVICE, cache, memory_max);
+    return device_rig_new (TEST_DEVICE, cache);
 }
 
 static void finish (struct device_rig *rig)
@@ -186,7 +185,7 @@ Test (device, is_described)
 {
     need_device ();
     pxi_device_finder finder = find ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     device_rig_until (&rig, PXI_DEVICE_READY);
     const pxi_device_info *info = pxi_device_client_info (rig.client);
     cr_assert_str_eq (info->name, finder.devices[0].name);
@@ -201,7 +200,7 @@ Test (device, is_described)
 Test (device, results_are_those_of_the_same_in_c)
 {
     need_device ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     static const uint32_t sizes[] = {1, 2, 255, 256, 257, 1000, 65536, 100003};
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++)
         one_blend (&rig, sizes[i]);
@@ -211,7 +210,7 @@ Test (device, results_are_those_of_the_same_in_c)
 Test (device, chunks_in_all_slots_do_not_mix)
 {
     need_device ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     uint64_t table = keep_table (&rig);
     struct chunk chunks[PXI_DEVICE_SLOTS];
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {
@@ -234,7 +233,7 @@ Test (device, partial_results_are_one_per_item)
 {
     need_device ();
     enum { ITEMS = 300 };
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     uint64_t program, in_size = 100 * ITEMS * sizeof (float);
     uint32_t slot;
     void *data;
@@ -302,7 +301,7 @@ static pxi_device_completion run_grouped (struct device_rig *rig, const char *op
     return completion;
 }
 
-/* The second helper takes the kernel from the cache. Oclgrind logs each access out of bounds. */
+/* The second helper finds the kernel in the driver's cache. Oclgrind logs each access out of bounds. */
 Test (device, a_required_work_group_size_is_used_for_any_number_of_items)
 {
     need_device ();
@@ -311,7 +310,7 @@ Test (device, a_required_work_group_size_is_used_for_any_number_of_items)
     snprintf (log, sizeof log, "%s/oclgrind.log", directory);
     setenv ("OCLGRIND_LOG", log, 1);
     for (int helper = 0; helper < 2; helper++) {
-        struct device_rig rig = rig_new (TEST_CACHE, 0);
+        struct device_rig rig = rig_new (TEST_CACHE);
         for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
             pxi_device_completion completion = run_grouped (&rig, "-DX=48 -DY=1", sizes[i]);
             cr_assert_eq (completion.err, PX_OK, "%u items: %s", sizes[i], completion.text);
@@ -330,9 +329,8 @@ Test (device, a_required_work_group_size_that_cannot_be_launched_is_named)
     need_device ();
     static const char *const cases[][2] = {
         {"-DX=8 -DY=8", "reqd_work_group_size (8, 8, 1)"},
-        {"-DX=8192 -DY=1", "reqd_work_group_size (8192, 1, 1)"},
         {"-DX=3*sizeof(int) -DY=1", "write reqd_work_group_size (12, 1, 1)"}};
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         pxi_device_completion completion = run_grouped (&rig, cases[i][0], 64);
         cr_assert (completion.program_failed, "%s", completion.text);
@@ -347,7 +345,7 @@ Test (device, a_required_work_group_size_that_cannot_be_launched_is_named)
 Test (device, a_kernel_that_does_not_compile_tells_file_and_line)
 {
     need_device ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     pxi_device_program_spec spec = {
         .source = broken, .kernel = "broken", .file = "tasks/broken.c", .line = 41};
     uint64_t program;
@@ -373,7 +371,7 @@ Test (device, a_kernel_that_does_not_compile_tells_file_and_line)
 
 static void expect_failed_build (const char *kernel, uint32_t n_args, const char *text)
 {
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     pxi_device_program_spec spec = {.source = source, .kernel = kernel};
     uint64_t program;
     uint32_t slot;
@@ -437,7 +435,7 @@ static void warm_up_wait (struct device_rig *rig)
 Test (device, a_helper_killed_in_mid_chunk_is_an_error_of_the_chunk)
 {
     need_device ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     warm_up_wait (&rig);
     pid_t pid = pxi_device_pid (rig.client);
     begin_wait (&rig, 1, 0);
@@ -451,7 +449,7 @@ Test (device, a_helper_killed_in_mid_chunk_is_an_error_of_the_chunk)
 Test (device, a_kernel_that_never_ends_is_ended)
 {
     need_device ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     warm_up_wait (&rig);
     begin_wait (&rig, 1, 0);
     rig.now_ns = pxi_device_wake_ns (rig.client);
@@ -466,7 +464,7 @@ Test (device, a_kernel_that_never_ends_is_ended)
 Test (device, a_kernel_that_writes_out_of_bounds_is_an_error)
 {
     need_device ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     warm_up_wait (&rig);
     if (strcmp (pxi_device_client_info (rig.client)->platform, "Oclgrind") == 0) {
         finish (&rig);
@@ -484,20 +482,26 @@ Test (device, a_kernel_that_writes_out_of_bounds_is_an_error)
 Test (device, what_is_too_large_for_it_is_refused_and_the_rest_goes_on)
 {
     need_device ();
-    enum { MEMORY = 1 << 20 };
-    struct device_rig rig = rig_new (TEST_CACHE, MEMORY);
-    uint64_t table = keep_table (&rig);
-    begin_blend (&rig, table, MEMORY / 8);
-    pxi_device_completion completion = device_rig_wait (&rig);
+    struct device_rig rig = rig_new (TEST_CACHE);
+    device_rig_until (&rig, PXI_DEVICE_READY);
+    if (strcmp (pxi_device_client_info (rig.client)->platform, "Oclgrind") == 0) {
+        finish (&rig);
+        cr_skip ("Oclgrind allows buffers beyond its limit");
+    }
+    pxi_device_run_spec run = {.n_items = 1, .limit_ns = SECOND, .n_args = 2};
+    uint32_t slot;
+    void *data;
+    /* Memory that is never touched costs nothing. */
+    run.args[0] = (pxi_device_arg){.kind = PXI_DEVICE_ARG_OUT,
+                                   .size = 2 * pxi_device_client_info (rig.client)->memory_size};
+    run.args[1] = (pxi_device_arg){.kind = PXI_DEVICE_ARG_OUT, .size = 4};
+    cr_assert_eq (pxi_device_program (rig.client, &sums, &run.program), PX_OK);
+    cr_assert_eq (pxi_device_slot (rig.client, run.args[0].size, &slot, &data), PX_OK);
+    cr_assert_eq (pxi_device_run (rig.client, slot, &run, rig.now_ns), PX_OK);
+    const pxi_device_completion completion = device_rig_wait (&rig);
     cr_assert_eq (completion.err, PX_ETOOBIG, "%s", completion.text);
-    cr_assert_not_null (strstr (completion.text, "the device has 1.0 MiB"), "%s", completion.text);
-    pxi_device_slot_release (rig.client, completion.slot);
-    static char large[MEMORY + 1];
-    uint64_t kept;
-    cr_assert_eq (pxi_device_keep (rig.client, large, sizeof large, &kept), PX_OK);
-    begin_blend (&rig, kept, 100);
-    completion = device_rig_wait (&rig);
-    cr_assert_eq (completion.err, PX_ETOOBIG, "%s", completion.text);
+    cr_assert_not_null (strstr (completion.text, "does not allow a buffer of this size"), "%s",
+                        completion.text);
     pxi_device_slot_release (rig.client, completion.slot);
     one_blend (&rig, 1000);
     finish (&rig);
@@ -505,16 +509,15 @@ Test (device, what_is_too_large_for_it_is_refused_and_the_rest_goes_on)
 
 /* ---- the cache ---------------------------------------------------------------------------------- */
 
-Test (device, six_helpers_with_a_cold_cache_compile_once, .timeout = 240)
+Test (device, six_helpers_share_a_cold_cache, .timeout = 240)
 {
     need_device ();
     enum { HELPERS = 6 };
     char *cache = cold_cache ();
     struct device_rig rigs[HELPERS];
     struct chunk chunks[HELPERS];
-    uint32_t n_cached = 0;
     for (int i = 0; i < HELPERS; i++) {
-        rigs[i] = rig_new (cache, 0);
+        rigs[i] = rig_new (cache);
         chunks[i] = begin_blend (&rigs[i], keep_table (&rigs[i]), 1000);
     }
     for (uint32_t left = HELPERS; left;) {
@@ -529,63 +532,11 @@ Test (device, six_helpers_with_a_cold_cache_compile_once, .timeout = 240)
                 continue;
             cr_assert_eq (completion.err, PX_OK, "%s", completion.text);
             check_blend (&chunks[i]);
-            n_cached += completion.cached;
             left--;
         }
     }
-    cr_assert_eq (n_cached, HELPERS - 1);
     for (int i = 0; i < HELPERS; i++)
         finish (&rigs[i]);
-    remove_tree (cache);
-}
-
-/* How a first chunk came: from the cache or not. */
-static bool was_cached (const char *cache)
-{
-    struct device_rig rig = rig_new (cache, 0);
-    begin_blend (&rig, keep_table (&rig), 100);
-    bool cached = end_well (&rig).cached;
-    finish (&rig);
-    return cached;
-}
-
-/* Half of it is lost, as after a power cut; `damage` = another byte in its middle. */
-static void spoil (const char *cache, bool damage)
-{
-    DIR *directory = opendir (cache);
-    cr_assert_not_null (directory);
-    uint32_t n = 0;
-    for (struct dirent *entry; (entry = readdir (directory));) {
-        char path[512];
-        struct stat info;
-        size_t length = strlen (entry->d_name);
-        if (length < 4 || strcmp (entry->d_name + length - 4, ".bin") != 0)
-            continue;
-        snprintf (path, sizeof path, "%s/%s", cache, entry->d_name);
-        cr_assert_eq (stat (path, &info), 0);
-        int fd = open (path, O_WRONLY);
-        if (damage)
-            cr_assert_eq (pwrite (fd, "\xff\x00\xff", 3, info.st_size / 2), 3);
-        else
-            cr_assert_eq (ftruncate (fd, info.st_size / 2), 0);
-        close (fd);
-        n++;
-    }
-    closedir (directory);
-    cr_assert_eq (n, 1);
-}
-
-Test (device, a_damaged_binary_is_built_again)
-{
-    need_device ();
-    char *cache = cold_cache ();
-    cr_assert_not (was_cached (cache));
-    cr_assert (was_cached (cache));
-    spoil (cache, false);
-    cr_assert_not (was_cached (cache));
-    spoil (cache, true);
-    cr_assert_not (was_cached (cache));
-    cr_assert (was_cached (cache));
     remove_tree (cache);
 }
 
@@ -656,7 +607,7 @@ Test (device, chunks_of_a_launch_see_the_whole_range)
     static const uint64_t chunks[][2] = {{10, 24}, {0, 2}, {2, 10}};
     int out[CELLS] = {0};
     need_device ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     for (size_t i = 0; i < 3; i++) {
         cr_assert_eq (run_shifted (&rig, chunks[i][0], chunks[i][1], 1, 64, out), PX_OK);
         one_blend (&rig, 100); /* the chunk of a range task in between */
@@ -672,10 +623,9 @@ Test (device, refuses_a_wrong_launch_and_runs_the_next)
 {
     int out[CELLS];
     need_device ();
-    struct device_rig rig = rig_new (TEST_CACHE, 0);
+    struct device_rig rig = rig_new (TEST_CACHE);
     for (int i = 0; i < 2; i++)
         cr_assert_eq (run_shifted (&rig, 4, 12, 2, 64, out), PX_EINVAL, "it reads beyond its halo");
-    cr_assert_eq (run_shifted (&rig, 4, 12, 1, UINT64_C (1) << 32, out), PX_ETOOBIG);
     cr_assert_eq (run_shifted (&rig, 5, 12, 1, 64, out), PX_EMALFORMED, "it splits a work group");
     cr_assert_eq (run_shifted (&rig, 4, 12, 1, 64, out), PX_OK);
     finish (&rig);
@@ -685,7 +635,7 @@ Test (device, refuses_a_wrong_launch_and_runs_the_next)
 
 static void expect_absent (const char *cache, const char *why)
 {
-    struct device_rig rig = rig_new (cache, 0);
+    struct device_rig rig = rig_new (cache);
     device_rig_until (&rig, PXI_DEVICE_ABSENT);
     cr_assert_not_null (strstr (pxi_device_reason (rig.client), why), "%s",
                         pxi_device_reason (rig.client));

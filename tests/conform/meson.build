@@ -50,11 +50,12 @@ conform_device = executable('test-conform-device', 'device.c', include_directori
   dependencies: [device_dep, criterion_dep, m_dep],
   c_args: ['-DTEST_DEVICE="@0@"'.format(px_device.full_path()),
            '-DTEST_CACHE="@0@"'.format(meson.current_build_dir() / 'device-cache')])
-# Oclgrind is a second OpenCL implementation: it checks every access, and has memory of its own, as a GPU has. If it is
-# not installed, the loader finds no device, and the tests are skipped.
+# Oclgrind is a second OpenCL implementation: it checks every access, and has memory of its own, as a GPU has. Mesa's
+# rusticl is a driver for real GPUs, here on the CPU. If one is not installed, the loader finds no device, and the tests are skipped.
 foreach name, variables : {
   'device-opencl': {},
   'device-oclgrind': {'OCL_ICD_VENDORS': '/usr/lib/oclgrind/liboclgrind-rt-icd.so'},
+  'device-rusticl': {'OCL_ICD_VENDORS': '/etc/OpenCL/vendors/rusticl.icd', 'RUSTICL_ENABLE': 'llvmpipe'},
 }
   test(name, conform_device, env: variables, protocol: 'tap', args: tap_args, suite: 'conform', timeout: 300,
     depends: px_device)

@@ -9,7 +9,8 @@ import harness
 PLATFORMS_MAX, DEVICE_TYPE_ALL = 16, 0xffffffff
 DISABLED = 'built without OpenCL'
 VENDORS = {'pocl': pathlib.Path('/etc/OpenCL/vendors/pocl.icd'),
-           'oclgrind': pathlib.Path('/usr/lib/oclgrind/liboclgrind-rt-icd.so')}
+           'oclgrind': pathlib.Path('/usr/lib/oclgrind/liboclgrind-rt-icd.so'),
+           'rusticl': pathlib.Path('/etc/OpenCL/vendors/rusticl.icd')}
 
 
 def count_devices():
@@ -40,7 +41,8 @@ def environment(build, vendor):
     if not VENDORS[vendor].exists():
         import pytest  # the script runs without it
         pytest.skip(f'{vendor} is not installed')
-    return dict(harness.ENVIRONMENT, OCL_ICD_VENDORS=str(VENDORS[vendor]), XDG_CACHE_HOME=str(build / 'tests/cache'))
+    return dict(harness.ENVIRONMENT, OCL_ICD_VENDORS=str(VENDORS[vendor]), XDG_CACHE_HOME=str(build / 'tests/cache'),
+                RUSTICL_ENABLE='llvmpipe')
 
 
 if __name__ == '__main__':

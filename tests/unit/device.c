@@ -15,7 +15,7 @@ static const pxi_device_program_spec kernel = {.source = "kernel void f () {}", 
 
 static struct device_rig fake (const char *role)
 {
-    return device_rig_new (TEST_FAKE_DEVICE, role, 0);
+    return device_rig_new (TEST_FAKE_DEVICE, role);
 }
 
 static uint32_t begin_kernel (struct device_rig *rig, const pxi_device_program_spec *spec,
@@ -77,6 +77,25 @@ Test (device, chunks_go_in_and_come_out)
     cr_assert_eq (pxi_device_drop (rig.client, kept), PX_OK);
     cr_assert_eq (pxi_device_drop (rig.client, kept), PX_ESTALE);
     cr_assert_eq (pxi_device_client_info (rig.client)->memory_size, 1000);
+    finish (&rig);
+}
+
+Test (device, an_idle_helper_without_storages_ends_until_the_next_chunk)
+{
+    struct device_rig rig = fake ("");
+    for (int i = 0; i <= PXI_DEVICE_FAILURES_MAX; i++) {
+        begin (&rig, 0);
+        expect_end (&rig, PX_OK, "");
+        pxi_device_hold_open (rig.client, true);
+        cr_assert_eq (pxi_device_wake_ns (rig.client), UINT64_MAX);
+        pxi_device_hold_open (rig.client, false);
+        cr_assert_eq (pxi_device_wake_ns (rig.client), rig.now_ns + PXI_DEVICE_IDLE_NS);
+        pxi_device_step (rig.client, rig.now_ns += PXI_DEVICE_IDLE_NS);
+        if (i == 0)
+            continue; /* this chunk comes while the helper dies */
+        device_rig_until (&rig, PXI_DEVICE_OFF);
+        cr_assert (!pxi_device_pid (rig.client) && pxi_device_wake_ns (rig.client) == UINT64_MAX);
+    }
     finish (&rig);
 }
 
@@ -398,7 +417,7 @@ Test (device, what_waits_hears_why_there_is_no_device)
     void *data;
     cr_assert_eq (pxi_device_slot (rig.client, 8, &slot, &data), PX_ENOMODULE);
     finish (&rig);
-    rig = device_rig_new ("/nonexistent/px_device", NULL, 0);
+    rig = device_rig_new ("/nonexistent/px_device", NULL);
     cr_assert_eq (pxi_device_client_state (rig.client), PXI_DEVICE_ABSENT);
     cr_assert_not_null (strstr (pxi_device_reason (rig.client), "/nonexistent/px_device"));
     const uint64_t again_ns = pxi_device_wake_ns (rig.client);

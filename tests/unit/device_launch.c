@@ -79,7 +79,7 @@ static pxi_launch launch_of (uint64_t rows, uint64_t count, uint64_t stride, uin
 static px_err run_chunk (fake *device, pxi_history *history, uint64_t begin, uint64_t end,
                          const uint32_t *in, uint32_t *out)
 {
-    static const pxi_stage_ops ops = {fake_write, fake_read, fake_run, fake_now_ns};
+    static const pxi_stage_ops ops = {fake_write, fake_read, fake_run, fake_now_ns, NULL};
     char why[PX_WHY_SIZE];
     pxi_launch_layout layout;
     pxi_launch parsed;

@@ -1,7 +1,6 @@
 /* Device helper: has one OpenCL device open and computes chunks on it for the peer that starts it.
  *
- *     px_device --list | --device N  [--cache DIR] [--threads N] [--memory BYTES] [--task-user USER] [--confine]
- *               [--idle]
+ *     px_device --list | --device N  [--cache DIR] [--threads N] [--task-user USER] [--confine] [--idle]
  *
  * A driver of OpenCL may crash, hang, or print: here it takes nobody along. */
 #include <errno.h>
@@ -48,15 +47,12 @@ static bool read_arguments (int argc, char **argv, px_device_settings *to)
 {
     uint64_t device = 0, n_threads = 0;
     const char *values[VALUES] = {0};
-    const struct option known[] = {{"list", no_argument, &to->list, 1},
-                                   {"confine", no_argument, &to->is_confined, 1},
-                                   {"idle", no_argument, &to->is_idle, 1},
-                                   {"device", required_argument, NULL, DEVICE},
-                                   {"cache", required_argument, NULL, CACHE},
-                                   {"threads", required_argument, NULL, THREADS},
-                                   {"memory", required_argument, NULL, MEMORY},
-                                   {"task-user", required_argument, NULL, USER},
-                                   {0}};
+    const struct option known[] = {
+        {"list", no_argument, &to->list, 1},          {"confine", no_argument, &to->is_confined, 1},
+        {"idle", no_argument, &to->is_idle, 1},       {"device", required_argument, NULL, DEVICE},
+        {"cache", required_argument, NULL, CACHE},    {"threads", required_argument, NULL, THREADS},
+        {"memory", required_argument, NULL, MEMORY}, /* ignored: peers of 0.6.0 pass it */
+        {"task-user", required_argument, NULL, USER}, {0}};
     opterr = 0;
     for (int option; (option = getopt_long (argc, argv, "", known, NULL)) != -1;) {
         if (option == '?')
@@ -65,8 +61,7 @@ static bool read_arguments (int argc, char **argv, px_device_settings *to)
             values[option] = optarg;
     }
     if (!read_number (values[DEVICE], INT32_MAX, &device) ||
-        !read_number (values[THREADS], 65536, &n_threads) ||
-        !read_number (values[MEMORY], UINT64_MAX, &to->config.memory_max))
+        !read_number (values[THREADS], 65536, &n_threads))
         return false;
     to->config.device = (uint32_t)device;
     to->config.cache = values[CACHE];

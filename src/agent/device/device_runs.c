@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/number.h"
+#include "base/print.h"
 #include "device/range.h"
 #include "wire/chain.h"
 
@@ -313,6 +314,17 @@ static void print (pxi_agent *agent, const pxi_agent_run *run,
     }
 }
 
+static void warn (pxi_agent *agent, const pxi_agent_run *run, const char *warning)
+{
+    char line[PXI_TEXT_MAX];
+    pxi_output piece = {.stream = 2, .text = line};
+    memcpy (piece.peer, agent->name, sizeof piece.peer);
+    pxi_format (line, sizeof line, "peerexec: warning: kernel '%.100s' on %s: %.500s\n",
+                run->module->task_names[run->attempt.task], agent->name, warning);
+    piece.size = strlen (line);
+    pxi_printing_of_run (agent, run->attempt.job, run->id, &piece);
+}
+
 /* Return the time that a run is measured by. That of a chunk includes the copies of its bytes, so that it compares with
  * C, but not the time during which another chunk was running. That of a step is its kernel's, or 0 after compiling. */
 static uint64_t measure (pxi_agent_device *device, const pxi_agent_run *run,
@@ -342,6 +354,8 @@ static void succeed (pxi_agent *agent, pxi_agent_device *device, pxi_agent_run *
     }
     if (!run->attempt.n_data)
         print (agent, run, completion);
+    if (completion->text[0])
+        warn (agent, run, completion->text);
     task->n_failures = run->n_items ? 0 : task->n_failures;
     task->n_chunks += run->n_items != 0;
     task->n_items += run->n_items;

@@ -300,12 +300,13 @@ static void step (pxi_agent *agent, pxi_agent_device *device, uint64_t now_ns)
     device->look = false;
     const pid_t helper = pxi_device_pid (device->client);
     const uint64_t n_failed = device->n_failed;
+    pxi_device_hold_open (device->client, device->n_storages != 0);
     if (device->awake)
         pxi_device_step (device->client, now_ns);
     if (pxi_device_runs_pass (agent, device, now_ns))
         agent->activity++;
     if (helper && helper != pxi_device_pid (device->client) && n_failed == device->n_failed &&
-        pxi_device_is_usable (device))
+        pxi_device_is_usable (device) && pxi_device_reason (device->client)[0])
         pxi_log (&agent->log, PX_LOG_WARNING, "device", "%s: %s", device->info.name,
                  pxi_device_reason (device->client));
 }

@@ -23,27 +23,37 @@ typedef struct pxi_helper_chunk {
     bool is_checked;                 /* a sample of it has been */
     bool has_run;                    /* on storages, so a failure is no refusal any more */
     bool compiled;                   /* the driver may have compiled the kernel for a run */
-    uint64_t kernel_ns;              /* duration of the last run */
+    bool is_frugal; /* its check has passed before, and is not worth copies of whole buffers */
+    bool is_noisy;  /* as in pxi_stage */
+    char excess[PX_WHY_SIZE / 2]; /* the limit of the device that it exceeds; "" = none */
+    char skipped[PX_WHY_SIZE];    /* why its check could not run; "" = it could */
+    uint64_t kernel_ns;           /* duration of the last run */
     char *why;
 } pxi_helper_chunk;
 
 /* Turn the code of an OpenCL call into an error. */
 px_err pxi_helper_check (pxi_helper_chunk *run, cl_int code, const char *what);
-/* Check the launch against the kernel and the device, and set read_only. */
+/* Check the launch against the kernel, and set read_only and excess. */
 px_err pxi_helper_admit (pxi_helper_chunk *run);
 /* Pass `mems` and the scalars to the kernel. */
 px_err pxi_helper_bind (pxi_helper_chunk *run);
 /* Start the time limit of the chunk again, and raise it to `ns`. Short times are ignored. */
 void pxi_helper_renew_limit (const pxi_helper_chunk *run, double ns);
+/* Start the kernel for all rows of the chunk, and do not wait. */
+px_err pxi_helper_enqueue (pxi_helper_chunk *run);
+/* Wait for the kernels that were started, and pass on their text. */
+px_err pxi_helper_finish (pxi_helper_chunk *run);
 /* The operations of pxi_stage_ops, on `mems`. */
 px_err pxi_helper_run_rows (void *run, uint64_t begin, uint64_t end, bool is_sample);
 px_err pxi_helper_write (void *run, uint32_t arg, pxi_span span, const void *bytes, uint64_t pitch);
 px_err pxi_helper_read (void *run, uint32_t arg, pxi_span span, void *bytes, uint64_t pitch);
 
 /* Allocate a buffer for kernels. */
-cl_mem pxi_helper_allocate (const pxi_helper *helper, uint64_t size, cl_int *code);
+px_err pxi_helper_allocate (pxi_helper_chunk *run, uint64_t size, cl_mem *mem);
 /* Give each argument that has no buffer yet a temporary one, bind all, and describe the chunk for device/stage.h. */
 px_err pxi_helper_stage (pxi_helper_chunk *run, pxi_stage *stage);
+/* After a chunk has succeeded, store the checks that have passed, and warn in the answer if one was incomplete. */
+void pxi_helper_settle_checks (const pxi_helper_chunk *run, pxi_device_message *answer);
 /* Run a chunk whose `mems` are storages, and set kernel_ns. A trial leaves the storages unchanged. */
 px_err pxi_helper_run_resident (pxi_helper_chunk *run, bool is_trial);
 

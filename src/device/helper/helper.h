@@ -9,10 +9,9 @@
 #include <stdint.h>
 
 typedef struct pxi_helper_config {
-    int fd;              /* to the peer */
-    uint32_t device;     /* index, as listed */
-    const char *cache;   /* a directory that can be written */
-    uint64_t memory_max; /* of the device that may be used at once; 0 = what it has */
+    int fd;            /* to the peer */
+    uint32_t device;   /* index, as listed */
+    const char *cache; /* a directory that can be written */
 } pxi_helper_config;
 
 /* Puts the process's environment in order, before OpenCL is loaded, and finds a directory for compiled

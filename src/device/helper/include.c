@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -16,17 +17,15 @@ static void path_of (const pxi_helper_headers *headers, uint32_t number, char pa
     snprintf (path, PATH_SIZE, "%s/%u.h", headers->directory, number);
 }
 
-bool pxi_helper_write_headers (pxi_helper_headers *headers, const char *cache, const char *texts,
-                               size_t size)
+bool pxi_helper_write_headers (pxi_helper_headers *headers, const char *texts, size_t size)
 {
     char path[PATH_SIZE];
     size_t macros_size;
-    *headers = (pxi_helper_headers){0};
     if (!size)
         return true;
-    snprintf (headers->directory, sizeof headers->directory, "%s/headers-XXXXXX", cache);
-    FILE *macros =
-        mkdtemp (headers->directory) ? open_memstream (&headers->macros, &macros_size) : NULL;
+    FILE *macros = mkdir (headers->directory, 0700) == 0 || errno == EEXIST
+                       ? open_memstream (&headers->macros, &macros_size)
+                       : NULL;
     bool is_written = macros != NULL;
     for (size_t at = 0; at < size && is_written;) {
         const size_t length = strnlen (texts + at, size - at);

@@ -1,11 +1,11 @@
-/* The kernel of a launch: whether the launch suits it and the device, its arguments, and running it for some rows. The
- * helper waits for the end of each run. */
+/* The kernel of a launch: whether the launch suits it, its arguments, and running it for some rows. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include <peerexec/typed.h>
 
+#include "base/assert.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/error.h"
@@ -15,84 +15,69 @@
 #include "device/prelude.h"
 
 enum { UNIT_ITEMS = 256 }; /* that a compute unit of a GPU runs at once, at least */
+#define SIZES "%" PRIu64 " x %" PRIu64 " x %" PRIu64
 #define RENEWED_MIN_NS 1e8
 #define RENEWED_MAX_NS 1e14
 
 px_err pxi_helper_check (pxi_helper_chunk *run, cl_int code, const char *what)
 {
-    if (code == CL_SUCCESS)
-        return PX_OK;
-    bool is_large = code == CL_MEM_OBJECT_ALLOCATION_FAILURE || code == CL_INVALID_BUFFER_SIZE ||
-                    code == CL_INVALID_WORK_GROUP_SIZE || code == CL_INVALID_WORK_ITEM_SIZE;
-    return pxi_fail (is_large ? PX_ETOOBIG : PX_EFAILED, run->why, "%s: %s", what,
-                     pxi_opencl_text (code));
+    return pxi_helper_judge (run->helper, code, what, run->why);
+}
+
+/* A limit that the launch exceeds is the likely cause of an error, whatever its code. */
+static px_err check_start (pxi_helper_chunk *run, cl_int code, const char *what)
+{
+    const px_err err = pxi_helper_check (run, code, what);
+    return err != PX_OK && run->excess[0] && !run->helper->has_failed &&
+                   code != CL_MEM_OBJECT_ALLOCATION_FAILURE
+               ? pxi_fail (PX_ETOOBIG, run->why, "%s", run->excess)
+               : err;
 }
 
 /* ---- what the kernel and the device allow ---------------------------------------------------- */
 
 static px_err check_groups (pxi_helper_chunk *run)
 {
-    pxi_helper *helper = run->helper;
     const uint64_t *local = run->launch.local;
     const size_t *required = run->program->required;
-    size_t most[16] = {0};
-    char sizes[80];
-    snprintf (sizes, sizeof sizes, "%" PRIu64 " x %" PRIu64 " x %" PRIu64, local[0], local[1],
-              local[2]);
     if (required[0] &&
         (required[0] != local[0] || required[1] != local[1] || required[2] != local[2]))
         return pxi_fail (PX_EINVAL, run->why,
                          "the kernel has reqd_work_group_size (%zu, %zu, %zu), but is launched "
-                         "with work groups of %s: pass the required size in the range",
-                         required[0], required[1], required[2], sizes);
-    PX_TRY (
-        pxi_helper_check (run,
-                          helper->cl->GetDeviceInfo (helper->device, CL_DEVICE_MAX_WORK_ITEM_SIZES,
-                                                     sizeof most, most, NULL),
-                          "cannot query the limits of the device"));
+                         "with work groups of " SIZES ": pass the required size in the range",
+                         required[0], required[1], required[2], local[0], local[1], local[2]);
+    return PX_OK;
+}
+
+/* The limits only explain a refusal. Some drivers crash instead of refusing, so the peer is told in advance. */
+static void find_excess (pxi_helper_chunk *run)
+{
+    const pxi_helper *helper = run->helper;
+    const uint64_t *local = run->launch.local;
+    const size_t *most = helper->item_sizes;
+    uint64_t memory = run->program->local_memory;
+    pxi_device_message message;
+    for (uint32_t i = 0; i < run->launch.n_args; i++)
+        memory += run->launch.args[i].kind == PXI_LAUNCH_LOCAL ? run->launch.args[i].size : 0;
+    run->excess[0] = '\0';
     if (local[0] > most[0] || local[1] > most[1] || local[2] > most[2] ||
         local[0] * local[1] * local[2] > run->program->largest)
-        return pxi_fail (PX_ETOOBIG, run->why,
-                         "work groups of %s are too large: the device allows %zu work items for "
-                         "this kernel, and at most %zu x %zu x %zu",
-                         sizes, run->program->largest, most[0], most[1], most[2]);
-    return PX_OK;
+        snprintf (run->excess, sizeof run->excess,
+                  "work groups of " SIZES " are too large: the device allows %zu work items for "
+                  "this kernel, and at most %zu x %zu x %zu",
+                  local[0], local[1], local[2], run->program->largest, most[0], most[1], most[2]);
+    if (memory <= helper->local_memory)
+        return;
+    snprintf (run->excess, sizeof run->excess,
+              "a work group needs %" PRIu64 " bytes of local memory, but the device has %" PRIu64
+              ": use less local memory",
+              memory, (uint64_t)helper->local_memory);
+    pxi_device_message_init (&message, PXI_DEVICE_MSG_RUNNING, run->request->id);
+    pxi_device_message_add (&message, run->excess);
+    pxi_device_send (helper->config->fd, &message, -1);
 }
 
-static px_err check_memory (pxi_helper_chunk *run)
-{
-    pxi_helper *helper = run->helper;
-    uint64_t local = run->program->local_memory, global = 0;
-    cl_ulong most = 0;
-    for (uint32_t i = 0; i < run->launch.n_args; i++) {
-        const pxi_launch_arg *arg = &run->launch.args[i];
-        local += arg->kind == PXI_LAUNCH_LOCAL ? arg->size : 0;
-        const uint64_t size = arg->kind >= PXI_LAUNCH_WHOLE ? pxi_launch_size (&run->launch, i) : 0;
-        global += run->launch.extension.is_resident ? 0 : size;
-        if (size > helper->info.alloc_size_max)
-            return pxi_fail (
-                PX_ETOOBIG, run->why,
-                "argument %u has %.1f MiB, but the device allows buffers of at most %.1f MiB",
-                i + 1, (double)size / (1 << 20), (double)helper->info.alloc_size_max / (1 << 20));
-    }
-    if (global > helper->info.memory_size)
-        return pxi_fail (PX_ETOOBIG, run->why,
-                         "the buffers need %.1f MiB, but the device has only %.1f MiB of memory",
-                         (double)global / (1 << 20), (double)helper->info.memory_size / (1 << 20));
-    PX_TRY (pxi_helper_check (run,
-                              helper->cl->GetDeviceInfo (helper->device, CL_DEVICE_LOCAL_MEM_SIZE,
-                                                         sizeof most, &most, NULL),
-                              "cannot query the limits of the device"));
-    if (local > most)
-        return pxi_fail (PX_ETOOBIG, run->why,
-                         "a work group needs %" PRIu64
-                         " bytes of local memory, but the device has %" PRIu64
-                         ": use less local memory",
-                         local, (uint64_t)most);
-    return PX_OK;
-}
-
-/* A driver would take a scalar of 8 bytes for a buffer, and crash. Some do not know the kinds in a cached binary. */
+/* A driver would take a scalar of 8 bytes for a buffer, and crash. */
 static px_err check_kind (pxi_helper_chunk *run, uint32_t index)
 {
     static const char *const names[] = {"a scalar", "local memory", "a buffer"};
@@ -148,7 +133,8 @@ px_err pxi_helper_admit (pxi_helper_chunk *run)
 {
     PX_TRY (check_args (run));
     PX_TRY (check_groups (run));
-    PX_TRY (check_memory (run));
+    find_excess (run);
+    run->read_only = 0;
     for (uint32_t i = 0; i < run->launch.n_args && !run->request->verifies; i++)
         run->read_only |= (uint32_t)is_const (run, i) << i;
     return PX_OK;
@@ -177,11 +163,11 @@ static px_err set_arg (pxi_helper_chunk *run, uint32_t index)
         value);
     if (code == CL_INVALID_ARG_SIZE && arg->kind == PXI_LAUNCH_SCALAR)
         return refuse_size (run, index);
-    if (code == CL_INVALID_ARG_SIZE || code == CL_INVALID_ARG_VALUE ||
-        code == CL_INVALID_MEM_OBJECT)
+    if (!run->excess[0] && (code == CL_INVALID_ARG_SIZE || code == CL_INVALID_ARG_VALUE ||
+                            code == CL_INVALID_MEM_OBJECT))
         return pxi_fail (PX_EINVAL, run->why, "argument %u does not match the kernel's parameter",
                          index + 1);
-    return pxi_helper_check (run, code, "cannot set an argument of the kernel");
+    return check_start (run, code, "cannot set an argument of the kernel");
 }
 
 px_err pxi_helper_bind (pxi_helper_chunk *run)
@@ -203,28 +189,56 @@ void pxi_helper_renew_limit (const pxi_helper_chunk *run, double ns)
     pxi_device_send (run->helper->config->fd, &message, -1);
 }
 
+static px_err start_part (pxi_helper_chunk *run, const pxi_ndrange_part *part)
+{
+    pxi_helper *helper = run->helper;
+    PXI_ASSERT (helper->n_events < PXI_HELPER_EVENTS);
+    const cl_int code = helper->cl->EnqueueNDRangeKernel (
+        helper->queues[0], run->program->kernel, part->dims, part->offset, part->global,
+        part->local, 0, NULL, &helper->events[helper->n_events]);
+    helper->has_started |= code == CL_SUCCESS;
+    helper->n_events += code == CL_SUCCESS;
+    return check_start (run, code, "the kernel cannot be started");
+}
+
+px_err pxi_helper_enqueue (pxi_helper_chunk *run)
+{
+    const pxi_ndrange_part part = pxi_prelude_part (&run->launch, run->program->reads_offset,
+                                                    run->launch.begin, run->launch.end, false);
+    PX_TRY (pxi_helper_admit (run));
+    PX_TRY (pxi_helper_bind (run));
+    PX_TRY (start_part (run, &part));
+    return run->helper->n_events < PXI_HELPER_EVENTS ? PX_OK : pxi_helper_finish (run);
+}
+
+/* Only a kernel's own event says whether it has failed. */
+px_err pxi_helper_finish (pxi_helper_chunk *run)
+{
+    pxi_helper *helper = run->helper;
+    const cl_int code = helper->n_events
+                            ? helper->cl->WaitForEvents (helper->n_events, helper->events)
+                            : CL_SUCCESS;
+    while (helper->n_events)
+        helper->cl->ReleaseEvent (helper->events[--helper->n_events]);
+    helper->cl->Finish (helper->queues[0]); /* some drivers print only now */
+    pxi_helper_pass_output (helper, run->prints ? run->request->id : 0);
+    helper->has_failed |= code != CL_SUCCESS && code != CL_MEM_OBJECT_ALLOCATION_FAILURE;
+    return pxi_helper_check (run, code, "the kernel failed");
+}
+
 static px_err launch_part (pxi_helper_chunk *run, const pxi_ndrange_part *part)
 {
-    const pxi_opencl *cl = run->helper->cl;
     const uint64_t began_ns = pxi_clock_ns ();
-    cl_event event;
-    cl_int started =
-        cl->EnqueueNDRangeKernel (run->helper->queues[0], run->program->kernel, part->dims,
-                                  part->offset, part->global, part->local, 0, NULL, &event);
-    PX_TRY (pxi_helper_check (run, started, "the kernel cannot be started"));
-    cl_int code = cl->WaitForEvents (1, &event);
+    PX_TRY (start_part (run, part));
+    PX_TRY (pxi_helper_finish (run));
+    run->prints = false;
     run->kernel_ns = pxi_clock_ns () - began_ns;
     run->program->item_ns =
         (double)run->kernel_ns /
         (double)pxi_max (part->global[0] * part->global[1] * part->global[2],
                          (uint64_t)UNIT_ITEMS * pxi_device_wave_units (&run->helper->info));
     pxi_helper_renew_limit (run, (double)run->kernel_ns);
-    cl->ReleaseEvent (event);
-    cl->Finish (run->helper->queues[0]); /* some drivers print only now */
-    pxi_helper_pass_output (run->helper, run->prints ? run->request->id : 0);
-    run->prints = false;
-    run->helper->has_failed |= code != CL_SUCCESS;
-    return pxi_helper_check (run, code, "the kernel failed");
+    return PX_OK;
 }
 
 /* PoCL compiles a kernel for each work-group size, and again for an offset. One process at a time does so. */

@@ -25,19 +25,21 @@ void pxi_helper_release_launch (pxi_helper *helper)
 }
 
 /* On a CPU, page faults take most of the time of the first copy. */
-cl_mem pxi_helper_allocate (const pxi_helper *helper, uint64_t size, cl_int *code)
+px_err pxi_helper_allocate (pxi_helper_chunk *run, uint64_t size, cl_mem *mem)
 {
+    pxi_helper *helper = run->helper;
     const pxi_opencl *cl = helper->cl;
-    cl_mem mem = cl->CreateBuffer (helper->context, CL_MEM_READ_WRITE, size, NULL, code);
-    if (*code != CL_SUCCESS || helper->info.class != PXI_DEVICE_CPU || size < LARGE_BYTES)
-        return mem;
-    void *data = cl->EnqueueMapBuffer (helper->queues[0], mem, CL_TRUE, CL_MAP_READ, 0, size, 0,
+    cl_int code;
+    *mem = pxi_helper_create (helper, size, &code);
+    if (!*mem || helper->info.class != PXI_DEVICE_CPU || size < LARGE_BYTES)
+        return pxi_helper_judge_allocation (helper, code, size, run->why);
+    void *data = cl->EnqueueMapBuffer (helper->queues[0], *mem, CL_TRUE, CL_MAP_READ, 0, size, 0,
                                        NULL, NULL, NULL);
     if (data) {
         pxi_want_huge_pages (data, size);
-        cl->EnqueueUnmapMemObject (helper->queues[0], mem, data, 0, NULL, NULL);
+        cl->EnqueueUnmapMemObject (helper->queues[0], *mem, data, 0, NULL, NULL);
     }
-    return mem;
+    return PX_OK;
 }
 
 /* Buffers have their exact size, so that a driver which checks accesses finds the same faults as without peerexec. */
@@ -45,7 +47,6 @@ static px_err make_buffers (pxi_helper_chunk *run)
 {
     pxi_helper *helper = run->helper;
     uint64_t sizes[PX_KERNEL_ARGS_MAX] = {0};
-    cl_int code = CL_SUCCESS;
     for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++) {
         if (i < run->launch.n_args && run->launch.args[i].kind >= PXI_LAUNCH_WHOLE && !run->mems[i])
             sizes[i] = pxi_launch_size (&run->launch, i);
@@ -53,16 +54,14 @@ static px_err make_buffers (pxi_helper_chunk *run)
             release (helper, &helper->launch_buffers[i]);
     }
     helper->has_launch_buffers = true;
-    for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX && code == CL_SUCCESS; i++) {
-        if (helper->launch_buffers[i].capacity == sizes[i])
-            continue;
-        cl_mem mem = pxi_helper_allocate (helper, sizes[i], &code);
-        if (code == CL_SUCCESS)
-            helper->launch_buffers[i] = (pxi_helper_part){.mem = mem, .capacity = sizes[i]};
+    for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++) {
+        pxi_helper_part *buffer = &helper->launch_buffers[i];
+        if (buffer->capacity != sizes[i])
+            PX_TRY (pxi_helper_allocate (run, sizes[i], &buffer->mem));
+        buffer->capacity = sizes[i];
+        run->mems[i] = sizes[i] ? buffer->mem : run->mems[i];
     }
-    for (uint32_t i = 0; i < PX_KERNEL_ARGS_MAX; i++)
-        run->mems[i] = sizes[i] ? helper->launch_buffers[i].mem : run->mems[i];
-    return pxi_helper_check (run, code, "the buffers");
+    return PX_OK;
 }
 
 px_err pxi_helper_write (void *context, uint32_t arg, pxi_span span, const void *bytes,
@@ -98,23 +97,51 @@ px_err pxi_helper_read (void *context, uint32_t arg, pxi_span span, void *bytes,
     return pxi_helper_check (run, code, "cannot copy a buffer from the device");
 }
 
+static px_err copy_within (void *context, uint32_t arg, pxi_span span, uint64_t to)
+{
+    pxi_helper_chunk *run = context;
+    const cl_int code =
+        run->helper->cl->EnqueueCopyBuffer (run->helper->queues[0], run->mems[arg], run->mems[arg],
+                                            span.at, to, span.size, 0, NULL, NULL);
+    return pxi_helper_check (run, code, "cannot fill a buffer");
+}
+
 px_err pxi_helper_stage (pxi_helper_chunk *run, pxi_stage *stage)
 {
     static const pxi_stage_ops ops = {pxi_helper_write, pxi_helper_read, pxi_helper_run_rows,
-                                      pxi_clock_ns};
+                                      pxi_clock_ns, copy_within};
     *stage = (pxi_stage){.launch = &run->launch,
                          .layout = &run->layout,
                          .input = run->input,
                          .wholes = run->wholes,
                          .read_only = run->read_only,
-                         .history = &run->helper->checked,
-                         .kernel = run->program->id,
+                         .history = &run->program->checked,
+                         .is_noisy = &run->is_noisy,
                          .job = run->request->job,
                          .verifies = run->request->verifies,
                          .ops = &ops,
                          .context = run};
     PX_TRY (make_buffers (run));
     return pxi_helper_bind (run);
+}
+
+void pxi_helper_settle_checks (const pxi_helper_chunk *run, pxi_device_message *answer)
+{
+    pxi_helper_program *program = run->program;
+    program->has_skipped |= run->skipped[0] != '\0';
+    if (program->n_stored != program->checked.n_news && !program->has_skipped)
+        pxi_cache_store_checks (run->helper->config->cache, program);
+    program->n_stored = program->checked.n_news;
+    if (program->warned_job == run->request->job || !(run->skipped[0] || run->is_noisy))
+        return;
+    program->warned_job = run->request->job;
+    if (run->skipped[0])
+        pxi_helper_refuse (answer, PX_OK, "the check of its declarations was skipped: %s",
+                           run->skipped);
+    else
+        pxi_helper_refuse (answer, PX_OK,
+                           "some results vary from run to run, as with atomic operations, so the "
+                           "check of its declarations skips them");
 }
 
 static px_err find_whole (pxi_helper_chunk *run, uint32_t index)
@@ -171,6 +198,8 @@ void pxi_helper_launch (pxi_helper *helper, pxi_helper_program *program,
     px_err err = run_chunk (&run, helper->slots[request->slot].memory.data, answer);
     if (err != PX_OK)
         pxi_helper_refuse (answer, err, "%s", why);
+    else
+        pxi_helper_settle_checks (&run, answer);
     helper->ended_ns = pxi_clock_ns ();
     answer->total_ns = helper->ended_ns - began_ns;
 }

@@ -2,7 +2,7 @@
 cl_headers = cc.has_header('CL/cl.h', required: get_option('opencl'))
 device_helper_src = files('absent.c', 'prepare.c')
 if cl_headers
-  device_helper_src = files('cache.c', 'include.c', 'kernel.c', 'launch.c', 'nvidia.c', 'opencl.c', 'output.c', 'pocl.c',
+  device_helper_src = files('cache.c', 'errors.c', 'include.c', 'kernel.c', 'launch.c', 'missing.c', 'opencl.c', 'output.c', 'pocl.c',
     'prepare.c', 'program.c', 'resident.c', 'run.c', 'serve.c', 'storage.c')
 endif
 device_helper_lib = static_library('pxdevicehelper', device_helper_src, include_directories: layer_inc,

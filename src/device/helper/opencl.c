@@ -122,8 +122,11 @@ const char *pxi_opencl_text (cl_int code)
     switch (code) {
     case CL_MEM_OBJECT_ALLOCATION_FAILURE:
         return "the device has no memory left";
+    case CL_INVALID_BUFFER_SIZE:
+        return "the device does not allow a buffer of this size";
     case CL_OUT_OF_RESOURCES:
-        return "out of resources (the kernel may access memory out of bounds, or be too large)";
+        return "out of resources (the device was reset, or the kernel accesses memory out of "
+               "bounds or is too large)";
     case CL_OUT_OF_HOST_MEMORY:
         return "out of host memory";
     case CL_INVALID_KERNEL_NAME:

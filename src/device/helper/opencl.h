@@ -14,8 +14,9 @@
     X (CreateCommandQueue)                                                                         \
     X (CreateContext)                                                                              \
     X (CreateKernel)                                                                               \
-    X (CreateProgramWithBinary)                                                                    \
     X (CreateProgramWithSource)                                                                    \
+    X (EnqueueCopyBuffer)                                                                          \
+    X (EnqueueFillBuffer)                                                                          \
     X (EnqueueMapBuffer)                                                                           \
     X (EnqueueMarkerWithWaitList)                                                                  \
     X (EnqueueNDRangeKernel)                                                                       \
@@ -35,13 +36,13 @@
     X (GetPlatformIDs)                                                                             \
     X (GetPlatformInfo)                                                                            \
     X (GetProgramBuildInfo)                                                                        \
-    X (GetProgramInfo)                                                                             \
     X (ReleaseCommandQueue)                                                                        \
     X (ReleaseContext)                                                                             \
     X (ReleaseEvent)                                                                               \
     X (ReleaseKernel)                                                                              \
     X (ReleaseMemObject)                                                                           \
     X (ReleaseProgram)                                                                             \
+    X (RetainProgram)                                                                              \
     X (SetEventCallback)                                                                           \
     X (SetKernelArg)                                                                               \
     X (WaitForEvents)
@@ -60,11 +61,11 @@ typedef struct pxi_opencl {
  * missing. The loader stays open in either case: vendors' threads do not survive its closing. */
 bool pxi_opencl_find (pxi_opencl *cl, char *why);
 
-/* If NVIDIA's driver cannot offer its GPUs, put the cause and the remedy before the text in `why` (PX_WHY_SIZE).
+/* If a driver cannot offer its GPUs, put the cause and the remedy before the text in `why` (PX_WHY_SIZE).
  * Call it after pxi_opencl_find (), in which the driver may have created its device files. */
-void pxi_nvidia_explain (char *why);
+void pxi_opencl_explain_missing (char *why);
 
-/* Write the device's and the driver's own versions into `text`: part of the name of a cached binary. */
+/* Write the device's and the driver's own versions into `text`: part of the name of a kernel's files. */
 void pxi_opencl_version (const pxi_opencl *cl, cl_device_id device, char *text, size_t size);
 /* In words, for those that users meet; the number otherwise. Valid until the thread's next call. */
 const char *pxi_opencl_text (cl_int code);

@@ -15,11 +15,9 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
-#include "base/number.h"
 #include "base/print.h"
 
-enum { HEAD_SIZE = 128, HASH_LENGTH = 40, OPEN_DIRECTORIES_MAX = 8 };
-#define HASH_DIGITS "ABCDEFGHIJKLMNOP"
+enum { OPEN_DIRECTORIES_MAX = 8 };
 #define BITCODE_MAGIC "BC\xc0\xde"
 #define UNFINISHED "tempfile" /* begins the name of a file that the driver is still writing */
 
@@ -68,22 +66,9 @@ static int remove_if_damaged (const char *path, const struct stat *status, int t
     return 0;
 }
 
-/* Return the subdirectory of a program, which the head of its binary names as "AB/CDE..."; "" = it names none. */
-static const char *find_subdirectory (const pxi_bytes *binary, char head[HEAD_SIZE + 1])
+void pxi_pocl_remove_damaged (const char *cache)
 {
-    memcpy (head, pxi_bytes_data (binary), pxi_min (pxi_bytes_size (binary), HEAD_SIZE));
-    for (const char *at = head; at + HASH_LENGTH <= head + HEAD_SIZE; at++) {
-        if (strspn (at, HASH_DIGITS) == 2 && at[2] == '/' &&
-            strspn (at + 3, HASH_DIGITS) == HASH_LENGTH - 3)
-            return at;
-    }
-    return "";
-}
-
-void pxi_pocl_remove_damaged (const char *cache, const pxi_bytes *binary)
-{
-    char head[HEAD_SIZE + 1] = "", path[PATH_MAX];
-    if (pxi_format (path, sizeof path, "%s/pocl/%.*s", cache, HASH_LENGTH,
-                    binary ? find_subdirectory (binary, head) : "") < PATH_MAX)
+    char path[PATH_MAX];
+    if (pxi_format (path, sizeof path, "%s/pocl", cache) < PATH_MAX)
         nftw (path, remove_if_damaged, OPEN_DIRECTORIES_MAX, FTW_PHYS);
 }

@@ -1,12 +1,13 @@
-/* Programs: from the cache where it has them, else from their source. A binary that the driver does
- * not take any more is as good as none. While one process builds a program, others that want the same
- * wait for its result: compilers of kernels are neither quick nor happy to be many. */
+/* Programs, which are always built from their source. The kernels of one source share its build. While one process
+ * builds a program, others that want the same wait, and then find it in the driver's cache. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "device/group.h"
 #include "device/helper/state.h"
@@ -15,7 +16,7 @@
 typedef struct build_words {
     const char *options, *kernel, *file, *prelude;
     uint32_t line;
-    bool is_open; /* PXI_SOURCE_IS_OPEN */
+    uint64_t scope; /* as in pxi_device_program_spec */
 } build_words;
 
 /* Return a word of the request's text by its place; "" = there is none. */
@@ -44,53 +45,41 @@ static pxi_bytes *make_text (const pxi_device_message *request, const build_word
     return text;
 }
 
-/* The name covers version, options, source and headers, so each change of any is another name. */
-static void name_of (const pxi_helper *helper, const char *options, const pxi_bytes *text,
-                     pxi_digest *digest)
+/* Each change of the driver, the options, the source or the headers gives another digest. The name of the file differs
+ * for each kernel of one source string, so it counts only if the source can see it. */
+static void name_program (const pxi_helper *helper, pxi_helper_program *program,
+                          const build_words *words, const char *source, size_t size)
 {
-    pxi_digest parts[3];
-    pxi_digest_bytes (helper->version, strlen (helper->version), &parts[0]);
-    pxi_digest_bytes (options, strlen (options), &parts[1]);
-    pxi_digest_bytes (pxi_bytes_data (text), pxi_bytes_size (text), &parts[2]);
-    pxi_digest_bytes (parts, sizeof parts, digest);
+    while (size && source[size - 1] == '\n') /* a variant has one more */
+        size--;
+    const char *texts[] = {
+        helper->version, words->options, words->prelude,
+        memmem (source, size, "__FILE__", strlen ("__FILE__")) ? words->file : "", words->kernel};
+    const uint64_t numbers[] = {words->line, words->scope};
+    enum { N_PARTS = 2 + sizeof texts / sizeof *texts };
+    pxi_digest parts[N_PARTS];
+    pxi_digest_bytes (source, size, &parts[0]);
+    pxi_digest_bytes (numbers, sizeof numbers, &parts[1]);
+    for (uint32_t i = 2; i < N_PARTS; i++)
+        pxi_digest_bytes (texts[i - 2], strlen (texts[i - 2]), &parts[i]);
+    pxi_digest_bytes (parts, sizeof parts - sizeof *parts, &program->source_digest);
+    pxi_digest_bytes (parts, sizeof parts, &program->digest);
 }
 
 /* ---- building -------------------------------------------------------------------------------- */
 
-static bool from_binary (pxi_helper *helper, pxi_helper_program *program, const char *options,
-                         bool may_load)
+static bool share_build (pxi_helper *helper, pxi_helper_program *program)
 {
-    pxi_bytes *binary = may_load ? pxi_cache_load (helper->config->cache, &program->digest) : NULL;
-    pxi_pocl_remove_damaged (helper->config->cache, binary);
-    if (!binary)
-        return false;
-    const unsigned char *data = pxi_bytes_data (binary);
-    size_t size = pxi_bytes_size (binary);
-    cl_int status = CL_SUCCESS, code = CL_SUCCESS;
-    program->program = helper->cl->CreateProgramWithBinary (helper->context, 1, &helper->device,
-                                                            &size, &data, &status, &code);
-    if (code == CL_SUCCESS && status == CL_SUCCESS)
-        code = helper->cl->BuildProgram (program->program, 1, &helper->device, options, NULL, NULL);
-    pxi_bytes_release (binary);
-    if (program->program && (code != CL_SUCCESS || status != CL_SUCCESS)) {
-        helper->cl->ReleaseProgram (program->program);
-        program->program = NULL;
+    for (const pxi_helper_program *other = helper->programs;
+         other < helper->programs + PXI_DEVICE_PROGRAMS_MAX; other++) {
+        if (other->kernel &&
+            memcmp (&other->source_digest, &program->source_digest, sizeof (pxi_digest)) == 0 &&
+            helper->cl->RetainProgram (other->program) == CL_SUCCESS) {
+            program->program = other->program;
+            return true;
+        }
     }
-    return program->program != NULL;
-}
-
-static void store_binary (pxi_helper *helper, const pxi_helper_program *program)
-{
-    size_t size = 0;
-    if (helper->cl->GetProgramInfo (program->program, CL_PROGRAM_BINARY_SIZES, sizeof size, &size,
-                                    NULL) != CL_SUCCESS ||
-        size == 0)
-        return;
-    unsigned char *data = malloc (size);
-    if (data && helper->cl->GetProgramInfo (program->program, CL_PROGRAM_BINARIES, sizeof data,
-                                            &data, NULL) == CL_SUCCESS)
-        pxi_cache_store (helper->config->cache, &program->digest, data, size);
-    free (data);
+    return false;
 }
 
 static void keep_log (pxi_helper *helper, pxi_helper_program *program)
@@ -153,6 +142,7 @@ static void compile (pxi_helper *helper, pxi_helper_program *program, const char
     if (program->program)
         keep_log (helper, program);
     program->err = code == CL_SUCCESS ? PX_OK : PX_EFAILED;
+    helper->has_failed |= code != CL_SUCCESS && pxi_helper_probe (helper) != CL_SUCCESS;
 }
 
 /* PoCL compiles in the cache, and gives no reason if it cannot write there. */
@@ -172,16 +162,21 @@ static void explain_full_disk (const pxi_helper *helper, pxi_helper_program *pro
     reject (program, name, why);
 }
 
+/* The headers of a source are in the same place each time, or the driver would not find it in its cache. */
 static void from_source (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
                          const build_words *words, const char *options)
 {
+    pxi_helper_restore_cache (helper->config->cache);
+    const int lock = pxi_cache_lock (helper->config->cache, &program->source_digest);
     const char *data = pxi_bytes_data (text);
     const size_t size = strnlen (data, pxi_bytes_size (text)),
                  skipped = size + (size < pxi_bytes_size (text));
-    pxi_helper_headers headers;
-    char why[400];
-    if (pxi_helper_write_headers (&headers, helper->config->cache, data + skipped,
-                                  pxi_bytes_size (text) - skipped)) {
+    pxi_helper_headers headers = {0};
+    char why[400], hex[PXI_DIGEST_HEX_SIZE];
+    pxi_digest_hex (&program->source_digest, hex);
+    snprintf (headers.directory, sizeof headers.directory, "%s/%s.headers-%d",
+              helper->config->cache, hex, lock < 0 ? (int)getpid () : 0);
+    if (pxi_helper_write_headers (&headers, data + skipped, pxi_bytes_size (text) - skipped)) {
         compile (helper, program, headers.macros, data, size, options);
         explain_full_disk (helper, program, words->kernel);
     } else {
@@ -192,6 +187,7 @@ static void from_source (pxi_helper *helper, pxi_helper_program *program, const 
     if (strcmp (helper->info.platform, "Oclgrind") == 0)
         correct_places (program, words, headers.n);
     pxi_helper_remove_headers (&headers);
+    pxi_descriptor_close (lock);
 }
 
 /* A driver would take a buffer for an image, and crash. Only images and pipes have an access qualifier. */
@@ -227,7 +223,7 @@ static void choose_local_size (pxi_helper_program *program, const char *name)
     program->local_size = required[0]                   ? required[0]
                           : largest < PXI_GROUP_DEFAULT ? largest
                                                         : PXI_GROUP_DEFAULT;
-    if (required[0] <= largest && required[1] <= 1 && required[2] <= 1)
+    if (required[1] <= 1 && required[2] <= 1)
         return;
     snprintf (why, sizeof why,
               "it has reqd_work_group_size (%zu, %zu, %zu), but PX_RANGE_TASK () launches it in "
@@ -253,6 +249,7 @@ static void take_kernel (pxi_helper *helper, pxi_helper_program *program, const 
         code = helper->cl->GetKernelWorkGroupInfo (
             program->kernel, helper->device, CL_KERNEL_LOCAL_MEM_SIZE, sizeof program->local_memory,
             &program->local_memory, NULL);
+    helper->has_failed |= code != CL_SUCCESS && pxi_helper_probe (helper) != CL_SUCCESS;
     if (code != CL_SUCCESS)
         reject (program, name, pxi_opencl_text (code));
     else if (!program->is_launched)
@@ -277,18 +274,7 @@ static void check_alignment (pxi_helper_program *program, const pxi_bytes *text,
     reject (program, words->kernel, n_items ? why : px_err_text (PX_ENOMEM));
 }
 
-/* The name of a binary cannot cover the files that the compiler finds by itself. And some drivers forget the types of a
- * binary's parameters, by which images are refused. */
-static bool may_cache (const pxi_bytes *text, const build_words *words)
-{
-    static const char *const types[] = {"image1d_", "image2d_", "image3d_", "sampler_t"};
-    bool may = !words->is_open;
-    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
-        may &= !memmem (pxi_bytes_data (text), pxi_bytes_size (text), types[i], strlen (types[i]));
-    return may;
-}
-
-static bool build (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
+static void build (pxi_helper *helper, pxi_helper_program *program, const pxi_bytes *text,
                    const build_words *words)
 {
     char options[PXI_SOURCE_OPTIONS_MAX + 100];
@@ -297,30 +283,26 @@ static bool build (pxi_helper *helper, pxi_helper_program *program, const pxi_by
     bool has_version = program->is_launched && strstr (words->options, "-cl-std=");
     snprintf (options, sizeof options, "%s-cl-kernel-arg-info %.*s",
               has_version ? "" : "-cl-std=CL1.2 ", PXI_SOURCE_OPTIONS_MAX, words->options);
-    name_of (helper, options, text, &program->digest);
-    pxi_helper_restore_cache (helper->config->cache);
-    int lock = pxi_cache_lock (helper->config->cache, &program->digest);
-    bool cached = from_binary (helper, program, options, may_cache (text, words));
-    if (!cached)
+    if (!share_build (helper, program))
         from_source (helper, program, text, words, options);
-    if (!cached && program->err == PX_OK && may_cache (text, words))
-        store_binary (helper, program);
-    pxi_descriptor_close (lock);
     if (program->err == PX_OK)
         take_kernel (helper, program, words->kernel);
     if (program->err == PX_OK)
         check_parameters (helper, program, words->kernel);
     if (program->err == PX_OK && program->has_required_size)
         check_alignment (program, text, words);
-    return cached;
+    if (program->err == PX_OK && program->is_launched)
+        pxi_cache_load_checks (helper->config->cache, program);
 }
 
 void pxi_helper_build (pxi_helper *helper, const pxi_device_message *request,
                        const pxi_device_memory *source, pxi_device_message *answer)
 {
     pxi_helper_program *program = pxi_helper_program_find (helper, 0);
-    const build_words words = {word_at (request, 0), word_at (request, 1), word_at (request, 2),
-                               word_at (request, 3), request->line,        request->is_open};
+    const build_words words = {
+        word_at (request, 0), word_at (request, 1),
+        word_at (request, 2), word_at (request, 3),
+        request->line,        request->is_open && !request->job ? pxi_clock_ns () : request->job};
     if (!program || !request->id || !words.kernel[0] || request->size > source->size) {
         pxi_helper_refuse (answer, program ? PX_EMALFORMED : PX_EFULL,
                            "the OpenCL helper process has too many kernels, or the request to "
@@ -335,7 +317,8 @@ void pxi_helper_build (pxi_helper *helper, const pxi_device_message *request,
     }
     memset (program, 0, sizeof *program);
     program->id = request->id;
-    answer->cached = build (helper, program, text, &words);
+    name_program (helper, program, &words, source->data, request->size);
+    build (helper, program, text, &words);
     pxi_bytes_release (text);
     answer->err = program->err;
     if (program->log && program->log[0])

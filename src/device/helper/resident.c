@@ -2,7 +2,9 @@
  * rows that it writes, which must not change.
  *
  * Checks and trials must leave the storages as they are. They copy the windows of some rows, and stage them as an
- * ordinary chunk. If the device has no room for a second set of buffers, the storages are saved and lent to it. */
+ * ordinary chunk. If the device has no room for a second set of buffers, the storages are saved and lent to it.
+ * If that fails, too, the check is skipped. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -75,6 +77,8 @@ static px_err copy_buffer (staged_copy *copy, pxi_helper_chunk *from, uint32_t i
     *room = pxi_above (*room, lends ? 0 : size);
     if (!lends && !is_whole)
         return PX_OK;
+    if (run->is_frugal)
+        return PX_EEND;
     run->wholes[index] = copy->saved[index] = malloc (size);
     if (!copy->saved[index])
         return lack_memory (run);
@@ -86,11 +90,11 @@ static px_err copy_buffer (staged_copy *copy, pxi_helper_chunk *from, uint32_t i
 }
 
 /* Stage some rows of a chunk. end_copy () must follow in any case. */
-static px_err begin_copy (staged_copy *copy, pxi_helper_chunk *from, uint64_t begin, uint64_t end)
+static px_err begin_copy (staged_copy *copy, pxi_helper_chunk *from, uint64_t begin, uint64_t end,
+                          uint64_t room)
 {
     pxi_helper_chunk *run = &copy->run;
     pxi_launch *launch = &run->launch;
-    uint64_t room = pxi_above (from->helper->info.memory_size / 4 * 3, from->helper->memory_used);
     *copy = (staged_copy){.run = *from};
     launch->begin = begin;
     launch->end = end;
@@ -124,7 +128,7 @@ static px_err end_copy (staged_copy *copy, px_err err)
         if (copy->lent >> i & 1 &&
             pxi_helper_write (run, i, all, copy->saved[i], all.size) != PX_OK) {
             run->helper->has_failed = true;
-            err = PX_EFAILED;
+            err = PX_ECRASH;
         }
         free (copy->saved[i]);
     }
@@ -134,14 +138,43 @@ static px_err end_copy (staged_copy *copy, px_err err)
     return err;
 }
 
+typedef px_err copy_fn (staged_copy *copy, void *context);
+
+/* Call a function with a copy of some rows. Other programs may hold the memory that seems to be free. */
+static px_err with_copy (pxi_helper_chunk *run, uint64_t begin, uint64_t end, copy_fn *function,
+                         void *context)
+{
+    const pxi_helper *helper = run->helper;
+    for (uint64_t room = pxi_above (helper->info.memory_size / 4 * 3, helper->memory_used);;
+         room = 0) {
+        staged_copy copy;
+        px_err err = begin_copy (&copy, run, begin, end, room);
+        err = end_copy (&copy, err == PX_OK ? function (&copy, context) : err);
+        run->is_noisy |= copy.run.is_noisy;
+        if (!room || helper->has_failed || (err != PX_ETOOBIG && err != PX_ECRASH))
+            return err;
+    }
+}
+
 /* ---- checks and trials ----------------------------------------------------------------------- */
+
+/* A check without room must not fail a launch that has room. */
+static px_err excuse (pxi_helper_chunk *run, px_err err)
+{
+    if (err == PX_ETOOBIG || err == PX_ENOMEM)
+        snprintf (run->skipped, sizeof run->skipped, "%s", run->why);
+    return err == PX_ETOOBIG || err == PX_ENOMEM || err == PX_EEND ? PX_OK : err;
+}
+
+static px_err verify_copy (staged_copy *copy, void *unused)
+{
+    PX_TRY (pxi_stage_compute (&copy->stage, copy->result, copy->run.why));
+    return pxi_stage_check (&copy->stage, copy->run.why);
+}
 
 static px_err verify (pxi_helper_chunk *run)
 {
-    staged_copy copy;
-    px_err err = begin_copy (&copy, run, run->launch.begin, run->launch.end);
-    err = err == PX_OK ? pxi_stage_compute (&copy.stage, copy.result, run->why) : err;
-    return end_copy (&copy, err == PX_OK ? pxi_stage_check (&copy.stage, run->why) : err);
+    return excuse (run, with_copy (run, run->launch.begin, run->launch.end, verify_copy, NULL));
 }
 
 static bool may_write_input (const pxi_helper_chunk *run)
@@ -153,26 +186,32 @@ static bool may_write_input (const pxi_helper_chunk *run)
     return may;
 }
 
+static px_err sample_copy (staged_copy *copy, void *check)
+{
+    if (copy->has_copied_whole)
+        PX_TRY (pxi_stage_compute (&copy->stage, copy->result, copy->run.why));
+    return pxi_stage_sample (&copy->stage, check, copy->run.why);
+}
+
 /* The work groups of a launch that is not split may wait for each other, so they run only all together. */
 static px_err sample (pxi_helper_chunk *run, pxi_check *check)
 {
-    staged_copy copy;
-    check->has_written = run->is_checked = true;
+    check->has_written = true;
+    run->is_frugal = check->is_repeat && !run->program->has_run;
+    run->is_checked = !run->is_frugal;
     if (!pxi_launch_is_splittable (&run->launch))
-        return may_write_input (run) ? verify (run) : PX_OK;
-    px_err err =
-        begin_copy (&copy, run, check->row, check->row + run->launch.local[run->launch.split]);
-    if (err == PX_OK && copy.has_copied_whole)
-        err = pxi_stage_compute (&copy.stage, copy.result, run->why);
-    return end_copy (&copy, err == PX_OK ? pxi_stage_sample (&copy.stage, check, run->why) : err);
+        return may_write_input (run) && !run->is_frugal ? verify (run) : PX_OK;
+    return excuse (run,
+                   with_copy (run, check->row, check->row + run->launch.local[run->launch.split],
+                              sample_copy, check));
 }
 
 /* A trial has only middle rows, so its check does not count for the chunks after it. */
 static px_err check_if_due (pxi_helper_chunk *run, bool is_trial)
 {
-    pxi_check check = {.history = &run->helper->checked,
+    pxi_check check = {.history = &run->program->checked,
                        .launch = &run->launch,
-                       .kernel = is_trial ? ~run->program->id : run->program->id,
+                       .kernel = is_trial,
                        .job = run->request->job};
     if (run->request->verifies)
         return verify (run);
@@ -188,23 +227,22 @@ static px_err check_if_due (pxi_helper_chunk *run, bool is_trial)
     for (bool is_due = pxi_history_plan (&check, pxi_clock_ns ()); is_due;
          is_due = pxi_history_passed (&check, pxi_clock_ns ()))
         PX_TRY (sample (run, &check));
+    run->is_frugal = false;
     return PX_OK;
 }
 
 /* Measure the fastest of a few runs. */
-static px_err try_chunk (pxi_helper_chunk *run)
+static px_err time_copy (staged_copy *copy, void *fastest_ns)
 {
-    staged_copy copy;
-    uint64_t spent_ns = 0;
-    px_err err = begin_copy (&copy, run, run->launch.begin, run->launch.end);
-    run->kernel_ns = UINT64_MAX;
-    for (uint32_t i = 0; err == PX_OK && i < TRIAL_RUNS && spent_ns < TRIAL_NS; i++) {
-        copy.run.compiled = false;
-        err = pxi_stage_compute (&copy.stage, copy.result, run->why);
-        run->kernel_ns = pxi_min (run->kernel_ns, copy.run.kernel_ns);
-        spent_ns += copy.run.compiled ? 0 : copy.run.kernel_ns;
+    uint64_t spent_ns = 0, *ns = fastest_ns;
+    *ns = UINT64_MAX;
+    for (uint32_t i = 0; i < TRIAL_RUNS && spent_ns < TRIAL_NS; i++) {
+        copy->run.compiled = false;
+        PX_TRY (pxi_stage_compute (&copy->stage, copy->result, copy->run.why));
+        *ns = pxi_min (*ns, copy->run.kernel_ns);
+        spent_ns += copy->run.compiled ? 0 : copy->run.kernel_ns;
     }
-    return end_copy (&copy, err);
+    return PX_OK;
 }
 
 /* ---- in place -------------------------------------------------------------------------------- */
@@ -268,6 +306,7 @@ static px_err run_in_place (pxi_helper_chunk *run)
     if (err == PX_OK)
         err = pxi_helper_run_rows (run, run->launch.begin, run->launch.end, false);
     run->has_run = err == PX_OK;
+    run->program->has_run |= run->has_run;
     for (uint32_t i = 0; i < 2 * PX_KERNEL_ARGS_MAX; i++) {
         if (err == PX_OK && flanks[i].bytes)
             err = compare_flank (run, i / 2, &flanks[i]);
@@ -284,5 +323,7 @@ px_err pxi_helper_run_resident (pxi_helper_chunk *run, bool is_trial)
     const uint64_t n_items =
         (run->launch.end - run->launch.begin) * pxi_launch_row_items (&run->launch);
     pxi_helper_renew_limit (run, LIMIT_FACTOR * run->program->item_ns * (double)n_items);
-    return is_trial ? try_chunk (run) : run_in_place (run);
+    return is_trial
+               ? with_copy (run, run->launch.begin, run->launch.end, time_copy, &run->kernel_ns)
+               : run_in_place (run);
 }

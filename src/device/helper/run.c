@@ -18,6 +18,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <peerexec/peer.h>
+
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "device/helper/state.h"
@@ -33,11 +35,14 @@ void pxi_helper_refuse (pxi_device_message *answer, px_err err, const char *form
     pxi_device_message_add (answer, text);
 }
 
-static void refuse_code (pxi_device_message *answer, cl_int code, const char *where)
+/* `size` is that of a buffer which could not be allocated, or 0. */
+static void refuse_code (pxi_helper *helper, pxi_device_message *answer, cl_int code, uint64_t size,
+                         const char *what)
 {
-    bool too_small = code == CL_MEM_OBJECT_ALLOCATION_FAILURE || code == CL_INVALID_BUFFER_SIZE;
-    pxi_helper_refuse (answer, too_small ? PX_ETOOBIG : PX_EFAILED, "%s: %s", where,
-                       pxi_opencl_text (code));
+    char why[PX_WHY_SIZE];
+    const px_err err = size ? pxi_helper_judge_allocation (helper, code, size, why)
+                            : pxi_helper_judge (helper, code, what, why);
+    pxi_helper_refuse (answer, err, "%s", why);
 }
 
 /* ---- shared inputs --------------------------------------------------------------------------- */
@@ -51,22 +56,6 @@ pxi_helper_buffer *pxi_helper_buffer_find (pxi_helper *helper, uint64_t id)
     return NULL;
 }
 
-static bool fits (const pxi_helper *helper, uint64_t size, uint64_t largest,
-                  pxi_device_message *answer)
-{
-    uint64_t memory = helper->info.memory_size, used = helper->memory_used;
-    if (size <= memory && used <= memory - size && largest <= helper->info.alloc_size_max)
-        return true;
-    pxi_helper_refuse (answer, PX_ETOOBIG,
-                       "buffers of %.1f MiB in total (the largest has %.1f MiB) do not fit in the "
-                       "device's memory: the device has %.1f MiB, of which %.1f MiB are in use, "
-                       "and allows at most %.1f MiB per buffer",
-                       (double)size / (1 << 20), (double)largest / (1 << 20),
-                       (double)memory / (1 << 20), (double)used / (1 << 20),
-                       (double)helper->info.alloc_size_max / (1 << 20));
-    return false;
-}
-
 void pxi_helper_keep (pxi_helper *helper, const pxi_device_message *request,
                       pxi_device_memory *memory, pxi_device_message *answer)
 {
@@ -75,15 +64,13 @@ void pxi_helper_keep (pxi_helper *helper, const pxi_device_message *request,
         pxi_helper_refuse (answer, PX_EFULL, "%s", px_err_text (PX_EFULL));
         return;
     }
-    if (!fits (helper, memory->size, memory->size, answer))
-        return;
     cl_mem_flags flags =
         CL_MEM_READ_ONLY | (helper->info.unified ? CL_MEM_USE_HOST_PTR : CL_MEM_COPY_HOST_PTR);
     cl_int code;
     cl_mem mem =
         helper->cl->CreateBuffer (helper->context, flags, memory->size, memory->data, &code);
     if (code != CL_SUCCESS) {
-        refuse_code (answer, code, "broadcast data");
+        refuse_code (helper, answer, code, memory->size, "broadcast data");
         return;
     }
     *buffer = (pxi_helper_buffer){request->id, *memory, mem};
@@ -121,10 +108,9 @@ static bool arg_is_valid (const pxi_device_arg *arg, const pxi_helper_slot *slot
             arg->value_size <= PXI_DEVICE_VALUE_SIZE);
 }
 
-static bool parts_fit (pxi_helper *helper, const pxi_device_message *request,
-                       const pxi_helper_slot *slot, pxi_device_message *answer)
+static bool args_are_valid (const pxi_device_message *request, const pxi_helper_slot *slot,
+                            pxi_device_message *answer)
 {
-    uint64_t size = 0, largest = 0;
     for (uint32_t i = 0; i < request->n_args; i++) {
         const pxi_device_arg *arg = &request->args[i];
         if (!arg_is_valid (arg, slot)) {
@@ -133,11 +119,8 @@ static bool parts_fit (pxi_helper *helper, const pxi_device_message *request,
                                i + 1);
             return false;
         }
-        uint64_t more = is_part (arg) ? arg->size : 0;
-        size += more;
-        largest = more > largest ? more : largest;
     }
-    return request->is_step || fits (helper, size, largest, answer);
+    return true;
 }
 
 /* Return the bytes of a part that belong to one work item. */
@@ -245,6 +228,7 @@ static cl_int launch (pxi_helper *helper, pxi_helper_slot *slot, pxi_helper_prog
         helper->cl->EnqueueNDRangeKernel (slot->queue, program->kernel, 1, &begin, &n, &local_size,
                                           0, NULL, &slot->kernels[slot->n_kernels]);
     slot->n_kernels += code == CL_SUCCESS;
+    helper->has_started |= code == CL_SUCCESS;
     return code;
 }
 
@@ -367,7 +351,7 @@ void pxi_helper_ran (pxi_helper *helper, pxi_helper_slot *slot, int32_t status,
         now_ns - (slot->began_ns > helper->ended_ns ? slot->began_ns : helper->ended_ns);
     helper->ended_ns = now_ns;
     if (status < 0)
-        refuse_code (answer, status, "the kernel failed");
+        pxi_helper_refuse (answer, PX_EFAILED, "the kernel failed: %s", pxi_opencl_text (status));
 }
 
 static bool may_run (pxi_helper *helper, const pxi_device_message *request,
@@ -388,7 +372,7 @@ static bool may_run (pxi_helper *helper, const pxi_device_message *request,
                                 program->log ? program->log : "the kernel does not compile");
         return false;
     }
-    return parts_fit (helper, request, &helper->slots[request->slot], answer);
+    return args_are_valid (request, &helper->slots[request->slot], answer);
 }
 
 bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,
@@ -423,6 +407,6 @@ bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,
         return true;
     helper->cl->Finish (slot->queue); /* what was enqueued before it uses the parts */
     slot_clear (helper, slot);
-    refuse_code (answer, code, "the kernel cannot be started");
+    refuse_code (helper, answer, code, 0, "the kernel cannot be started");
     return false;
 }

@@ -20,7 +20,7 @@ int pxi_helper_list (const pxi_helper_config *config)
     char why[PX_WHY_SIZE] = "";
     bool sent = true;
     bool found = pxi_opencl_find (&cl, why);
-    pxi_nvidia_explain (why);
+    pxi_opencl_explain_missing (why);
     for (uint32_t i = 0; i < cl.n_devices && sent; i++) {
         pxi_device_message_init (&message, PXI_DEVICE_MSG_DEVICE, 0);
         message.info = cl.info[i];
@@ -48,16 +48,17 @@ static bool open_device (pxi_helper *helper, char *why)
     }
     helper->device = helper->cl->devices[config->device];
     helper->info = helper->cl->info[config->device];
-    if (config->memory_max && config->memory_max < helper->info.memory_size)
-        helper->info.memory_size = config->memory_max;
-    if (helper->info.alloc_size_max > helper->info.memory_size)
-        helper->info.alloc_size_max = helper->info.memory_size;
+    helper->cl->GetDeviceInfo (helper->device, CL_DEVICE_MAX_WORK_ITEM_SIZES,
+                               sizeof helper->item_sizes, helper->item_sizes, NULL);
+    helper->cl->GetDeviceInfo (helper->device, CL_DEVICE_LOCAL_MEM_SIZE,
+                               sizeof helper->local_memory, &helper->local_memory, NULL);
     pxi_opencl_version (helper->cl, helper->device, helper->version, sizeof helper->version);
     cl_int code;
     helper->context = helper->cl->CreateContext (NULL, 1, &helper->device, NULL, NULL, &code);
     for (uint32_t i = 0; i < PXI_HELPER_QUEUES && code == CL_SUCCESS; i++)
         helper->queues[i] = helper->cl->CreateCommandQueue (helper->context, helper->device,
                                                             CL_QUEUE_PROFILING_ENABLE, &code);
+    code = code == CL_SUCCESS ? pxi_helper_probe (helper) : code;
     if (code == CL_SUCCESS && pipe (helper->done) == 0)
         return true;
     snprintf (why, PX_WHY_SIZE, "cannot open the OpenCL device '%s': %s", helper->info.name,
@@ -177,8 +178,11 @@ static bool on_packet (pxi_helper *helper, int *code)
         return false;
     *code = wait_before (helper, &request);
     bool good = !*code && take_slot_memory (helper, &request, &memory);
-    if (good && serve_request (helper, &request, &memory, &answer))
+    helper->has_started = n_busy (helper) != 0;
+    if (good && serve_request (helper, &request, &memory, &answer)) {
+        helper->has_failed |= answer.err == PX_ECRASH;
         good = pxi_device_send (helper->config->fd, &answer, -1);
+    }
     pxi_device_memory_free (&memory);
     if (helper->has_failed)
         *code = PXI_DEVICE_EXIT_FAILED;
@@ -235,6 +239,9 @@ int pxi_helper_serve (const pxi_helper_config *config)
     char why[PX_WHY_SIZE] = "";
     bool opened = open_device (helper, why);
     pxi_map_init (&helper->storages, PXI_DEVICE_STORAGES_MAX, 0);
+    pxi_list_init (&helper->all_storages);
+    pxi_map_init (&helper->names, PXI_HELPER_NAMES_MAX, 0);
+    pxi_pocl_remove_damaged (config->cache);
     pxi_helper_capture_output (helper);
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++)
         helper->slots[i].queue = helper->queues[i % PXI_HELPER_QUEUES];

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/digest.h"
+#include "base/list.h"
 #include "base/map.h"
 #include "device/helper/helper.h"
 #include "device/helper/opencl.h"
@@ -12,11 +13,13 @@
 
 enum {
     PXI_HELPER_QUEUES = 2, /* while one computes, the other copies */
+    PXI_HELPER_NAMES_MAX = 1 << 16,
+    PXI_HELPER_EVENTS = 2048,
 };
 
 typedef struct pxi_helper_program {
-    uint64_t id; /* 0 = free */
-    pxi_digest digest;
+    uint64_t id;                      /* 0 = free */
+    pxi_digest source_digest, digest; /* of all that it is compiled from; with the kernel's name */
     cl_program program;
     cl_kernel kernel;
     size_t local_size;
@@ -30,6 +33,11 @@ typedef struct pxi_helper_program {
     cl_ulong local_memory;       /* bytes that the kernel declares itself */
     uint64_t variants[2];        /* work-group size of the last launch without and with an offset */
     double item_ns;              /* time for each work item in its last run */
+    bool has_run;                /* a chunk on storages */
+    bool has_skipped;            /* a check, which `checked` counts as passed */
+    uint64_t n_stored;           /* checked.n_news when it was written to the cache */
+    uint64_t warned_job;         /* which has last been told of an incomplete check */
+    pxi_history checked;
 } pxi_helper_program;
 
 typedef struct pxi_helper_buffer {
@@ -69,6 +77,8 @@ struct pxi_helper {
     pxi_opencl *cl;
     cl_device_id device;
     pxi_device_info info;
+    size_t item_sizes[16]; /* the limits of a work group, as reported */
+    cl_ulong local_memory;
     uint64_t memory_used; /* by shared inputs and storages */
     cl_context context;
     cl_command_queue queues[PXI_HELPER_QUEUES];
@@ -80,10 +90,14 @@ struct pxi_helper {
     uint64_t ended_ns;                                  /* of the last chunk */
     pxi_helper_part launch_buffers[PX_KERNEL_ARGS_MAX]; /* of the last launch, by argument */
     bool has_launch_buffers;
-    bool has_failed; /* the kernel of a launch has: the helper ends */
-    bool captures;   /* the standard output is a file in memory */
-    pxi_history checked;
+    bool has_started; /* a kernel, for the present request */
+    bool has_failed;  /* the context cannot be trusted any more: the helper ends */
+    bool captures;    /* the standard output is a file in memory */
     pxi_map storages; /* by pxi_device_storage_key () */
+    pxi_list all_storages;
+    cl_event events[PXI_HELPER_EVENTS]; /* of the launches that are running */
+    uint32_t n_events;
+    pxi_map names; /* ids of programs, by the pxi_device_storage_key () of their pxi_step.key */
 };
 
 /* A command that has ended, as the pipe `done` carries it. */
@@ -126,9 +140,8 @@ typedef struct pxi_helper_headers {
     uint32_t n;
 } pxi_helper_headers;
 
-/* Write texts that NULs separate to files. False: errno says why. Remove them in any case. */
-bool pxi_helper_write_headers (pxi_helper_headers *headers, const char *cache, const char *texts,
-                               size_t size);
+/* Write texts that NULs separate to files in headers->directory. False: errno says why. Remove them in any case. */
+bool pxi_helper_write_headers (pxi_helper_headers *headers, const char *texts, size_t size);
 void pxi_helper_remove_headers (pxi_helper_headers *headers);
 
 /* Starts a chunk in its slot. False: it has ended at once, and `answer` says how. */
@@ -138,13 +151,22 @@ bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,
 void pxi_helper_ran (pxi_helper *helper, pxi_helper_slot *slot, int32_t status,
                      pxi_device_message *answer);
 
-/* ---- cache.c: binaries of kernels ------------------------------------------------------------- */
+/* ---- errors.c -------------------------------------------------------------------------------- */
 
-/* NULL: not there, or damaged. */
-pxi_bytes *pxi_cache_load (const char *directory, const pxi_digest *digest);
-/* Store a binary. If that fails, it is built again the next time. */
-void pxi_cache_store (const char *directory, const pxi_digest *digest, const void *data,
-                      size_t size);
+/* Create a buffer, and have the driver allocate it. NULL = it has refused. */
+cl_mem pxi_helper_create (const pxi_helper *helper, uint64_t size, cl_int *code);
+/* Test whether the context still carries out commands. */
+cl_int pxi_helper_probe (const pxi_helper *helper);
+/* Turn the code of an OpenCL call into an error. After an answer with PX_ECRASH, the helper ends. */
+px_err pxi_helper_judge (pxi_helper *helper, cl_int code, const char *what, char *why);
+/* The same for the allocation of `size` bytes. Drivers have several codes for a lack of memory. */
+px_err pxi_helper_judge_allocation (pxi_helper *helper, cl_int code, uint64_t size, char *why);
+
+/* ---- cache.c: what is known about kernels ---------------------------------------------------- */
+
+/* Read or write the checks that a kernel has passed. If that fails, they run again. */
+void pxi_cache_load_checks (const char *directory, pxi_helper_program *program);
+void pxi_cache_store_checks (const char *directory, const pxi_helper_program *program);
 
 /* One process at a time makes what belongs to a digest; the others wait here, and find it. The lock
  * goes with the descriptor that is returned; -1 = the directory allows no lock. */
@@ -156,8 +178,7 @@ void pxi_cache_mark (const char *directory, const pxi_digest *digest, const char
 
 /* ---- pocl.c ---------------------------------------------------------------------------------- */
 
-/* Remove the damaged files that PoCL keeps for the program of this binary. NULL = those of all programs. */
-void pxi_pocl_remove_damaged (const char *cache, const pxi_bytes *binary);
+void pxi_pocl_remove_damaged (const char *cache);
 
 /* ---- answers ---------------------------------------------------------------------------------- */
 

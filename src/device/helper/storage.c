@@ -5,17 +5,16 @@
 
 #include <peerexec/typed.h>
 
+#include "base/capacity.h"
 #include "base/clock.h"
 #include "base/error.h"
-#include "base/number.h"
 #include "device/helper/chunk.h"
 #include "device/step.h"
 
-enum { ZEROS_BYTES = 1 << 20 };
-
 typedef struct storage {
+    pxi_list in_all;
     cl_mem mem;
-    uint64_t size;
+    uint64_t size, task;
 } storage;
 
 static px_err refuse (pxi_helper_chunk *run)
@@ -24,32 +23,44 @@ static px_err refuse (pxi_helper_chunk *run)
                      "a request for a resident buffer is malformed: please report this as a bug");
 }
 
+/* PX_ETOOBIG makes a task wait, so it says that other tasks hold memory. A device that uses the host's memory grants any
+ * amount, until the system kills it. */
+static px_err allocate (pxi_helper_chunk *run, storage *made)
+{
+    const pxi_helper *helper = run->helper;
+    const bool is_shared = PXI_LIST_FIND (const storage, other, in_all, &helper->all_storages,
+                                          other->task != made->task);
+    if (is_shared && helper->info.unified &&
+        helper->memory_used + made->size > pxi_capacity_memory_bytes () / 4 * 3)
+        return pxi_fail (
+            PX_ETOOBIG, run->why,
+            "the resident buffers of other tasks fill the memory of the device's host");
+    const px_err err = pxi_helper_allocate (run, made->size, &made->mem);
+    return err == PX_ETOOBIG && !is_shared ? PX_EFAILED : err;
+}
+
 static px_err open_storage (pxi_helper_chunk *run, const pxi_step *step)
 {
     pxi_helper *helper = run->helper;
-    const uint64_t key = pxi_device_storage_key (run->request->job, step->storages[0]),
-                   size = step->storage_size;
-    const uint64_t most = pxi_min (helper->info.alloc_size_max,
-                                   pxi_above (helper->info.memory_size, helper->memory_used));
-    cl_int code = CL_OUT_OF_HOST_MEMORY;
+    const uint64_t key = pxi_device_storage_key (run->request->job, step->storages[0]);
     if (pxi_map_get (&helper->storages, key, NULL))
         return refuse (run);
-    if (size > most)
-        return pxi_fail (
-            PX_ETOOBIG, run->why,
-            "a resident buffer has %.1f MiB, but the device has room for at most %.1f MiB",
-            (double)size / (1 << 20), (double)most / (1 << 20));
     pxi_helper_release_launch (helper);
-    storage *made = calloc (1, sizeof *made);
-    if (made && pxi_map_put_pointer (&helper->storages, key, made))
-        made->mem = pxi_helper_allocate (helper, size, &code);
-    if (code != CL_SUCCESS) {
+    storage *made = malloc (sizeof *made);
+    if (made)
+        *made = (storage){.size = step->storage_size, .task = step->key ? step->key : key};
+    const px_err err = made && pxi_map_put_pointer (&helper->storages, key, made)
+                           ? allocate (run, made)
+                           : pxi_fail (PX_EFAILED, run->why,
+                                       "cannot allocate a resident buffer: there are too many, or "
+                                       "the host has no memory left");
+    if (err != PX_OK) {
         pxi_map_remove (&helper->storages, key, NULL);
         free (made);
-        return pxi_helper_check (run, code, "cannot allocate a resident buffer");
+        return err;
     }
-    made->size = size;
-    helper->memory_used += size;
+    pxi_list_add_last (&helper->all_storages, &made->in_all);
+    helper->memory_used += made->size;
     return PX_OK;
 }
 
@@ -63,6 +74,7 @@ void pxi_helper_release_storages (pxi_helper *helper, const pxi_device_message *
             continue;
         helper->cl->ReleaseMemObject (found->mem);
         helper->memory_used -= found->size;
+        pxi_list_remove (&found->in_all);
         free (found);
     }
 }
@@ -82,19 +94,19 @@ static px_err find (pxi_helper_chunk *run, uint64_t id, pxi_span span, cl_mem *m
 
 static px_err write_one (pxi_helper_chunk *run, const pxi_step_view *step, pxi_step_copy copy)
 {
-    static char zeros[ZEROS_BYTES];
     const pxi_helper *helper = run->helper;
     const bool is_zero = copy.from == PXI_STEP_ZEROS;
     cl_mem mem = NULL;
-    cl_int code = CL_SUCCESS;
     PX_TRY (find (run, copy.storage, copy.span, &mem));
     if (!is_zero && (copy.from > step->data_size || copy.span.size > step->data_size - copy.from))
         return refuse (run);
-    for (uint64_t at = 0; at < copy.span.size && code == CL_SUCCESS; at += ZEROS_BYTES)
-        code = helper->cl->EnqueueWriteBuffer (helper->queues[0], mem, CL_FALSE, copy.span.at + at,
-                                               pxi_min (ZEROS_BYTES, copy.span.size - at),
-                                               is_zero ? zeros : step->data + copy.from + at, 0,
-                                               NULL, NULL);
+    const cl_int code =
+        is_zero ? helper->cl->EnqueueFillBuffer (helper->queues[0], mem, &(uint64_t){0},
+                                                 (copy.span.at | copy.span.size) % 8 ? 1 : 8,
+                                                 copy.span.at, copy.span.size, 0, NULL, NULL)
+                : helper->cl->EnqueueWriteBuffer (helper->queues[0], mem, CL_FALSE, copy.span.at,
+                                                  copy.span.size, step->data + copy.from, 0, NULL,
+                                                  NULL);
     return pxi_helper_check (run, code, "cannot copy a buffer to the device");
 }
 
@@ -119,8 +131,9 @@ static px_err finish (pxi_helper_chunk *run, px_err err)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-static px_err run_kernel (pxi_helper_chunk *run, const pxi_step_view *step)
+static px_err take_launch (pxi_helper_chunk *run, const pxi_step_view *step)
 {
+    memset (run->mems, 0, sizeof run->mems);
     run->input = step->launch;
     if (!run->program ||
         !pxi_launch_parse (step->launch, step->head.launch_size, &run->launch, &run->layout,
@@ -132,7 +145,53 @@ static px_err run_kernel (pxi_helper_chunk *run, const pxi_step_view *step)
         if (run->launch.args[i].kind >= PXI_LAUNCH_WHOLE && all.size)
             PX_TRY (find (run, step->head.storages[i], all, &run->mems[i]));
     }
+    return PX_OK;
+}
+
+/* Names only save time, so a full table starts over. */
+static px_err run_kernel (pxi_helper_chunk *run, const pxi_step_view *step)
+{
+    pxi_map *names = &run->helper->names;
+    PX_TRY (take_launch (run, step));
+    if (step->head.key &&
+        !pxi_map_put (names, pxi_device_storage_key (run->request->job, step->head.key),
+                      run->program->id)) {
+        pxi_map_fini (names);
+        pxi_map_init (names, PXI_HELPER_NAMES_MAX, 0);
+    }
     return pxi_helper_run_resident (run, step->head.kind == PXI_STEP_TRIAL);
+}
+
+/* Go on to the next step of a queue, and take its kernel. */
+static px_err take_next (pxi_helper_chunk *run, pxi_step_view *step)
+{
+    uint64_t id = 0;
+    if (!pxi_step_parse (step->data, step->data_size, step))
+        return refuse (run);
+    pxi_map_get (&run->helper->names, pxi_device_storage_key (run->request->job, step->head.key),
+                 &id);
+    run->program = id ? pxi_helper_program_find (run->helper, id) : NULL;
+    return run->program
+               ? PX_OK
+               : pxi_fail (PX_ESTALE, run->why, "the device has forgotten a queued kernel");
+}
+
+/* The device has all bytes of these buffers, so even a stray access has the effect that it has in plain OpenCL. */
+static px_err run_queue (pxi_helper_chunk *run, const pxi_step_view *queue)
+{
+    px_err err = PX_OK;
+    for (pxi_step_view step = *queue; step.data_size;)
+        PX_TRY (take_next (run, &step));
+    run->prints = !run->request->verifies;
+    for (pxi_step_view step = *queue; step.data_size && err == PX_OK;) {
+        err = take_next (run, &step);
+        err = err == PX_OK ? take_launch (run, &step) : err;
+        if (err == PX_OK)
+            err = run->request->verifies ? pxi_helper_run_resident (run, false)
+                                         : pxi_helper_enqueue (run);
+    }
+    const px_err ended = pxi_helper_finish (run);
+    return ended == PX_OK ? err : ended;
 }
 
 static px_err run_step (pxi_helper_chunk *run, char *memory)
@@ -145,6 +204,8 @@ static px_err run_step (pxi_helper_chunk *run, char *memory)
         return refuse (run);
     if (step.head.kind == PXI_STEP_OPEN)
         return open_storage (run, &step.head);
+    if (step.head.kind == PXI_STEP_QUEUE)
+        return run_queue (run, &step);
     for (uint32_t i = 0; i < step.head.n_writes && err == PX_OK; i++)
         err = write_one (run, &step, pxi_step_copy_at (&step, i));
     PX_TRY (finish (run, err));
@@ -166,7 +227,11 @@ void pxi_helper_step (pxi_helper *helper, pxi_helper_program *program,
     pxi_helper_chunk run = {.helper = helper, .program = program, .request = request, .why = why};
     const px_err err = run_step (&run, helper->slots[request->slot].memory.data);
     if (err != PX_OK)
-        pxi_helper_refuse (answer, run.has_run && err != PX_EINVAL ? PX_ELOST : err, "%s", why);
+        pxi_helper_refuse (answer,
+                           run.has_run && err != PX_EINVAL && err != PX_ECRASH ? PX_ELOST : err,
+                           "%s", why);
+    else if (run.program)
+        pxi_helper_settle_checks (&run, answer);
     helper->ended_ns = pxi_clock_ns ();
     answer->kernel_ns = run.kernel_ns;
     answer->first = run.compiled;

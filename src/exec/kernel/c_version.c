@@ -95,7 +95,7 @@ static px_err c_run (void *context, uint64_t begin, uint64_t end, bool is_sample
 static px_err c_stage (px_task *task, const px_range_def *def, const pxi_stage *given, void *result,
                        char *why)
 {
-    static const pxi_stage_ops ops = {c_write, c_read, c_run, pxi_clock_ns};
+    static const pxi_stage_ops ops = {c_write, c_read, c_run, pxi_clock_ns, NULL};
     pxi_stage stage = *given;
     c_chunk c;
     px_err err = PX_OK;

@@ -1,5 +1,5 @@
-"""NVIDIA's device files under the service's NoNewPrivileges. There is no GPU in this test: the driver's files in /proc
-and /dev are mocks in a mount namespace, and nvidia-modprobe is a script that records its arguments.
+"""Device files that are missing under the service's NoNewPrivileges, or forbidden. There is no GPU in this test: the
+files in /proc and /dev are mocks in a mount namespace, and nvidia-modprobe is a script that records its arguments.
 
     nvidia.py BUILD_DIRECTORY      writes TAP"""
 
@@ -70,13 +70,22 @@ def peer_names_cause(scratch):
         yield 'NVIDIA' not in why + log, f'{name}: NVIDIA is not mentioned', why + log
 
 
+def peer_names_forbidden_file(scratch):
+    steps = ['mkdir /dev/dri', 'install -m 660 -g video /dev/null /dev/dri/renderD128']
+    with Peerd(BUILD, scratch, 'forbidden', '--cluster', 'none', '--task-user', 'nobody', host=host(scratch, *steps),
+               modules=()) as peer:
+        why = wait_for(lambda: (status := harness.look(BUILD, peer.address, None)) and status['devices_why'])
+    cause = 'the user nobody may not open /dev/dri/renderD128. Add that user to the group video'
+    yield cause in why or 'built without OpenCL' in why, 'a device file that tasks may not open is named', why
+
+
 def main():
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         if (done := run('true', host=host(scratch))).returncode:
             harness.skip(f'it needs root, for a mount namespace: {done.stderr.strip()}')
-        tap.run(unit_creates_files(scratch), peer_names_cause(scratch))
+        tap.run(unit_creates_files(scratch), peer_names_cause(scratch), peer_names_forbidden_file(scratch))
     return tap.end()
 
 
