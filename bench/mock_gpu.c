@@ -2,42 +2,94 @@
  * loader uses it if OPENCL_LAYERS names this library.
  *
  * MOCK_GPU names a file with three numbers: compute units, work items in a wave, and microseconds for a wave. The file
- * is read for each launch, so a device can change its speed. */
+ * is read for each launch, so a device can change its speed.
+ *
+ * A launch sleeps for its time. If MOCK_GPU_QUEUES is set, it returns at once instead, as on a real GPU, and the calls
+ * that wait sleep until all launches have had their time, one after the other. */
 #define CL_TARGET_OPENCL_VERSION 300
 #include <CL/cl_layer.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+#include <time.h>
 
-enum { UNITS, WAVE_ITEMS, WAVE_US };
+typedef struct settings {
+    unsigned long units, wave_items, wave_us;
+} settings;
 
 static cl_icd_dispatch real, mock;
+static uint64_t busy_until_ns;
 
-static unsigned long setting (int index)
+static settings read_settings (void)
 {
     char line[100], *rest = line;
+    settings found;
     const char *path = getenv ("MOCK_GPU");
     FILE *file = path ? fopen (path, "re") : NULL;
     if (!file || !fgets (line, sizeof line, file))
         abort ();
     fclose (file);
-    for (int i = 0; i < index; i++)
-        strtoul (rest, &rest, 10);
-    return strtoul (rest, NULL, 10);
+    found.units = strtoul (rest, &rest, 10);
+    found.wave_items = strtoul (rest, &rest, 10);
+    found.wave_us = strtoul (rest, &rest, 10);
+    return found;
+}
+
+static uint64_t now_ns (void)
+{
+    struct timespec now;
+    clock_gettime (CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+static void sleep_until_idle (void)
+{
+    const struct timespec end = {(time_t)(busy_until_ns / 1000000000),
+                                 (long)(busy_until_ns % 1000000000)};
+    while (now_ns () < busy_until_ns)
+        clock_nanosleep (CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL);
 }
 
 static cl_int launch (cl_command_queue queue, cl_kernel kernel, cl_uint dims, const size_t *offset,
                       const size_t *global, const size_t *local, cl_uint n_events,
                       const cl_event *events, cl_event *event)
 {
-    const size_t wave = setting (WAVE_ITEMS);
+    const settings gpu = read_settings ();
+    const uint64_t now = now_ns ();
     size_t n_items = 1;
     for (cl_uint i = 0; i < dims; i++)
         n_items *= global[i];
-    usleep ((useconds_t)((n_items + wave - 1) / wave * setting (WAVE_US)));
+    busy_until_ns = (busy_until_ns > now ? busy_until_ns : now) +
+                    (n_items + gpu.wave_items - 1) / gpu.wave_items * gpu.wave_us * 1000;
+    if (!getenv ("MOCK_GPU_QUEUES"))
+        sleep_until_idle ();
     return real.clEnqueueNDRangeKernel (queue, kernel, dims, offset, global, local, n_events,
                                         events, event);
+}
+
+static cl_int finish (cl_command_queue queue)
+{
+    const cl_int code = real.clFinish (queue);
+    sleep_until_idle ();
+    return code;
+}
+
+static cl_int wait_for_events (cl_uint n, const cl_event *events)
+{
+    const cl_int code = real.clWaitForEvents (n, events);
+    sleep_until_idle ();
+    return code;
+}
+
+static cl_int read_buffer (cl_command_queue queue, cl_mem mem, cl_bool blocks, size_t at,
+                           size_t size, void *to, cl_uint n_events, const cl_event *events,
+                           cl_event *event)
+{
+    const cl_int code =
+        real.clEnqueueReadBuffer (queue, mem, blocks, at, size, to, n_events, events, event);
+    if (blocks)
+        sleep_until_idle ();
+    return code;
 }
 
 static cl_int describe (cl_device_id device, cl_device_info what, size_t size, void *value,
@@ -47,7 +99,7 @@ static cl_int describe (cl_device_id device, cl_device_info what, size_t size, v
     if (code == CL_SUCCESS && value && what == CL_DEVICE_TYPE)
         *(cl_device_type *)value = CL_DEVICE_TYPE_GPU;
     if (code == CL_SUCCESS && value && what == CL_DEVICE_MAX_COMPUTE_UNITS)
-        *(cl_uint *)value = (cl_uint)setting (UNITS);
+        *(cl_uint *)value = (cl_uint)read_settings ().units;
     return code;
 }
 
@@ -71,6 +123,9 @@ cl_int clInitLayer (cl_uint num_entries, const cl_icd_dispatch *target_dispatch,
     memcpy (&real, target_dispatch, *num_entries_ret * sizeof (void *));
     mock = real;
     mock.clEnqueueNDRangeKernel = launch;
+    mock.clFinish = finish;
+    mock.clWaitForEvents = wait_for_events;
+    mock.clEnqueueReadBuffer = read_buffer;
     mock.clGetDeviceInfo = describe;
     *layer_dispatch_ret = &mock;
     return CL_SUCCESS;

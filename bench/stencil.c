@@ -1,6 +1,6 @@
 /* The heat stencil of examples/, under the control of a benchmark or a test.
  *
- *     stencil plain|resident|staged SIZE [BRANCH_NUMBER]
+ *     stencil plain|resident|queued|staged SIZE [BRANCH_NUMBER]
  *
  * Each line of input is a number of steps. After them, the program prints the milliseconds that they took. At the end
  * of the input, it prints a hash of the grid, and the bytes that it has sent and received. */
@@ -39,6 +39,8 @@ static px_err step (plate *p)
     }
     range.number = p->number;
     p->old = !p->old;
+    if (p->mode == 'q')
+        return px_kernel_enqueue (NULL, "stencil.step", PX_RANGE (heat), &range, args, 5);
     if (p->mode != 'p')
         return px_kernel_launch (NULL, "stencil.step", PX_RANGE (heat), &range, args, 5);
     plain_launch (PX_RANGE (heat), &range, args, 5);
@@ -52,7 +54,7 @@ static px_err simulate (plate *p)
     for (int i = 0; i < 2; i++) {
         if (p->mode == 'p')
             p->grids[i] = plain_buffer_new (p->cells, p->n_cells * sizeof (float));
-        else if (p->mode == 'r')
+        else if (p->mode != 's')
             PX_TRY (PX_BUFFER_NEW (NULL, float, p->n_cells, p->cells, &p->grids[i]));
     }
     for (char line[32]; fgets (line, sizeof line, stdin); fflush (stdout)) {
@@ -61,12 +63,15 @@ static px_err simulate (plate *p)
             PX_TRY (step (p));
         if (p->mode == 'p')
             plain_buffer_read (p->grids[0], p->cells, sizeof (float));
+        if (p->mode == 'q')
+            PX_TRY (px_kernel_wait (NULL));
         printf ("%.3f\n", (double)(px_now_ns () - began_ns) * 1e-6);
     }
     float *last = p->cells + p->old * p->n_cells;
     if (p->mode == 'p')
         plain_buffer_read (p->grids[p->old], last, p->n_cells * sizeof (float));
-    return p->mode == 'r' ? px_buffer_read (NULL, p->grids[p->old], 0, p->n_cells, last) : PX_OK;
+    return strchr ("rq", p->mode) ? px_buffer_read (NULL, p->grids[p->old], 0, p->n_cells, last)
+                                  : PX_OK;
 }
 
 static px_err report (const plate *p)
@@ -89,9 +94,9 @@ static px_err report (const plate *p)
 int main (int argc, char **argv)
 {
     px_start (&argc, &argv);
-    const long n = argc >= 3 && strspn (argv[1], "prs") ? strtol (argv[2], NULL, 10) : 0;
+    const long n = argc >= 3 && strspn (argv[1], "prqs") ? strtol (argv[2], NULL, 10) : 0;
     if (n < 1 || n > 40000) {
-        fprintf (stderr, "usage: %s plain|resident|staged SIZE [BRANCH_NUMBER]\n", argv[0]);
+        fprintf (stderr, "usage: %s plain|resident|queued|staged SIZE [BRANCH_NUMBER]\n", argv[0]);
         return 2;
     }
     plate p = {.mode = argv[1][0], .n = (int)n, .n_cells = (size_t)(n * n)};

@@ -42,7 +42,7 @@ PX_API px_err px_buffer_new (px_task *task, px_element element, size_t element_s
 
 /** Copy `count` elements of a buffer, from the index `first` on, to the start of `to`.
  *  Errors:    PX_EINVAL if they are not within the buffer. PX_ESTALE if the task does not have this buffer. Also the
- *             errors of px_kernel_launch (), if lost rows cannot be computed again.
+ *             errors of px_kernel_launch (), if a queued launch has failed, or lost rows cannot be computed again.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.6 */
 PX_API px_err px_buffer_read (px_task *task, px_buffer buffer, uint64_t first, uint64_t count,
@@ -60,6 +60,27 @@ PX_API px_err px_buffer_write (px_task *task, px_buffer buffer, uint64_t first, 
  *  Threads:   Call it only from the task itself.
  *  Since:     0.6 */
 PX_API void px_buffer_free (px_task *task, px_buffer *buffer);
+
+/** Queue a launch on resident buffers, and return without waiting for it. The arguments are those of
+ *  px_kernel_launch (). Launches run in the order of their calls. px_kernel_wait (), px_buffer_read (),
+ *  px_buffer_write () and a px_kernel_launch () with a resident buffer wait for the queued ones. If one has failed, the
+ *  later ones are dropped, and the first of these calls returns its error instead of doing anything else.
+ *
+ *  The call waits if some thousand launches are queued. It behaves like px_kernel_wait () and px_kernel_launch () if an
+ *  argument is an array, or if the kernel has a version in C and the program has PX_GLOBAL () variables.
+ *  Ownership: The range and the scalars are copied. Buffers and variants may be freed at once.
+ *  Errors:    Those of px_kernel_launch (), if they are known already. Also PX_ENOMEM.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.7 */
+PX_API px_err px_kernel_enqueue (px_task *task, const char *point, const px_range_def *kernel,
+                                 const px_ndrange *range, const px_kernel_arg *args,
+                                 uint32_t n_args);
+
+/** Wait for the queued launches. Those that nobody waits for may be dropped when their task or the program ends.
+ *  Errors:    Those of px_kernel_launch (), for the first launch that has failed.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.7 */
+PX_API px_err px_kernel_wait (px_task *task);
 
 #define PX_BUFFER_ARG(kind, buffer, stride, halo, per_group)                                       \
     {                                                                                              \

@@ -1,27 +1,40 @@
 /* The entry points of peerexec/kernel.h and peerexec/buffer.h whose task may be NULL (api/launcher.h). */
+#include <peerexec/typed.h>
+
 #include "api/launcher.h"
 #include "exec/resident/buffers.h"
 
-typedef struct launching {
-    const char *point;
-    const px_range_def *kernel;
-    const px_ndrange *range;
-    const px_kernel_arg *args;
-    uint32_t n_args;
-} launching;
-
-static px_err launch (px_task *task, void *context)
+static px_err launch (px_task *task, void *request)
 {
-    const launching *call = context;
-    return pxi_kernel_launch (task, call->point, call->kernel, call->range, call->args,
-                              call->n_args);
+    return pxi_kernel_launch (task, request, false);
 }
 
 px_err px_kernel_launch (px_task *task, const char *point, const px_range_def *kernel,
                          const px_ndrange *range, const px_kernel_arg *args, uint32_t n_args)
 {
     return pxi_launcher_call (task, "px_kernel_launch ()", launch,
-                              &(launching){point, kernel, range, args, n_args});
+                              &(pxi_kernel_request){point, kernel, range, args, n_args});
+}
+
+px_err px_kernel_enqueue (px_task *task, const char *point, const px_range_def *kernel,
+                          const px_ndrange *range, const px_kernel_arg *args, uint32_t n_args)
+{
+    pxi_kernel_request request = {point, kernel, range, args, n_args};
+    const px_err err = pxi_launcher_enqueue (task, &request);
+    if (err != PX_EEND)
+        return err;
+    PX_TRY (px_kernel_wait (task));
+    return pxi_launcher_call (task, "px_kernel_enqueue ()", launch, &request);
+}
+
+static px_err wait_for_queued (px_task *task, void *unused)
+{
+    return pxi_buffers_wait (task);
+}
+
+px_err px_kernel_wait (px_task *task)
+{
+    return pxi_launcher_call (task, "px_kernel_wait ()", wait_for_queued, NULL);
 }
 
 /* ---- variants -------------------------------------------------------------------------------- */

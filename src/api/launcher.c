@@ -1,5 +1,5 @@
-/* The first call starts the job, which lasts until the peer closes. Its root waits for calls without a slot. A thread
- * of its own waits for the job, and so passes on what remote tasks print. */
+/* The first call starts the job, which lasts until the peer closes. Its root waits for calls without a slot, and
+ * runs queued launches between them. A thread of its own waits for the job, and so passes on what remote tasks print. */
 #include "api/launcher.h"
 
 #include <errno.h>
@@ -16,12 +16,13 @@
 #include "base/prng.h"
 #include "base/thread.h"
 #include "exec/call.h"
+#include "exec/resident/buffers.h"
 #include "exec/task.h"
 #include "module/range.h"
 #include "module/registry.h"
 #include "module/values.h"
 
-enum { NOTES_MAX = 100 };
+enum { NOTES_MAX = 100, POSTED_MAX = 2048 };
 
 typedef struct pxi_launcher {
     px_peer *peer;
@@ -37,8 +38,10 @@ typedef struct pxi_launcher {
     px_root_fn *function; /* of the call; NULL = none is waiting or running */
     void *context;
     const char *name;
-    px_err err; /* of the call */
-    px_err end; /* why the job has ended; PX_OK = it has not */
+    px_err err;      /* of the call */
+    px_err end;      /* why the job has ended; PX_OK = it has not */
+    pxi_list posted; /* pxi_kernel_copy: queued launches that the root has not taken yet */
+    uint32_t n_posted;
     bool closes;
 } launcher;
 
@@ -87,24 +90,14 @@ static void print_notes (px_task *task, launcher *job, bool has_failed)
 }
 
 /* Chunks of one launch fail for the same reason, so the first cause is enough. */
-static px_err run_call (px_task *task, launcher *job)
+static px_err report (px_task *task, launcher *job, const char *name, px_err err)
 {
-    pxi_trouble *trouble = pxi_task_trouble (task);
-    if (!trouble)
-        return PX_ENOMEM;
-    pxi_bytes *values = job->values ? copy_values (job->module) : NULL;
-    atomic_store (&task->fiber->pool->has_stale_values,
-                  job->values && !pxi_bytes_are_same (values, job->values));
-    if (values)
-        atomic_store (&task->fiber->pool->values_sum,
-                      pxi_checksum (pxi_bytes_data (values), pxi_bytes_size (values)));
-    pxi_bytes_release (values);
-    const px_err err = job->function (task, job->context);
+    pxi_trouble *trouble = task->trouble;
     print_notes (task, job, err != PX_OK);
     if (err != PX_OK && trouble->causes.n)
         print_lines (trouble->causes.items[0].peer, trouble->causes.items[0].message);
     else if (err != PX_OK)
-        print_lines (trouble->message ? "" : job->name,
+        print_lines (trouble->message ? "" : name,
                      trouble->message ? trouble->message : px_err_text (err));
     pxi_failures_fini (&trouble->causes);
     free (trouble->message);
@@ -112,15 +105,56 @@ static px_err run_call (px_task *task, launcher *job)
     return err;
 }
 
+static px_err run_call (px_task *task, launcher *job)
+{
+    pxi_bytes *values = job->values ? copy_values (job->module) : NULL;
+    atomic_store (&task->fiber->pool->has_stale_values,
+                  job->values && !pxi_bytes_are_same (values, job->values));
+    if (values)
+        atomic_store (&task->fiber->pool->values_sum,
+                      pxi_checksum (pxi_bytes_data (values), pxi_bytes_size (values)));
+    pxi_bytes_release (values);
+    return report (task, job, job->name, job->function (task, job->context));
+}
+
+/* Take a launch into the task's queue, or run the next of that. The program may change its PX_GLOBAL () variables in the
+ * meantime, so they count as changed. */
+static void run_queued (px_task *task, launcher *job, pxi_kernel_copy *posted)
+{
+    if (job->values)
+        atomic_store (&task->fiber->pool->values_sum, 0);
+    report (task, job, "px_kernel_enqueue ()",
+            posted ? pxi_buffers_enqueue (task, &posted->request) : pxi_buffers_advance (task));
+    pxi_kernel_copy_free (posted);
+}
+
+static pxi_kernel_copy *take_posted (launcher *job)
+{
+    pxi_kernel_copy *first = PXI_LIST_FIRST (pxi_kernel_copy, in_queue, &job->posted);
+    if (!first)
+        return NULL;
+    pxi_list_remove (&first->in_queue);
+    if (--job->n_posted == POSTED_MAX / 2)
+        pthread_cond_signal (&job->changed);
+    return first;
+}
+
 static px_err serve (px_task *task, void *context)
 {
     launcher *job = context;
+    if (!pxi_task_trouble (task))
+        return PX_ENOMEM;
     pthread_mutex_lock (&job->lock);
     job->root = task;
     while (!job->closes && !px_task_cancelled (task)) {
-        const bool has_call = job->function != NULL;
+        pxi_kernel_copy *posted = take_posted (job);
+        const bool has_call = !posted && job->function;
         pthread_mutex_unlock (&job->lock);
-        const px_err err = has_call ? run_call (task, job) : px_task_park (task, PX_FOREVER);
+        const px_err err = has_call ? run_call (task, job) : PX_OK;
+        if (!has_call && (posted || pxi_buffers_have_queued (task)))
+            run_queued (task, job, posted);
+        else if (!has_call)
+            px_task_park (task, PX_FOREVER);
         pthread_mutex_lock (&job->lock);
         if (!has_call)
             continue;
@@ -169,6 +203,8 @@ static bool find_task (launcher *job)
 
 static void free_job (px_peer *peer)
 {
+    PXI_LIST_EACH_OF_SAFE (pxi_kernel_copy, posted, in_queue, &peer->launcher->posted)
+        pxi_kernel_copy_free (posted);
     pthread_cond_destroy (&peer->launcher->changed);
     pthread_mutex_destroy (&peer->launcher->lock);
     pxi_bytes_release (peer->launcher->values);
@@ -183,6 +219,7 @@ static px_err start_job (px_peer *peer, const char *name)
     if (!job)
         return PX_ENOMEM;
     job->peer = peer;
+    pxi_list_init (&job->posted);
     pxi_map_init (&job->printed, NOTES_MAX, 0);
     pxi_wait_init (&job->lock, &job->changed);
     const bool has_task = find_task (job);
@@ -213,6 +250,25 @@ static px_err call_outside (launcher *job, const char *name, px_root_fn *functio
     return err;
 }
 
+/* A job that has ended is left to an ordinary call, which reports that. */
+static px_err post (launcher *job, const pxi_kernel_request *request)
+{
+    if (!pxi_kernel_may_queue (request, job->module))
+        return PX_EEND;
+    pxi_kernel_copy *copy = pxi_kernel_copy_new (request);
+    if (!copy)
+        return PX_ENOMEM;
+    pthread_mutex_lock (&job->lock);
+    pxi_list_add_last (&job->posted, &copy->in_queue);
+    if (!job->n_posted++)
+        px_task_wake (job->root);
+    while (job->n_posted >= POSTED_MAX && !job->end)
+        pxi_wait (&job->lock, &job->changed, PX_FOREVER);
+    const px_err err = job->end ? PX_EEND : PX_OK;
+    pthread_mutex_unlock (&job->lock);
+    return err;
+}
+
 /* The body of a parallel loop runs in a task of the library, which has no kernels. */
 static px_task *calling_task (void)
 {
@@ -238,6 +294,23 @@ px_err pxi_launcher_call (px_task *task, const char *name, px_root_fn *function,
     pthread_mutex_lock (&peer->launcher_lock);
     px_err err = peer->launcher ? PX_OK : name ? start_job (peer, name) : PX_ESTALE;
     err = err == PX_OK ? call_outside (peer->launcher, name, function, context) : err;
+    pthread_mutex_unlock (&peer->launcher_lock);
+    return err;
+}
+
+px_err pxi_launcher_enqueue (px_task *task, const pxi_kernel_request *request)
+{
+    task = task ? task : calling_task ();
+    if (task && !pxi_kernel_may_queue (request, task->fiber->pool->config.module))
+        return PX_EEND;
+    if (task)
+        return pxi_buffers_enqueue (task, request);
+    PXI_KEEP_ERRNO;
+    px_peer *peer = px_default_peer ();
+    if (!peer)
+        return PX_EEND;
+    pthread_mutex_lock (&peer->launcher_lock);
+    const px_err err = peer->launcher ? post (peer->launcher, request) : PX_EEND;
     pthread_mutex_unlock (&peer->launcher_lock);
     return err;
 }

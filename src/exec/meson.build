@@ -3,8 +3,8 @@ exec_src = files('array.c', 'async.c', 'call.c', 'call_loop.c', 'order.c', 'shuf
   'pool.c', 'port.c', 'prepare.c', 'proxy.c', 'question.c', 'range.c', 'read.c', 'resources.c', 'reuse.c', 'row.c', 'run.c', 'spawn.c', 'stack.c', 'stacks.c',
   'starved.c', 'stock.c', 'talk.c', 'task.c', 'wait.c', 'watch.c')
 exec_src += files('kernel/c_version.c', 'kernel/call.c', 'kernel/code.c', 'kernel/messages.c', 'kernel/published.c',
-  'kernel/staged.c', 'resident/buffers.c', 'resident/compare.c', 'resident/devices.c', 'resident/extents.c',
-  'resident/launch.c', 'resident/lineage.c', 'resident/mirrors.c', 'resident/moves.c', 'resident/place.c',
+  'kernel/request.c', 'kernel/staged.c', 'resident/buffers.c', 'resident/compare.c', 'resident/devices.c', 'resident/extents.c',
+  'resident/batch.c', 'resident/launch.c', 'resident/lineage.c', 'resident/mirrors.c', 'resident/moves.c', 'resident/place.c',
   'resident/steps.c', 'resident/transfer.c')
 exec_lib = static_library('pxexec', exec_src, include_directories: layer_inc,
   c_args: layer_args + ['-fno-tree-slp-vectorize'], pic: true, dependencies: [thread_dep, wire_dep])

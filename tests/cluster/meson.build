@@ -29,9 +29,12 @@ if cl_headers
     depends: [cluster_launches, cluster_launches_cpp, example_programs['heat'], example_programs['matmul'], peerd, peer_top,
       px_device, px_exec, px_program])
   cluster_sources = executable('sources', 'programs/sources.c', dependencies: [peerexec_dep, thread_dep])
-  foreach name, file : {'buffers': 'devices/test_buffers.py', 'sources': 'devices/test_sources.py'}
-    test('cluster-kernel-' + name, pytest, args: files(file), protocol: 'tap', suite: 'cluster',
-      timeout: 900, depends: [cluster_sources, bench_stencil, bench_mock_gpu, peerd, peer_top, px_device, px_exec, px_program])
+  cluster_queues = executable('queues', 'programs/queues.c', dependencies: [peerexec_dep, thread_dep])
+  cluster_odd_gpu = cc.has_header('CL/cl_layer.h') ? [shared_module('odd_gpu', 'programs/odd_gpu.c', name_prefix: '')] : []
+  foreach name : ['buffers', 'drivers', 'queues', 'sources']
+    test('cluster-kernel-' + name, pytest, args: files('devices/test_@0@.py'.format(name)), protocol: 'tap', suite: 'cluster',
+      timeout: 900, depends: [cluster_sources, cluster_queues, cluster_launches, cluster_odd_gpu, bench_stencil, bench_mock_gpu,
+        peerd, peer_top, px_device, px_exec, px_program])
   endforeach
 endif
 

@@ -13,12 +13,30 @@ NO_DEVICE = 12  # the exit code for PX_ENOBODY
 LIMIT_S = 400  # a cold compiler on a loaded machine
 
 
+class OddGpu:
+    """The habits and the log of tests/cluster/programs/odd_gpu.c."""
+
+    def __init__(self, build, directory):
+        self.directory = directory
+        self.variables = {'OPENCL_LAYERS': str(build / 'tests/cluster/odd_gpu.so'), 'ODD_GPU': str(directory)}
+        directory.mkdir()
+
+    def set(self, **habits):
+        for name, value in habits.items():
+            (self.directory / 'next').write_text(str(value))
+            (self.directory / 'next').replace(self.directory / name)
+
+    def total(self, what):
+        lines = map(str.split, (self.directory / 'log').read_text().splitlines())
+        return sum(int(size) for kind, size in lines if kind == what)
+
+
 class Rig:
     """Runs a program and daemons with one OpenCL implementation."""
 
     def __init__(self, build, scratch, vendor, program='tests/cluster/launches'):
         self.build, self.scratch, self.program = build, scratch, build / program
-        self.environment = opencl.environment(build, vendor)
+        self.vendor, self.environment = vendor, opencl.environment(build, vendor)
 
     def words(self, peers):
         return ['--px-cluster', 'none', *(word for peer in peers for word in ('--px-join', peer.address))]
@@ -52,6 +70,9 @@ class Rig:
         path = (self.scratch / 'next.gpu').replace(self.scratch / f'{name}.gpu')
         return {'OPENCL_LAYERS': str(self.build / 'bench/mock_gpu.so'), 'MOCK_GPU': str(path),
                 'POCL_MAX_PTHREAD_COUNT': '1'}
+
+    def odd_gpu(self):
+        return OddGpu(self.build, self.scratch / 'odd-gpu')
 
     def gpu(self, name, units, wave, wave_us, *words):
         return self.daemon(name, *words, **self.set_speed(name, units, wave, wave_us))

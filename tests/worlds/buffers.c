@@ -1,6 +1,6 @@
-/* A series of operations on resident buffers that a seed draws: launches over some or all rows, with halos, planes,
- * whole buffers, plain arrays and updates in place, between reads, writes and new buffers. The same operations in C
- * give the expected values.
+/* A series of operations on resident buffers that a seed draws: queued and other launches over some or all rows, with
+ * halos, planes, whole buffers, plain arrays and updates in place, between reads, writes and new buffers. The same
+ * operations in C give the expected values.
  *
  *     buffers device|both FIRST_SEED LAST_SEED        `both` gives the kernel its C version
  *
@@ -135,6 +135,7 @@ static px_err launch (series *all, uint32_t first)
         return PX_OK;
     if (pair[0] == pair[1])
         s = (shape){s.w, s.h, s.planes, .how = s.how % 2 ? ADD : STENCIL, .passes = 2};
+    const bool queues = draw (all, 0, 1);
     for (uint32_t i = draw (all, 1, 9); i > 0; i--) {
         const uint32_t in = pair[i % 2], out = pair[1 - i % 2];
         s.salt = draw (all, 0, 1000);
@@ -143,7 +144,8 @@ static px_err launch (series *all, uint32_t first)
             argument (all, out, s.how % 2 ? PX_KERNEL_INOUT : PX_KERNEL_OUT, s.how == SCATTER, 0),
             PX_SCALAR (s)};
         void *memory[] = {all->expected[in], all->expected[out], &s};
-        PX_TRY (px_kernel_launch (NULL, "buffers.mix", all->kernel, &range, args, 3));
+        PX_TRY ((queues ? px_kernel_enqueue : px_kernel_launch) (NULL, "buffers.mix", all->kernel,
+                                                                 &range, args, 3));
         mix_c (NULL, &(px_chunk){.begin = begin, .end = begin + range.global[1], .args = memory});
     }
     return PX_OK;

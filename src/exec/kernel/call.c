@@ -250,13 +250,13 @@ static px_err run_call (const pxi_kernel_call *call)
     return pxi_kernel_stage (call, &(bool){false});
 }
 
-px_err pxi_kernel_launch (px_task *task, const char *point, const px_range_def *kernel,
-                          const px_ndrange *range, const px_kernel_arg *args, uint32_t n_args)
+px_err pxi_kernel_launch (px_task *task, const pxi_kernel_request *request, bool is_queued)
 {
+    const px_range_def *kernel = request->kernel;
     char why[PX_WHY_SIZE] = "";
-    pxi_kernel_call call = {.task = task, .point = point};
+    pxi_kernel_call call = {.task = task, .point = request->point, .is_queued = is_queued};
     pxi_task_check_thread (task);
-    if (!point || !kernel) {
+    if (!call.point || !kernel) {
         px_task_fail_at (
             task, "", 0,
             "px_kernel_launch (): the kernel or the name of its branch point is a null pointer");
@@ -264,8 +264,8 @@ px_err pxi_kernel_launch (px_task *task, const char *point, const px_range_def *
     }
     pxi_cycle_maybe_look (task);
     call.values_sum = atomic_load (&task->fiber->pool->values_sum);
-    px_err err = take_call (&call, kernel, range, why);
-    err = err == PX_OK ? take_args (&call, args, n_args, why) : err;
+    px_err err = take_call (&call, kernel, request->range, why);
+    err = err == PX_OK ? take_args (&call, request->args, request->n_args, why) : err;
     if (why[0])
         px_task_fail_at (task, "", 0, "kernel '%s': %s", kernel->name ? kernel->name : "", why);
     return err == PX_OK ? run_call (&call) : err;

@@ -20,11 +20,12 @@ typedef struct variant {
     px_range_def def; /* first; its `file` is variant_mark */
     const px_range_def *registered;
     pxi_bytes *source;
+    _Atomic uint32_t n_references;
 } variant;
 
-static const variant *variant_of (const px_range_def *kernel)
+static variant *variant_of (const px_range_def *kernel)
 {
-    return kernel && kernel->file == variant_mark ? (const variant *)kernel : NULL;
+    return kernel && kernel->file == variant_mark ? (variant *)(uintptr_t)kernel : NULL;
 }
 
 static px_err check_kernel (const px_range_def *kernel, char *why)
@@ -82,20 +83,29 @@ px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given,
         pxi_bytes_release (packed);
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     }
-    *made = (variant){*kernel, kernel, packed};
+    *made = (variant){*kernel, kernel, packed, 1};
     made->def.file = variant_mark;
     *variant_p = &made->def;
     return PX_OK;
 }
 
+const px_range_def *pxi_kernel_acquire (const px_range_def *kernel)
+{
+    if (variant_of (kernel))
+        variant_of (kernel)->n_references++;
+    return kernel;
+}
+
 void px_kernel_free (const px_range_def **kernel_p)
 {
-    const variant *made = kernel_p ? variant_of (*kernel_p) : NULL;
+    variant *made = kernel_p ? variant_of (*kernel_p) : NULL;
     if (!made)
         return;
-    pxi_bytes_release (made->source);
-    free ((void *)(uintptr_t)made);
     *kernel_p = NULL;
+    if (--made->n_references)
+        return;
+    pxi_bytes_release (made->source);
+    free (made);
 }
 
 /* Return the pool's source of a task. If it has none yet, `fresh` becomes that. Takes `fresh`, which may be NULL. */

@@ -7,6 +7,15 @@
 #include "device/source.h"
 #include "exec/state.h"
 
+/* The arguments of px_kernel_launch (). */
+typedef struct pxi_kernel_request {
+    const char *point;
+    const px_range_def *kernel;
+    const px_ndrange *range;
+    const px_kernel_arg *args;
+    uint32_t n_args;
+} pxi_kernel_request;
+
 /* A checked call of px_kernel_launch (). */
 typedef struct pxi_kernel_call {
     px_task *task;
@@ -15,6 +24,7 @@ typedef struct pxi_kernel_call {
     pxi_bytes *source;       /* packed; NULL = that of `def` is complete */
     bool is_variant;         /* the source or the options differ from those of `def` */
     bool avoids_devices;
+    bool is_queued;      /* by px_kernel_enqueue (), so it may run in a batch */
     bool is_quiet;       /* the kernel's text has been printed before */
     uint64_t values_sum; /* that of the pool at the time of the call */
     int32_t number;
@@ -33,11 +43,24 @@ static inline bool pxi_kernel_has_its_globals (const pxi_kernel_call *call)
 }
 
 /* ---- call.c ---- */
-px_err pxi_kernel_launch (px_task *task, const char *point, const px_range_def *kernel,
-                          const px_ndrange *range, const px_kernel_arg *args, uint32_t n_args);
+px_err pxi_kernel_launch (px_task *task, const pxi_kernel_request *request, bool is_queued);
 
 /* Return an output other than the argument itself that shares `memory` with it; n_args = none. */
 uint32_t pxi_kernel_find_overlap (const pxi_kernel_call *call, uint32_t index, const void *memory);
+
+/* ---- request.c ---- */
+typedef struct pxi_kernel_copy {
+    pxi_list in_queue;
+    pxi_kernel_request request;
+    px_ndrange range;
+    px_kernel_arg args[]; /* followed by the scalars and the point */
+} pxi_kernel_copy;
+
+/* Return whether a launch can run after its call has returned. */
+bool pxi_kernel_may_queue (const pxi_kernel_request *request, const pxi_module *module);
+/* Copy such a launch. NULL = out of memory. */
+pxi_kernel_copy *pxi_kernel_copy_new (const pxi_kernel_request *request);
+void pxi_kernel_copy_free (pxi_kernel_copy *copy); /* NULL is ignored */
 
 /* ---- staged.c ---- */
 /* Run a launch that has memory for all its arguments. Set *has_written if outputs may have changed. */
@@ -72,6 +95,8 @@ bool pxi_kernel_agrees (const pxi_kernel_call *call, uint64_t row, const pxi_ker
 /* Make a variant of a kernel. Fields of `given` that are NULL stay as registered. Any thread. */
 px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given, const px_range_def **variant,
                         char *why);
+/* Return a kernel that lives until px_kernel_free (), even if its variant is freed earlier. Any thread. */
+const px_range_def *pxi_kernel_acquire (const px_range_def *kernel);
 /* Set the definition and the source of a call. The source lives as long as the kernel and the pool. */
 px_err pxi_kernel_find_code (pxi_kernel_call *call, const px_range_def *kernel, char *why);
 pxi_source pxi_kernel_source (const pxi_kernel_call *call);

@@ -21,6 +21,7 @@ static pxi_resident *begin (px_task *task)
     if (all || !pxi_task_trouble (task) || !(all = calloc (1, sizeof *all)))
         return all;
     all->task = task;
+    all->id = pxi_resident_new_id (all);
     pxi_map_init (&all->by_id, BUFFERS_MAX, 0);
     pxi_list_init (&all->buffers);
     pxi_list_init (&all->mirrors);
@@ -170,10 +171,12 @@ void pxi_buffer_free (px_task *task, px_buffer handle)
 {
     pxi_resident *all = pxi_resident_of (task);
     pxi_buffer *buffer = find (task, handle.id);
-    if (buffer && pxi_map_size (&all->by_id) == all->n_mirrors + 1)
+    if (buffer && pxi_map_size (&all->by_id) == all->n_mirrors + 1) {
+        pxi_resident_run_queued (all, 0);
         clear (all);
-    else if (buffer)
+    } else if (buffer) {
         pxi_buffer_release (all, buffer);
+    }
 }
 
 pxi_buffer *pxi_buffer_describe (px_task *task, px_kernel_arg *arg)
@@ -227,4 +230,33 @@ px_err pxi_buffer_write (px_task *task, px_buffer handle, uint64_t first, uint64
         return PX_OK;
     entry.bytes = pxi_bytes_copy (from, entry.region.size);
     return entry.bytes ? pxi_resident_apply (pxi_resident_of (task), entry) : PX_ENOMEM;
+}
+
+/* ---- queued launches ------------------------------------------------------------------------- */
+
+px_err pxi_buffers_enqueue (px_task *task, const pxi_kernel_request *request)
+{
+    pxi_resident *all = begin (task);
+    if (!all)
+        return PX_ENOMEM;
+    return all->unreported == PX_OK ? all->unreported = pxi_kernel_launch (task, request, true)
+                                    : PX_OK;
+}
+
+bool pxi_buffers_have_queued (const px_task *task)
+{
+    const pxi_resident *all = pxi_resident_of (task);
+    return all && all->n_queued;
+}
+
+px_err pxi_buffers_advance (px_task *task)
+{
+    pxi_resident *all = pxi_resident_of (task);
+    return pxi_resident_run_queued (all, all->n_queued - 1);
+}
+
+px_err pxi_buffers_wait (px_task *task)
+{
+    pxi_resident *all = pxi_resident_of (task);
+    return all ? pxi_resident_wait (all) : PX_OK;
 }

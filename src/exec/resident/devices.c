@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/digest.h"
+#include "core/limits.h"
 #include "exec/away.h"
 #include "exec/data.h"
 #include "exec/resident/state.h"
@@ -77,7 +78,12 @@ void pxi_resident_drop (pxi_resident *all, uint32_t index, bool is_lost)
     if (device->is_ready && now_ns > device->retry_ns + FORGIVE_NS)
         device->n_losses = 0;
     device->is_ready = false;
-    device->retry_ns = now_ns + (device->n_losses ? RETRY_NS << (device->n_losses - 1) : 0);
+    device->awaited_until_ns =
+        device->has_served ? now_ns + PXI_RETURN_NS : device->awaited_until_ns;
+    device->has_served = false;
+    const uint64_t pause_ns = device->n_losses ? RETRY_NS << (device->n_losses - 1) : 0;
+    device->retry_ns =
+        now_ns + (now_ns < device->awaited_until_ns ? pxi_min (pause_ns, PXI_SECOND) : pause_ns);
     device->n_losses += device->n_losses < LOSSES_MAX;
     all->listed_ns = 0;
 }
@@ -128,8 +134,9 @@ static void list_hosts (pxi_resident *all)
 
 static void take_greeting (pxi_resident *all, pxi_resident_device *device, const pxi_sent *sent)
 {
-    pxi_step_greeting greeting;
-    memcpy (&greeting, pxi_sent_result (sent), sizeof greeting);
+    pxi_step_greeting greeting = {0};
+    memcpy (&greeting, pxi_sent_result (sent), pxi_min (sent->item->result_size, sizeof greeting));
+    device->has_queues = greeting.has_queues;
     device->is_probed = device->is_ready;
     device->is_ready = true;
     device->memory_size = greeting.memory_size;

@@ -186,6 +186,7 @@ static void conclude (const pxi_resident_launch *launch, const chunk *one, px_er
     const pxi_kernel_call *call = launch->call;
     if (err == PX_OK && !call->is_quiet) {
         launch->all->devices[one->device].full_since_ns = 0;
+        launch->all->devices[one->device].has_served = true;
         launch->kernel->crashed &= ~PXI_BIT (one->device);
     }
     launch->all->is_broken |= err != PX_OK && !(one->step && one->step->is_refused);
@@ -222,6 +223,8 @@ static px_err run_split (const pxi_resident_launch *launch)
     err = pxi_c_check_end (launch, comparison, err == PX_OK ? run_chunks (launch, chunks) : err);
     if (err == PX_OK && !launch->call->is_quiet)
         err = report (launch, chunks);
+    if (err == PX_OK)
+        pxi_queue_batch_learn (launch, chunks->step);
     for (chunk *one = chunks; one < chunks + launch->split.n; one++) {
         pxi_kernel_ran_on (launch->call, launch->all->devices[one->device].who);
         conclude (launch, one, err);

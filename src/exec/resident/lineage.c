@@ -1,17 +1,21 @@
 /* The lineage of resident buffers: their replicas, and the log of operations since then.
  *
  * Rows depend on their neighbours' earlier values, which the devices have overwritten. So after a loss, all buffers go
- * back to their replicas. New replicas are made when replaying the log would take much longer than copying them. */
+ * back to their replicas. New replicas are made when replaying the log would take much longer than copying them.
+ *
+ * Queued launches wait among the operations that have yet to run, until a call needs their results. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/digest.h"
+#include "exec/away.h"
 #include "exec/resident/state.h"
 
 enum {
     REPLAY_FACTOR = 32, /* so replicas cost about 3 % of the time */
     LAUNCHES_MIN = 128, /* between two replicas, unless they take REPLAY_NS */
     WRITES_MAX = 1024,  /* between two launches */
+    QUEUED_MAX = 2048,
     LOG_BYTES_MIN = 64 << 20,
     FAILURES_MAX = 4 * PXI_BALANCE_DEVICES, /* during one operation */
 };
@@ -58,6 +62,7 @@ void pxi_resident_clear_log (pxi_resident *all)
 {
     free_entries (&all->log);
     free_entries (&all->to_run);
+    all->n_queued = 0;
 }
 
 /* ---- replicas -------------------------------------------------------------------------------- */
@@ -171,15 +176,20 @@ static px_err launch_on_replicas (pxi_resident *all, pxi_operation *entry)
     return err == PX_EAGAIN ? PX_EFAILED : err;
 }
 
-static px_err apply_launch (pxi_resident *all, pxi_operation *entry)
+static void count_launch (pxi_resident *all, const pxi_kernel_call *call)
 {
-    pxi_kernel_call *call = call_of (entry);
-    call->is_quiet = entry->has_run;
     all->since.n_launches++;
     all->since.bytes +=
         call->is_variant && call->source != all->since.source ? pxi_bytes_size (call->source) : 0;
     all->since.source = call->source;
     all->since.n_writes = 0;
+}
+
+static px_err apply_launch (pxi_resident *all, pxi_operation *entry)
+{
+    pxi_kernel_call *call = call_of (entry);
+    call->is_quiet = entry->has_run;
+    count_launch (all, call);
     const px_err err = pxi_resident_run (all, call);
     return err == PX_EEND ? launch_on_replicas (all, entry) : err;
 }
@@ -230,6 +240,54 @@ static px_err apply_write (pxi_resident *all, pxi_operation *entry)
     return PX_OK;
 }
 
+static void conclude (pxi_resident *all, pxi_operation *entry, uint64_t took_ns)
+{
+    all->n_queued -= entry->is_queued;
+    entry->is_queued = false;
+    if (entry->is_in_replicas) {
+        free_entry (entry);
+        return;
+    }
+    entry->has_run = true;
+    all->since.ns += took_ns;
+    all->since.bytes += sizeof *entry + pxi_bytes_size (entry->bytes);
+    pxi_list_remove (&entry->in_log);
+    pxi_list_add_last (&all->log, &entry->in_log);
+}
+
+/* PX_EEND: the first entry has to run by itself. So do all launches of a batch that has failed. */
+static px_err apply_batch (pxi_resident *all, pxi_operation *first)
+{
+    const uint64_t began_ns = pxi_clock_ns ();
+    pxi_queue_batch batch = {0};
+    px_err err = PX_OK;
+    PXI_LIST_EACH_OF (const pxi_operation, entry, in_log, &all->to_run) {
+        if (!call_of (entry) || !call_of (entry)->is_queued || entry->has_run != first->has_run ||
+            (err = pxi_queue_batch_add (all, &batch, call_of (entry))) != PX_OK)
+            break;
+    }
+    if (!batch.n_launches)
+        return PX_EEND;
+    call_of (first)->is_quiet = first->has_run;
+    err = pxi_queue_batch_run (all, &batch, call_of (first), err == PX_EEND ? PX_OK : err);
+    const uint64_t each_ns = (pxi_clock_ns () - began_ns) / batch.n_launches;
+    const bool is_remote =
+        all->devices[batch.device].who.peer != all->task->fiber->pool->config.peer_id;
+    PXI_LIST_EACH_OF_SAFE (pxi_operation, entry, in_log, &all->to_run) {
+        pxi_kernel_call *call = call_of (entry);
+        if (!batch.n_launches--)
+            break;
+        call->is_queued = err == PX_OK;
+        if (err != PX_OK)
+            continue;
+        if (!entry->has_run)
+            pxi_away_count (all->task, call->point, call->number, is_remote);
+        count_launch (all, call);
+        conclude (all, entry, each_ns);
+    }
+    return err;
+}
+
 static px_err apply (pxi_resident *all, pxi_operation *entry)
 {
     static px_err (*const operations[]) (pxi_resident *,
@@ -243,15 +301,7 @@ static px_err apply (pxi_resident *all, pxi_operation *entry)
     } else {
         PX_TRY (operations[entry->kind](all, entry));
     }
-    if (entry->is_in_replicas) {
-        free_entry (entry);
-        return PX_OK;
-    }
-    entry->has_run = true;
-    all->since.ns += pxi_clock_ns () - began_ns;
-    all->since.bytes += sizeof *entry + pxi_bytes_size (entry->bytes);
-    pxi_list_remove (&entry->in_log);
-    pxi_list_add_last (&all->log, &entry->in_log);
+    conclude (all, entry, pxi_clock_ns () - began_ns);
     return PX_OK;
 }
 
@@ -262,14 +312,20 @@ static px_err advance (pxi_resident *all)
         roll_back (all);
     const px_err err = is_replica_due (all) ? replicate (all) : PX_OK;
     pxi_operation *next = PXI_LIST_FIRST (pxi_operation, in_log, &all->to_run);
-    return next && (err == PX_OK || err == PX_ENOMEM) ? apply (all, next) : err;
+    if (!next || (err != PX_OK && err != PX_ENOMEM))
+        return err;
+    const px_err batched = apply_batch (all, next);
+    return batched == PX_EEND ? apply (all, next) : batched;
 }
 
-static px_err catch_up (pxi_resident *all)
+/* Carry out operations until none is left, or, if `n_left` is not 0, until at most so many queued ones are. */
+static px_err catch_up (pxi_resident *all, uint32_t n_left)
 {
     uint32_t n_failures = 0;
-    while (!all->ruin && !pxi_list_is_empty (&all->to_run)) {
+    while (!all->ruin && !pxi_list_is_empty (&all->to_run) && (!n_left || all->n_queued > n_left)) {
+        const uint32_t n_queued = all->n_queued;
         const px_err err = advance (all);
+        n_failures = all->n_queued < n_queued ? 0 : n_failures;
         if (err != PX_OK && err != PX_EAGAIN)
             return err;
         if (err == PX_EAGAIN && ++n_failures > FAILURES_MAX) {
@@ -287,12 +343,39 @@ static px_err catch_up (pxi_resident *all)
     return all->ruin;
 }
 
+px_err pxi_resident_run_queued (pxi_resident *all, uint32_t n_left)
+{
+    const px_err err = all->n_queued > n_left ? catch_up (all, n_left) : PX_OK;
+    if (err == PX_OK)
+        return PX_OK;
+    PXI_LIST_EACH_OF_SAFE (pxi_operation, entry, in_log, &all->to_run) {
+        if (entry->is_queued)
+            free_entry (entry);
+    }
+    all->n_queued = 0;
+    return all->unreported = err;
+}
+
+px_err pxi_resident_wait (pxi_resident *all)
+{
+    pxi_resident_run_queued (all, 0);
+    const px_err err = all->unreported;
+    all->unreported = PX_OK;
+    if (err != PX_OK && !all->task->trouble->message && !all->task->trouble->causes.n)
+        px_task_fail_at (
+            all->task, "", 0,
+            "a launch of px_kernel_enqueue () has failed, and the later ones were dropped");
+    return err;
+}
+
 px_err pxi_resident_apply (pxi_resident *all, pxi_operation given)
 {
-    pxi_operation *entry = malloc (sizeof *entry);
+    const px_err earlier =
+        given.is_queued || given.kind == PXI_OP_FREE ? PX_OK : pxi_resident_wait (all);
+    pxi_operation *entry = earlier == PX_OK ? malloc (sizeof *entry) : NULL;
     if (!entry) {
         release_entry (&given);
-        return PX_ENOMEM;
+        return earlier == PX_OK ? PX_ENOMEM : earlier;
     }
     const bool is_behind = all->is_broken || !pxi_list_is_empty (&all->to_run);
     *entry = given;
@@ -300,7 +383,10 @@ px_err pxi_resident_apply (pxi_resident *all, pxi_operation given)
     pxi_list_add_last (&all->to_run, &entry->in_log);
     if (entry->kind == PXI_OP_FREE) /* which neither waits nor fails */
         return is_behind ? PX_OK : apply (all, entry);
-    const px_err err = catch_up (all);
+    all->n_queued += entry->is_queued;
+    if (entry->is_queued)
+        return pxi_resident_run_queued (all, QUEUED_MAX);
+    const px_err err = catch_up (all, 0);
     if (err != PX_OK)
         free_entry (entry);
     return err;

@@ -132,7 +132,8 @@ static px_err log_launch (pxi_resident *all, const pxi_kernel_call *call)
     }
     copy->point = memcpy ((char *)copy + at, call->point, size - at);
     copy->source = call->source ? pxi_bytes_acquire (call->source) : NULL;
-    return pxi_resident_apply (all, (pxi_operation){.kind = PXI_OP_LAUNCH, .bytes = bytes});
+    return pxi_resident_apply (
+        all, (pxi_operation){.kind = PXI_OP_LAUNCH, .is_queued = call->is_queued, .bytes = bytes});
 }
 
 px_err pxi_buffers_launch (const pxi_kernel_call *given)

@@ -167,6 +167,11 @@ px_err pxi_moves_list (const pxi_resident_launch *launch, uint32_t device, pxi_s
     return PX_OK;
 }
 
+bool pxi_moves_list_all (pxi_buffer *buffer, uint32_t device, pxi_moves *moves)
+{
+    return list_region (buffer, pxi_region_of (0, buffer->size), device, moves, NULL);
+}
+
 px_err pxi_moves_gather (pxi_buffer *buffer, pxi_region region, char *to, uint64_t pitch,
                          pxi_moves *moves)
 {

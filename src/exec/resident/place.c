@@ -175,6 +175,17 @@ static bool awaits_memory (const pxi_resident_launch *launch)
     return awaits && !launch->call->def->run;
 }
 
+static bool awaits_return (const pxi_resident_launch *launch)
+{
+    bool awaits = false;
+    for (uint32_t i = 0; i < launch->all->n_devices; i++) {
+        const pxi_resident_device *device = &launch->all->devices[i];
+        awaits |= !device->is_ready && pxi_clock_ns () < device->awaited_until_ns &&
+                  !(launch->kernel->refused & PXI_BIT (i));
+    }
+    return awaits;
+}
+
 /* Wait for the devices of this host, and for one device at all. A kernel with a C version can do without. */
 static px_err await_device (pxi_resident_launch *launch, uint64_t began_ns)
 {
@@ -185,7 +196,8 @@ static px_err await_device (pxi_resident_launch *launch, uint64_t began_ns)
         const uint64_t coming = pending_devices (all, needs_one && !look->usable ? 2 : 0) &
                                 ~look->usable & ~launch->kernel->refused;
         const bool searches =
-            needs_one && !launch->kernel->refused && pxi_clock_ns () - began_ns < SEARCH_NS;
+            needs_one && ((!launch->kernel->refused && pxi_clock_ns () - began_ns < SEARCH_NS) ||
+                          awaits_return (launch));
         if (look->usable ? !(coming & ~look->remote)
                          : !coming && !searches && !awaits_memory (launch)) {
             all->lacks_devices =

@@ -78,13 +78,24 @@ typedef struct pxi_resident_kernel {
         uint64_t n_chunks, n_trials;
         uint64_t at_launch, at_ns; /* n_launches and balance.spent_ns at the last chunk or trial */
     } uses[PXI_BALANCE_DEVICES];
+    /* Its last launch, if that was queued, and ran on one device. Later ones may then go there in batches. */
+    struct pxi_steady {
+        uint32_t device, n_left;
+        int32_t number;
+        uint64_t key, run_ns;
+    } steady;
+    uint64_t range_sum,
+        range_key; /* the last checksum of a range, and the result of pxi_queue_batch_key () for it */
 } pxi_resident_kernel;
 
 typedef struct pxi_resident_device {
     pxi_who who;
     bool is_listed; /* the agent has named its peer in the last answer */
     bool is_ready;  /* it has answered a greeting since it was last lost */
+    bool has_queues;
+    bool has_served; /* it has run a new launch since it was last lost */
     uint32_t units, n_losses, n_stale;
+    uint64_t awaited_until_ns; /* if it was lost after it had served */
     uint64_t memory_size, alloc_size_max;
     uint64_t lag_ns, retry_ns;
     uint64_t
@@ -110,6 +121,7 @@ typedef struct pxi_operation {
     pxi_list in_log;
     pxi_operation_kind kind;
     bool has_run;
+    bool is_queued;      /* the program has gone on without its outcome, and it has not run yet */
     bool is_in_replicas; /* it need not be replayed */
     pxi_buffer *buffer;
     pxi_region region;
@@ -159,6 +171,9 @@ typedef struct pxi_resident {
         uint64_t bytes, ns, n_launches, n_writes, due_ns;
         const void *source; /* of the last launch */
     } since;                /* the last replicas */
+    uint64_t id;
+    uint32_t n_queued; /* entries of to_run */
+    px_err unreported; /* the error of a queued launch */
     bool is_broken;
     bool lacks_devices; /* a launch has waited for one in vain */
     px_err ruin;        /* the contents cannot be restored; PX_OK = they can */
@@ -175,6 +190,14 @@ typedef struct pxi_resident_launch {
     pxi_split split;
 } pxi_resident_launch;
 
+/* Queued launches that go to one device in one step. All 0 at first. */
+typedef struct pxi_queue_batch {
+    uint32_t device, n_launches;
+    pxi_moves ahead;
+    pxi_bytes *steps; /* room for PXI_STEP_BYTES_MAX */
+    size_t size;
+} pxi_queue_batch;
+
 /* ---- buffers.c ---- */
 pxi_resident *pxi_resident_of (const px_task *task); /* NULL = it has made no buffer */
 /* Make a buffer of zeros. NULL = out of memory. */
@@ -188,8 +211,12 @@ void pxi_buffer_drop_storages (pxi_resident *all, pxi_buffer *buffer);
 void pxi_buffer_destroy (pxi_resident *all, pxi_buffer *buffer);
 
 /* ---- lineage.c ---- */
-/* Log an operation, and carry it out. Takes entry.bytes. */
+/* Log an operation, and carry it out after the queued ones, unless it is queued itself. Takes entry.bytes. */
 px_err pxi_resident_apply (pxi_resident *all, pxi_operation entry);
+/* Run queued launches until at most `n_left` remain. After an error, none does, and all->unreported has it. */
+px_err pxi_resident_run_queued (pxi_resident *all, uint32_t n_left);
+/* Run all queued launches, and take their error. */
+px_err pxi_resident_wait (pxi_resident *all);
 void pxi_resident_clear_log (pxi_resident *all);
 
 /* ---- steps.c ---- */
@@ -202,14 +229,19 @@ typedef struct pxi_step_spec {
     const pxi_buffer *opens;
     const pxi_resident_launch *launch; /* NULL = it runs no kernel */
     pxi_span rows;
+    const pxi_queue_batch *batch; /* of a queue */
 } pxi_step_spec;
 
+/* Write a step that runs a whole launch as part of a queue, and return its size. 0 = it needs more than `room`. */
+size_t pxi_step_put_queued (const pxi_resident_launch *launch, uint32_t device, void *to,
+                            size_t room);
 px_err pxi_sent_begin (pxi_resident *all, const pxi_step_spec *spec, pxi_sent **sent);
 bool pxi_sent_has_ended (const pxi_sent *sent);
 /* Wait for a step, and draw the conclusions from its failure. `kernel` is what the device may refuse, or NULL. */
 px_err pxi_sent_wait (pxi_resident *all, pxi_sent *sent, pxi_resident_kernel *kernel);
 /* Return the result of a step that has succeeded. If it stays, that is a px_data. */
 const void *pxi_sent_result (const pxi_sent *sent);
+bool pxi_sent_has_text (const pxi_sent *sent);
 /* Get the text that a step's kernel has printed. The step holds it. PX_EAGAIN: its host was lost. */
 px_err pxi_sent_fetch_text (pxi_sent *sent);
 /* Print the fetched text, and release it. */
@@ -243,6 +275,8 @@ px_err pxi_moves_open (const pxi_resident_launch *launch, uint64_t devices);
  * NULL. */
 px_err pxi_moves_list (const pxi_resident_launch *launch, uint32_t device, pxi_span rows,
                        pxi_moves *ahead, pxi_moves *along);
+/* List what a device lacks of a whole buffer. */
+bool pxi_moves_list_all (pxi_buffer *buffer, uint32_t device, pxi_moves *moves);
 /* List the copies of a region to the host, where its planes are `pitch` apart. Bytes of the host are copied at once. */
 px_err pxi_moves_gather (pxi_buffer *buffer, pxi_region region, char *to, uint64_t pitch,
                          pxi_moves *moves);
@@ -261,6 +295,17 @@ pxi_span pxi_resident_rows (const pxi_resident_launch *launch, const pxi_split *
 /* ---- launch.c ---- */
 /* Run a launch on the devices. PX_EEND: it has to run on the replicas instead. */
 px_err pxi_resident_run (pxi_resident *all, const pxi_kernel_call *call);
+
+/* ---- batch.c ---- */
+/* Return the name by which a device knows the compiled kernel of a launch. */
+uint64_t pxi_queue_batch_key (const pxi_resident_launch *launch);
+/* Note how a launch has run. `step` is that of its first chunk. */
+void pxi_queue_batch_learn (const pxi_resident_launch *launch, const pxi_sent *step);
+/* Add a launch, and update the extents for it. PX_EEND: it cannot join this batch. */
+px_err pxi_queue_batch_add (pxi_resident *all, pxi_queue_batch *batch, const pxi_kernel_call *call);
+/* Run and free a batch, unless `err` is an error, which is then returned. `first` is its first launch. */
+px_err pxi_queue_batch_run (pxi_resident *all, pxi_queue_batch *batch, const pxi_kernel_call *first,
+                            px_err err);
 
 /* ---- compare.c ---- */
 typedef struct pxi_c_check pxi_c_check;

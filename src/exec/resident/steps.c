@@ -78,8 +78,22 @@ static void describe_chunk (const pxi_step_spec *spec, pxi_step *head, pxi_launc
     chunk->extension.is_resident = true;
     pxi_launch_lay_out (chunk, 0, 0, &layout);
     head->launch_size = (uint32_t)layout.input_size;
+    head->key = call->is_queued ? pxi_queue_batch_key (spec->launch) : 0;
     for (uint32_t i = 0; i < chunk->n_args; i++)
         head->storages[i] = call->buffers[i] ? call->buffers[i]->storages[spec->device].id : 0;
+}
+
+size_t pxi_step_put_queued (const pxi_resident_launch *launch, uint32_t device, void *to,
+                            size_t room)
+{
+    pxi_step head = {.kind = PXI_STEP_WORK};
+    pxi_launch chunk;
+    describe_chunk (&(pxi_step_spec){.device = device, .launch = launch}, &head, &chunk);
+    if (sizeof head + head.launch_size > room)
+        return 0;
+    pxi_launch_put_input (&chunk, 0, chunk.global[chunk.split], launch->call->data,
+                          mempcpy (to, &head, sizeof head));
+    return sizeof head + head.launch_size;
 }
 
 static pxi_bytes *make_input (const pxi_resident *all, const pxi_step_spec *spec, uint32_t n_names)
@@ -89,7 +103,7 @@ static pxi_bytes *make_input (const pxi_resident *all, const pxi_step_spec *spec
                      .n_reads = (uint32_t)spec->n_reads};
     const size_t n_copies = spec->n_writes + spec->n_reads;
     pxi_launch chunk;
-    uint64_t data_size = 0;
+    uint64_t data_size = spec->batch ? spec->batch->size : 0;
     for (size_t i = 0; i < spec->n_writes; i++)
         data_size += spec->writes[i].memory ? spec->writes[i].span.size : 0;
     if (spec->launch)
@@ -97,6 +111,7 @@ static pxi_bytes *make_input (const pxi_resident *all, const pxi_step_spec *spec
     if (spec->opens) {
         head.storages[0] = spec->opens->storages[spec->device].id;
         head.storage_size = spec->opens->size;
+        head.key = all->id;
     }
     pxi_bytes *input =
         pxi_bytes_new (n_names * sizeof (px_data) + sizeof head +
@@ -112,6 +127,8 @@ static pxi_bytes *make_input (const pxi_resident *all, const pxi_step_spec *spec
     if (spec->launch)
         pxi_launch_put_input (&chunk, spec->rows.at, spec->rows.at + spec->rows.size,
                               spec->launch->call->data, copies + n_copies);
+    if (spec->batch)
+        memcpy (copies, pxi_bytes_data (spec->batch->steps), data_size);
     put_copies (spec, copies, (char *)(copies + n_copies) + head.launch_size, data_size);
     return input;
 }
@@ -122,12 +139,13 @@ px_err pxi_sent_begin (pxi_resident *all, const pxi_step_spec *spec, pxi_sent **
     pxi_sent *sent = malloc (sizeof *sent);
     if (!sent)
         return PX_ENOMEM;
-    *sent = (pxi_sent){.device = spec->device,
-                       .kind = spec->kind,
-                       .storage_size = spec->opens ? spec->opens->size : 0,
-                       .n_references = 1,
-                       .sent_ns = pxi_clock_ns (),
-                       .read_size = spec->kind == PXI_STEP_GREET ? sizeof (pxi_step_greeting) : 0};
+    *sent = (pxi_sent){
+        .device = spec->device,
+        .kind = spec->kind,
+        .storage_size = spec->opens ? spec->opens->size : 0,
+        .n_references = 1,
+        .sent_ns = pxi_clock_ns (),
+        .read_size = spec->kind == PXI_STEP_GREET ? offsetof (pxi_step_greeting, has_queues) : 0};
     for (size_t i = 0; i < spec->n_reads; i++)
         sent->read_size += spec->reads[i].span.size;
     pxi_bytes *input = make_input (all, spec, n_names);
@@ -181,6 +199,11 @@ static uint64_t result_size (const pxi_sent *sent)
     return sent->item->branch->stays ? name_of (sent).size : sent->item->result_size;
 }
 
+bool pxi_sent_has_text (const pxi_sent *sent)
+{
+    return result_size (sent) > sent->read_size;
+}
+
 /* Return whether a device has no room only because of other tasks. It is then tried again after a random pause, so
  * that one of several waiting tasks gets all its buffers. */
 static bool awaits_memory (pxi_resident *all, const pxi_sent *sent)
@@ -214,6 +237,12 @@ static px_err fail (pxi_resident *all, pxi_sent *sent, pxi_resident_kernel *kern
     const pxi_item *item = sent->item;
     const px_failure *cause = item->failures.n ? &item->failures.items[0] : NULL;
     const px_err code = item->code;
+    /* The launches of a queue are repeated one by one, so that an error is found in its own launch. */
+    if (sent->kind == PXI_STEP_QUEUE &&
+        (code == PX_ESTALE || code == PX_EINVAL || code == PX_ETOOBIG)) {
+        sent->is_refused = code == PX_ESTALE;
+        return PX_EAGAIN;
+    }
     if (code == PX_EINVAL || code == PX_EFULL) {
         pxi_task_keep_causes (all->task, item);
         return code;

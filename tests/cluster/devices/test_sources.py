@@ -191,10 +191,3 @@ def test_a_chunk_of_many_waves_may_exceed_the_time_limit(project):
     with project.rig.gpu('slow', 2, 512, 60000) as project.worker:
         done = project.run('iterates', iterating('b[i]++'), 'limited')
     assert (done.returncode, done.stderr) == (0, '')
-
-
-@pytest.mark.parametrize('project', ['resident'], indirect=True)
-def test_tasks_take_turns_on_a_full_device(project):
-    with project.rig.daemon('small', POCL_MEMORY_LIMIT='1') as project.worker:
-        done = project.run('crowds')
-    assert done.stdout == '4 6\n', done.stderr

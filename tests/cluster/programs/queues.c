@@ -1,0 +1,211 @@
+/* Programs with several kernels on resident buffers, for test_queues.py and test_drivers.py.
+ *
+ *     queues launch|enqueue main|task CASE [NUMBER...] */
+#include <peerexec/peerexec.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char source[] =
+    "kernel void stir (global const uint *a, global uint *b, uint n, uint k)\n"
+    "{ uint i = get_global_id (0); b[i] = 3 * a[(i + 1) % n] + a[(i + n - 1) % n] + k; }\n"
+    "kernel void add (global const uint *b, global uint *a) { a[get_global_id (0)] += "
+    "b[get_global_id (0)]; }\n"
+    "kernel void say (global uint *a, uint k) { if (!get_global_id (0) && k % 100 == 99) printf "
+    "(\"%u\\n\", k); }\n"
+    "kernel void sum (global const float *a, global float *sum, int w, int reach)\n"
+    "{\n"
+    "    int y = get_global_id (1), seen;\n"
+    "    volatile global int *to = (volatile global int *)(sum + y);\n"
+    "    float term = a[(y % 8 == 7 ? (y + reach) % w : y) * w + get_global_id (0)];\n"
+    "    do seen = *to; while (atomic_cmpxchg (to, seen, as_int (as_float (seen) + term)) != "
+    "seen);\n"
+    "}\n"
+    "kernel void both (global const uint *a, global const uint *b, global uint *c)\n"
+    "{ c[get_global_id (0)] = a[get_global_id (0)] + b[get_global_id (0)] + 1; }\n";
+PX_KERNEL (stir, source, "stir", "")
+PX_KERNEL (add, source, "add", "")
+PX_KERNEL (say, source, "say", "")
+PX_KERNEL (sum, source, "sum", "")
+PX_KERNEL (both, source, "both", "")
+
+enum { N = 256 };
+
+typedef struct options {
+    size_t which;
+    bool queues;
+    unsigned numbers[3];
+} options;
+
+#define LAUNCH(given) ((given)->queues ? px_kernel_enqueue : px_kernel_launch)
+
+static px_err step (px_task *task, const options *given, const px_range_def *kernel, px_buffer a,
+                    px_buffer b, unsigned n, unsigned k)
+{
+    const px_ndrange range = PX_NDRANGE_1D (n, 64);
+    const px_kernel_arg stirred[] = {PX_BUFFER_IN (a, 1, 1), PX_BUFFER_OUT (b, 1), PX_SCALAR (n),
+                                     PX_SCALAR (k)};
+    const px_kernel_arg added[] = {PX_BUFFER_IN (b, 1, 0), PX_BUFFER_INOUT (a, 1, 0)};
+    PX_TRY (LAUNCH (given) (task, "queues.stir", kernel, &range, stirred, 4));
+    return LAUNCH (given) (task, "queues.add", PX_RANGE (add), &range, added, 2);
+}
+
+/* Compare a buffer with the same steps in C. Step i has the scalar i * by. */
+static px_err compare (px_task *task, px_buffer buffer, unsigned n, unsigned n_steps, unsigned by)
+{
+    unsigned *a = calloc (2 * (size_t)n, sizeof *a), *b = a + n;
+    if (!a)
+        return PX_ENOMEM;
+    for (unsigned k = 0; k < n_steps; k++) {
+        for (unsigned i = 0; i < n; i++)
+            b[i] = 3 * a[(i + 1) % n] + a[(i + n - 1) % n] + 1 + k * by;
+        for (unsigned i = 0; i < n; i++)
+            a[i] += b[i];
+        a[0] = k == 0 ? 7 : a[0];
+    }
+    const px_err err = px_buffer_read (task, buffer, 0, n, b);
+    if (err == PX_OK)
+        puts (memcmp (a, b, n * sizeof *a) == 0 ? "same" : "different");
+    free (a);
+    return err;
+}
+
+/* SIZE STEPS BY. Two kernels take turns. The variant of one, and its output, are freed before the wait. */
+static px_err turns (px_task *task, const options *given)
+{
+    const px_range_def *kernel;
+    px_buffer a, b;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, given->numbers[0], NULL, &a));
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, given->numbers[0], NULL, &b));
+    PX_TRY (px_kernel_from_source (task, PX_RANGE (stir), NULL, NULL, NULL, &kernel));
+    for (unsigned k = 0; k < given->numbers[1]; k++) {
+        PX_TRY (step (task, given, kernel, a, b, given->numbers[0], 1 + k * given->numbers[2]));
+        PX_TRY (k ? PX_OK : px_buffer_write (task, a, 0, 1, &(unsigned){7}));
+    }
+    px_kernel_free (&kernel);
+    px_buffer_free (task, &b);
+    return compare (task, a, given->numbers[0], given->numbers[1], given->numbers[2]);
+}
+
+/* A launch with a scalar of the wrong size follows 100 right ones. Print the codes of two waits, and a count. */
+static px_err errs (px_task *task, const options *given)
+{
+    const px_ndrange range = PX_NDRANGE_1D (N, 64);
+    const unsigned n = N;
+    const uint64_t wrong = 0;
+    unsigned count = 0;
+    px_buffer a, zeros;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &zeros));
+    for (unsigned k = 1; k <= 200; k++) {
+        px_kernel_arg args[] = {PX_BUFFER_IN (zeros, 1, 1), PX_BUFFER_OUT (a, 1), PX_SCALAR (n),
+                                PX_SCALAR (k)};
+        if (k == 101)
+            args[3] = (px_kernel_arg)PX_SCALAR (wrong);
+        if (k == 101 && given->numbers[0])
+            args[0].count++; /* a stale handle, which is noticed without a device */
+        (void)LAUNCH (given) (task, "queues.stir", PX_RANGE (stir), &range, args, 4);
+    }
+    puts (px_err_name (px_buffer_read (task, a, 0, 1, &count)));
+    puts (px_err_name (px_kernel_wait (task)));
+    PX_TRY (px_buffer_read (task, a, 0, 1, &count));
+    printf ("%u\n", count);
+    return PX_OK;
+}
+
+/* Queue launches that print, and wait for a line of input before the end. */
+static px_err prints (px_task *task, const options *given)
+{
+    const px_ndrange range = PX_NDRANGE_1D (N, 64);
+    px_buffer a;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
+    for (unsigned k = 0; k < 1000; k++)
+        PX_TRY (LAUNCH (given) (task, "queues.say", PX_RANGE (say), &range,
+                                (px_kernel_arg[]){PX_BUFFER_INOUT (a, 1, 0), PX_SCALAR (k)}, 2));
+    fputs ("queued\n", stderr);
+    getchar ();
+    return px_kernel_wait (task);
+}
+
+/* An output array has its values when the call returns. */
+static px_err arrays (px_task *task, const options *given)
+{
+    const px_ndrange range = PX_NDRANGE_1D (N, 64);
+    unsigned out[N] = {0};
+    px_buffer a, b;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &b));
+    PX_TRY (step (task, given, PX_RANGE (stir), a, b, N, 5));
+    PX_TRY (LAUNCH (given) (task, "queues.add", PX_RANGE (add), &range,
+                            (px_kernel_arg[]){PX_BUFFER_IN (a, 1, 0), PX_ROWS_INOUT (out, N, 1, 0)},
+                            2));
+    printf ("%u\n", out[N - 1]);
+    return PX_OK;
+}
+
+/* REACH. Atomic sums of the rows of a matrix that shrinks. Some rows read the one that is REACH further. */
+static px_err sums (px_task *task, const options *given)
+{
+    static float values[N * N];
+    const int w = N;
+    px_buffer a, total;
+    for (int i = 0; i < N * N; i++)
+        values[i] = 1.f / (float)(1 + i * 7919 % 1009);
+    PX_TRY (PX_BUFFER_NEW (task, float, N *N, values, &a));
+    PX_TRY (PX_BUFFER_NEW (task, float, N, NULL, &total));
+    for (int i = 0; i < 16; i++) {
+        const px_ndrange range = PX_NDRANGE_2D (N, N - 8 * i, 8, 8);
+        const px_kernel_arg args[] = {PX_BUFFER_IN (a, N, 0), PX_BUFFER_INOUT (total, 1, 0),
+                                      PX_SCALAR (w), PX_SCALAR (given->numbers[0])};
+        PX_TRY (LAUNCH (given) (task, "queues.sum", PX_RANGE (sum), &range, args, 4));
+    }
+    return px_kernel_wait (task);
+}
+
+/* SIZE. One buffer is both inputs, so a check needs room for a further one. */
+static px_err twice (px_task *task, const options *given)
+{
+    const px_ndrange range = PX_NDRANGE_1D (given->numbers[0], 64);
+    unsigned last;
+    px_buffer a, c;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, given->numbers[0], NULL, &a));
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, given->numbers[0], NULL, &c));
+    const px_kernel_arg args[] = {PX_BUFFER_IN (a, 1, 0), PX_BUFFER_IN (a, 1, 0),
+                                  PX_BUFFER_OUT (c, 1)};
+    PX_TRY (LAUNCH (given) (task, "queues.both", PX_RANGE (both), &range, args, 3));
+    PX_TRY (px_buffer_read (task, c, given->numbers[0] - 1, 1, &last));
+    printf ("%u\n", last);
+    return PX_OK;
+}
+
+static const struct {
+    const char *name;
+    px_err (*run) (px_task *task, const options *given);
+} cases[] = {{"turns", turns},   {"errs", errs}, {"prints", prints},
+             {"arrays", arrays}, {"sums", sums}, {"twice", twice}};
+
+PX_TYPED_TASK (in_task, options, int)
+static px_err in_task (px_task *task, const options *given, int *unused)
+{
+    *unused = 0;
+    return cases[given->which].run (task, given);
+}
+
+int main (int argc, char **argv)
+{
+    px_start (&argc, &argv);
+    setvbuf (stdout, NULL, _IOLBF, 0);
+    options given = {.queues = argc > 1 && strcmp (argv[1], "enqueue") == 0};
+    int unused;
+    for (int i = 0; i < 3 && 4 + i < argc; i++)
+        given.numbers[i] = (unsigned)strtoul (argv[4 + i], NULL, 10);
+    for (; argc > 3 && given.which < sizeof cases / sizeof *cases; given.which++) {
+        if (strcmp (argv[3], cases[given.which].name) != 0)
+            continue;
+        return (int)(strcmp (argv[2], "main") == 0
+                         ? cases[given.which].run (NULL, &given)
+                         : PX_RUN (px_default_peer (), in_task, given, &unused));
+    }
+    return 2;
+}
