@@ -59,8 +59,9 @@ packages_machines="$packages_package $packages_system $packages_disks qemu-syste
 # python3-full depends on CPython's tests of its executors, whose own package has the version in its name.
 packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system clang libclang-rt-dev
     llvm mandoc groff-base zsh oclgrind mesa-opencl-icd chromium lintian lld patchelf slurmctld slurmd slurm-client
-    munge cmake golang-go samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full python3-sklearn
-    python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales $packages_disks"
+    munge cmake golang-go samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full
+    python3-sklearn python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales
+    $packages_disks"
 
 # These packages of the lists above start services. They are left out unless the system forbids that, as containers and
 # the systems of minimal-debian.sh do. Without them, the tests of ssh and Slurm are skipped.

@@ -1,5 +1,5 @@
-/* The first call starts the job, which lasts until the peer closes. Its root waits for calls without a slot, and
- * runs queued launches between them. A thread of its own waits for the job, and so passes on what remote tasks print. */
+/* The first call starts the job, which lasts until the peer closes. Its root waits for calls without a slot, and runs
+ * queued launches between them. A thread of its own waits for the job, and so passes on what remote tasks print. */
 #include "api/launcher.h"
 
 #include <errno.h>
@@ -117,8 +117,8 @@ static px_err run_call (px_task *task, launcher *job)
     return report (task, job, job->name, job->function (task, job->context));
 }
 
-/* Take a launch into the task's queue, or run the next of that. The program may change its PX_GLOBAL () variables in the
- * meantime, so they count as changed. */
+/* Take a launch into the task's queue, or run the next of that. The program may change its PX_GLOBAL () variables in
+ * the meantime, so they count as changed. */
 static void run_queued (px_task *task, launcher *job, pxi_kernel_copy *posted)
 {
     if (job->values)

@@ -71,8 +71,8 @@ static void set_fills (stage_pass *pass, uint32_t pattern)
         set_fill (pass, i, pattern);
 }
 
-/* Return the size of an argument's guards. To save time, a sample looks for writes beyond the next row with only two patterns: a
- * NaN, which an assignment changes, and small numbers, which any arithmetic changes. */
+/* Return the size of an argument's guards. To save time, a sample looks for writes beyond the next row with only two
+ * patterns: a NaN, which an assignment changes, and small numbers, which any arithmetic changes. */
 static uint64_t guard_of (const stage_pass *pass, uint32_t index, bool is_compared)
 {
     const pxi_launch_arg *arg = &pass->stage->launch->args[index];
@@ -399,9 +399,9 @@ static px_err blame (const stage_pass *pass, uint32_t index)
         arg->halo / pxi_max (arg->stride, 1));
 }
 
-/* The results have changed with a pattern. That may be chance: atomic sums, for example, depend on the order of the work
- * groups. So an element must follow the pattern as that comes and goes irregularly. Then find the argument, by adding
- * the pattern to one after the other. */
+/* The results have changed with a pattern. That may be chance: atomic sums, for example, depend on the order of the
+ * work groups. So an element must follow the pattern as that comes and goes irregularly. Then find the argument, by
+ * adding the pattern to one after the other. */
 static px_err find_culprit (stage_pass *pass, uint32_t pattern, stage_results *results)
 {
     const pxi_launch *launch = pass->stage->launch;

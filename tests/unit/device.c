@@ -85,6 +85,7 @@ Test (device, an_idle_helper_without_storages_ends_until_the_next_chunk)
     struct device_rig rig = fake ("");
     for (int i = 0; i <= PXI_DEVICE_FAILURES_MAX; i++) {
         begin (&rig, 0);
+        pxi_device_step (rig.client, rig.now_ns);
         expect_end (&rig, PX_OK, "");
         pxi_device_hold_open (rig.client, true);
         cr_assert_eq (pxi_device_wake_ns (rig.client), UINT64_MAX);

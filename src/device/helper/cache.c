@@ -1,7 +1,7 @@
 /* Files about kernels, kept between runs and shared by all helpers of a user. They are named by the digest of all that
- * a kernel is made of. Compiled kernels are left to the drivers' caches, since a binary does not describe its parameters.
+ * a kernel is made of. Compiled kernels are left to the drivers, since a binary does not describe its parameters.
  *
- * DIGEST.checked-1: the hashes of passed checks. Damage, as by two writers at once, only leaves some that match nothing.
+ * DIGEST.checked-1: the hashes of passed checks. Damage, as by two writers at once, leaves some that match nothing.
  * DIGEST.lock: empty, locked by flock (). DIGEST.WORD: empty, a mark. */
 #include "device/helper/state.h"
 

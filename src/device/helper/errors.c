@@ -1,4 +1,4 @@
-/* What an error of the driver means. Only the driver refuses work: many allow more than the limits that they report.
+/* The meaning of a driver's errors. Only the driver refuses work: many allow more than the limits that they report.
  *
  * After a reset or a suspend, a context answers with the same codes as after a faulty kernel. So an error that does not
  * name a mistake of the request ends the helper. It counts as a crash, and the request is tried in a new context. */

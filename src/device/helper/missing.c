@@ -1,4 +1,4 @@
-/* Why a GPU may be missing from the devices. A driver that cannot open its device files lists none, and gives no reason.
+/* Why a GPU may be missing from the devices. A driver that cannot open its device files lists none, without a reason.
  *
  * NVIDIA's driver needs /dev/nvidia-uvm, and creates that file on first use through nvidia-modprobe, a setuid program.
  * In a process with no_new_privs this fails. */

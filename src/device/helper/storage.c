@@ -23,8 +23,8 @@ static px_err refuse (pxi_helper_chunk *run)
                      "a request for a resident buffer is malformed: please report this as a bug");
 }
 
-/* PX_ETOOBIG makes a task wait, so it says that other tasks hold memory. A device that uses the host's memory grants any
- * amount, until the system kills it. */
+/* PX_ETOOBIG makes a task wait, so it says that other tasks hold memory. A device that uses the host's memory grants
+ * any amount, until the system kills it. */
 static px_err allocate (pxi_helper_chunk *run, storage *made)
 {
     const pxi_helper *helper = run->helper;

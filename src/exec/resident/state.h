@@ -78,7 +78,7 @@ typedef struct pxi_resident_kernel {
         uint64_t n_chunks, n_trials;
         uint64_t at_launch, at_ns; /* n_launches and balance.spent_ns at the last chunk or trial */
     } uses[PXI_BALANCE_DEVICES];
-    /* Its last launch, if that was queued, and ran on one device. Later ones may then go there in batches. */
+    /* The last launch, if that was queued, and ran on one device. Later ones may then go there in batches. */
     struct pxi_steady {
         uint32_t device, n_left;
         int32_t number;
