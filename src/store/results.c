@@ -37,6 +37,7 @@ struct pxi_results {
     uint64_t bytes; /* of those that keep something */
     bool is_loaded; /* what lies in the folder is known */
     bool closing;
+    uint32_t n_keeping[1024]; /* results that are not on the shelf yet, by a hash of their names */
 };
 
 /* ---- the thread ------------------------------------------------------------------------------ */
@@ -47,6 +48,12 @@ static uint64_t cost_of (const errand *done)
     return done->kind == FIND || done->kind == OUTDATE
                ? 0
                : pxi_bytes_size (done->value) + WAITING_EXTRA;
+}
+
+static uint32_t *n_keeping (pxi_results *results, const pxi_request_name *name)
+{
+    return &results->n_keeping[name->digest[0] %
+                               (sizeof results->n_keeping / sizeof *results->n_keeping)];
 }
 
 static void errand_free (errand *done)
@@ -157,6 +164,9 @@ static void *run (void *argument)
     pthread_mutex_unlock (&results->lock);
     for (errand *todo; (todo = next (results));) {
         do_errand (results, todo);
+        pthread_mutex_lock (&results->lock);
+        *n_keeping (results, &todo->name) -= todo->kind == KEEP;
+        pthread_mutex_unlock (&results->lock);
         errand_free (todo);
     }
     return NULL;
@@ -178,6 +188,7 @@ static bool post (pxi_results *results, const errand *what)
     pthread_mutex_lock (&results->lock);
     if (results->bytes + bytes <= WAITING_BYTES_MAX) {
         results->bytes += bytes;
+        *n_keeping (results, &posted->name) += posted->kind == KEEP;
         pxi_list_add_last (&results->errands, &posted->in_results);
         pthread_cond_signal (&results->changed);
         posted = NULL;
@@ -191,9 +202,9 @@ static bool post (pxi_results *results, const errand *what)
 bool pxi_results_find (pxi_results *results, const pxi_request_name *name, void *waiter)
 {
     pthread_mutex_lock (&results->lock);
-    bool is_loaded = results->is_loaded;
+    const bool may_come = !results->is_loaded || *n_keeping (results, name);
     pthread_mutex_unlock (&results->lock);
-    return (!is_loaded || pxi_shelf_has (&results->shelf, name)) &&
+    return (may_come || pxi_shelf_has (&results->shelf, name)) &&
            post (results, &(errand){.kind = FIND, .name = *name, .waiter = waiter});
 }
 
