@@ -61,7 +61,8 @@ static void post_root (pxi_root *root, pxi_call_fn *call)
 {
     /* Under the lock the agent cannot go: it lets go of its roots before it ends. */
     pthread_mutex_lock (&root->lock);
-    if (root->agent && !root->done && !pxi_agent_post (root->agent, call, pxi_root_acquire (root)))
+    if (root->agent && (!root->done || root->names_series) &&
+        !pxi_agent_post (root->agent, call, pxi_root_acquire (root)))
         pxi_root_release (root); /* without memory it runs on */
     pthread_mutex_unlock (&root->lock);
 }

@@ -22,7 +22,8 @@
 
 #define FIRST_NS (200 * PXI_MS) /* time to the first question: many jobs have ended by then */
 
-/* An application's root that waits for its outcome. */
+/* An application's root that waits for its outcome. One that names a series stays until it is freed, so that it can
+ * still cancel the series after its occurrence has ended. */
 typedef struct observer {
     pxi_list in_agent;
     pxi_root *root;
@@ -169,7 +170,8 @@ void pxi_outcomes_tell (pxi_agent *agent, pxi_job_id job, pxi_outcome *outcome, 
         pxi_outcome own = {outcome->code, pxi_bytes_acquire (outcome->value),
                            pxi_bytes_acquire (outcome->chain)};
         pxi_root_finish (at->root, &own, agent->name, message);
-        observer_free (agent, at);
+        if (!at->root->names_series)
+            observer_free (agent, at);
     }
     pxi_bytes_release (outcome->value);
     pxi_bytes_release (outcome->chain);
@@ -222,7 +224,7 @@ pxi_root *pxi_outcomes_next (const pxi_agent *agent, pxi_job_id job, const pxi_r
 {
     bool is_due = !after;
     PXI_LIST_EACH_OF (observer, at, in_agent, &agent->lasting->observers) {
-        if (is_due && pxi_same_job (at->root->id, job))
+        if (is_due && pxi_same_job (at->root->id, job) && !pxi_root_is_done (at->root))
             return at->root;
         is_due |= at->root == after;
     }
@@ -233,6 +235,8 @@ void pxi_outcomes_alarm (pxi_agent *agent, void *unused)
 {
     PXI_LIST_EACH_OF_SAFE (observer, at, in_agent, &agent->lasting->observers) {
         char why[PX_WHY_SIZE];
+        if (pxi_root_is_done (at->root))
+            continue;
         if (!at->root->is_attached || !pxi_retention_is_gone (agent, at->root)) {
             pxi_follow_ask (agent, at->root);
             continue;
