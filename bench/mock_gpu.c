@@ -5,7 +5,7 @@
  * is read for each launch, so a device can change its speed.
  *
  * A launch sleeps for its time. If MOCK_GPU_QUEUES is set, it returns at once instead, as on a real GPU, and the calls
- * that wait sleep until all launches have had their time, one after the other. */
+ * that wait sleep until the launches have had their time, one after the other. */
 #define CL_TARGET_OPENCL_VERSION 300
 #include <CL/cl_layer.h>
 #include <stdio.h>
@@ -13,12 +13,19 @@
 #include <string.h>
 #include <time.h>
 
+enum { RECENT = 64 };
+
 typedef struct settings {
     unsigned long units, wave_items, wave_us;
 } settings;
 
 static cl_icd_dispatch real, mock;
 static uint64_t busy_until_ns;
+static struct {
+    cl_event event;
+    uint64_t end_ns;
+} recent[RECENT]; /* launches, in a ring */
+static size_t n_launches;
 
 static settings read_settings (void)
 {
@@ -42,11 +49,10 @@ static uint64_t now_ns (void)
     return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
 }
 
-static void sleep_until_idle (void)
+static void sleep_until (uint64_t end_ns)
 {
-    const struct timespec end = {(time_t)(busy_until_ns / 1000000000),
-                                 (long)(busy_until_ns % 1000000000)};
-    while (now_ns () < busy_until_ns)
+    const struct timespec end = {(time_t)(end_ns / 1000000000), (long)(end_ns % 1000000000)};
+    while (now_ns () < end_ns)
         clock_nanosleep (CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL);
 }
 
@@ -62,22 +68,28 @@ static cl_int launch (cl_command_queue queue, cl_kernel kernel, cl_uint dims, co
     busy_until_ns = (busy_until_ns > now ? busy_until_ns : now) +
                     (n_items + gpu.wave_items - 1) / gpu.wave_items * gpu.wave_us * 1000;
     if (!getenv ("MOCK_GPU_QUEUES"))
-        sleep_until_idle ();
-    return real.clEnqueueNDRangeKernel (queue, kernel, dims, offset, global, local, n_events,
-                                        events, event);
+        sleep_until (busy_until_ns);
+    const cl_int code = real.clEnqueueNDRangeKernel (queue, kernel, dims, offset, global, local,
+                                                     n_events, events, event);
+    recent[n_launches % RECENT].event = event && code == CL_SUCCESS ? *event : NULL;
+    recent[n_launches++ % RECENT].end_ns = busy_until_ns;
+    return code;
 }
 
 static cl_int finish (cl_command_queue queue)
 {
     const cl_int code = real.clFinish (queue);
-    sleep_until_idle ();
+    sleep_until (busy_until_ns);
     return code;
 }
 
 static cl_int wait_for_events (cl_uint n, const cl_event *events)
 {
     const cl_int code = real.clWaitForEvents (n, events);
-    sleep_until_idle ();
+    for (size_t i = 0; i < RECENT; i++) {
+        if (n > 1 || recent[i].event == events[0])
+            sleep_until (recent[i].end_ns);
+    }
     return code;
 }
 
@@ -88,7 +100,7 @@ static cl_int read_buffer (cl_command_queue queue, cl_mem mem, cl_bool blocks, s
     const cl_int code =
         real.clEnqueueReadBuffer (queue, mem, blocks, at, size, to, n_events, events, event);
     if (blocks)
-        sleep_until_idle ();
+        sleep_until (busy_until_ns);
     return code;
 }
 

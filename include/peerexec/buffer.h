@@ -64,7 +64,7 @@ PX_API void px_buffer_free (px_task *task, px_buffer *buffer);
 /** Queue a launch on resident buffers, and return without waiting for it. The arguments are those of
  *  px_kernel_launch (). Launches run in the order of their calls. px_kernel_wait (), px_buffer_read (),
  *  px_buffer_write () and a px_kernel_launch () with a resident buffer wait for the queued ones. If one has failed, the
- *  later ones are dropped, and the first of these calls returns its error instead of doing anything else.
+ *  later ones are dropped, and these calls return its error until all buffers have been freed.
  *
  *  The call waits if some thousand launches are queued. It behaves like px_kernel_wait () and px_kernel_launch () if an
  *  argument is an array, or if the kernel has a version in C and the program has PX_GLOBAL () variables.

@@ -22,7 +22,7 @@
 #include "module/registry.h"
 #include "module/values.h"
 
-enum { NOTES_MAX = 100, POSTED_MAX = 2048 };
+enum { NOTES_MAX = 100, POSTED_MAX = 2048, KERNELS_MAX = 1 << 16 };
 
 typedef struct pxi_launcher {
     px_peer *peer;
@@ -30,6 +30,7 @@ typedef struct pxi_launcher {
     char task[PX_TASK_NAME_SIZE];
     pxi_bytes *values; /* of the PX_GLOBAL () variables that the job has shipped */
     pxi_map printed;   /* hashes of notes */
+    pxi_map launched;  /* registered kernels that were queued before; under peer->launcher_lock */
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -42,6 +43,7 @@ typedef struct pxi_launcher {
     px_err end;      /* why the job has ended; PX_OK = it has not */
     pxi_list posted; /* pxi_kernel_copy: queued launches that the root has not taken yet */
     uint32_t n_posted;
+    bool is_busy; /* with queued launches */
     bool closes;
 } launcher;
 
@@ -149,9 +151,10 @@ static px_err serve (px_task *task, void *context)
     while (!job->closes && !px_task_cancelled (task)) {
         pxi_kernel_copy *posted = take_posted (job);
         const bool has_call = !posted && job->function;
+        const bool is_busy = job->is_busy = !has_call && (posted || pxi_buffers_have_queued (task));
         pthread_mutex_unlock (&job->lock);
         const px_err err = has_call ? run_call (task, job) : PX_OK;
-        if (!has_call && (posted || pxi_buffers_have_queued (task)))
+        if (is_busy)
             run_queued (task, job, posted);
         else if (!has_call)
             px_task_park (task, PX_FOREVER);
@@ -165,6 +168,7 @@ static px_err serve (px_task *task, void *context)
         pthread_mutex_lock (&job->lock);
     }
     job->root = NULL;
+    job->is_busy = false;
     pthread_mutex_unlock (&job->lock);
     return PX_OK;
 }
@@ -209,6 +213,7 @@ static void free_job (px_peer *peer)
     pthread_mutex_destroy (&peer->launcher->lock);
     pxi_bytes_release (peer->launcher->values);
     pxi_map_fini (&peer->launcher->printed);
+    pxi_map_fini (&peer->launcher->launched);
     free (peer->launcher);
     peer->launcher = NULL;
 }
@@ -220,6 +225,7 @@ static px_err start_job (px_peer *peer, const char *name)
         return PX_ENOMEM;
     job->peer = peer;
     pxi_list_init (&job->posted);
+    pxi_map_init (&job->launched, KERNELS_MAX, 0);
     pxi_map_init (&job->printed, NOTES_MAX, 0);
     pxi_wait_init (&job->lock, &job->changed);
     const bool has_task = find_task (job);
@@ -250,11 +256,23 @@ static px_err call_outside (launcher *job, const char *name, px_root_fn *functio
     return err;
 }
 
+static px_err enqueue (px_task *task, void *request)
+{
+    return pxi_buffers_enqueue (task, request);
+}
+
 /* A job that has ended is left to an ordinary call, which reports that. */
-static px_err post (launcher *job, const pxi_kernel_request *request)
+static px_err post (launcher *job, pxi_kernel_request *request)
 {
     if (!pxi_kernel_may_queue (request, job->module))
         return PX_EEND;
+    /* The first launch of a registered kernel reads its files, which the program may change next. */
+    if (!pxi_map_get (&job->launched, (uintptr_t)request->kernel, NULL) &&
+        !pxi_kernel_is_variant (request->kernel)) {
+        pxi_map_put (&job->launched, (uintptr_t)request->kernel, 1);
+        if (request->kernel->source && pxi_source_of (request->kernel).flags)
+            return call_outside (job, "px_kernel_enqueue ()", enqueue, request);
+    }
     pxi_kernel_copy *copy = pxi_kernel_copy_new (request);
     if (!copy)
         return PX_ENOMEM;
@@ -298,7 +316,7 @@ px_err pxi_launcher_call (px_task *task, const char *name, px_root_fn *function,
     return err;
 }
 
-px_err pxi_launcher_enqueue (px_task *task, const pxi_kernel_request *request)
+px_err pxi_launcher_enqueue (px_task *task, pxi_kernel_request *request)
 {
     task = task ? task : calling_task ();
     if (task && !pxi_kernel_may_queue (request, task->fiber->pool->config.module))
@@ -323,10 +341,13 @@ void pxi_launcher_close (px_peer *peer)
     if (job) {
         pthread_mutex_lock (&job->lock);
         job->closes = true;
+        const bool is_busy = job->is_busy;
         px_task_wake (job->root);
         pthread_mutex_unlock (&job->lock);
-        pthread_join (job->thread, NULL);
-        free_job (peer);
+        if (!is_busy) {
+            pthread_join (job->thread, NULL);
+            free_job (peer);
+        }
     }
     pthread_mutex_unlock (&peer->launcher_lock);
 }

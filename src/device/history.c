@@ -7,11 +7,15 @@
  * are checked even beyond the budget.
  *
  * Each cause has a budget in each job, so a step counter does not use up that of a radius. The first shapes with the
- * same declarations are always checked, except in those three rows after another one. */
+ * same declarations are always checked, except in those three rows after another one.
+ *
+ * A stray access may depend on the data, as through a table of indices. So a check of an earlier job counts only if it
+ * had the same data. */
 #include "device/history.h"
 
 #include <string.h>
 
+#include "base/digest.h"
 #include "base/number.h"
 #include "base/prng.h"
 
@@ -36,12 +40,6 @@ static uint64_t hash_of (uint64_t hash, const void *bytes, size_t size)
         hash = pxi_mix64 (pxi_mix64 (hash + 1) ^ word);
     }
     return hash;
-}
-
-void pxi_history_recall (pxi_history *history)
-{
-    for (size_t i = 0; i < sizeof history->shapes / sizeof *history->shapes; i++)
-        history->shapes[i] -= history->shapes[i] % CHECK_EVERY;
 }
 
 bool pxi_history_is_parameter (const pxi_launch_arg *arg)
@@ -153,7 +151,6 @@ bool pxi_history_plan (pxi_check *check, uint64_t now_ns)
             add_cause (check, i);
     }
     check->is_whole = check->causes != 0;
-    check->is_repeat = !is_new && !check->is_whole;
     if (is_new || before % CHECK_EVERY == 0)
         add_cause (check, PERIOD);
     if (!is_new && !check->causes && before % CHECK_EVERY)
@@ -194,11 +191,9 @@ static bool tries_again (pxi_check *check, uint64_t now_ns)
     return tries_edge (check, now_ns);
 }
 
-bool pxi_history_passed (pxi_check *check, uint64_t now_ns)
+static void record (const pxi_check *check, uint64_t now_ns)
 {
     pxi_history *history = check->history;
-    if (tries_again (check, now_ns))
-        return true;
     for (uint32_t cause = 0; cause < CAUSES; cause++) {
         if (cause < PX_KERNEL_ARGS_MAX && check->parameters[cause])
             atomic_store (ENTRY (history->parameters, check->shape + cause),
@@ -210,6 +205,29 @@ bool pxi_history_passed (pxi_check *check, uint64_t now_ns)
             pxi_max (budget->paid_ns, check->began_ns) + BUDGET_PART * (now_ns - check->began_ns);
     }
     atomic_store (ENTRY (history->shapes, check->shape), check->shape * CHECK_EVERY + 1);
-    history->n_news += !check->is_repeat;
+}
+
+void pxi_history_add_data (pxi_check *check, const void *bytes, size_t size)
+{
+    check->sum = pxi_mix64 (check->sum + pxi_checksum (bytes, size)) | 1;
+}
+
+bool pxi_history_recalls (pxi_check *check, uint64_t now_ns)
+{
+    const bool recalls = check->sum && *ENTRY (check->passed->sums, check->sum / 2) == check->sum;
+    if (recalls)
+        record (check, now_ns);
+    return recalls;
+}
+
+bool pxi_history_passed (pxi_check *check, uint64_t now_ns)
+{
+    if (tries_again (check, now_ns))
+        return true;
+    record (check, now_ns);
+    if (check->sum) {
+        *ENTRY (check->passed->sums, check->sum / 2) = check->sum;
+        check->passed->has_news = true;
+    }
     return false;
 }

@@ -3,7 +3,6 @@
 #define PXI_DEVICE_HISTORY_H
 
 #include <stdatomic.h>
-#include <stddef.h>
 
 #include "device/launch.h"
 
@@ -11,7 +10,6 @@
 typedef struct pxi_history {
     _Atomic uint64_t shapes[256]; /* a hash, and in its low bits the chunks since the last check */
     _Atomic uint64_t parameters[512]; /* hashes of a shape and the values in its last check */
-    _Atomic uint64_t n_news;          /* passed checks that were no repeats */
     struct pxi_budget {
         _Atomic uint64_t key, n_occasions;
         _Atomic uint64_t
@@ -21,32 +19,37 @@ typedef struct pxi_history {
     } budgets[256];
 } pxi_history;
 
-/* The first bytes of a history say which checks have passed. They hold for later runs, too. */
-#define PXI_HISTORY_PASSED_SIZE offsetof (pxi_history, n_news)
+/* Checks over whole buffers that a kernel has passed, in any run: checksums of their launches and their data. */
+typedef struct pxi_passed_checks {
+    uint64_t sums[256];
+    bool has_news;
+} pxi_passed_checks;
 
 typedef struct pxi_check {
     /* Set by the caller. */
     pxi_history *history;
     const pxi_launch *launch; /* with the rows of the chunk */
     uint64_t kernel, job;
-    bool has_written; /* the checked row has changed an output */
+    pxi_passed_checks *passed; /* needed if data is added */
+    bool has_written;          /* the checked row has changed an output */
     /* Set by pxi_history_plan (). */
-    uint64_t row;   /* first of one row of work groups */
-    bool is_whole;  /* the guards cover the whole buffers */
-    bool is_repeat; /* the same check has passed before */
+    uint64_t row;  /* first of one row of work groups */
+    bool is_whole; /* the guards cover the whole buffers */
     bool suspects_planes;
     bool is_wide;     /* all work groups of the row run, not only some */
     uint32_t n_edges; /* of the range that have been considered */
-    uint64_t parameters[PX_KERNEL_ARGS_MAX], declarations, shape, causes, began_ns;
+    uint64_t parameters[PX_KERNEL_ARGS_MAX], declarations, shape, causes, began_ns, sum;
 } pxi_check;
 
-/* Note that those bytes are from an earlier run. The data may differ, so a repeat of each check is due. */
-void pxi_history_recall (pxi_history *history);
 /* Return whether an argument is a scalar, or a whole input as small as one, which often holds parameters. */
 bool pxi_history_is_parameter (const pxi_launch_arg *arg);
 void pxi_history_add_parameter (pxi_check *check, uint32_t index, const void *value);
 /* Count a chunk, and return whether it has to be checked. */
 bool pxi_history_plan (pxi_check *check, uint64_t now_ns);
+/* Add data that a planned check over whole buffers depends on. */
+void pxi_history_add_data (pxi_check *check, const void *bytes, size_t size);
+/* Return whether that check has passed before with the same data. If so, it counts as passed now. */
+bool pxi_history_recalls (pxi_check *check, uint64_t now_ns);
 /* Record a check that has passed. True: check again, with the fields as they are now. */
 bool pxi_history_passed (pxi_check *check, uint64_t now_ns);
 

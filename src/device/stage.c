@@ -571,8 +571,11 @@ px_err pxi_stage_sample (const pxi_stage *stage, pxi_check *check, char *why)
 px_err pxi_stage_check (const pxi_stage *stage, char *why)
 {
     const pxi_launch *launch = stage->launch;
-    pxi_check check = {
-        .history = stage->history, .launch = launch, .kernel = stage->kernel, .job = stage->job};
+    pxi_check check = {.history = stage->history,
+                       .launch = launch,
+                       .kernel = stage->kernel,
+                       .job = stage->job,
+                       .passed = stage->passed};
     if (!stage->history || !pxi_launch_is_splittable (launch))
         return PX_OK;
     if (stage->verifies) {
@@ -586,7 +589,15 @@ px_err pxi_stage_check (const pxi_stage *stage, char *why)
         if (pxi_history_is_parameter (&launch->args[i]))
             pxi_history_add_parameter (&check, i, input_of (stage, i, (pxi_span){0, 0}));
     }
-    for (bool is_due = pxi_history_plan (&check, stage->ops->now_ns ()); is_due;
+    if (!pxi_history_plan (&check, stage->ops->now_ns ()))
+        return PX_OK;
+    for (uint32_t i = 0; i < launch->n_args && check.is_whole && stage->passed; i++) {
+        if (launch->args[i].kind == PXI_LAUNCH_WHOLE && launch->args[i].size)
+            pxi_history_add_data (&check, stage->wholes[i], launch->args[i].size);
+    }
+    if (check.is_whole && stage->passed)
+        pxi_history_add_data (&check, stage->input, stage->layout->input_size);
+    for (bool is_due = !pxi_history_recalls (&check, stage->ops->now_ns ()); is_due;
          is_due = pxi_history_passed (&check, stage->ops->now_ns ()))
         PX_TRY (pxi_stage_sample (stage, &check, why));
     return PX_OK;

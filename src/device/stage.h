@@ -26,8 +26,9 @@ typedef struct pxi_stage {
     /* A bit for each input that the kernel cannot write. Such a whole input is on the device already. */
     uint32_t read_only;
     pxi_history *history; /* NULL = reads are not checked, and writes only next to the own parts */
-    uint64_t kernel, job; /* keys in the history */
-    bool verifies;        /* check the whole chunk, whatever the history says */
+    pxi_passed_checks *passed; /* NULL = none are remembered */
+    uint64_t kernel, job;      /* keys in the history */
+    bool verifies;             /* check the whole chunk, whatever the history says */
     bool *
         is_noisy; /* set if results vary by themselves, so that they cannot be checked; may be NULL */
     const pxi_stage_ops *ops;

@@ -27,7 +27,7 @@ bool pxi_step_parse (const void *input, size_t size, pxi_step_view *view)
     view->launch = (const char *)input + launch_at;
     view->data = view->launch + head->launch_size;
     view->data_size = size - launch_at - head->launch_size;
-    view->result_size = 0;
+    view->result_size = head->kind == PXI_STEP_QUEUE ? sizeof (uint64_t) : 0;
     for (uint32_t i = 0; i < head->n_reads; i++) {
         const uint64_t more = pxi_step_copy_at (view, head->n_writes + i).span.size;
         if (more > PXI_STEP_BYTES_MAX - view->result_size)

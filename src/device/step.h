@@ -9,7 +9,8 @@
  * reads.
  *
  * A queue has no chunk of its own. Its data is a series of steps without references and copies, whose kernels run
- * without a wait between them. Each names its kernel by the key that an earlier step has given it on this device. */
+ * without a wait between them. Each names its kernel by the key that an earlier step has given it on this device.
+ * A queue may end early. Its result is the number of steps that have run, in 64 bits. */
 #ifndef PXI_DEVICE_STEP_H
 #define PXI_DEVICE_STEP_H
 
@@ -30,13 +31,13 @@ typedef enum pxi_step_kind {
     PXI_STEP_OPEN, /* allocate storages[0], which exists as long as the step's resident result does */
     PXI_STEP_WORK,
     PXI_STEP_TRIAL, /* as WORK, but the chunk runs on copies, only to be checked and timed */
-    PXI_STEP_QUEUE, /* fails with PX_ESTALE, and runs nothing, if the device has forgotten a kernel */
+    PXI_STEP_QUEUE, /* fails with PX_ESTALE, and runs nothing, if its launches have to come one by one */
 } pxi_step_kind;
 
 typedef struct pxi_step {
     uint32_t kind, n_writes, n_reads;
     uint32_t launch_size;  /* 0 = it runs no kernel */
-    uint64_t storage_size; /* OPEN */
+    uint64_t storage_size; /* OPEN. QUEUE: the largest limit_s of its launches */
     uint64_t
         key; /* OPEN: of the task. WORK: of the kernel, for queues. 0 = none, as always from 0.6.0 */
     uint64_t storages[PX_KERNEL_ARGS_MAX]; /* by argument; 0 = none */

@@ -80,7 +80,8 @@ static px_err prepare (pxi_agent *agent, pxi_agent_run *run, uint64_t now_ns,
             "a request for a resident buffer is malformed: please report this as a bug");
     spec->is_step = true;
     spec->n_items = 1;
-    spec->limit_ns = 60 * PXI_SECOND;
+    spec->limit_ns =
+        (step.head.kind == PXI_STEP_QUEUE ? (uint32_t)step.head.storage_size : 60) * PXI_SECOND;
     if (step.head.launch_size)
         PX_TRY (pxi_device_run_program (run, &launch, pxi_device_fetched (run, 1), spec, why));
     for (uint32_t i = PXI_STEP_NAMES; i < run->attempt.n_data; i++)

@@ -26,17 +26,16 @@ static int open_file (const char *directory, const pxi_digest *digest, const cha
 void pxi_cache_load_checks (const char *directory, pxi_helper_program *program)
 {
     const int fd = open_file (directory, &program->digest, "checked-1", O_RDONLY);
-    if (fd >= 0 && pxi_file_read (fd, &program->checked, PXI_HISTORY_PASSED_SIZE) > 0)
+    if (fd >= 0 && pxi_file_read (fd, program->passed.sums, sizeof program->passed.sums) > 0)
         futimens (fd, NULL); /* for the eviction */
     pxi_descriptor_close (fd);
-    pxi_history_recall (&program->checked);
 }
 
 void pxi_cache_store_checks (const char *directory, const pxi_helper_program *program)
 {
     const int fd = open_file (directory, &program->digest, "checked-1", O_WRONLY | O_CREAT);
     if (fd >= 0)
-        pxi_file_write (fd, &program->checked, PXI_HISTORY_PASSED_SIZE);
+        pxi_file_write (fd, program->passed.sums, sizeof program->passed.sums);
     pxi_descriptor_close (fd);
 }
 

@@ -23,11 +23,11 @@ typedef struct pxi_helper_chunk {
     bool is_checked;                 /* a sample of it has been */
     bool has_run;                    /* on storages, so a failure is no refusal any more */
     bool compiled;                   /* the driver may have compiled the kernel for a run */
-    bool is_frugal; /* its check has passed before, and is not worth copies of whole buffers */
-    bool is_noisy;  /* as in pxi_stage */
-    char excess[PX_WHY_SIZE / 2]; /* the limit of the device that it exceeds; "" = none */
-    char skipped[PX_WHY_SIZE];    /* why its check could not run; "" = it could */
-    uint64_t kernel_ns;           /* duration of the last run */
+    bool is_noisy;                   /* as in pxi_stage */
+    char excess[PX_WHY_SIZE / 2];    /* the limit of the device that it exceeds; "" = none */
+    char skipped[PX_WHY_SIZE];       /* why its check could not run; "" = it could */
+    uint64_t progress_ns; /* when the peer was last told of progress; 0 = no kernel has started */
+    uint64_t kernel_ns;   /* duration of the last run */
     char *why;
 } pxi_helper_chunk;
 
@@ -39,8 +39,8 @@ px_err pxi_helper_admit (pxi_helper_chunk *run);
 px_err pxi_helper_bind (pxi_helper_chunk *run);
 /* Start the time limit of the chunk again, and raise it to `ns`. Short times are ignored. */
 void pxi_helper_renew_limit (const pxi_helper_chunk *run, double ns);
-/* Start the kernel for all rows of the chunk, and do not wait. */
-px_err pxi_helper_enqueue (pxi_helper_chunk *run);
+/* Start the kernel for all rows of the chunk, and do not wait for it. `n_before` have been started so. */
+px_err pxi_helper_enqueue (pxi_helper_chunk *run, uint64_t n_before);
 /* Wait for the kernels that were started, and pass on their text. */
 px_err pxi_helper_finish (pxi_helper_chunk *run);
 /* The operations of pxi_stage_ops, on `mems`. */

@@ -63,7 +63,7 @@ static void find_excess (pxi_helper_chunk *run)
     if (local[0] > most[0] || local[1] > most[1] || local[2] > most[2] ||
         local[0] * local[1] * local[2] > run->program->largest)
         snprintf (run->excess, sizeof run->excess,
-                  "work groups of " SIZES " are too large: the device allows %zu work items for "
+                  "work groups of " SIZES " are too large: the device reports %zu work items for "
                   "this kernel, and at most %zu x %zu x %zu",
                   local[0], local[1], local[2], run->program->largest, most[0], most[1], most[2]);
     if (memory <= helper->local_memory)
@@ -134,7 +134,6 @@ px_err pxi_helper_admit (pxi_helper_chunk *run)
     PX_TRY (check_args (run));
     PX_TRY (check_groups (run));
     find_excess (run);
-    run->read_only = 0;
     for (uint32_t i = 0; i < run->launch.n_args && !run->request->verifies; i++)
         run->read_only |= (uint32_t)is_const (run, i) << i;
     return PX_OK;
@@ -189,6 +188,16 @@ void pxi_helper_renew_limit (const pxi_helper_chunk *run, double ns)
     pxi_device_send (run->helper->config->fd, &message, -1);
 }
 
+/* The time limit holds for each kernel, not for their sum. */
+static void show_progress (pxi_helper_chunk *run)
+{
+    const uint64_t now_ns = pxi_clock_ns ();
+    if (run->progress_ns && (double)(now_ns - run->progress_ns) < RENEWED_MIN_NS)
+        return;
+    pxi_helper_renew_limit (run, run->progress_ns ? RENEWED_MIN_NS : 0);
+    run->progress_ns = now_ns;
+}
+
 static px_err start_part (pxi_helper_chunk *run, const pxi_ndrange_part *part)
 {
     pxi_helper *helper = run->helper;
@@ -198,32 +207,45 @@ static px_err start_part (pxi_helper_chunk *run, const pxi_ndrange_part *part)
         part->local, 0, NULL, &helper->events[helper->n_events]);
     helper->has_started |= code == CL_SUCCESS;
     helper->n_events += code == CL_SUCCESS;
+    show_progress (run);
     return check_start (run, code, "the kernel cannot be started");
 }
 
-px_err pxi_helper_enqueue (pxi_helper_chunk *run)
+/* Wait for the oldest kernels, until `n_left` remain. Only a kernel's own event says whether it has failed. */
+static px_err wait_for_kernels (pxi_helper_chunk *run, uint32_t n_left)
+{
+    pxi_helper *helper = run->helper;
+    const uint32_t n = helper->n_events - n_left;
+    cl_int code = CL_SUCCESS;
+    for (uint32_t i = 0; i < n; i++) {
+        code = code == CL_SUCCESS ? helper->cl->WaitForEvents (1, &helper->events[i]) : code;
+        helper->cl->ReleaseEvent (helper->events[i]);
+        show_progress (run);
+    }
+    memmove (helper->events, helper->events + n, n_left * sizeof (cl_event));
+    helper->n_events = n_left;
+    helper->has_failed |= code != CL_SUCCESS && code != CL_MEM_OBJECT_ALLOCATION_FAILURE;
+    return pxi_helper_check (run, code, "the kernel failed");
+}
+
+/* A kernel cannot be cancelled, and may take far longer than before. So few wait in the driver, above all at first. */
+px_err pxi_helper_enqueue (pxi_helper_chunk *run, uint64_t n_before)
 {
     const pxi_ndrange_part part = pxi_prelude_part (&run->launch, run->program->reads_offset,
                                                     run->launch.begin, run->launch.end, false);
+    const uint32_t most = (uint32_t)pxi_min (2 + n_before / 2, PXI_HELPER_EVENTS);
     PX_TRY (pxi_helper_admit (run));
     PX_TRY (pxi_helper_bind (run));
     PX_TRY (start_part (run, &part));
-    return run->helper->n_events < PXI_HELPER_EVENTS ? PX_OK : pxi_helper_finish (run);
+    return run->helper->n_events < most ? PX_OK : wait_for_kernels (run, most / 2);
 }
 
-/* Only a kernel's own event says whether it has failed. */
 px_err pxi_helper_finish (pxi_helper_chunk *run)
 {
-    pxi_helper *helper = run->helper;
-    const cl_int code = helper->n_events
-                            ? helper->cl->WaitForEvents (helper->n_events, helper->events)
-                            : CL_SUCCESS;
-    while (helper->n_events)
-        helper->cl->ReleaseEvent (helper->events[--helper->n_events]);
-    helper->cl->Finish (helper->queues[0]); /* some drivers print only now */
-    pxi_helper_pass_output (helper, run->prints ? run->request->id : 0);
-    helper->has_failed |= code != CL_SUCCESS && code != CL_MEM_OBJECT_ALLOCATION_FAILURE;
-    return pxi_helper_check (run, code, "the kernel failed");
+    const px_err err = wait_for_kernels (run, 0);
+    run->helper->cl->Finish (run->helper->queues[0]); /* some drivers print only now */
+    pxi_helper_pass_output (run->helper, run->prints ? run->request->id : 0);
+    return err;
 }
 
 static px_err launch_part (pxi_helper_chunk *run, const pxi_ndrange_part *part)

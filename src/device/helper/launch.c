@@ -116,6 +116,8 @@ px_err pxi_helper_stage (pxi_helper_chunk *run, pxi_stage *stage)
                          .wholes = run->wholes,
                          .read_only = run->read_only,
                          .history = &run->program->checked,
+                         .passed = &run->program->passed,
+                         .kernel = run->request->job,
                          .is_noisy = &run->is_noisy,
                          .job = run->request->job,
                          .verifies = run->request->verifies,
@@ -128,10 +130,9 @@ px_err pxi_helper_stage (pxi_helper_chunk *run, pxi_stage *stage)
 void pxi_helper_settle_checks (const pxi_helper_chunk *run, pxi_device_message *answer)
 {
     pxi_helper_program *program = run->program;
-    program->has_skipped |= run->skipped[0] != '\0';
-    if (program->n_stored != program->checked.n_news && !program->has_skipped)
+    if (program->passed.has_news)
         pxi_cache_store_checks (run->helper->config->cache, program);
-    program->n_stored = program->checked.n_news;
+    program->passed.has_news = false;
     if (program->warned_job == run->request->job || !(run->skipped[0] || run->is_noisy))
         return;
     program->warned_job = run->request->job;

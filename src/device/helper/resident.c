@@ -19,6 +19,7 @@ enum {
     FLANK_BYTES = 64,
     FLANKS_MAX = 1 << 18,
     SMALL_INPUT = 1 << 16,
+    BLOCK_BYTES = 1 << 20,
     TRIAL_RUNS = 5,
     LIMIT_FACTOR = 4
 };
@@ -77,8 +78,6 @@ static px_err copy_buffer (staged_copy *copy, pxi_helper_chunk *from, uint32_t i
     *room = pxi_above (*room, lends ? 0 : size);
     if (!lends && !is_whole)
         return PX_OK;
-    if (run->is_frugal)
-        return PX_EEND;
     run->wholes[index] = copy->saved[index] = malloc (size);
     if (!copy->saved[index])
         return lack_memory (run);
@@ -161,9 +160,10 @@ static px_err with_copy (pxi_helper_chunk *run, uint64_t begin, uint64_t end, co
 /* A check without room must not fail a launch that has room. */
 static px_err excuse (pxi_helper_chunk *run, px_err err)
 {
-    if (err == PX_ETOOBIG || err == PX_ENOMEM)
-        snprintf (run->skipped, sizeof run->skipped, "%s", run->why);
-    return err == PX_ETOOBIG || err == PX_ENOMEM || err == PX_EEND ? PX_OK : err;
+    if (err != PX_ETOOBIG && err != PX_ENOMEM)
+        return err;
+    snprintf (run->skipped, sizeof run->skipped, "%s", run->why);
+    return PX_OK;
 }
 
 static px_err verify_copy (staged_copy *copy, void *unused)
@@ -196,14 +196,43 @@ static px_err sample_copy (staged_copy *copy, void *check)
 /* The work groups of a launch that is not split may wait for each other, so they run only all together. */
 static px_err sample (pxi_helper_chunk *run, pxi_check *check)
 {
-    check->has_written = true;
-    run->is_frugal = check->is_repeat && !run->program->has_run;
-    run->is_checked = !run->is_frugal;
-    if (!pxi_launch_is_splittable (&run->launch))
-        return may_write_input (run) && !run->is_frugal ? verify (run) : PX_OK;
-    return excuse (run,
-                   with_copy (run, check->row, check->row + run->launch.local[run->launch.split],
-                              sample_copy, check));
+    check->has_written = run->is_checked = true;
+    const px_err err =
+        !pxi_launch_is_splittable (&run->launch)
+            ? verify (run)
+            : excuse (run,
+                      with_copy (run, check->row, check->row + run->launch.local[run->launch.split],
+                                 sample_copy, check));
+    check->sum = run->skipped[0] ? 0 : check->sum;
+    return err;
+}
+
+/* Add what the checked row reads, and the first and the last row. */
+static px_err add_data (pxi_helper_chunk *run, pxi_check *check)
+{
+    const pxi_launch *launch = &run->launch;
+    const uint64_t local = launch->local[launch->split],
+                   rows[] = {check->row, launch->begin, launch->end - local};
+    pxi_launch_layout layout;
+    px_err err = PX_OK;
+    char *block = malloc (BLOCK_BYTES);
+    pxi_history_add_data (check, run->input, run->layout.input_size);
+    for (uint32_t i = 0; i < 3 * launch->n_args && block; i++) {
+        const pxi_launch_arg *arg = &launch->args[i / 3];
+        const uint64_t planes = pxi_launch_planes (launch, i / 3), most = BLOCK_BYTES / planes;
+        if (!run->mems[i / 3] || arg->kind == PXI_LAUNCH_OUT || (i % 3 && !arg->stride))
+            continue;
+        pxi_launch_lay_out (launch, rows[i % 3], rows[i % 3] + local, &layout);
+        const pxi_span window = layout.window[i / 3];
+        for (uint64_t at = 0; at < window.size && err == PX_OK; at += most) {
+            const pxi_span span = {(window.at + at) % arg->size, pxi_min (most, window.size - at)};
+            err = read_span (run, i / 3, span, block);
+            pxi_history_add_data (check, block, planes * span.size);
+        }
+    }
+    check->sum = block ? check->sum : 0;
+    free (block);
+    return err;
 }
 
 /* A trial has only middle rows, so its check does not count for the chunks after it. */
@@ -211,10 +240,13 @@ static px_err check_if_due (pxi_helper_chunk *run, bool is_trial)
 {
     pxi_check check = {.history = &run->program->checked,
                        .launch = &run->launch,
-                       .kernel = is_trial,
+                       .passed = &run->program->passed,
+                       .kernel = run->request->job + is_trial,
                        .job = run->request->job};
     if (run->request->verifies)
         return verify (run);
+    if (!pxi_launch_is_splittable (&run->launch) && !may_write_input (run))
+        return PX_OK;
     for (uint32_t i = 0; i < run->launch.n_args; i++) {
         char value[PX_SCALAR_SIZE_MAX];
         if (!pxi_history_is_parameter (&run->launch.args[i]))
@@ -224,10 +256,12 @@ static px_err check_if_due (pxi_helper_chunk *run, bool is_trial)
         pxi_history_add_parameter (&check, i,
                                    run->mems[i] ? value : run->input + run->layout.in_at[i]);
     }
-    for (bool is_due = pxi_history_plan (&check, pxi_clock_ns ()); is_due;
+    if (!pxi_history_plan (&check, pxi_clock_ns ()))
+        return PX_OK;
+    PX_TRY (check.is_whole ? add_data (run, &check) : PX_OK);
+    for (bool is_due = !pxi_history_recalls (&check, pxi_clock_ns ()); is_due;
          is_due = pxi_history_passed (&check, pxi_clock_ns ()))
         PX_TRY (sample (run, &check));
-    run->is_frugal = false;
     return PX_OK;
 }
 
@@ -306,7 +340,6 @@ static px_err run_in_place (pxi_helper_chunk *run)
     if (err == PX_OK)
         err = pxi_helper_run_rows (run, run->launch.begin, run->launch.end, false);
     run->has_run = err == PX_OK;
-    run->program->has_run |= run->has_run;
     for (uint32_t i = 0; i < 2 * PX_KERNEL_ARGS_MAX; i++) {
         if (err == PX_OK && flanks[i].bytes)
             err = compare_flank (run, i / 2, &flanks[i]);

@@ -35,16 +35,6 @@ void pxi_helper_refuse (pxi_device_message *answer, px_err err, const char *form
     pxi_device_message_add (answer, text);
 }
 
-/* `size` is that of a buffer which could not be allocated, or 0. */
-static void refuse_code (pxi_helper *helper, pxi_device_message *answer, cl_int code, uint64_t size,
-                         const char *what)
-{
-    char why[PX_WHY_SIZE];
-    const px_err err = size ? pxi_helper_judge_allocation (helper, code, size, why)
-                            : pxi_helper_judge (helper, code, what, why);
-    pxi_helper_refuse (answer, err, "%s", why);
-}
-
 /* ---- shared inputs --------------------------------------------------------------------------- */
 
 pxi_helper_buffer *pxi_helper_buffer_find (pxi_helper *helper, uint64_t id)
@@ -70,7 +60,9 @@ void pxi_helper_keep (pxi_helper *helper, const pxi_device_message *request,
     cl_mem mem =
         helper->cl->CreateBuffer (helper->context, flags, memory->size, memory->data, &code);
     if (code != CL_SUCCESS) {
-        refuse_code (helper, answer, code, memory->size, "broadcast data");
+        char why[PX_WHY_SIZE];
+        pxi_helper_refuse (answer, pxi_helper_judge_allocation (helper, code, memory->size, why),
+                           "%s", why);
         return;
     }
     *buffer = (pxi_helper_buffer){request->id, *memory, mem};
@@ -407,6 +399,8 @@ bool pxi_helper_run (pxi_helper *helper, const pxi_device_message *request,
         return true;
     helper->cl->Finish (slot->queue); /* what was enqueued before it uses the parts */
     slot_clear (helper, slot);
-    refuse_code (helper, answer, code, 0, "the kernel cannot be started");
+    char why[PX_WHY_SIZE];
+    pxi_helper_refuse (answer, pxi_helper_judge (helper, code, "the kernel cannot be started", why),
+                       "%s", why);
     return false;
 }

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include <peerexec/peer.h>
@@ -241,7 +242,8 @@ int pxi_helper_serve (const pxi_helper_config *config)
     pxi_map_init (&helper->storages, PXI_DEVICE_STORAGES_MAX, 0);
     pxi_list_init (&helper->all_storages);
     pxi_map_init (&helper->names, PXI_HELPER_NAMES_MAX, 0);
-    pxi_pocl_remove_damaged (config->cache);
+    if (strcmp (helper->info.platform, "Portable Computing Language") == 0)
+        pxi_pocl_remove_damaged (config->cache);
     pxi_helper_capture_output (helper);
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++)
         helper->slots[i].queue = helper->queues[i % PXI_HELPER_QUEUES];

@@ -14,7 +14,7 @@
 enum {
     PXI_HELPER_QUEUES = 2, /* while one computes, the other copies */
     PXI_HELPER_NAMES_MAX = 1 << 16,
-    PXI_HELPER_EVENTS = 2048,
+    PXI_HELPER_EVENTS = 32,
 };
 
 typedef struct pxi_helper_program {
@@ -33,11 +33,9 @@ typedef struct pxi_helper_program {
     cl_ulong local_memory;       /* bytes that the kernel declares itself */
     uint64_t variants[2];        /* work-group size of the last launch without and with an offset */
     double item_ns;              /* time for each work item in its last run */
-    bool has_run;                /* a chunk on storages */
-    bool has_skipped;            /* a check, which `checked` counts as passed */
-    uint64_t n_stored;           /* checked.n_news when it was written to the cache */
     uint64_t warned_job;         /* which has last been told of an incomplete check */
     pxi_history checked;
+    pxi_passed_checks passed;
 } pxi_helper_program;
 
 typedef struct pxi_helper_buffer {

@@ -11,6 +11,10 @@
 #include "device/helper/chunk.h"
 #include "device/step.h"
 
+#define QUEUE_NS                                                                                   \
+    UINT64_C (                                                                                     \
+        250000000) /* after which a queue starts no more kernels, so that other jobs get a turn */
+
 typedef struct storage {
     pxi_list in_all;
     cl_mem mem;
@@ -177,19 +181,23 @@ static px_err take_next (pxi_helper_chunk *run, pxi_step_view *step)
 }
 
 /* The device has all bytes of these buffers, so even a stray access has the effect that it has in plain OpenCL. */
-static px_err run_queue (pxi_helper_chunk *run, const pxi_step_view *queue)
+static px_err run_queue (pxi_helper_chunk *run, const pxi_step_view *queue, void *result)
 {
+    const uint64_t until_ns = pxi_clock_ns () + QUEUE_NS;
+    uint64_t n = 0;
     px_err err = PX_OK;
+    if (run->request->verifies)
+        return pxi_fail (PX_ESTALE, run->why, "queued launches cannot be verified");
     for (pxi_step_view step = *queue; step.data_size;)
         PX_TRY (take_next (run, &step));
-    run->prints = !run->request->verifies;
-    for (pxi_step_view step = *queue; step.data_size && err == PX_OK;) {
+    run->prints = true;
+    for (pxi_step_view step = *queue;
+         step.data_size && err == PX_OK && (!n || pxi_clock_ns () < until_ns);) {
         err = take_next (run, &step);
         err = err == PX_OK ? take_launch (run, &step) : err;
-        if (err == PX_OK)
-            err = run->request->verifies ? pxi_helper_run_resident (run, false)
-                                         : pxi_helper_enqueue (run);
+        err = err == PX_OK ? pxi_helper_enqueue (run, n++) : err;
     }
+    memcpy (result, &n, sizeof n);
     const px_err ended = pxi_helper_finish (run);
     return ended == PX_OK ? err : ended;
 }
@@ -205,7 +213,7 @@ static px_err run_step (pxi_helper_chunk *run, char *memory)
     if (step.head.kind == PXI_STEP_OPEN)
         return open_storage (run, &step.head);
     if (step.head.kind == PXI_STEP_QUEUE)
-        return run_queue (run, &step);
+        return run_queue (run, &step, memory + result->offset);
     for (uint32_t i = 0; i < step.head.n_writes && err == PX_OK; i++)
         err = write_one (run, &step, pxi_step_copy_at (&step, i));
     PX_TRY (finish (run, err));

@@ -89,6 +89,11 @@ px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given,
     return PX_OK;
 }
 
+bool pxi_kernel_is_variant (const px_range_def *kernel)
+{
+    return variant_of (kernel) != NULL;
+}
+
 const px_range_def *pxi_kernel_acquire (const px_range_def *kernel)
 {
     if (variant_of (kernel))

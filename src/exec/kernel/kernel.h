@@ -95,6 +95,7 @@ bool pxi_kernel_agrees (const pxi_kernel_call *call, uint64_t row, const pxi_ker
 /* Make a variant of a kernel. Fields of `given` that are NULL stay as registered. Any thread. */
 px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given, const px_range_def **variant,
                         char *why);
+bool pxi_kernel_is_variant (const px_range_def *kernel);
 /* Return a kernel that lives until px_kernel_free (), even if its variant is freed earlier. Any thread. */
 const px_range_def *pxi_kernel_acquire (const px_range_def *kernel);
 /* Set the definition and the source of a call. The source lives as long as the kernel and the pool. */

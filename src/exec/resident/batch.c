@@ -4,7 +4,7 @@
  * no other device has rows of its buffers. The device gets the whole buffers, and counts as the writer of the whole
  * outputs, so the results do not depend on the declarations. At short intervals, a launch of each kernel goes the
  * ordinary way again, where it is checked, timed and placed. */
-#include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/digest.h"
@@ -12,6 +12,7 @@
 #include "device/prelude.h"
 #include "exec/resident/state.h"
 
+enum { C_LIMIT_S = 10 }; /* of a kernel with a C version */
 /* Between two ordinary launches of a kernel. */
 enum { STEADY_LAUNCHES = 512 };
 #define STEADY_NS (50 * PXI_MS)
@@ -105,6 +106,8 @@ px_err pxi_queue_batch_add (pxi_resident *all, pxi_queue_batch *batch, const pxi
         return PX_EEND;
     batch->size += size;
     batch->n_launches++;
+    batch->limit_s =
+        (uint32_t)pxi_max (batch->limit_s, call->launch.limit_s ? call->launch.limit_s : C_LIMIT_S);
     kernel->steady.n_left--;
     kernel->balance.spent_ns += kernel->steady.run_ns;
     return claim_buffers (batch, call);
@@ -119,8 +122,14 @@ px_err pxi_queue_batch_run (pxi_resident *all, pxi_queue_batch *batch, const pxi
     err = err == PX_OK ? pxi_sent_begin (all, &spec, &step) : err;
     err = err == PX_OK ? pxi_sent_wait (all, step, NULL) : err;
     err = err == PX_OK ? pxi_sent_fetch_text (step) : err;
-    if (err == PX_OK)
+    if (err == PX_OK && step->text_size >= PXI_STEP_BYTES_MAX)
+        err = PX_EAGAIN; /* some may be missing */
+    if (err == PX_OK) {
+        uint64_t n_run;
+        memcpy (&n_run, pxi_sent_result (step), sizeof n_run);
+        batch->n_launches = (uint32_t)pxi_max (pxi_min (n_run, batch->n_launches), 1);
         pxi_sent_print (step, first);
+    }
     all->is_broken |= err != PX_OK && !(step && step->is_refused);
     pxi_sent_release (&step);
     pxi_bytes_release (batch->steps);

@@ -7,7 +7,7 @@
 #include "exec/resident/state.h"
 #include "exec/task.h"
 
-enum { BUFFERS_MAX = 1 << 20 };
+enum { BUFFERS_MAX = 1 << 20, FREED_BYTES_MAX = 64 << 20 };
 
 pxi_resident *pxi_resident_of (const px_task *task)
 {
@@ -150,6 +150,8 @@ px_err pxi_buffer_new (px_task *task, const px_kernel_arg *shape, px_buffer *han
     }
     const uint64_t size = each * shape->count;
     pxi_resident *all = begin (task);
+    if (all && !pxi_map_size (&all->by_id))
+        all->queue_err = PX_OK;
     char *replica = shape->in ? malloc (size + 1) : NULL;
     pxi_buffer *buffer = all && (replica || !shape->in)
                              ? pxi_buffer_make (all, pxi_resident_new_id (all), size)
@@ -171,12 +173,17 @@ void pxi_buffer_free (px_task *task, px_buffer handle)
 {
     pxi_resident *all = pxi_resident_of (task);
     pxi_buffer *buffer = find (task, handle.id);
-    if (buffer && pxi_map_size (&all->by_id) == all->n_mirrors + 1) {
+    if (!buffer)
+        return;
+    const bool is_last = pxi_map_size (&all->by_id) == all->n_mirrors + 1;
+    all->freed_bytes = all->n_queued ? all->freed_bytes + buffer->size : 0;
+    if (is_last || all->freed_bytes > FREED_BYTES_MAX)
         pxi_resident_run_queued (all, 0);
+    all->freed_bytes = all->n_queued ? all->freed_bytes : 0;
+    if (is_last)
         clear (all);
-    } else if (buffer) {
+    else
         pxi_buffer_release (all, buffer);
-    }
 }
 
 pxi_buffer *pxi_buffer_describe (px_task *task, px_kernel_arg *arg)
@@ -239,8 +246,8 @@ px_err pxi_buffers_enqueue (px_task *task, const pxi_kernel_request *request)
     pxi_resident *all = begin (task);
     if (!all)
         return PX_ENOMEM;
-    return all->unreported == PX_OK ? all->unreported = pxi_kernel_launch (task, request, true)
-                                    : PX_OK;
+    return all->queue_err == PX_OK ? all->queue_err = pxi_kernel_launch (task, request, true)
+                                   : PX_OK;
 }
 
 bool pxi_buffers_have_queued (const px_task *task)

@@ -18,7 +18,7 @@ void pxi_buffer_free (px_task *task, px_buffer handle);
 struct pxi_buffer *pxi_buffer_describe (px_task *task, px_kernel_arg *arg);
 /* Run a launch that has a resident buffer. */
 px_err pxi_buffers_launch (const pxi_kernel_call *call);
-/* Queue a launch without arrays. An error is returned only once here, and kept for the next call that waits. */
+/* Queue a launch without arrays. An error is returned only once here, and kept for the calls that wait. */
 px_err pxi_buffers_enqueue (px_task *task, const pxi_kernel_request *request);
 bool pxi_buffers_have_queued (const px_task *task);
 /* Run the next queued launch, or batch of them. An error is kept in the same way. */

@@ -353,19 +353,17 @@ px_err pxi_resident_run_queued (pxi_resident *all, uint32_t n_left)
             free_entry (entry);
     }
     all->n_queued = 0;
-    return all->unreported = err;
+    return all->queue_err = err;
 }
 
 px_err pxi_resident_wait (pxi_resident *all)
 {
     pxi_resident_run_queued (all, 0);
-    const px_err err = all->unreported;
-    all->unreported = PX_OK;
-    if (err != PX_OK && !all->task->trouble->message && !all->task->trouble->causes.n)
-        px_task_fail_at (
-            all->task, "", 0,
-            "a launch of px_kernel_enqueue () has failed, and the later ones were dropped");
-    return err;
+    if (all->queue_err != PX_OK && !all->task->trouble->message && !all->task->trouble->causes.n)
+        px_task_fail_at (all->task, "", 0,
+                         "a launch of px_kernel_enqueue () has failed, and the later ones were "
+                         "dropped: free all resident buffers, and start over");
+    return all->queue_err;
 }
 
 px_err pxi_resident_apply (pxi_resident *all, pxi_operation given)

@@ -17,6 +17,7 @@ enum {
 #define SEARCH_NS (1500 * PXI_MS)  /* for a first device: long enough to meet the peers */
 #define GRACE_MIN_NS (20 * PXI_MS) /* for further devices, after the first is ready */
 #define GRACE_MAX_NS PXI_SECOND
+#define QUEUED_NS (2 * PXI_MS) /* a shorter launch gains more in a batch than on further devices */
 
 pxi_span pxi_resident_rows (const pxi_resident_launch *launch, const pxi_split *split,
                             uint32_t part)
@@ -285,6 +286,9 @@ static bool rebalance (pxi_resident_launch *launch, const pxi_buffer *guide, uin
     look.usable = idle | pxi_split_devices (&launch->split);
     if (!(look.usable & (look.usable - 1)) ||
         (guide && pxi_balance_ns (balance, &look, &launch->split) < guide->longest_ns / 4 * 3))
+        return false;
+    if (launch->call->is_queued && launch->split.n == 1 &&
+        pxi_balance_ns (balance, &look, &launch->split) < QUEUED_NS)
         return false;
     const bool is_new =
         !guide && look.n_groups > 1 && (!launch->kernel->n_launches || launch->call->is_quiet);

@@ -172,8 +172,10 @@ typedef struct pxi_resident {
         const void *source; /* of the last launch */
     } since;                /* the last replicas */
     uint64_t id;
-    uint32_t n_queued; /* entries of to_run */
-    px_err unreported; /* the error of a queued launch */
+    uint32_t n_queued;    /* entries of to_run */
+    uint64_t freed_bytes; /* of buffers that queued launches may still need */
+    px_err
+        queue_err; /* of a queued launch. It lasts, since any thread may rely on those that were dropped */
     bool is_broken;
     bool lacks_devices; /* a launch has waited for one in vain */
     px_err ruin;        /* the contents cannot be restored; PX_OK = they can */
@@ -192,7 +194,7 @@ typedef struct pxi_resident_launch {
 
 /* Queued launches that go to one device in one step. All 0 at first. */
 typedef struct pxi_queue_batch {
-    uint32_t device, n_launches;
+    uint32_t device, n_launches, limit_s;
     pxi_moves ahead;
     pxi_bytes *steps; /* room for PXI_STEP_BYTES_MAX */
     size_t size;
@@ -213,9 +215,9 @@ void pxi_buffer_destroy (pxi_resident *all, pxi_buffer *buffer);
 /* ---- lineage.c ---- */
 /* Log an operation, and carry it out after the queued ones, unless it is queued itself. Takes entry.bytes. */
 px_err pxi_resident_apply (pxi_resident *all, pxi_operation entry);
-/* Run queued launches until at most `n_left` remain. After an error, none does, and all->unreported has it. */
+/* Run queued launches until at most `n_left` remain. After an error, none does, and all->queue_err has it. */
 px_err pxi_resident_run_queued (pxi_resident *all, uint32_t n_left);
-/* Run all queued launches, and take their error. */
+/* Run all queued launches, and return all->queue_err. */
 px_err pxi_resident_wait (pxi_resident *all);
 void pxi_resident_clear_log (pxi_resident *all);
 
@@ -303,7 +305,8 @@ uint64_t pxi_queue_batch_key (const pxi_resident_launch *launch);
 void pxi_queue_batch_learn (const pxi_resident_launch *launch, const pxi_sent *step);
 /* Add a launch, and update the extents for it. PX_EEND: it cannot join this batch. */
 px_err pxi_queue_batch_add (pxi_resident *all, pxi_queue_batch *batch, const pxi_kernel_call *call);
-/* Run and free a batch, unless `err` is an error, which is then returned. `first` is its first launch. */
+/* Run and free a batch, unless `err` is an error, which is then returned. `first` is its first launch. After a
+ * success, n_launches is the number that have run. */
 px_err pxi_queue_batch_run (pxi_resident *all, pxi_queue_batch *batch, const pxi_kernel_call *first,
                             px_err err);
 

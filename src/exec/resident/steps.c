@@ -108,6 +108,8 @@ static pxi_bytes *make_input (const pxi_resident *all, const pxi_step_spec *spec
         data_size += spec->writes[i].memory ? spec->writes[i].span.size : 0;
     if (spec->launch)
         describe_chunk (spec, &head, &chunk);
+    if (spec->batch)
+        head.storage_size = spec->batch->limit_s;
     if (spec->opens) {
         head.storages[0] = spec->opens->storages[spec->device].id;
         head.storage_size = spec->opens->size;
@@ -146,6 +148,7 @@ px_err pxi_sent_begin (pxi_resident *all, const pxi_step_spec *spec, pxi_sent **
         .n_references = 1,
         .sent_ns = pxi_clock_ns (),
         .read_size = spec->kind == PXI_STEP_GREET ? offsetof (pxi_step_greeting, has_queues) : 0};
+    sent->read_size += spec->batch ? sizeof (uint64_t) : 0;
     for (size_t i = 0; i < spec->n_reads; i++)
         sent->read_size += spec->reads[i].span.size;
     pxi_bytes *input = make_input (all, spec, n_names);

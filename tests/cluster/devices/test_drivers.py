@@ -60,17 +60,24 @@ def test_atomic_sums_pass_and_their_missing_halo_is_found(rig, odd, period):
 @pytest.mark.parametrize('code', [0, OUT_OF_RESOURCES])
 def test_a_check_needs_no_room_of_its_own(rig, odd, code):
     odd.set(free=9 * MIB, code=code)
-    for _ in range(2):
-        done = run_here(rig, 'turns', MIB, 3, 1)
-        assert (done.stdout, done.stderr) == ('same\n', '')
+    done = run_here(rig, 'turns', MIB, 3, 1)
+    assert (done.stdout, done.stderr) == ('same\n', '')
 
 
 def test_a_skipped_check_is_reported_and_not_remembered(rig, odd):
     odd.set(free=9 * MIB)
-    for _ in range(2):
-        with rig.daemon('w') as peer:
+    with rig.daemon('w') as peer:
+        for _ in range(2):
             done = rig.run('launch', 'main', 'twice', MIB, peers=[peer])
-        assert done.stdout == '1\n' and "kernel 'both' on w: the check of its declarations was skipped" in done.stderr
+            assert done.stdout == '1\n' and "'both' on w: the check of its declarations was skipped" in done.stderr
+
+
+@pytest.mark.parametrize('is_staged', [0, 1])
+def test_a_check_is_remembered_only_for_its_data(rig, odd, is_staged):
+    with rig.daemon('w') as peer:
+        for distance in 0, 1 << 18:
+            done = rig.run('launch', 'main', 'picks', distance, is_staged, peers=[peer])
+            assert bool(done.returncode) == bool(distance) == ('beyond its halo' in done.stderr), done.stderr
 
 
 def test_memory_that_another_program_holds_is_not_waited_for(rig, odd):

@@ -37,9 +37,9 @@ def test_px_try_runs_queued_launches(rig):
 @pytest.mark.parametrize('place', PLACES)
 @pytest.mark.parametrize('is_stale, code, words', [(0, 'PX_EINVAL', 'argument 4 has 8 bytes'),
                                                    (1, 'PX_ESTALE', 'the resident buffer was freed')])
-def test_the_next_read_reports_an_error_once_and_later_launches_are_dropped(rig, place, is_stale, code, words):
+def test_an_error_lasts_until_the_buffers_are_freed(rig, place, is_stale, code, words):
     done = rig.run('--px-devices', 'all', 'enqueue', place, 'errs', is_stale)
-    assert done.stdout.split() == [code, 'PX_OK', '100'], done.stderr
+    assert done.stdout.split() == [code, code, '5'], done.stderr
     assert place == 'task' or done.stderr.count(words) == 1, done.stderr
 
 
@@ -60,6 +60,39 @@ def test_launches_run_while_the_program_does_something_else(rig):
 @pytest.mark.parametrize('place', PLACES)
 def test_a_launch_with_an_array_waits(rig, place):
     assert rig.run('--px-devices', 'all', 'enqueue', place, 'arrays').stdout == '5\n'
+
+
+def test_a_kernels_file_is_read_during_the_call(rig):
+    (rig.scratch / 'k.cl').write_text('kernel void k (global uint *a) { a[get_global_id (0)]++; }')
+    done = rig.run('--px-devices', 'all', 'enqueue', 'main', 'removes', cwd=rig.scratch)
+    assert (done.returncode, done.stderr) == (0, '')
+
+
+def test_the_time_limit_holds_within_a_batch(rig):
+    with rig.daemon('w') as peer:
+        done = rig.run('enqueue', 'task', 'spins', 2, peers=[peer])
+    assert done.returncode and 'longer than 2000 ms' in done.stderr and '60000' not in done.stderr, done.stderr
+
+
+def test_a_program_does_not_wait_at_its_end(rig):
+    with rig.daemon('w') as peer, rig.start('enqueue', 'main', 'spins', peers=[peer]) as program:
+        try:
+            assert program.stdout.readline() == 'queued\n'
+            harness.wait_for(lambda: rig.status(peer)['devices'][0]['running'])
+            assert program.communicate(timeout=LIMIT_S) == ('', '') and program.returncode == 0
+        finally:
+            program.kill()
+
+
+def test_a_batch_of_launches_that_have_become_slow_ends_early(build, scratch):
+    rig = Rig(build, scratch, 'pocl', 'bench/stencil')
+    with rig.gpu('g', 4, 4096, 50) as peer, Stencil(rig, 'queued', 16, peers=[peer]) as stencil:
+        stencil.step(10)
+        before = rig.status(peer)['stats']['subtasks_run']
+        rig.set_speed('g', 4, 4096, 300000)
+        stencil.step(6)
+        assert rig.status(peer)['stats']['subtasks_run'] - before >= 6
+        assert stencil.end() == stencil.expected()
 
 
 def test_a_crashed_driver_and_a_killed_host_do_not_change_the_result(build, scratch):

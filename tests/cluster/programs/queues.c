@@ -22,12 +22,19 @@ static const char source[] =
     "    do seen = *to; while (atomic_cmpxchg (to, seen, as_int (as_float (seen) + term)) != "
     "seen);\n"
     "}\n"
+    "kernel void pick (global const uint *a, global const uint *at, global uint *b)\n"
+    "{ b[get_global_id (0)] = a[at[get_global_id (0)]]; }\n"
+    "kernel void spin (volatile global uint *a, uint k) { while (k == 20 && !a[get_global_id (0)]) "
+    "; }\n"
     "kernel void both (global const uint *a, global const uint *b, global uint *c)\n"
     "{ c[get_global_id (0)] = a[get_global_id (0)] + b[get_global_id (0)] + 1; }\n";
 PX_KERNEL (stir, source, "stir", "")
 PX_KERNEL (add, source, "add", "")
 PX_KERNEL (say, source, "say", "")
 PX_KERNEL (sum, source, "sum", "")
+PX_KERNEL (pick, source, "pick", "")
+PX_KERNEL (spin, source, "spin", "")
+PX_KERNEL (of_file, PX_SOURCE_FILE ("k.cl"), "k", "")
 PX_KERNEL (both, source, "both", "")
 
 enum { N = 256 };
@@ -88,7 +95,24 @@ static px_err turns (px_task *task, const options *given)
     return compare (task, a, given->numbers[0], given->numbers[1], given->numbers[2]);
 }
 
-/* A launch with a scalar of the wrong size follows 100 right ones. Print the codes of two waits, and a count. */
+/* An output array has its values when the call returns. */
+static px_err arrays (px_task *task, const options *given)
+{
+    const px_ndrange range = PX_NDRANGE_1D (N, 64);
+    unsigned out[N] = {0};
+    px_buffer a, b;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &b));
+    PX_TRY (step (task, given, PX_RANGE (stir), a, b, N, 5));
+    PX_TRY (LAUNCH (given) (task, "queues.add", PX_RANGE (add), &range,
+                            (px_kernel_arg[]){PX_BUFFER_IN (a, 1, 0), PX_ROWS_INOUT (out, N, 1, 0)},
+                            2));
+    printf ("%u\n", out[N - 1]);
+    return PX_OK;
+}
+
+/* A launch with a scalar of the wrong size follows 100 right ones. Print the codes of a read and a wait, then start
+ * over. */
 static px_err errs (px_task *task, const options *given)
 {
     const px_ndrange range = PX_NDRANGE_1D (N, 64);
@@ -109,9 +133,9 @@ static px_err errs (px_task *task, const options *given)
     }
     puts (px_err_name (px_buffer_read (task, a, 0, 1, &count)));
     puts (px_err_name (px_kernel_wait (task)));
-    PX_TRY (px_buffer_read (task, a, 0, 1, &count));
-    printf ("%u\n", count);
-    return PX_OK;
+    px_buffer_free (task, &a);
+    px_buffer_free (task, &zeros);
+    return arrays (task, given);
 }
 
 /* Queue launches that print, and wait for a line of input before the end. */
@@ -126,22 +150,6 @@ static px_err prints (px_task *task, const options *given)
     fputs ("queued\n", stderr);
     getchar ();
     return px_kernel_wait (task);
-}
-
-/* An output array has its values when the call returns. */
-static px_err arrays (px_task *task, const options *given)
-{
-    const px_ndrange range = PX_NDRANGE_1D (N, 64);
-    unsigned out[N] = {0};
-    px_buffer a, b;
-    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
-    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &b));
-    PX_TRY (step (task, given, PX_RANGE (stir), a, b, N, 5));
-    PX_TRY (LAUNCH (given) (task, "queues.add", PX_RANGE (add), &range,
-                            (px_kernel_arg[]){PX_BUFFER_IN (a, 1, 0), PX_ROWS_INOUT (out, N, 1, 0)},
-                            2));
-    printf ("%u\n", out[N - 1]);
-    return PX_OK;
 }
 
 /* REACH. Atomic sums of the rows of a matrix that shrinks. Some rows read the one that is REACH further. */
@@ -179,11 +187,56 @@ static px_err twice (px_task *task, const options *given)
     return PX_OK;
 }
 
+/* DISTANCE. Each element comes from one that is so far away, although no halo is declared. */
+static px_err picks (px_task *task, const options *given)
+{
+    enum { COUNT = 1 << 19 };
+    static unsigned at[COUNT], out[COUNT];
+    const px_ndrange range = PX_NDRANGE_1D (COUNT, 64);
+    px_buffer b;
+    for (unsigned i = 0; i < COUNT; i++)
+        at[i] = (i + given->numbers[0]) % COUNT;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, COUNT, NULL, &b));
+    px_kernel_arg args[] = {PX_ROWS_IN (at, COUNT, 1, 0), PX_WHOLE_IN (at, COUNT),
+                            PX_BUFFER_OUT (b, 1)};
+    if (given->numbers[1])
+        args[2] = (px_kernel_arg)PX_ROWS_OUT (out, COUNT, 1);
+    return LAUNCH (given) (task, "queues.pick", PX_RANGE (pick), &range, args, 3);
+}
+
+/* LIMIT_S. One launch never ends. Without a limit, the program ends after a line of input, and does not wait. */
+static px_err spins (px_task *task, const options *given)
+{
+    px_ndrange range = PX_NDRANGE_1D (N, 64);
+    px_buffer a;
+    range.limit_s = given->numbers[0] ? given->numbers[0] : 10000;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
+    for (unsigned k = 0; k < 30; k++) {
+        PX_TRY (LAUNCH (given) (task, "queues.spin", PX_RANGE (spin), &range,
+                                (px_kernel_arg[]){PX_BUFFER_INOUT (a, 1, 0), PX_SCALAR (k)}, 2));
+        PX_TRY (k == 10 ? px_kernel_wait (task) : PX_OK);
+    }
+    puts ("queued");
+    return given->numbers[0] ? px_kernel_wait (task) : getchar () == EOF ? PX_OK : PX_EINVAL;
+}
+
+/* The kernel's file is removed right after the call. */
+static px_err removes (px_task *task, const options *given)
+{
+    const px_ndrange range = PX_NDRANGE_1D (N, 64);
+    px_buffer a;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
+    PX_TRY (LAUNCH (given) (task, "queues.k", PX_RANGE (of_file), &range,
+                            &(px_kernel_arg)PX_BUFFER_INOUT (a, 1, 0), 1));
+    return remove ("k.cl") == 0 ? px_kernel_wait (task) : PX_ESYSTEM;
+}
+
 static const struct {
     const char *name;
     px_err (*run) (px_task *task, const options *given);
-} cases[] = {{"turns", turns},   {"errs", errs}, {"prints", prints},
-             {"arrays", arrays}, {"sums", sums}, {"twice", twice}};
+} cases[] = {{"turns", turns},   {"errs", errs},   {"prints", prints},
+             {"arrays", arrays}, {"sums", sums},   {"twice", twice},
+             {"picks", picks},   {"spins", spins}, {"removes", removes}};
 
 PX_TYPED_TASK (in_task, options, int)
 static px_err in_task (px_task *task, const options *given, int *unused)
