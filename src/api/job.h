@@ -23,6 +23,9 @@ static inline bool pxi_job_is_here (const px_job *job)
     return job->process == getpid ();
 }
 
+/* Write the failures of an outcome to `why` and to the log, and return its code. */
+px_err pxi_outcome_explain (px_peer *peer, const px_outcome *outcome, char *why);
+
 /* Refuse a job: write `reason` to `why` and to the peer's log, wait until the log has it, and return `err`. An empty
  * reason stands for the text of `err`. `peer`, `task` and `why` may be NULL. */
 px_err pxi_job_refuse (px_peer *peer, const char *task, px_err err, const char *reason, char *why);

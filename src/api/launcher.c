@@ -10,6 +10,7 @@
 #include <peerexec/main.h>
 #include <peerexec/wait.h>
 
+#include "api/job.h"
 #include "api/keep.h"
 #include "base/digest.h"
 #include "base/print.h"
@@ -35,6 +36,7 @@ typedef struct pxi_launcher {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     /* All under `lock`. */
+    px_job *handle;
     px_task *root;        /* NULL = it does not run */
     px_root_fn *function; /* of the call; NULL = none is waiting or running */
     void *context;
@@ -44,7 +46,7 @@ typedef struct pxi_launcher {
     pxi_list posted; /* pxi_kernel_copy: queued launches that the root has not taken yet */
     uint32_t n_posted;
     bool is_busy; /* with queued launches */
-    bool closes;
+    _Atomic bool closes;
 } launcher;
 
 static void print_lines (const char *place, const char *message)
@@ -125,8 +127,10 @@ static void run_queued (px_task *task, launcher *job, pxi_kernel_copy *posted)
 {
     if (job->values)
         atomic_store (&task->fiber->pool->values_sum, 0);
-    report (task, job, "px_kernel_enqueue ()",
-            posted ? pxi_buffers_enqueue (task, &posted->request) : pxi_buffers_advance (task));
+    const px_err err =
+        posted ? pxi_buffers_enqueue (task, &posted->request) : pxi_buffers_advance (task);
+    if (err != PX_ECANCELLED)
+        report (task, job, "px_kernel_enqueue ()", err);
     pxi_kernel_copy_free (posted);
 }
 
@@ -168,7 +172,6 @@ static px_err serve (px_task *task, void *context)
         pthread_mutex_lock (&job->lock);
     }
     job->root = NULL;
-    job->is_busy = false;
     pthread_mutex_unlock (&job->lock);
     return PX_OK;
 }
@@ -179,7 +182,16 @@ static void *run_job (void *context)
     pxi_local_root root = {.function = serve, .context = job};
     const uintptr_t address = (uintptr_t)&root;
     pxi_local_root_offer (job->module, &root);
-    const px_err err = px_job_run (job->peer, job->task, &address, sizeof address, NULL, 0, NULL);
+    px_outcome outcome;
+    px_job *handle = NULL;
+    px_err err = px_job_submit (job->peer, job->task, &address, sizeof address, NULL, &handle);
+    pthread_mutex_lock (&job->lock);
+    job->handle = handle;
+    pthread_mutex_unlock (&job->lock);
+    err = err == PX_OK ? px_job_wait (handle, PX_FOREVER, &outcome) : err;
+    if (err == PX_OK && outcome.code != PX_OK && !atomic_load (&job->closes))
+        pxi_outcome_explain (job->peer, &outcome, NULL);
+    err = err == PX_OK ? outcome.code : err;
     pxi_local_root_withdraw (job->module, &root);
     pthread_mutex_lock (&job->lock);
     job->end = err == PX_OK ? PX_ECANCELLED : err;
@@ -209,6 +221,7 @@ static void free_job (px_peer *peer)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_kernel_copy, posted, in_queue, &peer->launcher->posted)
         pxi_kernel_copy_free (posted);
+    px_job_free (&peer->launcher->handle);
     pthread_cond_destroy (&peer->launcher->changed);
     pthread_mutex_destroy (&peer->launcher->lock);
     pxi_bytes_release (peer->launcher->values);
@@ -341,13 +354,12 @@ void pxi_launcher_close (px_peer *peer)
     if (job) {
         pthread_mutex_lock (&job->lock);
         job->closes = true;
-        const bool is_busy = job->is_busy;
+        if (job->is_busy && job->handle)
+            px_job_cancel (job->handle);
         px_task_wake (job->root);
         pthread_mutex_unlock (&job->lock);
-        if (!is_busy) {
-            pthread_join (job->thread, NULL);
-            free_job (peer);
-        }
+        pthread_join (job->thread, NULL);
+        free_job (peer);
     }
     pthread_mutex_unlock (&peer->launcher_lock);
 }

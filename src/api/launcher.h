@@ -14,7 +14,7 @@ struct pxi_kernel_request;
 px_err pxi_launcher_call (px_task *task, const char *name, px_root_fn *function, void *context);
 /* Queue a launch in the same task or job. PX_EEND: it cannot be queued. */
 px_err pxi_launcher_enqueue (px_task *task, struct pxi_kernel_request *request);
-/* End the job of a peer, unless a call or a queued launch is running. NULL is ignored. */
+/* End the job of a peer, unless a call is running. Queued launches are dropped. NULL is ignored. */
 void pxi_launcher_close (px_peer *peer);
 
 #endif

@@ -596,7 +596,6 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
         if (peer->keeps_costs)
             pxi_costs_save (peer->agent);
         pxi_agent_close (&peer->agent, deadline_ns);
-        pxi_launcher_close (peer); /* if it was running a queued launch */
         pxi_master_free (&master);
     } else {
         pxi_agent_forget (&peer->agent);

@@ -18,7 +18,7 @@ static void log_lines (px_peer *peer, char *text)
         pxi_log (pxi_agent_log (peer->agent), PX_LOG_ERROR, "job", "%s", line);
 }
 
-static px_err explain (px_peer *peer, const px_outcome *outcome, char *why)
+px_err pxi_outcome_explain (px_peer *peer, const px_outcome *outcome, char *why)
 {
     char text[TEXT_SIZE];
     px_outcome_print (outcome, text, sizeof text);
@@ -35,7 +35,7 @@ static px_err take_result (px_peer *peer, const char *task, const px_outcome *ou
 {
     char text[PX_WHY_SIZE];
     if (outcome->code != PX_OK)
-        return explain (peer, outcome, why);
+        return pxi_outcome_explain (peer, outcome, why);
     if (outcome->bytes_size == result_size) {
         if (result_size)
             memcpy (result, outcome->bytes, result_size);

@@ -51,13 +51,12 @@ static px_err open_storage (pxi_helper_chunk *run, const pxi_step *step)
         return refuse (run);
     pxi_helper_release_launch (helper);
     storage *made = malloc (sizeof *made);
-    if (made)
-        *made = (storage){.size = step->storage_size, .task = step->key ? step->key : key};
-    const px_err err = made && pxi_map_put_pointer (&helper->storages, key, made)
-                           ? allocate (run, made)
-                           : pxi_fail (PX_EFAILED, run->why,
-                                       "cannot allocate a resident buffer: there are too many, or "
-                                       "the host has no memory left");
+    if (!made || !pxi_map_put_pointer (&helper->storages, key, made)) {
+        free (made);
+        return pxi_fail (PX_EFAILED, run->why, "the device has too many resident buffers");
+    }
+    *made = (storage){.size = step->storage_size, .task = step->key ? step->key : key};
+    const px_err err = allocate (run, made);
     if (err != PX_OK) {
         pxi_map_remove (&helper->storages, key, NULL);
         free (made);

@@ -36,15 +36,16 @@ uint64_t pxi_queue_batch_key (const pxi_resident_launch *launch)
 /* The limit on printed text is meant for one launch. */
 void pxi_queue_batch_learn (const pxi_resident_launch *launch, const pxi_sent *step)
 {
-    const bool is_steady = launch->call->is_queued && launch->split.n == 1 && step->run_ns &&
-                           !pxi_sent_has_text (step) &&
-                           launch->all->devices[step->device].has_queues;
-    launch->kernel->steady =
-        is_steady
-            ? (struct pxi_steady){step->device,
-                                  (uint32_t)pxi_min (STEADY_NS / step->run_ns, STEADY_LAUNCHES),
-                                  launch->call->number, pxi_queue_batch_key (launch), step->run_ns}
-            : (struct pxi_steady){0};
+    pxi_resident *all = launch->all;
+    const bool may_batch =
+        launch->call->is_queued && launch->split.n == 1 && all->devices[step->device].has_queues;
+    const uint64_t n =
+        may_batch && step->run_ns && !pxi_sent_has_text (step) ? STEADY_NS / step->run_ns : 0;
+    if (launch->call->is_queued)
+        all->queue_device = may_batch ? PXI_BIT (step->device) : 0;
+    launch->kernel->steady = (struct pxi_steady){
+        step->device, (uint32_t)pxi_min (n, STEADY_LAUNCHES), launch->call->number,
+        n ? pxi_queue_batch_key (launch) : 0, step->run_ns};
 }
 
 static bool needs_no_other_device (const pxi_buffer *buffer, uint32_t device)

@@ -287,8 +287,9 @@ static bool rebalance (pxi_resident_launch *launch, const pxi_buffer *guide, uin
     if (!(look.usable & (look.usable - 1)) ||
         (guide && pxi_balance_ns (balance, &look, &launch->split) < guide->longest_ns / 4 * 3))
         return false;
-    if (launch->call->is_queued && launch->split.n == 1 &&
-        pxi_balance_ns (balance, &look, &launch->split) < QUEUED_NS)
+    if (launch->call->is_queued &&
+        pxi_split_devices (&launch->split) == launch->all->queue_device &&
+        launch->kernel->steady.run_ns < QUEUED_NS)
         return false;
     const bool is_new =
         !guide && look.n_groups > 1 && (!launch->kernel->n_launches || launch->call->is_quiet);
@@ -349,12 +350,13 @@ px_err pxi_resident_place (pxi_resident_launch *launch)
         PX_TRY (await_trials (launch, began_ns));
     const uint64_t idle = idle_devices (launch);
     const pxi_buffer *guide = follow_rows (launch);
+    const uint64_t queue = launch->call->is_queued ? all->queue_device & launch->look.usable : 0;
+    const uint64_t choice = queue                               ? queue
+                            : idle && launch->look.n_groups > 1 ? idle
+                                                                : launch->look.usable;
     if (!guide)
-        launch->split = (pxi_split){
-            1,
-            {(uint8_t)nearest (launch,
-                               idle && launch->look.n_groups > 1 ? idle : launch->look.usable)},
-            {launch->look.n_groups}};
+        launch->split =
+            (pxi_split){1, {(uint8_t)nearest (launch, choice)}, {launch->look.n_groups}};
     const bool moves = rebalance (launch, guide, idle);
     const uint64_t chosen = pxi_split_devices (&launch->split);
     all->n_moves += moves;

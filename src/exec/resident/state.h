@@ -78,7 +78,7 @@ typedef struct pxi_resident_kernel {
         uint64_t n_chunks, n_trials;
         uint64_t at_launch, at_ns; /* n_launches and balance.spent_ns at the last chunk or trial */
     } uses[PXI_BALANCE_DEVICES];
-    /* The last launch, if that was queued, and ran on one device. Later ones may then go there in batches. */
+    /* The last launch outside of a batch. `n_left` later ones may go to its device in batches. */
     struct pxi_steady {
         uint32_t device, n_left;
         int32_t number;
@@ -172,7 +172,9 @@ typedef struct pxi_resident {
         const void *source; /* of the last launch */
     } since;                /* the last replicas */
     uint64_t id;
-    uint32_t n_queued;    /* entries of to_run */
+    uint32_t n_queued; /* entries of to_run */
+    uint64_t
+        queue_device; /* as a set: that of the last queued launch, if later ones may follow it in batches */
     uint64_t freed_bytes; /* of buffers that queued launches may still need */
     px_err
         queue_err; /* of a queued launch. It lasts, since any thread may rely on those that were dropped */
