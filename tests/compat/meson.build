@@ -103,6 +103,7 @@ if cl_headers
   test('compat-kernels', pytest, args: files('test_kernels.py'), env: {'PX_RELEASED': released_builds}, protocol: 'tap',
     suite: 'compat', timeout: 600,
     depends: [executable('includes', 'includes.c', dependencies: peerexec_dep), example_programs['heat'],
+      executable('queues', '../cluster/programs/queues.c', dependencies: peerexec_dep),
       example_programs['matmul'], released_kernels, peerd, peer_top, px_device, px_exec, px_program])
 endif
 test('compat-loops', pytest, args: files('test_released_loops.py'), env: {'PX_RELEASED': released_builds},

@@ -57,3 +57,11 @@ def test_new_launches_use_the_devices_of_0_5_0_where_they_can(build, build_of, s
     assert whole.stdout == 'sum of the product 5998800\n', whole
     assert resident.returncode == 12 and 'px_buffer_' in resident.stderr, resident
     assert planes.returncode == 12 and 'older release' in planes.stderr, planes
+
+
+def test_a_host_of_0_6_0_says_that_it_cannot_queue_launches(build, build_of, scratch):
+    rig = Rig(build, scratch, 'pocl', 'tests/compat/queues')
+    with harness.Peerd(build_of('0.6.0'), scratch, 'old', '--cluster', 'none', '--devices', '0', modules=(),
+                       env=rig.environment) as old:
+        done = rig.run('enqueue', 'main', 'turns', 64, 100, 1, peers=[old])
+    assert done.returncode == 12 and 'px_kernel_' in done.stderr and not done.stdout, done

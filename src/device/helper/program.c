@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -149,12 +148,9 @@ static void compile (pxi_helper *helper, pxi_helper_program *program, const char
 static void explain_full_disk (const pxi_helper *helper, pxi_helper_program *program,
                                const char *name)
 {
-    enum { BUILD_BYTES = 1 << 20 };
-    struct statvfs disk;
     char why[400];
     if (program->err == PX_OK || (program->log && strstr (program->log, "error")) ||
-        statvfs (helper->config->cache, &disk) != 0 || !disk.f_blocks ||
-        disk.f_bavail * disk.f_frsize >= BUILD_BYTES)
+        !pxi_helper_disk_is_full (helper->config->cache))
         return;
     snprintf (why, sizeof why,
               "it cannot be compiled, and the disk of %.200s is full: free some space",

@@ -176,10 +176,9 @@ void pxi_buffer_free (px_task *task, px_buffer handle)
     if (!buffer)
         return;
     const bool is_last = pxi_map_size (&all->by_id) == all->n_mirrors + 1;
-    all->freed_bytes = all->n_queued ? all->freed_bytes + buffer->size : 0;
+    all->freed_bytes += all->n_queued ? buffer->size : 0;
     if (is_last || all->freed_bytes > FREED_BYTES_MAX)
         pxi_resident_run_queued (all, 0);
-    all->freed_bytes = all->n_queued ? all->freed_bytes : 0;
     if (is_last)
         clear (all);
     else

@@ -346,6 +346,7 @@ static px_err catch_up (pxi_resident *all, uint32_t n_left)
 px_err pxi_resident_run_queued (pxi_resident *all, uint32_t n_left)
 {
     const px_err err = all->n_queued > n_left ? catch_up (all, n_left) : PX_OK;
+    all->freed_bytes = all->n_queued ? all->freed_bytes : 0;
     if (err == PX_OK)
         return PX_OK;
     PXI_LIST_EACH_OF_SAFE (pxi_operation, entry, in_log, &all->to_run) {

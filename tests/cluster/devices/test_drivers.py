@@ -86,6 +86,16 @@ def test_memory_that_another_program_holds_is_not_waited_for(rig, odd):
     assert done.returncode == NO_DEVICE and 'has refused a buffer of 4.0 MiB' in done.stderr, done.stderr
 
 
+def test_kernels_are_built_beside_a_full_cache(rig):
+    script = ('mount -t tmpfs -o size=1m none "$0"; mount -t tmpfs none /dev/shm; '
+              'cat /dev/zero >"$0/rest" 2>/dev/null || exec "$@"')
+    (cache := rig.scratch / 'cache').mkdir()
+    done = harness.run('unshare', '--map-root-user', '--mount', 'sh', '-ec', script, cache, rig.program, *rig.words([]),
+                       '--px-devices', 'all', 'launch', 'main', 'arrays', timeout_s=LIMIT_S,
+                       env=dict(rig.environment, XDG_CACHE_HOME=str(cache)))
+    assert done.stdout == '5\n', done.stderr
+
+
 def test_tasks_take_turns_on_a_full_device(rig, odd):
     odd.set(free=1024 * MIB)
     (rig.scratch / 'k.cl').write_text('kernel void k (global int *a) { a[get_global_id (0)] += 2; }')
