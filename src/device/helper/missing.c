@@ -28,10 +28,12 @@ static bool lacks_nvidia_file (char *cause, size_t size)
         (!is_restricted && !exists ("/etc/OpenCL/vendors/nvidia.icd")))
         return false;
     snprintf (cause, size,
-        "NVIDIA GPUs cannot be used: /dev/nvidia-uvm is missing%s. Run 'nvidia-modprobe -u -c 0' as root",
-        is_restricted ? ", and NoNewPrivileges (of the service, or of --confine) keeps the driver "
-                        "from creating it"
-                      : "");
+              "NVIDIA GPUs cannot be used: /dev/nvidia-uvm is missing%s. Run 'nvidia-modprobe -u "
+              "-c 0' as root",
+              is_restricted
+                  ? ", and NoNewPrivileges (of the service, or of --confine) keeps the driver "
+                    "from creating it"
+                  : "");
     return true;
 }
 
@@ -41,10 +43,12 @@ static bool is_forbidden (const char *path, char *cause, size_t size)
     if (access (path, R_OK | W_OK) == 0 || errno != EACCES || stat (path, &file) != 0)
         return false;
     const struct passwd *user = getpwuid (geteuid ());
-    const struct group *group = file.st_gid && file.st_mode & S_IWGRP ? getgrgid (file.st_gid) : NULL;
+    const struct group *group =
+        file.st_gid && file.st_mode & S_IWGRP ? getgrgid (file.st_gid) : NULL;
     snprintf (cause, size, "a GPU cannot be used: the user %.32s may not open %.64s. %s%.32s",
               user ? user->pw_name : "of this peer", path,
-              group ? "Add that user to the group " : "Give that user access to the file", group ? group->gr_name : "");
+              group ? "Add that user to the group " : "Give that user access to the file",
+              group ? group->gr_name : "");
     return true;
 }
 
@@ -59,5 +63,6 @@ void pxi_opencl_explain_missing (char *why)
     globfree (&files);
     snprintf (other, sizeof other, "%s", why);
     if (is_found)
-        snprintf (why, PX_WHY_SIZE, "%s, then restart this peer%s%.200s", cause, other[0] ? "; " : "", other);
+        snprintf (why, PX_WHY_SIZE, "%s, then restart this peer%s%.200s", cause,
+                  other[0] ? "; " : "", other);
 }
