@@ -161,7 +161,10 @@ static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
     uint64_t nearest;
     const bool is_between_runs =
         !job->root && pxi_job_is_periodic (job->id) && pxi_starts_at_ns (job);
-    if (is_between_runs || job->ended_as != PX_OK || (job->root && pxi_root_is_done (job->root)) ||
+    /* A job stays here after its root has ended, until its last attempts are over. */
+    const bool has_ended =
+        job->root ? pxi_root_is_done (job->root) : !pxi_core_root (agent->core, job->id).there;
+    if (is_between_runs || job->ended_as != PX_OK || has_ended ||
         (pxi_core_has_wanted (agent->core, pxi_clock_ns (), job->id, &n_able) &&
          !is_stranded (agent, job)) ||
         awaits_hosts (agent, job))
