@@ -831,10 +831,21 @@ static size_t memory_in_use (void)
     return info.uordblks + info.hblkhd;
 }
 
-enum { JOBS = 1000, BYTES_OF_A_JOB = 16, ROUNDS_MIN = 3, ROUNDS_MAX = 10 };
+enum { WARM_UP_JOBS = 10000, JOBS = 20000, BYTES_OF_A_JOB = 16 };
 
-/* Submit many jobs of all kinds. Return the least memory that was in use between them: buffers come and go. */
-static size_t run_thousands (px_peer *peer)
+/* Return the least memory that is in use until the deadline, or as soon as it is at most `enough`. */
+static size_t least_memory (uint64_t deadline_ns, size_t enough)
+{
+    size_t least = SIZE_MAX;
+    for (; least > enough && px_now_ns () < deadline_ns; usleep (10000)) {
+        const size_t now = memory_in_use ();
+        least = now < least ? now : least;
+    }
+    return least;
+}
+
+/* Submit jobs of all kinds, one after the other. */
+static void run_jobs (px_peer *peer, int n_jobs)
 {
     const work_tree tree = {2, 3, 0};
     const struct {
@@ -847,8 +858,7 @@ static size_t run_thousands (px_peer *peer)
                  {"work.tree", &tree, sizeof tree, PX_OK, false},
                  {"work.fail", "x", 1, PX_EFAILED, false},
                  {"work.wait", "x", 1, PX_ECANCELLED, true}};
-    size_t least = SIZE_MAX;
-    for (int i = 0; i < JOBS; i++) {
+    for (int i = 0; i < n_jobs; i++) {
         px_job *job;
         px_outcome outcome;
         int k = i % 4;
@@ -859,24 +869,21 @@ static size_t run_thousands (px_peer *peer)
         cr_assert_eq (px_job_wait (job, px_deadline_ns (SECONDS (60)), &outcome), PX_OK);
         cr_assert_eq (outcome.code, kinds[k].code, "%s", kinds[k].task);
         px_job_free (&job);
-        size_t now = memory_in_use ();
-        least = now < least ? now : least;
     }
-    return least;
 }
 
+/* A worker keeps each result for 1.7 s, in case it is lost. So memory is compared only between idle peers: that of
+ * busy ones depends on the speed of the machine. */
 Test (peers, do_not_grow_with_the_number_of_jobs)
 {
     for (int n_peers = 1; n_peers <= 2; n_peers++) {
         test_cluster cluster;
         cluster_begin (&cluster, n_peers, IN_PROCESS);
-        run_thousands (cluster.peers[0]); /* until what is kept for the next job is there */
-        size_t before = run_thousands (cluster.peers[0]), after = SIZE_MAX, allowed = 0;
-        /* buffers come and go, so that a single round may end higher; what each job leaves adds up */
-        for (int n = 1; n <= ROUNDS_MAX && (n <= ROUNDS_MIN || after > before + allowed); n++) {
-            after = run_thousands (cluster.peers[0]);
-            allowed = (size_t)n * JOBS * BYTES_OF_A_JOB;
-        }
+        run_jobs (cluster.peers[0], WARM_UP_JOBS);
+        const size_t before = least_memory (px_deadline_ns (SECONDS (3)), 0);
+        const size_t allowed = JOBS * BYTES_OF_A_JOB;
+        run_jobs (cluster.peers[0], JOBS);
+        const size_t after = least_memory (px_deadline_ns (SECONDS (30)), before + allowed);
         cr_expect (after <= before + allowed, "%d peers: %zu, then %zu bytes", n_peers, before,
                    after);
         cluster_end (&cluster);
