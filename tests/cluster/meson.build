@@ -31,8 +31,9 @@ if cl_headers
   cluster_sources = executable('sources', 'programs/sources.c', dependencies: [peerexec_dep, thread_dep])
   cluster_queues = executable('queues', 'programs/queues.c', dependencies: [peerexec_dep, thread_dep])
   cluster_odd_gpu = cc.has_header('CL/cl_layer.h') ? [shared_module('odd_gpu', 'programs/odd_gpu.c', name_prefix: '')] : []
-  foreach name : ['buffers', 'drivers', 'queues', 'sources']
-    test('cluster-kernel-' + name, pytest, args: files('devices/test_@0@.py'.format(name)), protocol: 'tap', suite: 'cluster',
+  foreach name, file : {'buffers': 'test_buffers.py', 'drivers': 'test_drivers.py', 'queues': 'test_queues.py',
+                        'sources': 'test_sources.py'}
+    test('cluster-kernel-' + name, pytest, args: files('devices' / file), protocol: 'tap', suite: 'cluster',
       timeout: 900, depends: [cluster_sources, cluster_queues, cluster_launches, cluster_odd_gpu, bench_stencil, bench_mock_gpu,
         peerd, peer_top, px_device, px_exec, px_program])
   endforeach
