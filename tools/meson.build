@@ -26,8 +26,10 @@ px_exec = executable('px_exec', 'libexec/px_exec.c', 'common/rights.c', 'common/
   install_rpath: libexec_rpath)
 
 # ---- px_device ----
+# AddressSanitizer aborts at an exception in a driver, as of Mesa's Clover, unless C++'s library is there at the start.
+px_device_link_args = get_option('b_sanitize').contains('address') ? ['-Wl,--no-as-needed', '-lstdc++'] : []
 px_device = executable('px_device', 'libexec/px_device.c', 'common/rights.c', 'common/files.c', 'common/signals.c', include_directories: [src_inc, inc],
-  dependencies: device_helper_dep, install: true, install_dir: libexecdir)
+  dependencies: device_helper_dep, link_args: px_device_link_args, install: true, install_dir: libexecdir)
 
 if not get_option('tools')
   subdir_done()
