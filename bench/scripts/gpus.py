@@ -64,7 +64,8 @@ def series(rig: Rig, mode: str, where: str) -> tuple[float, str]:
         if where == 'killed':
             threading.Timer(times[-1] / 2000, max(peers, key=rig.chunks).kill).start()
         times.append(stencil.step(SERIES))
-        return times[-1] if where == 'killed' else float(statistics.median(times[1:])), stencil.end()
+        grid = stencil.end()
+    return times[-1] if where == 'killed' else float(statistics.median(times[1:])), grid
 
 
 def queue(rig: Rig) -> None:
