@@ -206,8 +206,13 @@ def px_main_of_0_2_0(scratch):
     # Peers that join while it runs may evaluate a request again.
     value, n = done.stdout.split(', evaluations ') if done.returncode == 0 else ('', 0)
     yield value == 'value 265' and int(n) >= 16, 'px_main () with the further options of 0.2.0', done
-    found = [run(program, *own, 'none', *keep, *more, env=with_library(build)).stdout.split()[-1]
-             for build, *more in ((SECOND,), (TODAY,), (TODAY, '--px-compute-again'))]
+
+    def evaluations(build, *more):
+        return run(program, *own, 'none', *keep, *more, env=with_library(build)).stdout.split()[-1]
+    found = [evaluations(SECOND)]
+    # 0.2.0 keeps no result that is computed faster than it is read, and these tasks are near that limit.
+    wait_for(lambda: evaluations(SECOND) == '0')
+    found += [evaluations(TODAY), evaluations(TODAY, '--px-compute-again')]
     yield found == ['16', '0', '16'], 'results that 0.2.0 has kept without files are found', found
 
 
