@@ -102,6 +102,63 @@ Test (commands_model, a_million_commands_need_bounded_memory_and_the_latest_are_
     model_clear (&later);
 }
 
+/* Return the model of a second run, after inputs 1 to 8 have needed so much. */
+static model restore (uint64_t mib, uint64_t step_mib, uint64_t cpus)
+{
+    model known = {0};
+    for (uint64_t i = 1; i <= 8; i++)
+        measure (&known, i, 0, mib + i * step_mib, cpus);
+    known.n_saved = known.n_added;
+    return known;
+}
+
+Test (commands_model, saved_values_are_reserved_only_when_this_run_has_confirmed_them)
+{
+    const uint32_t saved = ESTIMATE_IS_KNOWN | ESTIMATE_IS_SPECIFIC | ESTIMATE_IS_SAVED;
+    model known = restore (100, 100, 4);
+    for (uint64_t i = 1; i <= MODEL_KNOWN; i++) {
+        cr_assert_eq (ask (&known, 8, 0).flags, saved | ESTIMATE_IS_UNCONFIRMED);
+        measure (&known, i, 0, 110 + i * 100, 4);
+    }
+    cr_assert_eq (ask (&known, 8, 0).flags, saved | ESTIMATE_RESERVES);
+    cr_assert_not (ask (&known, 1, 0).flags & ESTIMATE_IS_SAVED);
+    model_clear (&known);
+}
+
+Test (commands_model, one_contradiction_drops_the_saved_values_of_a_kind)
+{
+    static const struct {
+        uint64_t mib, cpus, run_ms;
+    } cases[] = {{1, 2, 4000},    {9000, 2, 4000}, {4000, 1, 4000},
+                 {4000, 8, 4000}, {4000, 2, 100},  {4000, 2, 60000}};
+    for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+        pxi_learned all;
+        model known = restore (4000, 0, 2);
+        measure (&known, 1, 0, 4000, 2);
+        model_add (&known, &(pxi_learned_row){.kind = "sort",
+                                              .input = i % 2 ? 2 : 99,
+                                              .run_ns = cases[i / 2].run_ms * MS,
+                                              .memory_mib = cases[i / 2].mib,
+                                              .cpus = cases[i / 2].cpus});
+        cr_assert_eq (ask (&known, 8, 0).flags, 0, "case %zu", i);
+        cr_assert (model_list (&known, &all) && all.n == 2, "only those of this run are saved");
+        free (all.rows);
+        model_clear (&known);
+    }
+}
+
+Test (commands_model, a_new_input_among_mixed_sizes_drops_the_others_only_if_it_is_larger)
+{
+    model known = restore (0, 100, 1), other = restore (0, 100, 1);
+    measure (&known, 99, 0, 100, 1);
+    cr_assert_eq (ask (&known, 98, 0).usual_mib, 100);
+    cr_assert_eq (ask (&known, 8, 0).usual_mib, 850);
+    measure (&other, 99, 0, 2000, 1);
+    cr_assert_eq (ask (&other, 8, 0).flags, 0);
+    model_clear (&known);
+    model_clear (&other);
+}
+
 Test (commands_model, a_packed_size_is_rounded_up_by_little)
 {
     for (uint64_t mib = 0; mib < 100000000; mib += 1 + mib / 7) {
@@ -168,6 +225,55 @@ Test (commands_pacing, an_estimate_that_a_busy_task_never_reaches_ends)
     cr_assert_not (admits (&host, exactly (500, 0), 590, 3000 * MS));
     pacing_observe (&running, 10, false, 5000 * MS);
     cr_assert (admits (&host, exactly (500, 0), 590, 5000 * MS));
+}
+
+Test (commands_pacing, a_running_task_that_stays_small_contradicts_a_saved_size)
+{
+    static const struct {
+        uint32_t flags, run_ms;
+        bool is_asleep;
+        uint64_t holds_ms;
+    } cases[] = {{0, 200, false, 1400},
+                 {0, 60000, false, 121000},
+                 {0, 60000, true, 2050},
+                 {ESTIMATE_IS_ONCE, 60000, true, 62000}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        pacing host = {.running = {&host.running, &host.running}};
+        pacing_task running;
+        estimate saved = exactly (2000, ESTIMATE_IS_SAVED | cases[i].flags);
+        saved.run_ms = cases[i].run_ms;
+        begin (&host, &running, saved, 1);
+        for (uint64_t late_ms = 0; late_ms < 2; late_ms++) {
+            const uint64_t now_ns = (cases[i].holds_ms + late_ms) * MS;
+            pacing_observe (&running, 1, cases[i].is_asleep, now_ns);
+            cr_assert_eq (admits (&host, saved, 1500, now_ns), late_ms, "case %zu", i);
+        }
+    }
+}
+
+Test (commands_pacing, so_does_one_that_ends_small_unless_it_has_failed)
+{
+    for (int has_failed = 0; has_failed < 2; has_failed++) {
+        pacing host = {.running = {&host.running, &host.running}};
+        pacing_task ended, running;
+        begin (&host, &ended, exactly (5000, ESTIMATE_IS_SAVED), 1);
+        begin (&host, &running, exactly (5000, ESTIMATE_IS_SAVED), 1);
+        ended.has_failed = has_failed;
+        pacing_end (&ended, 1, true);
+        cr_assert_eq (admits (&host, exactly (5000, ESTIMATE_IS_SAVED), 4000, STEP_NS),
+                      !has_failed);
+        cr_assert_not (admits (&host, exactly (5000, 0), 4000, STEP_NS), "a value of this run");
+    }
+}
+
+Test (commands_pacing, a_task_that_outgrows_a_saved_size_stops_further_starts)
+{
+    pacing host = {.running = {&host.running, &host.running}};
+    pacing_task running;
+    begin (&host, &running, exactly (1, ESTIMATE_IS_SAVED), 1);
+    cr_assert (admits (&host, exactly (1, ESTIMATE_IS_SAVED), 100, STEP_NS));
+    pacing_observe (&running, 200, false, 2 * STEP_NS);
+    cr_assert_not (admits (&host, exactly (1, ESTIMATE_IS_SAVED), 100, 2 * STEP_NS));
 }
 
 Test (commands_pacing, an_interpreter_gets_longer_to_show_its_size_if_it_may_start_only_once)
@@ -305,6 +411,7 @@ static void compare_with_fixed_numbers (uint64_t pause_ms)
             best_ns = fmin (best_ns, run (&in, NULL, n));
         const double first = run (&in, &known, SLOTS) / best_ns;
         const uint32_t n_kills = in.n_kills;
+        known.n_saved = known.n_added;
         const double second = run (&in, &known, SLOTS) / best_ns;
         printf ("# seed %d: first run %.2f with %u kills, second %.2f\n", (int)seed, first, n_kills,
                 second);

@@ -38,7 +38,7 @@ void learning_open (struct run *in)
     print_code (in, digest);
     for (uint32_t i = 0; i < saved.n && strcmp (saved.digest, digest) == 0; i++)
         model_add (&in->learning.model, &saved.rows[i]);
-    in->learning.n_read = in->learning.model.n_added;
+    in->learning.model.n_saved = in->learning.model.n_added;
     free (saved.rows);
 }
 
@@ -47,7 +47,7 @@ void learning_close (struct run *in)
 {
     char path[PXI_PROFILE_PATH_MAX];
     pxi_learned all = {0};
-    if (in->learning.saves && in->learning.model.n_added > in->learning.n_read &&
+    if (in->learning.saves && in->learning.model.n_added > in->learning.model.n_saved &&
         find_path (in, path) && model_list (&in->learning.model, &all)) {
         print_code (in, all.digest);
         pxi_learned_write (path, &all);
@@ -95,7 +95,8 @@ void learning_expect (struct run *in, struct command *sent, const fleet_command 
     }
     estimate told = sent->expected;
     /* In a list of commands, each may have another program. Hosts then pace the unknown ones as one kind. */
-    if (!in->shape.words[0] && !(told.flags & ESTIMATE_IS_KNOWN))
+    if (!in->shape.words[0] &&
+        (!(told.flags & ESTIMATE_IS_KNOWN) || (told.flags & ESTIMATE_IS_UNCONFIRMED)))
         told.kind = 0;
     /* A start needs no more than the call that causes it, but says nothing about that call. */
     told.kind += !driver_is_counted (in, &sent->item);

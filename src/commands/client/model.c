@@ -16,6 +16,8 @@ enum {
     LINE_POINTS_MIN = 4,  /* measurements */
     LARGER_FACTOR = 2,    /* beyond all earlier sizes, and */
     LARGER_MIN = 1 << 20, /* above so many bytes, an input is unlike the others */
+    TIME_FACTOR = 4,      /* by which a run time may differ from a saved one, on another host, */
+    TIME_SLACK_MS = 2000, /* and what a cold start adds to that */
     KEY_SIZE = PX_POINT_SIZE_MAX + 20,
 };
 
@@ -36,6 +38,8 @@ typedef struct trend {
 typedef struct kind {
     sample recent[MODEL_RECENT]; /* a ring */
     uint64_t n, n_fitted;
+    uint64_t n_new;         /* measurements since the saved ones */
+    uint64_t dropped_order; /* the samples of its inputs up to this one no longer count */
     double mean_bytes, most_bytes;
     trend memory, run, cpus;
 } kind;
@@ -56,16 +60,42 @@ static void *get (table *in, const char *key, size_t size, size_t n_max)
     return in->n < n_max ? table_get (in, key, size) : table_find (in, key);
 }
 
+static bool contradicts (const pxi_learned_row *measured, const estimate *saved)
+{
+    const uint64_t run_ms = measured->run_ns / MS;
+    return estimate_is_far_above (measured->memory_mib, saved->high_mib) ||
+           estimate_is_far_above (saved->usual_mib, measured->memory_mib) ||
+           4 * pxi_max (measured->cpus, saved->cpus) > 5 * pxi_min (measured->cpus, saved->cpus) ||
+           pxi_max (run_ms, saved->run_ms) >
+               TIME_FACTOR * pxi_min (run_ms, saved->run_ms) + TIME_SLACK_MS;
+}
+
+/* Keep only the measurements of this run in the ring. */
+static void drop_saved (kind *of)
+{
+    const kind before = *of;
+    of->n = of->n_fitted = 0;
+    for (uint64_t i = before.n - pxi_min (before.n_new, MODEL_RECENT); i < before.n; i++)
+        of->recent[of->n++] = before.recent[i % MODEL_RECENT];
+}
+
 void model_add (model *to, const pxi_learned_row *measured)
 {
     char key[KEY_SIZE];
+    const estimate expected = to->n_saved ? model_estimate (to, measured) : (estimate){0};
     kind *its = get (&to->kinds, measured->kind, sizeof *its, MODEL_KINDS_MAX);
     if (!its)
         return;
+    if ((expected.flags & ESTIMATE_IS_SAVED) && contradicts (measured, &expected)) {
+        drop_saved (its);
+        if (!estimate_is_vague (&expected) || measured->memory_mib > expected.high_mib)
+            its->dropped_order = to->n_saved;
+    }
     const sample added = {++to->n_added,    measured->input,      measured->size_bytes,
                           measured->run_ns, measured->memory_mib, measured->cpus,
                           table_key (its)};
     its->recent[its->n++ % MODEL_RECENT] = added;
+    its->n_new += to->n_saved != 0;
     /* There is room for the rows of a file, and as many new ones. */
     sample *same = measured->input ? get (&to->inputs, key_of (measured, key), sizeof *same,
                                           (size_t)2 * PXI_LEARNED_ROWS_MAX)
@@ -169,19 +199,24 @@ estimate model_estimate (model *of, const pxi_learned_row *wanted)
     const sample *same =
         its && wanted->input ? table_find (&of->inputs, key_of (wanted, key)) : NULL;
     estimate found = {0};
-    if (same && same->size_bytes == wanted->size_bytes) {
+    if (same && same->order > its->dropped_order && same->size_bytes == wanted->size_bytes) {
         const uint32_t mib = clamp ((double)same->memory_mib * (1 + 1.0 / MARGIN_PART));
         found = (estimate){.flags = ESTIMATE_IS_KNOWN | ESTIMATE_IS_SPECIFIC,
                            .usual_mib = mib,
                            .high_mib = mib,
                            .cpus = clamp ((double)same->cpus),
                            .run_ms = clamp ((double)same->run_ns / MS)};
+        found.flags |= same->order <= of->n_saved ? ESTIMATE_IS_SAVED : 0;
     } else if (its) {
         found = estimate_by_kind (its, wanted->size_bytes);
+        if (of->n_saved && its->n_new < pxi_min (its->n, MODEL_RECENT))
+            found.flags |= ESTIMATE_IS_SAVED;
     }
     found.kind = (uint32_t)pxi_checksum (wanted->kind, strlen (wanted->kind));
-    if ((found.flags & ESTIMATE_IS_KNOWN) && found.run_ms >= MODEL_RESERVED_MS &&
-        (found.usual_mib >= MODEL_RESERVED_MIB || found.cpus > 1))
+    if (its && (found.flags & ESTIMATE_IS_SAVED) && its->n_new < MODEL_KNOWN)
+        found.flags |= ESTIMATE_IS_UNCONFIRMED;
+    else if ((found.flags & ESTIMATE_IS_KNOWN) && found.run_ms >= MODEL_RESERVED_MS &&
+             (found.usual_mib >= MODEL_RESERVED_MIB || found.cpus > 1))
         found.flags |= ESTIMATE_RESERVES;
     return found;
 }
@@ -217,8 +252,11 @@ bool model_list (const model *of, pxi_learned *learned)
         free (all);
         return false;
     }
-    TABLE_EACH (const sample, one, &of->inputs)
-        all[n++] = *one;
+    TABLE_EACH (const sample, one, &of->inputs) {
+        const kind *its = table_find (&of->kinds, one->kind);
+        if (one->order > its->dropped_order)
+            all[n++] = *one;
+    }
     TABLE_EACH (const kind, one, &of->kinds) {
         for (size_t i = 0; i < pxi_min (one->n, MODEL_RECENT); i++)
             all[n++] = one->recent[i];

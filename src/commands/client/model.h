@@ -1,8 +1,9 @@
 /* Estimates the memory, CPUs and run time of a program's commands or calls, from those that have been measured.
  *
  * The best evidence is an earlier run with the same input. Next is a line through the recent measurements of the kind,
- * if the size of the input explains them. Else their mean and maximum are used. Nothing here does I/O or reads a
- * clock. One thread at a time. */
+ * if the size of the input explains them. Else their mean and maximum are used. Saved measurements are dropped when a
+ * new one contradicts them. They are not reserved until this run has confirmed them, because a queued command cannot
+ * lose its reservation. Nothing here does I/O or reads a clock. One thread at a time. */
 #ifndef PXI_COMMANDS_CLIENT_MODEL_H
 #define PXI_COMMANDS_CLIENT_MODEL_H
 
@@ -21,7 +22,7 @@ enum {
 /* Zeros: nothing is known. */
 typedef struct model {
     table kinds, inputs;
-    uint64_t n_added;
+    uint64_t n_added, n_saved; /* the caller sets n_saved after adding those of earlier runs */
 } model;
 
 /* Return the hash of an input, which is too short to tell what the input was. */

@@ -167,7 +167,6 @@ struct run {
     branch_numbers numbers;
     struct {
         model model;
-        uint64_t n_read; /* measurements of earlier runs */
         bool saves, has_run;
     } learning;
     text fetches;

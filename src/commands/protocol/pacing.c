@@ -6,6 +6,7 @@
 #define HALVING_NS (100 * MS) /* of the expectation for an unknown kind */
 #define SETTLE_NS (50 * MS)   /* without growth, beyond twice the longest pause of the kind */
 #define LATE_NS (2000 * MS)   /* the same, for a task with an estimate of its own */
+#define SLACK_NS (1000 * MS)  /* beyond twice a saved run time */
 #define RISING_NS (8000 * MS) /* a task that would double within this time is growing */
 
 enum {
@@ -38,9 +39,19 @@ void pacing_prepare (pacing *host, pacing_task *task, uint64_t key, const estima
     *task = (pacing_task){.expected = *expected, .kind = kind, .used_mib = used_mib};
 }
 
+/* Return the estimate of a task, which is empty if it was dropped. */
+static const estimate *estimate_of (const pacing_task *task)
+{
+    static const estimate none;
+    const estimate *told = &task->expected;
+    const bool is_dropped =
+        estimate_is_vague (told) ? task->kind->drops_vague : task->kind->drops_all;
+    return (told->flags & ESTIMATE_IS_SAVED) && is_dropped ? &none : told;
+}
+
 static bool is_known (const pacing_task *task)
 {
-    return (task->expected.flags & ESTIMATE_IS_KNOWN) || task->kind->n_ended >= ENDS_KNOWN;
+    return (estimate_of (task)->flags & ESTIMATE_IS_KNOWN) || task->kind->n_ended >= ENDS_KNOWN;
 }
 
 static bool is_once (const pacing_task *task)
@@ -55,7 +66,7 @@ typedef struct outlook {
 
 static outlook expect (const pacing_task *task, uint64_t capacity_mib)
 {
-    const estimate *told = &task->expected;
+    const estimate *told = estimate_of (task);
     const pacing_kind *kind = task->kind;
     if (told->flags & ESTIMATE_IS_SPECIFIC)
         return (outlook){told->usual_mib, told->high_mib};
@@ -68,14 +79,41 @@ static outlook expect (const pacing_task *task, uint64_t capacity_mib)
     return (outlook){mib, mib};
 }
 
+/* Return whether a task has had the time to reach its saved size. One that sleeps may be waiting for a task that its
+ * estimate keeps out, so it gets less time, especially if it can run again. */
+static bool is_overdue (const pacing_task *task)
+{
+    return task->seen_ns - task->grown_ns > 2 * MS * task->expected.run_ms + SLACK_NS ||
+           task->slept_ns > LATE_NS + (is_once (task) ? MS * task->expected.run_ms : SETTLE_NS);
+}
+
+/* Drop the saved estimates of a task's kind if the task has contradicted its own: by its size, or by sleeping for much
+ * longer than it used to run. */
+static void check_saved (const pacing_task *task, bool has_full_size)
+{
+    const estimate *told = estimate_of (task);
+    if ((told->flags & ESTIMATE_IS_SAVED) &&
+        (estimate_is_far_above (task->peak_mib, told->high_mib) ||
+         (has_full_size && estimate_is_far_above (told->usual_mib, task->peak_mib)) ||
+         task->slept_ns > 2 * MS * told->run_ms + SLACK_NS)) {
+        task->kind->drops_vague = true;
+        task->kind->drops_all |= !estimate_is_vague (told) || task->peak_mib > told->high_mib;
+    }
+}
+
 /* Return whether a task has stopped growing. Until one of its kind has ended here, the pauses of that kind are not
  * known, so an estimate holds for the whole run time. */
 static bool has_settled (const pacing_task *task)
 {
-    const estimate *told = &task->expected;
+    const estimate *told = estimate_of (task);
     const pacing_kind *kind = task->kind;
+    const bool is_saved = told->flags & ESTIMATE_IS_SAVED;
     const uint64_t quiet_ns = task->seen_ns - task->grown_ns;
-    const uint64_t pause_ns = pxi_max (kind->pause_ns, kind->n_ended ? 0 : told->run_ms * MS);
+    const uint64_t pause_ns =
+        pxi_max (kind->pause_ns, kind->n_ended || is_saved ? 0 : told->run_ms * MS);
+    if (is_saved && ((told->flags & ESTIMATE_IS_SPECIFIC) ||
+                     estimate_is_far_above (told->usual_mib, task->peak_mib)))
+        return is_overdue (task);
     if (told->flags & ESTIMATE_IS_SPECIFIC)
         return quiet_ns > 2 * pxi_max (kind->pause_ns, told->run_ms * MS) +
                               (told->flags & ESTIMATE_WAS_KILLED ? PACING_STALL_NS : LATE_NS);
@@ -101,7 +139,7 @@ static bool is_stalled (const pacing *host, uint64_t now_ns)
 {
     return !PXI_LIST_FIND (const pacing_task, task, in_running, &host->running,
                            now_ns - task->awake_ns < PACING_STALL_NS ||
-                               now_ns - task->started_ns < 2 * MS * task->expected.run_ms);
+                               now_ns - task->started_ns < 2 * MS * estimate_of (task)->run_ms);
 }
 
 bool pacing_admits (const pacing *host, const pacing_task *task, uint64_t free_mib, uint64_t now_ns)
@@ -160,13 +198,18 @@ void pacing_observe (pacing_task *task, uint64_t used_mib, bool is_asleep, uint6
     task->used_mib = used_mib;
     task->is_asleep = is_asleep;
     task->awake_ns = is_asleep ? task->awake_ns : now_ns;
+    task->slept_ns = has_grown ? 0 : task->slept_ns + (is_asleep ? passed_ns : 0);
     task->seen_ns = now_ns;
+    check_saved (task, is_overdue (task));
 }
 
 void pacing_end (pacing_task *task, uint64_t peak_mib, bool has_finished)
 {
     pacing_kind *kind = task->kind;
     pxi_list_remove (&task->in_running);
+    task->peak_mib = pxi_max (task->peak_mib, peak_mib);
+    /* A task that has failed may not have reached its size, unless failing is usual. */
+    check_saved (task, has_finished && (!task->has_failed || kind->n_ended >= ENDS_KNOWN));
     if (has_finished) {
         const uint64_t n = pxi_min (++kind->n_ended, MEAN_TASKS);
         kind->mean_mib = (kind->mean_mib * (n - 1) + peak_mib) / n;

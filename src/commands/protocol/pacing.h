@@ -4,6 +4,7 @@
  * is charged the growth that is still expected of it, and a new task starts if its own need fits beside that. The
  * expectation comes from peer-run's estimate, else from the tasks of the same kind on this host. For a kind of which
  * nothing is known it is a large part of the host, which halves for as long as no task of that kind grows.
+ * Estimates from earlier runs count until a task of their kind contradicts them, which a running one can do, too.
  *
  * A host without running tasks always starts one. Nothing here does I/O or reads a clock. One thread at a time. */
 #ifndef PXI_COMMANDS_PROTOCOL_PACING_H
@@ -30,6 +31,7 @@ typedef struct pacing_kind {
     uint64_t mean_mib, peak_mib;
     uint64_t pause_ns; /* the longest time without growth after which a task has grown again */
     uint64_t calm_ns;  /* weighted time for which peak_mib has not risen */
+    bool drops_vague, drops_all; /* of the saved estimates, since a task has contradicted one */
 } pacing_kind;
 
 typedef struct pacing_task {
@@ -39,8 +41,8 @@ typedef struct pacing_task {
     uint64_t used_mib, peak_mib;
     uint64_t mark_mib; /* its size at grown_ns */
     uint64_t started_ns, grown_ns, seen_ns, awake_ns;
-    uint64_t calm_ns;
-    bool is_asleep;
+    uint64_t calm_ns, slept_ns; /* since grown_ns */
+    bool is_asleep, has_failed;
     bool has_shared; /* another task, or its output, has taken memory beside it */
 } pacing_task;
 

@@ -244,6 +244,9 @@ bool gate_enter (work *of)
         return true;
     work_read_estimate (of->notes, (size_t)(of->notes_end - of->notes), &expected);
     expected.flags |= of->plan->once ? ESTIMATE_IS_ONCE : 0;
+    /* For a task that would not run again after a kill, an unconfirmed value is only a lower bound. */
+    if ((expected.flags & ESTIMATE_IS_UNCONFIRMED) && (of->plan->once || of->setup->is_own))
+        expected.flags &= ~(uint32_t)(ESTIMATE_IS_KNOWN | ESTIMATE_IS_SPECIFIC);
     own->is_paced = is_paced (of);
     pthread_mutex_lock (&lock);
     pacing_prepare (&host, &own->task, of->plan->nonce + expected.kind, &expected,
@@ -337,6 +340,7 @@ void gate_unwatch (work *of, const pxi_child_death *death, command_result *resul
                                      death && run_ns >= SMALL_NS ? 11 * death->cpu_ns / run_ns : 0);
     own->task.peak_mib = pxi_max (own->task.peak_mib, peak_mib);
     own->has_finished = !result->was_ended && !(death && (death->signal || death->code > 128));
+    own->task.has_failed = death && death->code;
     own->pid = 0;
     pthread_mutex_unlock (&lock);
     if (of->plan->is_detached)

@@ -175,6 +175,45 @@ def test_explicit_options_win(cluster, options):
     assert (path.read_text() == text) == ('--no-learn' in options)
 
 
+def claim(cluster, run_s, mib, cpus):
+    """Rewrite the saved measurements, as if the last run had had other settings."""
+    path, = (cluster.near.root / LEARNED).iterdir()
+    path.write_text(re.sub(r' \d+ 0 \d+ \d+ 0 (?=[a-z_])', f' {run_s}000000000 0 {mib} {cpus} 0 ', path.read_text()))
+    assert learned(cluster)[0][4:] == [str(mib), str(cpus)]
+
+
+@pytest.mark.parametrize('how', ['commands', 'calls'])
+@pytest.mark.parametrize('where', ['--not-here', '--cluster=none'])
+@pytest.mark.parametrize('mib, cpus', [(900000, 1), (1, 64)])
+def test_tasks_that_wait_for_each_other_start_together_whatever_is_saved(cluster, how, where, mib, cpus):
+    n = 4 if where == '--not-here' else min(len(os.sched_getaffinity(0)), 4)
+    cluster.add_worker('--slots', 4, '--job-memory', '600M')
+    cluster.put('grow.py', GROW)
+    words = ('./grow.py', 'calls', 1, where) if how == 'calls' else \
+        ('peer-run', where, '--', './grow.py', 1, ':::', 1, 2, 3, 4)
+    cluster.release_all()
+    assert cluster.run(*words).code == 0
+    claim(cluster, 3600, mib, cpus)
+    cluster.witness.holds = lambda attempt: True
+    job = cluster.start(*words)
+    cluster.held(n)
+    cluster.release_all()
+    assert cluster.finish(job).code == 0, job.errors
+    (_, _, count, _, memory, _), = learned(cluster)
+    assert count == '4' and int(memory.split('-')[-1]) < 100
+
+
+def test_once_loses_no_command_after_a_tiny_run(cluster):
+    cluster.add_worker('--slots', 8, '--job-memory', '220M')
+    line = 'peer-run', '--not-here', '--once', '--', \
+        ': {}; exec dd if=/dev/zero of=/dev/null status=none count=20 bs=$(cat size)', ':::', *range(8)
+    for size in '1k', '80M':
+        cluster.put('size', size)
+        done = cluster.run(*line)
+        assert done.code == 0, done.errors
+    assert learned(cluster)[0][2] == '8'
+
+
 def test_the_measurements_of_a_changed_script_are_dropped(cluster):
     for text, count in ('true', '2'), ('true', '3'), (':', '2'):
         cluster.put('step', f'#!/bin/sh\n{text}\n')
