@@ -19,7 +19,9 @@ typedef struct rerun_feed {
     off_t size; /* bytes written to the pipe */
 } rerun_feed;
 
-/* Find the program as a shell does. False: the reason was printed. */
+/* Find a program as a shell does. */
+bool rerun_find (const char *name, char path[PATH_MAX]);
+/* Find the program, and keep its input. False: the reason was printed. */
 bool rerun_open (rerun *of, const char *name);
 void rerun_close (rerun *of);
 /* Return the standard input of a run: a file from its beginning, a pipe that replays a stream, or -1 for a terminal. */

@@ -33,6 +33,9 @@ static const option_entry ENTRIES[] = {
            "because peer-tune first searches for the best setting, and then repeats it to confirm "
            "that it beats the default. Without --budget, the search takes up to 12 runs for each "
            "parallel loop (24 if run times vary widely), and the confirmation takes 6 to 40 more")},
+    {TEXT ("prepare", AT (prepare), "COMMAND",
+           "run this shell command before each run, for example to delete the outputs of the last "
+           "one. It is not timed. If it fails, peer-tune stops and saves nothing")},
     {TEXT ("objective", AT (objective), "makespan|cost",
            "what to minimise: 'makespan' (the default) is the elapsed time; 'cost' is the same, "
            "but limits duplicate work (subtasks that run more than once) to --extra")},
@@ -82,25 +85,26 @@ static const option_table TABLE = {
                                {"Results", "profile plot json quiet"},
                                {"Measurements of earlier runs", "learned forget"},
                                {"Choosing the cluster", "cluster join key transport local"},
-                               {"Running the program", "slots name stack-kib with also"},
+                               {"Running the program", "prepare slots name stack-kib with also"},
                                {NULL, NULL}},
-    .main_options = "budget grain local profile plot json",
+    .main_options = "budget prepare grain local profile plot json",
     .entries = ENTRIES,
     .n_entries = sizeof ENTRIES / sizeof *ENTRIES,
-    .epilogue = "The first form runs any program that uses libpeerexec, peer-run or peerexecutor "
-                "several times, and\n"
-                "minimises its elapsed time. --join, --local, --key, --cluster, --transport and "
-                "--slots apply unless\n"
-                "the program sets them.\n"
-                "In the second form, PROGRAM is a module (MODULE.so), or an executable that uses "
-                "px_main ().\n"
-                "TASK is 'name' or 'module.name'. Results and output are not shown.\n"
-                "Ctrl-C stops the search, prints its results and saves nothing; a second Ctrl-C "
-                "exits immediately.\n"
-                "Exit codes: 0 success; 1 the program or task failed; 2 invalid options, module, "
-                "task or profile;\n"
-                "5 no other peer responded; 6 the program's output changes with the tuned "
-                "settings; 130 interrupted.\n",
+    .epilogue =
+        "The first form runs any program that uses libpeerexec, peer-run or peerexecutor "
+        "several times, and\n"
+        "minimises its elapsed time. --join, --local, --key, --cluster, --transport and "
+        "--slots apply unless\n"
+        "the program sets them.\n"
+        "In the second form, PROGRAM is a module (MODULE.so), or an executable that uses "
+        "px_main ().\n"
+        "TASK is 'name' or 'module.name'. Results and output are not shown.\n"
+        "Ctrl-C stops the search, prints its results and saves nothing; a second Ctrl-C "
+        "exits immediately.\n"
+        "Exit codes: 0 success; 1 the program, task or --prepare failed; 2 invalid "
+        "options, module, task\n"
+        "or profile; 5 no other peer responded; 6 the program's output changes with the tuned "
+        "settings; 130 interrupted.\n",
     .lost = EXIT_USAGE,
 };
 
@@ -323,6 +327,7 @@ int main (int argc, char **argv)
     if (settings.shows_learned || settings.forget)
         return settings.forget ? learned_forget (settings.forget) : learned_show ();
     files_raise_limit ();
+    local_own_children ();
     watch_block (&watch, "peer-tune: stopping the search; press Ctrl-C again to exit immediately");
     if (first < argc && strcmp (argv[first - 1], "--") == 0 &&
         !names_task (argv + first, argc - first))

@@ -13,7 +13,6 @@
 #include "base/file.h"
 #include "base/overhead.h"
 #include "base/wait.h"
-#include "cli/local.h"
 #include "cli/output.h"
 #include "tune.h"
 
@@ -26,7 +25,6 @@ bool program_open (program_t *program, char **words)
     program->words = words;
     for (char **word = words + 1; *word; word++)
         pxi_print (&to, "%s%s", word > words + 1 ? " " : "", *word);
-    local_own_children ();
     return rerun_open (&program->rerun, words[0]);
 }
 
@@ -75,12 +73,13 @@ static int start (const program_t *program, const px_point_number *numbers, size
     return error;
 }
 
-/* Return false if the program is still running at the deadline, or after Ctrl-C. `watch` may be NULL. */
-static bool wait_until (program_t *program, run_t *run, const watch_t *watch, uint64_t deadline_ns)
+/* Return false if the program is still running at the deadline, or after Ctrl-C. `watch` may be NULL, and so may `input`
+ * if the run has no feed. */
+static bool wait_until (rerun *input, run_t *run, const watch_t *watch, uint64_t deadline_ns)
 {
     while (!pxi_child_has_died (&run->child)) {
         struct pollfd waited[] = {{.fd = run->child.fd, .events = POLLIN},
-                                  rerun_pass_input (&program->rerun, &run->feed),
+                                  rerun_pass_input (input, &run->feed),
                                   {.fd = watch ? watch->stopped_fd : -1, .events = POLLIN}};
         if (px_now_ns () >= deadline_ns || (watch && atomic_load (&watch->stopped)))
             return false;
@@ -90,12 +89,34 @@ static bool wait_until (program_t *program, run_t *run, const watch_t *watch, ui
 }
 
 /* The program leads a process group, so a script's commands end with it. */
-static void terminate (program_t *program, run_t *run)
+static void terminate (rerun *input, run_t *run)
 {
     kill (-run->child.pid, SIGTERM);
-    wait_until (program, run, NULL, px_deadline_ns (TERMINATE_NS));
+    wait_until (input, run, NULL, px_deadline_ns (TERMINATE_NS));
     kill (-run->child.pid, SIGKILL);
     pxi_child_end (&run->child);
+}
+
+/* Standard output may be that of --json, so the command prints to standard error. */
+bool program_prepare (const char *command, const watch_t *watch)
+{
+    run_t run = {.feed.fd = -1};
+    const pxi_child_plan plan = {.program = "/bin/sh",
+                                 .arguments = (const char *[]){"sh", "-c", command, NULL},
+                                 .outputs = (int[]){STDERR_FILENO, STDERR_FILENO}};
+    const int error = pxi_child_start (&run.child, &plan);
+    if (error)
+        return output_complain ("--prepare: /bin/sh", strerror (error));
+    if (wait_until (NULL, &run, watch, PX_FOREVER)) {
+        pxi_child_reap (&run.child, &run.death);
+        pxi_child_close (&run.child);
+    } else {
+        terminate (NULL, &run);
+    }
+    if (run.death.code)
+        output_tell ("peer-tune: --prepare: '%s' failed with %s, so nothing is saved\n", command,
+                     run.death.text);
+    return !run.death.code;
 }
 
 /* ---- the result ------------------------------------------------------------------------------- */
@@ -189,7 +210,7 @@ void program_run (program_t *program, const watch_t *watch, const px_point_numbe
     const uint64_t deadline_ns =
         cut_s > 0 ? began_ns + (uint64_t)(cut_s * (double)SECOND) : PX_FOREVER;
     const int error = start (program, numbers, n_numbers, &run);
-    const bool has_ended = !error && wait_until (program, &run, watch, deadline_ns);
+    const bool has_ended = !error && wait_until (&program->rerun, &run, watch, deadline_ns);
     trial->makespan_s = (double)(px_now_ns () - began_ns) / (double)SECOND;
     trial->stopped = atomic_load (&watch->stopped);
     if (error) {
@@ -202,7 +223,7 @@ void program_run (program_t *program, const watch_t *watch, const px_point_numbe
         pxi_child_close (&run.child);
         judge (program, &run, !n_numbers, trial);
     } else {
-        terminate (program, &run);
+        terminate (&program->rerun, &run);
         trial->cut = true;
     }
     if (tells_failure && trial->code == PX_EFAILED && !trial->stopped)

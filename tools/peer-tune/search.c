@@ -13,7 +13,8 @@
 #include "exec/port.h"
 #include "tune.h"
 
-enum { SCOUTS_MAX = 4, GRAIN_FACTOR = 16, GUESS_FACTOR = 4 };
+enum { SCOUTS_MAX = 4, GRAIN_FACTOR = 16, GUESS_FACTOR = 4, LESS_WORK_FACTOR = 3 };
+#define COLD_NS (SECOND / 4) /* of slot time, which a first run may need just to load its code */
 
 /* ---- progress messages ------------------------------------------------------------------------ */
 
@@ -59,7 +60,26 @@ static void say_spoiled (const story_t *story, const char *why)
                  isatty (STDERR_FILENO) ? "\r\033[K" : "", why);
 }
 
+/* Only runs with the default are comparable with the first, since tasks that compete less need less slot time. */
+static void warn_of_less_work (const story_t *story, uint64_t first_ns)
+{
+    if (story->least_work_ns < pxi_above (first_ns, COLD_NS) / LESS_WORK_FACTOR)
+        output_tell ("peer-tune: warning: a later run did far less work than the first run (%.2f "
+                     "instead of %.2f slot seconds), so the result may not hold for real runs. If "
+                     "the program skips work whose outputs exist, delete them before each run "
+                     "with --prepare COMMAND\n",
+                     (double)story->least_work_ns / SECOND, (double)first_ns / SECOND);
+}
+
 /* ---- the program's branch points -------------------------------------------------------------- */
+
+/* Run the command of --prepare. False: no run follows, since it has failed or was interrupted. */
+static bool prepare (story_t *story, const bed_t *bed)
+{
+    if (story->settings->prepare && !program_prepare (story->settings->prepare, bed->watch))
+        story->abort_code = EXIT_FAILED;
+    return !story->abort_code && !atomic_load (&bed->watch->stopped);
+}
 
 /* The run that finds them also loads what has to be loaded, so its time is not used. */
 static int scout (story_t *story, bed_t *bed, trial_t *trial)
@@ -69,6 +89,8 @@ static int scout (story_t *story, bed_t *bed, trial_t *trial)
     for (int i = 0; i < SCOUTS_MAX; i++) {
         if (bed->program)
             bed->program->n_modules = 0;
+        if (!prepare (story, bed))
+            return story->abort_code ? story->abort_code : EXIT_CANCELLED;
         bed_run (bed, &all_loops, !bed->program, 0, true, trial);
         if (trial->code != PX_OK && !trial->stopped) {
             if (!trial->work_ns && trial->code != PX_EFAILED)
@@ -170,16 +192,22 @@ static void try_setting (story_t *story, bed_t *bed, const pxi_tune_setting *set
     char text[512];
     px_point_number numbers[PXI_TUNE_POINTS_MAX];
     size_t n = 0;
+    bool is_default = true;
     /* A program runs as it will with the profile, where a default is not set. Neither is "no limit". */
     for (uint32_t i = 0; i < story->n_points; i++) {
         const bool is_set = !bed->program && story->points[i].number != PXI_NUMBER_MAX;
+        is_default &= setting->values[i] == story->config.points[i].standard;
         if (is_set || setting->values[i] != story->config.points[i].standard)
             numbers[n++] = (px_point_number){story->points[i].point, (int32_t)setting->values[i]};
     }
     const bool is_last_chance = story->n_failed_in_a_row + 1 == PXI_TUNE_SPOILED_MAX;
+    if (!prepare (story, bed))
+        return;
     bed_run (bed, numbers, n, cut_s, is_last_chance, &trial);
     if (trial.stopped)
         return;
+    if (is_default && !trial.cut && (trial.code == PX_OK || trial.code == PX_ENOTASK))
+        story->least_work_ns = pxi_min (story->least_work_ns, trial.work_ns);
     say_setting (story, setting, text, sizeof text);
     story->n_failed_in_a_row = trial.spoiled ? story->n_failed_in_a_row + 1 : 0;
     if (trial.differs) {
@@ -187,7 +215,7 @@ static void try_setting (story_t *story, bed_t *bed, const pxi_tune_setting *set
                      isatty (STDERR_FILENO) ? "\n" : "", bed_name (bed), text, trial.why);
         output_tell ("peer-tune: no profile was written. If this difference is harmless, such as a "
                      "measured time, add --ignore-output\n");
-        story->differs = true;
+        story->abort_code = EXIT_DIFFERS;
         return;
     }
     if (trial.spoiled) {
@@ -231,7 +259,7 @@ static void search (story_t *story, bed_t *bed, const budget_t *budget)
 {
     pxi_tune_setting setting;
     double cut_s;
-    while (!atomic_load (&bed->watch->stopped) && !story->differs &&
+    while (!atomic_load (&bed->watch->stopped) && !story->abort_code &&
            px_now_ns () < budget->end_ns) {
         if (is_time_to_confirm (story, budget))
             pxi_tune_conclude (story->tune);
@@ -308,8 +336,10 @@ int search_run (story_t *story, bed_t *bed, const budget_t *budget)
     story->tune = pxi_tune_new (&story->config);
     if (!story->tune)
         return fail (EXIT_FAILED, "search", "out of memory");
+    story->least_work_ns = first.work_ns;
     search (story, bed, budget);
-    code = story->differs ? EXIT_DIFFERS : finish (story, bed);
+    code = story->abort_code ? story->abort_code : finish (story, bed);
+    warn_of_less_work (story, first.work_ns);
     pxi_tune_free (&story->tune);
     return code;
 }

@@ -33,7 +33,7 @@ typedef struct settings {
     uint64_t local, slots, seed, stack_kib;
     double extra_percent;
     const char *name, *profile, *budget, *objective, *json, *plot, *key, *cluster, *transport;
-    const char *forget;
+    const char *forget, *prepare;
     bool quiet, grain, ignore_output, shows_learned;
 } settings_t;
 
@@ -110,6 +110,8 @@ void program_close (program_t *program);
 /* Run the program as bed_run () runs a task. PX_ENOTASK: it has submitted no job. */
 void program_run (program_t *program, const watch_t *watch, const px_point_number *numbers,
                   size_t n_numbers, double cut_s, bool tells_failure, trial_t *trial);
+/* Run the shell command of --prepare. False: it has failed, which was printed. */
+bool program_prepare (const char *command, const watch_t *watch);
 /* Compare the output of a run with that of the default, or learn from it if it had the default. Takes the mapping. */
 void compare_output (program_t *program, pxi_slice output, bool is_default, trial_t *trial);
 
@@ -154,7 +156,8 @@ typedef struct story {
     pxi_tune_setting saved;  /* the numbers of their profiles */
     pxi_tune_setting chosen; /* the numbers that later runs get */
     bool interrupted;
-    bool differs; /* a setting has changed the program's output */
+    int abort_code;         /* exit code of a search that ends without a result; EXIT_DONE = none */
+    uint64_t least_work_ns; /* slot time of a run with the default */
 } story_t;
 
 /* Find the branch points, search, save the profile and report. This and the next two return an exit code. */
@@ -171,7 +174,7 @@ int learned_forget (const char *name);
 
 void report_print (const story_t *story);
 bool report_json (const story_t *story, const char *path);
-/* Make the directory of the charts. False: that was said. */
+/* Make the directory of the charts, and warn if gnuplot is missing. False: that was said. */
 bool report_prepare_plot (const char *directory);
 bool report_plot (const story_t *story, const char *directory);
 

@@ -1,6 +1,8 @@
 """Branch numbers of commands and Python functions, and the limit on all loops of a C program."""
 
+import json
 import re
+import time
 
 import pytest
 
@@ -180,6 +182,39 @@ def test_a_search_that_failed_runs_have_ended_is_no_success(cluster):
     tuned = cluster.run('peer-tune', '--', './job')
     assert tuned.code == 1 and 'the search has ended early' in tuned.errors and 'missing' in tuned.errors
     assert not list((cluster.near.root / PROFILES).iterdir())
+
+
+SKIPS = 'peer-run', '--not-here', '--', '[ -e {}.out ] || sleep 3; : >{}.out', ':::', 1, 2, 3, 4
+
+
+@pytest.mark.parametrize('words, code', [(SKIPS, 0), (('sh', '-c', '[ -e 1.out ] || exec "$@"', 'sh', *SKIPS), 1)],
+                         ids=['commands', 'script'])
+def test_peer_tune_warns_of_runs_that_skip_their_work(cluster, words, code):
+    """A run without any job has failed."""
+    cluster.add_worker('--slots', 4)
+    tuned = cluster.run('peer-tune', '--quiet', '--budget', 2, '--', *words)
+    assert tuned.code == code and re.search('far less work.*--prepare', tuned.errors), tuned.errors
+    tuned = cluster.run('peer-tune', '--budget', 2, '--prepare', 'rm *.out', '--', *words)
+    assert tuned.code == 0 and 'warning' not in tuned.errors, tuned.errors
+
+
+def test_prepare_precedes_each_run_and_is_not_timed(cluster):
+    cluster.add_worker('--slots', 4)
+    cluster.put('job', '#!/bin/sh\necho run >>log\nexec peer-run --not-here -- true ::: 1 2 3\n')
+    began = time.monotonic()
+    tuned = cluster.run('peer-tune', '--budget', 2, '--json', '-', '--prepare', 'echo prepare | tee -a log; sleep 2',
+                        '--', './job')
+    run, = json.loads(tuned.output)['runs']
+    assert (cluster.project / 'log').read_text() == 'prepare\nrun\n' * 2
+    assert run['makespan_s'] < (time.monotonic() - began) - 4 and tuned.code == 0
+
+
+@pytest.mark.parametrize('command', ['ls missing', 'mkdir made'], ids=['at-once', 'later'])
+def test_a_failure_of_prepare_ends_the_search(cluster, command):
+    cluster.add_worker('--slots', 4)
+    tuned = cluster.run('peer-tune', '--prepare', command, '--', 'peer-run', '--not-here', '--', 'true', ':::', 1, 2)
+    assert tuned.code == 1 and f"--prepare: '{command}' failed with exit code" in tuned.errors, tuned.errors
+    assert command.split()[0] + ': ' in tuned.errors and not list((cluster.near.root / PROFILES).glob('*'))
 
 
 def compile_nested(cluster, pytestconfig):

@@ -66,6 +66,17 @@ def mistakes(user):
     yield json.loads(done.stdout)['task'] == 'bogosity.tree', 'a module and its task may follow --', done
 
 
+def preparing(user):
+    task = '--local', 2, '--slots', 1, BUILD / 'examples/bogosity.so', 'tree', '--width 6 --depth 1 --sleep 30'
+    user.env['PATH'] = str(user.home)
+    done = user.tune('--plot', user.home / 'plots', '--prepare', 'echo prepared', *task)
+    yield done.stderr.count('prepared\n') >= 3, '--prepare also precedes the runs of a task', done
+    yield 0 <= done.stderr.find('needs gnuplot') < done.stderr.find('prepared') and done.returncode == 2 and \
+        len(user.files()) == 1, 'a missing gnuplot is reported before the search, which still saves its profile', done
+    done = user.tune('--prepare', 'kill -INT $PPID; while :; do :; done', *task)
+    yield done.returncode == 130 and 'failed' not in done.stderr, 'Ctrl-C ends the command of --prepare', done
+
+
 def whole_program(user):
     done = user.tune('--json', '-', '--grain', '--', PROGRAM, *LOCAL, 'time', 'exit', stdin=None, input='x\n' * 99999)
     summary = json.loads(done.stdout)
@@ -234,8 +245,9 @@ def by_cluster_file(user):
 def main():
     tap = harness.Tap()
     with tempfile.TemporaryDirectory() as scratch:
-        tap.run(*(part(User(scratch)) for part in (mistakes, whole_program, changing_output, embedded, self_tuning,
-                                                   fallback, confirmation, released_files, by_cluster_file)))
+        tap.run(*(part(User(scratch)) for part in (mistakes, preparing, whole_program, changing_output, embedded,
+                                                   self_tuning, fallback, confirmation, released_files,
+                                                   by_cluster_file)))
     return tap.end()
 
 
