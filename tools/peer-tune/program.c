@@ -73,8 +73,8 @@ static int start (const program_t *program, const px_point_number *numbers, size
     return error;
 }
 
-/* Return false if the program is still running at the deadline, or after Ctrl-C. `watch` may be NULL, and so may `input`
- * if the run has no feed. */
+/* Return false if the program is still running at the deadline, or after Ctrl-C. `watch` may be NULL, and so may
+ * `input` if the run has no feed. */
 static bool wait_until (rerun *input, run_t *run, const watch_t *watch, uint64_t deadline_ns)
 {
     while (!pxi_child_has_died (&run->child)) {
