@@ -1,6 +1,6 @@
-/* How long one job takes, as a multiple of the best possible time: by branch number, which caps the workers of a
- * branch, and with a few slow peers. A loop is one branch, so it is as slow as its number says. A tree has many
- * branches, and each needs few workers. */
+/* How long one job takes, as a multiple of the best possible time: by branch number, which caps the remote subtasks
+ * of a branch, and with a few slow peers. A loop is one branch, so it is as slow as its number says. A tree has many
+ * branches, and each needs few slots. */
 #include <math.h>
 #include <stdlib.h>
 

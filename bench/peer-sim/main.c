@@ -72,7 +72,7 @@ static const option_entry entries[] = {
              "maximum number of other peers that each peer knows (default 1024, but 128 with more "
              "than 1,024 peers, and 64 with more than 32,768)")},
     {NUMBER ("number", AT (number), "B", 0, PXI_NUMBER_MAX,
-             "branch number, the limit on remote workers of each loop or group of subtasks "
+             "branch number, the most subtasks of each loop or fork that run remotely at once "
              "(default 65535)")},
     {NUMBER ("tune", AT (tune), "LEVELS", 1, PXI_TREE_NUMBERS_MAX,
              "search for the best branch numbers for the top LEVELS levels of the task tree (1 to "

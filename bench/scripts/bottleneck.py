@@ -68,7 +68,7 @@ def plot(path: str, sweep: dict[int, float], default_s: float) -> None:
     subprocess.run(['gnuplot'], check=True, text=True, input=f"""
         set terminal svg size 640,360 background 'white'
         set output '{path}'
-        set xlabel 'branch number (remote workers; 4 more run locally)'
+        set xlabel 'branch number (remote subtasks; 4 more run locally)'
         set ylabel 'elapsed seconds'
         set yrange [0:*]
         set xtics 1

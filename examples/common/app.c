@@ -16,7 +16,7 @@
 static const char MORE[] =
     "  --check              compare with the serial answer\n"
     "  --output FILE        write the answer there (stdout)\n"
-    "  --branch-number P=N  at most N other peers at once for one branch of branch point P\n"
+    "  --branch-number P=N  at most N subtasks of a branch of point P run remotely at once\n"
     "  --shares             tell on stderr where the subtasks ran\n"
     "  --timeout SECONDS    give up after this\n"
     "  --px-local N         start N more peers of this program for the run\n"

@@ -1,4 +1,4 @@
-/* The number in force: how many remote workers one branch of a branch point may hold now.
+/* The number in force: how many subtasks one branch of a branch point may have at other peers now.
  *
  * It begins with the number that was set, which is also the maximum; if none was set, the maximum is higher. It is
  * halved when an attempt is lost, handed back after it was accepted, or so late that it is repeated. But it does not

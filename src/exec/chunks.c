@@ -61,7 +61,7 @@ static bool slots_may (const pxi_pool *pool, const pxi_range *range)
            (!goes_to_devices (pool, range) || pool->range_uses[range->task] != PXI_RANK_NO);
 }
 
-/* Devices of this peer are no remote workers: the branch number is not theirs. */
+/* Chunks on devices of this peer do not count towards the branch number. */
 bool pxi_range_may_leave (const pxi_pool *pool, const pxi_range *range, const pxi_cmd_take *take)
 {
     const pxi_open_branch *branch = range->branch;

@@ -8,7 +8,7 @@
  *   once        an outcome comes for a subtask that is away, once (sim/virtual tells). A subtask that may start only
  *               once does (sim/peer tells), and is lost only if something went wrong
  *   conserved   what the executors handed over is what the core has in hand
- *   number      never more workers of a branch than its branch number
+ *   number      never more remote subtasks of a branch than its branch number
  *   attempts    at most two of a subtask at once, none twice at one peer; extra ones within the budget
  *   slots       threads that may execute and leases are within the slots, but for one of each root;
  *               nobody else is allowed more while others, as far as the core has heard, still hold it

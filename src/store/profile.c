@@ -75,7 +75,7 @@ static const key_entry KEYS[] = {
      "speed of a slot, in % of a local one; 0 = unknown"},
     {SECTION_POINT, "name", TEXT_OF (pxi_profile_point, name), NULL},
     {SECTION_POINT, "number", VALUE_NUMBER, offsetof (pxi_profile_point, number), 0, 0, 65535,
-     "maximum number of remote workers for this loop; 0 = run only locally"},
+     "most subtasks of this loop that run remotely at once; 0 = run only locally"},
     {SECTION_POINT, "default", VALUE_NUMBER, offsetof (pxi_profile_point, standard), 0, 0, 65535,
      "value that is used without this profile"},
     {SECTION_GRAIN, "name", TEXT_OF (pxi_profile_point, name), NULL},

@@ -20,7 +20,7 @@ enum {
     PXI_TUNE_SPOILED_MAX = 4, /* runs of one setting that are given up before the search ends */
 };
 
-/* A number that can be varied: a branch number, from 0 to the number of workers, or a grain, from 1. */
+/* A number that can be varied: a branch number, from 0 to the number of remote slots, or a grain, from 1. */
 typedef struct pxi_tune_point {
     uint32_t low, high;
     uint32_t standard; /* what is in force without tuning; more than high is as good as high */

@@ -22,7 +22,7 @@
     X (RESULT_TWICE, 5, "the first result ends the other attempts")                                \
     X (RESULT_OF_FORMER_ATTEMPT, 43, "a result counts for its own attempt only")                   \
     X (RESULT_OF_WRONG_PEER, 62, "a result counts from the peer that has the attempt only")        \
-    X (NUMBER_IGNORED, 1, "the branch number caps the workers of a branch")                        \
+    X (NUMBER_IGNORED, 1, "the branch number caps the remote subtasks of a branch")                \
     X (BUDGET_IGNORED, 72, "speculation stays within its budget")                                  \
     X (BATCH_UNCOUNTED, 75, "each subtask of a batch counts as a worker of its branch")            \
     X (BATCH_BY_ITS_FIRST, 75, "what comes in a batch starts or goes back, each of it")            \

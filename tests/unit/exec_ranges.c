@@ -549,7 +549,7 @@ Test (exec_ranges, are_split_and_compared_in_whole_work_groups)
     rig_free (rig);
 }
 
-/* A branch number counts remote workers: a device of this peer is none. */
+/* A branch number counts remote chunks, and not those on a device of this peer. */
 Test (exec_ranges, of_a_branch_that_stays_here_are_for_this_peers_devices_only)
 {
     rig_has_devices = true;

@@ -94,7 +94,7 @@ static const option_entry ENTRIES[] = {
            "test whether TASK is safe to distribute: run it without other peers, then with several "
            "local peers (one is killed and one is slow), and compare the results")},
     {LIST ("branch-number", AT (numbers), "POINT=N",
-           "use at most N remote workers for the parallel loop named POINT; the job's summary "
+           "run at most N subtasks of the loop named POINT remotely at once; the job's summary "
            "lists the names. If POINT names a parameter that the program reads with px_tunable (), "
            "set that parameter to N (repeatable)")},
     {TEXT ("profile", AT (profile), "PATH",
@@ -103,7 +103,7 @@ static const option_entry ENTRIES[] = {
     {FLAG ("no-profile", AT (no_profile), "ignore tuning profiles")},
     {FLAG ("no-learn", AT (no_learn), "neither use nor save the costs of tasks from earlier runs")},
     {FLAG ("fixed-numbers", AT (fixed_numbers),
-           "do not adapt branch numbers (each loop's limit on remote workers) while the job runs")},
+           "do not adapt branch numbers (limits on remote subtasks) while the job runs")},
     {NUMBER ("slots", AT (slots), "N", 1, 1024,
              "number of tasks to run at once on this host; default: the number of CPUs")},
     DEVICES_ENTRY (AT (devices), "none"),

@@ -214,7 +214,7 @@ void glossary_write (struct text *text)
         {"L", "the peer is leaving: it finishes its tasks, and accepts no more"},
         {"F", "the peer refuses connections: it has too many open files"},
         {"MASTER", "calls of a parallel LOOP that the peer made; ITEMS: items it ran"},
-        {"NUMBER", "branch number: how many remote workers a loop may use at once"},
+        {"NUMBER", "branch number: how many subtasks of a loop may run remotely at once"},
         {"GONE", "peers that left or were lost during the last day"},
         {"ACT/EXP", "a task's actual run time divided by its expected one (median)"},
     };

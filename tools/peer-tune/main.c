@@ -72,7 +72,7 @@ static const option_table TABLE = {
     .program = "peer-tune",
     .usage = "[OPTION]... {-- PROGRAM [ARGUMENT]... | PROGRAM TASK [ARG|-]}",
     .purpose =
-        "Find the best branch numbers (limits on remote workers) for a program or task.\n"
+        "Find the best branch numbers (limits on remote subtasks) for a program or task.\n"
         "Numbers that prove faster are saved in a profile, which later runs use automatically.",
     .examples = "# Find the best branch numbers of a program. Its later runs use them\n"
                 "peer-tune -- ./sweep 0.01\n"

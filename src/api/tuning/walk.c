@@ -153,7 +153,7 @@ static uint32_t middle_of (const pxi_steps *steps, uint32_t low, uint32_t high)
 
 /* Return the next value to try; the best value if there is none. Halving goes on while the time stays the same, because
  * an overloaded bottleneck often recovers only well below its load. A job cannot fall back from the number 0, which is
- * therefore tried only if the remote workers are at most a seventh of all. */
+ * therefore tried only if the remote slots are at most a seventh of all. */
 static uint32_t next_value (const pxi_steps *steps, const pxi_step_setting *best, uint32_t point)
 {
     const uint32_t value = best->values[point], here = steps->slots_here;
