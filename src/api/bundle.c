@@ -11,6 +11,7 @@
 #include "agent/ask.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/names.h"
 #include "base/print.h"
 #include "device/source.h"
 #include "module/bundle.h"
@@ -19,26 +20,18 @@
 #include "module/libraries.h"
 #include "store/cache.h"
 
-static uint32_t count (const char *const *paths)
-{
-    uint32_t n = 0;
-    while (paths && paths[n])
-        n++;
-    return n;
-}
-
 static bool is_wanted (const px_peer_options *options)
 {
-    return count (options->with) || count (options->also);
+    return pxi_names_count (options->with) || pxi_names_count (options->also);
 }
 
 px_err pxi_bundle_check (const px_peer_options *options, char *why)
 {
-    uint32_t n = count (options->modules) + (options->module != NULL);
+    uint32_t n = pxi_names_count (options->modules) + (options->module != NULL);
     if (!n && is_wanted (options))
         return pxi_fail (PX_EINVAL, why,
                          "cannot ship files without a module: set px_peer_options.module");
-    if (n > 1 && count (options->also))
+    if (n > 1 && pxi_names_count (options->also))
         return pxi_fail (PX_EINVAL, why,
                          "%u modules are given, but a build for another CPU architecture (%s) can "
                          "be shipped only with a single module: give only one module",

@@ -16,7 +16,10 @@
 #include "api/keep.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/digest.h"
 #include "base/error.h"
+#include "base/names.h"
+#include "base/print.h"
 #include "net/address.h"
 #include "net/key.h"
 #include "net/search.h"
@@ -179,14 +182,10 @@ static void fill_joins (pxi_membership *membership, px_peer_options *options)
     options->join = membership->file.addresses;
 }
 
-px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options, char *why)
+static px_err use_file (pxi_membership *membership, px_peer_options *options, char *why)
 {
     char path[PATH_MAX];
     const char *name = options->cluster;
-    memset (membership, 0, sizeof *membership);
-    membership->key = options->key;
-    if (!name)
-        return PX_OK;
     if (!pxi_cluster_find (name[0] ? name : NULL, path)) {
         bool is_hidden = pxi_cluster_is_hidden (name[0] ? name : NULL, membership->hidden);
         if (!name[0])
@@ -207,6 +206,68 @@ px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options,
     if (!options->join || !options->join[0])
         fill_joins (membership, options);
     return options->listen ? PX_OK : fill_listen (membership, options, why);
+}
+
+/* The other daemons remember this one by its port, so a port that is left open is the same after each start. */
+static void keep_port (pxi_membership *membership, px_peer_options *options, uint64_t seed)
+{
+    own_lines own = {.n = 1};
+    pxi_address *address = &own.all[0].address;
+    if (pxi_listen_parse (options->listen, address, NULL) != PX_OK || address->port)
+        return;
+    address->port = (uint16_t)(PORT_FIRST + seed % PORTS);
+    if (!wait_for_port (membership, &own, options))
+        return;
+    membership->any_port = options->listen;
+    pxi_format (membership->own_port, sizeof membership->own_port, "%.*s:%u",
+                (int)(strrchr (options->listen, ':') - options->listen), options->listen,
+                address->port);
+    options->listen = membership->own_port;
+}
+
+/* Temporary daemons, such as those of peer-up and --local, have a managed file or a plain key, and leave no file in the
+ * home. Hosts and clusters may share a home. The first address stands for the cluster, since keys change. */
+static void prepare_daemon (pxi_membership *membership, px_peer_options *options)
+{
+    char name[HOST_NAME_MAX + 1] = "", text[2 * PXI_CLUSTER_ADDRESS_SIZE];
+    pxi_cluster of_key;
+    pxi_digest digest;
+    const bool has_file =
+        pxi_cluster_read (options->key, &of_key, NULL) == PX_OK || *membership->file.path;
+    pxi_cluster_fini (&of_key);
+    if (of_key.is_managed)
+        return;
+    strcpy (membership->tags, of_key.tags);
+    if (!options->listen || !pxi_names_count (options->join))
+        return;
+    gethostname (name, HOST_NAME_MAX);
+    pxi_format (text, sizeof text, "%s %s", options->name ? options->name : name, options->join[0]);
+    pxi_digest_bytes (text, strlen (text), &digest);
+    if (pxi_cluster_state_path (pxi_digest_key (&digest), has_file, membership->last.path) ||
+        has_file)
+        keep_port (membership, options, pxi_digest_key (&digest));
+}
+
+px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options, char *why)
+{
+    *membership = (pxi_membership){.key = options->key};
+    const px_err err = options->cluster ? use_file (membership, options, why) : PX_OK;
+    if (err == PX_OK && options->keep_joining && !options->guest && options->key)
+        prepare_daemon (membership, options);
+    return err;
+}
+
+/* An address for --announce may work only from outside. */
+int pxi_membership_publish (const pxi_membership *membership, const pxi_agent *agent)
+{
+    const pxi_agent_config *config = pxi_agent_configuration (agent);
+    const char *listen = config->announce ? config->listen : pxi_agent_address (agent);
+    char address[64];
+    pxi_address own;
+    if (!*membership->tags || pxi_listen_parse (listen, &own, NULL) != PX_OK)
+        return -1;
+    pxi_address_print (&own, address);
+    return pxi_cluster_publish (membership->tags, address);
 }
 
 void pxi_membership_fini (pxi_membership *membership)

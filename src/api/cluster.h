@@ -2,11 +2,16 @@
 #ifndef PXI_API_CLUSTER_H
 #define PXI_API_CLUSTER_H
 
-#include "base/log.h"
+#include "api/last_peers.h"
 #include "store/cluster.h"
 
 typedef struct pxi_membership {
     pxi_cluster file;
+    pxi_last_peers last;
+    char tags[PXI_CLUSTER_TAGS_SIZE]; /* "" = this peer is not published */
+    /* The address to listen on with this daemon's usual port, and as it was given; NULL = it is used as given */
+    char own_port[PXI_CLUSTER_ADDRESS_SIZE];
+    const char *any_port;
     const char *key; /* the key file that the options name; NULL = none */
     char listen[PXI_CLUSTER_ADDRESS_SIZE];
     /* why the usual file is there and not used; "" = there is none, or it is used */
@@ -24,6 +29,8 @@ void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log);
 /* Fill in what `options` leaves open from the cluster file that it names. It points into `membership` then.
  * PX_ESYSTEM, PX_ECONFIG, PX_ENOMEM with `why`. Call pxi_membership_fini () in any case. */
 px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options, char *why);
+/* Let the programs of this host find a daemon, until the returned socket is closed. -1 = they cannot. */
+int pxi_membership_publish (const pxi_membership *membership, const pxi_agent *agent);
 void pxi_membership_fini (pxi_membership *membership);
 
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/names.h"
 #include "base/print.h"
 #include "net/address.h"
 #include "net/diagnosis.h"
@@ -81,22 +82,14 @@ static greeting greet_any (const char *const *join, uint32_t n, pxi_address *lat
     return heard;
 }
 
-static uint32_t count (const char *const *join)
-{
-    uint32_t n = 0;
-    while (join && join[n])
-        n++;
-    return n;
-}
-
 const char *pxi_joining_key (const char *key, const char *cluster, const char *const *join,
                              void (*note_slow) (const char *notice), char path[PATH_MAX])
 {
     char address[64], notice[PX_WHY_SIZE];
     pxi_address late;
-    if (key || cluster || !count (join) || !pxi_cluster_find (NULL, path))
+    if (key || cluster || !pxi_names_count (join) || !pxi_cluster_find (NULL, path))
         return key;
-    const greeting heard = greet_any (join, count (join), &late);
+    const greeting heard = greet_any (join, pxi_names_count (join), &late);
     if (heard != GREETING_LATE || !note_slow)
         return heard == GREETING_KEY ? path : NULL;
     pxi_address_print (&late, address);
@@ -114,7 +107,7 @@ const char *pxi_joining_local_key (const char *key, const char *transport, char 
 
 const char *pxi_joining_listen (const char *key, const char *const *join)
 {
-    const uint32_t n = key ? count (join) : 0;
+    const uint32_t n = key ? pxi_names_count (join) : 0;
     for (uint32_t i = 0; i < n; i++) {
         pxi_address address;
         bool is_numeric;

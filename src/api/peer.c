@@ -30,6 +30,7 @@
 #include "base/descendants.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/names.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "base/sized.h"
@@ -287,17 +288,9 @@ struct joins {
     bool may_be_first; /* if this peer is listed itself, it is no error that no other one answers */
 };
 
-static uint32_t count_texts (const char *const *texts)
-{
-    uint32_t n = 0;
-    while (texts && texts[n])
-        n++;
-    return n;
-}
-
 px_err pxi_options_check_joins (const px_peer_options *options, char *why)
 {
-    const uint32_t n = count_texts (options->join);
+    const uint32_t n = pxi_names_count (options->join);
     px_err err = PX_OK;
     bool is_numeric;
     if (n > PXI_LISTED_MAX)
@@ -327,7 +320,7 @@ static px_err parse_join (const char *text, bool keep, struct joins *joins, char
 static px_err parse_joins (const px_peer_options *options, bool any, struct joins *joins, char *why)
 {
     px_err err = any && !options->keep_joining ? PX_OK : pxi_options_check_joins (options, why);
-    joins->n_texts = count_texts (options->join);
+    joins->n_texts = pxi_names_count (options->join);
     joins->is_searched = joins->n_texts > PXI_SHORT_LIST_MAX;
     for (uint32_t i = 0; i < joins->n_texts && err == PX_OK; i++) {
         err = parse_join (options->join[i], options->keep_joining, joins, why);
@@ -364,7 +357,7 @@ static px_err wait_joined (pxi_agent *agent, const px_peer_options *options,
 
 static px_err search (pxi_agent *agent, const char *const *texts, bool keeps, char *why)
 {
-    px_err err = pxi_discovery_start (agent, texts, count_texts (texts), keeps);
+    px_err err = pxi_discovery_start (agent, texts, pxi_names_count (texts), keeps);
     return err == PX_OK ? PX_OK : pxi_fail (err, why, "%s", px_err_text (err));
 }
 
@@ -407,7 +400,7 @@ static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
 
 px_err pxi_keep_joining (pxi_agent *agent, const char *const *texts, char *why)
 {
-    const uint32_t n = count_texts (texts);
+    const uint32_t n = pxi_names_count (texts);
     px_err err = PX_OK;
     if (n > PXI_SHORT_LIST_MAX)
         return search (agent, texts, true, why);
@@ -440,9 +433,12 @@ static px_err keep_joining (pxi_agent *agent, const px_peer_options *options,
 
 /* ---- public ---------------------------------------------------------------------------------- */
 
-static px_err join (pxi_agent *agent, const px_peer_options *options,
-                    const pxi_membership *membership, const struct joins *joins, char *why)
+static px_err join (pxi_agent *agent, const px_peer_options *options, pxi_membership *membership,
+                    const struct joins *joins, char *why)
 {
+    /* a longer list has the agent's only search */
+    if (*membership->last.path && joins->n_texts <= PXI_SHORT_LIST_MAX)
+        pxi_last_peers_join (&membership->last, agent);
     if (options->keep_joining)
         return keep_joining (agent, options, joins, why);
     if (membership->is_used)
@@ -452,7 +448,7 @@ static px_err join (pxi_agent *agent, const px_peer_options *options,
     return is_alone && joins->may_be_first && pxi_agent_has_met_self (agent) ? PX_OK : err;
 }
 
-static px_err open_agent (const px_peer_options *options, const pxi_membership *membership,
+static px_err open_agent (const px_peer_options *options, pxi_membership *membership,
                           unsigned flags, pxi_agent **agent, char *why)
 {
     char name[PX_NAME_SIZE_MAX + 1];
@@ -501,8 +497,8 @@ static void warn_of_files (pxi_agent *agent)
     pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "net", "%s", text);
 }
 
-static px_err open_peer (const px_peer_options *options, const pxi_membership *membership,
-                         unsigned flags, px_peer **peer_p, char *why)
+static px_err open_peer (const px_peer_options *options, pxi_membership *membership, unsigned flags,
+                         px_peer **peer_p, char *why)
 {
     px_peer *peer = calloc (1, sizeof *peer);
     if (!peer)
@@ -547,7 +543,12 @@ px_err pxi_peer_open (const px_peer_options *given, unsigned flags, px_peer **pe
         options.slots = membership.file.local_slots;
     if (err == PX_OK)
         err = open_peer (&options, &membership, flags, peer_p, why);
+    if (err == PX_EINUSE && membership.any_port) { /* another daemon has started at the same time */
+        options.listen = membership.any_port;
+        err = open_peer (&options, &membership, flags, peer_p, why);
+    }
     if (err == PX_OK) {
+        (*peer_p)->published = pxi_membership_publish (&membership, (*peer_p)->agent);
         (*peer_p)->presence = pxi_presence_begin ((*peer_p)->agent, &membership);
         (*peer_p)->stays_free = membership.file.not_here && options.guest;
         (*peer_p)->bench_need = pxi_sampler_begin ((*peer_p)->agent, &(*peer_p)->sends_no_snapshot);
@@ -585,6 +586,7 @@ void px_peer_close (px_peer **peer_p, uint64_t deadline_ns)
     if (peer->lent)
         return;
     pxi_tsan_ignore_begin ();
+    pxi_descriptor_close (peer->published);
     if (pxi_agent_is_here (peer->agent)) {
         pxi_async_close (peer);
         pxi_launcher_close (peer);

@@ -26,7 +26,8 @@ struct px_peer {
     pxi_globals *globals;        /* of the program of px_main (); NULL = there is none */
     pxi_fault_fn *on_fault; /* handles SIGSEGV while the application has jobs; NULL = none does */
     struct pxi_tuning *tuning;     /* NULL = no profile applies, and nothing is measured */
-    struct pxi_presence *presence; /* NULL = its cluster has no rendezvous directory */
+    struct pxi_presence *presence; /* NULL = no rendezvous directory, and no last peers */
+    int published;                 /* the socket of pxi_membership_publish (); -1 = none */
     pthread_mutex_t async_lock;
     struct pxi_async_job *async_job; /* under async_lock; NULL = none */
     pthread_mutex_t launcher_lock;

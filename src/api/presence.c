@@ -9,6 +9,7 @@
 
 #include "agent/agent.h"
 #include "api/demand.h"
+#include "base/names.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "base/thread.h"
@@ -29,7 +30,8 @@ enum {
 
 struct pxi_presence {
     pxi_agent *agent;
-    char cluster[PATH_MAX];
+    pxi_last_peers last;
+    char cluster[PATH_MAX];                   /* "" = it has no rendezvous directory */
     char announced[PXI_CLUSTER_ADDRESS_SIZE]; /* "" = nothing */
     char **known;                             /* addresses that were joined or skipped */
     bool is_managed, is_announced, is_node, is_ending;
@@ -43,17 +45,7 @@ struct pxi_presence {
 
 static bool contains (char *const *names, const char *name)
 {
-    while (names && *names && strcmp (*names, name) != 0)
-        names++;
-    return names && *names;
-}
-
-static size_t count (char *const *names)
-{
-    size_t n = 0;
-    while (names && names[n])
-        n++;
-    return n;
+    return names && pxi_names_find ((const char *const *)names, name) >= 0;
 }
 
 /* A guest leaves the rest for its next round. */
@@ -105,6 +97,9 @@ static void remove_stale (const pxi_presence *of)
 /* peer-up announces a host before it stops saying that hosts are starting, so this reads in the opposite order. */
 static void update (pxi_presence *of)
 {
+    pxi_last_peers_update (&of->last, of->agent);
+    if (!*of->cluster)
+        return;
     const bool is_starting =
         of->is_managed &&
         pxi_rendezvous_is_fresh (of->cluster, PXI_RENDEZVOUS_STARTING, "", PXI_RENDEZVOUS_FRESH_S);
@@ -116,8 +111,8 @@ static void update (pxi_presence *of)
     if (!of->is_managed)
         return;
     const bool is_joining =
-        pxi_clock_ns () < of->answered_ns &&
-        pxi_agent_others (of->agent, &(px_peer_other){0}, 0) < count (of->known);
+        pxi_clock_ns () < of->answered_ns && pxi_agent_others (of->agent, &(px_peer_other){0}, 0) <
+                                                 pxi_names_count ((const char *const *)of->known);
     pxi_demand_of_run (&of->published, of->agent, of->cluster, is_starting || is_joining);
 }
 
@@ -154,20 +149,20 @@ static void presence_free (pxi_presence *of)
 pxi_presence *pxi_presence_begin (pxi_agent *agent, pxi_membership *membership)
 {
     char directory[PATH_MAX];
-    if (!membership->is_used)
-        return NULL;
     pxi_rendezvous_path (membership->file.real_path, "", "", directory);
-    if (membership->is_announced)
+    if (membership->is_used && membership->is_announced)
         mkdir (directory, 0700);
-    pxi_presence *made = access (directory, R_OK) == 0 ? calloc (1, sizeof *made) : NULL;
+    const bool has_directory = membership->is_used && access (directory, R_OK) == 0;
+    pxi_presence *made = has_directory || *membership->last.path ? calloc (1, sizeof *made) : NULL;
     if (!made)
         return NULL;
     made->agent = agent;
     made->answered_ns = pxi_clock_ns () + ANSWER_NS;
-    memcpy (made->cluster, membership->file.real_path, sizeof made->cluster);
+    made->last = membership->last;
+    strcpy (made->cluster, has_directory ? membership->file.real_path : "");
     made->is_managed =
         membership->file.is_managed && !pxi_agent_configuration (agent)->keep_joining;
-    made->is_announced = membership->is_announced;
+    made->is_announced = has_directory && membership->is_announced;
     made->is_node = membership->file.is_managed && membership->is_announced;
     made->known = membership->file.announced;
     membership->file.announced = NULL;
@@ -192,5 +187,6 @@ void pxi_presence_end (pxi_presence **presence)
     pthread_cond_signal (&of->changed);
     pthread_mutex_unlock (&of->lock);
     pthread_join (of->thread, NULL);
+    pxi_last_peers_update (&of->last, of->agent);
     presence_free (of);
 }

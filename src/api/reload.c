@@ -7,6 +7,7 @@
 #include "api/cluster.h"
 #include "api/keep.h"
 #include "api/peer.h"
+#include "base/descriptor.h"
 #include "base/error.h"
 #include "module/files.h"
 #include "module/registry.h"
@@ -33,8 +34,9 @@ static px_err reload_bundled (pxi_agent *agent, const pxi_agent_config *config,
     return err;
 }
 
-static px_err reload (pxi_agent *agent, px_peer_options *options, char *why)
+static px_err reload (px_peer *peer, px_peer_options *options, char *why)
 {
+    pxi_agent *agent = peer->agent;
     pxi_membership membership;
     pxi_agent_config config;
     /* The port of the cluster file is taken, by this very peer. */
@@ -54,6 +56,8 @@ static px_err reload (pxi_agent *agent, px_peer_options *options, char *why)
                      "%s: restart this peer to apply the new value of 'detect-ms'",
                      membership.file.path);
         pxi_keep_joining (agent, options->join, NULL); /* has been checked */
+        pxi_descriptor_close (peer->published);
+        peer->published = pxi_membership_publish (&membership, agent);
     }
     pxi_membership_fini (&membership);
     return err;
@@ -72,7 +76,7 @@ px_err px_peer_reload (px_peer *peer, const px_peer_options *given, char why[PX_
                          "a peer cannot be used after fork (): it belongs to the parent process; "
                          "open a new peer in the child");
     px_err err = pxi_options_copy (given, &options, why);
-    return err == PX_OK ? reload (peer->agent, &options, why) : err;
+    return err == PX_OK ? reload (peer, &options, why) : err;
 }
 
 void px_peer_describe (px_peer *peer)

@@ -41,6 +41,14 @@ int pxi_names_find (const char *const *names, const char *name)
     return names[i] ? i : -1;
 }
 
+uint32_t pxi_names_count (const char *const *names)
+{
+    uint32_t n = 0;
+    while (names && names[n])
+        n++;
+    return n;
+}
+
 static uint32_t smaller (uint32_t a, uint32_t b)
 {
     return a < b ? a : b;

@@ -13,6 +13,9 @@ void pxi_names_list (const char *wanted, const char *const *names, uint32_t n_na
 /* Return the place of a name in a list that ends with NULL; -1 = it is not there. */
 int pxi_names_find (const char *const *names, const char *name);
 
+/* Return the length of such a list; NULL is an empty one. */
+uint32_t pxi_names_count (const char *const *names);
+
 /* Return whether `part` occurs in `name`, in small letters or capitals. */
 bool pxi_names_holds (const char *name, const char *part);
 

@@ -1,27 +1,36 @@
-/* The user's own file comes before that of the host. */
+/* The user's own file comes before that of the host.
+ *
+ * A daemon publishes its address as the name of an abstract Unix socket, which every user can list and which goes with
+ * its process. Anybody can take such a name, so it is only a hint, and never leads to another host. */
 #include "store/cluster.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "base/boolean.h"
+#include "base/descriptor.h"
+#include "base/digest.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/names.h"
 #include "base/print.h"
 #include "base/text.h"
 #include "core/limits.h"
 #include "net/key.h"
-#include "net/transport.h"
+#include "net/socket.h"
 #include "store/rendezvous.h"
 #include "store/unread.h"
 
 enum { FORMAT = 1, FOLDER_MODE = 0700 };
 #define USUAL_NAME "cluster"
 #define HOST_FOLDER "/etc/peerexec"
+#define DAEMON "peerexec/daemon/" /* then the tags, a slash and the address */
 
 /* ---- finding ---------------------------------------------------------------------------------- */
 
@@ -70,6 +79,15 @@ void pxi_cluster_own_path (const char *name, char path[PATH_MAX])
     put_places (name, path, of_host);
 }
 
+bool pxi_cluster_state_path (uint64_t id, bool may_use_home, char path[PATH_MAX])
+{
+    char name[32];
+    pxi_format (name, sizeof name, "peers-%016llx", (unsigned long long)id);
+    return put_path (path, getenv ("STATE_DIRECTORY"), "", name) ||
+           (may_use_home && (put_path (path, getenv ("XDG_STATE_HOME"), "/peerexec", name) ||
+                             put_path (path, getenv ("HOME"), "/.local/state/peerexec", name)));
+}
+
 /* A link that leads nowhere is there, too. In a folder that we may not look into, a file may be. */
 static bool is_hidden (const char *path, char *why)
 {
@@ -88,6 +106,70 @@ bool pxi_cluster_is_hidden (const char *name, char *why)
     char own[PATH_MAX], of_host[PATH_MAX];
     put_places (name, own, of_host);
     return is_hidden (own, why) || is_hidden (of_host, why);
+}
+
+/* ---- the daemons of this host ----------------------------------------------------------------- */
+
+static void fill_tags (const char *text, pxi_cluster *cluster)
+{
+    char key[PXI_KEY_TEXT_SIZE], hex[PXI_DIGEST_HEX_SIZE];
+    pxi_digest digest;
+    for (pxi_zpl keys = {.at = text};
+         pxi_zpl_next (&keys, "curve", "public-key", key, sizeof key);) {
+        const pxi_digest_part parts[] = {{key, strlen (key)},
+                                         {cluster->name, strlen (cluster->name)}};
+        const size_t size = strlen (cluster->tags);
+        pxi_digest_parts (parts, 2, &digest);
+        pxi_digest_hex (&digest, hex);
+        pxi_format (cluster->tags + size, sizeof cluster->tags - size, "%.8s,", hex);
+    }
+}
+
+int pxi_cluster_publish (const char *tags, const char *address)
+{
+    struct sockaddr_un name;
+    char text[sizeof name.sun_path - 1];
+    pxi_format (text, sizeof text, DAEMON "%s/%s", tags, address);
+    const socklen_t size = pxi_near_name (&name, text);
+    const int fd = pxi_socket_new (AF_UNIX);
+    return fd >= 0 && bind (fd, (struct sockaddr *)&name, size) == 0 ? fd
+                                                                     : pxi_descriptor_close (fd);
+}
+
+/* Return whether a line of /proc/net/unix is that of a daemon with one of the cluster's keys, and write its address.
+ * Loopback stands in for a wildcard, and for an address that the host has lost. */
+static bool parse_daemon (const char *line, const pxi_cluster *cluster, char text[64])
+{
+    char tags[sizeof cluster->tags], *rest = tags;
+    bool is_ours = false, is_numeric;
+    pxi_address address;
+    const char *name = strstr (line, " @" DAEMON);
+    if (!name || sscanf (name, " @" DAEMON "%36[^/]/%63s", tags, text) != 2)
+        return false;
+    for (const char *tag; (tag = strsep (&rest, ","));)
+        is_ours |= strlen (tag) == 8 && strstr (cluster->tags, tag);
+    if (!is_ours || pxi_address_check (text, &is_numeric, NULL) != PX_OK || !is_numeric ||
+        pxi_address_parse (text, &address, NULL) != PX_OK)
+        return false;
+    if (!pxi_near_is_this_host (&address))
+        pxi_format (text, 64, "tcp://127.0.0.1:%u", address.port);
+    return true;
+}
+
+static void add_daemons (pxi_cluster *cluster)
+{
+    char line[256];
+    uint32_t n = 0;
+    FILE *sockets = fopen ("/proc/self/net/unix", "re");
+    if (!sockets)
+        return;
+    while (n < PXI_CLUSTER_LOCAL_MAX && cluster->n_addresses < PXI_LISTED_MAX &&
+           fgets (line, sizeof line, sockets)) {
+        if (parse_daemon (line, cluster, cluster->local[n]) &&
+            pxi_names_find (cluster->addresses, cluster->local[n]) < 0)
+            cluster->addresses[cluster->n_addresses++] = cluster->local[n++];
+    }
+    fclose (sockets);
 }
 
 /* ---- reading ---------------------------------------------------------------------------------- */
@@ -118,6 +200,7 @@ static px_err parse_addresses (const char *text, pxi_cluster *cluster, char *why
     cluster->announced = pxi_rendezvous_list (cluster->real_path, PXI_RENDEZVOUS_PEER);
     for (char **name = cluster->announced; name && *name; name++)
         n++;
+    n += PXI_CLUSTER_LOCAL_MAX;
     cluster->addresses = calloc (1, (n + 1) * sizeof *cluster->addresses + size);
     if (!cluster->addresses)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
@@ -132,6 +215,8 @@ static px_err parse_addresses (const char *text, pxi_cluster *cluster, char *why
         if (pxi_address_check (*name, &is_numeric, NULL) == PX_OK && is_numeric)
             cluster->addresses[cluster->n_addresses++] = *name;
     }
+    fill_tags (text, cluster);
+    add_daemons (cluster);
     return PX_OK;
 }
 

@@ -16,16 +16,18 @@
 
 #include <peerexec/peer.h>
 
-enum { PXI_CLUSTER_ADDRESS_SIZE = 272 };
+enum { PXI_CLUSTER_ADDRESS_SIZE = 272, PXI_CLUSTER_LOCAL_MAX = 4, PXI_CLUSTER_TAGS_SIZE = 37 };
 
 typedef struct pxi_cluster {
     char path[PATH_MAX]; /* also of the key */
     char name[PX_NAME_SIZE_MAX + 1];
     char real_path[PATH_MAX]; /* absolute, for its rendezvous directory */
-    const char **addresses;   /* those of the file, then those of the directory; ends with NULL */
-    char **announced;         /* the texts of the latter; NULL = there is no directory */
-    uint32_t n_addresses, n_lines; /* in all, and of the file */
-    bool tunes;                    /* "tune = yes": programs tune themselves */
+    const char **addresses;   /* of the file, the directory and this host's daemons; NULL last */
+    char **announced;         /* the texts of the directory; NULL = there is none */
+    char local[PXI_CLUSTER_LOCAL_MAX][64]; /* the texts of the daemons */
+    char tags[PXI_CLUSTER_TAGS_SIZE];      /* "DIGEST," of the name with each public key */
+    uint32_t n_addresses, n_lines;         /* in all, and of the file */
+    bool tunes;                            /* "tune = yes": programs tune themselves */
     bool is_managed; /* "managed = yes": peer-up has made the file, and announces all hosts */
     bool not_here;   /* "not-here = yes": runs keep the submitting host free */
     uint32_t
@@ -41,12 +43,16 @@ typedef struct pxi_cluster {
 bool pxi_cluster_find (const char *name, char path[PATH_MAX]);
 /* Write the path of the user's own file of that name; "" = there is no place for one. */
 void pxi_cluster_own_path (const char *name, char path[PATH_MAX]);
+/* Write the path of a daemon's last peers, in the state directory of a service or of the user. False: there is none. */
+bool pxi_cluster_state_path (uint64_t id, bool may_use_home, char path[PATH_MAX]);
 /* Where pxi_cluster_find () finds none: return whether there is one that we cannot read, which `why` names. */
 bool pxi_cluster_is_hidden (const char *name, char *why);
 /* PX_ESYSTEM, PX_ECONFIG with `why` as for pxi_fail (); PX_ENOMEM. */
 px_err pxi_cluster_read (const char *path, pxi_cluster *cluster, char *why);
 /* Free the addresses of a file that was read. Harmless after a failed read, and for zeros. */
 void pxi_cluster_fini (pxi_cluster *cluster);
+/* Let this host's readers of a file with these tags find a daemon, until the returned socket is closed. -1 = failed. */
+int pxi_cluster_publish (const char *tags, const char *address);
 /* Make the folder in which a file lies. PX_ESYSTEM with `why`. */
 px_err pxi_cluster_make_folder (const char *path, char *why);
 /* Make a cluster file of the key file at cluster->path. PX_ESYSTEM with `why`. */

@@ -307,6 +307,8 @@ class Peerd:
         self.name, self.host = name, host
         modules = [word for module in modules for word in ('--module', build / module)]
         self.ready, self.log = pathlib.Path(directory) / name, pathlib.Path(directory) / f'{name}.log'
+        # The last peers of earlier tests are not this one's.
+        more['env'] = {**more.get('env', ENVIRONMENT), 'XDG_STATE_HOME': str(self.ready.parent.absolute() / 'state')}
         with self.log.open('a') as log:
             self.process = start(build / 'tools/peerd', '--name', name, *(['--slots', slots] if slots else []),
                                  '--ready-file', self.ready, *modules, *arguments, host=host, stderr=log, **more)
