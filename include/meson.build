@@ -1,5 +1,6 @@
 public_headers = files(
-  'peerexec/array.h', 'peerexec/ask.h', 'peerexec/attach.h', 'peerexec/call.h', 'peerexec/call_control.h', 'peerexec/steps.h',
+  'peerexec/array.h', 'peerexec/ask.h', 'peerexec/attach.h', 'peerexec/idle.h',
+  'peerexec/call.h', 'peerexec/call_control.h', 'peerexec/steps.h',
   'peerexec/peerexec.h', 'peerexec/error.h', 'peerexec/peer.h', 'peerexec/peer_options.h',
   'peerexec/task.h', 'peerexec/wait.h',
   'peerexec/branch.h', 'peerexec/catch.h', 'peerexec/cost.h', 'peerexec/data.h', 'peerexec/device.h', 'peerexec/errno.h',

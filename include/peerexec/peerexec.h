@@ -81,6 +81,7 @@
 #include <peerexec/error.h>
 #include <peerexec/file.h>
 #include <peerexec/fork.h>
+#include <peerexec/idle.h>
 #include <peerexec/job.h>
 #include <peerexec/kernel.h>
 #include <peerexec/key.h>

@@ -20,6 +20,8 @@ typedef struct pxi_event_loop {
     pxi_pass (*pass_letters) (void *context); /* handle letters only */
     uint64_t (*next_ns) (void *context);      /* return the next deadline; UINT64_MAX = none */
     void *context;
+    uint64_t window_ns, busy_ns; /* start of the present measurement, and the time of its passes */
+    bool is_saturated;           /* passes took most of the last one */
 } pxi_event_loop;
 
 /* Return what a pool needs to run the loop. The loop must outlive the pool. */

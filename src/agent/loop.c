@@ -38,7 +38,8 @@ enum {
 };
 #define GUARD_NS (100 * PXI_MS) /* between two looks at the program's descriptors */
 #define GUARD_IDLE_NS                                                                              \
-    (3 * PXI_SECOND / 2)           /* and so much more at rest, so that gossip comes first */
+    (3 * PXI_SECOND / 2) /* and so much more at rest, so that gossip comes first */
+#define LOAD_WINDOW_NS (100 * PXI_MS)
 #define TICK_LATE_NS (20 * PXI_MS) /* a tick may wait this long for mail to be read */
 
 /* ---- events for the core --------------------------------------------------------------------- */
@@ -296,9 +297,20 @@ static void follow_detection_time (pxi_agent *agent)
     pxi_transport_set_excess (agent->transport, excess_ns);
 }
 
+static void measure_load (pxi_event_loop *loop, uint64_t now_ns)
+{
+    if (now_ns - loop->window_ns < LOAD_WINDOW_NS)
+        return;
+    loop->is_saturated = 4 * loop->busy_ns > 3 * (now_ns - loop->window_ns);
+    loop->window_ns = now_ns;
+    loop->busy_ns = 0;
+}
+
 static pxi_pass pass (void *context)
 {
     pxi_agent *agent = context;
+    const uint64_t began_ns = pxi_clock_ns ();
+    measure_load (agent->loop, began_ns);
     uint64_t before = agent->activity;
     pxi_turn_has_news (&agent->loop->turn); /* all is looked at now */
     if (!pxi_list_is_empty (&agent->all_processes) || agent->devices) {
@@ -323,6 +335,7 @@ static pxi_pass pass (void *context)
     pxi_neighbours_send (agent);
     pxi_transport_hold (agent->transport, expects_result (agent));
     pxi_transport_flush (agent->transport);
+    agent->loop->busy_ns += pxi_clock_ns () - began_ns;
     return more ? PXI_PASS_MORE : PXI_PASS_DONE;
 }
 

@@ -88,6 +88,7 @@ typedef struct pxi_root {
     void *output_context;
     void *question_context; /* NULL: its tasks may not ask */
     uint64_t output_left;   /* bytes that it may still get */
+    atomic_uint idle_cause; /* of px_job_note_idle () */
     bool trace;
     char **task_names; /* for the trace: a copy; NULL without */
     uint32_t n_task_names;

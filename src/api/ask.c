@@ -39,6 +39,15 @@ px_err px_question_answer_owned (px_question **question, void *bytes, size_t siz
     return answer (question, bytes, size, bytes);
 }
 
+px_err px_question_note_idle (px_question *question, px_idle_cause cause, uint32_t n_tasks,
+                              uint64_t for_ns)
+{
+    if (!question || (uint32_t)cause >= PXI_IDLE_CAUSES)
+        return PX_EINVAL;
+    pxi_questions_note_stall (question, &(pxi_stall){cause, n_tasks, for_ns});
+    return PX_OK;
+}
+
 void px_peer_questions_end (px_peer *peer)
 {
     PXI_KEEP_ERRNO;

@@ -19,6 +19,7 @@
 #include "base/number.h"
 #include "base/schedule.h"
 #include "base/sized.h"
+#include "core/idle.h"
 #include "core/need.h"
 #include "device/source.h"
 #include "exec/port.h"
@@ -424,6 +425,14 @@ px_err px_job_report (px_job *job, const px_report *report)
     return !pxi_job_is_here (job) || job->root->is_attached
                ? PX_ESTATE
                : pxi_description_report (job->root, report);
+}
+
+px_err px_job_note_idle (px_job *job, px_idle_cause cause)
+{
+    if (!job || (uint32_t)cause >= PXI_IDLE_CAUSES)
+        return PX_EINVAL;
+    job->root->idle_cause = cause;
+    return PX_OK;
 }
 
 size_t px_job_shares (px_job *job, px_job_share *shares, size_t n_max)

@@ -38,7 +38,7 @@ commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1
   'client/driver.c', 'client/fetches.c', 'client/released.c', 'client/replay.c', 'client/send.c', 'client/state.c',
   'client/identity.c', 'client/learning.c', 'client/losses.c', 'client/numbers.c', 'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
-  'client/advice.c', 'client/misplaced.c',
+  'client/advice.c', 'client/idle.c', 'client/misplaced.c',
   'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
   'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_desk_src

@@ -320,9 +320,6 @@ void pxi_core_sizes_read (const pxi_core *core, pxi_core_sizes *sizes);
 /* Write one sentence that says why waiting work does not move (or "nothing waits"). Liveness reports, peer-top and
  * peer-run print it. */
 void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t text_size);
-/* The same of one job: why it is not faster, as far as this peer can tell; "" = it has nothing here. */
-void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id job, char *text,
-                       uint32_t text_size);
 
 /* Trace records: every decision as one line "fact -> action". `sink` is called inside a step with text that lives for
  * the call; off when NULL. The text has no addresses, no clock readings. */

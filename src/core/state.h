@@ -101,6 +101,12 @@ typedef struct pxi_peer {
         pxi_timer timer;
         uint64_t stocked_ns; /* until this time it gets a stock, even if we do not fill its slots */
     } feed;
+    /* Tasks of ours that only wait in its slots (core/idle.c). */
+    struct {
+        uint8_t cause; /* px_idle_cause */
+        uint32_t n;
+        uint64_t until_ns;
+    } stall;
     pxi_list in_core;
     pxi_list away, runs;               /* members: attempt.at_peer, run.at_master */
     uint64_t last_subtask;             /* the highest id in `runs` so far, which saves searches */

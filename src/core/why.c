@@ -4,7 +4,7 @@
 
 #include "core/admission/admission.h"
 #include "core/data/data.h"
-#include "core/programs/programs.h"
+#include "core/idle.h"
 #include "core/slots.h"
 #include "core/state.h"
 #include "core/verify.h"
@@ -25,25 +25,35 @@ static bool knows_staying_peer (const pxi_core *core)
 }
 
 /* Return why subtasks of the job that wait do not leave. */
-static const char *why_waiting (const pxi_core *core, const pxi_job *job)
+static const char *why_waiting (const pxi_core *core, uint64_t now_ns, const pxi_job *job)
 {
-    if (job->place.n_seeking)
-        return "this peer has asked another peer for a free slot, and waits for the answer";
-    if (job->place.n_reserved)
-        return "every peer that was asked is busy; this peer is queued for their next free slots";
-    if (core->now_ns < job->place.backoff_until_ns)
-        return "every peer that was asked is busy; this peer will ask again shortly";
     if (!knows_staying_peer (core))
         return "no other peer is known";
     if (!core->n_responsive)
         return "no known peer answers";
-    if (job->spread->n)
-        return "peers are fetching the program";
     if (!pxi_list_is_empty (&job->data->queues))
         return "the peers that hold their input data are busy, and transferring the data would "
                "take longer than waiting";
-    return job->need ? "no responsive peer matches the job's constraints"
-                     : "no responsive peer has the job's program (module)";
+    const pxi_idle idle = pxi_core_idle (core, now_ns, job->id, &(pxi_idle_hints){0});
+    return pxi_idle_explain (pxi_idle_largest (&idle));
+}
+
+/* Write the two largest causes of idle slots, and return false if there is none. Hosts that cannot run the job have a
+ * line of their own. */
+static bool print_idle (pxi_idle idle, char *text, uint32_t text_size)
+{
+    idle.slots[PX_IDLE_UNUSABLE] = 0;
+    const px_idle_cause first = pxi_idle_largest (&idle);
+    if (!first)
+        return false;
+    const int size = snprintf (text, text_size, "idle slots: %u, because %s", idle.slots[first],
+                               pxi_idle_explain (first));
+    idle.slots[first] = 0;
+    const px_idle_cause second = pxi_idle_largest (&idle);
+    if (second && (uint32_t)size < text_size)
+        snprintf (text + size, text_size - (uint32_t)size, "; %u more, because %s",
+                  idle.slots[second], pxi_idle_explain (second));
+    return true;
 }
 
 /* The job's subtasks at other peers; there is at least one. */
@@ -128,7 +138,7 @@ void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t t
         }
         if (n_waiting (job)) {
             snprintf (text, text_size, "subtasks waiting: %u, because %s", n_waiting (job),
-                      why_waiting (core, job));
+                      why_waiting (core, now_ns, job));
             return;
         }
         if (!pxi_list_is_empty (&job->away.subtasks)) {
@@ -144,19 +154,20 @@ void pxi_core_why (const pxi_core *core, uint64_t now_ns, char *text, uint32_t t
         snprintf (text, text_size, "nothing waits");
 }
 
-void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id, char *text,
-                       uint32_t text_size)
+void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id id,
+                       const pxi_idle_hints *hints, char *text, uint32_t text_size)
 {
     const pxi_job_entry *entry = pxi_job_entry_find (&core->jobs, id);
     const pxi_job *job = entry ? PXI_LIST_ENTRY (entry, pxi_job, by_id) : NULL;
     text[0] = 0;
-    if (!job)
+    if (!job ||
+        (job->runs.root && print_idle (pxi_core_idle (core, now_ns, id, hints), text, text_size)))
         return;
     if (job->sized->n_queued)
         pxi_sized_why (job, text, text_size);
     else if (n_waiting (job))
         snprintf (text, text_size, "subtasks waiting: %u, because %s", n_waiting (job),
-                  why_waiting (core, job));
+                  why_waiting (core, now_ns, job));
     else if (job->runs.n && !job->slots.active && !job->away.n_attempts)
         print_inactive (core, job, text, text_size);
     else if (!job->slots.active && !pxi_list_is_empty (&job->away.subtasks))

@@ -8,6 +8,7 @@
 #include "agent/errands.h"
 #include "agent/jobs.h"
 #include "agent/failover/failover.h"
+#include "agent/monitor/idle.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/report.h"
 #include "agent/monitor/state.h"
@@ -49,7 +50,8 @@ static void read_jobs (pxi_agent *agent, pxi_activity_look *look)
         const pxi_agent_job *job = pxi_jobs_find (agent, entries[i].job);
         read->entry = entries[i];
         read->owner = pxi_sheets_owner (agent, entries[i].job);
-        pxi_core_why_job (agent->core, pxi_clock_ns (), entries[i].job, read->why,
+        const pxi_idle_hints hints = pxi_idle_hints_of (agent, entries[i].job);
+        pxi_core_why_job (agent->core, pxi_clock_ns (), entries[i].job, &hints, read->why,
                           sizeof read->why);
         pxi_bystanders_read (agent, job ? job->root : NULL, read->bystanders,
                              sizeof read->bystanders);

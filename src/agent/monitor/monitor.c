@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/errands.h"
+#include "agent/monitor/idle.h"
 #include "agent/monitor/sampler.h"
 #include "agent/monitor/state.h"
 #include "agent/state.h"
@@ -32,6 +33,7 @@ void pxi_look_fini (pxi_agent *agent)
     if (!agent->look)
         return;
     pxi_sampler_fini (agent);
+    pxi_idle_fini (agent);
     pxi_sheets_fini (agent);
     pxi_summaries_fini (agent);
     free (agent->look->backlog.sources);

@@ -14,6 +14,7 @@
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/monitor/facts.h"
+#include "agent/monitor/idle.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/samples.h"
 #include "agent/monitor/state.h"
@@ -38,6 +39,7 @@ struct pxi_sampler {
     char need[PXI_NEED_SIZE];
     pxi_agent_alarm alarm;
     pxi_sample last;
+    pxi_idle idle; /* in the last record */
     uint64_t n_samples;
     bool has_jobs;
     bool is_sending, was_sending;         /* at the last look, and in the last record */
@@ -97,29 +99,10 @@ static bool is_sending (void)
 
 /* ---- samples ---------------------------------------------------------------------------------- */
 
-/* Subtasks of the branches that this peer has opened, wherever they run. */
-typedef struct counts {
-    uint64_t known, done;
-} counts;
-
-static void add_lane (counts *to, const pxi_lane *lane, uint32_t n_kinds)
-{
-    if (!atomic_load (&lane->is_used))
-        return;
-    for (uint32_t kind = 0; kind < n_kinds && kind < PXI_KINDS_MAX; kind++) {
-        to->known += atomic_load (&lane->kinds[kind].known);
-        to->done += atomic_load (&lane->kinds[kind].done);
-    }
-}
-
 static void add_job (pxi_agent *agent, const pxi_agent_job *job, pxi_sample *to)
 {
-    counts here = {0};
+    const pxi_opened here = pxi_idle_count_opened (agent, job->id);
     uint64_t nearest;
-    PXI_LIST_EACH_OF (const pxi_sheet, sheet, in_agent, &agent->look->sheets.all) {
-        for (uint32_t i = 0; i < sheet->n_lanes && pxi_same_job (sheet->job, job->id); i++)
-            add_lane (&here, &sheet->table->lanes[i], sheet->n_names);
-    }
     const uint64_t running = pxi_core_running (agent->core, job->id);
     const bool fits = pxi_core_fits (agent->core, job->id, &nearest);
     /* The core learns that the last subtask was taken only when it asks for one. With a free slot here, none waits. */
@@ -145,6 +128,16 @@ static void note_job (const pxi_agent *agent, pxi_sampler *sampler, const pxi_ro
         sampler->slots = agent->config.slots;
 }
 
+static void record_idle (const pxi_agent *agent, pxi_sampler *sampler, const pxi_idle *idle)
+{
+    char line[16 * PXI_IDLE_CAUSES] = "";
+    pxi_printer to = {line, sizeof line, 0};
+    for (uint32_t cause = 0; cause < PXI_IDLE_CAUSES; cause++)
+        pxi_print (&to, " %u", idle->slots[cause]);
+    dprintf (sampler->fd, "idle %" PRIu64 " %u%s\n", agent->id, idle->n_stalled, line);
+    sampler->idle = *idle;
+}
+
 static void record_sample (pxi_agent *agent, pxi_sampler *sampler)
 {
     pxi_transport_stats transport;
@@ -166,13 +159,17 @@ static void record_sample (pxi_agent *agent, pxi_sampler *sampler)
     now.slots = sampler->has_jobs ? sampler->slots : sampler->loop_slots;
     /* A peer that has never submitted a job, such as the one with the slots of peer-run, would count bytes twice. */
     const bool has_turned = sampler->is_sending != sampler->was_sending;
+    const pxi_idle idle = pxi_idle_of_all (agent);
+    const bool has_new_causes = memcmp (&idle, &sampler->idle, sizeof idle) != 0;
     if (!(sampler->has_jobs || now.slots) ||
-        (!has_turned && memcmp (&now, &sampler->last, sizeof now) == 0))
+        (!has_turned && !has_new_causes && memcmp (&now, &sampler->last, sizeof now) == 0))
         return;
     now.at_ns = pxi_clock_ns ();
     pxi_sample_write (sampler->fd, agent->id, &now);
     if (has_turned)
         dprintf (sampler->fd, "sending %" PRIu64 " %d\n", agent->id, sampler->is_sending);
+    if (has_new_causes)
+        record_idle (agent, sampler, &idle);
     sampler->was_sending = sampler->is_sending;
     sampler->last = now;
 }

@@ -258,8 +258,9 @@ struct pxi_look {
     pxi_map traced_sent;                        /* of traced jobs: attempts away */
     pxi_root *traced_late[PXI_TRACED_LATE_MAX]; /* traced and over: what comes late is added */
     uint32_t n_tracing, n_traced_late;
-    struct pxi_sampler *sampler;       /* NULL = peer-bench does not measure this peer */
-    struct pxi_levels *_Atomic levels; /* of the job of loops; NULL = there is none */
+    struct pxi_sampler *sampler;         /* NULL = peer-bench does not measure this peer */
+    struct pxi_idle_totals *idle_totals; /* NULL = there is no --px-report */
+    struct pxi_levels *_Atomic levels;   /* of the job of loops; NULL = there is none */
 };
 
 void pxi_why_fini (pxi_agent *agent);

@@ -36,6 +36,7 @@ typedef struct pxi_question {
     pxi_bytes *answer;
     px_err err;
     pxi_dialog_sent sent;
+    pxi_stall stall; /* of px_question_note_idle () */
 } pxi_question;
 
 static void sweep (pxi_agent *agent, void *unused);
@@ -95,6 +96,9 @@ static void send_answer (pxi_agent *agent, void *argument)
                                         .frame_max = question->frame_max,
                                         .err = question->err,
                                         .bytes = question->answer};
+    if (question->stall.cause)
+        pxi_core_note_stall (agent->core, pxi_clock_ns (), question->peer, &question->stall,
+                             message.size);
     if (question->is_shared)
         pxi_relayed_sent (agent, question->name, question->answer);
     bool is_sent =
@@ -285,6 +289,11 @@ px_err pxi_questions_next (pxi_agent *agent, uint64_t deadline_ns, px_question *
         }
         hand_back (question, PX_ELOST, NULL);
     }
+}
+
+void pxi_questions_note_stall (px_question *shown, const pxi_stall *stall)
+{
+    ((pxi_question *)shown)->stall = *stall;
 }
 
 void pxi_questions_answer_bytes (px_question *shown, px_err err, pxi_bytes *answer)

@@ -15,6 +15,7 @@
 #include "exec/port.h"
 #include "module/load.h"
 #include "net/transport.h"
+#include "core/idle.h"
 
 typedef struct pxi_agent_run pxi_agent_run;
 typedef struct pxi_cache pxi_cache;
@@ -112,6 +113,8 @@ px_err pxi_questions_next (pxi_agent *agent, uint64_t deadline_ns, px_question *
 /* `owned` is `bytes` if that is to be freed, or else NULL. */
 px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size, void *owned);
 void pxi_questions_end (pxi_agent *agent);
+/* Have the core note a stall when the question is answered. */
+void pxi_questions_note_stall (px_question *shown, const pxi_stall *stall);
 /* Answer without a copy. Takes the reference of `answer`; NULL = an empty one. */
 void pxi_questions_answer_bytes (px_question *shown, px_err err, pxi_bytes *answer);
 

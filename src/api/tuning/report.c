@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/agent.h"
+#include "agent/monitor/idle.h"
 #include "api/peer.h"
 #include "base/overhead.h"
 
@@ -40,6 +41,7 @@ void pxi_tuning_report (const pxi_tuning *tuning)
     pxi_overhead_print (&tuning->total, overhead);
     REPORT ("%" PRIu64 " job%s in %.3f s, %s", tuning->n_jobs, tuning->n_jobs == 1 ? "" : "s",
             (double)tuning->busy_ns / 1e9, overhead);
+    pxi_idle_report (tuning->agent);
     if (tuning->used)
         REPORT ("profile %s, tuned on %s", tuning->used->path, tuning->used->profile.date);
     else if (tuning->path[0])

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "agent/monitor/idle.h"
 #include "base/clock.h"
 #include "base/compat.h"
 #include "base/error.h"
@@ -271,6 +272,8 @@ pxi_tuning *pxi_tuning_open (pxi_agent *agent, const pxi_tuning_plan *plan,
     tuning->process = getpid ();
     tuning->log = pxi_agent_log (agent);
     pxi_tuning_configure (tuning, plan, request_p);
+    if (plan->reports)
+        pxi_idle_begin_totals (agent);
     if (plan->profile && !tuning->request)
         load_profiles (tuning);
     const bool is_needed =

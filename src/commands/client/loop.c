@@ -167,6 +167,7 @@ static void review (struct run *in, uint64_t now_ns)
         helpers_report_early (in);
     tell_waits (in);
     tell_timeout (in);
+    idle_review (in, now_ns);
     run_report (in, NULL, NULL, NULL);
 }
 
@@ -176,8 +177,11 @@ static bool sleep_until (struct run *in, uint64_t until_ns)
     if (run_first (in) != UINT64_MAX)
         in->review_ns = pxi_min (in->review_ns, in->reviewed_ns + DESK_TICK_NS);
     until_ns = pxi_min (until_ns, pxi_min (in->review_ns, in->driver.kill_ns));
-    return wakeup_wait (
-        pxi_min (until_ns, pxi_min (fleet_flush (in->fleet), stopping_due_ns (in))));
+    until_ns = pxi_min (until_ns, pxi_min (fleet_flush (in->fleet), stopping_due_ns (in)));
+    const uint64_t began_ns = px_now_ns ();
+    const bool is_readable = wakeup_wait (until_ns);
+    in->idle.slept_ns += px_now_ns () - began_ns;
+    return is_readable;
 }
 
 static void expect_review (struct run *in)

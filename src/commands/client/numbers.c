@@ -317,8 +317,9 @@ bool numbers_admit (struct run *in, const numbers_request *request, tokens *gran
     const uint32_t n_slots =
         (uint32_t)pxi_max (in->local.slots / pxi_max (in->settings.fleet.head.cpus, 1), 1);
     const bool can_pin = own->can_pin && !request->is_bound;
+    own->is_reached = !has_tokens (&wanted, can_pin);
     /* Local slots are filled first, so that the scheduler does not spend tokens on them. */
-    if (!(can_pin && own->n_pinned < n_slots) && has_tokens (&wanted, can_pin)) {
+    if (!(can_pin && own->n_pinned < n_slots) && !own->is_reached) {
         *granted = wanted;
         return true;
     }

@@ -121,10 +121,18 @@ typedef struct branch_numbers {
     uint64_t busy_ns, busy_since_ns; /* time in which any command was unfinished */
     uint64_t work_ns, n_lost;
     uint32_t n_unfinished, n_pinned;
-    bool may_limit; /* some point may have a number */
-    bool is_tried;  /* peer-tune has started this process */
+    bool may_limit;  /* some point may have a number */
+    bool is_tried;   /* peer-tune has started this process */
+    bool is_reached; /* the last command that asked for tokens got none */
     bool has_begun, can_pin;
 } branch_numbers;
+
+/* The state of idle.c: a measurement of the load of this process and its driver. */
+typedef struct run_idle {
+    uint64_t since_ns, slept_ns;
+    uint64_t driver_ns, n_requests; /* at its start */
+    bool is_saturated;              /* as of the last one */
+} run_idle;
 
 struct run {
     struct settings settings;
@@ -170,6 +178,7 @@ struct run {
         bool saves, has_run;
     } learning;
     text fetches;
+    run_idle idle;
     driver_hosts hosts;
     uint64_t settled_ns;             /* when the initial search for hosts is over */
     uint64_t reviewed_ns, review_ns; /* the last and the next review in loop.c */
@@ -366,6 +375,10 @@ void learning_expect (struct run *in, struct command *sent, const fleet_command 
 void learning_note_end (struct run *in, const struct command *of, const command_result *result);
 /* Give a command that was killed for memory more room. False: that has happened too often. */
 bool learning_note_kill (struct run *in, struct command *killed, const command_result *result);
+
+/* ---- idle.c ----------------------------------------------------------------------------------- */
+
+void idle_review (struct run *in, uint64_t now_ns);
 
 /* ---- send.c ----------------------------------------------------------------------------------- */
 

@@ -52,6 +52,7 @@ typedef enum question_kind {
      * if the file has changed. */
     QUESTION_BLOCK,
     QUESTION_PACK, /* the same for the records of the pack (files/packs.h) whose index is `serial` */
+    QUESTION_WAITING, /* a waiting_head follows; it only informs the monitors */
 } question_kind;
 
 /* Return false if an attempt gives up its permission for a direct result by asking this. */
@@ -75,6 +76,14 @@ typedef struct publish_head {
     uint64_t sequence; /* a question that is delivered again has the same */
     uint64_t is_large; /* a px_file stands for the log, as in a result */
 } publish_head;
+
+/* Commands of a process that hold slots, but cannot start yet. */
+typedef struct waiting_head {
+    uint32_t cause; /* px_idle_cause */
+    uint32_t n;
+} waiting_head;
+
+#define QUESTION_WAITING_NS UINT64_C (250000000) /* between two of them */
 
 typedef struct chunk_head {
     uint64_t which; /* index of the output, as in protocol/outputs.h */

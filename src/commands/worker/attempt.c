@@ -121,6 +121,16 @@ bool attempt_has_twin (work *of)
            attempt_ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
 }
 
+void attempt_tell_waiting (work *of, px_idle_cause cause, uint32_t n)
+{
+    static _Atomic uint64_t told_ns;
+    const uint64_t now_ns = pxi_clock_ns ();
+    if (!attempt_can_ask (of) || now_ns < told_ns + QUESTION_WAITING_NS)
+        return;
+    told_ns = now_ns;
+    attempt_ask (of, QUESTION_WAITING, &(waiting_head){cause, n}, sizeof (waiting_head), NULL);
+}
+
 /* Wait until no other attempt of this process is at the same command. False: the task is cancelled. */
 static bool enter_claims (work *of)
 {

@@ -2,6 +2,8 @@
 #ifndef PXI_COMMANDS_WORKER_ATTEMPT_H
 #define PXI_COMMANDS_WORKER_ATTEMPT_H
 
+#include <peerexec/idle.h>
+
 #include "commands/protocol/questions.h"
 #include "commands/worker/work.h"
 
@@ -17,6 +19,8 @@ vroot_support attempt_probe_root (const command_plan *plan, const command_place 
 bool attempt_agree_on_mode (work *of, file_mode *mode);
 /* Return true if this attempt is a speculative one, and an earlier one still runs. */
 bool attempt_has_twin (work *of);
+/* Tell the submitter that `n` commands cannot start yet, unless this process has just done so. */
+void attempt_tell_waiting (work *of, px_idle_cause cause, uint32_t n);
 /* Empty `question`, and add its head. */
 void attempt_begin_question (work *of, question_kind kind, text *question);
 /* Wait until the command may start in place. */

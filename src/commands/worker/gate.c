@@ -210,6 +210,19 @@ static bool may_give_back (work *of)
     return !has_twin;
 }
 
+/* The first task in the queue speaks for all. The lock is released meanwhile. */
+static void tell_waiting (work *of)
+{
+    uint32_t n = 0;
+    if (queue.next != &of->gate.in_queue)
+        return;
+    PXI_LIST_EACH_OF (const work, at, gate.in_queue, &queue)
+        n++;
+    pthread_mutex_unlock (&lock);
+    attempt_tell_waiting (of, PX_IDLE_LEARNED, n);
+    pthread_mutex_lock (&lock);
+}
+
 /* The task keeps its slot, so that the host does not attract further tasks. Other programs free memory without an
  * event, so the first task in the queue looks again by itself. */
 static bool wait_for_memory (work *of)
@@ -230,6 +243,7 @@ static bool wait_for_memory (work *of)
         } else if (!wait_on (&sleepers, &lock, of->task, pxi_min (until_ns, now_ns + AWAITED_NS))) {
             break;
         }
+        tell_waiting (of);
     }
     pxi_list_remove (&of->gate.in_queue);
     wake_first ();

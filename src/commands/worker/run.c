@@ -504,7 +504,7 @@ static bool is_unwanted (const work *of)
 
 /* Wait until the host is within --load and --memfree, which no event announces. Other jobs can use the slot meanwhile.
  * But a free slot also attracts more commands of this job, so those go back sooner, and finally keep their slots. */
-static bool wait_for_host (const work *of, char *why)
+static bool wait_for_host (work *of, char *why)
 {
     static atomic_uint n_waiting;
     if (limits_are_met (&of->plan->limits, why))
@@ -515,6 +515,7 @@ static bool wait_for_host (const work *of, char *why)
     bool are_met = false;
     for (uint64_t now_ns; !are_met && !is_unwanted (of) && (now_ns = pxi_clock_ns ()) < until_ns;) {
         const uint64_t pause_ns = pxi_min (n_waiting * LOOK_OVER_NS, until_ns - now_ns);
+        attempt_tell_waiting (of, PX_IDLE_OPTION, n_waiting);
         if (parks)
             px_task_sleep (of->task, pause_ns);
         else

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include <peerexec/ask.h>
+#include <peerexec/idle.h>
 
 #include "base/clock.h"
 #include "base/delay.h"
@@ -16,7 +17,8 @@
 #include "commands/protocol/detached.h"
 #include "commands/protocol/outputs.h"
 
-#define RETRY_NS (100 * PXI_MS) /* of a deferred question, whose obstacle may expire or die */
+#define FETCH_GAP_NS (20 * PXI_MS) /* between two requests of a program that loads its libraries */
+#define RETRY_NS (100 * PXI_MS)    /* of a deferred question, whose obstacle may expire or die */
 
 /* A malformed chunk gets a reply without an offset, which fails its task. */
 static void take_chunk (desk *in, ticket *of, const question_head *asked, const char *bytes,
@@ -206,6 +208,28 @@ static void answer_heartbeats (desk *in, px_question *asked)
     free (reply.bytes);
 }
 
+static void answer_waiting (px_question *asked)
+{
+    waiting_head told;
+    memcpy (&told, (const char *)asked->bytes + sizeof (question_head), sizeof told);
+    px_question_note_idle (asked, (px_idle_cause)told.cause, told.n, 3 * QUESTION_WAITING_NS);
+    px_question_answer (&asked, &(reply_head){REPLY_GO, 0}, sizeof (reply_head));
+}
+
+/* All commands of a host wait for the same software. Environments have its directories below their own prefix. */
+static void note_fetch (const question_head *head, px_question *asked)
+{
+    record first;
+    record_reader requests =
+        records_of ((const char *)asked->bytes + sizeof *head, asked->size - sizeof *head);
+    if (head->kind == QUESTION_PACK ||
+        ((head->kind == QUESTION_LOOK || head->kind == QUESTION_BLOCK) &&
+         record_next (&requests, &first) &&
+         (system_has (system_software, first.path) || strstr (first.path, "/lib/") ||
+          strstr (first.path, "/bin/"))))
+        px_question_note_idle (asked, PX_IDLE_FETCHING, UINT32_MAX, FETCH_GAP_NS);
+}
+
 /* Without memory for the records, the worker takes the files for changed, and the command runs again. */
 static void answer (desk *in, px_question *asked)
 {
@@ -213,6 +237,12 @@ static void answer (desk *in, px_question *asked)
     reply_head reply = {REPLY_DONE, 0};
     text bytes = {0};
     memcpy (&head, asked->bytes, pxi_min (asked->size, sizeof head));
+    if (asked->size >= sizeof head)
+        note_fetch (&head, asked);
+    if (head.kind == QUESTION_WAITING && asked->size == sizeof head + sizeof (waiting_head)) {
+        answer_waiting (asked);
+        return;
+    }
     if (head.kind == QUESTION_HEARTBEATS && asked->size >= sizeof head) {
         answer_heartbeats (in, asked);
         return;

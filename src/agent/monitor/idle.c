@@ -1,0 +1,122 @@
+/* Adds the facts that only the agent has to the causes of idle slots, and sums those for --px-report. */
+#include "agent/monitor/idle.h"
+
+#include <stdlib.h>
+
+#include "agent/event_loop.h"
+#include "agent/jobs.h"
+#include "agent/loop.h"
+#include "agent/monitor/state.h"
+#include "agent/root.h"
+#include "agent/state.h"
+#include "base/clock.h"
+#include "base/number.h"
+
+#define SAMPLE_NS (10 * PXI_MS)
+enum { REPORTED_PERCENT_MIN = 3 };
+
+/* Slots, summed over samples. The loop writes them, and any thread may read them. */
+typedef struct pxi_idle_totals {
+    pxi_agent_alarm alarm;
+    _Atomic uint64_t slots[PXI_IDLE_CAUSES], n_slots;
+} pxi_idle_totals;
+
+static void add_lane (pxi_opened *to, const pxi_lane *lane, uint32_t n_kinds)
+{
+    if (!atomic_load (&lane->is_used))
+        return;
+    for (uint32_t kind = 0; kind < n_kinds && kind < PXI_KINDS_MAX; kind++) {
+        to->known += atomic_load (&lane->kinds[kind].known);
+        to->done += atomic_load (&lane->kinds[kind].done);
+    }
+}
+
+pxi_opened pxi_idle_count_opened (const pxi_agent *agent, pxi_job_id job)
+{
+    pxi_opened sum = {0};
+    PXI_LIST_EACH_OF (const pxi_sheet, sheet, in_agent, &agent->look->sheets.all) {
+        if (!pxi_same_job (sheet->job, job))
+            continue;
+        for (uint32_t i = 0; i < sheet->n_lanes; i++)
+            add_lane (&sum, &sheet->table->lanes[i], sheet->n_names);
+        for (uint32_t i = 0; i < pxi_min (sheet->table->n_numbers, PXI_NUMBERS_MAX); i++)
+            sum.has_local_point |= atomic_load (&sheet->table->numbers[i].number) == 0;
+    }
+    return sum;
+}
+
+/* The core never hears of a branch whose number is 0. Spawned subtasks are counted only when they end. */
+pxi_idle_hints pxi_idle_hints_of (pxi_agent *agent, pxi_job_id id)
+{
+    const pxi_agent_job *job = pxi_jobs_find (agent, id);
+    const pxi_opened opened = pxi_idle_count_opened (agent, id);
+    const uint64_t n_open = pxi_above (opened.known, opened.done);
+    const bool has_more = n_open > pxi_core_running (agent->core, id);
+    const px_idle_cause told = job && job->root ? job->root->idle_cause : PX_IDLE_NONE;
+    return (pxi_idle_hints){.held =
+                                !told && has_more && opened.has_local_point ? PX_IDLE_NUMBER : told,
+                            .is_exhausted = n_open && !has_more,
+                            .is_saturated = agent->loop->is_saturated};
+}
+
+static uint64_t count_explained (const pxi_idle *of)
+{
+    uint64_t n = 0;
+    for (uint32_t cause = 0; cause < PXI_IDLE_CAUSES; cause++)
+        n += cause == PX_IDLE_UNUSABLE ? 0 : of->slots[cause];
+    return n;
+}
+
+/* Each job looks at the same slots, so the one that could use the most of them speaks for all. */
+pxi_idle pxi_idle_of_all (pxi_agent *agent)
+{
+    pxi_idle most = {.n_slots = 0};
+    PXI_LIST_EACH_OF (const pxi_agent_job, job, in_agent, &agent->all_jobs) {
+        if (!job->root || pxi_root_is_done (job->root))
+            continue;
+        const pxi_idle_hints hints = pxi_idle_hints_of (agent, job->id);
+        const pxi_idle idle = pxi_core_idle (agent->core, pxi_clock_ns (), job->id, &hints);
+        if (!most.n_slots || count_explained (&idle) > count_explained (&most))
+            most = idle;
+    }
+    return most;
+}
+
+/* ---- --px-report ------------------------------------------------------------------------------ */
+
+static void add_sample (pxi_agent *agent, void *owner)
+{
+    pxi_idle_totals *totals = owner;
+    const pxi_idle now = pxi_idle_of_all (agent);
+    totals->n_slots += now.n_slots;
+    for (uint32_t cause = 0; cause < PXI_IDLE_CAUSES; cause++)
+        totals->slots[cause] += now.slots[cause];
+    pxi_agent_alarm_after (agent, &totals->alarm, add_sample, totals, SAMPLE_NS);
+}
+
+void pxi_idle_begin_totals (pxi_agent *agent)
+{
+    agent->look->idle_totals = calloc (1, sizeof (pxi_idle_totals));
+    if (agent->look->idle_totals)
+        pxi_agent_call (agent, add_sample, agent->look->idle_totals);
+}
+
+/* The warning about unused hosts has the reasons of those. */
+void pxi_idle_report (pxi_agent *agent)
+{
+    const pxi_idle_totals *totals = agent->look->idle_totals;
+    for (uint32_t cause = 0; totals && totals->n_slots && cause < PXI_IDLE_CAUSES; cause++) {
+        const unsigned percent = (unsigned)(100 * totals->slots[cause] / totals->n_slots);
+        if (percent >= REPORTED_PERCENT_MIN && cause != PX_IDLE_UNUSABLE)
+            pxi_log (&agent->log, PX_LOG_NOTICE, "report",
+                     "%u %% of the slot time was idle, because %s", percent,
+                     pxi_idle_explain ((px_idle_cause)cause));
+    }
+}
+
+void pxi_idle_fini (pxi_agent *agent)
+{
+    if (agent->look->idle_totals)
+        pxi_agent_alarm_off (agent, &agent->look->idle_totals->alarm);
+    free (agent->look->idle_totals);
+}

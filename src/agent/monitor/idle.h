@@ -1,0 +1,25 @@
+/* The idle slots of the jobs that were submitted at this peer (core/idle.h). */
+#ifndef PXI_AGENT_MONITOR_IDLE_H
+#define PXI_AGENT_MONITOR_IDLE_H
+
+#include "agent/types.h"
+#include "core/idle.h"
+
+/* Subtasks of the branches that this peer has opened, wherever they run. */
+typedef struct pxi_opened {
+    uint64_t known, done;
+    bool has_local_point; /* a branch number is 0 */
+} pxi_opened;
+
+/* These are for the loop's thread. */
+pxi_opened pxi_idle_count_opened (const pxi_agent *agent, pxi_job_id job);
+pxi_idle_hints pxi_idle_hints_of (pxi_agent *agent, pxi_job_id job);
+/* Return the idle slots of all jobs together. */
+pxi_idle pxi_idle_of_all (pxi_agent *agent);
+void pxi_idle_fini (pxi_agent *agent);
+
+/* For --px-report, from an application's thread: begin to add up the idle time, and log it. */
+void pxi_idle_begin_totals (pxi_agent *agent);
+void pxi_idle_report (pxi_agent *agent);
+
+#endif

@@ -1,0 +1,106 @@
+/* The causes of idle slots. tests/cluster/tools/test_idle_causes.py plants them on real hosts. */
+#include "core/idle.h"
+#include "core_rig.h"
+
+enum { WORKER = 11, WORKER_SLOTS = 4 };
+
+static struct rig rig_with_worker (void)
+{
+    struct rig rig = rig_new (1);
+    pxi_peer_record record = record_of (WORKER);
+    pxi_message hello = from (WORKER, PXI_HELLO);
+    record.slots = WORKER_SLOTS;
+    hello.records = &record;
+    hello.n_records = 1;
+    rig.now_ns = PXI_MS;
+    hear (&rig, hello);
+    return rig;
+}
+
+/* Hand over a subtask of a branch with this number, and let the worker answer the probe that carries it. */
+static void place (struct rig *rig, uint32_t number, pxi_message_kind kind)
+{
+    submit_with_surplus (rig, 9);
+    hand_over (rig, rig->token, 1, number, 8);
+    cr_assert_not_null (sent (rig, PXI_PROBE));
+    pxi_message answer = from (WORKER, kind);
+    answer.probe = sent (rig, PXI_PROBE)->probe;
+    answer.accepted = kind == PXI_OFFER;
+    answer.reserve = kind == PXI_BUSY;
+    answer.err = kind == PXI_CANNOT ? PX_ESYSTEM : PX_OK;
+    hear (rig, answer);
+}
+
+static void expect_idle (const struct rig *rig, pxi_idle_hints hints, px_idle_cause cause,
+                         uint32_t n)
+{
+    const pxi_idle idle = pxi_core_idle (rig->core, rig->now_ns, (pxi_job_id){ME, 1}, &hints);
+    for (uint32_t at = 0; at < PXI_IDLE_CAUSES; at++)
+        cr_expect_eq (idle.slots[at], at == cause ? n : 0, "cause %u: %u", at, idle.slots[at]);
+}
+
+static const pxi_idle_hints NO_HINTS = {PX_IDLE_NONE, false, false};
+
+Test (core_idle, a_job_without_waiting_tasks_has_only_the_cause_of_its_application)
+{
+    struct rig rig = rig_with_worker ();
+    submit_with_surplus (&rig, 0);
+    expect_idle (&rig, NO_HINTS, PX_IDLE_NONE, 0);
+    expect_idle (&rig, (pxi_idle_hints){.held = PX_IDLE_OPTION}, PX_IDLE_OPTION, WORKER_SLOTS);
+    rig_free (&rig);
+}
+
+Test (core_idle, an_open_question_is_a_transfer_unless_the_submitter_is_saturated)
+{
+    struct rig rig = rig_with_worker ();
+    submit_with_surplus (&rig, 9);
+    expect_idle (&rig, NO_HINTS, PX_IDLE_TRANSFER, WORKER_SLOTS);
+    expect_idle (&rig, (pxi_idle_hints){.is_saturated = true}, PX_IDLE_SUBMITTER, WORKER_SLOTS);
+    rig_free (&rig);
+}
+
+Test (core_idle, a_peer_that_keeps_a_reservation_is_busy)
+{
+    char why[PX_WHY_SIZE];
+    struct rig rig = rig_with_worker ();
+    place (&rig, 8, PXI_BUSY);
+    expect_idle (&rig, NO_HINTS, PX_IDLE_BUSY, WORKER_SLOTS);
+    pxi_core_why_job (rig.core, rig.now_ns, (pxi_job_id){ME, 1}, &NO_HINTS, why, sizeof why);
+    cr_expect_str_eq (
+        why, "idle slots: 4, because hosts are busy with other work, or paused by their owners");
+    rig_free (&rig);
+}
+
+Test (core_idle, a_peer_that_cannot_run_the_job_is_not_busy)
+{
+    struct rig rig = rig_with_worker ();
+    place (&rig, 8, PXI_CANNOT);
+    expect_idle (&rig, NO_HINTS, PX_IDLE_UNUSABLE, WORKER_SLOTS);
+    rig_free (&rig);
+}
+
+Test (core_idle, a_full_branch_is_the_cause_only_while_subtasks_are_left)
+{
+    struct rig rig = rig_with_worker ();
+    place (&rig, 1, PXI_OFFER);
+    nothing_left (&rig);
+    expect_idle (&rig, NO_HINTS, PX_IDLE_NUMBER, WORKER_SLOTS - 1);
+    expect_idle (&rig, (pxi_idle_hints){.is_exhausted = true}, PX_IDLE_NONE, 0);
+    rig_free (&rig);
+}
+
+Test (core_idle, a_stall_counts_only_held_slots_and_expires)
+{
+    const pxi_idle_hints hints = {.is_exhausted = true};
+    struct rig rig = rig_with_worker ();
+    place (&rig, 8, PXI_OFFER);
+    nothing_left (&rig);
+    pxi_core_note_stall (rig.core, rig.now_ns, WORKER,
+                         &(pxi_stall){PX_IDLE_LEARNED, UINT32_MAX, 100 * PXI_MS}, 0);
+    expect_idle (&rig, hints, PX_IDLE_LEARNED, 1);
+    rig.now_ns += PXI_SECOND;
+    expect_idle (&rig, hints, PX_IDLE_NONE, 0);
+    step (&rig, (pxi_event){.kind = PXI_EV_FETCHING, .job = {ME, 1}, .peer = WORKER, .flag = true});
+    expect_idle (&rig, hints, PX_IDLE_FETCHING, 1);
+    rig_free (&rig);
+}
