@@ -150,6 +150,8 @@ test('cluster-advice', pytest, args: files('tools/test_advice.py'), protocol: 't
   depends: [shown_tools, manual_needs, example_apps['uts']])
 test('cluster-bench-own', pytest, args: files('tools/test_bench_own.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [peer_bench, bench_module, manual_needs, example_apps['queens'], example_apps.get('render', [])])
+test('cluster-idle-causes', pytest, args: files('tools/test_idle_causes.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 900, depends: [peer_bench, manual_needs])
 if bench_speedup.length() > 0
   test('cluster-bench-speedup', pytest, args: files('tools/test_speedup.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [bench_speedup, peer_bench, bench_module, peerd, peer_run, peer_sh, peer_top, px_command, px_exec, px_program])

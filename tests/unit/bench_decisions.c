@@ -114,6 +114,15 @@ Test (outliers, a_task_is_worth_ten_times_its_overhead_on_the_median_remote_host
 
 /* ---- limits ----------------------------------------------------------------------------------- */
 
+#define NO_CAUSE                                                                                   \
+    {                                                                                              \
+        .n_stalled = 0                                                                             \
+    }
+#define CAUSE(cause, n, stalled)                                                                   \
+    {                                                                                              \
+        .slots[cause] = (n), .n_stalled = (stalled)                                                \
+    }
+
 /* Runs on 10 slots. Each takes one second, so a share of 0.1 is one slot second. */
 Test (limits, each_idle_slot_has_one_cause)
 {
@@ -123,9 +132,9 @@ Test (limits, each_idle_slot_has_one_cause)
         double share;
         double base_s;                            /* of its tasks on one slot */
         double work_s, scheduling_s, duplicate_s; /* 0 = as the samples say */
-        moment moments[3]; /* seconds, known, open, running, waiting, bytes, is_sending */
+        moment moments[3]; /* seconds, known, open, running, waiting, bytes, is_sending, idle */
     } cases[] = {
-        {"full slots", LIMIT_NONE, 0, 10, 0, 0, 0, {{1, 99, 99, 10, 89, 0, false}}},
+        {"full slots", LIMIT_NONE, 0, 10, 0, 0, 0, {{1, 99, 99, 10, 89, 0, false, NO_CAUSE}}},
         {"a serial end",
          LIMIT_SERIAL,
          0.45,
@@ -133,8 +142,8 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.5, 99, 99, 10, 89, 0, false}, {0.5, 99, 0, 1, 0, 0, false}}},
-        {"three tasks", LIMIT_FEW_TASKS, 0.7, 3, 0, 0, 0, {{1, 3, 3, 3, 0, 0, false}}},
+         {{0.5, 99, 99, 10, 89, 0, false, NO_CAUSE}, {0.5, 99, 0, 1, 0, 0, false, NO_CAUSE}}},
+        {"three tasks", LIMIT_FEW_TASKS, 0.7, 3, 0, 0, 0, {{1, 3, 3, 3, 0, 0, false, NO_CAUSE}}},
         {"make -j2 after a wide phase",
          LIMIT_FEW_TASKS,
          0.64,
@@ -142,9 +151,9 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.2, 10, 10, 10, 0, 0, false},
-          {0.4, 11, 2, 2, 0, 0, false},
-          {0.4, 12, 2, 2, 0, 0, false}}},
+         {{0.2, 10, 10, 10, 0, 0, false, NO_CAUSE},
+          {0.4, 11, 2, 2, 0, 0, false, NO_CAUSE},
+          {0.4, 12, 2, 2, 0, 0, false, NO_CAUSE}}},
         {"a long last task",
          LIMIT_LAST_TASK,
          0.72,
@@ -152,7 +161,7 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.2, 99, 99, 10, 89, 0, false}, {0.8, 99, 1, 1, 0, 0, false}}},
+         {{0.2, 99, 99, 10, 89, 0, false, NO_CAUSE}, {0.8, 99, 1, 1, 0, 0, false, NO_CAUSE}}},
         {"tasks that are counted late",
          LIMIT_LAST_TASK,
          0.72,
@@ -160,9 +169,23 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.2, 0, 10, 10, 0, 0, false}, {0.8, 10, 1, 1, 0, 0, false}}},
-        {"a repeated straggler", LIMIT_LAST_TASK, 0.3, 7, 7, 0, 3, {{1, 10, 10, 10, 0, 0, false}}},
-        {"tasks that stay home", LIMIT_TRANSFERS, 0.8, 2, 0, 0, 0, {{1, 99, 99, 2, 97, 0, false}}},
+         {{0.2, 0, 10, 10, 0, 0, false, NO_CAUSE}, {0.8, 10, 1, 1, 0, 0, false, NO_CAUSE}}},
+        {"a repeated straggler",
+         LIMIT_LAST_TASK,
+         0.3,
+         7,
+         7,
+         0,
+         3,
+         {{1, 10, 10, 10, 0, 0, false, NO_CAUSE}}},
+        {"tasks that stay home",
+         LIMIT_TRANSFERS,
+         0.8,
+         2,
+         0,
+         0,
+         0,
+         {{1, 99, 99, 2, 97, 0, false, NO_CAUSE}}},
         {"slots that wait for inputs",
          LIMIT_TRANSFERS,
          0.6,
@@ -170,7 +193,7 @@ Test (limits, each_idle_slot_has_one_cause)
          4,
          6,
          0,
-         {{1, 99, 99, 10, 89, 0, false}}},
+         {{1, 99, 99, 10, 89, 0, false, NO_CAUSE}}},
         {"commands that wait for files",
          LIMIT_TRANSFERS,
          0.6,
@@ -178,7 +201,7 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{1, 99, 99, 10, 89, 9000000, false}}},
+         {{1, 99, 99, 10, 89, 9000000, false, NO_CAUSE}}},
         {"files that are queued at once for a slow link",
          LIMIT_TRANSFERS,
          0.6,
@@ -186,9 +209,9 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.1, 99, 99, 10, 89, 9000000, true},
-          {0.6, 99, 99, 10, 89, 0, true},
-          {0.3, 99, 99, 10, 89, 0, false}}},
+         {{0.1, 99, 99, 10, 89, 9000000, true, NO_CAUSE},
+          {0.6, 99, 99, 10, 89, 0, true, NO_CAUSE},
+          {0.3, 99, 99, 10, 89, 0, false, NO_CAUSE}}},
         {"the same files on a fast link to slow hosts",
          LIMIT_SLOWER_TASKS,
          0.6,
@@ -196,13 +219,77 @@ Test (limits, each_idle_slot_has_one_cause)
          0,
          0,
          0,
-         {{0.1, 99, 99, 10, 89, 9000000, true}, {0.9, 99, 99, 10, 89, 0, false}}},
-        {"slow hosts", LIMIT_SLOWER_TASKS, 0.6, 4, 0, 0, 0, {{1, 99, 99, 10, 89, 9000, false}}},
-        {"subtasks of remote tasks", LIMIT_NONE, 0, 10, 10, 0, 0, {{1, 2, 2, 2, 0, 0, false}}},
+         {{0.1, 99, 99, 10, 89, 9000000, true, NO_CAUSE},
+          {0.9, 99, 99, 10, 89, 0, false, NO_CAUSE}}},
+        {"slow hosts",
+         LIMIT_SLOWER_TASKS,
+         0.6,
+         4,
+         0,
+         0,
+         0,
+         {{1, 99, 99, 10, 89, 9000, false, NO_CAUSE}}},
+        {"subtasks of remote tasks",
+         LIMIT_NONE,
+         0,
+         10,
+         10,
+         0,
+         0,
+         {{1, 2, 2, 2, 0, 0, false, NO_CAUSE}}},
+        {"another job",
+         LIMIT_OTHER_WORK,
+         0.8,
+         2,
+         0,
+         0,
+         0,
+         {{1, 99, 99, 2, 97, 0, false, CAUSE (PX_IDLE_BUSY, 7, 0)}}},
+        {"hosts that are busy with subtasks of remote tasks",
+         LIMIT_NONE,
+         0,
+         10,
+         10,
+         0,
+         0,
+         {{1, 9, 9, 2, 7, 0, false, CAUSE (PX_IDLE_BUSY, 8, 0)}}},
+        {"a branch number, and hosts that the run does not use",
+         LIMIT_BRANCH_NUMBER,
+         0.8,
+         2,
+         0,
+         0,
+         0,
+         {{1, 2, 2, 2, 0, 0, false, CAUSE (PX_IDLE_NUMBER, 99, 0)}}},
+        {"commands that wait for memory in their slots",
+         LIMIT_LEARNED,
+         0.6,
+         4,
+         10,
+         0,
+         0,
+         {{1, 99, 99, 10, 89, 0, false, CAUSE (PX_IDLE_LEARNED, 6, 6)}}},
+        {"a pause between two starts",
+         LIMIT_OPTION,
+         1,
+         0,
+         0,
+         0,
+         0,
+         {{1, 5, 0, 0, 0, 0, false, CAUSE (PX_IDLE_OPTION, 10, 0)}}},
+        {"results that wait for the submitter",
+         LIMIT_SUBMITTER,
+         0.7,
+         3,
+         3,
+         6,
+         0,
+         {{1, 99, 99, 9, 90, 0, false, CAUSE (PX_IDLE_SUBMITTER, 1, 0)}}},
     };
     EACH_CASE (at, cases) {
         const timeline run = {at->moments, 3, at->work_s, at->scheduling_s, at->duplicate_s};
-        const timeline base = {&(moment){at->base_s, 99, 99, 1, 98, 0, false}, 1, 0, 0, 0};
+        const timeline base = {&(moment){at->base_s, 99, 99, 1, 98, 0, false, NO_CAUSE}, 1, 0, 0,
+                               0};
         const losses found = limits_divide (&run, 10, &base, 1);
         double sum = 0;
         for (limit of = LIMIT_SERIAL; of < LIMITS; of++)
@@ -296,6 +383,21 @@ Test (records, data_waits_while_any_source_says_so)
     cr_assert_eq (read.timeline.n, 4);
     for (size_t i = 0; i < 4; i++)
         cr_expect_eq (read.timeline.moments[i].is_sending, i == 1 || i == 2);
+    records_fini (&read);
+}
+
+Test (records, idle_slots_of_several_sources_add_up)
+{
+    records read = read_text ("idle 9 1 0 0 0 0 5 0 0 0 0 0 0\nsample 1 2000000000 0 0 0 0 0 0\n"
+                              "idle 1 1 0 0 0 0 3 0 0 0 0 0 0 7\nsample 2 3000000000 0 0 0 0 0 0\n"
+                              "idle 2 0 0 0 0 0 2 0 0 0 0 0 0\nsample 1 4000000000 0 0 0 0 0 0\n"
+                              "idle 1 0 0 0 0 0 0 0 0 0 0 0 0\nidle 2 1\n");
+    static const uint32_t busy[] = {0, 3, 5, 2}, stalled[] = {0, 1, 1, 0};
+    cr_assert_eq (read.timeline.n, 4);
+    for (size_t i = 0; i < 4; i++) {
+        cr_expect_eq (read.timeline.moments[i].idle.slots[PX_IDLE_BUSY], busy[i]);
+        cr_expect_eq (read.timeline.moments[i].idle.n_stalled, stalled[i]);
+    }
     records_fini (&read);
 }
 

@@ -71,7 +71,15 @@ static const option_table table = {
         "  TRANSFERS      while tasks and their data are on their way\n"
         "  FEW TASKS      because there are fewer tasks than slots\n"
         "  LAST TASK      while the last tasks finish\n"
-        "  SLOWER         because the same tasks take longer than in the first row\n",
+        "  SLOWER         because the same tasks take longer than in the first row\n"
+        "These columns appear only if their cause occurs:\n"
+        "  OTHER WORK     because other jobs or programs use the hosts, or owners pause them\n"
+        "  BRANCH NUMBER  because a branch number limits the subtasks that run remotely at once\n"
+        "  RESOURCES      because tasks request more CPUs, memory or GPUs than are left\n"
+        "  LEARNED NEEDS  because tasks are expected to need more CPUs or memory than are left\n"
+        "  OPTIONS        because -j, --delay, --load or --memfree limits the starts\n"
+        "  FETCHING       while hosts fetch the program, its software or its memory pages\n"
+        "  SUBMITTER      because the program cannot hand out tasks fast enough\n",
 };
 
 /* One benchmark. */

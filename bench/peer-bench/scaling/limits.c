@@ -1,5 +1,6 @@
 /* Each idle slot of each moment is charged to one cause:
  *
+ *     the program's peer names an obstacle              that one (core/idle.h)
  *     no subtask exists                                 the serial part
  *     subtasks wait                                     transfers: they are on their way, or not worth sending
  *     the slot had a subtask since the last new one     the last task
@@ -8,7 +9,7 @@
  * Busy slots are lost too: to transfers while they wait for bytes, to the last task while they repeat a straggler, and
  * to slower tasks as far as the same work takes longer than in the base run. A command waits for its files inside its
  * run time, which no peer can tell from computing. So slower tasks count as transfers while bulk data flows, or
- * waits for a link. */
+ * waits for a link. While the submitter is saturated, the overhead of scheduling is charged to it. */
 #include "peer-bench/scaling/limits.h"
 
 #include <math.h>
@@ -24,34 +25,56 @@
 /* Slot seconds. */
 typedef struct account {
     double lost[LIMITS];
-    double busy;  /* by subtasks, with their overhead */
-    double roots; /* by roots in the serial part */
+    double busy;      /* by subtasks, with their overhead */
+    double roots;     /* by roots in the serial part */
+    double stalled;   /* by subtasks that only wait */
+    double saturated; /* the part of `busy` in which the submitter is saturated */
     double elapsed_s, serial_s;
     double first_s, last_s; /* when the first subtask began, and the last one ended */
 } account;
 
-static void charge (account *to, const moment *at, double slots, double peak)
+/* Charge the idle slots whose obstacles are named, and return their number. The peer also counts slots of hosts that
+ * the run does not use, so its numbers may be too large. */
+static double charge_named (account *to, const moment *at, double idle)
 {
-    const double busy = fmin ((double)at->running, slots);
-    const double fed = at->waiting ? slots : fmax (fmin (peak, slots), busy);
-    to->busy += busy * at->s;
-    to->lost[at->waiting ? LIMIT_TRANSFERS : LIMIT_LAST_TASK] += (fed - busy) * at->s;
-    to->lost[LIMIT_FEW_TASKS] += (slots - fed) * at->s;
+    double named = 0;
+    for (limit of = LIMIT_OTHER_WORK; of < LIMITS; of++)
+        named += at->idle.slots[limits_cause (of)];
+    for (limit of = LIMIT_OTHER_WORK; of < LIMITS && named > 0; of++)
+        to->lost[of] += at->idle.slots[limits_cause (of)] * fmin (idle / named, 1) * at->s;
+    return fmin (named, idle);
 }
 
-/* The submitter does not see the subtasks that remote tasks run beside them, but the jobs' totals include those. */
+static void charge (account *to, const moment *at, double slots, double peak)
+{
+    const double held = fmin ((double)at->running, slots);
+    const double stalled = fmin (at->idle.n_stalled, held), busy = held - stalled;
+    const double rest = slots - busy - charge_named (to, at, slots - busy);
+    const bool waits =
+        at->waiting || at->idle.slots[PX_IDLE_TRANSFER] || at->idle.slots[PX_IDLE_SHORT];
+    const double unfed = waits ? 0 : fmin (fmax (slots - peak, 0), rest);
+    to->busy += busy * at->s;
+    to->stalled += stalled * at->s;
+    to->saturated += at->idle.slots[PX_IDLE_SUBMITTER] ? busy * at->s : 0;
+    to->lost[waits ? LIMIT_TRANSFERS : LIMIT_LAST_TASK] += (rest - unfed) * at->s;
+    to->lost[LIMIT_FEW_TASKS] += unfed * at->s;
+}
+
+/* The submitter does not see the subtasks that remote tasks run beside them, but the jobs' totals include those. To the
+ * submitter, they look like other work at first. */
 static void add_unseen (account *to, const timeline *run)
 {
-    double idle = 0;
-    for (limit of = LIMIT_TRANSFERS; of <= LIMIT_LAST_TASK; of++)
-        idle += to->lost[of];
     const double all = run->work_s + run->scheduling_s + run->duplicate_s;
-    const double unseen = fmin (all - to->roots - to->busy, idle);
-    if (!(unseen > 0))
-        return;
-    for (limit of = LIMIT_TRANSFERS; of <= LIMIT_LAST_TASK; of++)
-        to->lost[of] *= 1 - unseen / idle;
-    to->busy += unseen;
+    const double unseen = fmax (all - to->roots - to->busy - to->stalled, 0);
+    const double as_other = fmin (unseen, to->lost[LIMIT_OTHER_WORK]);
+    to->lost[LIMIT_OTHER_WORK] -= as_other;
+    double idle = 0;
+    for (limit of = LIMIT_TRANSFERS; of < LIMITS; of++)
+        idle += to->lost[of];
+    const double as_idle = fmin (unseen - as_other, idle);
+    for (limit of = LIMIT_TRANSFERS; of < LIMITS && as_idle > 0; of++)
+        to->lost[of] *= 1 - as_idle / idle;
+    to->busy += as_other + as_idle;
 }
 
 static account account_of (const timeline *run, double slots)
@@ -64,7 +87,8 @@ static account account_of (const timeline *run, double slots)
         peak = has_new || !at->open || at->open > peak ? at->open : peak;
         known = at->known;
         sum.elapsed_s += at->s;
-        if (at->open) {
+        /* Tasks that the program holds back are not open yet, but they are no serial part. */
+        if (at->open || charge_named (&(account){.busy = 0}, at, slots) > 0) {
             sum.first_s = sum.last_s > 0 ? sum.first_s : sum.serial_s;
             sum.last_s = sum.elapsed_s;
             charge (&sum, at, slots, (double)peak);
@@ -77,7 +101,9 @@ static account account_of (const timeline *run, double slots)
     add_unseen (&sum, run);
     const double overhead = run->scheduling_s + run->duplicate_s;
     const double seen = overhead > sum.busy ? sum.busy / overhead : 1;
-    sum.lost[LIMIT_TRANSFERS] += seen * run->scheduling_s;
+    const double saturated = sum.busy > 0 ? sum.saturated / sum.busy : 0;
+    sum.lost[LIMIT_SUBMITTER] += saturated * seen * run->scheduling_s;
+    sum.lost[LIMIT_TRANSFERS] += (1 - saturated) * seen * run->scheduling_s;
     sum.lost[LIMIT_LAST_TASK] += seen * run->duplicate_s;
     sum.busy -= seen * overhead;
     return sum;

@@ -6,12 +6,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/idle.h"
+
 /* A period in which the counts of pxi_sample, summed over the program's peers, did not change. */
 typedef struct moment {
     double s;
     uint64_t known, open, running, waiting;
     uint64_t bytes;  /* sent and received in it; a message counts as sent when it is queued */
     bool is_sending; /* queued bulk data waits for a link */
+    pxi_idle idle;   /* without n_slots */
 } moment;
 
 /* A run, from the program's start to its exit. */
@@ -27,9 +30,26 @@ typedef enum limit {
     LIMIT_FEW_TASKS,
     LIMIT_LAST_TASK,
     LIMIT_SLOWER_TASKS,
+    /* The causes from PX_IDLE_BUSY on, in their order. */
+    LIMIT_OTHER_WORK,
+    LIMIT_BRANCH_NUMBER,
+    LIMIT_REQUESTED,
+    LIMIT_LEARNED,
+    LIMIT_OPTION,
+    LIMIT_FETCHING,
+    LIMIT_SUBMITTER,
     LIMITS,
     LIMIT_NONE = LIMITS
 } limit;
+
+_Static_assert(LIMITS - LIMIT_OTHER_WORK == PXI_IDLE_CAUSES - PX_IDLE_BUSY,
+               "a limit for each cause");
+
+/* Return the cause of a limit from LIMIT_OTHER_WORK on. */
+static inline px_idle_cause limits_cause (limit of)
+{
+    return (px_idle_cause)(of - LIMIT_OTHER_WORK + PX_IDLE_BUSY);
+}
 
 typedef struct losses {
     double shares[LIMITS]; /* of all slot time, from 0 to 1 */

@@ -8,11 +8,12 @@
 #include "base/print.h"
 #include "common/words.h"
 
-enum { LINE_SIZE = 512, NUMBERS_MAX = 8 };
+enum { LINE_SIZE = 512, NUMBERS_MAX = 2 + PXI_IDLE_CAUSES };
 
 typedef struct source {
     uint64_t id;
     pxi_sample last;
+    pxi_idle idle;
     bool is_sending;
 } source;
 
@@ -117,6 +118,21 @@ static void take_sending (reader *by, const uint64_t *numbers, char *rest)
     }
 }
 
+static void take_idle (reader *by, const uint64_t *numbers, char *rest)
+{
+    pxi_idle *sum = &by->now.idle;
+    for (source *at = by->sources; at < by->sources + by->n_sources; at++) {
+        if (at->id != numbers[0])
+            continue;
+        sum->n_stalled += (uint32_t)numbers[1] - at->idle.n_stalled;
+        at->idle.n_stalled = (uint32_t)numbers[1];
+        for (size_t cause = 0; cause < PXI_IDLE_CAUSES; cause++) {
+            sum->slots[cause] += (uint32_t)numbers[2 + cause] - at->idle.slots[cause];
+            at->idle.slots[cause] = (uint32_t)numbers[2 + cause];
+        }
+    }
+}
+
 static void take_job (reader *by, const uint64_t *numbers, char *rest)
 {
     by->to->has_tasks = true;
@@ -152,7 +168,7 @@ static void take_line (reader *by, char *line)
     } kinds[] = {{"process", 1, take_process}, {"peer", 3, take_peer},
                  {"sample", 8, take_sample},   {"job", 3, take_job},
                  {"worked", 0, take_worked},   {"unused", 1, take_unused},
-                 {"sending", 2, take_sending}};
+                 {"sending", 2, take_sending}, {"idle", NUMBERS_MAX, take_idle}};
     uint64_t numbers[NUMBERS_MAX];
     const char *kind = strsep (&line, " ");
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds && line; i++) {

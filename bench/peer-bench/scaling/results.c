@@ -17,16 +17,35 @@
 #include "peer-bench/amounts.h"
 
 enum { CURVE_ROWS = 12, CURVE_COLUMNS = 56 };
+#define COLUMN_SHARE_MIN 0.01
 #define NOISY_SPREAD 0.25 /* of a step's times, relative to their median */
 
 static const struct {
     const char *key, *column, *name;
+    const char *advice; /* from LIMIT_OTHER_WORK on */
 } limits[LIMITS] = {
     [LIMIT_SERIAL] = {"serial", "SERIAL", "the serial part"},
     [LIMIT_TRANSFERS] = {"transfers", "TRANSFERS", "data transfer"},
     [LIMIT_FEW_TASKS] = {"too_few_tasks", "FEW TASKS", "a shortage of tasks"},
     [LIMIT_LAST_TASK] = {"last_task", "LAST TASK", "waiting for the last task"},
     [LIMIT_SLOWER_TASKS] = {"slower_tasks", "SLOWER", "a slowdown of its tasks"},
+    [LIMIT_OTHER_WORK] = {"other_work", "OTHER WORK", "other work on the hosts",
+                          "'peer-top' shows who uses the hosts. Measure again when they are idle."},
+    [LIMIT_BRANCH_NUMBER] = {"branch_number", "BRANCH NUMBER", "its branch number",
+                             "Raise the number. If a tuning profile has set it, run with "
+                             "--no-profile or --px-profile none."},
+    [LIMIT_REQUESTED] = {"requested_resources", "RESOURCES", "the resources that its tasks request",
+                         "A task that uses several CPUs counts as one slot here. Request less if "
+                         "the tasks need less."},
+    [LIMIT_LEARNED] = {"learned_needs", "LEARNED NEEDS", "the learned needs of its tasks",
+                       "Use hosts with more memory, or state the needs with --memory and --cpus."},
+    [LIMIT_OPTION] = {"options", "OPTIONS", "its options", "Relax or remove that option."},
+    [LIMIT_FETCHING] =
+        {"fetching", "FETCHING", "hosts that fetch its software or pages",
+         "This matters less in a longer run. 'peer-bench cluster' shows slow links."},
+    [LIMIT_SUBMITTER] = {"submitter", "SUBMITTER", "a saturated submitter",
+                         "Make the tasks longer or their arguments smaller, or leave CPUs of this "
+                         "host free."},
 };
 
 #define EACH_STEP(at, of) for (const step *at = (of)->steps; at < (of)->steps + (of)->n_steps; at++)
@@ -85,20 +104,34 @@ const char *results_explain (const member *unable)
 
 /* ---- text ------------------------------------------------------------------------------------- */
 
+/* The rarer causes get a column only if they occur. */
+static bool has_column (const results *of, limit cause)
+{
+    bool occurs = cause < LIMIT_OTHER_WORK;
+    EACH_STEP (at, of)
+        occurs |= at->losses.shares[cause] >= COLUMN_SHARE_MIN;
+    return occurs;
+}
+
 static void print_table (const results *of)
 {
     printf ("%5s %5s %8s %7s %8s %10s ", "HOSTS", "SLOTS", "TIME", "SPREAD", "SPEED-UP",
             "EFFICIENCY");
-    for (limit at = LIMIT_SERIAL; at < LIMITS; at++)
-        printf (" %s", limits[at].column);
+    for (limit at = LIMIT_SERIAL; at < LIMITS; at++) {
+        if (has_column (of, at))
+            printf (" %s", limits[at].column);
+    }
     putchar ('\n');
     EACH_STEP (row, of) {
         printf ("%5u %5u %8s %5.0f %% %8.2f %8.0f %% ", row->hosts.n_hosts, row->hosts.slots,
                 amount_of_time (row->median_s).text,
                 100 * (row->high_s - row->low_s) / row->median_s, row->speedup,
                 100 * row->efficiency);
-        for (limit at = LIMIT_SERIAL; at < LIMITS; at++)
-            printf (" %*.0f %%", (int)strlen (limits[at].column) - 2, 100 * row->losses.shares[at]);
+        for (limit at = LIMIT_SERIAL; at < LIMITS; at++) {
+            if (has_column (of, at))
+                printf (" %*.0f %%", (int)strlen (limits[at].column) - 2,
+                        100 * row->losses.shares[at]);
+        }
         putchar ('\n');
     }
 }
@@ -170,13 +203,17 @@ static void print_advice (const results *of, limit largest)
             "Slots are idle while the last tasks finish. Split the longest tasks, or start them "
             "first.\n");
         break;
-    default:
+    case LIMIT_SLOWER_TASKS:
         printf (
             "The same tasks take longer than in the table's first row. If they all use one server, "
             "database or\ndisk, fewer workers may be faster: 'peer-tune -- PROGRAM' finds how "
             "many. "
             "Otherwise the added slots\nare slower or share CPUs, or workers start slowly: "
             "'peer-bench cluster' shows slow hosts.\n");
+        break;
+    default:
+        printf ("Slots are idle, because %s.\n%s\n", pxi_idle_explain (limits_cause (largest)),
+                limits[largest].advice);
     }
 }
 
