@@ -8,6 +8,7 @@
 #include "api/job.h"
 #include "api/keep.h"
 #include "api/peer.h"
+#include "store/job_ids.h"
 #include "wire/id.h"
 
 static_assert (PX_JOB_ID_SIZE == PXI_ID_SIZE, "the public size of an id is the real one");
@@ -92,6 +93,7 @@ px_err px_job_detach (px_job **job_p, uint64_t deadline_ns)
     px_err err = pxi_root_wait_heir (job->root, deadline_ns);
     if (err != PX_OK)
         return err;
+    pxi_job_ids_save (job->root->id, job->root->secret);
     pxi_agent_detach (job->root);
     pxi_root_trace_end (job->root);
     pxi_root_release (job->root);

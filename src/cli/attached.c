@@ -6,7 +6,9 @@
 #include "cli/cluster.h"
 #include "base/error.h"
 #include "cli/output.h"
+#include "store/job_ids.h"
 #include "wire/id.h"
+#include "wire/text.h"
 
 #define SECOND UINT64_C (1000000000)
 #define RESULT_NS (3 * SECOND)  /* for the job's outcome to be found, if there is one */
@@ -38,8 +40,8 @@ static const char *explain (const struct attached *wanted, bool has_secret)
     return has_secret ? "no peer has cancelled the job: check that the id is complete"
                       : "the job was not cancelled, because this id lacks the job's secret (the "
                         "part of the full id that authorises cancelling): give all 39 digits that "
-                        "--detach has printed, or cancel the job on the host that runs it, logged "
-                        "in as the user who runs that host's peer";
+                        "--detach has printed, or cancel the job as the user and on the host that "
+                        "have submitted it";
 }
 
 static bool read_id (const char *id, pxi_job_id *job)
@@ -80,15 +82,62 @@ static px_err hear_once (const struct attached *wanted, const char *id, px_peer 
     return err == PX_OK ? err : pxi_fail (err, why, "%.64s: %s", id, explain (wanted, has_secret));
 }
 
+/* The search among this user's detached jobs that have not ended. */
+typedef struct named {
+    const char *name;
+    char id[PXI_ID_SIZE]; /* of a job with that name; "" = none */
+    bool is_ambiguous;
+} named;
+
+static void find_named (void *context, const px_job_info *job)
+{
+    named *search = context;
+    char id[PXI_ID_SIZE];
+    pxi_job_id found;
+    if (job->state >= PX_JOB_LOST ||
+        strcmp (job->job_name[0] ? job->job_name : job->name, search->name) != 0 ||
+        !read_id (job->id, &found) || !pxi_job_ids_find (found, id))
+        return;
+    search->is_ambiguous |= search->id[0] && strcmp (search->id, id) != 0;
+    strcpy (search->id, id);
+}
+
+/* Write the full id for --cancel, if the user has given the name or the short id of a job of their own. */
+static px_err complete_id (px_peer *peer, const char *given, char id[PXI_ID_SIZE], char *why)
+{
+    char reason[PX_WHY_SIZE];
+    named search = {.name = given};
+    pxi_job_id job;
+    uint64_t secret;
+    if (pxi_id_read (given, &job, &secret, reason) == PX_OK) {
+        if (secret || !pxi_job_ids_find (job, id) || !id[PXI_ID_NAME_DIGITS])
+            strcpy (id, given);
+        return PX_OK;
+    }
+    px_jobs_list (peer, PX_FOREVER, find_named, &search, NULL);
+    strcpy (id, search.id);
+    if (search.is_ambiguous)
+        return pxi_fail (
+            PX_EINVAL, why,
+            "%s: several of your jobs have this name: give the id that peer-jobs shows", given);
+    return *id ? PX_OK
+               : pxi_fail (PX_EINVAL, why,
+                           "%s: %.300s. It is not the name of an unfinished job that you have "
+                           "detached on this host either",
+                           given, reason);
+}
+
 /* For a periodic job, --result is about the last occurrence. --cancel goes on with the next one if one has just
  * ended. */
 static px_err hear (const struct attached *wanted, px_peer *peer, px_job **job, px_outcome *outcome,
                     char *why)
 {
     enum { OCCURRENCES_MAX = 8 };
-    char last[PXI_ID_SIZE];
-    const char *id = id_of (wanted);
+    char last[PXI_ID_SIZE], full[PXI_ID_SIZE];
+    const char *id = wanted->cancel ? full : id_of (wanted);
     pxi_job_id series;
+    if (wanted->cancel && complete_id (peer, id_of (wanted), full, why) != PX_OK)
+        return PX_EINVAL;
     const bool is_series = read_id (id, &series) && pxi_job_is_series (series);
     if (is_series && wanted->result) {
         px_jobs_list (peer, PX_FOREVER, find_latest, &series, NULL);
@@ -111,6 +160,8 @@ static px_err check (const struct attached *wanted, char *why)
     const char *id = id_of (wanted);
     pxi_job_id job;
     uint64_t secret;
+    if (wanted->cancel && pxi_text_is_job_name (id))
+        return PX_OK;
     px_err err = pxi_id_read (id, &job, &secret, reason);
     return err == PX_OK ? err : pxi_fail (err, why, "%.64s%s%.400s", id, *id ? ": " : "", reason);
 }

@@ -43,6 +43,7 @@ static const struct {
     [PXI_CACHE_COMMANDS] = {"commands", 0711, false, false},
     [PXI_CACHE_ATTACHED] = {"attached", 0711, false, false},
     [PXI_CACHE_ACCOUNTS] = {"accounts", 0711, false, false},
+    [PXI_CACHE_JOB_IDS] = {"job-ids-1", 0700, false, false},
     [PXI_CACHE_JOURNALED] = {"programs", 0711, false, true},
 };
 

@@ -22,6 +22,7 @@ typedef enum pxi_cache_kind {
     PXI_CACHE_KINDS, /* the kinds below cannot be fetched again, and are never counted or evicted */
     PXI_CACHE_ATTACHED = PXI_CACHE_KINDS,
     PXI_CACHE_ACCOUNTS,
+    PXI_CACHE_JOB_IDS,
     PXI_CACHE_JOURNALED, /* the programs of a journal, in its own directory */
 } pxi_cache_kind;
 

@@ -129,7 +129,9 @@ static const option_entry ENTRIES[] = {
            "wait for a job that another process submitted, and print its result")},
     {TEXT ("result", AT (attached.result), "ID",
            "like --attach, but do not wait: print the result only if the job has finished")},
-    {TEXT ("cancel", AT (attached.cancel), "ID", "cancel a job that another process submitted")},
+    {TEXT ("cancel", AT (attached.cancel), "ID",
+           "cancel a job that another process submitted; for a job that you have detached on this "
+           "host, its name or the short id from peer-jobs is enough")},
     {TEXT ("json", AT (json), "FILE",
            "write a summary as JSON to FILE, or to standard error if FILE is -")},
     {TEXT ("trace", AT (trace), "FILE",
