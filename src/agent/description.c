@@ -113,9 +113,11 @@ void pxi_description_end (pxi_agent *agent, const pxi_agent_job *job, uint32_t c
     to->ended_s = pxi_clock_unix_ns () / PXI_SECOND;
     to->code = code;
     char unused[sizeof to->unused];
-    pxi_bystanders_read_unable (agent, job, unused, sizeof unused);
+    pxi_bystanders_name (agent, job, true, unused, sizeof unused);
     pxi_description_line (to->unused, sizeof to->unused, unused);
     const uint64_t n_failed = code == PX_OK || code == PX_ECANCELLED ? 0 : add_failures (to, chain);
+    if (code == PX_OK && !to->counts.failed) /* each error was followed by a successful retry */
+        memset (to->errors, 0, sizeof to->errors);
     if (to->is_reported)
         return;
     uint64_t n_tasks = 0; /* with the root; exact, unlike the last progress */

@@ -120,8 +120,10 @@ void pxi_jobs_close (pxi_agent *agent, const pxi_action *action)
 
 void pxi_jobs_look_around (pxi_agent *agent, pxi_job_id id)
 {
-    const pxi_agent_job *job = pxi_jobs_find (agent, id);
+    pxi_agent_job *job = pxi_jobs_find (agent, id);
     uint32_t n, n_there;
+    if (job)
+        pxi_summaries_count_lost (agent, job);
     if (!job || !job->root)
         return;
     px_bystander *bystanders = pxi_bystanders_look (agent, job->root, &n, &n_there);

@@ -80,6 +80,8 @@ typedef struct pxi_agent_job {
     uint64_t
         helped_ns; /* last time that another host worked for a job that needs some; UINT64_MAX = logged */
     uint64_t redone;
+    uint64_t n_lost;       /* attempts, with those of its parts */
+    uint64_t announce_ns;  /* when the daemons are told of it again; 0 = they were not yet */
     pxi_overhead reported; /* part of the core's overhead that outcomes of runs already carry */
     /* tasks with a kernel whose ranges were open here: a bit for each index modulo 64 */
     uint64_t range_tasks;

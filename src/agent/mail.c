@@ -158,6 +158,7 @@ void pxi_mail_view_changed (pxi_agent *agent, const pxi_action *action)
     if (!looks)
         return;
     pxi_members_look (agent, looks, n);
+    pxi_summaries_look (agent, looks, n);
     if (pxi_log_wants (&agent->log, PX_LOG_NOTICE))
         log_changes (agent, looks, n);
     free (looks);

@@ -130,7 +130,7 @@ static void add_overhead (pxi_agent *agent, pxi_agent_job *job, pxi_outcome *out
     pxi_chain chain;
     const pxi_overhead now = pxi_core_overhead (agent->core, job->id);
     const pxi_overhead more = {pxi_above (now.scheduling_ns, job->reported.scheduling_ns),
-                               pxi_above (now.duplicate_ns, job->reported.duplicate_ns)};
+                               pxi_above (now.duplicate_ns, job->reported.duplicate_ns), 0};
     if (!(more.scheduling_ns || more.duplicate_ns) ||
         pxi_chain_decode (outcome->chain, &chain) != PX_OK)
         return;

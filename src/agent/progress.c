@@ -289,6 +289,7 @@ void pxi_progress_alarm (pxi_agent *agent, void *unused)
         job->root->progress.redone = job->redone;
         pthread_mutex_unlock (&job->root->lock);
         tell_waits (agent, job);
+        pxi_summaries_announce (agent, job);
         end_slow_trial (agent, job);
         pxi_progress_tell_heirs (agent, job->id); /* one may be lost */
     }

@@ -44,6 +44,8 @@ typedef struct pxi_lane {
     pxi_bar bars[PXI_BARS_MAX];
 } pxi_lane;
 
+#define PXI_MISHAP_SHOWN UINT32_MAX /* in place of an attempt: from px_task_show_failure () */
+
 typedef struct pxi_mishap {
     _Atomic uint64_t at_ms;
     _Atomic uint32_t task, attempt;

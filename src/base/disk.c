@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sys/vfs.h>
 
 #include "base/print.h"
@@ -29,20 +30,40 @@ static const uint32_t NETWORKED[] = {
     0x65735546, /* FUSE: GlusterFS, sshfs, virtiofs and others */
 };
 
-bool pxi_disk_is_networked (const char *path)
+enum { FULL_BYTES = 64 << 20, FULL_PART = 20 };
+
+static bool read_nearest (const char *path, struct statfs *disk)
 {
     char at[PATH_MAX];
-    struct statfs disk;
     pxi_format (at, sizeof at, "%s", path);
-    while (statfs (at, &disk) != 0) {
+    while (statfs (at, disk) != 0) {
         char *slash = strrchr (at, '/');
         if (errno != ENOENT || !slash || slash == at)
             return false;
         *slash = '\0';
     }
+    return true;
+}
+
+bool pxi_disk_is_networked (const char *path)
+{
+    struct statfs disk;
+    if (!read_nearest (path, &disk))
+        return false;
     for (size_t i = 0; i < sizeof NETWORKED / sizeof *NETWORKED; i++) {
         if ((uint32_t)disk.f_type == NETWORKED[i])
             return true;
     }
     return false;
+}
+
+/* A file system without a limit has 0 as its number of blocks or inodes. */
+bool pxi_disk_is_full (const char *path)
+{
+    struct statfs disk;
+    if (!read_nearest (path, &disk) || disk.f_flags & ST_RDONLY)
+        return false;
+    return (disk.f_files && !disk.f_ffree) ||
+           (disk.f_bavail * FULL_PART < disk.f_blocks &&
+            (uint64_t)disk.f_bavail * (uint64_t)disk.f_frsize < FULL_BYTES);
 }

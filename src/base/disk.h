@@ -1,4 +1,4 @@
-/* The kinds of file systems. */
+/* The kinds of file systems, and their free space. */
 #ifndef PXI_BASE_DISK_H
 #define PXI_BASE_DISK_H
 
@@ -6,5 +6,7 @@
 
 /* Return true if a path, or its nearest existing ancestor, is on a file system that several hosts can mount. */
 bool pxi_disk_is_networked (const char *path);
+/* Return true if that file system has no free inode, or less free space than both 64 MiB and 5 % of its size. */
+bool pxi_disk_is_full (const char *path);
 
 #endif

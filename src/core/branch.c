@@ -498,6 +498,7 @@ static void lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned
     if (!subtask->spec.once)
         pxi_core_forget (core, why->blob);
     core->stats.attempts_lost++;
+    subtask->job->away.n_lost++;
     if (subtask->spec.resources.cpus)
         pxi_demand_result (attempt, PXI_RESULT_LOST);
     count_extra (core, attempt);

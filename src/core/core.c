@@ -779,7 +779,8 @@ pxi_overhead pxi_core_overhead (const pxi_core *core, pxi_job_id id)
     const pxi_job *job = entry ? PXI_LIST_ENTRY (entry, const pxi_job, by_id) : NULL;
     if (!job)
         return (pxi_overhead){0};
-    return (pxi_overhead){pxi_above (job->away.held_ns, job->away.ran_ns), job->away.extra_ns};
+    return (pxi_overhead){pxi_above (job->away.held_ns, job->away.ran_ns), job->away.extra_ns,
+                          job->away.n_lost};
 }
 
 /* Read which slots of devices are held: by their holders, and by the devices. */

@@ -240,6 +240,7 @@ uint32_t pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t max
 typedef struct pxi_overhead {
     uint64_t scheduling_ns; /* remote slots that waited for an input, or for a result to be sent */
     uint64_t duplicate_ns;  /* attempts whose result was not used */
+    uint64_t n_lost;        /* number of those that were lost */
 } pxi_overhead;
 
 /* Return the overhead of the attempts that this peer has sent for the job so far. */

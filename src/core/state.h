@@ -176,6 +176,7 @@ typedef struct pxi_job {
         uint32_t held, held_max;      /* attempts at other peers, and their limit; 0 = none */
         /* time of attempts whose result was used, and of others */
         uint64_t work_ns, extra_ns;
+        uint64_t n_lost; /* attempts */
         /* time for which attempts with a result held a remote slot, and their run time there */
         uint64_t held_ns, ran_ns;
         uint64_t moved; /* progress of attempts away; runs waiting for them report it too */

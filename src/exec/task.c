@@ -150,7 +150,8 @@ static void describe_failure (px_task *task, px_err code)
     pxi_failures_fini (&item->failures);
     pxi_failures_add (&item->failures, &own, 0);
     pxi_failures_append (&item->failures, &trouble->causes, 1);
-    if (code != PX_ECANCELLED)
+    const bool is_declined = !item->owner && task->fiber->run->cannot; /* it runs elsewhere */
+    if (code != PX_ECANCELLED && !is_declined)
         pxi_lanes_failed (task, own.attempt, trouble->causes.n ? NULL : own.message);
 }
 
@@ -615,7 +616,7 @@ const void *px_shared (size_t *size)
 
 void px_task_show_failure (px_task *task, const char *message)
 {
-    pxi_lanes_failed (task, 0, message);
+    pxi_lanes_failed (task, PXI_MISHAP_SHOWN, message);
 }
 
 const char *px_task_peer_name (const px_task *task)

@@ -1,3 +1,4 @@
+/* A secret is used only on the host that has saved it, even if other hosts share the directory. */
 #include "store/job_ids.h"
 
 #include <fcntl.h>

@@ -85,6 +85,12 @@ bool pxi_cache_main_root (char root[PATH_MAX])
     return false;
 }
 
+void pxi_cache_temporary_root (char root[PATH_MAX])
+{
+    if (!name_temporary (0, "", root))
+        name_temporary (1, "", root);
+}
+
 void pxi_cache_root (const pxi_cache *cache, char root[PATH_MAX])
 {
     const char *slash = strrchr (cache->folder, '/');

@@ -48,6 +48,8 @@ bool pxi_cache_is_usable (const pxi_cache *cache);
 void pxi_cache_root (const pxi_cache *cache, char root[PATH_MAX]);
 /* Write the root that the environment names, which need not exist. False: it names none. */
 bool pxi_cache_main_root (char root[PATH_MAX]);
+/* Write the root in $TMPDIR, or else in /tmp, which need not exist. */
+void pxi_cache_temporary_root (char root[PATH_MAX]);
 
 /* A root, or a directory in which an earlier release kept one kind alone. */
 typedef struct pxi_cache_place {

@@ -29,7 +29,7 @@ struct settings {
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
-    {FLAG ("all", AT (all), "include finished jobs")},
+    {FLAG ("all", AT (all), "include the jobs that have finished during the last day")},
     {TEXT (
         "show", AT (show), "JOB",
         "show the last errors, CPU time and peak memory of the jobs with this name or id prefix")},
@@ -223,7 +223,7 @@ int main (int argc, char **argv)
     files_raise_limit ();
     const pxi_status_question finished = {
         .about = PXI_STATUS_FINISHED, .answer = pxi_listing_take_finished, .context = &listing};
-    const pxi_status_question question = {.next = settings.show ? &finished : NULL,
+    const pxi_status_question question = {.next = settings.show || settings.all ? &finished : NULL,
                                           .addresses = settings.asked.join.items,
                                           .n_addresses = settings.asked.join.n,
                                           .is_any_enough = settings.asked.is_any_enough,

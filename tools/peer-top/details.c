@@ -213,6 +213,7 @@ void glossary_write (struct text *text)
         {"B", "the peer is paused by --busy-file, --load-max or --desktop"},
         {"L", "the peer is leaving: it finishes its tasks, and accepts no more"},
         {"F", "the peer refuses connections: it has too many open files"},
+        {"D", "the disk of the peer's cache, journal or temporary files is full"},
         {"MASTER", "calls of a parallel LOOP that the peer made; ITEMS: items it ran"},
         {"NUMBER", "branch number: how many subtasks of a loop may run remotely at once"},
         {"GONE", "peers that left or were lost during the last day"},

@@ -9,6 +9,7 @@
 #include "agent/monitor/status.h"
 #include "base/clock.h"
 #include "base/names.h"
+#include "base/print.h"
 #include "cli/cluster.h"
 #include "common/files.h"
 #include "cli/options.h"
@@ -17,7 +18,8 @@
 #include "peer-top/top.h"
 
 enum { EXIT_DONE = 0, EXIT_NOBODY = 1, EXIT_USAGE = 2, EXIT_FEWER = 3 };
-enum { NAGIOS_CRITICAL = 2, NAGIOS_UNKNOWN = 3 };
+enum { EXIT_FULL = 4 }; /* only on its way to NAGIOS_WARNING */
+enum { NAGIOS_WARNING = 1, NAGIOS_CRITICAL = 2, NAGIOS_UNKNOWN = 3 };
 enum { PERIOD_MS = 1000 };
 #define ASK_NS UINT64_C (1000000000)
 
@@ -40,7 +42,8 @@ static const option_entry ENTRIES[] = {
     {NUMBER ("expect", AT (expect), "N", 1, PXI_STATUS_PEERS_MAX,
              "health check: print one line, and exit with 3 if fewer than N peers respond")},
     {FLAG ("nagios", AT (nagios),
-           "health check with the exit codes of a Nagios plugin: 0 OK, 2 CRITICAL (fewer peers "
+           "health check with the exit codes of a Nagios plugin: 0 OK, 1 WARNING (a disk is full), "
+           "2 CRITICAL (fewer peers "
            "than --expect, which is 1 by default), 3 UNKNOWN (the check could not run)")},
     {FLAG ("errors", AT (errors),
            "print the last error output (or traceback) of each recent failure, and exit")},
@@ -70,7 +73,7 @@ static const option_table TABLE = {
         "scroll to further tables, q quits.\n"
         "FREE is free memory, and COST% the overhead of distributing tasks, in % of slot time.\n"
         "Flags of a peer: B paused by its owner (--busy-file, --load-max); L leaving; F refusing\n"
-        "connections because it has reached its limit of open files.\n"
+        "connections because it has reached its limit of open files; D its disk is full.\n"
         "The last table compares each task's expected and actual run time.\n"
         "Exit codes: 0 success; 1 no peer responded; 2 invalid options, or the output could not "
         "be\n"
@@ -190,16 +193,25 @@ static void print_json (const struct top *top)
 }
 
 /* Print the line that Nagios and the like read. Programs that are there for their own jobs only are no members. */
-static int report_expected (const struct top *top, uint64_t expected)
+static int report_expected (const struct top *top, const struct settings *settings)
 {
+    const uint64_t expected = settings->expect;
     const json_t *peer;
     uint64_t n = 0;
-    for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
+    char full[256] = "";
+    pxi_printer names = {full, sizeof full, 0};
+    for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++) {
         n += !is_set (peer, "guest");
-    printf ("PEEREXEC %s - %" PRIu64 " of %" PRIu64 " peers answer | peers=%" PRIu64 ";;%" PRIu64
+        if (*text_of (peer, "full_disk"))
+            pxi_print (&names, "%s%s", *full ? ", " : "; disk full on ", text_of (peer, "name"));
+    }
+    printf ("PEEREXEC %s - %" PRIu64 " of %" PRIu64 " peers answer%s | peers=%" PRIu64 ";;%" PRIu64
             ":;0\n",
-            n < expected ? "CRITICAL" : "OK", n, expected, n, expected);
-    return n < expected ? EXIT_FEWER : EXIT_DONE;
+            n < expected ? "CRITICAL"
+            : *full      ? "WARNING"
+                         : "OK",
+            n, expected, full, n, expected);
+    return n < expected ? EXIT_FEWER : *full && settings->nagios ? EXIT_FULL : EXIT_DONE;
 }
 
 static int show_once (const struct settings *settings, struct top *top)
@@ -208,7 +220,7 @@ static int show_once (const struct settings *settings, struct top *top)
     px_err err = ask (settings, top, why);
     const bool has_asked = err == PX_OK || err == PX_ENOPEER || err == PX_EVERSION;
     if (settings->nagios ? has_asked : settings->expect && !is_usage (err))
-        return report_expected (top, settings->expect);
+        return report_expected (top, settings);
     if (err != PX_OK) {
         output_tell ("peer-top: %s\n", *why ? why : px_err_text (err));
         return is_usage (err) ? EXIT_USAGE : EXIT_NOBODY;
@@ -288,7 +300,7 @@ static int run (const struct settings *settings, struct top *top)
     return code;
 }
 
-/* Return the exit code that the tool has without --nagios. */
+/* Return an exit code that main () translates for --nagios. */
 static int monitor (int argc, char **argv, struct settings *settings)
 {
     static struct top top;
@@ -330,8 +342,8 @@ int main (int argc, char **argv)
     const int code = monitor (argc, argv, &settings);
     if (code == EXIT_DONE || !(settings.nagios || names_nagios))
         return code;
-    if (code == EXIT_FEWER)
-        return NAGIOS_CRITICAL;
+    if (code == EXIT_FEWER || code == EXIT_FULL)
+        return code == EXIT_FEWER ? NAGIOS_CRITICAL : NAGIOS_WARNING;
     output_check_at_end (NAGIOS_UNKNOWN);
     puts ("PEEREXEC UNKNOWN - the check could not run; the reason is on standard error");
     return NAGIOS_UNKNOWN;

@@ -52,14 +52,15 @@ static void write_peer (const struct top *top, const json_t *peer, const char *h
                         const json_t *slow, struct text *text)
 {
     const char *how = text_of (slow, text_of (peer, "name"));
-    char marks[4] = "", free_memory[16], cpus[48], memory[48], gpus[48];
+    char marks[5] = "", free_memory[16], cpus[48], memory[48], gpus[48];
     if (only_submits (peer)) {
         text_row (text, "%s\v%s\fonly submits a job, and runs no tasks", text_of (peer, "name"),
                   host);
         return;
     }
-    snprintf (marks, sizeof marks, "%s%s%s", is_set (peer, "host_busy") ? "B" : "",
-              is_set (peer, "draining") ? "L" : "", is_set (peer, "files_short") ? "F" : "");
+    snprintf (marks, sizeof marks, "%s%s%s%s", is_set (peer, "host_busy") ? "B" : "",
+              is_set (peer, "draining") ? "L" : "", is_set (peer, "files_short") ? "F" : "",
+              *text_of (peer, "full_disk") ? "D" : "");
     text_row (text, "%s\v%s\v%lld/%lld\v%s\v%s\v%s\v%s\v%s\f%s%s%s", text_of (peer, "name"), host,
               top_number (peer, "slots_used"), top_number (peer, "slots"),
               reserved (peer, "cpus", false, cpus), reserved (peer, "memory_bytes", true, memory),

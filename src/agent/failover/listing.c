@@ -223,6 +223,7 @@ void pxi_listing_take_finished (void *context, const char *address, const json_t
     pxi_listing *listing = context;
     const json_t *entry;
     size_t i;
+    listing->n_left_out = pxi_max (listing->n_left_out, number_of (answer, "finished_left_out"));
     json_array_foreach (json_object_get (answer, "finished"), i, entry) {
         pxi_job_id id;
         uint64_t secret;

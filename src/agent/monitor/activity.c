@@ -76,7 +76,7 @@ static void read_descriptions (pxi_agent *agent, pxi_activity_look *look)
     }
     free (description);
     if (look->since_ms <= agent->look->finished_ms)
-        look->finished = pxi_summaries_finished (agent, false);
+        look->finished = pxi_summaries_finished (agent);
 }
 
 static void read_sheets (pxi_agent *agent, pxi_activity_look *look)

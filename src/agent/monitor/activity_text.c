@@ -295,12 +295,16 @@ static json_t *write_failures (const writer *to)
     size_t left = FAILURES_SIZE;
     for (uint32_t i = 0; i < look->n_failures; i++) {
         const pxi_failure_note *failure = &look->failures[i];
+        const bool is_shown = failure->attempt == PXI_MISHAP_SHOWN;
+        if (!failure->at_ms)
+            continue;
         json_t *item = PXI_SET (
             json_object (), {"kind", json_integer (pxi_history_kind (to->history, failure->task))},
             {"job", json_integer (index_of (to, failure->job))},
             {"job_id", pxi_report_job_id (failure->owner)}, {"peer", json_string (look->head.name)},
-            {"attempts", number (failure->attempt + UINT64_C (1))},
-            {"message", json_string (failure->message)}, {"at_ms", number (failure->at_ms)});
+            {"attempts", number (is_shown ? 1 : failure->attempt + 1)},
+            {"shown", is_shown ? json_true () : NULL}, {"message", json_string (failure->message)},
+            {"at_ms", number (failure->at_ms)});
         if (!append (list, item, &left))
             break;
     }

@@ -201,33 +201,50 @@ static void print_cause (FILE *to, const px_bystander *first, size_t n)
                  why[0] ? ")" : "");
 }
 
+static bool is_spared (const px_bystander *bystander)
+{
+    return strcmp (bystander->why, PXI_TEXT_SAME_HOST) == 0;
+}
+
 void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, size_t size)
 {
-    uint32_t n, n_there;
+    uint32_t n = 0, n_there;
     px_bystander *bystanders = root ? pxi_bystanders_look (agent, root, &n, &n_there) : NULL;
     text[0] = '\0';
+    for (uint32_t i = n; bystanders && i--;) {
+        if (is_spared (&bystanders[i]))
+            bystanders[i] = bystanders[--n];
+    }
     if (bystanders)
         pxi_bystanders_print (bystanders, n, n_there, text, size);
     free (bystanders);
 }
 
-void pxi_bystanders_read_unable (pxi_agent *agent, const pxi_agent_job *job, char *text,
-                                 size_t size)
+void pxi_bystanders_name (pxi_agent *agent, const pxi_agent_job *job, bool only_unable, char *text,
+                          size_t size)
 {
     uint32_t n = 0, n_there;
     text[0] = '\0';
     const pxi_root root = {.id = job->id, .module = job->module};
-    px_bystander *all = job->module ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
+    /* The core forgets a job that has ended, but its root keeps the bystanders. */
+    const bool is_kept = job->root && pxi_root_is_done (job->root);
+    px_bystander *looked =
+        job->module && !is_kept ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
+    const px_bystander *all = is_kept ? job->root->bystanders : looked;
+    n = is_kept ? job->root->n_bystanders : n;
     for (uint32_t i = 0; all && i < n; i++) {
         const size_t used = strlen (text);
+        if (is_spared (&all[i]))
+            continue;
         if (strcmp (all[i].why, "the program " TOO_SMALL) == 0)
             pxi_format (text + used, size - used, "%s%s " TOO_SMALL, used ? "; " : "",
                         all[i].peer_name);
-        else if (all[i].cause < PX_BYSTANDER_BUSY || all[i].cause == PX_BYSTANDER_OLDER)
+        else if (!only_unable || all[i].cause < PX_BYSTANDER_BUSY ||
+                 all[i].cause == PX_BYSTANDER_OLDER)
             pxi_format (text + used, size - used, "%s%s %s%s%s", used ? "; " : "", all[i].peer_name,
                         words[all[i].cause][0], all[i].why[0] ? ": " : "", all[i].why);
     }
-    free (all);
+    free (looked);
 }
 
 size_t pxi_bystanders_print (px_bystander *bystanders, size_t n, size_t n_there, char *text,

@@ -33,10 +33,16 @@ uint64_t pxi_backlog_collect (pxi_agent *agent, uint64_t deadline_ns);
 
 /* Send the description of a job whose root runs here to a peer that has asked. */
 void pxi_summaries_send (pxi_agent *agent, pxi_link link, const pxi_agent_job *job);
+/* Bring n_lost of a job, or of the job that it is a part of, up to date while the core still knows it. */
+void pxi_summaries_count_lost (pxi_agent *agent, pxi_agent_job *job);
+/* Tell the daemons of an application's running job if that is due, so that they notice if the application dies. */
+void pxi_summaries_announce (pxi_agent *agent, pxi_agent_job *job);
+/* Peers have gone: end the jobs that those which are lost have announced. */
+void pxi_summaries_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t n);
 /* Have a job listed as finished, here and at the daemons. `begun_ns` is the start of its root. */
 void pxi_summaries_publish (pxi_agent *agent, const pxi_agent_job *job,
                             const pxi_description *ended, uint64_t begun_ns);
-/* Do so for an application's root that has just got its outcome, if it has no copies and is worth listing. */
+/* Do so for an application's root that has just got its outcome, if it has no copies. */
 void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code);
 /* Copy the last description that this peer has received; false = none. */
 bool pxi_summaries_describe (const pxi_agent *agent, pxi_job_id job, pxi_description *to);
@@ -93,9 +99,9 @@ px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint3
                                    uint32_t *n_there);
 /* Write the bystanders of a job in one line; "" = all peers help, the job needs no help, or `root` is NULL. */
 void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, size_t size);
-/* Name the peers that cannot run the program of a root that runs here, with their reasons. */
-void pxi_bystanders_read_unable (pxi_agent *agent, const pxi_agent_job *job, char *text,
-                                 size_t size);
+/* Name the bystanders of a root that runs here with their reasons, or only those that cannot run its program. */
+void pxi_bystanders_name (pxi_agent *agent, const pxi_agent_job *job, bool only_unable, char *text,
+                          size_t size);
 /* Write one line, counted by cause, without a newline. Return its length as snprintf () does; 0 = nothing to say.
  * Sorts the bystanders. Any thread. */
 size_t pxi_bystanders_print (px_bystander *bystanders, size_t n, size_t n_there, char *text,

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,8 +30,10 @@
 #include "agent/transfer/transfer.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/disk.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "store/locator.h"
 #include "wire/id.h"
 #include "wire/text.h"
 
@@ -374,13 +377,30 @@ static void read_identity (const pxi_agent *agent, pxi_identity *to)
     snprintf (to->user, sizeof to->user, "%s", pxi_agent_user (agent));
 }
 
-/* Put the reason of a pause before the core's explanation. */
-static void add_pause (char why[PX_WHY_SIZE], const char *reason)
+/* A file server that does not answer would block the loop, so only local disks are checked again. */
+static void find_full_disk (pxi_agent *agent, pxi_report_head *head)
+{
+    char cache[PATH_MAX], temporary[PATH_MAX];
+    pxi_cache_temporary_root (temporary);
+    const char *const all[] = {dirname (temporary), pxi_cache_main_root (cache) ? cache : NULL,
+                               agent->config.journal};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        if (!all[i] || agent->look->networked_disks & 1U << i)
+            continue;
+        if (pxi_disk_is_networked (all[i]))
+            agent->look->networked_disks |= 1U << i;
+        else if (pxi_disk_is_full (all[i]))
+            pxi_description_line (head->full_disk, sizeof head->full_disk, all[i]);
+    }
+}
+
+/* Put a trouble of the host before the core's explanation. */
+static void add_trouble (char why[PX_WHY_SIZE], const char *trouble, const char *reason)
 {
     char rest[PX_WHY_SIZE] = "";
     if (strcmp (why, "nothing waits") != 0)
         pxi_format (rest, sizeof rest, "; %s", why);
-    pxi_format (why, PX_WHY_SIZE, "paused: %s%s", reason, rest);
+    pxi_format (why, PX_WHY_SIZE, "%s: %s%s", trouble, reason, rest);
 }
 
 void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
@@ -408,7 +428,11 @@ void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
     head->n_users = pxi_users_read (agent, head->users, PXI_USERS_TOLD);
     pxi_core_why (agent->core, now_ns, head->why, sizeof head->why);
     if (agent->host->why && !head->guest)
-        add_pause (head->why, agent->host->why);
+        add_trouble (head->why, "paused", agent->host->why);
+    if (!head->guest)
+        find_full_disk (agent, head);
+    if (head->full_disk[0])
+        add_trouble (head->why, "disk full", head->full_disk);
 }
 
 json_t *pxi_report_begin (const pxi_report_head *head)
@@ -424,6 +448,7 @@ json_t *pxi_report_begin (const pxi_report_head *head)
         {"why", json_string (head->why)}, {"host", json_string (head->where.host)},
         {"host_id", id_text (head->where.host_id)}, {"user", json_string (head->where.user)},
         {"shares_host", json_boolean (head->shares_host)},
+        {"full_disk", json_string (head->full_disk)},
         {"resources", make_resources (&head->resources)},
         {"users", make_users (head->users, head->n_users)});
 }
@@ -506,9 +531,9 @@ pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is
     if (errors)
         return pxi_report_pack (errors, PXI_STATUS_SIZE_MAX);
     if (is_about (question, PXI_STATUS_FINISHED))
-        return pxi_report_pack (PXI_SET (json_object (), {"id", id_text (agent->id)},
-                                         {"finished", pxi_summaries_finished (agent, is_trusted)}),
-                                PXI_STATUS_SIZE_MAX);
+        return pxi_report_pack (
+            PXI_SET (pxi_summaries_history (agent, is_trusted), {"id", id_text (agent->id)}),
+            PXI_STATUS_SIZE_MAX);
     const bool is_about_jobs = is_about (question, PXI_STATUS_JOBS);
     return pxi_report_pack (is_about_jobs ? make_roster (agent, is_alone, is_trusted)
                                           : make (agent, is_alone),

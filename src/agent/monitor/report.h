@@ -44,6 +44,7 @@ typedef struct pxi_report_head {
     uint32_t n_users;
     pxi_user_usage users[PXI_USERS_TOLD];
     char why[PX_WHY_SIZE];
+    char full_disk[128]; /* a directory of the peer whose disk is full; "" = none */
 } pxi_report_head;
 
 void pxi_report_read (pxi_agent *agent, pxi_report_head *head);

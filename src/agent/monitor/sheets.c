@@ -117,6 +117,16 @@ void pxi_sheets_read_failures (pxi_agent *agent)
         read_failures (agent, sheet);
 }
 
+void pxi_sheets_forget_failures (pxi_agent *agent, pxi_job_id job, bool is_reported)
+{
+    pxi_failure_note *all = agent->look->sheets.failures;
+    pxi_sheets_read_failures (agent);
+    for (pxi_failure_note *at = all; at < all + PXI_FAILURES_KEPT; at++) {
+        if (pxi_same_job (at->owner, job) && (is_reported || at->attempt != PXI_MISHAP_SHOWN))
+            at->at_ms = 0;
+    }
+}
+
 /* ---- lending --------------------------------------------------------------------------------- */
 
 static void drop (pxi_agent *agent, pxi_sheet *sheet)

@@ -39,8 +39,10 @@ enum { PXI_MONITOR_SUMMARY = 1, PXI_MONITOR_BACKLOG_ASK = 2, PXI_MONITOR_BACKLOG
 
 void pxi_summaries_receive (pxi_agent *agent, const pxi_bytes *body);
 /* Return `finished` and `descriptions` of agent/monitor/status.h. The latter has the jobs whose id has this prefix. */
-struct json_t *pxi_summaries_finished (const pxi_agent *agent, bool with_details);
+struct json_t *pxi_summaries_finished (const pxi_agent *agent);
 struct json_t *pxi_summaries_errors (pxi_agent *agent, const char *prefix, bool with_details);
+/* Return an answer to PXI_STATUS_FINISHED. */
+struct json_t *pxi_summaries_history (const pxi_agent *agent, bool with_details);
 void pxi_summaries_fini (pxi_agent *agent);
 
 typedef struct pxi_backlog_source {
@@ -103,7 +105,7 @@ typedef struct pxi_failure_note {
     char task[PXI_FULL_NAME_SIZE];
     pxi_job_id job, owner;
     uint32_t attempt;
-    uint64_t at_ms;
+    uint64_t at_ms; /* 0 = its job has succeeded after all */
     char message[PXI_MISHAP_TEXT_SIZE];
 } pxi_failure_note;
 
@@ -117,6 +119,8 @@ typedef struct pxi_sheets {
 pxi_sheet *pxi_sheet_acquire (pxi_sheet *sheet);
 /* Keep what executors have said of failures since the last time. */
 void pxi_sheets_read_failures (pxi_agent *agent);
+/* Forget the failed attempts of a job that has succeeded; also those of px_task_show_failure () if `is_reported`. */
+void pxi_sheets_forget_failures (pxi_agent *agent, pxi_job_id job, bool is_reported);
 void pxi_sheets_fini (pxi_agent *agent);
 
 /* ---- members.c ------------------------------------------------------------------------------- */
@@ -244,11 +248,15 @@ typedef struct pxi_reasons {
 
 struct pxi_look {
     pxi_identity identity;
-    pxi_errands answers; /* to questions about the activity */
-    uint32_t n_answers;  /* that are not given yet */
+    uint32_t networked_disks; /* report.c: a bit for each directory that is on a file server */
+    pxi_errands answers;      /* to questions about the activity */
+    uint32_t n_answers;       /* that are not given yet */
     pxi_sheets sheets;
-    pxi_list summaries;
-    uint64_t finished_ms; /* last change among those of finished jobs */
+    pxi_list summaries, archive;
+    uint64_t n_evicted;     /* jobs for which the archive had no room */
+    uint64_t throttled_ns;  /* time up to which the allowance for short jobs is used */
+    uint64_t n_unpublished; /* short jobs since the last published one */
+    uint64_t finished_ms;   /* last change among those of finished jobs */
     pxi_backlog backlog;
     pxi_member *members;  /* PXI_MEMBERS_MAX; NULL = none is known yet */
     pxi_history *history; /* NULL = nobody has asked */

@@ -23,11 +23,12 @@
 /* The body of a question about errors. A blank and the id of a job may follow. The answer has id, peers, and
  * descriptions {job id: description} of running and finished jobs with errors. Only a trusted link gets details. */
 #define PXI_STATUS_ERRORS "errors"
-/* The body of a question whose answer has only id and `finished` (see below), with details for a trusted link. */
+/* The body of a question whose answer has only id, `finished` (see below) and finished_left_out. That list goes back as
+ * far as outcomes are kept. It may name a job twice, once with details if the link is trusted. */
 #define PXI_STATUS_FINISHED "finished"
 
 enum {
-    PXI_FINISHED_KEPT_MS = 3600000, /* time for which a finished job is listed */
+    PXI_FINISHED_KEPT_MS = 3600000, /* time for which a finished job is recent */
     PXI_STATUS_SIZE_MAX = 4 << 20,  /* bytes of one answer: 1,024 peers and 4,096 runs fit */
     PXI_STATUS_PEERS_MAX = 1024,    /* asked in one collection */
     PXI_ROSTER_MAX = 1000,          /* jobs in one answer: 250 KB */
@@ -38,6 +39,7 @@ enum {
  *   name, id, incarnation, address, version, host_busy, draining, guest (booleans; a guest is there for jobs of its own
  *                only), slots, slots_used
  *   host, user, host_id (equal for the peers of one host), shares_host (its slots are the processors of that host)
+ *   full_disk  a directory of the peer whose disk is full; "" = none
  *   users      [{user, running, suspended, slot_ms}]: the 32 who have had the most slot time here
  *   resources  {cpus, memory_bytes, gpus: each {reserved (by tasks here), total}}
  *   facts      {what jobs can need of the host (core/need.h): values, apart by blanks}
@@ -77,7 +79,7 @@ enum {
  *
  * An answer about the peer's activity has at most 64 KiB. It has name, id, incarnation, address, version, age_ms,
  * host_busy, draining, files_short, slots, slots_used, stats, links, why, peers (with many, only as above), and:
- *   host, user, host_id, shares_host, resources, as above
+ *   host, user, host_id, shares_host, resources, full_disk, as above
  *   slow       [{name, slowness_permille, rtt_ms}]: peers that are slow or far as seen from here; 0 = not in that way
  *   clock_ms   this peer's monotonic clock, which all times below are readings of
  *   kinds      [full names of tasks]: other lists name them by their index here, -1 = not known
@@ -96,7 +98,8 @@ enum {
  *                since then come again.
  *   owners     for each bar of `lanes`, its job even if that has ended: a place in `job_ids`, from 1; 0 = not known
  *   lanes_cut  true = some bars did not fit
- *   failures   [{kind, job, job_id, peer, attempts, message, at_ms}] of tasks here, the newest first, at most 32
+ *   failures   [{kind, job, job_id, peer, attempts, message, at_ms, shown (by px_task_show_failure ())}] of tasks
+ *                here, the newest first, at most 32
  *   gone       members of the last day that are not there: [{name, address, heard_ms_ago, left (true = it has said so),
  *                restarts (since this peer has met it)}], the latest first, at most 32
  *   memory     {total_bytes, available_bytes, jobs_bytes (resident, of executor processes and what they have started)}

@@ -1,18 +1,23 @@
 /* Copies of the descriptions of jobs whose root does not run here: it runs at a peer that monitors may be unable to
  * reach, or it has ended.
  *
- * The peer of a root sends a summary when a worker asks on behalf of a monitor, and once to the daemons when the job
- * ends. Nothing is periodic. A summary may be lost, and lives in memory only. */
+ * The peer of a root sends a summary when a worker asks on behalf of a monitor, and to the daemons when the job ends.
+ * A daemon then logs a line, and archives the summary without its details. A job that would die with its application
+ * is also announced while it runs, at growing intervals. A summary may be lost, and lives in memory only. */
+#include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/agent.h"
 #include "agent/jobs.h"
+#include "agent/json.h"
 #include "agent/mail.h"
 #include "agent/monitor/state.h"
 #include "agent/monitor/status.h"
 #include "agent/state.h"
 #include "base/clock.h"
+#include "base/print.h"
 #include "wire/codec.h"
 #include "wire/id.h"
 
@@ -21,15 +26,121 @@ enum {
     RECEIVERS_MAX = 32,
     SUMMARY_SIZE_MAX = 32 << 10,
 };
-#define LISTED_NS PXI_SECOND /* a library may run thousands of shorter jobs in a second */
+/* A library may run thousands of short jobs in a second. After a burst, only one in each pause is published. */
+#define SHORT_NS PXI_SECOND
+#define SHORT_PAUSE_NS (100 * PXI_MS)
+#define SHORT_BURST_NS (PXI_ROSTER_MAX * SHORT_PAUSE_NS)
+#define ANNOUNCE_MAX_NS (60 * PXI_SECOND)
 
 typedef struct summary {
     pxi_list in_agent; /* the one received last comes last */
     pxi_job_id job;
     uint64_t received_ms, run_ms;
     char task[PXI_FULL_NAME_SIZE], submitter[PXI_NAME_SIZE], user[PX_USER_SIZE];
+    uint64_t n_lost;        /* attempts */
+    uint64_t n_unpublished; /* short jobs that the submitter has finished just before */
+    bool is_tied;           /* the job dies with its submitter. If it has ended, it has died */
+    char unused[512];       /* hosts, with their reasons */
     pxi_description description;
 } summary;
+
+/* An entry of `finished` as text, which takes a thirtieth of the memory of a summary. */
+typedef struct archived {
+    pxi_list in_agent; /* the latest comes first */
+    uint64_t received_ms;
+    char user[PX_USER_SIZE], name[PX_JOB_NAME_SIZE];
+    uint32_t n_later; /* jobs with the same user and name */
+    char text[];
+} archived;
+
+/* ---- finished jobs --------------------------------------------------------------------------- */
+
+/* As in peer-jobs, failed tasks do not change the state. An application may cancel its job once it has all results. */
+static const char *state_of (const pxi_description *of)
+{
+    const bool is_complete =
+        of->is_reported && of->counts.is_total && of->counts.done == of->counts.known;
+    if (of->code == PX_ECANCELLED && !is_complete)
+        return "cancelled";
+    return of->code != PX_OK && of->code != PX_ECANCELLED ? "failed" : "done";
+}
+
+static json_t *encode (const summary *of, bool with_details)
+{
+    return PXI_SET (json_object (), {"id", pxi_report_job_id (of->job)},
+                    {"name", json_string (of->task)}, {"submitter", json_string (of->submitter)},
+                    {"user", json_string (of->user)},
+                    {"run_ms", json_integer ((json_int_t)of->run_ms)},
+                    {"lost", json_integer ((json_int_t)of->n_lost)},
+                    {"description", pxi_description_json (&of->description, with_details)});
+}
+
+static json_t *encode_finished (const summary *of, bool with_details)
+{
+    return PXI_SET (encode (of, with_details), {"state", json_string (state_of (&of->description))},
+                    {"ended_ms", json_integer ((json_int_t)of->received_ms)});
+}
+
+/* All texts of a summary are single lines without control characters, and none has the arguments of a task. */
+static void log_end (pxi_agent *agent, const summary *of)
+{
+    char id[PXI_ID_SIZE], error[96] = "", skipped[96] = "";
+    const pxi_description *about = &of->description;
+    pxi_id_print (of->job, 0, id);
+    if (about->code != PX_OK && about->code != PX_ECANCELLED)
+        pxi_format (error, sizeof error, " (%s)", px_err_text ((px_err)about->code));
+    if (of->n_unpublished)
+        pxi_format (skipped, sizeof skipped, "; short jobs before it without a line: %" PRIu64,
+                    of->n_unpublished);
+    pxi_log (&agent->log, PX_LOG_NOTICE, "job",
+             "finished '%s' (%s): %s%s, user %s, duration %.1f s, tasks done: %" PRIu64
+             ", failures: %" PRIu64 ", lost attempts: %" PRIu64 ", unused hosts: %s%s",
+             about->name[0] ? about->name : of->task, id, state_of (about), error,
+             of->user[0] ? of->user : "?", (double)of->run_ms / 1000, about->counts.done,
+             about->counts.failed, of->n_lost,
+             of->unused[0]      ? of->unused
+             : about->unused[0] ? about->unused
+                                : "none",
+             skipped);
+}
+
+/* Return whether a job that has ended at this time is still listed by peer-jobs. */
+static bool is_listed (const pxi_agent *agent, uint64_t ended_ms)
+{
+    const uint64_t kept_ns = agent->config.outcomes_ns ? agent->config.outcomes_ns : PXI_OUTCOME_NS;
+    return pxi_clock_ns () / PXI_MS - ended_ms <= kept_ns / PXI_MS;
+}
+
+/* As with summaries, a job that runs again and again displaces only its own earlier runs. */
+static void archive (pxi_agent *agent, const summary *of)
+{
+    uint32_t n = 0;
+    pxi_bytes *text = pxi_report_pack (encode_finished (of, false), SUMMARY_SIZE_MAX);
+    archived *added = text ? calloc (1, sizeof *added + pxi_bytes_size (text) + 1) : NULL;
+    archived *spare = added;
+    if (added)
+        memcpy (added->text, pxi_bytes_data (text), pxi_bytes_size (text));
+    pxi_bytes_release (text);
+    if (!added)
+        return;
+    added->received_ms = of->received_ms;
+    strcpy (added->user, of->user);
+    strcpy (added->name, of->description.name);
+    PXI_LIST_EACH_OF (archived, at, in_agent, &agent->look->archive) {
+        at->n_later += strcmp (at->name, added->name) == 0 && strcmp (at->user, added->user) == 0;
+        spare = at->n_later >= spare->n_later ? at : spare;
+        n++;
+    }
+    pxi_list_add_first (&agent->look->archive, &added->in_agent);
+    if (n < PXI_ROSTER_MAX)
+        return;
+    archived *oldest = PXI_LIST_ENTRY (pxi_list_last (&agent->look->archive), archived, in_agent);
+    const bool is_early = is_listed (agent, oldest->received_ms);
+    spare = is_early ? spare : oldest;
+    agent->look->n_evicted = is_early ? agent->look->n_evicted + 1 : 0;
+    pxi_list_remove (&spare->in_agent);
+    free (spare);
+}
 
 /* ---- keeping --------------------------------------------------------------------------------- */
 
@@ -66,12 +177,26 @@ static uint32_t redundancy (const pxi_agent *agent, const summary *of)
     return is_expired (of) ? UINT32_MAX : n;
 }
 
+/* An application knows how its own jobs have ended. */
+static void note_end (pxi_agent *agent, const summary *of)
+{
+    if (!strcmp (state_of (&of->description), "done") && !of->description.counts.failed)
+        pxi_sheets_forget_failures (agent, of->job, of->description.is_reported);
+    if (agent->config.guest || of->job.origin == agent->id)
+        return;
+    log_end (agent, of);
+    archive (agent, of);
+}
+
 /* Takes the summary. */
 static void keep (pxi_agent *agent, summary *added)
 {
     uint32_t n = 0, most = 0;
     summary *known = find (agent, added->job), *spare = NULL;
     added->received_ms = pxi_clock_ns () / PXI_MS;
+    const bool is_repeated = known && has_ended (known) && !known->is_tied;
+    if (has_ended (added) && !is_repeated)
+        note_end (agent, added);
     if (has_ended (added) || (known && has_ended (known)))
         agent->look->finished_ms = added->received_ms;
     PXI_LIST_EACH_OF (summary, at, in_agent, &agent->look->summaries) {
@@ -96,22 +221,40 @@ bool pxi_summaries_describe (const pxi_agent *agent, pxi_job_id job, pxi_descrip
     return found != NULL;
 }
 
+/* Return a job of this peer that was running when it was announced last; NULL = none. */
+static const summary *find_tied (const pxi_agent *agent, uint64_t peer)
+{
+    return PXI_LIST_FIND (const summary, at, in_agent, &agent->look->summaries,
+                          at->is_tied && !has_ended (at) && at->job.origin == peer);
+}
+
+/* If the submitter was only cut off, its next summary corrects this one. */
+void pxi_summaries_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t n)
+{
+    for (const pxi_peer_look *look = looks; look < looks + n; look++) {
+        const summary *running;
+        summary *lost;
+        while (look->unresponsive && !look->leaving &&
+               (running = find_tied (agent, look->record.id)) && (lost = malloc (sizeof *lost))) {
+            *lost = *running;
+            lost->run_ms += pxi_clock_ns () / PXI_MS - lost->received_ms;
+            lost->description.ended_s = pxi_agent_submitter (agent).unix_s;
+            lost->description.code = PX_ELOST;
+            lost->description.running = lost->description.queued = 0;
+            keep (agent, lost);
+        }
+    }
+}
+
 void pxi_summaries_fini (pxi_agent *agent)
 {
+    PXI_LIST_EACH_OF_SAFE (archived, at, in_agent, &agent->look->archive)
+        free (at);
     PXI_LIST_EACH_OF_SAFE (summary, at, in_agent, &agent->look->summaries)
         free (at);
 }
 
 /* ---- between peers --------------------------------------------------------------------------- */
-
-static json_t *encode (const summary *of, bool with_details)
-{
-    return PXI_SET (json_object (), {"id", pxi_report_job_id (of->job)},
-                    {"name", json_string (of->task)}, {"submitter", json_string (of->submitter)},
-                    {"user", json_string (of->user)},
-                    {"run_ms", json_integer ((json_int_t)of->run_ms)},
-                    {"description", pxi_description_json (&of->description, with_details)});
-}
 
 static bool decode (json_t *object, summary *to)
 {
@@ -122,6 +265,10 @@ static bool decode (json_t *object, summary *to)
                      &submitter, "user", &user, "run_ms", &run_ms) != 0)
         return false;
     to->run_ms = run_ms > 0 ? (uint64_t)run_ms : 0;
+    to->n_lost = number_of (object, "lost");
+    to->n_unpublished = number_of (object, "unpublished");
+    to->is_tied = json_is_true (json_object_get (object, "tied"));
+    pxi_description_line (to->unused, sizeof to->unused, text_of (object, "unused"));
     pxi_description_line (to->task, sizeof to->task, task);
     pxi_description_line (to->submitter, sizeof to->submitter, submitter);
     pxi_description_line (to->user, sizeof to->user, user);
@@ -141,47 +288,66 @@ void pxi_summaries_receive (pxi_agent *agent, const pxi_bytes *body)
     json_decref (object);
 }
 
-/* Return a summary without its description; NULL = out of memory. */
-static summary *summary_new (pxi_agent *agent, const pxi_agent_job *job)
+void pxi_summaries_count_lost (pxi_agent *agent, pxi_agent_job *job)
+{
+    const uint64_t n_new =
+        pxi_above (pxi_core_overhead (agent->core, job->id).n_lost, job->reported.n_lost);
+    pxi_agent_job *whole = pxi_jobs_find (agent, pxi_sheets_owner (agent, job->id));
+    job->reported.n_lost += n_new;
+    if (whole)
+        whole->n_lost += n_new;
+}
+
+/* Return a summary of a job that has `ended` so, or is running if that is NULL. NULL = out of memory. */
+static summary *summary_new (pxi_agent *agent, const pxi_agent_job *job,
+                             const pxi_description *ended, uint64_t begun_ns)
 {
     const pxi_roster_entry entry = pxi_roster_of (agent, job);
     summary *made = calloc (1, sizeof *made);
+    char unused[sizeof made->unused];
     if (!made)
         return NULL;
     made->job = job->id;
     memcpy (made->task, entry.name, sizeof made->task);
     memcpy (made->submitter, entry.submitter.peer, sizeof made->submitter);
     memcpy (made->user, entry.terms.user, sizeof made->user);
+    made->run_ms = begun_ns ? (pxi_clock_ns () - begun_ns) / PXI_MS : 0;
+    made->n_lost = job->n_lost;
+    made->is_tied = !ended && job->announce_ns;
+    pxi_bystanders_name (agent, job, false, unused, sizeof unused);
+    pxi_description_line (made->unused, sizeof made->unused, unused);
+    if (ended)
+        made->description = *ended;
+    else
+        pxi_description_of (agent, job, &made->description);
     return made;
 }
 
 static void send_summary (pxi_agent *agent, pxi_link link, const summary *sent)
 {
+    json_t *object =
+        PXI_SET (encode (sent, pxi_link_is_trusted (agent, link)),
+                 {"unpublished", json_integer ((json_int_t)sent->n_unpublished)},
+                 {"tied", json_boolean (sent->is_tied)}, {"unused", json_string (sent->unused)});
     pxi_tell (agent, &(pxi_address){0}, link, PXI_STATUS, PXI_MONITOR_SUMMARY,
-              pxi_report_pack (encode (sent, pxi_link_is_trusted (agent, link)), SUMMARY_SIZE_MAX));
+              pxi_report_pack (object, SUMMARY_SIZE_MAX));
 }
 
 void pxi_summaries_send (pxi_agent *agent, pxi_link link, const pxi_agent_job *job)
 {
     /* A job that was cancelled stays until its tasks have stopped. Its final summary is out already. */
-    summary *made = job->root && pxi_root_is_done (job->root) ? NULL : summary_new (agent, job);
-    if (!made)
-        return;
-    pxi_description_of (agent, job, &made->description);
-    send_summary (agent, link, made);
+    summary *made = job->root && pxi_root_is_done (job->root)
+                        ? NULL
+                        : summary_new (agent, job, NULL, job->opened_ns);
+    if (made)
+        send_summary (agent, link, made);
     free (made);
 }
 
 /* Only open links are used: the submitter is about to exit. */
-void pxi_summaries_publish (pxi_agent *agent, const pxi_agent_job *job,
-                            const pxi_description *ended, uint64_t begun_ns)
+static void send_to_daemons (pxi_agent *agent, const summary *made)
 {
     uint32_t n, n_sent = 0;
-    summary *made = ended->part_of ? NULL : summary_new (agent, job);
-    if (!made)
-        return;
-    made->description = *ended;
-    made->run_ms = begun_ns ? (pxi_clock_ns () - begun_ns) / PXI_MS : 0;
     pxi_peer_look *peers = pxi_members_read (agent, &n);
     for (uint32_t i = 0; i < n && n_sent < RECEIVERS_MAX; i++) {
         const pxi_peer_record *record = &peers[i].record;
@@ -193,6 +359,44 @@ void pxi_summaries_publish (pxi_agent *agent, const pxi_agent_job *job,
         n_sent++;
     }
     free (peers);
+}
+
+/* Return whether an application's job is worth a summary. Failed jobs have an allowance that others cannot use up. */
+static bool may_publish (pxi_agent *agent, const pxi_agent_job *job, bool has_failed)
+{
+    const uint64_t now_ns = pxi_clock_ns (), used_ns = pxi_max (agent->look->throttled_ns, now_ns);
+    if (job->announce_ns || now_ns - job->opened_ns >= SHORT_NS)
+        return true;
+    if (used_ns - now_ns >= (has_failed ? 2 : 1) * SHORT_BURST_NS)
+        return false;
+    agent->look->throttled_ns = used_ns + SHORT_PAUSE_NS;
+    return true;
+}
+
+void pxi_summaries_announce (pxi_agent *agent, pxi_agent_job *job)
+{
+    pxi_root *root = job->root;
+    const uint64_t now_ns = pxi_clock_ns (), age_ns = now_ns - root->started_ns;
+    pxi_summaries_count_lost (agent, job);
+    if (root->part_of || root->n_copies || now_ns < job->announce_ns || pxi_root_is_done (root) ||
+        !may_publish (agent, job, false))
+        return;
+    job->announce_ns = now_ns + pxi_min (age_ns, ANNOUNCE_MAX_NS);
+    summary *made = summary_new (agent, job, NULL, root->started_ns);
+    if (made)
+        send_to_daemons (agent, made);
+    free (made);
+}
+
+void pxi_summaries_publish (pxi_agent *agent, const pxi_agent_job *job,
+                            const pxi_description *ended, uint64_t begun_ns)
+{
+    summary *made = ended->part_of ? NULL : summary_new (agent, job, ended, begun_ns);
+    if (!made)
+        return;
+    made->n_unpublished = agent->look->n_unpublished;
+    agent->look->n_unpublished = 0;
+    send_to_daemons (agent, made);
     keep (agent, made);
 }
 
@@ -201,12 +405,9 @@ void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code)
     const pxi_agent_job *job = pxi_jobs_find (agent, root->id);
     if (!job || root->part_of || root->n_copies)
         return;
-    pthread_mutex_lock (&root->lock);
-    const bool has_reported = root->description || job->description;
-    pthread_mutex_unlock (&root->lock);
-    pxi_description *ended = has_reported || pxi_clock_ns () - root->started_ns >= LISTED_NS
-                                 ? malloc (sizeof *ended)
-                                 : NULL;
+    pxi_description *ended =
+        may_publish (agent, job, code != PX_OK) ? malloc (sizeof *ended) : NULL;
+    agent->look->n_unpublished += !ended;
     if (!ended)
         return;
     pxi_description_end (agent, job, code, &root->chain, ended);
@@ -216,28 +417,36 @@ void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code)
 
 /* ---- for monitors ---------------------------------------------------------------------------- */
 
-/* As in peer-jobs, failed tasks do not change the state. An application may cancel its job once it has all results. */
-static const char *state_of (const pxi_description *of)
-{
-    const bool is_complete =
-        of->is_reported && of->counts.is_total && of->counts.done == of->counts.known;
-    if (of->code == PX_ECANCELLED && !is_complete)
-        return "cancelled";
-    return of->code != PX_OK && of->code != PX_ECANCELLED ? "failed" : "done";
-}
-
-json_t *pxi_summaries_finished (const pxi_agent *agent, bool with_details)
+json_t *pxi_summaries_finished (const pxi_agent *agent)
 {
     json_t *list = json_array ();
     PXI_LIST_EACH_OF (const summary, at, in_agent, &agent->look->summaries) {
         if (has_ended (at) && !is_expired (at))
-            json_array_insert_new (
-                list, 0,
-                PXI_SET (encode (at, with_details),
-                         {"state", json_string (state_of (&at->description))},
-                         {"ended_ms", json_integer ((json_int_t)at->received_ms)}));
+            json_array_insert_new (list, 0, encode_finished (at, false));
     }
     return list;
+}
+
+json_t *pxi_summaries_history (const pxi_agent *agent, bool with_details)
+{
+    json_t *list = json_array ();
+    uint64_t n_left_out = agent->look->n_evicted;
+    size_t size = 2 * SUMMARIES_MAX * SUMMARY_SIZE_MAX;
+    PXI_LIST_EACH_OF (const summary, at, in_agent, &agent->look->summaries) {
+        if (has_ended (at) && (!is_expired (at) || is_listed (agent, at->received_ms)))
+            json_array_insert_new (list, 0, encode_finished (at, with_details));
+    }
+    PXI_LIST_EACH_OF (const archived, at, in_agent, &agent->look->archive) {
+        size += strlen (at->text);
+        if (!is_listed (agent, at->received_ms))
+            n_left_out = 0; /* the archive has room again */
+        else if (size < PXI_STATUS_SIZE_MAX)
+            json_array_append_new (list, json_loads (at->text, 0, NULL));
+        else
+            n_left_out++;
+    }
+    return PXI_SET (json_object (), {"finished", list},
+                    {"finished_left_out", json_integer ((json_int_t)n_left_out)});
 }
 
 static void add_errors (json_t *by_id, const char *prefix, pxi_job_id job,

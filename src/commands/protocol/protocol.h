@@ -12,6 +12,8 @@
 #include <peerexec/file.h>
 #include <peerexec/peer.h>
 
+#include "wire/text.h"
+
 #define COMMAND_TASK "command.lead"
 #define COMMAND_DETACHED_TASK "command.all"
 /* This root has a plan and one piece, as blocks, and returns the result. */
@@ -29,7 +31,7 @@
     "it cannot store files: %s; it needs a writable TMPDIR and CACHE_DIRECTORY"
 #define COMMAND_LACKS_ROOT COMMAND_LACKS "a virtual root: " /* the cure follows */
 /* The reason of a peer that leaves the commands to the slots of peer-run, or keeps its host free. */
-#define COMMAND_SAME_HOST "it is on the host of peer-run"
+#define COMMAND_SAME_HOST PXI_TEXT_SAME_HOST
 
 /* The exit codes of a shell for a command that it cannot start. */
 enum { EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127 };

@@ -211,9 +211,9 @@ def from_another_host(build):
             found = jobs(build, first, host=other)
             yield [job['id'] for job in found] == [job_id[:PUBLIC]], 'another host lists it', found
             cancel = [build / 'tools/peer-run', '--quiet', '--join', runner.address, '--cancel']
-            refused = run(*cancel, job_id[:PUBLIC], host=other)
+            refused = run(*cancel, job_id[:PUBLIC], **harness.user_at(other, pathlib.Path(folder) / 'home'))
             yield refused.returncode == 4 and "lacks the job's secret" in refused.stderr, \
-                'another host cannot cancel it by the listed id', refused
+                'another user on another host cannot cancel it by the listed id', refused
             found = jobs(build, first, host=here)
             yield [job['state'] for job in found] == ['running'], 'and it runs on', found
             ended = run(*cancel, job_id, host=other)

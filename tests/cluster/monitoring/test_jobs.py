@@ -33,12 +33,12 @@ if __name__ == '__main__':
 class Cluster:
     """Two daemons with a key, two slots each, and --http."""
 
-    def __init__(self, build, scratch, stack):
+    def __init__(self, build, scratch, stack, *options):
         self.build, self.scratch, self.stack = build, scratch, stack
         key = ['--key', scratch / 'key']
         harness.run(build / 'tools/peerd', '--new-key', key[1])
-        first = stack.enter_context(peer(build, scratch, 'first', *key, slots=2))
-        second = stack.enter_context(peer(build, scratch, 'second', *key, '--join', first.address, slots=2))
+        first = stack.enter_context(peer(build, scratch, 'first', *key, *options, slots=2))
+        second = stack.enter_context(peer(build, scratch, 'second', *key, *options, '--join', first.address, slots=2))
         self.webs = Web(first), Web(second)
         self.web = self.webs[0]
         self.join = [*key, '--cluster', 'none', '--join', first.address]
@@ -133,7 +133,7 @@ def test_the_output_of_a_failure_outlives_its_submitter_and_needs_the_token(clus
     assert job['state'] == 'done'
     shown = cluster.listed('--show', 'broken')
     assert shown.count('done, 1 failed\n') == 1 and '| <b>secret-42</b>' in shown and ' 0.0 MiB' not in shown
-    wait_for(lambda: len(json.loads(cluster.listed('--all', '--json'))['jobs']) == len(options))
+    wait_for(lambda: len(json.loads(cluster.listed('--all', '--json'))['jobs']) == 1)
     state = cluster.web.cluster()
     assert [(one['job_name'], one['number']) for one in state['failures']] == [('broken', 2)]
     assert 'secret-42' not in json.dumps(state) + cluster.top('exit code 7')

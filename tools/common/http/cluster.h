@@ -101,7 +101,8 @@ void older_take (struct cluster *cluster, struct host *host, const json_t *answe
 void errors_take (void *by_id, const char *address, const json_t *answer);
 
 /* failures.c */
-/* Return a new array with the failures that workers report and the errors of the jobs, each once, the newest first. */
+/* Return a new array with the failures that workers report and the errors of the jobs, each once, the newest first.
+ * The cluster forgets the failures of jobs that have succeeded. */
 json_t *failures_join (const struct cluster *cluster, const json_t *jobs, const json_t *finished,
                        uint64_t now_ms);
 void failures_take (struct cluster *cluster, const struct host *host, const json_t *answer);

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "common/http/cluster.h"
+#include "wire/text.h"
 
 enum { FAILURES_MAX = 50, KEPT_MS = 3600000 };
 
@@ -16,11 +17,12 @@ static json_t *make (const struct host *host, const json_t *told, uint64_t at_ms
     const char *id = text_of (told, "job_id"); /* releases up to 0.4.0 have only the index */
     if (!*id && job >= 0)
         id = text_of (json_array_get (jobs, (size_t)job), "id");
-    return json_pack ("{s:i, s:s, s:I, s:s, s:I, s:s}", "kind",
+    return json_pack ("{s:i, s:s, s:I, s:s, s:I, s:s, s:O*}", "kind",
                       kind >= 0 && kind < (json_int_t)host->n_kinds ? host->kinds[kind] : -1,
                       "peer", text_of (told, "peer"), "attempts",
                       (json_int_t)number_of (told, "attempts"), "message",
-                      text_of (told, "message"), "at_ms", (json_int_t)at_ms, "job", id);
+                      text_of (told, "message"), "at_ms", (json_int_t)at_ms, "job", id, "shown",
+                      json_object_get (told, "shown"));
 }
 
 /* A task that fails at each attempt, or for many inputs, is one failure: its last one counts. When the job has ended, a
@@ -52,9 +54,12 @@ static void add (json_t *failures, json_t *added)
 void failures_take (struct cluster *cluster, const struct host *host, const json_t *answer)
 {
     const json_t *told;
-    for (size_t i = 0; (told = json_array_get (json_object_get (answer, "failures"), i)); i++)
-        add (cluster->failures,
-             make (host, told, number_of (told, "at_ms") + (uint64_t)host->offset_ms));
+    for (size_t i = 0; (told = json_array_get (json_object_get (answer, "failures"), i)); i++) {
+        /* Releases up to 0.6.0 report declined tasks. */
+        if (strcmp (text_of (told, "message"), PXI_TEXT_SAME_HOST) != 0)
+            add (cluster->failures,
+                 make (host, told, number_of (told, "at_ms") + (uint64_t)host->offset_ms));
+    }
     while (json_array_size (cluster->failures) > FAILURES_MAX) {
         uint64_t at_ms = number_of (json_array_get (cluster->failures, FAILURES_MAX), "at_ms");
         json_array_remove (cluster->failures, FAILURES_MAX);
@@ -136,9 +141,25 @@ static void add_errors (json_t *failures, const json_t *jobs, uint64_t now_ms)
     }
 }
 
+/* Remove the failed attempts of a job if it has succeeded, as pxi_sheets_forget_failures () does at the workers. */
+static void forget_attempts (json_t *failures, const json_t *job)
+{
+    const json_t *description = json_object_get (job, "description");
+    if (strcmp (text_of (job, "state"), "done") != 0 || number_of (description, "failed"))
+        return;
+    for (size_t i = json_array_size (failures); i--;) {
+        const json_t *failure = json_array_get (failures, i);
+        if (strcmp (text_of (failure, "job"), text_of (job, "id")) == 0 &&
+            (is_set (description, "reported") || !is_set (failure, "shown")))
+            json_array_remove (failures, i);
+    }
+}
+
 json_t *failures_join (const struct cluster *cluster, const json_t *jobs, const json_t *finished,
                        uint64_t now_ms)
 {
+    for (size_t i = 0; i < json_array_size (finished); i++)
+        forget_attempts (cluster->failures, json_array_get (finished, i));
     json_t *failures = json_deep_copy (cluster->failures);
     add_errors (failures, jobs, now_ms);
     add_errors (failures, finished, now_ms);

@@ -18,7 +18,7 @@ static const char *const kept[] = {"name",        "id",           "version",
                                    "guest",       "host",         "host_id",
                                    "user",        "shares_host",  "slow",
                                    "users",       "descriptions", "finished",
-                                   "resources",   "roots_cut"};
+                                   "resources",   "roots_cut",    "full_disk"};
 
 bool cluster_init (struct cluster *cluster)
 {

@@ -18,6 +18,7 @@ static const char *state_of (const struct host *host, bool is_silent)
            : is_set (host->told, "draining")    ? "leaving"
            : is_set (host->told, "host_busy")   ? "paused"
            : is_set (host->told, "files_short") ? "short of files"
+           : *text_of (host->told, "full_disk") ? "disk full"
                                                 : "ready";
 }
 
@@ -51,9 +52,10 @@ static json_t *make_host (const struct host *host, bool is_silent, const json_t 
 {
     char machine[64];
     static const char *const copied[] = {
-        "name",   "version", "slots",       "slots_used",
-        "age_ms", "why",     "memory",      "distribution_permille",
-        "host",   "user",    "shares_host", "resources"};
+        "name",     "version", "slots",       "slots_used",
+        "age_ms",   "why",     "memory",      "distribution_permille",
+        "host",     "user",    "shares_host", "resources",
+        "full_disk"};
     json_t *made =
         json_pack ("{s:s, s:s, s:I, s:o, s:b, s:b}", "address", host->address, "state",
                    state_of (host, is_silent), "heard_ms", (json_int_t)host->heard_ms, "runs",

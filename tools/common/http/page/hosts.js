@@ -27,7 +27,8 @@ function setMeter (box, text, part)
 
 function stateOf (host, isSilent, silentMs)
 {
-    const words = {paused: 'paused by its owner', leaving: 'leaving', 'short of files': 'has no free file descriptors'};
+    const words = {paused: 'paused by its owner', leaving: 'leaving', 'short of files': 'has no free file descriptors',
+                   'disk full': 'has a full disk'};
     if (host.state === 'unreached')
         return 'no answer';
     return isSilent ? `no answer for ${duration (silentMs)}` : (!host.guest && words[host.state]) || host.slow || '';
