@@ -287,6 +287,17 @@ Test (commands_pacing, an_interpreter_gets_longer_to_show_its_size_if_it_may_sta
     }
 }
 
+Test (commands_pacing, so_does_a_tiny_command_that_may_be_waiting_for_its_files)
+{
+    for (uint32_t flags = 0; flags <= ESTIMATE_IS_ONCE; flags += ESTIMATE_IS_ONCE) {
+        pacing host = {.running = {&host.running, &host.running}};
+        pacing_task running;
+        begin (&host, &running, (estimate){.flags = flags}, 1);
+        pacing_observe (&running, 1, true, 60 * MS);
+        cr_assert_eq (admits (&host, (estimate){.flags = flags}, 490, 60 * MS), !flags);
+    }
+}
+
 /* ---- a model host ----------------------------------------------------------------------------- */
 
 /* A command sleeps, allocates 1 MiB each millisecond, and then works. */

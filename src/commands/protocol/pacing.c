@@ -17,7 +17,7 @@ enum {
     GROWTH_PART = 16,   /* less than this part of a task's size is no growth, */
     GROWTH_MIB = 2,     /* nor is less than this */
     TINY_WEIGHT = 10,   /* of the time in which a tiny task sleeps */
-    ONCE_PART = 8,      /* of the time counts for another task that must not be killed */
+    ONCE_PART = 8,      /* of the time counts for a task that must not be killed */
     MEAN_TASKS = 16,    /* that make up the mean of a kind */
     FORGET_PART = 32,   /* of a kind's peak and pause, at each end */
 };
@@ -117,7 +117,7 @@ static bool has_settled (const pacing_task *task)
     if (told->flags & ESTIMATE_IS_SPECIFIC)
         return quiet_ns > 2 * pxi_max (kind->pause_ns, told->run_ms * MS) +
                               (told->flags & ESTIMATE_WAS_KILLED ? PACING_STALL_NS : LATE_NS);
-    return quiet_ns > 2 * pause_ns + SETTLE_NS &&
+    return quiet_ns > 2 * pause_ns + SETTLE_NS * (is_once (task) ? ONCE_PART : 1) &&
            (is_known (task) || kind->calm_ns >= 4 * HALVING_NS);
 }
 
@@ -189,8 +189,7 @@ void pacing_observe (pacing_task *task, uint64_t used_mib, bool is_asleep, uint6
         task->grown_ns = now_ns;
     }
     const uint64_t calm_ns = is_dormant ? TINY_WEIGHT * passed_ns : passed_ns;
-    task->calm_ns =
-        has_grown ? 0 : task->calm_ns + calm_ns / (is_once (task) && !is_dormant ? ONCE_PART : 1);
+    task->calm_ns = has_grown ? 0 : task->calm_ns + calm_ns / (is_once (task) ? ONCE_PART : 1);
     kind->calm_ns =
         has_grown && used_mib > kind->peak_mib ? 0 : pxi_max (kind->calm_ns, task->calm_ns);
     kind->peak_mib = pxi_max (kind->peak_mib, used_mib);
