@@ -48,8 +48,8 @@ typedef px_err px_reaction_fn (void *context, uint64_t index, const px_outcome *
 
 typedef struct px_branch_options {
     size_t size; /* size of this struct in bytes, set by PX_BRANCH_OPTIONS_INIT */
-    /* Branch number: the largest number of remote workers that the branch uses at once. 0 = run all subtasks on this
-     * peer. PX_NUMBER_DEFAULT = the setting of the job or the peer for this branch point. */
+    /* Branch number: the most subtasks that run remotely at once, so 4 gives four slots, not four hosts. 0 = run all
+     * on this peer. PX_NUMBER_DEFAULT = the setting of the job or the peer for this branch point. */
     int32_t number;
     /* Callback for each outcome. NULL = keep the outcomes for px_branch_result () or px_branch_next (). */
     px_reaction_fn *react;
