@@ -49,6 +49,20 @@ typedef struct px_report {
  *  Since:     0.5 */
 PX_API px_err px_job_report (px_job *job, const px_report *report);
 
+/* A unit of work that is running. */
+typedef struct px_running {
+    uint64_t number, run_ns; /* its number, from 1, and its elapsed time so far in nanoseconds */
+    const char *peer;        /* name of the peer that runs it; NULL = unknown */
+    const char *input; /* its first 200 bytes are kept, and protected like `detail`; NULL = none */
+} px_running;
+
+/** Replace the list of a job's running units, of which monitors show the longest. Call it about once a second.
+ *  Ownership: The library copies what it needs.
+ *  Errors:    As for px_job_report ().
+ *  Threads:   Call it from any thread.
+ *  Since:     0.7 */
+PX_API px_err px_job_report_running (px_job *job, const px_running *units, size_t n_units);
+
 /** Report the progress of a job from its root task, even if the job is detached. Reports of subtasks are ignored.
  *  Ownership: The library copies the report.
  *  Errors:    PX_EINVAL and PX_ENOMEM.

@@ -10,7 +10,7 @@
 typedef struct pxi_blob {
     pxi_bytes *first;  /* specification, or value */
     pxi_bytes *second; /* input, or chain */
-    uint32_t code;     /* px_err of a result */
+    uint32_t code;     /* px_err of a result; number of a subtask whose input this is, or 0 */
 } pxi_blob;
 
 /* A handle is a place and how often it has been used before: one that is gone is never another's. */

@@ -38,6 +38,18 @@ px_err pxi_description_report (pxi_root *root, const px_report *report)
     return err;
 }
 
+px_err pxi_description_report_running (pxi_root *root, const px_running *units, size_t n_units)
+{
+    pthread_mutex_lock (&root->lock);
+    pxi_description *to = root->description ? root->description : calloc (1, sizeof *to);
+    if ((root->description = to))
+        memset (to->longest, 0, sizeof to->longest);
+    for (size_t i = 0; to && i < n_units; i++)
+        pxi_description_add_running (to, &units[i]);
+    pthread_mutex_unlock (&root->lock);
+    return to ? PX_OK : PX_ENOMEM;
+}
+
 void pxi_description_hear (pxi_agent_job *job, const pxi_bytes *report)
 {
     pxi_task_report copy = {0};
@@ -81,9 +93,12 @@ void pxi_description_of (pxi_agent *agent, const pxi_agent_job *job, pxi_descrip
         pxi_description_count (to,
                                (pxi_task_counts){pxi_max (job->n_known, label.total), job->n_done,
                                                  0, label.total && job->n_known <= label.total});
-    const uint64_t n_left = to->counts.known - to->counts.done;
-    to->running = pxi_min (count_running (agent, job), n_left);
+    const uint64_t n_left = to->counts.known - to->counts.done,
+                   n_running = count_running (agent, job);
+    to->running = pxi_min (n_running, n_left);
     to->queued = n_left - to->running;
+    if (!to->longest[0].task.run_ns && !to->n_loops && n_running)
+        pxi_longest_describe (agent, job, to);
 }
 
 /* Add the failures that have no cause below them, and return their number. */
@@ -110,6 +125,7 @@ void pxi_description_end (pxi_agent *agent, const pxi_agent_job *job, uint32_t c
 {
     pxi_description_of (agent, job, to);
     to->running = to->queued = 0;
+    memset (to->longest, 0, sizeof to->longest);
     to->ended_s = pxi_clock_unix_ns () / PXI_SECOND;
     to->code = code;
     char unused[sizeof to->unused];

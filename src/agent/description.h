@@ -11,8 +11,9 @@ struct json_t;
 
 /* ---- description.c: the loop's thread, except where stated ----------------------------------- */
 
-/* px_job_report (), from any thread. */
+/* px_job_report () and px_job_report_running (), from any thread. */
 px_err pxi_description_report (pxi_root *root, const px_report *report);
+px_err pxi_description_report_running (pxi_root *root, const px_running *units, size_t n_units);
 /* Take a pxi_task_report from the executor of the job's root. `job` may be NULL. */
 void pxi_description_hear (pxi_agent_job *job, const pxi_bytes *report);
 /* Describe a job whose root runs here. */

@@ -51,6 +51,7 @@ static const field ERROR[] = {
     {"summary", LINE (pxi_task_error, summary)},
     {0},
 };
+static const field RUNNING[] = {{"input", LINE (pxi_task_running, input)}, {0}};
 static const field LOOP[] = {
     {"point", LINE (pxi_loop_level, point)},
     {"depth", NUMBER (pxi_loop_level, depth, 1)},
@@ -102,6 +103,17 @@ static json_t *put_errors (const pxi_task_error *errors, bool with_details)
     return list;
 }
 
+static json_t *put_longest (const pxi_task_running *tasks, bool with_details)
+{
+    json_t *list = json_array ();
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX && tasks[i].task.run_ns; i++) {
+        json_t *task = put (json_object (), TASK, &tasks[i].task);
+        json_array_append_new (
+            list, with_details && *tasks[i].input ? put (task, RUNNING, &tasks[i]) : task);
+    }
+    return list;
+}
+
 static json_t *put_loop (const pxi_loop_level *level)
 {
     const size_t n_listed = pxi_loop_level_n_listed (level);
@@ -133,6 +145,8 @@ json_t *pxi_description_json (const pxi_description *of, bool with_details)
     json_object_set_new (object, "heaviest", put_tasks (of->heaviest));
     json_object_set_new (object, "latest", put_tasks (of->latest));
     json_object_set_new (object, "errors", put_errors (of->errors, with_details));
+    if (of->longest[0].task.run_ns) /* never in a stored description, whose job has ended */
+        json_object_set_new (object, "longest", put_longest (of->longest, with_details));
     if (of->n_loops)
         put_loops (object, of);
     if (of->part_of)
@@ -182,7 +196,10 @@ bool pxi_description_read (const json_t *object, pxi_description *to)
     to->part_of = strtoull (text_of (object, "part_of"), NULL, 10);
     for (size_t i = 0; i < PXI_DESCRIBED_MAX; i++) {
         const json_t *error = json_array_get (json_object_get (object, "errors"), i);
+        const json_t *running = json_array_get (json_object_get (object, "longest"), i);
         const char *detail = text_of (error, "detail");
+        get (running, TASK, &to->longest[i].task);
+        get (running, RUNNING, &to->longest[i]);
         get (json_array_get (json_object_get (object, "heaviest"), i), TASK, &to->heaviest[i]);
         get (json_array_get (json_object_get (object, "latest"), i), TASK, &to->latest[i]);
         get (error, TASK, &to->errors[i].task);

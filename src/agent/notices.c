@@ -361,6 +361,7 @@ static bool complete_taken (pxi_agent *agent, pxi_agent_executor *executor, pxi_
         return false;
     }
     job->has_broadcast |= taken->attempt.broadcast_bytes != 0;
+    const uint32_t number = (uint32_t)taken->attempt.job.number;
     taken->attempt.key.subtask = taken->subtask;
     taken->attempt.job = executor->job_id;
     taken->attempt.module = executor->module->key;
@@ -370,7 +371,7 @@ static bool complete_taken (pxi_agent *agent, pxi_agent_executor *executor, pxi_
     taken->attempt.size_bytes = (uint32_t)pxi_bytes_size (input);
     taken->attempt.digest = pxi_jobs_digest (agent, executor->job_id, input);
     taken->attempt.blob =
-        pxi_blobs_put (&agent->blobs, (pxi_blob){pxi_bytes_acquire (job->spec), input, PX_OK});
+        pxi_blobs_put (&agent->blobs, (pxi_blob){pxi_bytes_acquire (job->spec), input, number});
     if (!taken->attempt.blob)
         pxi_blobs_forget (&agent->blobs, taken->attempt.shared_blob);
     return taken->attempt.blob != 0;

@@ -427,6 +427,16 @@ px_err px_job_report (px_job *job, const px_report *report)
                : pxi_description_report (job->root, report);
 }
 
+px_err px_job_report_running (px_job *job, const px_running *units, size_t n_units)
+{
+    PXI_KEEP_ERRNO;
+    if (!job || (n_units && !units))
+        return PX_EINVAL;
+    return !pxi_job_is_here (job) || job->root->is_attached
+               ? PX_ESTATE
+               : pxi_description_report_running (job->root, units, n_units);
+}
+
 px_err px_job_note_idle (px_job *job, px_idle_cause cause)
 {
     if (!job || (uint32_t)cause >= PXI_IDLE_CAUSES)

@@ -15,8 +15,9 @@
 enum {
     /* of one lane: they cover five minutes if a bar is one second long */
     PXI_BARS_MAX = 320,
-    PXI_KINDS_MAX = 64,         /* tasks of a module, in its order, that are counted */
-    PXI_MISHAPS_MAX = 8,        /* last failures of tasks */
+    PXI_KINDS_MAX = 57,   /* tasks of a module, in its order, that are counted */
+    PXI_INPUT_WORDS = 34, /* with `input_size`, they replace seven kinds of the released layout */
+    PXI_MISHAPS_MAX = 8,  /* last failures of tasks */
     PXI_MISHAP_TEXT_SIZE = 200, /* with the NUL */
     PXI_NUMBERS_MAX = 16,       /* branch points */
     PXI_NUMBER_NAME_SIZE = 64,
@@ -37,7 +38,9 @@ typedef struct pxi_kind_count {
 
 typedef struct pxi_lane {
     pxi_kind_count kinds[PXI_KINDS_MAX]; /* of the present job */
-    _Atomic uint32_t is_used;            /* in the present job */
+    _Atomic uint64_t input_size,
+        input[PXI_INPUT_WORDS]; /* the beginning of the running subtask's input */
+    _Atomic uint32_t is_used;   /* in the present job: 1 + the number of that subtask */
     _Atomic uint32_t task;
     _Atomic uint64_t since_ms; /* since then the thread runs `task`; 0 = it runs none */
     _Atomic uint64_t n_bars;   /* so far; the last one may still grow */

@@ -721,6 +721,19 @@ uint32_t pxi_core_runs (const pxi_core *core, pxi_run_look *looks, uint32_t max)
     return n;
 }
 
+/* A worker starts attempts in the order of their arrival. */
+static uint64_t estimate_start_ns (const pxi_attempt_state *attempt)
+{
+    uint32_t n_before = 0;
+    if (!attempt->peer)
+        return attempt->sent_ns;
+    PXI_LIST_EACH_OF (const pxi_attempt_state, at, at_peer, &attempt->peer->away) {
+        if (at == attempt || ++n_before >= attempt->peer->record.slots)
+            return at == attempt ? pxi_max (attempt->sent_ns, attempt->turn_ns) : 0;
+    }
+    return 0;
+}
+
 static uint32_t look_at_attempts (const pxi_core *core, const pxi_subtask *subtask,
                                   pxi_away_look *looks, uint32_t max, uint32_t n)
 {
@@ -733,6 +746,8 @@ static uint32_t look_at_attempts (const pxi_core *core, const pxi_subtask *subta
                 .run = attempt->local,
                 .job = subtask->job->id,
                 .sent_ns = attempt->sent_ns,
+                .started_ns = estimate_start_ns (attempt),
+                .blob = subtask->spec.blob,
             };
         n++;
     }

@@ -231,7 +231,8 @@ typedef struct pxi_away_look { /* one attempt of ours elsewhere (or a redo here:
     pxi_key key;
     uint64_t branch, peer, run;
     pxi_job_id job;
-    uint64_t sent_ns;
+    uint64_t sent_ns, started_ns; /* the latter is an estimate; 0 = it waits for a slot */
+    uint64_t blob;                /* of its input */
 } pxi_away_look;
 
 uint32_t pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t max);

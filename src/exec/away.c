@@ -399,6 +399,7 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
                          .attempts = item->attempts,
                          .crashes = item->crashes};
     taken->attempt.key.subtask = item->subtask;
+    taken->attempt.job.number = pxi_lanes_number_of (item); /* a released frame has no other room */
     taken->attempt.trail = pxi_item_run (item)->trail;
     taken->attempt.trail.n_hops++;
     if (pxi_map_size (&pool->requests))

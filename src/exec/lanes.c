@@ -24,6 +24,16 @@ void pxi_lanes_begin (pxi_thread *thread)
     atomic_store (&thread->pen.lane->is_used, 1);
 }
 
+void pxi_lanes_show_input (pxi_lane *lane, const pxi_item *item)
+{
+    uint64_t words[PXI_INPUT_WORDS] = {0};
+    const size_t size = item->input_size < sizeof words ? item->input_size : sizeof words;
+    memcpy (words, size ? item->input : "", size);
+    for (size_t i = 0; i * sizeof *words < size; i++)
+        atomic_store_explicit (&lane->input[i], words[i], memory_order_relaxed);
+    atomic_store_explicit (&lane->input_size, size, memory_order_relaxed);
+}
+
 /* Spawned subtasks name their function, which is looked up only if it changes. */
 static void set_kind (pxi_thread *thread, const pxi_item *item)
 {
@@ -38,7 +48,9 @@ void pxi_lanes_resumed (pxi_thread *thread)
     const pxi_fiber *fiber = thread->current;
     if (!thread->pen.lane)
         return;
-    set_kind (thread, fiber->task ? fiber->task->item : fiber->item);
+    const pxi_item *item = fiber->task ? fiber->task->item : fiber->item;
+    set_kind (thread, item);
+    pxi_lanes_show (thread, item, false);
     pxi_pen_runs (&thread->pen, thread->kind, thread->began_ns);
 }
 

@@ -3,9 +3,29 @@
 #define PXI_EXEC_LANES_H
 
 #include "exec/state.h"
+#include "wire/description.h"
 
 /* A thread begins: it gets its lane. */
 void pxi_lanes_begin (pxi_thread *thread);
+/* Return the number by which monitors name a subtask: its place in its branch, from 1; 0 = it has none. */
+static inline uint32_t pxi_lanes_number_of (const pxi_item *item)
+{
+    return item->owner && !item->typed ? (uint32_t)item->index + 1 : 0;
+}
+void pxi_lanes_show_input (pxi_lane *lane, const pxi_item *item);
+/* The thread runs this item. Its input is copied only if the item is timed, or may have a label. */
+static inline void pxi_lanes_show (const pxi_thread *thread, const pxi_item *item, bool is_timed)
+{
+    pxi_lane *lane = thread->pen.lane;
+    const uint32_t number = pxi_lanes_number_of (item);
+    if (!lane)
+        return;
+    atomic_store_explicit (&lane->is_used, 1 + number, memory_order_relaxed);
+    atomic_store_explicit (&lane->input_size, 0, memory_order_relaxed);
+    if (number && (is_timed || (item->input_size > PXI_LABEL_AT &&
+                                ((const char *)item->input)[PXI_LABEL_AT] == *PXI_LABEL)))
+        pxi_lanes_show_input (lane, item);
+}
 /* The thread has just resumed its fiber, or the fiber has just left it and nobody else has it yet. */
 void pxi_lanes_resumed (pxi_thread *thread);
 void pxi_lanes_left (pxi_thread *thread, const pxi_fiber *fiber);

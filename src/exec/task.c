@@ -429,6 +429,7 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
         item->kept->began_ns = pxi_clock_ns ();
     if (__builtin_expect (!item->owner, 0) && runs)
         runs = (code = pxi_broadcast_fetch (&task)) == PX_OK;
+    pxi_lanes_show (fiber->thread, item, began_ns != 0);
     if (runs)
         code = item->typed ? call_typed (&task, item)
                            : item->function (&task, item->input, item->input_size);
@@ -447,6 +448,8 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
             look_next (fiber->thread); /* the next tasks may take hours */
     }
     fiber->task = below;
+    if (below)
+        pxi_lanes_show (fiber->thread, below->item, false);
     count (fiber, item, below != NULL, runs);
     if (item->binding)
         pxi_order_ended (item);

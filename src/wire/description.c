@@ -79,6 +79,20 @@ void pxi_description_add (pxi_description *to, const pxi_task_error *ended)
                     strnlen (ended->detail, sizeof ended->detail - 1));
 }
 
+void pxi_description_add_running (pxi_description *to, const px_running *task)
+{
+    const uint64_t least_ns = 1000000000;
+    size_t rank = 0;
+    while (rank < PXI_DESCRIBED_MAX && to->longest[rank].task.run_ns >= task->run_ns)
+        rank++;
+    if (rank == PXI_DESCRIBED_MAX || task->run_ns < least_ns)
+        return;
+    pxi_task_running *added = insert (to->longest, sizeof *added, rank);
+    added->task = (pxi_task_usage){.number = task->number, .run_ns = task->run_ns};
+    pxi_description_line (added->task.peer, sizeof added->task.peer, task->peer ? task->peer : "");
+    pxi_description_line (added->input, sizeof added->input, task->input ? task->input : "");
+}
+
 void pxi_description_count (pxi_description *to, pxi_task_counts counts)
 {
     counts.done = pxi_max (counts.done, counts.failed);

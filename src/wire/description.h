@@ -12,6 +12,7 @@ enum {
     PXI_DESCRIBED_MAX = 4, /* tasks in each list */
     PXI_ERROR_SIZE = 96,
     PXI_DETAIL_SIZE = 2001,
+    PXI_INPUT_SIZE = 201,
     PXI_LOOP_LEVELS_MAX = 16, /* with their hosts, about 10 KB of JSON */
     PXI_LOOP_HOSTS_MAX = 8,   /* hosts that a level lists by name */
 };
@@ -33,6 +34,16 @@ typedef struct pxi_task_error {
     char summary[PXI_ERROR_SIZE]; /* "" = no error */
     char detail[PXI_DETAIL_SIZE]; /* may hold secrets */
 } pxi_task_error;
+
+typedef struct pxi_task_running {
+    pxi_task_usage task;        /* run_ns 0 = no task; number 0 = the task has no number */
+    char input[PXI_INPUT_SIZE]; /* may hold secrets */
+} pxi_task_running;
+
+/* A subtask can name the unit of work that it runs. At PXI_LABEL_AT, its input then has PXI_LABEL, the number, a blank,
+ * the unit's input and a NUL byte. */
+#define PXI_LABEL "#px-unit "
+enum { PXI_LABEL_AT = 16 };
 
 /* A px_report without pointers. Executors send it up to the NUL of its detail, so fields must stay where they are. */
 typedef struct pxi_task_report {
@@ -66,9 +77,10 @@ typedef struct pxi_description {
     uint64_t ended_s;                        /* Unix time; 0 = the job has not ended, */
     uint64_t code;                           /* and the px_err of its outcome */
     uint64_t n_measured, cpu_ns, cpu_max_ns; /* tasks with a known usage, their sum and maximum */
-    pxi_task_usage heaviest[PXI_DESCRIBED_MAX]; /* by memory, the largest first */
-    pxi_task_usage latest[PXI_DESCRIBED_MAX];   /* the newest first */
-    pxi_task_error errors[PXI_DESCRIBED_MAX];   /* the newest first */
+    pxi_task_usage heaviest[PXI_DESCRIBED_MAX];  /* by memory, the largest first */
+    pxi_task_usage latest[PXI_DESCRIBED_MAX];    /* the newest first */
+    pxi_task_error errors[PXI_DESCRIBED_MAX];    /* the newest first */
+    pxi_task_running longest[PXI_DESCRIBED_MAX]; /* by run time, the longest first */
     char unused[2 * PX_BYSTANDER_WHY_SIZE];    /* why hosts were not used, once the job has ended */
     uint64_t n_loops, n_loops_cut;             /* levels in `loops`, and those that are left out */
     pxi_loop_level loops[PXI_LOOP_LEVELS_MAX]; /* each is followed by its inner loops */
@@ -78,6 +90,8 @@ typedef struct pxi_description {
 size_t pxi_task_report_fill (pxi_task_report *to, const px_report *report);
 /* Add a finished task, whose texts may hold any bytes. The counts stay as they are. */
 void pxi_description_add (pxi_description *to, const pxi_task_error *ended);
+/* Add a running task, unless it has only just started. Its texts may hold any bytes. */
+void pxi_description_add_running (pxi_description *to, const px_running *task);
 /* Set the counts, and make them consistent. */
 void pxi_description_count (pxi_description *to, pxi_task_counts counts);
 /* Take the counts of a report, and its task if it has one. */

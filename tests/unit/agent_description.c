@@ -72,3 +72,21 @@ Test (description, trusts_no_value)
     cr_expect_str_eq (parsed.name, "?");
     cr_expect (parsed.counts.known == 3 && parsed.counts.done == 3 && !parsed.counts.is_total);
 }
+
+Test (description, keeps_the_longest_running_tasks_and_hides_their_input)
+{
+    static const uint64_t run_ms[] = {5000, 999, 9000, 1000, 7000, 8000}, longest[] = {3, 6, 5, 1};
+    for (uint64_t i = 0; i < 6; i++) {
+        pxi_description_add_running (
+            &made,
+            &(px_running){i + 1, run_ms[i] * 1000000, i ? "far" : NULL, i ? "a\n\x1b\xff" : NULL});
+        cr_expect_neq (made.longest[1].task.number, 2);
+    }
+    encode_and_parse (true);
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX; i++)
+        cr_expect_eq (parsed.longest[i].task.number, longest[i]);
+    cr_expect_str_eq (parsed.longest[0].input, "a???");
+    encode_and_parse (false);
+    cr_expect_eq (parsed.longest[0].task.run_ns, 9000000000);
+    cr_expect_str_empty (parsed.longest[0].input);
+}

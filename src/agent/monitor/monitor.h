@@ -29,6 +29,9 @@ void pxi_monitor_receive (pxi_agent *agent, pxi_link link, uint64_t from, uint64
 /* backlog.c: px_peer_backlog (). Not for the loop's thread. */
 uint64_t pxi_backlog_collect (pxi_agent *agent, uint64_t deadline_ns);
 
+/* longest.c: add the running subtasks of a job whose root runs here to its description. */
+void pxi_longest_describe (pxi_agent *agent, const pxi_agent_job *job, pxi_description *to);
+
 /* ---- summaries.c: descriptions of jobs that run elsewhere, or have ended --------------------- */
 
 /* Send the description of a job whose root runs here to a peer that has asked. */

@@ -460,8 +460,8 @@ px_err pxi_status_collect (const pxi_status_question *question, uint32_t *n_answ
         *n_answers = watch ? watch->n_answers : 0;
     if (n_asked)
         *n_asked = watch ? watch->n_targets : 0;
-    if (watch && err == PX_OK && question->next)
-        collect_next (watch, question->next);
+    while (watch && err == PX_OK && (question = question->next))
+        collect_next (watch, question);
     pxi_status_watch_free (&watch);
     return err;
 }

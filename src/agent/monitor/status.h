@@ -73,7 +73,7 @@ enum {
  *                done, known (subtasks), has (what this peer has: it "runs" the root, "keeps" the root, "works" for the
  *                job, knows that the job is "done", "failed" or "cancelled", or has "lost" the master that it worked
  *                for), user, priority; if it is periodic: every, next, last (seconds), last_failed, last_failures;
- *                description (agent/description.h)}]
+ *                description (agent/description.h), with details and inputs for a trusted link}]
  *   users      as above
  *   roster_left_out  jobs for which there was no room
  *
