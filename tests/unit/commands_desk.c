@@ -68,7 +68,7 @@ static int ask_about (question_kind kind, const char *peer, pid_t pid, uint64_t 
 {
     claim *next = &claims[n_claims++];
     *next = (claim){{.peer_name = peer, .bytes = &next->head, .size = sizeof next->head},
-                    {kind, (uint32_t)pid, SERIAL, attempt, 0, 0},
+                    {kind, (uint32_t)pid, SERIAL, .attempt = attempt},
                     WAITS};
     sem_post (&posted);
     sem_wait (&handled);

@@ -277,6 +277,17 @@ static bool take_report (struct run *in, channel_message *from)
     return true;
 }
 
+static void take_name (struct run *in, channel_message *from)
+{
+    EACH_COMMAND (at, in)
+    {
+        if (at->item.number == from->id && at->call.name &&
+            channel_take (from, &at->call.number, sizeof at->call.number))
+            pxi_format (at->input, sizeof at->input, "%.*s",
+                        (int)pxi_min (from->size, sizeof at->input), from->bytes);
+    }
+}
+
 /* Return false if the message violates the protocol. */
 static bool take_message (struct run *in, channel_message *message)
 {
@@ -290,6 +301,8 @@ static bool take_message (struct run *in, channel_message *message)
         return take_request (in, message);
     if (message->kind == DRIVER_CANCEL)
         cancel (in, message->id);
+    else if (message->kind == DRIVER_NAME)
+        take_name (in, message);
     else if (message->kind == DRIVER_END)
         in->driver.has_ended = true;
     else if (message->kind == DRIVER_FETCH && !in->driver.has_ended &&

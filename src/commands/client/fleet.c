@@ -818,9 +818,11 @@ static void queue_heartbeat (fleet *of, fleet_heartbeat beat, const char *peer)
 }
 
 /* On a thread of the desk, like the next function. */
-static void add_heartbeat (void *context, uint64_t serial, uint64_t attempt, const char *peer)
+static void add_heartbeat (void *context, const question_head *head, const char *peer)
 {
-    queue_heartbeat (context, (fleet_heartbeat){.serial = serial, .attempt = attempt}, peer);
+    const fleet_heartbeat beat = {head->serial, head->attempt, head->running,
+                                  .run_ns = head->run_ns};
+    queue_heartbeat (context, beat, peer);
 }
 
 static void tell_system (void *context, system_notice kind, const char *peer, const char *about)

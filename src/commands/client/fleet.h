@@ -103,6 +103,7 @@ typedef struct fleet_end {
 /* A sign of life from an attempt. */
 typedef struct fleet_heartbeat {
     uint64_t serial, attempt;
+    uint64_t running, run_ns; /* as in question_head */
     uint64_t heard_ns;
     bool is_claim; /* the attempt starts in place on a remote host */
     char peer[PX_NAME_SIZE_MAX + 1];

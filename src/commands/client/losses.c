@@ -239,9 +239,26 @@ static bool is_gone (const struct run *in, struct command *command, const attemp
                       silent_ns >= pxi_above (known->detect_ns, PXI_DETECT_NS));
 }
 
+/* The heartbeats of a batch belong to its first command, and name the one that runs. */
+static void add_running (struct run *in, struct command *of, const fleet_heartbeat *beat, text *to)
+{
+    for (struct command *at = in->commands;
+         of->serial != beat->running && at < in->commands + in->n_used; at++)
+        of = at->is_away && at->serial == beat->running ? at : of;
+    if (!beat->run_ns || !driver_is_counted (in, &of->item))
+        return;
+    if (of->call.name && !*of->input)
+        driver_notify (in, DRIVER_RUNNING, of->item.number, NULL, 0);
+    const px_running unit = {
+        in->driver.reports && of->call.name ? of->call.number : of->item.number,
+        beat->run_ns + px_now_ns () - beat->heard_ns, beat->peer, run_input (in, of)};
+    text_add (to, (const char *)&unit, sizeof unit);
+}
+
 /* Silence alone means nothing here: the attempt may be sending its files. */
 void losses_look (struct run *in)
 {
+    text running = {0};
     take_heartbeats (in);
     const uint64_t now_ns = px_now_ns ();
     EACH_COMMAND (command, in)
@@ -250,8 +267,13 @@ void losses_look (struct run *in)
             if (is_open (at) && now_ns - at->last.heard_ns >= SILENT_NS &&
                 is_gone (in, command, at))
                 lose (in, command, at, false);
+            if (is_open (at))
+                add_running (in, command, &at->last, &running);
         }
     }
+    px_job_report_running (fleet_job (in->fleet), (const void *)running.bytes,
+                           running.size / sizeof (px_running));
+    free (running.bytes);
 }
 
 /* A command that fails since its host is lost has a message of its own. */

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "base/print.h"
 #include "cli/output.h"
 #include "commands/protocol/describe.h"
@@ -58,6 +59,21 @@ void run_name (const struct run *in, const struct command *command, char name[PX
                 (unsigned long long)command->item.number, LINE_MAX_SHOWN, line,
                 strlen (line) > LINE_MAX_SHOWN ? "..." : "");
     free (line);
+}
+
+const char *run_input (const struct run *in, struct command *of)
+{
+    const inputs *with = &of->item.inputs;
+    pxi_printer to = {of->input, sizeof of->input, 0};
+    if (*of->input)
+        return of->input;
+    for (size_t i = 0; i < with->n; i++)
+        pxi_print (&to, "%s%s", i ? " " : "", with->items[i]);
+    if (of->call.name)
+        pxi_print (&to, "%s%s", with->n ? " for " : "", of->call.name);
+    else if (with->block && !in->settings.from.packets)
+        pxi_print (&to, "%.*s", (int)pxi_min (with->block_size, sizeof of->input), with->block);
+    return of->input;
 }
 
 queue_answer run_next_item (struct run *in, queue_item *next)

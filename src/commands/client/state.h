@@ -25,6 +25,7 @@
 #include "commands/client/report.h"
 #include "commands/client/settings.h"
 #include "commands/client/sharing.h"
+#include "wire/description.h"
 
 enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3 };
 
@@ -47,6 +48,7 @@ enum { ATTEMPTS_MAX = 3 };
 /* The driver_call of a request. */
 typedef struct call_info {
     uint64_t kind;
+    uint64_t number;    /* of DRIVER_NAME; 0 = none has come */
     const char *name;   /* NULL = the request has none */
     const char **paths; /* NULL last */
     char *strings;      /* the memory of both */
@@ -98,6 +100,7 @@ struct command {
     text extra;         /* further paths for its next one */
     live live;
     call_info call;
+    char input[PXI_INPUT_SIZE];          /* for monitors; "" = it has not been needed yet */
     attempt_seen attempts[ATTEMPTS_MAX]; /* of its last start */
     fleet_heartbeat
         in_place; /* the claim of its last attempt in place on a remote host; attempt 0 = none */
@@ -231,6 +234,8 @@ template_values run_values (const struct run *in, const queue_item *of, uint32_t
 char *run_line (const struct run *from, const queue_item *of, uint32_t slot);
 /* Write how messages refer to a command: "command 3 (gzip a)", or "a call of load". */
 void run_name (const struct run *in, const struct command *command, char name[PX_WHY_SIZE]);
+/* Return the beginning of a command's input, as monitors show it. */
+const char *run_input (const struct run *in, struct command *of);
 /* Open the fleet, if it is not open. False: what is wrong was said. */
 bool run_open_fleet (struct run *in);
 queue_answer run_next_item (struct run *in, queue_item *next);
@@ -356,7 +361,7 @@ void losses_note_rerun (struct run *in, struct command *command, const fleet_end
 /* or after a failure for which its host may be to blame. */
 void losses_note_failure (struct run *in, const struct command *command,
                           const command_result *result, const char *why);
-/* Take the heartbeats that have arrived, and report attempts that were lost. */
+/* Take the heartbeats that have arrived. Report lost attempts to the user, and running ones to the monitors. */
 void losses_look (struct run *in);
 /* Report the attempts of a start other than the one with this result, which may be NULL. */
 void losses_note_end (struct run *in, struct command *command, const command_result *result);

@@ -12,6 +12,7 @@
 #include "commands/files/inbox.h"
 #include "commands/files/recall.h"
 #include "commands/protocol/protocol.h"
+#include "commands/protocol/questions.h"
 #include "commands/protocol/system.h"
 
 #define DESK_TICK_NS UINT64_C (1000000000)
@@ -37,7 +38,7 @@ typedef struct desk_plan {
     /* Notified when a command starts again after a publication from `before`; NULL = there are no live files. */
     void (*note_resumed) (void *context, uint64_t number, const char *peer, const char *before);
     /* Notified of each heartbeat of an attempt whose command has no result yet; may be NULL. */
-    void (*note_heartbeat) (void *context, uint64_t serial, uint64_t attempt, const char *peer);
+    void (*note_heartbeat) (void *context, const question_head *head, const char *peer);
     /* Notified when an attempt starts in place on a remote host; may be NULL. `why` is as for vroot_probe (). */
     void (*note_claim) (void *context, uint64_t serial, uint64_t attempt, const char *peer,
                         const char *why);

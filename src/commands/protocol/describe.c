@@ -4,7 +4,7 @@
 
 #include "base/names.h"
 #include "base/print.h"
-#include "commands/protocol/shell.h"
+#include "wire/description.h"
 
 /* Return the size of the shell word at `at`, with all its quotes and substitutions. */
 static size_t word_size (const char *at)
@@ -78,4 +78,15 @@ void describe_result (px_report *to, const command_result *result, char error[DE
     const bool has_text = to->error && !(result->flags & (RESULT_LARGE_ERRORS | RESULT_IS_RECEIPT));
     to->detail = has_text ? (const char *)(result + 1) + result->output_size : NULL;
     to->detail_size = has_text ? result->error_size : 0;
+}
+
+void describe_label (text *notes, uint64_t number, const char *input, size_t size)
+{
+    char head[sizeof PXI_LABEL + 24];
+    _Static_assert(sizeof (command_head) == PXI_LABEL_AT, "notes follow the head");
+    pxi_format (head, sizeof head, PXI_LABEL "%llu ", (unsigned long long)number);
+    text_put (notes, head);
+    for (size_t i = 0; i < size && i < PXI_INPUT_SIZE; i++)
+        text_add (notes, input[i] ? input + i : " ", input[i] || i + 1 < size);
+    text_add (notes, "", 1);
 }

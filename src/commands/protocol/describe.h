@@ -6,6 +6,7 @@
 #include <peerexec/report.h>
 
 #include "commands/protocol/protocol.h"
+#include "commands/protocol/shell.h"
 
 enum { DESCRIBE_ERROR_SIZE = 64 };
 
@@ -15,5 +16,8 @@ bool describe_is_launcher (const char *name);
 void describe_name (char name[PX_JOB_NAME_SIZE], char *const *words, size_t n);
 /* Fill in the fields after `number` from a result, which its output follows. They point into `result` and `error`. */
 void describe_result (px_report *to, const command_result *result, char error[DESCRIBE_ERROR_SIZE]);
+/* Add the label (wire/description.h) of a command that sends no heartbeats, as the first note of its piece. The
+ * bytes of `input` may be several strings. */
+void describe_label (text *notes, uint64_t number, const char *input, size_t size);
 
 #endif

@@ -16,6 +16,7 @@ typedef enum driver_kind {
     DRIVER_FETCH,  /* px_data of a resident value (driven.h) */
     DRIVER_REPORT, /* driver_report; name, peer and error, each with a NUL byte; the details */
     DRIVER_END,    /* no requests follow */
+    DRIVER_NAME, /* only after DRIVER_RUNNING: the u64 number of the request's unit, and its input */
     /* To the driver. */
     DRIVER_COMPLETION = 16, /* driver_completion, the reason, standard output */
     DRIVER_ERRORS,          /* a part of the standard error of a request */
@@ -24,6 +25,7 @@ typedef enum driver_kind {
     DRIVER_WAITING,         /* text: why no request starts */
     DRIVER_GRANT, /* the driver has a local slot, runs the request itself, and sends the completion */
     DRIVER_FILES, /* u32 of DRIVER_IS_ flags; for each access a driver_access, its path and a NUL byte */
+    DRIVER_RUNNING, /* monitors are about to list this request */
 } driver_kind;
 
 typedef struct driver_header {

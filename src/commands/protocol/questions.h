@@ -70,6 +70,7 @@ typedef struct question_head {
     uint64_t attempt;   /* 1 to INT64_MAX: the monotonic time of its claim, or else random */
     uint64_t proof;     /* the content of a mark (files/marks.h); 0 = none */
     uint64_t next_pack; /* 1 + the first pack that it has not been referred to; 0 = it takes none */
+    uint64_t running, run_ns; /* serial and elapsed time of the request that runs; 0 ns = none */
 } question_head;
 
 typedef struct publish_head {

@@ -36,7 +36,9 @@ void attempt_begin_question (work *of, question_kind kind, text *question)
                                 of->request->serial,
                                 of->attempt,
                                 of->setup->mounts.proof,
-                                kind == QUESTION_LOOK ? vroot_next_pack (of->root) : 0};
+                                kind == QUESTION_LOOK ? vroot_next_pack (of->root) : 0,
+                                of->watch.running,
+                                of->watch.started_ns ? pxi_clock_ns () - of->watch.started_ns : 0};
     /* It is stored only once, since other threads begin the heartbeats of a waiting attempt. */
     if (of->may_be_direct && !question_keeps_direct (kind))
         of->may_be_direct = false;

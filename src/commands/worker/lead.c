@@ -292,7 +292,13 @@ static px_err add (root *in, entry *command)
     command_head head;
     memcpy (&head, command->piece, sizeof head);
     size_t front = sizeof head + head.notes_size;
-    text_add (&piece, command->piece, front);
+    command_request asked;
+    memcpy (&asked, command->piece + front, sizeof asked);
+    text_add (&piece, command->piece, sizeof head);
+    describe_label (&piece, (uint64_t)(command - in->entries) + 1,
+                    command->piece + front + sizeof asked,
+                    pxi_above (command->size - front - sizeof asked, asked.files_size));
+    text_add (&piece, command->piece + sizeof head, head.notes_size);
     for (size_t i = 0; i < in->policy.n; i++) {
         if (!rerun_has_given_up (&in->policy.hosts[i]))
             continue;

@@ -108,6 +108,8 @@ static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], ui
     struct pollfd events[] = {{.fd = child->fd, .events = POLLIN},
                               {.fd = of->root ? streams[GUARD] : -1, .events = POLLOUT}};
     suspend_watch (of, child->pid);
+    of->watch.running = of->request->serial;
+    of->watch.started_ns = pxi_clock_ns ();
     if (outputs)
         memcpy (of->watch.outputs, outputs, sizeof of->watch.outputs);
     for (;;) {

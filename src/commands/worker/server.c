@@ -471,6 +471,8 @@ static end_kind send_and_receive (exchange *of)
 static end_kind converse (exchange *of, command_result *result)
 {
     of->mark = blame_begin ();
+    of->work->watch.running = of->request->serial;
+    of->work->watch.started_ns = of->start_ns;
     suspend_watch (of->work, of->place->program->child.pid);
     gate_watch (of->work, of->place->program->child.pid);
     const end_kind how = send_and_receive (of);

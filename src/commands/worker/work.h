@@ -79,7 +79,8 @@ typedef struct work {
         pxi_list in_running;
     } suspension;
     struct {
-        int outputs[2]; /* files to sample for --line-buffer; 0 = none. The rest is watch.c's own */
+        int outputs[2];               /* files to sample for --line-buffer; 0 = none */
+        uint64_t running, started_ns; /* as for question_head. The rest is watch.c's own */
         pxi_list in_waiting;
         uint64_t tick_ns, beat_ns, printed_ns, n_beats, validated_beat, output_size;
         bool beats, has_ticked, follows, has_output, is_cancelled;

@@ -1,5 +1,6 @@
 """A call, from its submission to its outcome, and the request that carries it."""
 
+import pathlib
 import pickle
 from typing import TYPE_CHECKING, Any, Optional
 
@@ -19,11 +20,14 @@ if TYPE_CHECKING:
     from .lanes import Lane, Lanes
     from .trees import Children
 
+PLAIN = frozenset([float, bool, type(None), pathlib.PosixPath])
+
 
 class Call:
     """Most attributes keep the defaults of the class."""
     pickle = b''
     name = b''                             # of its function
+    outline: list[Any] = [...]             # of its first arguments
     payload = b''                          # the global variables that it uses, for namespace.py
     variables: dict[str, None] = {}        # their names
     modules = b''                          # that a worker has to import for it, separated by spaces
@@ -92,6 +96,11 @@ class Call:
         made.modules, made.payload = self.modules, self.payload
         return made
 
+    def show(self) -> str:
+        """Return the call as monitors show it."""
+        shown = ['...' if value is ... else repr(value) for value in self.outline]
+        return f'{self.name.decode(errors="replace")}({", ".join(shown)})'
+
     def may_share(self) -> bool:
         """Return whether the call can be in a batch, which has one list of files and one timeout."""
         if self.is_alone or len(self.pickle) + len(self.payload) > SMALL or self.options.timeout or self.options.once:
@@ -113,6 +122,13 @@ class Call:
             if barred or inputs or self.resumption or self.first_number or writable or self.payload else b''
         stays_from = INSIDE_MAX if self.is_wanted else SUBTASK_LARGE if self.is_subtask else LARGE
         return CALL.pack(by_value or self.by_value, self.n_blobs, stays_from, len(details), len(body)) + details + body
+
+
+def outline(arguments: Any) -> list[Any]:
+    """Keep only what is small, and can be printed without running the user's code."""
+    arguments = arguments if type(arguments) in (tuple, list) else [...]
+    return [value[:80] if (kind := type(value)) is str else
+            value if kind in PLAIN or kind is int and value.bit_length() < 256 else ... for value in arguments[:8]]
 
 
 def encode_task(worker: bytes, timeout_ns: int, flags: int, files: list[Shared[Any]], references: list[bytes]) -> bytes:

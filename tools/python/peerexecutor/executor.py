@@ -18,7 +18,7 @@ from . import bundle, logs, memmaps, worker
 from .base import BaseExecutor, is_chunk, name_of_function, unwrap
 from .blobs import Blobs
 from .callee import find_callee
-from .calls import Call
+from .calls import Call, outline
 from .cluster import Logins, ask_peers, cluster_options, find_page, keeps_host_free, values_of
 from .copies import Copies
 from .definitions import Sharing
@@ -374,6 +374,7 @@ class PeerExecutor(BaseExecutor):
         self.last_call, call.payload, call.variables = weakref.ref(call), payload, variables
         callee = find_callee(fn, args, kwargs)
         call.name = self.name_of(callee, kind if callee is fn else kind_of(callee))
+        call.outline = outline(args[0][0] if call.is_wanted else (*args, *kwargs.values()))
         call.paths = self.finder.find(pickled, fn, args, kwargs)
         if not options.timeout:  # which includes these imports
             call.modules = ' '.join(dict.fromkeys(pickled.modules + list_imports(unwrap(fn)))).encode(errors='replace')

@@ -274,6 +274,9 @@ class Runner:
                 self.is_settled.set()
         elif kind == protocol.FILES:
             self.accesses = number, Accesses(body)
+        elif kind == protocol.RUNNING and (calls := self.running.get(number)):
+            names = ', or '.join(f'#{call.number} ' * (call is not calls[0]) + call.show() for call in calls[:32])
+            self.put(protocol.NAME, number, calls[0].number.to_bytes(8, 'little'), names.encode(errors='replace'))
         elif kind in (protocol.ERRORS, protocol.WARNING):
             self.printed.put((number if kind == protocol.ERRORS else NOTICE, body))
         elif kind == protocol.WAITING and not self.has_waited:

@@ -198,7 +198,7 @@ static void answer_heartbeats (desk *in, px_question *asked)
         int kind = of ? decide_question (in, of, &head, asked->peer_name) : REPLY_DONE;
         pthread_mutex_unlock (&in->lock);
         if (kind == REPLY_GO && in->plan.note_heartbeat)
-            in->plan.note_heartbeat (in->plan.context, head.serial, head.attempt, asked->peer_name);
+            in->plan.note_heartbeat (in->plan.context, &head, asked->peer_name);
         if (kind == REPLY_GO)
             carry_out (in, of, &head, asked->peer_name, one + sizeof head, size - sizeof head,
                        &reply);
