@@ -26,8 +26,20 @@ static void print_tasks (const char *title, const pxi_task_usage *tasks)
     }
 }
 
+static void print_running (const pxi_task_running *tasks)
+{
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX && tasks[i].task.run_ns; i++) {
+        const pxi_task_usage *at = &tasks[i].task;
+        printf (at->number ? "  %-9s task %" PRIu64 : "  %-9s a task",
+                i ? "" : "running:", at->number);
+        printf (" on %s for %.0f s%s%s\n", at->peer, (double)at->run_ns / 1e9,
+                *tasks[i].input ? ": " : "", tasks[i].input);
+    }
+}
+
 void print_details (const pxi_description *about)
 {
+    print_running (about->longest);
     if (about->n_measured)
         printf ("  CPU time: %.2f s in all, at most %.2f s per task\n", (double)about->cpu_ns / 1e9,
                 (double)about->cpu_max_ns / 1e9);

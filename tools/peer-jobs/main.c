@@ -30,9 +30,9 @@ struct settings {
 static const option_entry ENTRIES[] = {
     ASKED_ENTRIES (AT (asked)),
     {FLAG ("all", AT (all), "include the jobs that have finished during the last day")},
-    {TEXT (
-        "show", AT (show), "JOB",
-        "show the last errors, CPU time and peak memory of the jobs with this name or id prefix")},
+    {TEXT ("show", AT (show), "JOB",
+           "show the longest-running tasks, last errors, CPU time and peak memory of the jobs with "
+           "this name or id prefix")},
     {FLAG ("users", AT (users),
            "list users instead of jobs; shows how long each user's tasks have occupied slots, "
            "summed over all peers since those peers started")},

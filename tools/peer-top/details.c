@@ -49,8 +49,8 @@ static double last_error (const struct top *top, const json_t *description)
 void errors_write (const struct top *top, struct text *text)
 {
     json_t *wanted = json_array (), *description, *error;
-    for (void *at = json_object_iter (top->errors); at;
-         at = json_object_iter_next (top->errors, at)) {
+    for (void *at = json_object_iter (top->details); at;
+         at = json_object_iter_next (top->details, at)) {
         description = json_object_iter_value (at);
         if (top_wants (top, json_object_iter_key (at)) ||
             top_wants (top, text_of (description, "name")))
@@ -203,6 +203,7 @@ void glossary_write (struct text *text)
         {"JOB", "one run of a program; its SUBMITTER is the peer that started it"},
         {"subtask", "a unit of work; DONE is finished/total (? = total unknown)"},
         {"QUEUED", "tasks that have not started"},
+        {"LONGEST", "the tasks of a job that have been running longest, and their input"},
         {"MEMORY", "memory that tasks have reserved; likewise CPUS and GPUS"},
         {"PEAK", "peak memory of one task; use it to choose peer-run --memory"},
         {"LEFT", "estimated time until the job finishes"},

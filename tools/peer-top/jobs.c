@@ -174,6 +174,28 @@ void jobs_write (const struct top *top, struct text *text)
     json_decref (jobs);
 }
 
+static void write_running (const struct top *top, const json_t *job, struct text *text)
+{
+    char number[24], time[16];
+    pxi_description description;
+    pxi_description_read (json_object_get (top->details, text_of (job, "id")), &description);
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX && description.longest[i].task.run_ns; i++) {
+        const pxi_task_usage *task = &description.longest[i].task;
+        snprintf (number, sizeof number, task->number ? "#%" PRIu64 : "?", task->number);
+        text_row (text, "%s\v%s\v%s\v%s\f%s", job_title (job), number, task->peer,
+                  top_age (task->run_ns / 1000000, time), description.longest[i].input);
+    }
+}
+
+void running_write (const struct top *top, struct text *text)
+{
+    json_t *jobs = select_jobs (top, NULL), *job;
+    text_section (text, 1, "JOB\vLONGEST\vPEER\v>RUNS FOR\f");
+    for (size_t i = 0; (job = json_array_get (jobs, i)); i++)
+        write_running (top, job, text);
+    json_decref (jobs);
+}
+
 void finished_write (const struct top *top, struct text *text)
 {
     const json_t *job;

@@ -108,13 +108,17 @@ static pxi_status_note_fn *note_slow_of (const struct top *top)
     return json_array_size (top->answers) > 1 ? NULL : ignore_slow;
 }
 
-/* Ask about everything, and then those that have answered about their activity or their errors. */
+/* Ask about everything, and then those that have answered about their activity and jobs, or their errors. */
 static px_err ask (const struct settings *settings, struct top *top, char *why)
 {
-    const pxi_status_question activity = {
-        .about = PXI_STATUS_ACTIVITY, .answer = take_activity, .context = top};
+    const pxi_status_question running = {
+        .about = PXI_STATUS_JOBS, .answer = running_take, .context = top->details};
+    const pxi_status_question activity = {.about = PXI_STATUS_ACTIVITY,
+                                          .answer = take_activity,
+                                          .context = top,
+                                          .next = settings->json ? NULL : &running};
     const pxi_status_question errors = {
-        .about = PXI_STATUS_ERRORS, .answer = errors_take, .context = top->errors};
+        .about = PXI_STATUS_ERRORS, .answer = errors_take, .context = top->details};
     const pxi_status_question question = {.next = settings->expect    ? NULL
                                                   : top->shows_errors ? &errors
                                                                       : &activity,
@@ -132,7 +136,7 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
     top->has_key = question.key != NULL;
     json_array_clear (top->answers);
     json_object_clear (top->activity);
-    json_object_clear (top->errors);
+    json_object_clear (top->details);
     px_err err = pxi_status_collect (&question, NULL, NULL, why);
     top->now_ms = pxi_clock_ns () / PXI_MS;
     json_decref (top->jobs);
@@ -173,6 +177,7 @@ static struct text make_text (struct top *top)
     }
     jobs_write (top, &text);
     peers_write (top, &text);
+    running_write (top, &text);
     failures_write (top, &text);
     finished_write (top, &text);
     job_details_write (top, &text);
@@ -187,7 +192,7 @@ static void print_json (const struct top *top)
     json_t *peer;
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         json_object_set (peer, "activity", (json_t *)top_told (top, peer));
-    json_dumpf (top->shows_errors ? top->errors : top->answers, stdout, JSON_INDENT (2));
+    json_dumpf (top->shows_errors ? top->details : top->answers, stdout, JSON_INDENT (2));
     printf ("\n");
     output_send ();
 }
@@ -317,9 +322,9 @@ static int monitor (int argc, char **argv, struct settings *settings)
     top.reaches = !settings->only;
     top.answers = json_array ();
     top.activity = json_object ();
-    top.errors = json_object ();
+    top.details = json_object ();
     top.shows_errors = settings->errors;
-    if (!top.errors || !top.answers || !top.activity || !cluster_init (&top.cluster)) {
+    if (!top.details || !top.answers || !top.activity || !cluster_init (&top.cluster)) {
         output_tell ("peer-top: %s\n", px_err_text (PX_ENOMEM));
         return EXIT_NOBODY;
     }
@@ -327,7 +332,7 @@ static int monitor (int argc, char **argv, struct settings *settings)
     code = run (settings, &top);
     json_decref (top.answers);
     json_decref (top.activity);
-    json_decref (top.errors);
+    json_decref (top.details);
     json_decref (top.jobs);
     json_decref (top.finished);
     cluster_fini (&top.cluster);

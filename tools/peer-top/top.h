@@ -16,8 +16,8 @@ struct top {
     json_t *jobs, *finished; /* joined from `cluster` */
     uint32_t n_jobs_cut;
     bool has_key;
-    json_t *errors;    /* as of errors_take () */
-    bool shows_errors; /* these are shown in place of the tables */
+    json_t *details;   /* as of running_take (), or of errors_take () if errors are shown */
+    bool shows_errors; /* errors are shown in place of the tables */
     uint64_t now_ms;
     bool is_live;  /* keys are read */
     bool reaches;  /* peers that others name were asked, too */
@@ -44,6 +44,7 @@ const char *top_bytes (uint64_t bytes, char text[16]);
 
 /* Each adds its sections. */
 void jobs_write (const struct top *top, struct text *text);
+void running_write (const struct top *top, struct text *text);
 void finished_write (const struct top *top, struct text *text);
 void job_details_write (const struct top *top, struct text *text);
 void failures_write (const struct top *top, struct text *text);

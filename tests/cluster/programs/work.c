@@ -547,3 +547,23 @@ static px_err relay (px_task *task, const void *input, size_t input_size)
     return err == PX_EEND ? PX_OK : err;
 }
 PX_TASK (relay)
+
+/* An item of `plates`, a map whose 37th item never ends. */
+static px_err measure (px_task *task, const void *input, size_t input_size)
+{
+    usleep (20000); /* so that each item is timed */
+    while (strstr (input, "hangs") && !px_task_cancelled (task))
+        usleep (10000);
+    return px_task_return (task, "", 1);
+}
+PX_TASK (measure)
+
+static px_err plates (px_task *task, const void *input, size_t input_size)
+{
+    char items[40][12], results[40];
+    for (int i = 0; i < 40; i++)
+        snprintf (items[i], sizeof items[i], "%02d %s", i + 1,
+                  i + 1 == 37 ? "hangs on" : "is quick");
+    return px_map (task, "plates", measure, items, sizeof *items, 40, results, 1);
+}
+PX_TASK (plates)

@@ -35,6 +35,7 @@ struct request {
     pthread_t thread;
     bool has_thread, is_done; /* is_done: written before the connection is resumed */
     struct cancel cancel;
+    bool wants_inputs; /* of running tasks, in place of the output of failed ones */
     char *errors; /* the response of PLACE_ERRORS; NULL = `cancel` has the status and the reason */
 };
 
@@ -211,13 +212,17 @@ static void *run_errors (void *argument)
                                           .reach = true,
                                           .key = job->key,
                                           .transport = job->transport,
-                                          .about = about,
+                                          .about = request->wants_inputs ? PXI_STATUS_JOBS : about,
                                           .timeout_ns = ASK_NS,
-                                          .answer = errors_take,
+                                          .answer =
+                                              request->wants_inputs ? running_take : errors_take,
                                           .context = by_id};
     snprintf (about, sizeof about, PXI_STATUS_ERRORS " %s", job->id);
     if (pxi_status_collect (&question, NULL, NULL, why) == PX_OK)
-        note (job, 404, "none of the peers that responded has recorded an error for this job");
+        note (job, 404,
+              request->wants_inputs
+                  ? "none of the peers that responded runs this job"
+                  : "none of the peers that responded has recorded an error for this job");
     else
         note (job, 503, why);
     request->errors = json_dumps (json_object_get (by_id, job->id), JSON_COMPACT);
@@ -251,10 +256,13 @@ static enum MHD_Result ask_about_job (struct answerer *answerer, struct request 
                            strdup (request->errors), strlen (request->errors));
     if (request->is_done)
         return say (request->connection, request->cancel.status, request->cancel.told);
-    if (!read_id (url, cancels ? "/cancel" : "/errors", request->cancel.id))
-        return say (request->connection, MHD_HTTP_BAD_REQUEST,
-                    "expected POST " JOBS_URL "ID/cancel or GET " JOBS_URL
-                    "ID/errors, where ID is one that /api/v1/cluster or peer-jobs lists");
+    request->wants_inputs = read_id (url, "/running", request->cancel.id);
+    if (!request->wants_inputs &&
+        !read_id (url, cancels ? "/cancel" : "/errors", request->cancel.id))
+        return say (
+            request->connection, MHD_HTTP_BAD_REQUEST,
+            "expected POST " JOBS_URL "ID/cancel or GET " JOBS_URL
+            "ID/errors or /running, where ID is one that /api/v1/cluster or peer-jobs lists");
     request->cancel.address = px_peer_address (answerer->peer);
     request->cancel.key = answerer->key;
     request->cancel.transport = answerer->transport;
@@ -285,6 +293,7 @@ static enum place find_place (const char *url)
            : strcmp (url, "/api/v1/cluster") == 0              ? PLACE_CLUSTER
            : strncmp (url, JOBS_URL, sizeof JOBS_URL - 1) != 0 ? PLACE_NONE
            : strcmp (strrchr (url, '/'), "/errors") == 0       ? PLACE_ERRORS
+           : strcmp (strrchr (url, '/'), "/running") == 0      ? PLACE_ERRORS
                                                                : PLACE_CANCEL;
 }
 

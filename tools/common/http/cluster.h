@@ -99,6 +99,8 @@ void older_take (struct cluster *cluster, struct host *host, const json_t *answe
 
 /* errors.c: a pxi_status_fn for PXI_STATUS_ERRORS. Keep the best description of each job in the object `by_id`. */
 void errors_take (void *by_id, const char *address, const json_t *answer);
+/* The same for PXI_STATUS_JOBS, and running jobs. */
+void running_take (void *by_id, const char *address, const json_t *answer);
 
 /* failures.c */
 /* Return a new array with the failures that workers report and the errors of the jobs, each once, the newest first.

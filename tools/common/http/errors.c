@@ -1,5 +1,7 @@
-/* The output of failed tasks. It can hold secrets, so it is never part of `struct cluster`: it is requested separately,
- * and peers send it only over trusted links. */
+/* The output of failed tasks, and the input of running ones. They can hold secrets, so they are never part of `struct
+ * cluster`: they are requested separately, and peers send them only over trusted links. */
+#include <string.h>
+
 #include "common/http/cluster.h"
 
 /* A final description beats a running one. Then the later one counts, and then the one with details. */
@@ -20,5 +22,18 @@ void errors_take (void *by_id, const char *address, const json_t *answer)
         const char *id = json_object_iter_key (at);
         if (rank (json_object_iter_value (at)) >= rank (json_object_get (by_id, id)))
             json_object_set (by_id, id, json_object_iter_value (at));
+    }
+}
+
+/* Workers repeat what the peer of the root has told them earlier, so that peer counts most. */
+void running_take (void *by_id, const char *address, const json_t *answer)
+{
+    const json_t *job;
+    for (size_t i = 0; (job = json_array_get (json_object_get (answer, "roster"), i)); i++) {
+        json_t *description = json_object_get (job, "description");
+        if (!strcmp (text_of (job, "has"), "runs") ||
+            (json_object_get (description, "longest") &&
+             !json_object_get (by_id, text_of (job, "id"))))
+            json_object_set (by_id, text_of (job, "id"), description);
     }
 }

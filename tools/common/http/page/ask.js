@@ -67,11 +67,11 @@ export function askToCancel (job, title, whose)
          {yes: 'Cancel the job', no: 'Let it run'}, () => cancel (job));
 }
 
-/* Ask for the token to read the output of a failed task. `again` returns what is wrong, or ''. */
-export function askToOpen (again)
+/* Ask for the token to read the output or input of a task. `again` returns what is wrong, or ''. */
+export function askToOpen (again, what = 'output')
 {
     sessionStorage.removeItem (KEY);
-    ask ('The output needs the token', 'Error output and tracebacks can contain secrets.', {yes: 'Show the output', no: 'Not now'},
+    ask (`The ${what} needs the token`, `The ${what} of a task can contain secrets.`, {yes: `Show the ${what}`, no: 'Not now'},
          async () => {
              const wrong = await again ();
              if (wrong)

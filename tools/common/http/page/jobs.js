@@ -1,7 +1,7 @@
 /* Running and finished jobs: their progress, what their tasks use, and why they are not faster. */
 import { byId, bytes, colourClass, count, duration, joined, keep, kindName, make, makeLabel, plural, setClass, setLabel, setText, showCut,
          titleOf } from './tools.js';
-import { askToCancel } from './ask.js';
+import { askToCancel, askToOpen, withToken } from './ask.js';
 
 const KINDS_SHOWN = 8;
 const JOBS_WHOLE_MAX = 12; /* more jobs are shown without reasons */
@@ -53,6 +53,24 @@ function updateTasks (box, job, data)
     fillTable (box.lastElementChild, rows);
 }
 
+/* Fetch the inputs of a job's running tasks. Return what is wrong, or ''. */
+async function loadInputs (item)
+{
+    const answer = await fetch (`/api/v1/jobs/${item.job.id}/running`, {headers: withToken ()}).catch (() => null);
+    item.detailed = answer?.ok ? (await answer.json ()).longest : [];
+    updateLongest (item);
+    return answer?.status === 401 ? 'That is not the token.' : '';
+}
+
+function updateLongest (item)
+{
+    const box = item.querySelector ('.longest'), tasks = item.job.description?.longest ?? [];
+    const inputOf = (task) => item.detailed?.find ((one) => one.number === task.number && one.peer === task.peer)?.input ?? '–';
+    box.hidden = !tasks.length;
+    fillTable (box.firstElementChild, [['Longest running', 'Peer', 'Elapsed', 'Input'], ...tasks.map ((task) =>
+        [task.number ? `#${task.number}` : '?', task.peer, duration (task.run_ms), inputOf (task)])]);
+}
+
 /* Return "anna (20, master of 2 calls), bert (15), 9 more hosts (45)", as --px-report does. */
 function hostsOf (loop)
 {
@@ -100,7 +118,10 @@ function createJob (job)
     tasks.append (make ('summary'), make ('table'));
     loops.append (make ('summary'), make ('table'));
     loops.open = !hasEnded (job);
-    item.append (head, progress, make ('p', 'why'), tasks, loops);
+    const longest = make ('div', 'tasks longest'), inputs = make ('button', '', 'Show the inputs');
+    inputs.addEventListener ('click', async () => await loadInputs (item) && askToOpen (() => loadInputs (item), 'input'));
+    longest.append (make ('table'), inputs);
+    item.append (head, progress, make ('p', 'why'), tasks, loops, longest);
     return item;
 }
 
@@ -121,6 +142,7 @@ function updateJob (item, job, data)
     updateProgress (progress, job);
     updateTasks (tasks, job, data);
     updateLoops (loops, job);
+    updateLongest (item);
     setText (why, joined (job.why, job.bystanders, job.description?.unused));
     why.hidden = !why.textContent;
 }
