@@ -52,7 +52,8 @@ def hosts(build):
 
 
 def commands(build, page, peerd, join):
-    job = submit(build, peerd, join, '--job-name', 'commands', '--',
+    """With further tries, a remote failure would wait for a local slot, which the sleeping commands may hold."""
+    job = submit(build, peerd, join, '--job-name', 'commands', '--retries', '1', '--',
                  'test {} != 2 && test {} -lt 5 || { test {} = 2 && exit 7; sleep 60; }', ':::', *'123456')
     page.wait('/^4 of 6 .*1 failed/.test (document.querySelector ("#jobs .numbers")?.textContent)')
     page.wait('/commands.*7/.test (document.querySelector ("#failures").textContent)')
