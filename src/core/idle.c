@@ -155,7 +155,8 @@ pxi_idle pxi_core_idle (const pxi_core *core, uint64_t now_ns, pxi_job_id id,
     add_own_slots (&at, &idle);
     for (uint32_t i = 0; i < core->n_view; i++)
         add_peer (&at, core->view[i], &idle);
-    if (hints->is_saturated) {
+    idle.n_saturated = hints->is_saturated || hints->held == PX_IDLE_SUBMITTER;
+    if (idle.n_saturated) {
         idle.slots[PX_IDLE_SUBMITTER] += idle.slots[PX_IDLE_TRANSFER];
         idle.slots[PX_IDLE_TRANSFER] = 0;
     }

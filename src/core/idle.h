@@ -17,8 +17,9 @@ typedef struct pxi_idle_hints {
 
 typedef struct pxi_idle {
     uint32_t slots[PXI_IDLE_CAUSES];
-    uint32_t n_stalled; /* those of them that a task holds, which only waits */
-    uint32_t n_slots;   /* all slots that the job could use, including the busy ones */
+    uint32_t n_stalled;   /* those of them that a task holds, which only waits */
+    uint32_t n_slots;     /* all slots that the job could use, including the busy ones */
+    uint32_t n_saturated; /* 1 if the submitter is saturated, even without an idle slot */
 } pxi_idle;
 
 /* Tasks of this peer that hold slots of another one, but only wait. */

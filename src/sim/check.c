@@ -32,6 +32,7 @@
 #include <peerexec/error.h>
 
 #include "base/print.h"
+#include "core/idle.h"
 #include "sim/state.h"
 
 enum {
@@ -711,6 +712,18 @@ static void check_devices (pxi_sim_peer *peer, const pxi_core_sizes *sizes)
                           sizes->device_runs);
 }
 
+/* No slot has two causes. */
+static void check_idle (pxi_sim_peer *peer, pxi_job_id job)
+{
+    uint32_t n = 0;
+    const pxi_idle idle =
+        pxi_core_idle (peer->core, pxi_sim_peer_now_ns (peer), job, &(pxi_idle_hints){0});
+    for (uint32_t cause = 0; cause < PXI_IDLE_CAUSES; cause++)
+        n += cause == PX_IDLE_UNUSABLE ? 0 : idle.slots[cause];
+    if (n > idle.n_slots)
+        pxi_check_broken (peer, "idle: %u of %u slots have a cause", n, idle.n_slots);
+}
+
 void pxi_check_turn (pxi_sim_peer *peer)
 {
     pxi_core_sizes sizes;
@@ -722,6 +735,8 @@ void pxi_check_turn (pxi_sim_peer *peer)
         n_allowed += look.allowed;
         n_away += look.away;
         n_runs += look.runs;
+        if (sizes.roots)
+            check_idle (peer, executor->job->id);
     }
     /* With late notices the core's word is late, too. */
     uint32_t slots = peer->config->slots;

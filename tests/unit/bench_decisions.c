@@ -284,7 +284,7 @@ Test (limits, each_idle_slot_has_one_cause)
          3,
          6,
          0,
-         {{1, 99, 99, 9, 90, 0, false, CAUSE (PX_IDLE_SUBMITTER, 1, 0)}}},
+         {{1, 99, 99, 9, 90, 0, false, {.slots[PX_IDLE_SUBMITTER] = 1, .n_saturated = 1}}}},
     };
     EACH_CASE (at, cases) {
         const timeline run = {at->moments, 3, at->work_s, at->scheduling_s, at->duplicate_s};
@@ -388,10 +388,11 @@ Test (records, data_waits_while_any_source_says_so)
 
 Test (records, idle_slots_of_several_sources_add_up)
 {
-    records read = read_text ("idle 9 1 0 0 0 0 5 0 0 0 0 0 0\nsample 1 2000000000 0 0 0 0 0 0\n"
-                              "idle 1 1 0 0 0 0 3 0 0 0 0 0 0 7\nsample 2 3000000000 0 0 0 0 0 0\n"
-                              "idle 2 0 0 0 0 0 2 0 0 0 0 0 0\nsample 1 4000000000 0 0 0 0 0 0\n"
-                              "idle 1 0 0 0 0 0 0 0 0 0 0 0 0\nidle 2 1\n");
+    records read =
+        read_text ("idle 9 1 0 0 0 0 0 5 0 0 0 0 0 0\nsample 1 2000000000 0 0 0 0 0 0\n"
+                   "idle 1 1 0 0 0 0 0 3 0 0 0 0 0 0 7\nsample 2 3000000000 0 0 0 0 0 0\n"
+                   "idle 2 0 0 0 0 0 0 2 0 0 0 0 0 0\nsample 1 4000000000 0 0 0 0 0 0\n"
+                   "idle 1 0 0 0 0 0 0 0 0 0 0 0 0 0\nidle 2 1\n");
     static const uint32_t busy[] = {0, 3, 5, 2}, stalled[] = {0, 1, 1, 0};
     cr_assert_eq (read.timeline.n, 4);
     for (size_t i = 0; i < 4; i++) {

@@ -9,7 +9,7 @@
  * Busy slots are lost too: to transfers while they wait for bytes, to the last task while they repeat a straggler, and
  * to slower tasks as far as the same work takes longer than in the base run. A command waits for its files inside its
  * run time, which no peer can tell from computing. So slower tasks count as transfers while bulk data flows, or
- * waits for a link. While the submitter is saturated, the overhead of scheduling is charged to it. */
+ * waits for a link. While the submitter is saturated, busy slots wait for it rather than for transfers. */
 #include "peer-bench/scaling/limits.h"
 
 #include <math.h>
@@ -28,7 +28,7 @@ typedef struct account {
     double busy;      /* by subtasks, with their overhead */
     double roots;     /* by roots in the serial part */
     double stalled;   /* by subtasks that only wait */
-    double saturated; /* the part of `busy` in which the submitter is saturated */
+    double saturated; /* while the submitter is saturated; at the end, as a share of `busy` */
     double elapsed_s, serial_s;
     double first_s, last_s; /* when the first subtask began, and the last one ended */
 } account;
@@ -55,7 +55,7 @@ static void charge (account *to, const moment *at, double slots, double peak)
     const double unfed = waits ? 0 : fmin (fmax (slots - peak, 0), rest);
     to->busy += busy * at->s;
     to->stalled += stalled * at->s;
-    to->saturated += at->idle.slots[PX_IDLE_SUBMITTER] ? busy * at->s : 0;
+    to->saturated += at->idle.n_saturated ? busy * at->s : 0;
     to->lost[waits ? LIMIT_TRANSFERS : LIMIT_LAST_TASK] += (rest - unfed) * at->s;
     to->lost[LIMIT_FEW_TASKS] += unfed * at->s;
 }
@@ -101,9 +101,9 @@ static account account_of (const timeline *run, double slots)
     add_unseen (&sum, run);
     const double overhead = run->scheduling_s + run->duplicate_s;
     const double seen = overhead > sum.busy ? sum.busy / overhead : 1;
-    const double saturated = sum.busy > 0 ? sum.saturated / sum.busy : 0;
-    sum.lost[LIMIT_SUBMITTER] += saturated * seen * run->scheduling_s;
-    sum.lost[LIMIT_TRANSFERS] += (1 - saturated) * seen * run->scheduling_s;
+    sum.saturated = sum.busy > 0 ? sum.saturated / sum.busy : 0;
+    sum.lost[LIMIT_SUBMITTER] += sum.saturated * seen * run->scheduling_s;
+    sum.lost[LIMIT_TRANSFERS] += (1 - sum.saturated) * seen * run->scheduling_s;
     sum.lost[LIMIT_LAST_TASK] += seen * run->duplicate_s;
     sum.busy -= seen * overhead;
     return sum;
@@ -134,7 +134,8 @@ losses limits_divide (const timeline *run, uint32_t slots, const timeline *base,
     const account before = account_of (base, base_slots);
     const double slower = fmax (now.busy - before.busy, 0);
     const double fetching = fmin (slower, busy_in_bulk (run));
-    now.lost[LIMIT_TRANSFERS] += fetching;
+    now.lost[LIMIT_SUBMITTER] += now.saturated * fetching;
+    now.lost[LIMIT_TRANSFERS] += (1 - now.saturated) * fetching;
     now.lost[LIMIT_SLOWER_TASKS] = slower - fetching;
     losses found = {.serial_s = now.serial_s, .outer_s = now.first_s + now.elapsed_s - now.last_s};
     for (limit of = LIMIT_SERIAL; of < LIMITS && now.elapsed_s > 0; of++)

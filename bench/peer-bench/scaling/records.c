@@ -8,7 +8,7 @@
 #include "base/print.h"
 #include "common/words.h"
 
-enum { LINE_SIZE = 512, NUMBERS_MAX = 2 + PXI_IDLE_CAUSES };
+enum { LINE_SIZE = 512, NUMBERS_MAX = 3 + PXI_IDLE_CAUSES };
 
 typedef struct source {
     uint64_t id;
@@ -126,9 +126,11 @@ static void take_idle (reader *by, const uint64_t *numbers, char *rest)
             continue;
         sum->n_stalled += (uint32_t)numbers[1] - at->idle.n_stalled;
         at->idle.n_stalled = (uint32_t)numbers[1];
+        sum->n_saturated += (uint32_t)numbers[2] - at->idle.n_saturated;
+        at->idle.n_saturated = (uint32_t)numbers[2];
         for (size_t cause = 0; cause < PXI_IDLE_CAUSES; cause++) {
-            sum->slots[cause] += (uint32_t)numbers[2 + cause] - at->idle.slots[cause];
-            at->idle.slots[cause] = (uint32_t)numbers[2 + cause];
+            sum->slots[cause] += (uint32_t)numbers[3 + cause] - at->idle.slots[cause];
+            at->idle.slots[cause] = (uint32_t)numbers[3 + cause];
         }
     }
 }

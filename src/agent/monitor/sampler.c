@@ -134,7 +134,8 @@ static void record_idle (const pxi_agent *agent, pxi_sampler *sampler, const pxi
     pxi_printer to = {line, sizeof line, 0};
     for (uint32_t cause = 0; cause < PXI_IDLE_CAUSES; cause++)
         pxi_print (&to, " %u", idle->slots[cause]);
-    dprintf (sampler->fd, "idle %" PRIu64 " %u%s\n", agent->id, idle->n_stalled, line);
+    dprintf (sampler->fd, "idle %" PRIu64 " %u %u%s\n", agent->id, idle->n_stalled,
+             idle->n_saturated, line);
     sampler->idle = *idle;
 }
 

@@ -9,7 +9,8 @@
  *     peer SLOTS LOCAL GUEST NAME   a peer that the program may use; LOCAL 1 = it is on this host
  *     sample SOURCE ...             the fields of pxi_sample, which hold until the source's next sample
  *     sending SOURCE FLAG           1 = from its last sample on, bulk data waits for a link; 0 = no longer
- *     idle SOURCE STALLED SLOTS...  from its last sample on, the pxi_idle of its jobs (core/idle.h)
+ *     idle SOURCE STALLED SATURATED SLOTS...
+ *                                   from its last sample on, the pxi_idle of its jobs (core/idle.h)
  *     job WORK SCHEDULING DUPLICATE the slot times of a job that has ended, as in px_job_progress
  *     worked NAME                   a peer whose results that job has used
  *     unused CAUSE NAME WHY         a px_bystander of that job */

@@ -12,20 +12,20 @@
 
 #define WINDOW_NS (200 * PXI_MS)
 
-/* Return how long the threads of the driver, which has started this process, have run or waited for a CPU. */
-static uint64_t read_driver_ns (void)
+/* Return how long the threads of a process have waited for a CPU, and with `adds_runs` also run on one. */
+static uint64_t read_runnable_ns (pid_t pid, bool adds_runs)
 {
     char pattern[48];
     glob_t found = {0};
     uint64_t sum_ns = 0;
-    pxi_format (pattern, sizeof pattern, "/proc/%ld/task/*/schedstat", (long)getppid ());
+    pxi_format (pattern, sizeof pattern, "/proc/%ld/task/*/schedstat", (long)pid);
     glob (pattern, GLOB_NOSORT, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         char line[64] = "", *rest;
         FILE *file = fopen (found.gl_pathv[i], "re");
         if (file && fgets (line, sizeof line, file)) {
-            sum_ns += strtoull (line, &rest, 10);
-            sum_ns += strtoull (rest, NULL, 10);
+            const uint64_t run_ns = strtoull (line, &rest, 10);
+            sum_ns += strtoull (rest, NULL, 10) + (adds_runs ? run_ns : 0);
         }
         if (file)
             fclose (file);
@@ -34,20 +34,24 @@ static uint64_t read_driver_ns (void)
     return sum_ns;
 }
 
-/* A driver that is busy without making requests computes something else, which is the serial part of its program. */
+/* The submitter is saturated if this thread hardly sleeps, this process is short of CPUs, or the driver that has started
+ * it is busy. A driver that makes no requests meanwhile computes something else: the serial part of its program. */
 static void measure_load (struct run *in, uint64_t now_ns)
 {
-    const uint64_t window_ns = now_ns - in->idle.since_ns;
+    const run_idle last = in->idle;
+    const uint64_t window_ns = now_ns - last.since_ns;
     if (window_ns < WINDOW_NS)
         return;
-    const uint64_t driver_ns = in->settings.driver ? read_driver_ns () : 0;
-    const bool is_driver_busy = in->driver.n_requests > in->idle.n_requests &&
-                                4 * pxi_above (driver_ns, in->idle.driver_ns) > 3 * window_ns;
-    in->idle = (run_idle){.is_saturated = in->idle.since_ns &&
-                                          (is_driver_busy || 4 * in->idle.slept_ns < window_ns),
-                          .since_ns = now_ns,
-                          .driver_ns = driver_ns,
-                          .n_requests = in->driver.n_requests};
+    run_idle now = {.since_ns = now_ns,
+                    .delayed_ns = read_runnable_ns (getpid (), false),
+                    .driver_ns = in->settings.driver ? read_runnable_ns (getppid (), true) : 0,
+                    .n_requests = in->driver.n_requests};
+    uint64_t busy_ns =
+        pxi_max (pxi_above (window_ns, last.slept_ns), pxi_above (now.delayed_ns, last.delayed_ns));
+    if (now.n_requests > last.n_requests)
+        busy_ns = pxi_max (busy_ns, pxi_above (now.driver_ns, last.driver_ns));
+    now.is_saturated = last.since_ns && 4 * busy_ns > 3 * window_ns;
+    in->idle = now;
 }
 
 static px_idle_cause find_cause (struct run *in, uint64_t now_ns)

@@ -133,8 +133,8 @@ typedef struct branch_numbers {
 /* The state of idle.c: a measurement of the load of this process and its driver. */
 typedef struct run_idle {
     uint64_t since_ns, slept_ns;
-    uint64_t driver_ns, n_requests; /* at its start */
-    bool is_saturated;              /* as of the last one */
+    uint64_t delayed_ns, driver_ns, n_requests; /* at its start */
+    bool is_saturated;                          /* as of the last one */
 } run_idle;
 
 struct run {
