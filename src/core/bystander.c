@@ -78,6 +78,19 @@ static void note (pxi_job *job, const pxi_peer *peer, uint32_t cause)
         job->bystanders->of[at].cause = cause;
 }
 
+uint32_t pxi_bystander_told (const pxi_job *job, const pxi_peer *peer)
+{
+    const uint32_t at = entry_of (job, peer->record.id);
+    if (at == job->bystanders->n)
+        return 0;
+    const uint32_t cause = job->bystanders->of[at].cause,
+                   obstacle = job->bystanders->of[at].obstacle;
+    return obstacle                          ? obstacle
+           : job->bystanders->of[at].refuses ? PX_BYSTANDER_UNABLE
+           : cause < OFFERED                 ? cause
+                                             : 0;
+}
+
 void pxi_bystander_helped (const pxi_core *core, pxi_job *job, const pxi_peer *peer)
 {
     if (job->need)

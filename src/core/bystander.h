@@ -28,6 +28,8 @@ void pxi_bystander_waits (const pxi_core *core, pxi_job *job);
 /* Note what a peer said to a question. */
 void pxi_bystander_answered (pxi_core *core, const pxi_peer *from, const pxi_probe *probe,
                              const pxi_message *message);
+/* Return the px_bystander_cause that the peer's answers have shown and nothing has refuted; 0 = none. */
+uint32_t pxi_bystander_told (const pxi_job *job, const pxi_peer *peer);
 /* A result of the peer was used. */
 void pxi_bystander_helped (const pxi_core *core, pxi_job *job, const pxi_peer *peer);
 /* No waiting subtask fits the peer's resources, or the peer is too old to reserve them. */

@@ -6,7 +6,9 @@
 
 #include "core/admission/state.h"
 #include "core/branch.h"
+#include "core/bystander.h"
 #include "core/cost.h"
+#include "core/fit.h"
 #include "core/members/view.h"
 #include "core/pick.h"
 #include "core/programs/programs.h"
@@ -77,23 +79,37 @@ static bool keeps_reservation (const pxi_job *job, const pxi_peer *peer)
     return false;
 }
 
+/* While large inputs fill the link, the peer's slots are leased to us, and it answers busy. */
+static bool awaits_inputs (const outlook *at, const pxi_peer *peer)
+{
+    return at->now_ns < peer->returned_until_ns ||
+           PXI_LIST_FIND (const pxi_attempt_state, attempt, at_peer, &peer->away,
+                          !attempt->confirmed && !attempt->received &&
+                              attempt->subtask->spec.size_bytes >= PXI_BULK_BYTES);
+}
+
 /* A peer offers a slot as soon as it has one for a reservation or a claim. So one that keeps either is busy. */
 static px_idle_cause cause_at (const outlook *at, const pxi_peer *peer)
 {
     const pxi_job *job = at->job;
     const bool is_able = pxi_pick_is_able (at->core, peer, job);
-    if (peer->unresponsive || !(is_able || pxi_spread_may_get (at->core, job, peer)))
+    const uint32_t told = pxi_bystander_told (job, peer);
+    const bool may_get =
+        !pxi_pick_names (peer, job->module) && pxi_spread_may_get (at->core, job, peer);
+    if (peer->unresponsive || !pxi_fit_may_ask (at->core, job, peer) ||
+        (told != PX_BYSTANDER_BUSY &&
+         ((told && told != PX_BYSTANDER_LATE) || !(is_able || may_get))))
         return PX_IDLE_UNUSABLE;
     if (!at->may_send)
         return at->held;
     if (!at->sized && at->now_ns < job->estimate.home_until_ns)
         return PX_IDLE_SHORT;
     if (!is_able)
-        return PX_IDLE_FETCHING;
+        return told == PX_BYSTANDER_BUSY ? PX_IDLE_BUSY : PX_IDLE_FETCHING;
     const pxi_asked_worker *worker = at->sized ? pxi_sized_worker (job, peer) : NULL;
     if (worker && worker->capacity.cpus && !fits_beside_ours (at, peer, &worker->capacity))
         return cause_of_size (at->sized);
-    if (!peer->n_questions &&
+    if (!peer->n_questions && !awaits_inputs (at, peer) &&
         (worker ? worker->digest : at->is_crowded || keeps_reservation (job, peer)))
         return PX_IDLE_BUSY;
     return at->held ? at->held : PX_IDLE_TRANSFER;
@@ -161,6 +177,7 @@ pxi_idle pxi_core_idle (const pxi_core *core, uint64_t now_ns, pxi_job_id id,
         idle.slots[PX_IDLE_TRANSFER] = 0;
     }
     idle.slots[PX_IDLE_NONE] = 0;
+    idle.n_unseen = job->nests ? idle.slots[PX_IDLE_BUSY] : 0;
     PXI_ASSERT (idle.n_stalled <= idle.n_slots);
     return idle;
 }

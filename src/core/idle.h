@@ -20,6 +20,7 @@ typedef struct pxi_idle {
     uint32_t n_stalled;   /* those of them that a task holds, which only waits */
     uint32_t n_slots;     /* all slots that the job could use, including the busy ones */
     uint32_t n_saturated; /* 1 if the submitter is saturated, even without an idle slot */
+    uint32_t n_unseen; /* of PX_IDLE_BUSY, those that may run subtasks of the job's remote tasks */
 } pxi_idle;
 
 /* Tasks of this peer that hold slots of another one, but only wait. */
@@ -44,7 +45,7 @@ void pxi_core_why_job (const pxi_core *core, uint64_t now_ns, pxi_job_id job,
 static inline const char *pxi_idle_explain (px_idle_cause cause)
 {
     static const char *const words[PXI_IDLE_CAUSES] = {
-        [PX_IDLE_NONE] = "all slots are in use",
+        [PX_IDLE_NONE] = "all slots that the job can use are busy",
         [PX_IDLE_TRANSFER] = "tasks and their data are on their way",
         [PX_IDLE_SHORT] = "the tasks are too short, or their data too large, to be worth sending",
         [PX_IDLE_UNUSABLE] = "hosts cannot run the job, or do not respond",

@@ -34,7 +34,10 @@ static const char *why_waiting (const pxi_core *core, uint64_t now_ns, const pxi
     if (!pxi_list_is_empty (&job->data->queues))
         return "the peers that hold their input data are busy, and transferring the data would "
                "take longer than waiting";
-    const pxi_idle idle = pxi_core_idle (core, now_ns, job->id, &(pxi_idle_hints){0});
+    pxi_idle idle = pxi_core_idle (core, now_ns, job->id, &(pxi_idle_hints){0});
+    idle.slots[PX_IDLE_BUSY] -= idle.n_unseen;
+    if (idle.n_slots) /* else no host at all can run the job */
+        idle.slots[PX_IDLE_UNUSABLE] = 0;
     return pxi_idle_explain (pxi_idle_largest (&idle));
 }
 
@@ -43,6 +46,7 @@ static const char *why_waiting (const pxi_core *core, uint64_t now_ns, const pxi
 static bool print_idle (pxi_idle idle, char *text, uint32_t text_size)
 {
     idle.slots[PX_IDLE_UNUSABLE] = 0;
+    idle.slots[PX_IDLE_BUSY] -= idle.n_unseen;
     const px_idle_cause first = pxi_idle_largest (&idle);
     if (!first)
         return false;

@@ -214,9 +214,9 @@ px_err pxi_branch_open (px_task *task, const char *point, const px_branch_option
     open->point = point;
     open->fixed = options.number >= 0;
     open->number = open->fixed ? options.number : pxi_away_number (pool, point, &open->rises);
-    if (!open->number && !task->item->owner) { /* no subtask will leave and report the number */
+    if ((open->fixed || !open->number) && !task->item->owner) { /* perhaps no subtask leaves */
         pthread_mutex_lock (&pool->lock);
-        pxi_lanes_number (pool, point, 0);
+        pxi_lanes_number (pool, point, open->number);
         pthread_mutex_unlock (&pool->lock);
     }
     open->react = options.react;

@@ -121,6 +121,7 @@ static void take_sending (reader *by, const uint64_t *numbers, char *rest)
 static void take_idle (reader *by, const uint64_t *numbers, char *rest)
 {
     pxi_idle *sum = &by->now.idle;
+    by->to->is_at_number |= numbers[3 + PX_IDLE_NUMBER] > 0;
     for (source *at = by->sources; at < by->sources + by->n_sources; at++) {
         if (at->id != numbers[0])
             continue;
@@ -155,7 +156,8 @@ static void take_worked (reader *by, const uint64_t *numbers, char *rest)
 static void take_unused (reader *by, const uint64_t *numbers, char *rest)
 {
     member *found = records_find (by->to, strsep (&rest, " "));
-    if (!found)
+    /* A job that is at its branch number does not ask every host whether it fits. */
+    if (!found || (by->to->is_at_number && numbers[0] == PX_BYSTANDER_UNFIT && !(rest && *rest)))
         return;
     found->unused.cause = (px_bystander_cause)numbers[0];
     pxi_format (found->unused.why, sizeof found->unused.why, "%s", rest ? rest : "");

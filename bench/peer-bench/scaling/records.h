@@ -26,6 +26,7 @@ typedef struct records {
     uint32_t own_slots;   /* that the program itself has on this host */
     uint64_t bytes;       /* that it has sent and received */
     bool has_worked_here; /* a peer of the program itself has run tasks of its jobs */
+    bool is_at_number;    /* a branch number has left slots idle */
     bool has_tasks;       /* it has submitted a job, or made a call of peer-cc */
 } records;
 

@@ -88,8 +88,8 @@ const char *results_explain (const member *unable)
         return "it was busy or paused";
     case PX_BYSTANDER_UNFIT: /* the library also gives this cause to hosts that it has not asked */
         return *unable->unused.why ? "it does not meet the program's requirements for hosts"
-                                   : "the program did not use it in two warm-up runs, for an "
-                                     "unknown reason; see the log of its peerd";
+                                   : "the program did not use it in two warm-up runs, so it "
+                                     "may not match the program's --need; see the log of its peerd";
     case PX_BYSTANDER_OLDER:
         return "its peerd is too old for the program; upgrade it";
     case PX_BYSTANDER_UNABLE:

@@ -33,28 +33,35 @@ static void add_lane (pxi_opened *to, const pxi_lane *lane, uint32_t n_kinds)
 
 pxi_opened pxi_idle_count_opened (const pxi_agent *agent, pxi_job_id job)
 {
-    pxi_opened sum = {0};
+    pxi_opened sum = {.number = -1};
     PXI_LIST_EACH_OF (const pxi_sheet, sheet, in_agent, &agent->look->sheets.all) {
         if (!pxi_same_job (sheet->job, job))
             continue;
         for (uint32_t i = 0; i < sheet->n_lanes; i++)
             add_lane (&sum, &sheet->table->lanes[i], sheet->n_names);
-        for (uint32_t i = 0; i < pxi_min (sheet->table->n_numbers, PXI_NUMBERS_MAX); i++)
-            sum.has_local_point |= atomic_load (&sheet->table->numbers[i].number) == 0;
+        const uint32_t n_numbers = atomic_load (&sheet->table->n_numbers);
+        if (n_numbers && n_numbers <= PXI_NUMBERS_MAX)
+            sum.number = atomic_load (&sheet->table->numbers[n_numbers - 1].number);
     }
     return sum;
 }
 
-/* The core never hears of a branch whose number is 0. Spawned subtasks are counted only when they end. */
+/* The core never hears of a branch whose number is 0, nor of the units that a root task reports but has not added yet.
+ * Spawned subtasks are counted only when they end. */
 pxi_idle_hints pxi_idle_hints_of (pxi_agent *agent, pxi_job_id id)
 {
     const pxi_agent_job *job = pxi_jobs_find (agent, id);
     const pxi_opened opened = pxi_idle_count_opened (agent, id);
     const uint64_t n_open = pxi_above (opened.known, opened.done);
-    const bool has_more = n_open > pxi_core_running (agent->core, id);
+    const uint64_t n_running = pxi_core_running (agent->core, id);
+    const bool has_more = n_open > n_running;
+    const pxi_task_counts *units = job && job->description ? &job->description->counts : NULL;
+    const bool has_more_units =
+        units && pxi_above (units->known, units->done) > pxi_max (n_open, n_running);
+    const bool is_at_number =
+        opened.number ? has_more_units && n_running >= (uint32_t)opened.number : has_more;
     const px_idle_cause told = job && job->root ? job->root->idle_cause : PX_IDLE_NONE;
-    return (pxi_idle_hints){.held =
-                                !told && has_more && opened.has_local_point ? PX_IDLE_NUMBER : told,
+    return (pxi_idle_hints){.held = !told && is_at_number ? PX_IDLE_NUMBER : told,
                             .is_exhausted = n_open && !has_more,
                             .is_saturated = agent->loop->is_saturated};
 }
@@ -87,7 +94,8 @@ pxi_idle pxi_idle_of_all (pxi_agent *agent)
 static void add_sample (pxi_agent *agent, void *owner)
 {
     pxi_idle_totals *totals = owner;
-    const pxi_idle now = pxi_idle_of_all (agent);
+    pxi_idle now = pxi_idle_of_all (agent);
+    now.slots[PX_IDLE_BUSY] -= now.n_unseen;
     totals->n_slots += now.n_slots;
     for (uint32_t cause = 0; cause < PXI_IDLE_CAUSES; cause++)
         totals->slots[cause] += now.slots[cause];

@@ -8,7 +8,7 @@
 /* Subtasks of the branches that this peer has opened, wherever they run. */
 typedef struct pxi_opened {
     uint64_t known, done;
-    bool has_local_point; /* a branch number is 0 */
+    int32_t number; /* of the newest branch point; -1 = none */
 } pxi_opened;
 
 /* These are for the loop's thread. */

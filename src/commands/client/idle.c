@@ -34,8 +34,8 @@ static uint64_t read_runnable_ns (pid_t pid, bool adds_runs)
     return sum_ns;
 }
 
-/* The submitter is saturated if this thread hardly sleeps, this process is short of CPUs, or the driver that has started
- * it is busy. A driver that makes no requests meanwhile computes something else: the serial part of its program. */
+/* The submitter is saturated if this thread hardly sleeps, this process is short of CPUs, or the driver that has
+ * started it is busy. A driver that makes no requests meanwhile is in the serial part of its program. */
 static void measure_load (struct run *in, uint64_t now_ns)
 {
     const run_idle last = in->idle;
@@ -60,8 +60,9 @@ static px_idle_cause find_cause (struct run *in, uint64_t now_ns)
     const struct settings *settings = &in->settings;
     const uint64_t n_left =
         pxi_above (run_count (in, &is_whole), queue_skipped (in->queue) + in->n_done);
-    const bool has_unsent = settings->driver ? !pxi_list_is_empty (&in->driver.pending)
-                                             : !is_whole || n_left > in->numbers.n_unfinished;
+    const bool has_unsent =
+        settings->driver ? !pxi_list_is_empty (&in->driver.pending)
+                         : (!is_whole && !in->lacks_input) || n_left > in->numbers.n_unfinished;
     if (in->numbers.is_reached && (has_unsent || in->numbers.n_pinned > in->local.slots))
         return PX_IDLE_NUMBER;
     if (now_ns < payoff_until_ns (&in->payoff))

@@ -225,10 +225,12 @@ static void wait_for_end (struct run *in, uint64_t until_ns)
 static void start_next (struct run *in)
 {
     struct command *next = find (in, 0);
+    const bool reads =
+        !in->settings.driver && numbers_admit (in, &(numbers_request){0}, &next->tokens);
     queue_answer answer = in->settings.driver ? driver_next (in, next)
-                          : numbers_admit (in, &(numbers_request){0}, &next->tokens)
-                              ? run_next_item (in, &next->item)
-                              : QUEUE_LATER;
+                          : reads             ? run_next_item (in, &next->item)
+                                              : QUEUE_LATER;
+    in->lacks_input = reads && answer == QUEUE_LATER;
     if (answer == QUEUE_ITEM) {
         begin (in, next, true);
         expect_review (in);

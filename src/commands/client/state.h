@@ -206,6 +206,7 @@ struct run {
     uint64_t n_sent_home; /* commands that have run locally since remote hosts could not run them */
     reason last_abort;    /* which says why */
     bool is_serial;       /* a new command starts only when all others have finished */
+    bool lacks_input;     /* the last try to read an input found none yet */
     bool is_alone;        /* there is no cluster */
     px_peer_other local;  /* the peer with the slots of this host, at the last look */
     uint32_t n_remote_slots; /* the same */

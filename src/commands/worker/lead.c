@@ -56,6 +56,9 @@ static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
     options.shared = plan;
     options.shared_size = size;
     options.once = size >= sizeof *plan && plan->once;
+    if (size >= sizeof *plan &&
+        plan->branch_number) /* add_waiting () keeps to it; this tells the monitors */
+        options.number = (int32_t)plan->branch_number;
     return px_branch_open (task, "command.all", &options, branch);
 }
 

@@ -75,7 +75,7 @@ def await_reason(lab, words):
 
 
 def occupy(lab, n):
-    lab.start(*commands('--job-name', 'neighbour', n=n, line=('touch $$.started; exec sleep',), argument=1000))
+    lab.start(*commands('--job-name', 'neighbour', n=n, argument=1000))
     harness.wait_for(lambda: f'slots busy: {n} ' in harness.run('peer-top', '--once', **lab.user).stdout)
 
 
@@ -153,6 +153,23 @@ def test_a_saturated_submitter_is_named(lab):
     lab.add('one', '--slots', SLOTS)
     (lab.work / 'script.py').write_text(SLOW_SCRIPT)
     assert_named(lab, 'submitter', sys.executable, 'script.py')
+
+
+def test_the_branch_number_of_a_detached_job_is_named(lab):
+    lab.add('one', '--slots', SLOTS)
+    lab.add('two', '--slots', SLOTS)
+    harness.run('peer-run', '--detach', '--branch-number', 1, '--', 'sleep', ':::', *[1000] * 9, cwd=lab.work,
+                check=True, **lab.user)
+    await_reason(lab, NUMBER)
+
+
+def test_hosts_that_do_not_match_or_are_paused_fetch_nothing(lab, scratch):
+    (scratch / 'pause').touch()
+    lab.add('one', '--slots', 1)
+    lab.add('other', '--slots', SLOTS)
+    lab.add('paused', '--slots', 2, '--busy-file', scratch / 'pause')
+    lab.start(*commands('--need', 'name!=other', argument=1000))
+    await_reason(lab, f'idle slots: 2, {BUSY}, or paused by their owners; 2 of')
 
 
 def test_full_slots_get_no_cause(lab):
