@@ -78,6 +78,13 @@ void pxi_users_find_own (char name[PX_USER_SIZE])
         snprintf (name, PX_USER_SIZE, "%u", (unsigned)geteuid ());
 }
 
+bool pxi_users_may_watch (const char *name)
+{
+    char own[PX_USER_SIZE];
+    pxi_users_find_own (own);
+    return geteuid () == 0 || strcmp (own, name) == 0;
+}
+
 static const char *name_of (const pxi_users *users, uint32_t id)
 {
     for (uint32_t i = 0; i < pxi_min (users->n_known, PXI_USERS_MAX); i++) {

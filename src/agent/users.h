@@ -36,6 +36,8 @@ uint32_t pxi_users_id (const char *name, size_t size);
 px_err pxi_users_read_weights (const char *const *shares, pxi_weights *weights, char *why);
 /* Write the name of the user of this process. */
 void pxi_users_find_own (char name[PX_USER_SIZE]);
+/* Return whether the tools show the inputs of a user's tasks to the user of this process. */
+bool pxi_users_may_watch (const char *name);
 /* Remember the name of a job's user. */
 void pxi_users_note (pxi_agent *agent, const char *name);
 /* Fill in the users who have had the most slot time here, and return how many. */

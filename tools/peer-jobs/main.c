@@ -8,6 +8,7 @@
 
 #include "agent/description.h"
 #include "agent/failover/listing.h"
+#include "agent/users.h"
 #include "cli/cluster.h"
 #include "common/files.h"
 #include "cli/job_json.h"
@@ -151,6 +152,17 @@ static void print_job (const px_job_info *job, const pxi_description *about, uin
     putchar ('\n');
 }
 
+/* Return false if the job has no description. */
+static bool describe (const pxi_listing *listing, uint32_t index, pxi_description *to)
+{
+    const bool is_described = pxi_description_read (pxi_listing_description (listing, index), to);
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX; i++) {
+        if (*to->longest[i].input && !pxi_users_may_watch (pxi_listing_at (listing, index)->user))
+            *to->longest[i].input = '\0';
+    }
+    return is_described;
+}
+
 /* Return the number of jobs that were printed. */
 static size_t print_table (const pxi_listing *listing, const struct settings *settings)
 {
@@ -159,7 +171,7 @@ static size_t print_table (const pxi_listing *listing, const struct settings *se
     uint64_t now_s = (uint64_t)time (NULL);
     for (uint32_t i = 0; i < listing->n; i++) {
         const px_job_info *job = pxi_listing_at (listing, i);
-        pxi_description_read (pxi_listing_description (listing, i), &about);
+        describe (listing, i, &about);
         if (!is_wanted (settings, job, &about))
             continue;
         if (n_shown++ == 0)
@@ -194,8 +206,7 @@ static size_t print_json (const pxi_listing *listing, const struct settings *set
     json_t *jobs = json_array ();
     for (uint32_t i = 0; i < listing->n; i++) {
         const px_job_info *job = pxi_listing_at (listing, i);
-        const bool is_described =
-            pxi_description_read (pxi_listing_description (listing, i), &about);
+        const bool is_described = describe (listing, i, &about);
         if (!is_wanted (settings, job, &about))
             continue;
         json_t *info = job_json_info (job);

@@ -1,4 +1,5 @@
 /* The tables of running and finished jobs. */
+#include "agent/users.h"
 #include "peer-top/top.h"
 
 #include <inttypes.h>
@@ -183,7 +184,8 @@ static void write_running (const struct top *top, const json_t *job, struct text
         const pxi_task_usage *task = &description.longest[i].task;
         snprintf (number, sizeof number, task->number ? "#%" PRIu64 : "?", task->number);
         text_row (text, "%s\v%s\v%s\v%s\f%s", job_title (job), number, task->peer,
-                  top_age (task->run_ns / 1000000, time), description.longest[i].input);
+                  top_age (task->run_ns / 1000000, time),
+                  pxi_users_may_watch (text_of (job, "user")) ? description.longest[i].input : "");
     }
 }
 

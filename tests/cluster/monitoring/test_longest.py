@@ -145,6 +145,18 @@ def test_without_a_key_other_hosts_get_no_input(build, scratch, lan):
                                                               text := shown(there, *words)) and text)
 
 
+def test_another_user_with_the_key_sees_no_input(lab):
+    lab.start(*lab.submit, '--job-name', 'mine', '--', MEASURE, ':::', 'secret-37')
+    await_only(lab, 1, 'secret-37')
+
+    def shown(tool, *options):
+        return harness.run('unshare', '--map-user=4711', lab.build / 'tools' / tool, *options, *lab.join).stdout
+
+    for words in ('peer-top', '--once'), ('peer-jobs', '--show', 'mine'), ('peer-jobs', '--json'):
+        assert 'secret' not in wait_for(lambda: re.search('LONGEST|running: |"longest"',
+                                                          text := shown(*words)) and text)
+
+
 @pytest.mark.skipif(not browser.find(), reason='not installed: chromium')
 def test_the_dashboard_shows_an_input_as_text_after_the_token(lab):
     lab.start(*lab.submit, '--', MEASURE, ':::', os.fsdecode(NASTY))

@@ -28,6 +28,7 @@ class Call:
     pickle = b''
     name = b''                             # of its function
     outline: list[Any] = [...]             # of its first arguments
+    n_items = 1                            # of a chunk of map()
     payload = b''                          # the global variables that it uses, for namespace.py
     variables: dict[str, None] = {}        # their names
     modules = b''                          # that a worker has to import for it, separated by spaces
@@ -99,7 +100,8 @@ class Call:
     def show(self) -> str:
         """Return the call as monitors show it."""
         shown = ['...' if value is ... else repr(value) for value in self.outline]
-        return f'{self.name.decode(errors="replace")}({", ".join(shown)})'
+        rest = f' and {self.n_items - 1} more' if self.n_items > 1 else ''
+        return f'{self.name.decode(errors="replace")}({", ".join(shown)}){rest}'
 
     def may_share(self) -> bool:
         """Return whether the call can be in a batch, which has one list of files and one timeout."""

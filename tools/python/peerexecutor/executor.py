@@ -375,6 +375,8 @@ class PeerExecutor(BaseExecutor):
         callee = find_callee(fn, args, kwargs)
         call.name = self.name_of(callee, kind if callee is fn else kind_of(callee))
         call.outline = outline(args[0][0] if call.is_wanted else (*args, *kwargs.values()))
+        if call.is_wanted:
+            call.n_items = len(args[0])
         call.paths = self.finder.find(pickled, fn, args, kwargs)
         if not options.timeout:  # which includes these imports
             call.modules = ' '.join(dict.fromkeys(pickled.modules + list_imports(unwrap(fn)))).encode(errors='replace')
