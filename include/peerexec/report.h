@@ -34,11 +34,15 @@ typedef struct px_report {
     const char *detail;
     size_t detail_size;
     const char *name; /* new name of the job, only for px_job_report (); NULL = unchanged */
+    /* For the daemons' log, only with px_job_report (): the attempts that the application has discarded so far, and a
+     * line without secrets about the hosts that it has stopped using. NULL = none. Since 0.7 */
+    uint64_t discarded;
+    const char *unused;
 } px_report;
 
 #define PX_REPORT_INIT                                                                             \
     {                                                                                              \
-        sizeof (px_report), 0, 0, 0, 0, 0, NULL, 0, 0, 0, NULL, NULL, 0, NULL                      \
+        sizeof (px_report), 0, 0, 0, 0, 0, NULL, 0, 0, 0, NULL, NULL, 0, NULL, 0, NULL             \
     }
 
 /** Report the progress of a job from the application that has submitted it. The call sends no message, so you can

@@ -34,6 +34,11 @@ px_err pxi_description_report (pxi_root *root, const px_report *report)
     if (err == PX_OK && PXI_HAS (report, name) && report->name)
         pxi_description_line (root->description->name, sizeof root->description->name,
                               report->name);
+    if (err == PX_OK && PXI_HAS (report, unused)) {
+        root->n_discarded = report->discarded;
+        pxi_description_line (root->description->unused, sizeof root->description->unused,
+                              report->unused ? report->unused : "");
+    }
     pthread_mutex_unlock (&root->lock);
     return err;
 }
@@ -130,7 +135,8 @@ void pxi_description_end (pxi_agent *agent, const pxi_agent_job *job, uint32_t c
     to->code = code;
     char unused[sizeof to->unused];
     pxi_bystanders_name (agent, job, true, unused, sizeof unused);
-    pxi_description_line (to->unused, sizeof to->unused, unused);
+    if (*unused)
+        pxi_description_line (to->unused, sizeof to->unused, unused);
     const uint64_t n_failed = code == PX_OK || code == PX_ECANCELLED ? 0 : add_failures (to, chain);
     if (code == PX_OK && !to->counts.failed) /* each error was followed by a successful retry */
         memset (to->errors, 0, sizeof to->errors);

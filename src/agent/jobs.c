@@ -136,11 +136,11 @@ static void finish_root (pxi_agent *agent, pxi_root *root, pxi_outcome *outcome,
     char text[PXI_LOG_TEXT_MAX];
     const uint32_t code = outcome->code;
     const bool is_first = !pxi_root_is_done (root), is_news = is_first && code != PX_ECANCELLED;
+    if (is_first) /* before the application wakes, since it may exit without closing its peer */
+        pxi_summaries_end_root (agent, root, code, outcome->chain);
     pxi_root_finish (root, outcome, agent->name, message);
-    if (is_first) {
-        pxi_summaries_end_root (agent, root, code);
+    if (is_first)
         pxi_sampler_end_root (agent, root);
-    }
     if (is_news && pxi_root_print_bystanders (root, text, sizeof text))
         pxi_log (&agent->log, PX_LOG_WARNING, "help", "%s", text);
     if (is_news)

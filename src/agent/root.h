@@ -107,6 +107,7 @@ typedef struct pxi_root {
     uint32_t n_heirs;                    /* other peers that can go on with it */
     bool is_checked;                     /* by pxi_durability_check () */
     struct pxi_description *description; /* of px_job_report (); NULL = none */
+    _Atomic uint64_t n_discarded;        /* of px_job_report () */
     px_bystander *bystanders;
     uint32_t n_bystanders;
     pxi_compared compared;

@@ -122,8 +122,8 @@ static px_err complete_id (px_peer *peer, const char *given, char id[PXI_ID_SIZE
             "%s: several of your jobs have this name: give the id that peer-jobs shows", given);
     return *id ? PX_OK
                : pxi_fail (PX_EINVAL, why,
-                           "%s: %.300s. It is not the name of an unfinished job that you have "
-                           "detached on this host either",
+                           "%s: not the name of an unfinished job that you have detached on this "
+                           "host, and %.300s",
                            given, reason);
 }
 
@@ -160,7 +160,7 @@ static px_err check (const struct attached *wanted, char *why)
     const char *id = id_of (wanted);
     pxi_job_id job;
     uint64_t secret;
-    if (wanted->cancel && pxi_text_is_job_name (id))
+    if (id == wanted->cancel && pxi_text_is_job_name (id))
         return PX_OK;
     px_err err = pxi_id_read (id, &job, &secret, reason);
     return err == PX_OK ? err : pxi_fail (err, why, "%.64s%s%.400s", id, *id ? ": " : "", reason);

@@ -39,8 +39,9 @@ static size_t print_line (const char *id, char line[LINE_SIZE])
 void pxi_job_ids_save (pxi_job_id job, uint64_t secret)
 {
     char id[PXI_ID_SIZE], path[PATH_MAX], line[LINE_SIZE];
-    if (locate (job, secret, id, path))
-        pxi_file_put (path, line, print_line (id, line), PXI_FILE_USUAL);
+    if (locate (job, secret, id, path) &&
+        pxi_file_put (path, line, print_line (id, line), PXI_FILE_USUAL))
+        chmod (path, 0600);
 }
 
 bool pxi_job_ids_find (pxi_job_id job, char id[PXI_ID_SIZE])

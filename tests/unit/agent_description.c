@@ -28,6 +28,8 @@ static void report_six_failures (void)
                                   "two\nlines",
                                   detail,
                                   sizeof detail,
+                                  NULL,
+                                  0,
                                   NULL};
         cr_assert (pxi_task_report_fill (&copy, &report));
         pxi_description_take (&made, &copy);

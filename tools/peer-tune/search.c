@@ -67,8 +67,9 @@ static void warn_of_less_work (const story_t *story, uint64_t first_ns)
         output_tell ("peer-tune: warning: a later run did far less work than the first run (%.2f "
                      "instead of %.2f slot seconds), so the result may not hold for real runs. If "
                      "the program skips work whose outputs exist, delete them before each run "
-                     "with --prepare COMMAND\n",
-                     (double)story->least_work_ns / SECOND, (double)first_ns / SECOND);
+                     "with --prepare COMMAND%s\n",
+                     (double)story->least_work_ns / SECOND, (double)first_ns / SECOND,
+                     story->settings->prepare ? "; yours may miss some" : "");
 }
 
 /* ---- the program's branch points -------------------------------------------------------------- */

@@ -227,9 +227,8 @@ void pxi_bystanders_name (pxi_agent *agent, const pxi_agent_job *job, bool only_
     text[0] = '\0';
     const pxi_root root = {.id = job->id, .module = job->module};
     /* The core forgets a job that has ended, but its root keeps the bystanders. */
-    const bool is_kept = job->root && pxi_root_is_done (job->root);
-    px_bystander *looked =
-        job->module && !is_kept ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
+    px_bystander *looked = job->module ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
+    const bool is_kept = job->root && !looked;
     const px_bystander *all = is_kept ? job->root->bystanders : looked;
     n = is_kept ? job->root->n_bystanders : n;
     for (uint32_t i = 0; all && i < n; i++) {

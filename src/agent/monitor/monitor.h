@@ -46,7 +46,8 @@ void pxi_summaries_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t 
 void pxi_summaries_publish (pxi_agent *agent, const pxi_agent_job *job,
                             const pxi_description *ended, uint64_t begun_ns);
 /* Do so for an application's root that has just got its outcome, if it has no copies. */
-void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code);
+void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code,
+                             const pxi_bytes *chain);
 /* Copy the last description that this peer has received; false = none. */
 bool pxi_summaries_describe (const pxi_agent *agent, pxi_job_id job, pxi_description *to);
 

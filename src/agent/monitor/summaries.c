@@ -87,17 +87,19 @@ static void log_end (pxi_agent *agent, const summary *of)
     char id[PXI_ID_SIZE], error[96] = "", skipped[96] = "";
     const pxi_description *about = &of->description;
     pxi_id_print (of->job, 0, id);
-    if (about->code != PX_OK && about->code != PX_ECANCELLED)
+    if (of->is_tied) /* it may only be suspended, and then gets another line */
+        strcpy (error, " (unless its submitter, which does not respond, comes back)");
+    else if (about->code != PX_OK && about->code != PX_ECANCELLED)
         pxi_format (error, sizeof error, " (%s)", px_err_text ((px_err)about->code));
     if (of->n_unpublished)
         pxi_format (skipped, sizeof skipped, "; short jobs before it without a line: %" PRIu64,
                     of->n_unpublished);
     pxi_log (&agent->log, PX_LOG_NOTICE, "job",
-             "finished '%s' (%s): %s%s, user %s, duration %.1f s, tasks done: %" PRIu64
+             "%s '%s' (%s): %s%s, user %s, duration %.1f s, tasks done: %" PRIu64
              ", failures: %" PRIu64 ", lost attempts: %" PRIu64 ", unused hosts: %s%s",
-             about->name[0] ? about->name : of->task, id, state_of (about), error,
-             of->user[0] ? of->user : "?", (double)of->run_ms / 1000, about->counts.done,
-             about->counts.failed, of->n_lost,
+             of->is_tied ? "lost" : "finished", about->name[0] ? about->name : of->task, id,
+             state_of (about), error, of->user[0] ? of->user : "?", (double)of->run_ms / 1000,
+             about->counts.done, about->counts.failed, of->n_lost,
              of->unused[0]      ? of->unused
              : about->unused[0] ? about->unused
                                 : "none",
@@ -241,6 +243,7 @@ void pxi_summaries_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t 
             lost->description.ended_s = pxi_agent_submitter (agent).unix_s;
             lost->description.code = PX_ELOST;
             lost->description.running = lost->description.queued = 0;
+            memset (lost->description.longest, 0, sizeof lost->description.longest);
             keep (agent, lost);
         }
     }
@@ -312,7 +315,7 @@ static summary *summary_new (pxi_agent *agent, const pxi_agent_job *job,
     memcpy (made->submitter, entry.submitter.peer, sizeof made->submitter);
     memcpy (made->user, entry.terms.user, sizeof made->user);
     made->run_ms = begun_ns ? (pxi_clock_ns () - begun_ns) / PXI_MS : 0;
-    made->n_lost = job->n_lost;
+    made->n_lost = pxi_max (job->n_lost, job->root ? job->root->n_discarded : 0);
     made->is_tied = !ended && job->announce_ns;
     pxi_bystanders_name (agent, job, false, unused, sizeof unused);
     pxi_description_line (made->unused, sizeof made->unused, unused);
@@ -400,7 +403,8 @@ void pxi_summaries_publish (pxi_agent *agent, const pxi_agent_job *job,
     keep (agent, made);
 }
 
-void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code)
+void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code,
+                             const pxi_bytes *chain)
 {
     const pxi_agent_job *job = pxi_jobs_find (agent, root->id);
     if (!job || root->part_of || root->n_copies)
@@ -410,8 +414,14 @@ void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code)
     agent->look->n_unpublished += !ended;
     if (!ended)
         return;
-    pxi_description_end (agent, job, code, &root->chain, ended);
+    pxi_chain decoded;
+    if (pxi_chain_decode (chain, &decoded) != PX_OK)
+        decoded = (pxi_chain){0};
+    pxi_description_end (agent, job, code, &decoded, ended);
     pxi_summaries_publish (agent, job, ended, root->started_ns);
+    pxi_transport_hold (agent->transport, false);
+    pxi_transport_flush (agent->transport);
+    pxi_chain_fini (&decoded);
     free (ended);
 }
 

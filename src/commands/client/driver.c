@@ -273,7 +273,7 @@ static bool take_report (struct run *in, channel_message *from)
     told.detail = at;
     told.detail_size = (size_t)(end - at);
     in->driver.reports = true;
-    px_job_report (fleet_job (in->fleet), &told);
+    run_send_report (in, told);
     return true;
 }
 

@@ -31,6 +31,7 @@ static waste *waste_of (struct run *in)
 
 static void add (struct run *in, const struct command *command, waste_loss loss)
 {
+    in->n_discarded += loss.cause != WASTE_TWIN;
     char subject[PX_WHY_SIZE];
     run_name (in, command, subject);
     loss.subject = subject;

@@ -149,6 +149,22 @@ uint64_t run_count (const struct run *in, bool *is_whole)
     return in->settings.driver ? in->driver.n_requests : queue_count (in->queue, is_whole);
 }
 
+/* The reason of a broken host may quote a command's output, which does not belong in a log. */
+void run_send_report (struct run *in, px_report told)
+{
+    char line[PX_WHY_SIZE] = "";
+    pxi_printer to = {line, sizeof line, 0};
+    for (const rerun_host *at = in->policy.hosts; at && at < in->policy.hosts + in->policy.n;
+         at++) {
+        if (!at->n_successes && (at->is_broken || *at->transient))
+            pxi_print (&to, "%s%s: %s", *line ? "; " : "", at->name,
+                       at->is_broken ? "commands failed on it" : at->transient);
+    }
+    told.discarded = in->n_discarded;
+    told.unused = line;
+    px_job_report (fleet_job (in->fleet), &told);
+}
+
 void run_report (struct run *in, const struct command *command, const fleet_end *ended,
                  const control_death *death)
 {
@@ -173,5 +189,5 @@ void run_report (struct run *in, const struct command *command, const fleet_end 
     }
     told.known = run_count (in, &is_whole) - queue_skipped (in->queue);
     told.is_total = is_whole;
-    px_job_report (fleet_job (in->fleet), &told);
+    run_send_report (in, told);
 }

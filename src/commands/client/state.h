@@ -185,7 +185,7 @@ struct run {
     driver_hosts hosts;
     uint64_t settled_ns;             /* when the initial search for hosts is over */
     uint64_t reviewed_ns, review_ns; /* the last and the next review in loop.c */
-    uint64_t n_done, n_failed;
+    uint64_t n_done, n_failed, n_discarded;
     /* when a command ran lately, or none waited; UINT64_MAX = it was said that some wait */
     uint64_t started_ns;
     uint64_t limited_ns; /* when a host was last over a limit, which `limit` explains */
@@ -245,6 +245,8 @@ uint64_t run_count (const struct run *in, bool *is_whole);
 /* Update the job's description for the monitors, with the final end of a command unless that is NULL. */
 void run_report (struct run *in, const struct command *command, const fleet_end *ended,
                  const control_death *death);
+/* Add the discarded attempts and the unused hosts to a report, and make it. */
+void run_send_report (struct run *in, px_report told);
 /* Return the lowest number of a command that runs, or will start again; UINT64_MAX = none does. */
 uint64_t run_first (const struct run *in);
 /* Return a lane for a command, as fleet_lane () does. */

@@ -65,7 +65,8 @@ int main (int argc, char **argv)
             px_job_free (&job);
         }
     }
-    px_peer_close (&peer, PX_FOREVER);
+    if (!getenv ("STAYS_OPEN"))
+        px_peer_close (&peer, PX_FOREVER);
 }
 '''
 
@@ -73,7 +74,7 @@ int main (int argc, char **argv)
 class Night(Cluster):
     def logged(self, name):
         """Wait for the job's line in the log of the first daemon, and return all its lines."""
-        return wait_for(lambda: re.findall(rf"job: finished '{re.escape(name)}' \(\w{{26}}\): (.*)",
+        return wait_for(lambda: re.findall(rf"job: (?:finished|lost) '{re.escape(name)}' \(\w{{26}}\): (.*)",
                                            (self.scratch / 'first.log').read_text()))
 
     def jobs(self, *options):
@@ -151,6 +152,13 @@ def test_short_jobs_are_listed_and_thousands_of_them_displace_no_other(night):
     assert json.loads(night.listed('--all', '--json'))['left_out'] > 0
 
 
+def test_a_program_that_exits_without_closing_its_peer_is_logged(night, monkeypatch):
+    monkeypatch.setenv('STAYS_OPEN', '1')
+    for number in range(5):
+        night.program(f'hasty{number}', 'pass', 1)
+        assert night.logged(f'hasty{number}')[0].startswith('done')
+
+
 def test_more_jobs_are_listed_than_have_details(night):
     night.program(*(word for number in range(100) for word in (f'job{number}', 'pass', 1)))
     night.logged('job99')
@@ -172,6 +180,17 @@ def test_the_owner_cancels_by_name_or_short_id(night, options):
     wait_for(lambda: len(night.jobs()) == 1)
     assert night.cancel('twin').returncode == 0
     wait_for(lambda: not night.jobs())
+
+
+@pytest.mark.parametrize('night', [['--tcp-only']], indirect=True)
+def test_a_saved_id_of_version_1_cancels_its_job(night):
+    heir = harness.user_at(None, night.scratch / 'heir')
+    full = night.run('saved', '--detach', '--', 'sleep', ':::', 600).stdout.strip()
+    short = wait_for(night.jobs)[0]['id']
+    assert night.cancel(short, **heir).returncode == 4
+    directory, = (night.scratch / 'heir').rglob('job-ids-1')
+    (directory / short).write_text(f'{full} {os.uname().nodename} {os.stat("/proc/self/ns/net").st_ino}\n')
+    assert night.cancel(short, **heir).returncode == 0
 
 
 def test_a_command_that_succeeds_when_retried_is_no_failure(night):
