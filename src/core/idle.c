@@ -117,13 +117,13 @@ static px_idle_cause cause_at (const outlook *at, const pxi_peer *peer)
 
 static void add_stalled (const outlook *at, const pxi_peer *peer, uint32_t n_held, pxi_idle *to)
 {
-    uint32_t n = 0;
-    PXI_LIST_EACH_OF (const pxi_attempt_state, attempt, at_peer, &peer->away)
-        n += attempt->lacks_data;
-    const bool is_noted = !n && at->now_ns < peer->stall.until_ns;
-    n = pxi_min (is_noted ? peer->stall.n : n, n_held);
-    to->slots[is_noted ? peer->stall.cause : PX_IDLE_FETCHING] += n;
-    to->n_stalled += n;
+    PXI_LIST_EACH_OF (const pxi_attempt_state, attempt, at_peer, &peer->away) {
+        if (!n_held || !(attempt->lacks_data || at->now_ns < attempt->stalled_ns))
+            continue;
+        to->slots[attempt->lacks_data ? PX_IDLE_FETCHING : attempt->stall]++;
+        to->n_stalled++;
+        n_held--;
+    }
 }
 
 /* The daemon of this host has the same CPUs as this peer, so only the slots of one of them count. */
@@ -192,9 +192,13 @@ void pxi_core_note_stall (pxi_core *core, uint64_t now_ns, uint64_t id, const px
     const uint64_t arrives_ns =
         now_ns + peer->rtt_ns +
         pxi_cost_move_ns (size_bytes, pxi_cost_link_rate (peer->link, now_ns));
-    peer->stall.cause = (uint8_t)stall->cause;
-    peer->stall.n = stall->n;
-    peer->stall.until_ns = arrives_ns + pxi_min (stall->for_ns, UINT64_MAX - arrives_ns);
+    uint64_t n_running = pxi_above (peer->n_away, stall->n); /* the oldest ones */
+    PXI_LIST_EACH_OF (pxi_attempt_state, attempt, at_peer, &peer->away) {
+        attempt->stall = (uint8_t)stall->cause;
+        attempt->stalled_ns =
+            n_running ? 0 : arrives_ns + pxi_min (stall->for_ns, UINT64_MAX - arrives_ns);
+        n_running -= n_running > 0;
+    }
 }
 
 px_idle_cause pxi_idle_largest (const pxi_idle *of)

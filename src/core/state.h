@@ -101,12 +101,6 @@ typedef struct pxi_peer {
         pxi_timer timer;
         uint64_t stocked_ns; /* until this time it gets a stock, even if we do not fill its slots */
     } feed;
-    /* Tasks of ours that only wait in its slots (core/idle.c). */
-    struct {
-        uint8_t cause; /* px_idle_cause */
-        uint32_t n;
-        uint64_t until_ns;
-    } stall;
     pxi_list in_core;
     pxi_list away, runs;               /* members: attempt.at_peer, run.at_master */
     uint64_t last_subtask;             /* the highest id in `runs` so far, which saves searches */
@@ -299,10 +293,12 @@ typedef struct pxi_attempt_state {
     uint32_t missing; /* answers to handshakes that should have listed it and did not */
     bool speculative;
     bool lacks_data; /* as of PXI_EV_FETCHING */
+    uint8_t stall;   /* px_idle_cause for which it only waits in its slot, until stalled_ns */
     bool fetched;    /* its worker has asked for its shared input */
     bool confirmed;  /* its worker has reported that it has it */
     /* its worker has reported that it has ended: its result is on its way */
     bool returns;
+    uint64_t stalled_ns;
     uint64_t runs_ns;       /* time when its worker last reported that it runs; 0 = never */
     uint64_t travels_ns;    /* time when its input was last known to be on its way; 0 = never */
     bool overtaken;         /* it was late, and another attempt was started */
