@@ -22,6 +22,7 @@ OURS = ['(', '-name', '*peerexec*', '-o', '-name', 'peer-*', '-o', '-name', 'pee
 # Places where the package system itself remembers services and packages, and those that are emptied at the next start
 REMEMBERED = ('/home/alice/.local/state/peerexec-redo',  # the user's own state, which no package owns
               '/home/alice/.local/share/peerexec', '/home/carol/.local/share/peerexec',  # their learned measurements
+              '/home/alice/.cache/peerexec',  # the ids of her detached jobs
               '/var/lib/dpkg/', '/var/lib/systemd/deb-systemd-helper-', '/etc/systemd/system/', '/var/log/', '/sys/',
               '/proc/', '/run/', '/root/', '/tmp/')
 
