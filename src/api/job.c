@@ -26,6 +26,7 @@
 #include "module/range.h"
 #include "module/values.h"
 #include "snapshot/nest.h"
+#include "store/job_ids.h"
 
 #define OUTPUT_SIZE_MAX (UINT64_C (64) << 20) /* by default */
 
@@ -529,6 +530,9 @@ void px_job_free (px_job **job_p)
     *job_p = NULL;
     if (pxi_job_is_here (job)) {
         end_for_tuning (job);
+        if (job->root->is_attached && pxi_root_is_done (job->root) &&
+            (job->root->outcome.code == PX_OK || job->root->outcome.code == PX_EFAILED))
+            pxi_job_ids_forget (job->root->id);
         if (job->root->is_attached)
             pxi_agent_detach (job->root);
         else

@@ -55,3 +55,10 @@ bool pxi_job_ids_find (pxi_job_id job, char id[PXI_ID_SIZE])
         pxi_format (id, PXI_ID_SIZE, "%s", saved);
     return is_found;
 }
+
+void pxi_job_ids_forget (pxi_job_id job)
+{
+    char id[PXI_ID_SIZE], path[PATH_MAX];
+    if (!pxi_job_is_periodic (job) && locate (job, 0, id, path))
+        unlink (path);
+}

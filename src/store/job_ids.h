@@ -9,5 +9,7 @@
 void pxi_job_ids_save (pxi_job_id job, uint64_t secret);
 /* Write the id of a job, or of its series, with the secret if this host has saved it. False: the user has not. */
 bool pxi_job_ids_find (pxi_job_id job, char id[PXI_ID_SIZE]);
+/* Remove the saved id of a job that has ended. That of a series stays. */
+void pxi_job_ids_forget (pxi_job_id job);
 
 #endif

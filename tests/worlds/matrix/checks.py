@@ -12,12 +12,12 @@ from .user import TABLE
 PREEMPT_AFTER_S = 5
 LEFT_S = 15  # idle time in which a peer must notice that a job is gone
 # Paths that may stay: the caches and empty directories of docs/guides/cache.md, and a daemon's last peers.
-CACHES = 'attached|blocks|bundles|opencl|packed|programs|recall-1'
+CACHES = 'attached|blocks|bundles|job-ids-1|opencl|packed|programs|recall-1'
 KEPT = re.compile(r'/home/\w+/\.local(/share(/peerexec(/learned(/[\w-]+\.txt)?)?)?)?|'
                   rf'/home/\w+/(\.cache(/peerexec(/[.\w-]+|/({CACHES})/.*)?)?|'
                   r'\.local(/state(/peerexec-(redo|attach-1))?)?|\.config(/peerexec(/cluster\.conf\.(log|lock))?)?)|'
                   r'/home/\w+/\.local/state/peerexec(/peers-[0-9a-f]{16}\.conf)?|'
-                  r'(/var)?/tmp/peerexec-(redo-)?\d+')
+                  r'(/var)?/tmp/peerexec-(redo-)?\d+|/dev/shm/peerexec-pocl-\d+')
 # Temporary files of the user's own programs, which an interrupted local run would leave, too.
 TEMPORARY = re.compile(r'/home/alice/\.cache/tool/\w+|/tmp/cc\w{6}\.s|/tmp/GMfifo\d+')
 
