@@ -32,7 +32,7 @@ def arguments_for(program):
 def test_tasks_run_on_a_peerd(started, worker, program):
     done = started(*arguments_for(program), '--px-join', worker.address, '--px-not-here', program=program)
     assert (done.stdout, done.stderr, done.returncode) == ('24 remote\n', '', 0)
-    assert not worker.log.read_text().count('lost')
+    assert not worker.log.read_text().replace('lost attempts: 0', '').count('lost')
 
 
 @pytest.mark.parametrize('options', [ELSEWHERE, (*ALONE, '--px-processes')])

@@ -246,7 +246,7 @@ def test_a_host_with_a_full_disk_is_not_ok(night, variable):
         filler.write_bytes(bytes(5 << 20))
     warning = 'PEEREXEC WARNING - 3 of 3 peers answer; disk full on small'
     assert (check('--nagios'), check()) == ((1, warning), (0, warning))
-    night.top('^small .* D ')
+    night.top('^small .* D( |$)')
     wait_for(lambda: [host['full_disk'] for host in night.web.cluster()['hosts']
                       if host['state'] == 'disk full'] == [str(disk)])
     filler.unlink()
