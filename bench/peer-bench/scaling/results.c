@@ -24,11 +24,11 @@ static const struct {
     const char *key, *column, *name;
     const char *advice; /* from LIMIT_OTHER_WORK on */
 } limits[LIMITS] = {
-    [LIMIT_SERIAL] = {"serial", "SERIAL", "the serial part"},
-    [LIMIT_TRANSFERS] = {"transfers", "TRANSFERS", "data transfer"},
-    [LIMIT_FEW_TASKS] = {"too_few_tasks", "FEW TASKS", "a shortage of tasks"},
-    [LIMIT_LAST_TASK] = {"last_task", "LAST TASK", "waiting for the last task"},
-    [LIMIT_SLOWER_TASKS] = {"slower_tasks", "SLOWER", "a slowdown of its tasks"},
+    [LIMIT_SERIAL] = {"serial", "SERIAL", "the serial part", NULL},
+    [LIMIT_TRANSFERS] = {"transfers", "TRANSFERS", "data transfer", NULL},
+    [LIMIT_FEW_TASKS] = {"too_few_tasks", "FEW TASKS", "a shortage of tasks", NULL},
+    [LIMIT_LAST_TASK] = {"last_task", "LAST TASK", "waiting for the last task", NULL},
+    [LIMIT_SLOWER_TASKS] = {"slower_tasks", "SLOWER", "a slowdown of its tasks", NULL},
     [LIMIT_OTHER_WORK] = {"other_work", "OTHER WORK", "other work on the hosts",
                           "'peer-top' shows who uses the hosts. Measure again when they are idle."},
     [LIMIT_BRANCH_NUMBER] = {"branch_number", "BRANCH NUMBER", "its branch number",
