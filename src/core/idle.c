@@ -70,15 +70,6 @@ static bool fits_beside_ours (const outlook *at, const pxi_peer *peer,
            gpus <= capacity->gpus;
 }
 
-static bool keeps_reservation (const pxi_job *job, const pxi_peer *peer)
-{
-    for (uint32_t i = 0; i < job->place.n_reserved; i++) {
-        if (job->place.reserved[i].peer == peer->record.id)
-            return true;
-    }
-    return false;
-}
-
 /* While large inputs fill the link, the peer's slots are leased to us, and it answers busy. */
 static bool awaits_inputs (const outlook *at, const pxi_peer *peer)
 {
@@ -110,7 +101,7 @@ static px_idle_cause cause_at (const outlook *at, const pxi_peer *peer)
     if (worker && worker->capacity.cpus && !fits_beside_ours (at, peer, &worker->capacity))
         return cause_of_size (at->sized);
     if (!peer->n_questions && !awaits_inputs (at, peer) &&
-        (worker ? worker->digest : at->is_crowded || keeps_reservation (job, peer)))
+        (worker ? worker->digest : at->is_crowded || pxi_pick_is_reserved (job, peer)))
         return PX_IDLE_BUSY;
     return at->held ? at->held : PX_IDLE_TRANSFER;
 }

@@ -68,7 +68,7 @@ bool pxi_pick_fits (const pxi_core *core, const pxi_peer *peer, const pxi_job *j
     return core->now_ns >= peer->returned_until_ns && pxi_pick_is_able (core, peer, job);
 }
 
-static bool reserved_at (const pxi_job *job, const pxi_peer *peer)
+bool pxi_pick_is_reserved (const pxi_job *job, const pxi_peer *peer)
 {
     if (peer->reserved_at < job->place.n_reserved &&
         job->place.reserved[peer->reserved_at].peer == peer->record.id)
@@ -96,7 +96,7 @@ bool pxi_pick_is_passed (const pxi_peer *peer, const pxi_job *job)
 bool pxi_pick_may_ask (const pxi_core *core, const pxi_peer *peer, const pxi_job *job)
 {
     return !peer->n_questions && !pxi_pick_is_early (core, job, peer) && !pxi_pick_held_up (peer) &&
-           !pxi_pick_is_passed (peer, job) && !reserved_at (job, peer) &&
+           !pxi_pick_is_passed (peer, job) && !pxi_pick_is_reserved (job, peer) &&
            pxi_pick_fits (core, peer, job) && pxi_feed_job (core, peer) != job;
 }
 

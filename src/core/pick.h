@@ -12,6 +12,8 @@ bool pxi_pick_is_able (const pxi_core *core, const pxi_peer *peer, const pxi_job
 bool pxi_pick_fits (const pxi_core *core, const pxi_peer *peer, const pxi_job *job);
 /* True if a peer that answers may get a probe for the job now. */
 bool pxi_pick_may_ask (const pxi_core *core, const pxi_peer *peer, const pxi_job *job);
+/* Return whether the peer keeps a reservation for the job. */
+bool pxi_pick_is_reserved (const pxi_job *job, const pxi_peer *peer);
 /* True if so many of our subtasks are late at the peer that a new one would be late too. */
 bool pxi_pick_held_up (const pxi_peer *peer);
 /* True if our own subtasks fill all slots of the peer: it would answer a probe with busy. */

@@ -14,7 +14,7 @@ typedef struct pxi_opened {
 /* These are for the loop's thread. */
 pxi_opened pxi_idle_count_opened (const pxi_agent *agent, pxi_job_id job);
 pxi_idle_hints pxi_idle_hints_of (pxi_agent *agent, pxi_job_id job);
-/* Return the idle slots of all jobs together. */
+/* Return the idle slots of the job that could use the most of them. */
 pxi_idle pxi_idle_of_all (pxi_agent *agent);
 void pxi_idle_fini (pxi_agent *agent);
 

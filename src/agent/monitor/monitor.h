@@ -45,7 +45,7 @@ void pxi_summaries_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t 
 /* Have a job listed as finished, here and at the daemons. `begun_ns` is the start of its root. */
 void pxi_summaries_publish (pxi_agent *agent, const pxi_agent_job *job,
                             const pxi_description *ended, uint64_t begun_ns);
-/* Do so for an application's root that has just got its outcome, if it has no copies. */
+/* Do so for an application's root that is about to get its outcome, if it has no copies. */
 void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code,
                              const pxi_bytes *chain);
 /* Copy the last description that this peer has received; false = none. */
