@@ -21,7 +21,7 @@ static bool is_program (const char *path)
     return access (path, X_OK) == 0 && stat (path, &status) == 0 && !S_ISDIR (status.st_mode);
 }
 
-bool rerun_find (const char *name, char path[PATH_MAX])
+bool rerun_find_program (const char *name, char path[PATH_MAX])
 {
     const char *all = getenv ("PATH");
     if (strchr (name, '/'))
@@ -44,7 +44,7 @@ bool rerun_open (rerun *of, const char *name)
     if (is_stream && of->input < 0)
         return output_complain ("standard input", strerror (errno));
     signal (SIGPIPE, SIG_IGN); /* the program need not read all of its input */
-    return rerun_find (name, of->path) ||
+    return rerun_find_program (name, of->path) ||
            output_complain (name, strchr (name, '/')
                                       ? "no such program, or it is not executable"
                                       : "no such program in PATH; a program in the current "

@@ -20,7 +20,7 @@ typedef struct rerun_feed {
 } rerun_feed;
 
 /* Find a program as a shell does. */
-bool rerun_find (const char *name, char path[PATH_MAX]);
+bool rerun_find_program (const char *name, char path[PATH_MAX]);
 /* Find the program, and keep its input. False: the reason was printed. */
 bool rerun_open (rerun *of, const char *name);
 void rerun_close (rerun *of);

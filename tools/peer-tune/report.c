@@ -346,7 +346,7 @@ bool report_prepare_plot (const char *directory)
     const bool is_made = mkdir (directory, 0755) == 0 || errno == EEXIST;
     if (!is_made)
         output_tell ("peer-tune: --plot: %s: %s\n", directory, strerror (errno));
-    else if (!rerun_find ("gnuplot", path))
+    else if (!rerun_find_program ("gnuplot", path))
         output_tell ("peer-tune: warning: --plot needs gnuplot: install it before the search ends "
                      "(Debian: apt-get install gnuplot-nox)\n");
     return is_made;
