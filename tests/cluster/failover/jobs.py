@@ -192,11 +192,11 @@ def mistakes(build):
 def from_another_host(build):
     """Two hosts: only the one that runs the root can cancel without the secret."""
     work = build / 'tests/cluster/work.so'
-    with Lan() as lan, tempfile.TemporaryDirectory() as folder:
+    with Lan() as lan, tempfile.TemporaryDirectory() as directory:
         here, there = lan.host(), lan.host()
         options = {'modules': ('tests/cluster/work.so',)}
-        with Peerd(build, folder, 'here', '--listen', f'tcp://{here.address}:*', host=here, **options) as first, \
-                Peerd(build, folder, 'there', '--listen', f'tcp://{there.address}:*', '--join', first.address,
+        with Peerd(build, directory, 'here', '--listen', f'tcp://{here.address}:*', host=here, **options) as first, \
+                Peerd(build, directory, 'there', '--listen', f'tcp://{there.address}:*', '--join', first.address,
                       host=there, **options) as second:
             wait_for(lambda: len(harness.top(build, first.address, host=here)) == 2)
             left = run(build / 'tools/peer-run', '--quiet', '--join', second.address, '--copies', 1, '--detach',
@@ -211,7 +211,7 @@ def from_another_host(build):
             found = jobs(build, first, host=other)
             yield [job['id'] for job in found] == [job_id[:PUBLIC]], 'another host lists it', found
             cancel = [build / 'tools/peer-run', '--quiet', '--join', runner.address, '--cancel']
-            refused = run(*cancel, job_id[:PUBLIC], **harness.user_at(other, pathlib.Path(folder) / 'home'))
+            refused = run(*cancel, job_id[:PUBLIC], **harness.user_at(other, pathlib.Path(directory) / 'home'))
             yield refused.returncode == 4 and "lacks the job's secret" in refused.stderr, \
                 'another user on another host cannot cancel it by the listed id', refused
             found = jobs(build, first, host=here)

@@ -168,14 +168,14 @@ def test_more_jobs_are_listed_than_have_details(night):
 @pytest.mark.parametrize('night', [['--tcp-only']], indirect=True)  # or a daemon would obey its own user
 @pytest.mark.parametrize('options', [('--at', '+1h'), ('--every', '1h'), ()])
 def test_the_owner_cancels_by_name_or_short_id(night, options):
-    stranger = harness.user_at(None, night.scratch / 'stranger')
+    other_user = harness.user_at(None, night.scratch / 'other_user')
     ids = [night.run('twin', '--detach', *options, '--', 'sleep', ':::', 600).stdout.strip() for _ in range(2)]
     wait_for(lambda: len(night.jobs()) == 2)
-    ambiguous, unknown = night.cancel('twin'), night.cancel('twin', **stranger)
+    ambiguous, unknown = night.cancel('twin'), night.cancel('twin', **other_user)
     assert ambiguous.returncode == 2 and 'several of your jobs' in ambiguous.stderr
     assert unknown.returncode == 2 and 'not the name of' in unknown.stderr
     listed = next(job['id'] for job in night.jobs() if job['id'][:16] == ids[0][:16])
-    assert night.cancel(listed, **stranger).returncode == 4
+    assert night.cancel(listed, **other_user).returncode == 4
     assert night.cancel(listed).returncode == 0
     wait_for(lambda: len(night.jobs()) == 1)
     assert night.cancel('twin').returncode == 0
@@ -184,13 +184,13 @@ def test_the_owner_cancels_by_name_or_short_id(night, options):
 
 @pytest.mark.parametrize('night', [['--tcp-only']], indirect=True)
 def test_a_saved_id_of_version_1_cancels_its_job(night):
-    heir = harness.user_at(None, night.scratch / 'heir')
+    other_user = harness.user_at(None, night.scratch / 'other_user')
     full = night.run('saved', '--detach', '--', 'sleep', ':::', 600).stdout.strip()
     short = wait_for(night.jobs)[0]['id']
-    assert night.cancel(short, **heir).returncode == 4
-    directory, = (night.scratch / 'heir').rglob('job-ids-1')
+    assert night.cancel(short, **other_user).returncode == 4
+    directory, = (night.scratch / 'other_user').rglob('job-ids-1')
     (directory / short).write_text(f'{full} {os.uname().nodename} {os.stat("/proc/self/ns/net").st_ino}\n')
-    assert night.cancel(short, **heir).returncode == 0
+    assert night.cancel(short, **other_user).returncode == 0
 
 
 def test_a_command_that_succeeds_when_retried_is_no_failure(night):
