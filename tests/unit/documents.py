@@ -296,11 +296,19 @@ def directories_are_on_the_map(project):
             yield f'src/README.md names no entry file for {name}/'
 
 
+def releases_have_notes(project):
+    """The version of the source has a heading in the release notes, and so has each one that an upgrade concerns."""
+    versions = {re.search(r"^ +version: '(.*)'", project.read('meson.build'), re.M)[1],
+                *re.findall(r'(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)', project.read('docs/reference/compatibility.md'))}
+    for version in versions - set(re.findall(r'^## (\S+)', project.read('docs/release-notes.md'), re.M)):
+        yield f'docs/release-notes.md has no heading for {version}'
+
+
 CHECKS = [files_exist, links_lead_somewhere, tests_exist, constants_exist, constants_have_their_values, checkers_exist,
           mutants_exist, options_exist, names_in_the_source_exist, comments_cite_what_is_there, commands_exist,
           numbers_are_those_of_the_code, headlines_are_those_of_the_measurements,
           messages_are_those_of_the_code, examples_are_tested, features_have_pages_and_tests,
-          directories_are_on_the_map]
+          directories_are_on_the_map, releases_have_notes]
 
 
 def main():
