@@ -278,6 +278,12 @@ bool pxi_slots_defers (const pxi_core *core, const pxi_message *probe)
                    (account->user->n_suspended || account->priority >= probe->owner.priority));
 }
 
+bool pxi_slots_defers_any (const pxi_core *core)
+{
+    return PXI_LIST_FIND (const pxi_account, account, in_shares, &core->shares->accounts,
+                          defers (core, account));
+}
+
 /* Return the most threads that a job may have, whatever is free. */
 static uint32_t n_threads_max (const pxi_core *core, const pxi_job *job)
 {

@@ -29,6 +29,8 @@ uint32_t pxi_slots_claimants (pxi_core *core, pxi_claimant *all, uint32_t *n_slo
 void pxi_slots_suspend (pxi_core *core, pxi_job *job, uint32_t n);
 /* Return whether the job of this probe must wait for an earlier task of its user, even if a slot is free. */
 bool pxi_slots_defers (const pxi_core *core, const pxi_message *probe);
+/* Return whether any job must wait for an earlier task of its user. */
+bool pxi_slots_defers_any (const pxi_core *core);
 /* The driver holds back a run of the job that it was given. */
 void pxi_slots_unsent (pxi_core *core, pxi_job *job);
 /* A run for this master has ended. Keep its slot for the job's next subtask if pxi_shares_is_owed () says so. */

@@ -918,13 +918,12 @@ void pxi_worker_vacate (pxi_core *core)
 
 /* ---- volunteering --------------------------------------------------------------------------- */
 
-/* An offer names no job, so its slots could go to a user whose suspended task has to resume first. */
+/* An offer names no job, so its slots could go to a user whose suspended or larger task has to go first. */
 static bool idle (const pxi_core *core)
 {
     return core->config.volunteers && !core->draining && !core->host_busy && !core->n_ring &&
            core->n_responsive && !pxi_unable_to_help (core) && pxi_slots_free (core) &&
-           !PXI_LIST_FIND (const pxi_job, job, in_core, &core->all_jobs,
-                           job->account->user->n_suspended);
+           !pxi_slots_defers_any (core);
 }
 
 static void volunteer (pxi_core *core, void *owner);
