@@ -178,18 +178,35 @@ Test (resources, a_stream_of_wide_tasks_shares_a_host_with_another_job_of_its_us
     expect_shares (&in, 10, (const double[]){0.125, 0.5}); /* tasks are counted, not CPUs */
 }
 
-/* Alice's share is too small for her wide tasks, and Bob does not use his. The checker `stalled` is the test. */
+/* Alice's share is too small for her wide tasks, and Bob does not use his. Each wide task may cost one drain: about two
+ * seconds in which her small tasks defer to it, and the wait until Bob's task is suspended. The checker `stalled`
+ * limits only the length of each idle period, so this test adds them up. */
 Test (resources, small_tasks_do_not_leave_a_host_idle_for_a_wide_one_of_their_user)
 {
+    enum { N_WIDE = 5 };
     static scene in;
-    begin (&in, 1, 4);
-    in.config.core.weights = &(const pxi_weight){BOB, 10 * PXI_WEIGHT_ONE};
-    in.config.core.n_weights = 1;
-    add (&in, (pxi_job_owner){.user = BOB}, 2, 1, HOUR_NS);
-    add_sized (&in, (pxi_job_owner){.user = ALICE}, 3, 5, 4 * PXI_SECOND,
-               (pxi_resources){.cpus = 4});
-    add (&in, (pxi_job_owner){.user = ALICE}, 4, 2000, PXI_SECOND);
-    expect_done_within (&in, 1, 600);
+    for (uint32_t small_ms = 250; small_ms <= 2000; small_ms += 250) {
+        uint64_t idle_ns = 0;
+        begin (&in, 1, 4);
+        in.config.core.weights = &(const pxi_weight){BOB, 10 * PXI_WEIGHT_ONE};
+        in.config.core.n_weights = 1;
+        add (&in, (pxi_job_owner){.user = BOB}, 2, 1, HOUR_NS);
+        add_sized (&in, (pxi_job_owner){.user = ALICE}, 3, N_WIDE, 4 * PXI_SECOND,
+                   (pxi_resources){.cpus = 4});
+        add (&in, (pxi_job_owner){.user = ALICE}, 4, 2000000 / small_ms, small_ms * PXI_MS);
+        for (uint64_t ns = 4 * PXI_SECOND; ns < 10 * MINUTE_NS && !run_until (&in, ns).n_jobs_done;
+             ns += SAMPLE_NS) {
+            const uint32_t n_busy = pxi_world_n_running (in.world, 0) +
+                                    4 * pxi_world_n_running (in.world, 1) +
+                                    pxi_world_n_running (in.world, 2);
+            idle_ns += n_busy < in.n_slots ? SAMPLE_NS : 0;
+        }
+        printf ("# small tasks of %u ms: slots were idle for %.1f s of %.1f s\n", small_ms,
+                (double)idle_ns / PXI_SECOND, (double)pxi_world_job_ns (in.world, 1) / PXI_SECOND);
+        cr_expect_leq (idle_ns, N_WIDE * (2 * PXI_SECOND + in.config.core.preempt_ns),
+                       "small tasks of %u ms", small_ms);
+        expect_done_within (&in, 1, 600);
+    }
 }
 
 Test (resources, a_suspended_task_resumes_before_its_user_starts_another)
