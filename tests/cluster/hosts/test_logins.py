@@ -335,13 +335,19 @@ def test_a_damaged_upload_is_replaced(hosts, home):
 
 @pytest.mark.parametrize('kind', power.KINDS)
 def test_a_host_is_used_after_a_power_cut(hosts, scratch, kind):
+    """The cut hits the upload and the cached programs. The host must repair the upload, not use another directory."""
     if obstacle := power.obstacle(kind):
         pytest.skip(obstacle)
     with power.Disk(scratch, scratch / 'far', kind) as disk:
-        hosts(far=f'export HOME={disk.path}')
-        for _ in range(2):
-            start_far()
-            disk.cut()
+        far, = hosts(far=f'export HOME={disk.path}')
+        for is_cut in False, True:
+            if is_cut:
+                disk.cut()
+            for words in programs(2, commands=[*VIA, '-S', 'far'], c=['--px-launcher', VIA[1], '--px-ssh', 'far'],
+                                  python=['ssh=far', f'launcher={VIA[1]}']).values():
+                done = harness.run(*words)
+                assert ran_on(done, 2, namespaces(far)) and 'warning' not in done.stderr, (is_cut, done)
+            assert [*disk.path.glob('.cache/peerexec/bundles/*/sums')] and not [*scratch.glob('tmp/*/bundles')]
 
 
 def pack(build, cache, **variables):
