@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from harness import run, wait_for
+from harness import read_each, run, wait_for
 from loop_hosts import MOVED, Cluster, finish, output_until_it_waits, rename_host, resume
 from test_snapshot_hosts import ALL_REMOTE, MIB, NONE_REMOTE, PAGE, data_of, decode_z85, has_part, heap_of
 
@@ -57,7 +57,13 @@ def start_with_variables(cluster, *steps):
 
 
 def copy_at(worker):
-    return b''.join(map(data_of, {os.stat(path).st_ino: path for path in worker.copies()}.values()))
+    """Sandboxes have descriptors of the same files as their executor, and may exit at any time."""
+    opened = read_each(worker.copies(), lambda path: os.open(path, os.O_PATH)).values()
+    try:
+        return b''.join(data_of(f'/proc/self/fd/{fd}') for fd in {os.fstat(fd).st_ino: fd for fd in opened}.values())
+    finally:
+        for fd in opened:
+            os.close(fd)
 
 
 def pages_at(worker):
@@ -88,29 +94,43 @@ def test_random_reads_fetch_the_table_once_for_all_slots_and_loops(cluster):
     assert TABLE_BYTES * 0.9 < worker.received_bytes() < TABLE_BYTES * 1.5
 
 
-@pytest.mark.parametrize('silent_s', [0, 4])
-def test_reading_ahead_continues_between_loops(cluster, silent_s):
-    """A link that is full of pages can make the worker seem lost. So does a freeze beyond the detection time."""
-    def limit(verb, rate):
-        run('tc', 'qdisc', verb, 'dev', worker.interface.port, 'root', 'tbf', 'rate', rate, 'burst', '256kb',
-            'latency', '50ms', check=True)
+def start_held_loop(cluster, *steps):
+    """The option forces a snapshot. So would --px-want, but that fails the job if its only worker is long silent."""
+    return start(cluster, TABLE, *steps, WAIT, options=('--px-need', 'memory>=1M'), host_name='closed')
 
-    worker = cluster.add()
-    limit('add', '40mbit')
-    # The option forces a snapshot. So would --px-want, but that fails the job if its only worker is silent for long.
-    program = start(cluster, TABLE, 'one_area', 'read_randomly=20000', WAIT, options=('--px-need', 'memory>=1M'),
-                    host_name='closed')
+
+def test_reading_ahead_continues_between_loops(cluster):
+    """The link's token bucket holds half of the area, and refills in half an hour. So the worker cannot get all pages
+    during the loop, however late the test ends that loop. A link that is full of pages also delays heartbeats."""
+    def limit(verb, *bucket):
+        run('tc', 'qdisc', verb, 'dev', worker.interface.port, 'root', 'tbf', *bucket, 'limit', '16mb', check=True)
+
+    worker = cluster.add('open', '--detect-ms', 60000)
+    # `mtu` splits large packets, which would each wait for seconds, even after the limit is lifted.
+    limit('add', 'burst', AREA_PAGES // 2 * PAGE, 'rate', '72kbit', 'peakrate', '100mbit', 'mtu', '4kb')
+    program = start_held_loop(cluster, 'one_area', 'read_randomly=20000')
     wait_for(lambda: len(pages_at(worker)) > AREA_PAGES // 4)
-    limit('change', '10mbit')
-    if silent_s:
-        worker.process.send_signal(signal.SIGSTOP)
+    rename_host(program, 'open')
+    assert output_until_it_waits(program) == NONE_REMOTE and len(pages_at(worker)) < AREA_PAGES
+    limit('change', 'burst', '256kb', 'rate', '1gbit')
+    wait_for(lambda: len(pages_at(worker)) >= AREA_PAGES)
+    assert finish(program)[2] == 0
+
+
+def test_reading_ahead_continues_between_loops_after_a_freeze(cluster):
+    """During a loop, a worker reads ahead of sequential accesses by about half of their length. Only after the loop
+    does it read a whole area."""
+    worker, area = cluster.add('closed'), set(range(AREA_PAGES))
+    program = start_held_loop(cluster, f'read_first={AREA_PAGES // 2}')
+    cluster.wait_for_held(program, MOVED)
+    worker.process.send_signal(signal.SIGSTOP)
     rename_host(program, 'open')
     output = output_until_it_waits(program)
-    time.sleep(silent_s)
+    time.sleep(4)  # the length of the freeze, which exceeds the detection time
+    missing = area - pages_at(worker)
     worker.process.send_signal(signal.SIGCONT)
-    assert output == NONE_REMOTE and len(pages_at(worker)) < AREA_PAGES
-    limit('change', '1gbit')
-    wait_for(lambda: len(pages_at(worker)) >= AREA_PAGES)
+    assert output == NONE_REMOTE and missing
+    wait_for(lambda: pages_at(worker) >= area)
     assert finish(program)[2] == 0
 
 

@@ -80,6 +80,15 @@ static uint64_t read_from (size_t i)
     return pages[parameter + i].value;
 }
 
+/* Each item reads the first `parameter` pages. */
+static uint64_t read_first (size_t i)
+{
+    uint64_t sum = i;
+    for (size_t at = 0; at < parameter; at++)
+        sum = mix (sum + pages[at].value);
+    return sum;
+}
+
 /* Each item reads all pages whose numbers are multiples of `parameter`. */
 static uint64_t read_every (size_t i)
 {
@@ -307,13 +316,13 @@ static const struct {
     const char *name;
     void (*run) (const char *value);
     reader_fn *reader;
-} steps[] = {STEP (blank_table) STEP (table) STEP (one_area) STEP (change) STEP (read_only_file)
-                 STEP (writable_file) STEP (other_file) STEP (heap) STEP (hold_secret)
-                     STEP (change_all) STEP (exclude) STEP (read_into) STEP (item_ms) STEP (library)
-                         STEP (unload) STEP (patch) STEP (protect) STEP (code_of)
-                             STEP (wait_for_line) LOOP (stencil) LOOP (read_from) LOOP (read_every)
-                                 LOOP (read_twice_every) LOOP (read_randomly) LOOP (touch_all)
-                                     LOOP (read_plain_variables) LOOP (read_held_secret)};
+} steps[] = {
+    STEP (blank_table) STEP (table) STEP (one_area) STEP (change) STEP (read_only_file)
+        STEP (writable_file) STEP (other_file) STEP (heap) STEP (hold_secret) STEP (change_all)
+            STEP (exclude) STEP (read_into) STEP (item_ms) STEP (library) STEP (unload) STEP (patch)
+                STEP (protect) STEP (code_of) STEP (wait_for_line) LOOP (stencil) LOOP (read_from)
+                    LOOP (read_every) LOOP (read_twice_every) LOOP (read_randomly) LOOP (touch_all)
+                        LOOP (read_plain_variables) LOOP (read_held_secret) LOOP (read_first)};
 
 int main (int argc, char **argv)
 {
