@@ -87,12 +87,6 @@ static void read_every_page (size_t i, void *context, void *total)
     *(uint64_t *)total += sum_words (n_words / ITEMS * i, n_words / ITEMS, PAGE_WORDS);
 }
 
-/* The baseline for a step's cost. glibc's memcmp () is as fast as memory. */
-static void read_once (size_t i, void *context, void *total)
-{
-    *(uint64_t *)total += !memcmp (table, table + n_words / 2, n_words / 2 * sizeof *table);
-}
-
 /* The two halves of the table are the grids of a stencil. */
 static uint64_t *grid_of (uint64_t number)
 {
@@ -157,7 +151,6 @@ static const workload workloads[] = {
     {"slices", read_slice, ITEMS, 1000},
     {"scattered", read_scattered, ITEMS, 1000},
     {"whole", read_every_page, ITEMS, 1000},
-    {"reading", read_once, 1, 1000},
     {"stencil", relax_band, ITEMS, 2 * 64},
     {"random", read_randomly, BUSY_ITEMS, 1000},
     {"stream", stream, BUSY_ITEMS, 1000},
@@ -181,8 +174,6 @@ int main (int argc, char **argv)
     }
     for (size_t at = 0; at < n_words; at++)
         table[at] = mix (mix (at));
-    if (of->item == read_once)
-        memcpy (grid_of (1), grid_of (0), n_words / 2 * sizeof *table);
     for (char line[16]; fgets (line, sizeof line, stdin); step++) {
         const px_memory bands[] = {PX_WRITES_ROWS (grid_of (step + 1), n_words / 2 / ITEMS), {0}};
         const uint64_t began_ns = px_now_ns ();

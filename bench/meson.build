@@ -4,10 +4,7 @@ bench_reality = executable('reality', 'reality/main.c', 'reality/peers.c', 'real
   include_directories: [src_inc, inc, include_directories('.')],
   dependencies: [peerexec_static_dep, sim_dep, tree_dep, tools_common_dep, jansson_dep])
 
-# ---- bench/scripts/tune.py: programs that peer-tune is compared with a sweep on ----
-bench_shapes = shared_module('shapes', 'tune/shapes.c', name_prefix: '', include_directories: inc,
-  gnu_symbol_visibility: 'hidden')
-
+# ---- bench/scripts/contention.py and memory.py: tasks that share a server, and commands of many sizes ----
 bench_contended = executable('contended', 'tune/contended.c', dependencies: peerexec_dep)
 bench_hog = executable('hog', 'tune/hog.c', dependencies: thread_dep)
 

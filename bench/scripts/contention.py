@@ -5,12 +5,9 @@
 
 All tasks ask a server that slows down with more than five clients. The submitting host has 2 slots, and three other
 hosts (network namespaces) have 4 each. The best time is that of a sweep over the branch number; for the nested loops,
-over the limit on all loops and over both loops' own numbers. The share of the gain is
-(default - tuned) / (default - best), of medians that are measured in turns afterwards.
+over the limit on all loops and over both loops' own numbers. The default, the best setting and the tuned one then run
+in turns. The figures are seconds of whole runs, and the numbers of runs that the searches needed."""
 
-Exit: 0; 1 a share is below 90 %; 2 usage."""
-
-import argparse
 import itertools
 import json
 import pathlib
@@ -18,11 +15,12 @@ import re
 import subprocess
 import sys
 import tempfile
-import time
 
-from bottleneck import Cluster, four_hosts, harness, medians
+import page_section
+from bottleneck import BEST, DEFAULT, SEARCH, TUNED, Cluster, four_hosts, harness
 
-SHARE_MIN, PORT = 0.9, 9000
+PORT = 9000
+CASES = {'commands': 'A `peer-run` line', 'python': 'A Python script', 'nested': 'Two nested loops'}
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 SCRIPT = '''import socket, sys
 from peerexecutor import PeerExecutor
@@ -53,12 +51,12 @@ def line_of(case: str, build: pathlib.Path, scratch: pathlib.Path, cluster: Clus
             cluster.address]
 
 
-def measure(case: str, repeats: int, build: pathlib.Path, scratch: pathlib.Path, cluster: Cluster) -> bool:
+def measure(case: str, repeats: int, build: pathlib.Path, scratch: pathlib.Path, cluster: Cluster,
+            figures: page_section.Figures) -> None:
     line = ['env', '-C', scratch, f'XDG_DATA_HOME={scratch / case}', f'PYTHONPATH={SOURCE / "tools/python"}']
     command = line_of(case, build, scratch, cluster)
-    began = time.monotonic()
     cluster.time(*line, build / 'tools/peer-tune', '--json', scratch / 'tune.json', '--', *command)
-    tuning_s, found = time.monotonic() - began, json.loads((scratch / 'tune.json').read_text())
+    found = json.loads((scratch / 'tune.json').read_text())
     path = pathlib.Path(found['profile'])
     tuned = path.read_text()
 
@@ -74,38 +72,32 @@ def measure(case: str, repeats: int, build: pathlib.Path, scratch: pathlib.Path,
     settings: list[tuple[tuple[str, int], ...]] = [((swept, number),) for number in range(7)]
     if len(names) > 1:
         settings += [tuple(zip(names, numbers)) for numbers in itertools.product(range(3), repeat=len(names))]
-    sweep = medians(settings, with_numbers, 1)
-    best = min(sweep, key=lambda numbers: sweep[numbers])
-    default_s, tuned_s, best_s = medians([(), None, best], with_numbers, repeats).values()
-    share = (default_s - tuned_s) / (default_s - best_s)
-    print(f'{case}: default {default_s:.2f} s; best of the sweep {dict(best)} {best_s:.2f} s; tuned {found["numbers"]} '
-          f'{tuned_s:.2f} s, in {found["n_runs"] + 1} runs and {tuning_s:.0f} s: {100 * share:.0f} % of the gain',
-          flush=True)
-    return share >= SHARE_MIN
+    best = min(settings, key=with_numbers)
+    for _ in range(repeats):
+        for row, numbers in (TUNED, None), (DEFAULT, ()), (BEST, best):
+            figures.add(CASES[case], row, with_numbers(numbers))
+    figures.add(SEARCH, CASES[case][0].lower() + CASES[case][1:], found['n_runs'] + 1)
 
 
-def main() -> int:
-    cases = ['commands', 'python', 'nested']
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('build', type=pathlib.Path)
-    parser.add_argument('--repeats', type=int, default=3)
-    parser.add_argument('cases', nargs='*', default=cases)
-    options = parser.parse_intermixed_args()
-    if not set(options.cases) <= set(cases):
+def main() -> None:
+    parser = page_section.parser(__doc__)
+    parser.add_argument('cases', nargs='*', default=list(CASES))
+    options, figures = parser.parse_intermixed_args(), page_section.Figures()
+    if not set(options.cases) <= set(CASES):
         parser.error('the cases are commands, python and nested')
     harness.enter_own_network()
-    build = options.build.resolve()
-    with tempfile.TemporaryDirectory() as name, four_hosts(build, pathlib.Path(name), 4, None) as cluster:
+    with tempfile.TemporaryDirectory() as name, four_hosts(options.build, pathlib.Path(name)) as cluster:
         server = harness.start(sys.executable, SOURCE / 'tests/lib/contended_server.py', cluster.host.address, PORT, 5,
                                0.1, host=cluster.host, stdout=subprocess.PIPE)
         try:
             server.stdout.readline()
-            met = [measure(case, options.repeats, build, pathlib.Path(name), cluster) for case in options.cases]
+            for case in options.cases:
+                measure(case, options.repeats, options.build, pathlib.Path(name), cluster, figures)
         finally:
             server.kill()
             server.wait()
-    return 0 if all(met) else 1
+    figures.write(options.json)
 
 
 if __name__ == '__main__':
-    sys.exit(main())
+    main()

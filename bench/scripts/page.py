@@ -1,13 +1,13 @@
-"""Run the benchmarks of docs/benchmarks.md, and rewrite its tables, its charts and the table of README.md.
+"""Run the benchmarks of docs/benchmarks.md, and rewrite its tables, its charts and the figures of README.md.
 
     page.py BUILD_DIRECTORY [--python PROGRAM] [--only SECTION]... [--smoke] [--print]
     page.py --render
 
-The sections run one after the other, each with a time limit. A section that fails does not stop the others. The raw
-results go to docs/figures/benchmarks.json, from which page_render.py makes everything else. The first section
-of the page is measured by speedup.py; this script only redraws it.
+The sections run one after the other, each with a time limit. A section that fails does not stop the others, and keeps
+its stored result. The raw results go to docs/figures/benchmarks.json. If no section has failed, page_write.py makes
+everything else from that file.
 
-Exit: 0; 1 a section failed, or the page still has placeholders or gaps; 2 usage."""
+Exit: 0; 1 a section has failed or has no result; 2 usage; 130 interrupted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,6 @@ import ctypes
 import json
 import os
 import pathlib
-import re
 import signal
 import subprocess
 import sys
@@ -25,27 +24,33 @@ import tempfile
 import time
 from typing import Any, NamedTuple
 
-import page_render
+import page_blocks
+import page_section
 import page_speedup
+import page_write
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / 'tests/lib'))
 import harness  # noqa: E402
 
-RESULTS = page_render.ROOT / 'docs/figures/benchmarks.json'
-PR_SET_CHILD_SUBREAPER = 36
+RESULTS = page_write.RESULTS
+PR_SET_CHILD_SUBREAPER, CLEAN_UP_S = 36, 10
+ENDING_SIGNALS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
+TINY = '--hosts 1,2 --scale 0.001 --full-speed'
 
 
 class Section(NamedTuple):
     repeats: int
     limit_s: int
-    words: str = ''  # the arguments of peer-bench; without them, page_measure.py measures the section
+    words: str = ''  # the arguments of peer-bench, or a script with its own; without them, page_measure.py measures
     smoke: str = ''  # further arguments that make the run tiny
 
 
 # Those of the README come first, in case the time runs out. `memory` reads the size of its own process, so it must not
 # have --executors.
 SECTIONS = {
+    'speedup-programs': Section(3, 3600, 'speedup.py --only tree --only loop --only steps', TINY),
+    'speedup-commands': Section(3, 3600, 'speedup.py --only import --only xz --only build --only search', TINY),
     'fib': Section(7, 100, 'rivals --what fib', '--small'),
     'call': Section(5, 50, 'call --hosts 2 --curve --sizes 64,65536,1000000', '--calls 10'),
     'rate': Section(5, 30, 'rate --hosts 2 --curve --workers 1', '--calls 500'),
@@ -64,7 +69,7 @@ SECTIONS = {
     'commands-TaskVine': Section(3, 180),
     'commands-TaskVine+TLS': Section(3, 180),
     'wide': Section(3, 70),
-    'spread': Section(2, 200),
+    'spread': Section(3, 300),
     'loops': Section(3, 120),
     'nested': Section(3, 120),
     'steps': Section(3, 240),
@@ -79,6 +84,18 @@ SECTIONS = {
     'pool': Section(3, 50),
     'tail': Section(3, 50, 'tail --executors --faults slowed,frozen,killed', '--tasks 16 --task-ms 20'),
     'uts-rivals': Section(3, 90, 'rivals --what t1', '--small'),
+    **{f'bytes-{name}': Section(1, 400, f'speedup.py --only bytes --hosts 1,8 --scale {scale}', TINY)
+       for name, scale in (('light', 0.125), ('medium', 0.5), ('heavy', 2))},
+    'adverse': Section(3, 900),
+    'users': Section(3, 300, 'users.py', '--seconds 2'),
+    'recipes': Section(5, 100, 'recipes.py'),
+    'gpus-bytes': Section(3, 400, 'gpus.py bytes', '--size 256'),
+    'gpus-queue': Section(5, 200, 'gpus.py queue'),
+    'gpus-speed': Section(5, 500, 'gpus.py speed'),
+    'tuning-loop': Section(3, 600, 'bottleneck.py'),
+    'tuning-others': Section(3, 900, 'contention.py', 'commands'),
+    'decisions': Section(1, 600),
+    'learning': Section(1, 900, 'memory.py', '--commands 10'),
 }
 
 
@@ -86,6 +103,7 @@ def run_bounded(command: list[Any], limit_s: float) -> Any:
     """Return the JSON that the command writes to the file which is appended to its --json. Afterwards kill whatever it
     has left behind, so that the next section has the machine to itself."""
     with tempfile.TemporaryDirectory() as scratch:
+        os.chmod(scratch, 0o755)  # users.py runs commands as other users
         command.insert(command.index('--json') + 1, result := pathlib.Path(scratch, 'result.json'))
         process = harness.start(*command, stdout=subprocess.DEVNULL, start_new_session=True,
                                 env={**harness.ENVIRONMENT, 'TMPDIR': scratch})
@@ -95,6 +113,9 @@ def run_bounded(command: list[Any], limit_s: float) -> Any:
         except subprocess.TimeoutExpired:
             raise RuntimeError(f'not finished after {limit_s:.0f} s') from None
         finally:
+            process.terminate()  # speedup.py then removes its cgroups
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(CLEAN_UP_S)
             while left := harness.descendants_of(os.getpid()):
                 harness.signal_all(left, signal.SIGKILL)
                 with contextlib.suppress(ChildProcessError):
@@ -109,6 +130,19 @@ def peer_bench(build: pathlib.Path, words: str, limit_s: float, *more: Any) -> A
     return run_bounded([build / 'tools/peer-bench', name, '--quiet', '--json', *rest, *more], limit_s)
 
 
+def measure_with_script(options: argparse.Namespace, script: str, words: list[str], limit_s: float) -> dict[str, Any]:
+    command = [sys.executable, HERE / script, options.build, *words]
+    if script != 'speedup.py':
+        return run_bounded([*command, '--json'], limit_s)
+    found = run_bounded([*command, '--python', options.python, '--json'], limit_s)
+    if skipped := [name for option, name in zip(words, words[1:]) if option == '--only' and name not in found]:
+        raise RuntimeError(f'skipped: {", ".join(skipped)}')
+    if missing := page_speedup.missing_rivals(found):
+        raise RuntimeError(f'not found: {", ".join(missing)}')
+    return {'workloads': found, 'versions': dict(text.split() for result in found.values()
+                                                 for text in result.pop('software', []))}
+
+
 def measure(options: argparse.Namespace, name: str, limit_s: float) -> dict[str, Any]:
     """Return the command, the versions of the rivals, and the values of all runs by "table|line|x"."""
     section = SECTIONS[name]
@@ -117,6 +151,8 @@ def measure(options: argparse.Namespace, name: str, limit_s: float) -> dict[str,
         return run_bounded([options.python, HERE / 'page_measure.py', options.build, name, '--repeats', repeats,
                             *['--smoke'] * options.smoke, '--json'], limit_s)
     words = f'{section.words} --repeats {repeats} {section.smoke * options.smoke}'.strip()
+    if (script := words.split()[0]).endswith('.py'):
+        return measure_with_script(options, script, words.split()[1:], limit_s)
     rival = options.rival if words.startswith('rivals') else None
     found = peer_bench(options.build, words, limit_s, *(['--rival', rival] if rival else []))
     words += f' --rival ./{rival.name}' if rival else ''
@@ -128,60 +164,83 @@ def measure(options: argparse.Namespace, name: str, limit_s: float) -> dict[str,
                          for rival, package in libraries.items()}}
 
 
-def json_text(results: dict[str, Any]) -> str:
-    """Format results with one line for the runs of each figure."""
-    return re.sub(r'\[[\d\s.,e+-]+\]', lambda row: json.dumps(json.loads(row[0])), json.dumps(results, indent=1)) + '\n'
+def group_of(section: str) -> str:
+    return section.partition('-')[0]
 
 
-def run_sections(options: argparse.Namespace, results: dict[str, Any]) -> None:
+def selected(only: list[str] | None) -> list[str]:
+    return [name for name in SECTIONS if not only or name in only or group_of(name) in only]
+
+
+def interrupt(*_: Any) -> None:
+    for number in ENDING_SIGNALS:
+        signal.signal(number, signal.SIG_IGN)  # a second Ctrl-C must not stop the clean-up
+    sys.exit(130)
+
+
+def store(results: dict[str, Any]) -> None:
+    (new := RESULTS.with_suffix('.new')).write_text(page_section.json_text(results))
+    new.replace(RESULTS)
+
+
+def run_sections(options: argparse.Namespace, results: dict[str, Any]) -> list[str]:
+    """Put the selected sections into the results, and return the names of those that have failed."""
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # daemons of a section remain our descendants
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    for number in ENDING_SIGNALS:
+        signal.signal(number, interrupt)
     end = time.monotonic() + options.limit
     machine = peer_bench(options.build, 'rivals --what fib --small --repeats 1', 30)['machine']
     del machine['host']
-    for name in options.only or SECTIONS:
-        began = time.monotonic()
-        result = {'began': time.strftime('%Y-%m-%d %H:%M', time.gmtime()), 'smoke': options.smoke, 'machine': machine}
+    if machine['build'] != 'release' and not options.print:
+        sys.exit(f'page.py: {options.build} is a {machine["build"]} build, but the page shows a release build; '
+                 'configure it with --buildtype=release, or add --print')
+    failed = []
+    for name in selected(options.only):
+        began, day, problem = time.monotonic(), time.strftime('%Y-%m-%d %H:%M', time.gmtime()), ''
         try:
             if began >= end:
                 raise RuntimeError('the time of the whole run is over')
-            result.update(measure(options, name, min(SECTIONS[name].limit_s, end - began)))
+            found = measure(options, name, min(SECTIONS[name].limit_s, end - began))
+            results[name] = {'began': day, 'machine': machine, **found, 'seconds': round(time.monotonic() - began)}
         except (RuntimeError, OSError) as error:
-            result['error'] = getattr(error, 'strerror', None) or str(error)
-        results[name] = {**result, 'seconds': round(time.monotonic() - began)}
-        print(f'{name:16}{results[name]["seconds"]:4} s  {result.get("error", "")}', file=sys.stderr, flush=True)
+            problem = getattr(error, 'strerror', None) or str(error)
+            failed.append(name)
+        print(f'{name:22}{time.monotonic() - began:4.0f} s  {problem}', file=sys.stderr, flush=True)
         if not options.print:
-            RESULTS.write_text(json_text(results))
+            store(results)
+    return failed
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('build', nargs='?', type=lambda name: pathlib.Path(name).resolve())
-    parser.add_argument('--python', default=sys.executable, help='a Python with numpy, Dask, Ray and TaskVine')
+    parser.add_argument('--python', default=sys.executable, help='a Python with scikit-learn, Dask, Ray and TaskVine')
     parser.add_argument('--rival', type=lambda name: pathlib.Path(name).resolve(), metavar='PROGRAM',
                         help='a further program for peer-bench rivals')
-    parser.add_argument('--only', action='append', choices=SECTIONS, metavar='SECTION',
-                        help=f'run this section, and keep the results of the others: {", ".join(SECTIONS)}')
-    parser.add_argument('--limit', type=float, default=3600, help='seconds for the whole run (default 3600)')
-    parser.add_argument('--smoke', action='store_true', help='use tiny sizes; the results are marked as placeholders')
+    parser.add_argument('--only', action='append', choices=sorted({*SECTIONS, *map(group_of, SECTIONS)}),
+                        metavar='SECTION', help='run this section, or all that begin with this name and a dash, and '
+                        f'keep the results of the others: {", ".join(SECTIONS)}')
+    parser.add_argument('--limit', type=float, default=14400, help='seconds for the whole run (default %(default)s)')
+    parser.add_argument('--smoke', action='store_true', help='use one run and small sizes; implies --print')
     parser.add_argument('--print', action='store_true', help='print the tables, and change no file')
     parser.add_argument('--render', action='store_true', help='run nothing, and use the stored results')
     options = parser.parse_args()
     if bool(options.build) == options.render:
         parser.error('give either a build directory or --render')
-    keeps = options.render or options.only and not options.print
-    results = json.loads(RESULTS.read_text()) if keeps and RESULTS.exists() else {}
-    if options.build:
-        run_sections(options, results)
+    options.print |= options.smoke
+    results = json.loads(RESULTS.read_text()) if (options.render or not options.print) and RESULTS.exists() else {}
+    if options.build and not (options.build / 'tools/peer-bench').exists():
+        parser.error(f'{options.build} has no tools/peer-bench; name a directory in which the project is built')
+    failed = run_sections(options, results) if options.build else []
     if options.print:
-        print(page_render.tables(results))
-        return int(any('error' in result for result in results.values()))
-    gaps = [name for name in SECTIONS if name not in results or 'error' in results[name] or results[name]['smoke']]
-    page_render.write(results, gaps)
-    page_speedup.write()
-    if gaps:
-        print('These sections have no real result:', *(f'--only {name}' for name in gaps), file=sys.stderr)
-    return int(bool(gaps))
+        print(page_blocks.tables(results))
+        return int(bool(failed))
+    if gaps := [name for name in SECTIONS if name in failed or name not in results]:
+        print('page.py: the page is unchanged, because sections have failed or have no result. Repeat them with',
+              *(f'--only {name}' for name in gaps), file=sys.stderr)
+        return 1
+    page_write.write(results)
+    return 0
 
 
 if __name__ == '__main__':

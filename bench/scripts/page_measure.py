@@ -37,7 +37,7 @@ from rival_systems import NEAR, PeerExecutor, harness
 
 SIZES = {**rivals.SIZES, 'sort': 250, 'sort-hosts': 250, 'true': 1000, 'pool': 5000, 'faults': 64, 'sources': 16,
          'small sources': 30, 'matrix': 1024, 'grid': 2048, 'wide': 1024, 'mandelbrot': 1000, 'stencil': 200,
-         'table': 200, 'spread': 100, 'spread hosts': 16}
+         'table': 200, 'spread': 100, 'spread hosts': 16, 'programs': 1000}
 WIDE_HOSTS, WIDE_SLOTS, WIDE_S = 8, 32, 2
 SMOKE_SHARE = 25
 WORKER_TTL = '1s'  # Dask checks this often, but waits for at least ten heartbeats, which is 5 s
@@ -81,7 +81,7 @@ class Run:
                     self.figures[f'{case}|{system}|'].append(float(took_ms))
 
     def true(self) -> None:
-        slots, lines = str(os.cpu_count()), ''.join(f'{number}\n' for number in range(self.sizes['true']))
+        slots, lines = str(len(os.sched_getaffinity(0))), ''.join(f'{number}\n' for number in range(self.sizes['true']))
         for _ in self.rounds:
             for name, words in ('peer-run', [self.program, '--cluster', 'none', '--']), \
                     ('xargs -P', ['xargs', '-P', slots, '-n', '1']), ('GNU parallel', ['parallel', '-j', slots]):
@@ -125,8 +125,10 @@ class Run:
         size = self.sizes['spread'] * rivals.MB
         one_transfer_s = round(spread.one_transfer_s(size), 5)
         for case, kills in ('none', 0), ('killed', 1):
-            self.figures[f'{case}|peerexec|'] = [
-                round(spread.measure(self.build, self.sizes['spread hosts'], size, kills), 5) for _ in self.rounds]
+            for _ in self.rounds:
+                took_s, n_served = spread.measure(self.build, self.sizes['spread hosts'], size, kills)
+                self.figures[f'{case}|peerexec|'].append(round(took_s, 5))
+                self.figures[f'served|{case}|'].append(n_served)
             self.figures[f'{case}|one transfer|'] = [one_transfer_s]
 
     def loops(self) -> None:
@@ -150,12 +152,33 @@ class Run:
                 for run in cluster.repeat(workload, n_steps):
                     for case, seconds in zip(('first', 'later'), loop_trees.first_and_later([run])):
                         self.figures[f'{case}|{workload}|'].append(round(seconds, 5))
+                    by_host = zip(*(step.received_mb for step in run))
+                    self.figures[f'received|{workload}|'].append(round(max(map(sum, by_host)), 3))
+            if len({tuple(cluster.checksums[shape]) for shape in workloads if shape in loop_trees.SHAPES}) > 1:
+                sys.exit('the result of a nested loop differs from that of the flat loop')
 
     def nested(self) -> None:
-        self.time_steps(5, '80', '2x40', '4x4x5', 'phases')
+        self.time_steps(5, *loop_trees.SHAPES, 'phases')
 
     def steps(self) -> None:
         self.time_steps(10, 'slices', 'scattered', 'whole', 'stencil')
+
+    def adverse(self) -> None:
+        given = argparse.Namespace(build=self.build, repeats=len(self.rounds), steps=2 * self.is_smoke)
+        for workload in loop_trees.ADVERSE:
+            with loop_trees.Cluster(given, self.lan) as cluster:
+                for first, *_, last in loop_trees.adverse_ratios(cluster, workload, 4):
+                    self.figures[f'first|{workload}|'].append(round(first, 3))
+                    self.figures[f'last|{workload}|'].append(round(last, 3))
+
+    def decisions(self) -> None:
+        seeds = f'300001..{300000 + self.sizes["programs"]}'
+        done = harness.run(self.build / 'tests/tune/decisions', seeds, timeout_s=600)
+        rows = re.findall(r'ok \d+ - (.*): ([\d.]+) % of', done.stdout)
+        if f'1..{len(rows)}' not in done.stdout.split():  # its exit code also reports a share beyond its bound
+            sys.exit(f'{done.stderr}{done.args[0]} has not finished')
+        for outcome, percent in rows:
+            self.figures[f'programs|{outcome}|'] = [float(percent)]
 
     def pool(self) -> None:
         pools.N = max(100, self.sizes['pool'])

@@ -1,19 +1,15 @@
-"""Turn the stored results of speedup.py into the first chart and tables of docs/benchmarks.md."""
+"""Turn the results of speedup.py into tables, a chart and the README's sentence."""
 
 from __future__ import annotations
 
-import json
 import statistics
 import textwrap
 from typing import Any
 
-import page_render
-from page_render import median, number
+from page_render import count_runs, median, ratio, span
 
-RESULTS = page_render.ROOT / 'docs/figures/speedup.json'
-CHART = page_render.ROOT / 'docs/figures/bench-speedup.svg'
 OURS, SPLIT, LOCAL = 'peerexec', 'fixed split', 'local'
-DEFAULTS = {'hosts': '1,2,4,8,16', 'repeats': '3', 'scale': '1'}  # of the options of speedup.py
+BYTES_STEPS, BYTES_MB, SLOWDOWN = 16, 8, 10  # of bench/speedup/relax.c, and of the hosts
 TITLES = {'tree': ('Task tree', '{:,} queens'), 'loop': ('Loop', '{:,} rows'), 'steps': ('Time steps', '{:,} steps'),
           'bytes': ('16 steps that change 8 MB', '{:,} rounds')}
 COMMANDS = {'import': '**Import** of scikit-learn', 'xz': '**xz**, {} files', 'build': '**Build**, {} sources',
@@ -26,8 +22,10 @@ STYLES = {'ideal': 'stroke="#222" stroke-dasharray="3 3"', SPLIT: 'stroke="#b4b4
 PANEL_WIDTH, LEFT, TOP, SIDE = 245, 50, 58, 175
 
 
-def stored() -> dict[str, Any]:
-    return json.loads(RESULTS.read_text()) if RESULTS.exists() else {}
+def workloads_in(sections: dict[str, Any]) -> dict[str, Any]:
+    """Return the results of speedup.py among those of page.py, except those of the workload "bytes"."""
+    return {name: result for section in ('speedup-programs', 'speedup-commands')
+            for name, result in sections.get(section, {}).get('workloads', {}).items()}
 
 
 def programs_in(results: dict[str, Any]) -> dict[str, Any]:
@@ -44,17 +42,19 @@ def speedups(result: dict[str, Any], system: str, n_hosts: int) -> list[float]:
     return [statistics.median(serial) / took_s for took_s in result['figures'][f'seconds|{system}|{n_hosts}'] if serial]
 
 
+def speedup_text(result: dict[str, Any], system: str, n_hosts: int) -> str:
+    serial = result['figures'].get(f'seconds|{SPLIT}|1')
+    return ratio(serial, result['figures'][f'seconds|{system}|{n_hosts}']) if serial else ''
+
+
 def row(result: dict[str, Any], n_hosts: int) -> str:
     def runs(figure: str, system: str = OURS) -> list[float]:
         return result['figures'][f'{figure}|{system}|{n_hosts}']
 
     ours, split = runs('seconds'), runs('seconds', SPLIT)
-    gains = [f'{statistics.median(values):.1f}' if (values := speedups(result, system, n_hosts)) else ''
-             for system in (OURS, SPLIT)]
-    span = f'{number(min(ours), ours)}–{number(max(ours), ours)}' if len(ours) > 1 else ''
     traffic = [median(runs(figure), 'MB') if n_hosts > 1 else '' for figure in ('sent_mb', 'received_mb')]
-    cells = [str(n_hosts), median(ours, 's'), span, gains[0], median(split, 's'), gains[1],
-             f'{statistics.median(ours) / statistics.median(split):.2f}', *traffic]
+    cells = [str(n_hosts), median(ours, 's'), span(ours), speedup_text(result, OURS, n_hosts), median(split, 's'),
+             speedup_text(result, SPLIT, n_hosts), ratio(ours, split), *traffic]
     return f'| {" | ".join(cells)} |'
 
 
@@ -62,10 +62,32 @@ def table(results: dict[str, Any]) -> str:
     lines = ['| hosts | peerexec | range | speedup | fixed split | speedup | ratio | submitter sends | '
              'a worker receives |', '|---' + '|--:' * 8 + '|']
     for name, result in results.items():
-        (title, size), n_runs = TITLES[name], result['repeats']
-        lines.append(f'| **{title}**, {size.format(result["size"])}, {n_runs} run{"s" * (n_runs > 1)}' + ' |' * 9)
+        title, size = TITLES[name]
+        lines.append(f'| **{title}**, {size.format(result["size"])}, {count_runs(result["repeats"])}' + ' |' * 9)
         lines += [row(result, n_hosts) for n_hosts in result['hosts']]
     return '\n'.join(lines)
+
+
+def bytes_table(sections: dict[str, Any]) -> str:
+    """Return a row for each run of the workload "bytes" among the results of page.py; nothing if there is none."""
+    rows = []
+    for result in filter(None, (section.get('workloads', {}).get('bytes') for section in sections.values())):
+        n_hosts = result['hosts'][-1]
+        serial, ours = ([took_s / SLOWDOWN for took_s in result['figures'][key]]
+                        for key in (f'seconds|{SPLIT}|1', f'seconds|{OURS}|{n_hosts}'))
+        each_ms = [1000 * took_s / BYTES_STEPS / BYTES_MB for took_s in serial]
+        rows.append(f'| {median(each_ms, "ms")} | {median(serial, "s")} | {n_hosts} | {median(ours, "s")} | '
+                    f'{ratio(serial, ours)} |')
+    head = ['| computation for each changed megabyte | serial | hosts | peerexec | speedup |', '|--:' * 5 + '|']
+    return '\n'.join(head + rows) if rows else ''
+
+
+def headline(results: dict[str, Any]) -> str:
+    """Return the README's sentence on the speedup of the three programs."""
+    n_hosts = results['tree']['hosts'][-1]
+    tree, loop, steps = (speedup_text(results[name], OURS, n_hosts) for name in ('tree', 'loop', 'steps'))
+    return textwrap.fill(f'**On {n_hosts} hosts, a task tree runs {tree} times as fast as the serial program, a loop '
+                         f'{loop} times, and a simulation with short time steps {steps} times.**', 120)
 
 
 def command_rows(name: str, result: dict[str, Any]) -> list[str]:
@@ -76,13 +98,12 @@ def command_rows(name: str, result: dict[str, Any]) -> list[str]:
     ours, n_runs = runs('seconds'), result['repeats']
     others = {RIVALS[name]: runs('seconds', RIVALS[name])} if name in RIVALS else \
         {'one cold worker': runs('seconds', OURS, 2), 'a local import': runs('seconds', LOCAL, 1)}
-    own = [f'{COMMANDS[name].format(result["size"])}, {n_runs} run{"s" * (n_runs > 1)}', str(result['hosts'][-1]),
-           median(ours, 's'), f'{number(min(ours), ours)}–{number(max(ours), ours)}' if len(ours) > 1 else '']
+    own = [f'{COMMANDS[name].format(result["size"])}, {count_runs(n_runs)}', str(result['hosts'][-1]),
+           median(ours, 's'), span(ours)]
     load = [median(runs('sent_mb'), 'MB'), median(runs('submitter_received_mb'), 'MB'), median(runs('cpu_s'), 's')]
     rows = []
     for label, times in others.items():
-        compared = [median(times, 's'), f'{statistics.median(ours) / statistics.median(times):.2f}'] if times else \
-            ['', '']
+        compared = [median(times, 's'), ratio(ours, times)] if times else ['', '']
         rows.append(f'| {" | ".join([*own, label, *compared, *load])} |')
         own, load = [''] * len(own), [''] * len(load)
     return rows
@@ -94,15 +115,19 @@ def describe_search(result: dict[str, Any]) -> str:
     return f'In the grid search, the hosts are busy with fits for {" and ".join(reversed(busy))}.'
 
 
+def missing_rivals(results: dict[str, Any]) -> list[str]:
+    return [rival for name, rival in RIVALS.items()
+            if name in results and not any(f'|{rival}|' in key for key in results[name]['figures'])]
+
+
 def command_table(results: dict[str, Any]) -> str:
     """Return the table of the command workloads, and a note on each rival that was missing."""
     lines = ['| workload | hosts | peerexec | range | compared with | time | ratio | submitter sends | receives | '
              'its CPU time |', '|---|--:|--:|--:|---' + '|--:' * 5 + '|']
     lines += [line for name, result in results.items() for line in command_rows(name, result)]
-    missing = [rival for name, rival in RIVALS.items()
-               if name in results and not any(f'|{rival}|' in key for key in results[name]['figures'])]
     return '\n\n'.join(['\n'.join(lines), *map(describe_search, filter(None, [results.get('search')])),
-                        *(f'{rival} was not found. To measure it, {INSTALL[rival]}.' for rival in missing)])
+                        *(f'{rival} was not found. To measure it, {INSTALL[rival]}.'
+                          for rival in missing_rivals(results))])
 
 
 def tables(results: dict[str, Any]) -> str:
@@ -140,7 +165,8 @@ def panel(name: str, result: dict[str, Any], left: int) -> list[str]:
             parts += [f'<circle cx="{x(n)}" cy="{y(value)}" r="2" fill="#fff" {STYLES[system]}/>',
                       f'<path d="M{x(n)} {y(min(values))}V{y(max(values))}" stroke="#222"/>']
     last = statistics.median(lines[OURS][-1])
-    return [*parts, f'<text x="{left + SIDE + 6}" y="{y(last)}" dy="4" font-size="11">{last:.1f}</text>']
+    return [*parts, f'<text x="{left + SIDE + 6}" y="{y(last)}" dy="4" font-weight="bold">'
+            f'{speedup_text(result, OURS, hosts[-1])}</text>']
 
 
 def chart(results: dict[str, Any]) -> str:
@@ -154,40 +180,3 @@ def chart(results: dict[str, Any]) -> str:
     return '\n'.join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
                       f'viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="13" fill="#111">',
                       '<rect width="100%" height="100%" fill="#fff"/>', *parts, '</svg>\n'])
-
-
-def command_lines(results: dict[str, Any]) -> str:
-    """Return the command that has measured the results, or one for each workload if their options differ."""
-    def options(result: dict[str, Any]) -> str:
-        given = {'hosts': ','.join(map(str, result['hosts'])), 'repeats': str(result['repeats']),
-                 'scale': f'{result["scale"]:g}'}
-        return ''.join(f' --{name} {value}' for name, value in given.items() if value != DEFAULTS[name])
-
-    script = 'sudo python3 bench/scripts/speedup.py build' + ' --python PYTHON' * bool(commands_in(results))
-    if len(different := set(map(options, results.values()))) == 1:
-        return f'Command: `{script}{"".join(f" --only {name}" for name in commands_in(results))}{different.pop()}`'
-    return 'Commands:\n\n' + '\n'.join(f'- `{script} --only {name}{options(result)}`'
-                                       for name, result in results.items())
-
-
-def text(results: dict[str, Any]) -> str:
-    """Return the block of the page with the table of either the programs or the command workloads."""
-    def each(form: str) -> str:
-        return '; '.join(sorted({form.format(day=result['began'][:10], **result['machine'])
-                                 for result in results.values()}))
-
-    if not results:
-        return 'No results are stored. The option `--page` of `bench/scripts/speedup.py` measures and stores them.'
-    software = ', '.join({name: None for result in results.values() for name in result.get('software', [])})
-    machine = textwrap.fill(
-        f'Measured on {each("{day}")} with peerexec {each("{version}, {build} build, {compiler}, commit {commit}")}. '
-        f'The machine: {each("{processor}, {processors} CPUs, Linux {kernel}")}.' +
-        f' Other software: {software}.' * bool(software), 120)
-    return '\n\n'.join([tables(results), command_lines(results), machine])
-
-
-def write() -> None:
-    results = stored()
-    CHART.write_text(chart(programs_in(results)), encoding='utf-8')
-    page_render.replace_block('speedup', text(programs_in(results)))
-    page_render.replace_block('speedup-commands', text(commands_in(results)))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measure programs on 1 to 16 hosts in slow motion, beside a fixed split, and commands on 16, beside other tools.
 
-    python3 bench/scripts/speedup.py BUILD [--only WORKLOAD]... [--hosts 1,2,4] [--python PYTHON] [--json FILE] [--page]
+    python3 bench/scripts/speedup.py BUILD [--only WORKLOAD]... [--hosts 1,2,4] [--python PYTHON] [--json FILE]
 
 Each host is a network namespace with a tenth of one CPU and a tenth of 1 Gbit/s, so that a small machine holds many
 hosts that cannot slow each other down. The program runs on the first host, with one slot. Each other host runs a
@@ -39,14 +39,13 @@ import time
 from collections.abc import Generator
 from typing import Any, NamedTuple
 
-import page
+import page_section
 import page_speedup
 import speedup_commands
 import speedup_plans
 import spread
-from page import harness
-from page_speedup import COMMANDS, DEFAULTS, OURS, SPLIT
-from speedup_hosts import HOSTS_PER_CPU, Host, Place, Point, make_places, start_workers
+from page_speedup import COMMANDS, OURS, SPLIT
+from speedup_hosts import HOSTS_PER_CPU, Host, Place, Point, harness, make_places, start_workers
 from speedup_plans import Plan
 
 GATE = 'sh', '-c', 'echo && read -r _ && exec "$@"', 'sh'  # entering a host is not part of the measured time
@@ -66,7 +65,7 @@ WORKLOADS = {
     'steps': Workload('bench/speedup-nbody', 'bench/speedup-nbody', 32, False),
     'bytes': Workload('bench/speedup-relax', 'bench/speedup-relax', 200, False),
 }
-ON_PAGE = 'tree', 'loop', 'steps', *COMMANDS
+BY_DEFAULT = 'tree', 'loop', 'steps', *COMMANDS
 
 
 def answer_in(output: str) -> int:
@@ -129,7 +128,7 @@ def check_machine(options: argparse.Namespace) -> None:
                  f'only {n_cpus}; select at most {HOSTS_PER_CPU * n_cpus} hosts with --hosts')
     programs = [word.split()[0] for name in options.only
                 for word in (WORKLOADS[name][:2] if name in WORKLOADS else ('tools/peer-run', 'tools/peer-sh'))]
-    for path in 'tools/peerd', 'tools/peer-top', 'tools/peer-bench', *programs:
+    for path in 'tools/peerd', 'tools/peer-top', *programs:
         if not (options.build / path).exists():
             sys.exit(f'speedup.py: {options.build / path} is missing; build the project with its examples and C++')
 
@@ -221,10 +220,7 @@ def figures_of(results: list[tuple[Point, dict[str, Any]]]) -> dict[str, list[fl
 
 
 def measure(options: argparse.Namespace, scratch: str) -> dict[str, Any]:
-    """Return for each workload that was not skipped the settings, the machine, and the figures."""
-    machine = page.peer_bench(options.build, 'startup --local 1 --repeats 1', 60)['machine']
-    del machine['host']
-    began = time.strftime('%Y-%m-%d %H:%M', time.gmtime())
+    """Return for each workload that was not skipped the settings and the figures."""
     plans = speedup_plans.prepare(options, pathlib.Path(scratch))
     # The long runs on few hosts come first, so that the short ones fill the hosts that they leave.
     points = [Point(name, scaled_size(name, options.scale), system, n_hosts) for _ in range(options.repeats)
@@ -241,9 +237,8 @@ def measure(options: argparse.Namespace, scratch: str) -> dict[str, Any]:
             continue
         if name in WORKLOADS:
             check_answers(options.build, own, options.limit)
-        found[name] = {'began': began, 'machine': machine, 'size': own[0][0].size, 'scale': options.scale,
-                       'hosts': options.hosts, 'repeats': options.repeats, 'figures': figures_of(own),
-                       **(plans[name].description if name in plans else {})}
+        found[name] = {'size': own[0][0].size, 'hosts': options.hosts, 'repeats': options.repeats,
+                       'figures': figures_of(own), **(plans[name].description if name in plans else {})}
     return found
 
 
@@ -255,11 +250,10 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument('build', type=lambda name: pathlib.Path(name).resolve())
     parser.add_argument('--only', action='append', choices=[*WORKLOADS, *COMMANDS],
                         help='run this workload; you can repeat it')
-    parser.add_argument('--hosts', type=host_counts, default=DEFAULTS['hosts'],
+    parser.add_argument('--hosts', type=host_counts, default='1,2,4,8,16',
                         help='host counts (default %(default)s)')
-    parser.add_argument('--repeats', type=int, default=DEFAULTS['repeats'],
-                        help='runs of each point (default %(default)s)')
-    parser.add_argument('--scale', type=float, default=DEFAULTS['scale'], help='multiply the work by this factor')
+    parser.add_argument('--repeats', type=int, default=3, help='runs of each point (default %(default)s)')
+    parser.add_argument('--scale', type=float, default=1, help='multiply the work by this factor')
     parser.add_argument('--limit', type=float, default=600, help='seconds for each run (default %(default)s)')
     parser.add_argument('--python', default=sys.executable,
                         help='the Python of a conda or virtual environment with scikit-learn (default: this one)')
@@ -269,23 +263,15 @@ def parse_options() -> argparse.Namespace:
                         help='build the C files of this directory instead of generated ones')
     parser.add_argument('--full-speed', action='store_true', help='limit neither CPUs nor links, to test the script')
     parser.add_argument('--json', type=pathlib.Path, metavar='FILE', help='write the results of all runs')
-    parser.add_argument('--page', action='store_true',
-                        help='store the results of these workloads, and rewrite their part of docs/benchmarks.md')
     parser.add_argument('--inside', type=json.loads, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    options.only = [name for name in (*WORKLOADS, *COMMANDS) if name in (options.only or ON_PAGE)]
+    options.only = [name for name in (*WORKLOADS, *COMMANDS) if name in (options.only or BY_DEFAULT)]
     if options.hosts[0] < 1 or options.hosts[-1] > harness.ADDRESSES_MAX:
         parser.error(f'--hosts takes numbers from 1 to {harness.ADDRESSES_MAX}')
     if not all(0 < value < math.inf for value in (options.repeats, options.scale, options.limit)):
         parser.error('--repeats, --scale and --limit must be positive')
     if options.sources and not any(options.sources.glob('*.c')):
         parser.error(f'--sources: {options.sources} contains no C files')
-    if options.page and (options.full_speed or options.sources):
-        parser.error('--page needs slow hosts and the generated sources: leave out --full-speed and --sources')
-    if options.page and options.hosts[0] != 1 and set(options.only) & set(WORKLOADS):
-        parser.error('--page needs the speedup over one slow host: add 1 to --hosts')
-    if options.page and not set(options.only) <= set(ON_PAGE):
-        parser.error(f'--page stores only the workloads {", ".join(ON_PAGE)}')
     return options
 
 
@@ -307,10 +293,7 @@ def main() -> None:
         results = measure(options, scratch)
     print(page_speedup.tables(results))
     if options.json:
-        options.json.write_text(page.json_text(results))
-    if options.page:
-        page_speedup.RESULTS.write_text(page.json_text({**page_speedup.stored(), **results}))
-        page_speedup.write()
+        options.json.write_text(page_section.json_text(results))
 
 
 if __name__ == '__main__':

@@ -22,9 +22,8 @@ from typing import Any, NamedTuple
 
 import rival_isolation
 import spread
-from page import harness
 from page_speedup import LOCAL, OURS, RIVALS
-from speedup_hosts import PERIOD_US, QUOTA_US, Host, Place, Point, start_workers
+from speedup_hosts import PERIOD_US, QUOTA_US, Host, Place, Point, start_workers, harness
 
 # A measured process prints a line when it is ready, starts when it reads one, and then prints its exit code. It stays
 # alive after that, so that its CPU time can be read. This shell does so for an ordinary command.

@@ -10,7 +10,8 @@ import sys
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from page import harness
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
+import harness  # noqa: E402
 
 # The quota is a tenth of the period, and the smallest that the kernel accepts. It keeps a host's pauses short.
 QUOTA_US, PERIOD_US, HOSTS_PER_CPU = 1000, 10000, 8

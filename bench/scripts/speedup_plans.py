@@ -12,9 +12,8 @@ import sys
 from typing import Any, NamedTuple
 
 import speedup_inputs
-from page import harness
 from page_speedup import INSTALL, LOCAL, OURS, RIVALS
-from speedup_hosts import Point
+from speedup_hosts import Point, harness
 
 N_FILES, N_SOURCES, SIZE_MIN = 80, 99, 4
 N_FITS, FOLDS = 120, 5

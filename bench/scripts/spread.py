@@ -70,8 +70,10 @@ def one_transfer_s(size: int) -> float:
                                  timeout_s=LIMIT_S).stdout)
 
 
-def measure(build: pathlib.Path, n_hosts: int, size: int, kills: int) -> float:
-    """Return the seconds until all commands have ended."""
+def measure(build: pathlib.Path, n_hosts: int, size: int, kills: int) -> tuple[float, int]:
+    """Return the seconds until all commands have ended, and how many hosts have received the whole file.
+
+    A slow host does not get it all if a speculative attempt of its command finishes first on another host."""
     with tempfile.TemporaryDirectory() as name, slow_hosts(1 + n_hosts) as (near, *far):
         scratch = pathlib.Path(name)
         user = {**harness.user_at(near, scratch / 'home'), 'cwd': scratch / 'home'}
@@ -95,8 +97,7 @@ def measure(build: pathlib.Path, n_hosts: int, size: int, kills: int) -> float:
         n_served = sum(counted(host)[0] >= size for host in far)
         print(f'{took_s:.1f} s, {n_served} hosts, {(counted(near)[1] - before) / size:.2f} copies from the submitter',
               file=sys.stderr)
-        assert n_served >= n_hosts - kills
-        return took_s
+        return took_s, n_served
 
 
 def main() -> int:
@@ -111,7 +112,7 @@ def main() -> int:
     limit_s = one_transfer_s(size)
     print(f'one transfer: {limit_s:.1f} s')
     for kills in 0, 1:
-        took_s = statistics.median(measure(given.build, given.hosts, size, kills) for _ in range(given.repeats))
+        took_s = statistics.median(measure(given.build, given.hosts, size, kills)[0] for _ in range(given.repeats))
         ratios.append(took_s / limit_s)
         print(f'{given.hosts} hosts, {kills} killed: {took_s:.1f} s, {ratios[-1]:.2f} transfers')
     return int(max(ratios) > RATIO_MAX)

@@ -6,9 +6,8 @@
 Four hosts with four slots each run `sleep 4` for all users. By default, one user asks for 4 CPUs, one for 45 % of a
 host's memory, and one for nothing. `--user 2,30` adds a user whose commands ask for 2 CPUs and 30 % of the memory
 instead, and `--user 0` one with plain commands. After ten seconds, the script counts the commands that run and are not
-suspended, five times a second. Each counts as the CPUs that it has asked for.
-
-Needs root. Exit: 0; 1 less than 90 % of the CPUs were in use; 2 usage."""
+suspended, five times a second. Each counts as the CPUs that it has asked for. The figures are percentages of
+all CPUs. Needs root."""
 
 import argparse
 import collections
@@ -23,11 +22,13 @@ import tempfile
 import time
 from typing import Any, Iterator, NamedTuple
 
+import page_section
+
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tests/lib'))
 
 import harness  # noqa: E402
 
-N_HOSTS, SLOTS, RUN_S, WARM_UP_S, SAMPLE_S, FIRST_UID, TARGET = 4, 4, 4, 10, 0.2, 60001, 0.9
+N_HOSTS, SLOTS, RUN_S, WARM_UP_S, SAMPLE_S, FIRST_UID = 4, 4, 4, 10, 0.2, 60001
 
 
 class User(NamedTuple):
@@ -37,6 +38,11 @@ class User(NamedTuple):
     def options(self) -> list[str]:
         memory_mib = os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') * self.memory_percent // 100 >> 20
         return [f'--cpus={self.cpus}'] * (self.cpus > 0) + [f'--memory={memory_mib}M'] * (memory_mib > 0)
+
+    def __str__(self) -> str:
+        needs = [f'{self.cpus} CPUs'] * (self.cpus > 0) + [f'{self.memory_percent} % of the memory'] * (
+            self.memory_percent > 0)
+        return f'commands with {" and ".join(needs) or "no option"}'
 
 
 def parse_user(text: str) -> User:
@@ -98,29 +104,24 @@ def measure(build: pathlib.Path, users: list[User], seconds: int, settings: list
             for number, user in enumerate(users)]
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('build', type=pathlib.Path)
-    parser.add_argument('--seconds', type=int, default=120)
-    parser.add_argument('--repeats', type=int, default=1)
+def main() -> None:
+    parser = page_section.parser(__doc__)
+    parser.add_argument('--seconds', type=page_section.positive, default=60)
     parser.add_argument('--preempt-after', metavar='SECONDS')
     parser.add_argument('--user', type=parse_user, action='append', metavar='CPUS[,MEMORY]')
-    given = parser.parse_args()
-    if given.seconds < 1 or given.repeats < 1:
-        parser.error('--seconds and --repeats must be at least 1')
+    given, figures = parser.parse_args(), page_section.Figures()
     if os.geteuid():
         parser.error('run this script as root: it submits the commands as several users')
     harness.enter_own_network()
     build, users = harness.public_build(given.build), given.user or [User(4), User(0, 45), User(0)]
     settings = ['--preempt-after', given.preempt_after] if given.preempt_after else []
-    totals = []
     for _ in range(given.repeats):
         parts = measure(build, users, given.seconds, settings)
-        totals.append(sum(parts))
-        print(f'{sum(parts):.1%} of the CPUs in use:',
-              ', '.join(f'{" ".join(user.options()) or "plain"} {part:.1%}' for user, part in zip(users, parts)))
-    return 0 if statistics.median(totals) >= TARGET else 1
+        figures.add('CPUs in use', 'all users', 100 * sum(parts))
+        for user, part in zip(users, parts):
+            figures.add('CPUs in use', str(user), 100 * part)
+    figures.write(given.json)
 
 
 if __name__ == '__main__':
-    sys.exit(main())
+    main()

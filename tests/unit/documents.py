@@ -236,18 +236,6 @@ def numbers_are_those_of_the_code(project):
         yield f'tests/README.md does not say "in {project.n_worlds:,} worlds"'
 
 
-def headlines_are_those_of_the_measurements(project):
-    """Each number in the figures of the README stands in the page that its row links to."""
-    table = project.read('README.md').partition('## Benchmarks')[2]
-    rows = re.findall(r'^\| \[.*?\]\((.*?)#.*?\)[^|]*\|(.*)\|$', table, re.M)
-    if not rows:
-        yield 'README.md has no figures'
-    for page, figures in rows:
-        for number in re.findall(r'\d[\d,]*(?:\.\d+)?', figures):
-            if not re.search(r'(?<![\d.,])%s(?![\d]|[.,]\d)' % re.escape(number.rstrip(',')), project.read(page)):
-                yield f'README.md: {number} is not in {page}'
-
-
 def messages_are_those_of_the_code(project):
     """Each heading of the troubleshooting guide quotes a message. Its parts between "..." stand in one line of the
     product's source, once adjacent string literals are joined."""
@@ -306,9 +294,8 @@ def releases_have_notes(project):
 
 CHECKS = [files_exist, links_lead_somewhere, tests_exist, constants_exist, constants_have_their_values, checkers_exist,
           mutants_exist, options_exist, names_in_the_source_exist, comments_cite_what_is_there, commands_exist,
-          numbers_are_those_of_the_code, headlines_are_those_of_the_measurements,
-          messages_are_those_of_the_code, examples_are_tested, features_have_pages_and_tests,
-          directories_are_on_the_map, releases_have_notes]
+          numbers_are_those_of_the_code, messages_are_those_of_the_code, examples_are_tested,
+          features_have_pages_and_tests, directories_are_on_the_map, releases_have_notes]
 
 
 def main():

@@ -1,0 +1,44 @@
+"""What the scripts share that each measure a section of page.py: their options, and the file of their results."""
+
+from __future__ import annotations
+
+import argparse
+import collections
+import json
+import pathlib
+import re
+from typing import Any
+
+
+def parser(description: str | None) -> argparse.ArgumentParser:
+    made = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    made.add_argument('build', type=lambda name: pathlib.Path(name).resolve(), metavar='BUILD')
+    made.add_argument('--repeats', type=positive, default=3, help='runs of each case (default %(default)s)')
+    made.add_argument('--json', type=pathlib.Path, metavar='FILE', help='write the results of all runs')
+    return made
+
+
+def positive(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f'"{text}" is not a positive whole number')
+    return int(text)
+
+
+def json_text(results: dict[str, Any]) -> str:
+    """Format results with one line for the runs of each figure."""
+    return re.sub(r'\[[\d\s.,e+-]+\]', lambda row: json.dumps(json.loads(row[0])), json.dumps(results, indent=1)) + '\n'
+
+
+class Figures:
+    """The values of all runs, by the panel and the row that they get on the page."""
+
+    def __init__(self) -> None:
+        self.runs: dict[str, list[float]] = collections.defaultdict(list)
+
+    def add(self, panel: str, row: str, *values: float) -> None:
+        self.runs[f'{panel}|{row}|'] += [round(value, 5) for value in values]
+        print(f'{panel}: {row}:', *(f'{value:.4g}' for value in values), flush=True)
+
+    def write(self, path: pathlib.Path | None) -> None:
+        if path:
+            path.write_text(json_text({'figures': self.runs}))
