@@ -8,6 +8,7 @@ Waits for events only: files renamed, lines printed, processes ended."""
 import json
 import os
 import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -241,6 +242,11 @@ def local_and_quickstart():
     yield says(done, 2, '/true', 'is not linked'), 'which calls px_main ()'
     done = harness.run(sys.executable, pathlib.Path(__file__).parents[3] / 'tools/quickstart.py', BUILD, MODULE)
     yield says(done, 0, 'frozen', 'killed', '4130071', 'exact'), 'quickstart: exact with a frozen and a killed peer'
+    shown = re.search(r'(?s)```text\n(.*?)```', (pathlib.Path(__file__).parents[3] / 'README.md').read_text())[1]
+    varying = r'w\d|\d+ subtasks?|[\d.]+ s\b'
+    pieces = re.sub(varying, '', shown).split('...\n')
+    is_shown = re.search('(?s)' + '.*'.join(map(re.escape, pieces)), re.sub(varying, '', done.stdout))
+    yield (bool(is_shown), done.stdout), 'the README shows its output'
 
 
 def main():
