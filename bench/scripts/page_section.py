@@ -1,4 +1,4 @@
-"""What the scripts share that each measure a section of page.py: their options, and the file of their results."""
+"""The options and the result file of the scripts that each measure a section of page.py."""
 
 from __future__ import annotations
 
