@@ -333,11 +333,11 @@ static uint16_t listening_port (int fd)
 
 /* ZeroMQ does not say which descriptors it has. So this looks at each one of the process, and finds the listening
  * sockets by their port. */
-void pxi_inherited_close (const pxi_transport *transport)
+void pxi_inherited_close (const char *endpoint)
 {
     pxi_address address = {0};
     DIR *descriptors = opendir ("/proc/self/fd");
-    pxi_address_parse (pxi_transport_endpoint (transport), &address, NULL);
+    pxi_address_parse (endpoint, &address, NULL);
     for (const struct dirent *entry; (entry = pxi_folder_next (&descriptors));) {
         int fd = (int)strtol (entry->d_name, NULL, 10);
         uint16_t port = listening_port (fd);

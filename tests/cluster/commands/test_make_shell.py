@@ -187,3 +187,10 @@ def test_a_wrong_option_in_a_function_does_not_let_make_succeed(alone, option, c
     os.utime(alone.work / 'out', (1, 1))
     done = alone.run('make', f'SHELL={alone.shell} {option}')
     assert done[0] == code and option.split('/')[-1].split()[0] in done[2]
+
+
+@pytest.mark.parametrize('tool', ['peer-sh', 'peer-cc'])
+def test_a_tool_that_starts_for_each_recipe_loads_no_network_library(build, tool):
+    """Loading libzmq, GnuTLS and their dependencies takes longer than the rest of a short recipe."""
+    libraries = harness.run('ldd', build / 'tools' / tool, check=True).stdout
+    assert 'libc.so' in libraries and 'libzmq' not in libraries and 'libgnutls' not in libraries, libraries
