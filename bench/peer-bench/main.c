@@ -25,7 +25,7 @@ static const option_entry common[] = {
            "use the running cluster of the peer at ADDRESS; if its peers do not accept programs "
            "from other hosts, start them with --module FILE for each file that 'peer-bench "
            "--modules' prints")},
-    CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
+    CLUSTER_ENTRY (AT (cluster), "--join, --key or --local"),
     KEY_ENTRY (AT (key)),
     TRANSPORT_ENTRY (AT (transport)),
     {NUMBER ("repeats", AT (repeats), "N", 1, REPEATS_MAX, "repeat each measurement N times")},

@@ -86,8 +86,9 @@ def headline(results: dict[str, Any]) -> str:
     """Return the README's sentence on the speedup of the three programs."""
     n_hosts = results['tree']['hosts'][-1]
     tree, loop, steps = (speedup_text(results[name], OURS, n_hosts) for name in ('tree', 'loop', 'steps'))
-    return textwrap.fill(f'**On {n_hosts} hosts, a task tree runs {tree} times as fast as the serial program, a loop '
-                         f'{loop} times, and a simulation with short time steps {steps} times.**', 120)
+    return textwrap.fill(f'**On {n_hosts} emulated hosts, a tree of recursive tasks runs {tree} times as fast as the '
+                         f'serial program, a loop {loop} times, and a simulation with short time steps {steps} '
+                         'times.**', 120)
 
 
 def command_rows(name: str, result: dict[str, Any]) -> list[str]:
