@@ -79,7 +79,7 @@ static const option_entry ENTRIES[] = {
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (each.key)),
     TRANSPORT_ENTRY (AT (each.transport)),
-    CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
+    CLUSTER_ENTRY (AT (cluster), "--join, --key or --local"),
     {NUMBER ("local", AT (local), "N", 1, LOCAL_MAX,
              "start N additional peers on this host for this run")},
     {NUMBER ("want", AT (want), "N", 1, 1024,

@@ -46,7 +46,7 @@ static const option_entry ENTRIES[] = {
              "number of tasks to run at once on this host; default: the number of CPUs")},
     {TEXT ("name", AT (name), "NAME", "name under which this process appears in the cluster")},
     KEY_ENTRY (AT (key)),
-    CLUSTER_ENTRY (AT (cluster), "--join, --key and --local"),
+    CLUSTER_ENTRY (AT (cluster), "--join, --key or --local"),
     TRANSPORT_ENTRY (AT (transport)),
     STACK_ENTRY (AT (stack_kib)),
     FILES_ENTRIES (AT (with), AT (also)),

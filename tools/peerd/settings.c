@@ -31,7 +31,7 @@ static const option_entry ENTRIES[] = {
              "discover peers on the local network through UDP broadcasts on PORT")},
     KEY_ENTRY (AT (key)),
     {TEXT ("new-key", AT (new_key), "FILE", "create a key file for a new cluster, and exit")},
-    CLUSTER_ENTRY (AT (cluster), "--listen, --join, --hosts, --beacon and --key"),
+    CLUSTER_ENTRY (AT (cluster), "--listen, --join, --hosts, --beacon or --key"),
     {FLAG ("new-cluster", AT (new_cluster),
            "create a cluster file with a new key and this host's address, and run as the cluster's "
            "first peer")},

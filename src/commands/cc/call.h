@@ -28,7 +28,7 @@
 /* The options of peer-cc and peer-sh, which the dispatcher has, too. */
 #define CALL_ENTRIES(join_at, key_at, cluster_at, transport_at, need_at, software_at, slots_at)    \
     {LIST ("join", join_at, "ADDRESS", "address of any peer of the cluster (repeatable)")},        \
-        KEY_ENTRY (key_at), CLUSTER_ENTRY (cluster_at, "--join and --key"),                        \
+        KEY_ENTRY (key_at), CLUSTER_ENTRY (cluster_at, "--join or --key"),                         \
         TRANSPORT_ENTRY (transport_at),                                                            \
         {TEXT ("need", need_at, "NEED",                                                            \
                "use only hosts that match this constraint, such as 'memory>=4G'")},                \

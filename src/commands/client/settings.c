@@ -97,7 +97,7 @@ static const option_entry ENTRIES[] = {
     {LIST ("slf", AT (logins.files), "FILE", "the same as --sshloginfile")},
     {LIST ("join", AT (join), "ADDRESS", "address of any peer of the cluster (repeatable)")},
     KEY_ENTRY (AT (fleet.key)),
-    CLUSTER_ENTRY (AT (fleet.cluster), "--join, --key and --local"),
+    CLUSTER_ENTRY (AT (fleet.cluster), "--join, --key or --local"),
     TRANSPORT_ENTRY (AT (fleet.transport)),
     {NUMBER ("local", AT (fleet.n_local), "N", 1, LOCAL_MAX,
              "start N additional peers on this host for this run")},
