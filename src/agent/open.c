@@ -518,7 +518,7 @@ bool pxi_agent_is_here (const pxi_agent *agent)
 
 void pxi_agent_forget (pxi_agent **agent_p)
 {
-    pxi_inherited_close ((*agent_p)->transport);
+    pxi_inherited_close (pxi_transport_endpoint ((*agent_p)->transport));
     *agent_p = NULL;
 }
 
