@@ -43,7 +43,8 @@ def launches_ms(rig: Rig, mode: str, size: int, others: list[Gpu], repeats: int)
         peers = [stack.enter_context(rig.gpu(f'g{i}', *gpu)) for i, gpu in enumerate(others)]
         stencil = stack.enter_context(Stencil(rig, mode, size, '--px-devices', 'all', peers=peers))
         stencil.step(6)
-        return [stencil.step(1) for _ in range(repeats)]
+        times = [stencil.step(1) for _ in range(repeats)]
+    return times
 
 
 def speed(rig: Rig, repeats: int, figures: Figures) -> None:
@@ -65,7 +66,8 @@ def series(rig: Rig, mode: str, where: str, repeats: int) -> tuple[list[float], 
         if where == 'killed':
             threading.Timer(times[-1] / 2000, max(peers, key=rig.chunks).kill).start()
         times.append(stencil.step(SERIES))
-        return times[-1 if where == 'killed' else 1:], stencil.end()
+        grid = stencil.end()
+    return times[-1 if where == 'killed' else 1:], grid
 
 
 def queue(rig: Rig, repeats: int, figures: Figures) -> None:

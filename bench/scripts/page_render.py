@@ -47,7 +47,8 @@ def span(values: list[float]) -> str:
 
 def printed(values: list[float]) -> list[float]:
     """Return the smallest value, the median and the largest value, as a table shows them."""
-    return [float(number(pick(values), values).replace(',', '')) for pick in (min, statistics.median, max)]
+    return [float(number(value, values).replace(',', ''))
+            for value in (min(values), statistics.median(values), max(values))]
 
 
 def quotients(ours: list[float], theirs: list[float]) -> list[float]:

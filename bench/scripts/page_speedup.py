@@ -71,7 +71,9 @@ def table(results: dict[str, Any]) -> str:
 def bytes_table(sections: dict[str, Any]) -> str:
     """Return a row for each run of the workload "bytes" among the results of page.py; nothing if there is none."""
     rows = []
-    for result in filter(None, (section.get('workloads', {}).get('bytes') for section in sections.values())):
+    for section in sections.values():
+        if not (result := section.get('workloads', {}).get('bytes')):
+            continue
         n_hosts = result['hosts'][-1]
         serial, ours = ([took_s / SLOWDOWN for took_s in result['figures'][key]]
                         for key in (f'seconds|{SPLIT}|1', f'seconds|{OURS}|{n_hosts}'))
