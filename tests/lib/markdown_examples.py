@@ -23,6 +23,7 @@ VALUE = rf'(?:0x)?[0-9a-f]+(?:[.,]\d+)*{UNIT}?'
 SLOW_HOSTS = r'\d+ (?:(?:was|were|had) (?:busy|still fetching the program|not connected yet)|did not respond)'
 TRANSIENT = re.compile(rf'\S+: (?:\d+ of \d+ other peers (?:was|were) not used: {SLOW_HOSTS}(?:, {SLOW_HOSTS})*|'
                        r'warning: \S+ was not used: it was still starting when the cluster stopped|'
+                       r'PeerExecutorWarning: peer-run: \S+ was not used: its workers were still starting after .*|'
                        r'job \S+ waits for hosts, which are busy.*|'
                        r'commands wait: hosts that can run them are busy.*|'
                        r'.*discarded .* of work .*(?:another attempt finished first|which changed while it ran.*))')
