@@ -35,7 +35,6 @@ import harness  # noqa: E402
 
 RESULTS = page_write.RESULTS
 PR_SET_CHILD_SUBREAPER, CLEAN_UP_S = 36, 10
-ENDING_SIGNALS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 TINY = '--hosts 1,2 --scale 0.001 --full-speed'
 
 
@@ -172,12 +171,6 @@ def selected(only: list[str] | None) -> list[str]:
     return [name for name in SECTIONS if not only or name in only or group_of(name) in only]
 
 
-def interrupt(*_: Any) -> None:
-    for number in ENDING_SIGNALS:
-        signal.signal(number, signal.SIG_IGN)  # a second Ctrl-C must not stop the clean-up
-    sys.exit(130)
-
-
 def store(results: dict[str, Any]) -> None:
     (new := RESULTS.with_suffix('.new')).write_text(page_section.json_text(results))
     new.replace(RESULTS)
@@ -186,8 +179,7 @@ def store(results: dict[str, Any]) -> None:
 def run_sections(options: argparse.Namespace, results: dict[str, Any]) -> list[str]:
     """Put the selected sections into the results, and return the names of those that have failed."""
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # daemons of a section remain our descendants
-    for number in ENDING_SIGNALS:
-        signal.signal(number, interrupt)
+    page_section.exit_on_signals()
     end = time.monotonic() + options.limit
     machine = peer_bench(options.build, 'rivals --what fib --small --repeats 1', 30)['machine']
     del machine['host']

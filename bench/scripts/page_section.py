@@ -1,4 +1,4 @@
-"""The options and the result file of the scripts that each measure a section of page.py."""
+"""The options, signals and result file of the scripts that each measure a section of page.py."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ import collections
 import json
 import pathlib
 import re
+import signal
+import sys
 from typing import Any
 
 
@@ -22,6 +24,17 @@ def positive(text: str) -> int:
     if not text.isdecimal() or int(text) < 1:
         raise argparse.ArgumentTypeError(f'"{text}" is not a positive whole number')
     return int(text)
+
+
+def exit_on_signals() -> None:
+    """Turn the signals that end a benchmark into the exit code 130, so that its clean-up runs."""
+    def interrupt(*_: Any) -> None:
+        for number in signals:
+            signal.signal(number, signal.SIG_IGN)  # a second Ctrl-C must not stop the clean-up
+        sys.exit(130)
+
+    for number in (signals := (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)):
+        signal.signal(number, interrupt)
 
 
 def json_text(results: dict[str, Any]) -> str:

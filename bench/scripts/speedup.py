@@ -280,14 +280,7 @@ def main() -> None:
     if options.inside:
         print(json.dumps(run_inside(options.build, *options.inside)))
         return
-
-    def interrupt(*_: Any) -> None:
-        for number in signals:
-            signal.signal(number, signal.SIG_IGN)  # a second Ctrl-C must not stop the clean-up
-        sys.exit(130)
-
-    for number in (signals := (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)):
-        signal.signal(number, interrupt)
+    page_section.exit_on_signals()
     check_machine(options)
     with tempfile.TemporaryDirectory() as scratch:
         results = measure(options, scratch)

@@ -91,9 +91,10 @@ def test_only_a_good_run_of_a_release_build_changes_the_results(scratch, monkeyp
     (scratch / 'tools').mkdir()
     (scratch / 'tools/peer-bench').touch()
     (copy := scratch / 'results.json').write_text(before := page.RESULTS.read_text())
-    for name, value in {'RESULTS': copy, 'measure': measure, 'ENDING_SIGNALS': (),
+    for name, value in {'RESULTS': copy, 'measure': measure,
                         'peer_bench': lambda *_: {'machine': {'host': '', 'build': build_type}}}.items():
         monkeypatch.setattr(page, name, value)
+    monkeypatch.setattr(page.page_section, 'exit_on_signals', lambda: None)
     monkeypatch.setattr(page_write, 'write', lambda results: pytest.fail('the page was written'))
     monkeypatch.setattr(sys, 'argv', ['page.py', str(scratch), *words.split()])
     if isinstance(code, str):
