@@ -19,7 +19,7 @@ import harness  # noqa: E402
 from snapshots import ALONE, limit_rate, start_worker  # noqa: E402
 
 SHAPES = '80', '2x40', '4x4x5'  # the same items in one, two and three levels of loops
-# workload: the rate of the submitter's link. These workloads compute, and can hardly gain from a worker.
+# workload: the rate of the submitter's link. These workloads compute, and their memory is expensive to send.
 ADVERSE = {'random': None, 'stream': None, 'compute': '10mbit', 'nested': '10mbit'}
 
 

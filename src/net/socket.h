@@ -62,7 +62,7 @@ struct sockaddr_storage;
 void pxi_far_print (const struct sockaddr_storage *at, char text[64]);
 
 /* Close the copies of the parent's listening sockets, in a child of fork (): while any process has one open, no other
- * peer can listen there. The parent's own are not touched, nor is the transport. */
+ * peer can listen there. `endpoint` is the address that the parent listens on. Its own sockets are not touched. */
 void pxi_inherited_close (const char *endpoint);
 
 #endif
