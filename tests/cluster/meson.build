@@ -102,7 +102,8 @@ test('cluster-fallback', pytest, args: files('commands/test_fallback.py'), proto
   timeout: 300, priority: 1, depends: [peerd, peer_run, px_command, px_exec])
 foreach name, file : {'process-pool': 'test_process_pool.py', 'python-state': 'test_state.py',
   'python-futures': 'test_futures.py', 'python-arrays': 'test_arrays.py', 'python-science': 'test_science.py',
-  'python-starts': 'test_starts.py', 'python-globals': 'test_globals.py', 'python-habits': 'test_habits.py'}
+  'python-starts': 'test_starts.py', 'python-start-races': 'test_start_races.py', 'python-globals': 'test_globals.py',
+  'python-habits': 'test_habits.py'}
   test('cluster-' + name, pytest, args: files('python' / file), protocol: 'tap', suite: 'cluster', timeout: 900,
     depends: [peerd, peer_run, px_command, px_exec])
 endforeach

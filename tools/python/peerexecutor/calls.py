@@ -58,7 +58,8 @@ class Call:
     cpu_seconds = 0.0                      # that were measured before its last answer
     n_awaited = 0                          # inputs that are not ready
     n_failures = n_restarts = 0
-    n_prepared = 0                         # workers that have declined it, and have finished their start since
+    prepared: tuple[bytes, ...] = ()       # workers that have declined it, and have finished their start since
+    insists = False                        # a start for it has failed or has not helped, so it may not be declined
     weight = 0                             # in the window
     seconds = 0.0                          # that the present attempt has run
     has_definitions = False                # its key covers definitions that its inputs name

@@ -30,7 +30,7 @@ from .releases import Releases
 from .settings import DEFAULTS
 from .spares import SPARE_S
 from .spool import Spool
-from .starts import PATIENCE_S, PREPARED_MAX, numbers
+from .starts import PATIENCE_S, numbers
 from .trees import Children
 from .values import ARGUMENT_MAX, INPUTS_MAX, Handle, Value, Values
 
@@ -224,7 +224,7 @@ class Scheduler:
                 # A speculative attempt that loses has its worker killed, and suspended calls would be lost with it.
                 worker = call.worker if call.resumption or references else host
                 flags = IS_ANCHORED * (self.n_suspended > 0 or worker != NOBODY)
-                flags |= NEEDS_READY * (not call.resumption and call.n_prepared < PREPARED_MAX)
+                flags |= NEEDS_READY * (not call.resumption and not call.insists)
                 # With one slot, declining a call for its modules would only let later calls overtake it.
                 modules = encode_modules(batch if lane.window.slots > 1 else [])
                 parts += call.encode_head(worker, flags, files, references), modules
@@ -273,8 +273,15 @@ class Scheduler:
                 self.hosts.note(text)
 
     def declined(self, batch: list[Call], worker: bytes, flags: int) -> None:
-        """Prepare the worker: see starts.py. It also fetches the large arguments that many calls have."""
-        lane, first = self.count_out(batch), batch[0]
+        lane = self.count_out(batch)
+        if not lane.starts.is_outdated(worker, batch[0].request):
+            self.prepare(lane, batch, worker, flags)
+        for call in reversed(batch):
+            self.defer(call)
+
+    def prepare(self, lane: Lane, batch: list[Call], worker: bytes, flags: int) -> None:
+        """See starts.py. The worker also fetches the large arguments that many calls have."""
+        first = batch[0]
         is_own, has_started = bool(flags & IS_OWN), bool(flags & HAS_STARTED)
         if (others := lane.starts.refuse(worker, lane.n_requests, self.rules.max_workers)) is not None:
             self.loop.later(PATIENCE_S, functools.partial(lane.starts.awaited.difference_update, others))
@@ -288,14 +295,13 @@ class Scheduler:
             lane.runner.send([], first.options.encode(first.is_local) + describe(batch),
                              encode_task(worker, 0, IS_ANCHORED | PREPARES | INTERRUPTS * has_started, files, []) +
                              encode_modules(batch, 0 if has_started else next(numbers)))
-        for call in reversed(batch):
-            self.defer(call)
 
     def prepared(self, lane: Lane, worker: bytes, cause: Call, copy: Call, answers: list[Answer]) -> None:
         """`copy` keeps the files of the call. If the start has failed, the call is to get that error by itself."""
-        lane.starts.end(worker)
+        lane.starts.end(worker, lane.runner.last_id)
         self.exits.starts.pop((lane.runner, worker), None)
-        cause.n_prepared += 1 if answers else PREPARED_MAX
+        cause.insists |= not answers or worker in cause.prepared
+        cause.prepared += (worker,)
         if answers:
             self.meet(lane, [copy], answers)
 

@@ -16,7 +16,6 @@ from .paths import FUNCTION
 
 PATIENCE_S = 1       # after which a call that waits for a start may cause another one
 OWN_PATIENCE_S = 30  # the same for a new local worker, so that a slow initializer adds no remote ones
-PREPARED_MAX = 2     # workers that are started for one call; the next one must not decline it
 REFUSALS_MAX = 16    # in a row, after which a worker that seems idle is taken to have ended
 # Instructions of import statements, and those that precede the first statement of a function.
 IMPORTING = ('IMPORT', 'LOAD_CONST', 'LOAD_COMMON_CONSTANT', 'LOAD_SMALL_INT', 'STORE_FAST', 'STORE_DEREF', 'POP_TOP',
@@ -48,6 +47,7 @@ class Starts:
     def __init__(self) -> None:
         self.ready: set[bytes] = set()         # some may have ended since
         self.starting: dict[bytes, float] = {}  # when each has begun
+        self.ended: dict[bytes, int] = {}       # the last request that was sent before each one's start ended
         self.own: set[bytes] = set()            # local ones
         self.answered = NOBODY                  # the last one, unless a request was sent since
         self.awaited: set[bytes] = set()       # those among them for which a call waits
@@ -86,9 +86,14 @@ class Starts:
         is_better = idle in self.own and n_requests < len(self.ready) and not self.own.issuperset(self.starting)
         return idle[:8] + bytes(2) + idle[10:] if is_better else NOBODY  # without its slot
 
-    def end(self, worker: bytes) -> None:
+    def end(self, worker: bytes, last_request: int) -> None:
         del self.starting[worker]
         self.awaited.discard(worker)
+        self.ended[worker] = last_request
+
+    def is_outdated(self, worker: bytes, request: int) -> bool:
+        """Return whether a request may have been declined during a start that has ended since."""
+        return request <= self.ended.get(worker, 0)
 
     def admits(self, n_waiting: int, n_requests: int, n_slots: int, max_workers: Optional[int]) -> bool:
         """Return whether to send a further request: a ready worker is idle, or the calls need another worker."""
