@@ -13,7 +13,7 @@ foreach name : ['ask', 'cycles', 'peers', 'executors', 'files', 'hosts', 'limits
     executable('test-cluster-' + name, 'api/test_' + name + '.c', link_whole: cluster_common,
       include_directories: [include_directories('..')],
       dependencies: [peerexec_dep, criterion_dep], c_args: cluster_args),
-    protocol: 'tap', args: ['--tap', '--jobs', '1'], suite: 'cluster', timeout: 300,
+    protocol: 'tap', args: ['--tap', '--jobs', '1'], suite: 'cluster', timeout: name == 'peers' ? 900 : 300,
     depends: [cluster_work, px_exec])
 endforeach
 

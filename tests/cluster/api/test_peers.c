@@ -873,8 +873,8 @@ static void run_jobs (px_peer *peer, int n_jobs)
 }
 
 /* A worker keeps each result for 1.7 s, in case it is lost. So memory is compared only between idle peers: that of
- * busy ones depends on the speed of the machine. */
-Test (peers, do_not_grow_with_the_number_of_jobs)
+ * busy ones depends on the speed of the machine. So does the time of these 60,000 jobs; each has its own deadline. */
+Test (peers, do_not_grow_with_the_number_of_jobs, .timeout = 600)
 {
     for (int n_peers = 1; n_peers <= 2; n_peers++) {
         test_cluster cluster;
