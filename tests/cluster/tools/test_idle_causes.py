@@ -145,8 +145,9 @@ def test_a_host_that_fetches_software_is_named(lab):
     lab.add('one', '--slots', SLOTS)
     (lab.work / 'env/lib').mkdir(parents=True)
     slow_down(lab, '40mbit')
-    assert_named(lab, 'fetching', *commands(n=2 * SLOTS, line=('cat env/lib/*.so >/dev/null; :',)),
+    assert_named(lab, 'fetching', *commands('--no-shared', n=2 * SLOTS, line=('cat env/lib/*.so >/dev/null; :',)),
                  options=('--prepare', 'head -c 10M /dev/urandom >env/lib/libnew.so'))
+    assert json.loads((lab.work / 'found.json').read_text())['steps'][-1]['bytes'] >= 10 << 20
 
 
 def test_a_saturated_submitter_is_named(lab):
