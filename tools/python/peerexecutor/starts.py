@@ -50,7 +50,7 @@ class Starts:
         self.ended: dict[bytes, int] = {}       # the last request that was sent before each one's start ended
         self.own: set[bytes] = set()            # local ones
         self.answered = NOBODY                  # the last one, unless a request was sent since
-        self.awaited: set[bytes] = set()       # those among them for which a call waits
+        self.awaited: set[bytes] = set()        # the starting ones for which a call waits
         self.n_refusals = 0                     # of requests for an idle worker, since the last answer
 
     def meet(self, worker: bytes) -> None:
