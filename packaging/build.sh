@@ -5,7 +5,7 @@
 #
 #     -b BUILD      a build directory of this source: what it has compiled is taken and not compiled again. It stays as
 #                   it is. The packages then have its compiler options, and none with debug information beside them
-#     -v VERSION    default: the release and the number of commits, such as 0.7.0+1100
+#     -v VERSION    default: the release and the number of commits, such as 0.8.0+1100
 #     DIRECTORY     where the packages go; default: build-packages
 #
 # The source has no debian/ at its top: the packages are made in a temporary folder that has links to the source.

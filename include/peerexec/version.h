@@ -8,9 +8,9 @@
 #define PEEREXEC_VERSION_H
 
 #define PX_VERSION_MAJOR 0
-#define PX_VERSION_MINOR 7
+#define PX_VERSION_MINOR 8
 #define PX_VERSION_PATCH 0
-#define PX_VERSION_TEXT "0.7.0"
+#define PX_VERSION_TEXT "0.8.0"
 
 /* The version of the binary interface between modules and the library. A module with a different version is refused. */
 #define PX_MODULE_ABI 1
