@@ -17,7 +17,7 @@
 #     packages build and lint the Debian packages; install, upgrade and remove them on a fresh Debian with systemd;
 #              with micromamba, also compile for glibc 2.28 and with GCC 8, and build and run the bundle
 #     parent   use peerexec as a meson subproject
-#     compat   peers, programs, scripts and files of earlier releases
+#     compat   scripts and stored files of earlier releases
 #     matrix   interfaces, hosts, users, options and accidents in combination; long runs
 #     pythons  the tests of the Python package with the oldest and the newest supported Python; needs micromamba
 #     lint     clang-format, clang-tidy, shellcheck, flake8, mypy

@@ -39,9 +39,9 @@ packages_test="ccache libcriterion-dev python3-pytest iproute2 tzdata strace g++
 packages_loops="gfortran libeigen3-dev libjemalloc-dev libgoogle-perftools-dev libmimalloc-dev libtbb-dev
     libopenblas0-serial libopenblas0-pthread libopenblas0-openmp libfftw3-dev libgsl-dev valgrind"
 
-# The history and the linker for the releases; the check of the binary interface; an OpenCL implementation and its
-# loader; ssh; ACLs, and a file system that caches attributes; a firewall; plots; users of the Python executor.
-packages_gate="git binutils-gold abigail-tools pocl-opencl-icd ocl-icd-libopencl1 openssh-client openssh-server acl
+# The history and a fast linker; an OpenCL implementation and its loader; ssh; ACLs, and a file system that caches
+# attributes; a firewall; plots; users of the Python executor.
+packages_gate="git binutils-gold pocl-opencl-icd ocl-icd-libopencl1 openssh-client openssh-server acl
     bindfs nftables gnuplot-nox python3-dask python3-joblib python3-numpy $packages_loops"
 
 packages_lint="git clang-format clang-tidy shellcheck flake8 mypy"

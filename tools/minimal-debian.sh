@@ -58,7 +58,7 @@ make_system ()
     chmod 755 "$system/usr/sbin/policy-rc.d"
 }
 
-# The history is needed to build the releases, and to tell new code from old code.
+# The history is needed to tell new code from old code.
 copy_repository ()
 {
     git clone --quiet --no-local --no-checkout . "$copy"

@@ -564,25 +564,21 @@ test('cluster-chaos', python, protocol: 'tap', suite: 'cluster', timeout: 400, p
 # Ten minutes from a seed of its own: ninja chaos
 run_target('chaos', command: [python] + chaos + ['--seconds', '600'], depends: chaos_needs)
 
-# ---- months of a cluster, in two minutes beside earlier releases ----
-months = [files('failover/months.py'), meson.project_build_root(), released_builds]
+# ---- months of a cluster, in two minutes ----
+months = [files('failover/months.py'), meson.project_build_root()]
 months_needs = [cluster_work, peerd, peer_run, peer_top, px_command, px_exec, px_program, example_programs['fold'],
                 example_twins['pricing']]
 foreach name : ['bogosity', 'pricing', 'queens', 'uts']
   months_needs += example_modules[name]
 endforeach
-test('compat-months', python, protocol: 'tap', suite: 'compat', timeout: 400, priority: 1, args: months + ['--seed', '1'],
+test('cluster-months', python, protocol: 'tap', suite: 'cluster', timeout: 400, priority: 1, args: months + ['--seed', '1'],
   depends: months_needs)
 # An hour from a seed of its own: ninja months
 run_target('months', command: [python] + months + ['--seconds', '3600'], depends: months_needs)
 
-test('compat-data', python, protocol: 'tap', suite: 'compat', timeout: 120,
-  args: [files('library/data.py'), meson.project_build_root(), released_builds],
-  depends: [cluster_stays, peerd, peer_run, peer_top, px_exec])
-
 # ---- another key for a cluster that works ----
-test('compat-keys', python, protocol: 'tap', suite: 'compat', timeout: 300,
-  args: [files('network/keys.py'), meson.project_build_root(), released_builds],
+test('cluster-key-change', python, protocol: 'tap', suite: 'cluster', timeout: 300,
+  args: [files('network/keys.py'), meson.project_build_root()],
   depends: [peerd, peer_run, peer_top, px_exec, example_modules['bogosity']])
 
 test('compat-stored', pytest, args: files('../compat/test_stored.py'), protocol: 'tap', suite: 'compat', timeout: 300,

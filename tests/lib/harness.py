@@ -31,7 +31,7 @@ TICK_S = 1 / os.sysconf('SC_CLK_TCK')
 MARK = 'PX_TEST_MARK'  # inherited by everything that a test starts
 # Profiles of the user who runs the test are not the test's. Peers find OpenCL devices only with_devices ().
 ENVIRONMENT = dict(os.environ, XDG_DATA_HOME='/dev/null', OCL_ICD_VENDORS='/nonexistent', **{MARK: str(os.getpid())})
-ENVIRONMENT.pop('LD_LIBRARY_PATH', None)  # with which the releases' tools would run today's library
+ENVIRONMENT.pop('LD_LIBRARY_PATH', None)  # with which the tools would load another library
 for secret in [name for name in ENVIRONMENT if re.search('(?i)SECRET|PASS|CREDENTIAL|TOKEN|KEY|AUTH|PAT$|_PWD', name) or
                re.search('://[^/ ]*@', ENVIRONMENT[name])]:
     del ENVIRONMENT[secret]  # peer-run would warn that it is not sent
@@ -176,12 +176,6 @@ def installed(program):
     if not shutil.which(program):
         MISSING.add(program)
     return program not in MISSING
-
-
-def released_headers(build, version):
-    """Return the directory with the headers of a release; None if the build was configured without the git history."""
-    path = pathlib.Path(build) / 'tests/compat/headers' / version
-    return path if (path / 'built').exists() else None
 
 
 def skip(why):

@@ -29,7 +29,7 @@ FSTAB = '''./etc/hosts /etc/hosts none bind
 ./etc/group /etc/group none bind
 ./etc/shadow /etc/shadow none bind
 ./prefix /usr/local none bind,ro
-./release /opt none bind,ro
+./empty /opt none bind,ro
 ./home /home none bind
 ./srv /srv none bind
 own /run tmpfs mode=1777
@@ -214,10 +214,10 @@ class Host:
 
 
 class Site:
-    """The common parts of a test's hosts: a LAN, accounts, the installation `prefix` in /usr/local, and the directory
-    `opt` in /opt. Closing the ExitStack `stack` removes the hosts."""
+    """The common parts of a test's hosts: a LAN, accounts, and the installation `prefix` in /usr/local.
+    Closing the ExitStack `stack` removes the hosts."""
 
-    def __init__(self, prefix, lan, scratch, stack, opt=None):
+    def __init__(self, prefix, lan, scratch, stack):
         self.lan, self.scratch, self.stack, self.networks = lan, scratch, stack, {}
         self.environment = {**workstations.ENVIRONMENT, 'PYTHONDONTWRITEBYTECODE': '1'}
         system, accounts = scratch / 'system', {'root': 0, **USERS}.items()
@@ -229,7 +229,6 @@ class Site:
         for name in 'home', 'srv', 'empty':
             (system / name).mkdir()
         (system / 'prefix').symlink_to(prefix)
-        (system / 'release').symlink_to(opt or 'empty')
         self.server = start_holder(stack, 'unshare', '-m', 'sh', '-ec', f'{OWN_DISKS}; echo ready; read -r _',
                                    cwd=system)
 

@@ -19,7 +19,7 @@ import tempfile
 
 FILES_SINCE, LINES_SINCE = '024304c8', 'ad474e84'
 CONFIGURATION = pathlib.Path(__file__).resolve().with_name('clang-tidy.yaml')
-SOURCES = ['*.c', '*.h', '*.cpp', '*.hpp', ':!tests/compat/released',
+SOURCES = ['*.c', '*.h', '*.cpp', '*.hpp', ':!tests/compat/released', ':!tests/packages/loops.c',
            # These do not compile by themselves.
            ':!tests/cluster/programs/travels.c', ':!tests/conform/nodes.h', ':!tests/unit/typed_wrong.c']
 # Files that meson does not compile, such as headers, get the flags of a neighbour and these directories.

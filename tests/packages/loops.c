@@ -1,4 +1,4 @@
-/* The parallel loops of release 0.5.0 in C, with each kind of output. */
+/* Parallel loops in C, with each kind of output. */
 #include <peerexec/peerexec.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -137,7 +137,7 @@ def test_the_bundle_runs_commands_and_a_loop(build, bundle, scratch):
     assert (done.returncode, done.stdout) == (0, 'a\nb\n'), done.stderr
     flags = harness.run('pkg-config', '--cflags', '--libs', bundle / 'lib/pkgconfig/peerexec.pc', check=True).stdout
     harness.run(build / f'old-systems/bundle/{MACHINE}/compiler/bin/{MACHINE}-conda-linux-gnu-gcc', '-O1',
-                ROOT / 'tests/compat/released/examples/loops-0.5.0.c', '-o', scratch / 'loops', *flags.split(),
+                ROOT / 'tests/packages/loops.c', '-o', scratch / 'loops', *flags.split(),
                 check=True)
     done = harness.run(scratch / 'loops', '--px-local', 1, '--px-not-here', **user)
     assert (done.returncode, done.stdout, done.stderr) == (0, 'total 7576\n', '')

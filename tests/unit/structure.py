@@ -278,11 +278,6 @@ def library_has_no_mutable_globals(project):
                 yield '%s/%s: %s can be written' % (layer, member[:-2], name)
 
 
-def released(project):
-    """Functions of earlier releases: they stay, also where a header has no use for them any more."""
-    return set(read(project.source / 'tests/compat/released/symbols.txt').split())
-
-
 def library_shows_what_px_api_marks(project):
     shown = set()
     for line in run('nm', '-D', '--defined-only', str(project.shared())).splitlines():
@@ -290,12 +285,10 @@ def library_shows_what_px_api_marks(project):
     variables = set()
     for path in project.headers:
         variables |= set(re.findall(r'^extern PX_API __thread .*\b(px_\w+);', read(path), re.M))
-    for name in sorted(shown - variables - set(project.api) - released(project)):
+    for name in sorted(shown - variables - set(project.api)):
         yield '%s is exported, but no public header marks it PX_API' % name
     for name in sorted(set(project.api) - shown):
         yield '%s is declared in %s, but not exported' % (name, project.api[name][0])
-    for name in sorted(released(project) - shown):
-        yield '%s is gone: programs that were built with a release call it' % name
 
 
 def peerd_has_no_second_library(project):

@@ -55,7 +55,7 @@ def pytest_addoption(parser):
 
 def fixed_cases():
     """Return the pinned cases and those of the fixed seeds. The mark "gate" selects the ones that CI plays."""
-    pinned = [(case, case.has(cases.RELEASES[-1])) for case in map(cases.Case.parse, cases.PINNED)]
+    pinned = [(cases.Case.parse(text), text in cases.GATE_PINNED) for text in cases.PINNED]
     drawn = [(cases.draw(seed), seed in cases.GATE_SEEDS) for seed in cases.SEEDS]
     return [pytest.param(case, marks=[pytest.mark.gate] if is_in_gate else []) for case, is_in_gate in pinned + drawn]
 
@@ -121,8 +121,6 @@ def start(build, prefix, lan, scratch):
     def started(case):
         if case.has('ssh') and not os.path.exists(workstations.SSHD):
             pytest.skip('not installed: openssh-server')
-        if (release := case.has(*cases.RELEASES)) and not (hosts.RELEASED / release / 'built').exists():
-            pytest.skip(f'release {release} is not built: run "sh tests/compat/released.sh build-check/released"')
         with contextlib.ExitStack() as stack:
             yield Run(case, build, prefix, lan, scratch / str(case.seed), stack)
     return started

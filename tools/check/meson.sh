@@ -103,28 +103,9 @@ stage_packages ()
     try "packages: build" "$out/packages.log" build_gcc && run_tests packages gcc --suite packages
 }
 
-# build_releases STAGE [latest]: the releases are built once, from the history, and kept. Without a history their peers
-# are skipped.
-build_releases ()
-{
-    sh tests/compat/released.sh "$out/released" ${2:+"$2"} >>"$out/$1.log" 2>&1
-    case $? in
-    0) result passed "$1: build of releases" ;;
-    77) result skipped "$1: build of releases" "needs the git history" ;;
-    *) result failed "$1: build of releases" "$out/$1.log" ;;
-    esac
-}
-
-build_with_releases ()
-{
-    try "$1: build" "$out/$1.log" build_gcc || return
-    build_releases "$1"
-}
-
 stage_gate ()
 {
     try "gate: configure" "$out/gate.log" configure_gcc || return
-    build_releases gate latest
     run_tests gate gcc --only tests/gate.txt --jobs $(($(nproc) * 3))
     # This test downloads headers. In the list above, it would cost all tests their own network namespaces.
     echo packages-old-glibc >"$results/glibc.txt"
@@ -133,12 +114,14 @@ stage_gate ()
 
 stage_compat ()
 {
-    build_with_releases compat && run_tests compat gcc --suite compat --jobs $(($(nproc) * 2))
+    try "compat: build" "$out/compat.log" build_gcc &&
+        run_tests compat gcc --suite compat --jobs $(($(nproc) * 2))
 }
 
 stage_matrix ()
 {
-    build_with_releases matrix && run_tests matrix gcc --suite matrix --jobs $(($(nproc) * 2))
+    try "matrix: build" "$out/matrix.log" build_gcc &&
+        run_tests matrix gcc --suite matrix --jobs $(($(nproc) * 2))
 }
 
 # The system of the guests is made once, and kept. Each test program runs two or three guests, of which mostly one is
@@ -165,7 +148,7 @@ soak ()
 
 stage_soak ()
 {
-    build_with_releases soak || return
+    try "soak: build" "$out/soak.log" build_gcc || return
     half=$(awk -v minutes="${soak_minutes-30}" 'BEGIN { print minutes / 2 }')
     soak matrix pytest-3 --build="$out/gcc" tests/worlds -v -rfEs -o console_output_style=classic --soak="$half"
     soak scenarios sh tests/lib/isolated.sh python3 tests/worlds/worlds.py "$out/gcc" "$half"

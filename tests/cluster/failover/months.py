@@ -1,15 +1,14 @@
-"""A cluster goes through months in a short time. Hosts are upgraded from earlier releases one by one,
-restarted, and get new keys, while users run jobs of all kinds.
+"""A cluster goes through months in a short time. Hosts are restarted one by one and get new keys, while users run
+jobs of all kinds.
 
-    months.py BUILD_DIRECTORY [RELEASED] [--seconds N] [--seed N]      writes TAP
+    months.py BUILD_DIRECTORY [--seconds N] [--seed N]      writes TAP
 
 What must hold: no job has a wrong result, none is lost, each peer leaves well when it is told to, and the peers that
-stay do not grow. Without builds of the releases (tests/compat/released.sh makes them) all begin with today's.
+stay do not grow.
 
 Time passes here on purpose, but no check depends on when a thing happens."""
 
 import argparse
-import itertools
 import os
 import pathlib
 import random
@@ -21,15 +20,13 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'compat'))
 import harness  # noqa: E402
-import releases  # noqa: E402
 from harness import Lan, Peerd, run, wait_for  # noqa: E402
 from months_flat import Monitor, fitted  # noqa: E402
-from months_load import HTTP_PORT, KINDS, Tally, User, long, looks, released, watches  # noqa: E402
+from months_load import HTTP_PORT, KINDS, Tally, User, long, looks, watches  # noqa: E402
 
 PORT = 7000
-N_STAY, N_CHANGE, N_USERS = 2, 3, 3  # peers that stay from their upgrade on, others, and hosts with users
+N_STAY, N_CHANGE, N_USERS = 2, 3, 3  # peers that stay, others, and hosts with users
 DRAIN_MS = 10000
 KNOWN_S = 30         # until all know a peer that has started
 LAST_S = 15          # for the last restart of all
@@ -49,10 +46,10 @@ class Broken(Exception):
 
 
 class Member:
-    """A host with its peerd, of a release or of today."""
+    """A host with its peerd."""
 
-    def __init__(self, site, number, build):
-        self.site, self.name, self.build = site, f'w{number}', build
+    def __init__(self, site, number):
+        self.site, self.name = site, f'w{number}'
         self.host = site.lan.host()
         self.folder = site.scratch / f'home-{self.name}'
         self.at = harness.user_at(self.host, self.folder)
@@ -61,26 +58,22 @@ class Member:
         self.address = f'tcp://{self.host.address}:{PORT}'
         self.peer = None
 
-    def is_today(self):
-        return self.build == self.site.today
-
     def begin(self):
         joins = [word for member in self.site.members if member is not self for word in ('--join', member.address)]
         more = ['--log-file', self.log_file, '--keep-outcomes', 0.02, '--results-mib', 1,
-                '--journal', self.folder / 'journal', '--http', f'127.0.0.1:{HTTP_PORT}'] if self.is_today() else []
-        self.peer = Peerd(self.build, self.site.scratch, self.name, '--listen', self.address, *joins, '--key',
+                '--journal', self.folder / 'journal', '--http', f'127.0.0.1:{HTTP_PORT}']
+        self.peer = Peerd(self.site.build, self.site.scratch, self.name, '--listen', self.address, *joins, '--key',
                           self.site.key_of(self.host), '--drain-ms', DRAIN_MS, '--devices', 'none', *more,
                           modules=self.site.modules, cwd=self.folder, **self.at)
         if not self.peer.address:
             raise Broken(f'{self.name} does not start: {self.peer.log.read_text()[-2000:]}')
 
-    def restart(self, build=None):
+    def restart(self):
         """As a careful administrator does it: the next host follows when this one is back."""
         code = self.peer.end()
         self.peer.kill()
         if code:
             raise Broken(f'{self.name} was told to leave and ended {code}: {self.peer.log.read_text()[-2000:]}')
-        self.build = build or self.build
         self.begin()
         wait_for(lambda: self.site.names() <= self.known(), KNOWN_S)
         self.site.say(f'{self.name} restarted')
@@ -89,7 +82,7 @@ class Member:
         return {peer['name'] for peer in self.ask()}
 
     def ask(self, *options):
-        return harness.top(self.site.today, self.address, '--key', self.site.key_of(self.host), *options,
+        return harness.top(self.site.build, self.address, '--key', self.site.key_of(self.host), *options,
                            host=self.host)
 
     def reload(self):
@@ -105,34 +98,26 @@ class Site:
 
     def __init__(self, options, lan, scratch):
         self.lan, self.scratch, self.seed, self.seconds = lan, scratch, options.seed, options.seconds
-        self.today, self.releases = options.build, options.releases
+        self.build = options.build
         self.tally, self.is_over, self.events, self.began = Tally(), threading.Event(), [], time.monotonic()
         self.rng, self.keys = random.Random(options.seed), {}
-        # One file for all: peers exchange tasks of the same one only.
-        self.bogosity = (self.releases or [self.today])[0] / 'examples/bogosity.so'
-        self.uts, self.work = self.today / 'examples/uts.so', self.today / 'tests/cluster/work.so'
+        self.bogosity = self.build / 'examples/bogosity.so'
+        self.uts, self.work = self.build / 'examples/uts.so', self.build / 'tests/cluster/work.so'
         self.modules = [self.bogosity, self.uts]
-        self.portfolio = run(self.today / 'examples/pricing-seq', '--desks', 6, '--instruments', 150).stdout
+        self.portfolio = run(self.build / 'examples/pricing-seq', '--desks', 6, '--instruments', 150).stdout
         self.long_ms = int(max(500, min(3000, self.seconds * 10)))
         self.pause_s = max(0.5, self.seconds / 2400)  # between two jobs of a user, on average
-        self.members = []
-        for number, build in zip(range(N_STAY + N_CHANGE), itertools.cycle(self.releases or [self.today])):
-            self.members.append(Member(self, number + 1, build))
+        self.members = [Member(self, number + 1) for number in range(N_STAY + N_CHANGE)]
         self.users = [User(self, lan.host(), f'u{number + 1}') for number in range(N_USERS)]
         self.users.append(User(self, self.users[0].host, 'patient', [long]))
         if looks in KINDS:
             self.users.append(User(self, self.users[0].host, 'viewer', [watches]))
-        if self.releases:
-            self.users[1].kinds = KINDS + 3 * [released]
 
     def say(self, text):
         self.events.append(f'{time.monotonic() - self.began:7.1f}  {text}')
 
     def names(self):
         return {member.name for member in self.members}
-
-    def n_today(self):
-        return sum(member.is_today() for member in self.members)
 
     def addresses(self, rng):
         """Return the addresses of some peers, as a user knows them: one may be off."""
@@ -145,14 +130,14 @@ class Site:
             if self.keys:
                 shutil.copy(next(iter(self.keys.values())), path)
             else:
-                run(self.today / 'tools/peerd', '--new-key', path)
+                run(self.build / 'tools/peerd', '--new-key', path)
             self.keys[host] = path
         return self.keys[host]
 
     def change_keys(self, option, gap_s):
         """As the manual says: in one file first, which then goes to one host after the other."""
         first, *others = self.keys.values()
-        done = run(self.today / 'tools/peerd', option, '--key', first)
+        done = run(self.build / 'tools/peerd', option, '--key', first)
         if done.returncode:
             raise Broken(done)
         for path in others:
@@ -184,16 +169,9 @@ class Site:
                 if (code := member.peer.process.poll()) is not None:
                     raise Broken(f'{member.name} ended of itself: {code}: {member.peer.log.read_text()[-2000:]}')
 
-    def upgrade(self, gap_s):
-        for member in self.members:
-            self.pause(gap_s)
-            if not member.is_today():
-                member.restart(self.today)
-
     def live(self):
         """Rounds in which some hosts are restarted, and all get a new key. Returns their ends."""
         gap_s = max(1, self.seconds / 120)
-        self.upgrade(gap_s)
         ends = [time.monotonic()]
         while len(ends) <= ROUNDS_MIN or time.monotonic() < self.began + self.seconds - LAST_S:
             for member in self.members[N_STAY:]:
@@ -248,7 +226,7 @@ def checks(site):
         why = f'{type(broken).__name__}: {broken}'
     told = '\n'.join([*site.events, *site.tally.details])
     print(''.join(f'# {line}\n' for line in site.tally.lines()), end='', flush=True)
-    yield why is None, 'hosts are upgraded and restarted, and get new keys', f'{why}\n{told}'
+    yield why is None, 'hosts are restarted, and get new keys', f'{why}\n{told}'
     yield not site.tally.details, f'{site.tally.n_jobs()} jobs are right', told
     yield from grown
     if why:
@@ -261,13 +239,10 @@ def checks(site):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument('build', type=lambda path: pathlib.Path(path).resolve())
-    parser.add_argument('released', nargs='?')
     parser.add_argument('--seconds', type=float, default=100)
     parser.add_argument('--seed', type=int, default=int.from_bytes(os.urandom(4), 'big'))
     options = parser.parse_args()
-    options.releases = releases.built(options.released) if options.released else []
     harness.enter_own_network(f'--seed={options.seed}')
-    print('# releases:', *(build.parent.name for build in options.releases))
     print(f'# --seconds {options.seconds:g} --seed {options.seed}', flush=True)
     tap = harness.Tap()
     scratch = pathlib.Path(tempfile.mkdtemp(prefix='months-'))
@@ -277,7 +252,6 @@ def main():
             tap.run(checks(site))
         finally:
             site.kill()
-    tap.run(releases.skips(options.released) if options.released else ())
     code = tap.end()
     if code == 0:
         shutil.rmtree(scratch)

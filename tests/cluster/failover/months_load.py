@@ -83,16 +83,15 @@ class User:
         except subprocess.TimeoutExpired as late:
             raise Lost(f'not done after {JOB_S} s: {late.stderr}') from None
 
-    def task(self, *arguments, build=None):
-        return self.run((build or self.site.today) / 'tools/peer-run', *arguments, slots=('--slots', 1))
+    def task(self, *arguments):
+        return self.run(self.site.build / 'tools/peer-run', *arguments, slots=('--slots', 1))
 
     def commands(self, *arguments):
-        return self.run(self.site.today / 'tools/peer-run', *arguments, slots=('-j', 1))
+        return self.run(self.site.build / 'tools/peer-run', *arguments, slots=('-j', 1))
 
     def live(self):
         while not self.site.is_over.wait(self.rng.expovariate(1 / self.site.pause_s)):
-            possible = [kind for kind in self.kinds if self.site.n_today() >= NEEDS_TODAY.get(kind, 0)]
-            kind = self.rng.choice(possible)
+            kind = self.rng.choice(self.kinds)
             self.n_jobs += 1
             began, problem = time.monotonic(), None
             try:
@@ -116,7 +115,7 @@ def expect(done, words, code=0, errors=None):
 
 def short(user):
     size, solutions = user.rng.choice([(6, 4), (7, 40), (8, 92), (9, 352)])
-    expect(user.task(user.site.today / 'examples/queens.so', 'count', f'--size {size}'), f'solutions {solutions}')
+    expect(user.task(user.site.build / 'examples/queens.so', 'count', f'--size {size}'), f'solutions {solutions}')
 
 
 def tree(user):
@@ -125,7 +124,7 @@ def tree(user):
 
 def ranges(user):
     words = '--desks 6 --instruments 150 --how range'
-    expect(user.task(user.site.today / 'examples/pricing.so', 'portfolio', words), user.site.portfolio)
+    expect(user.task(user.site.build / 'examples/pricing.so', 'portfolio', words), user.site.portfolio)
 
 
 def sleeping(user):
@@ -171,7 +170,7 @@ def files(user):
 def shared_results(user):
     """Parts of a strand are asked for again and again. Each program has its tasks inside."""
     strand = ''.join(user.rng.choices('ACGU', k=24))
-    done = user.run(user.site.today / 'examples/fold', strand, slots=('--px-slots', 1), prefix='--px-')
+    done = user.run(user.site.build / 'examples/fold', strand, slots=('--px-slots', 1), prefix='--px-')
     expect(done, f'{pairs_of(strand)} pairs\n')
 
 
@@ -187,7 +186,7 @@ def outlives(user):
 
 
 def fails(user):
-    done = user.task(user.site.today / 'examples/pricing.so', 'portfolio', '--desks 4 --fail 17')
+    done = user.task(user.site.build / 'examples/pricing.so', 'portfolio', '--desks 4 --fail 17')
     expect(done, '', 1, 'instrument 17')
 
 
@@ -206,16 +205,8 @@ def looks(user):
 def watches(user):
     """Has the page open all the time. Otherwise its links to all peers, which stay for 15 s after a look, would be
     there in some rounds only, and would look like growth."""
-    if user.site.members[0].is_today():
-        looks(user)
+    looks(user)
     user.site.is_over.wait(5)
-
-
-def released(user):
-    """By the tools of a release, whatever the peers are."""
-    build = user.rng.choice(user.site.releases)
-    done = user.task(user.site.bogosity, 'tree', '--width 3 --depth 3 --sleep 20', build=build)
-    expect(done, '40 tasks ')
 
 
 def long(user):
@@ -225,5 +216,3 @@ def long(user):
 
 KINDS = [short, short, short, tree, ranges, sleeping, large_inputs, commands, files, shared_results, outlives, fails,
          crashes] + ([looks] if installed('curl') else [])
-# Peers of today that must be there: those of the release keep no copies, and have no page.
-NEEDS_TODAY = {looks: 1, outlives: 3}

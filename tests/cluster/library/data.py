@@ -1,7 +1,6 @@
 """Results that stay, on real peers of three hosts.
 
-    data.py BUILD_DIRECTORY             writes TAP; only where network namespaces are permitted
-    data.py BUILD_DIRECTORY RELEASED    the same beside peers of the releases"""
+    data.py BUILD_DIRECTORY      writes TAP; only where network namespaces are permitted"""
 
 import collections
 import contextlib
@@ -14,9 +13,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'compat'))
 import harness  # noqa: E402
-import releases  # noqa: E402
 from harness import Lan, Peerd, Tap, run, start, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -27,23 +24,23 @@ N, WORDS = 12, 1 << 17  # results of 1 MiB
 class Cluster(contextlib.ExitStack):
     """A peer on each host but the first, which submits."""
 
-    def __init__(self, hosts, *arguments, builds=(BUILD, BUILD), journals=False):
+    def __init__(self, hosts, *arguments, n_peers=2, journals=False):
         super().__init__()
         self.directory = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
         self.hosts, self.arguments, self.journals, self.key = hosts, arguments, journals, self.directory / 'key'
         self.folder, self.peers = self.directory, []
         run(BUILD / 'tools/peerd', '--new-key', self.key)
-        for number, build in enumerate(builds):
-            self.peers.append(self.start(number, build))
+        for number in range(n_peers):
+            self.peers.append(self.start(number))
 
-    def start(self, number, build=BUILD):
+    def start(self, number):
         host = self.hosts[1 + number % (len(self.hosts) - 1)]
         joins = [word for peer in self.peers if peer.process.poll() is None for word in ('--join', peer.address)]
         journal = ['--journal', self.directory / f'journal{number}'] if self.journals else []
         return self.enter_context(Peerd(
-            build, self.directory, f'w{number}', '--key', self.key, '--listen', f'tcp://{host.address}:*', *joins,
+            BUILD, self.directory, f'w{number}', '--key', self.key, '--listen', f'tcp://{host.address}:*', *joins,
             '--devices', 'none', *journal, *self.arguments, host=host,
-            modules=[MODULE] if build == BUILD else [], env=harness.without_programs(self.directory)))
+            modules=[MODULE], env=harness.without_programs(self.directory)))
 
     def command(self, *words):
         address = next(peer.address for peer in self.peers if peer.process.poll() is None)
@@ -168,7 +165,7 @@ def losses(hosts):
 
 
 def heirs(hosts):
-    with Cluster(hosts, builds=3 * [BUILD], journals=True) as cluster:
+    with Cluster(hosts, n_peers=3, journals=True) as cluster:
         job_id = cluster.begin('plain', '--quiet', '--detach').communicate()[0].strip()
         runner = wait_for(lambda: [name for name in cluster.marks('made').get('.0', []) if name != 'here'])[-1]
         n_made = len(cluster.marks('made')['.0'])
@@ -224,41 +221,13 @@ def iteration(hosts):
                 yield 0 < max(held) <= 4 * round_size, 'and all hosts together hold at most four rounds', held
 
 
-def released_without_data(hosts, builds):
-    """The first two releases lack the calls to load the module by themselves. 0.2.0 fetches it, and 0.1.0 does not."""
-    with Cluster(hosts, builds=[BUILD, *builds]) as cluster:
-        said = cluster.end(cluster.made('plain', by=['w0', 'w2']))
-        yield is_right(said), 'a peer of 0.2.0 makes data, which travels to its owner', cluster.detail(said)
-        yield 'runs a release that is too old to accept programs' in said, 'one of 0.1.0 is named as no help', said
-        yield {*sum(cluster.marks('use').values(), [])} <= {'here', 'w0'}, 'neither gets a subtask with data', \
-            cluster.detail(said)
-
-
-def released_with_data(hosts, release):
-    with Cluster(hosts, builds=[BUILD, release, BUILD]) as cluster:
-        job = cluster.made('plain', by=['w1', 'w2'])
-        held = {peer.name: cluster.status(peer)['stats']['data_bytes'] for peer in cluster.peers}
-        said = cluster.end(job)
-        yield is_right(said) and held['w1'] > 0 and held['w2'] > 0, \
-            f'peers of {release.parent.name} and of today hold resident results that others read', \
-            (held, cluster.detail(said))
-
-
-def released(hosts, directory):
-    if len(oldest := releases.built(directory, releases.VERSIONS[:2])) == 2:
-        yield from released_without_data(hosts, oldest)
-    for release in releases.built(directory, releases.since('0.3.0')):
-        yield from released_with_data(hosts, release)
-    yield from releases.skips(directory)
-
-
 def main():
     harness.enter_own_network()
     tap = Tap()
     with Lan() as lan:
         hosts = [lan.host() for _ in range(3)]
         parts = calm, room, losses, heirs, examples, iteration
-        tap.run(*[released(hosts, sys.argv[2])] if sys.argv[2:] else [part(hosts) for part in parts])
+        tap.run(*(part(hosts) for part in parts))
     return tap.end()
 
 

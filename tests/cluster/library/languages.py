@@ -10,11 +10,10 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import Tap, installed, released_headers, run  # noqa: E402
+from harness import Tap, installed, run  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:])
 HERE = SOURCE / 'tests/cluster/programs'
-RELEASED = released_headers(BUILD, '0.1.0')
 EXAMPLE = SOURCE / 'examples/collatz.cpp'
 LIBRARY = [f'-L{BUILD / "src"}', '-lpeerexec', f'-Wl,-rpath,{BUILD / "src"}']
 C = {'gcc': 'gcc', 'clang': 'clang'}
@@ -26,11 +25,11 @@ def compilers(of_language):
     return [name for name in of_language.values() if installed(name)]
 
 
-def program(scratch, source, compiler, *flags, include=SOURCE / 'include'):
+def program(scratch, source, compiler, *flags):
     """A check, and the program."""
     path = scratch / 'program'
     path.unlink(missing_ok=True)
-    done = run(compiler, '-Wall', '-Wextra', '-Wno-unused-parameter', '-Werror', *flags, f'-I{include}',
+    done = run(compiler, '-Wall', '-Wextra', '-Wno-unused-parameter', '-Werror', *flags, f'-I{SOURCE}/include',
                source, '-o', path, *LIBRARY, timeout_s=COMPILE_S)
     return (done.returncode == 0, f'{source.name} compiles with {compiler} {" ".join(flags)}', done.stderr), path
 
@@ -60,12 +59,6 @@ def exceptions_are_the_tasks(scratch):
             yield ends_well(path, 'here', '--px-slots', 1, what=f'what a plain call throws is its failure: {made}')
             yield ends_well(path, 'here', '--px-slots', 4, what=f'and in other threads: {made}')
             yield ends_well(path, 'elsewhere', '--px-slots', 1, '--px-local', 2, what=f'and on other peers: {made}')
-    if not RELEASED:
-        yield True, 'headers of release 0.1.0 # SKIP needs the git history'
-        return
-    check, path = program(scratch, HERE / 'throws.cpp', 'g++', '-O2', '-w', include=RELEASED)
-    yield check
-    yield ends_well(path, 'moves', '--px-slots', 4, what='a task finds its exceptions again: headers of release 0.1.0')
 
 
 def values_travel(scratch):

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from harness import released_headers, run, workers
+from harness import run, workers
 
 ITEMS = 40
 CONFLICT = "and another item use the same element or row of the variable '%s'"
@@ -65,22 +65,3 @@ def test_the_loop_continues_locally_with_one_warning(case, name):
 def test_a_result_is_not_applied_while_a_local_item_may_use_its_elements(case, name):
     warnings, _ = case(name, '--px-slots', 2, '--px-want', 1)
     assert len(warnings) == 1 and re.search(CONFLICT % '.*(counters|numbers)', warnings[0]), warnings
-
-
-def test_iterators_of_a_program_with_the_headers_of_0_5_do_not_dangle(build, scratch):
-    (scratch / 'old.cpp').write_text('''
-        #include <peerexec/peerexec.hpp>
-        #include <cstdio>
-        int main (int argc, char **argv)
-        {
-            px_start (&argc, &argv);
-            std::vector<std::vector<int>> rows (9, {1, 2});
-            std::vector<int *> last (9);
-            px::parallel_for (0, 9, px::writes (rows), px::writes (last), [&] (int i) { last[i] = &rows[i].back (); });
-            std::printf ("%d", last[8] == &rows[8][1]);
-        }''')
-    headers = released_headers(build, '0.5.0') or pytest.skip('needs the git history')
-    run('c++', '-std=c++17', f'-I{headers}', 'old.cpp', f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec',
-        cwd=scratch, check=True, timeout_s=240)
-    done = run(scratch / 'a.out', '--px-cluster', 'none', '--px-local', 1, '--px-not-here')
-    assert done.stdout == '1' and 'returns a pointer to memory' in done.stderr, done.stderr

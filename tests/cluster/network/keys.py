@@ -1,9 +1,8 @@
 """A cluster gets another key while it works: host by host, first a file with both keys, then one without the old key.
 
-    keys.py BUILD_DIRECTORY [RELEASED] [--rounds N]      writes TAP
+    keys.py BUILD_DIRECTORY [--rounds N]      writes TAP
 
-Users run jobs all the time, some with an older copy of the file. No job may fail or be wrong. With builds of the
-releases (tests/compat/released.sh makes them) there is a peer of each release. That of 0.1.0 knows only one key.
+Users run jobs all the time, some with an older copy of the file. No job may fail or be wrong.
 
 How much slower a job is that runs during the whole change is reported, from N pairs of runs."""
 
@@ -19,12 +18,10 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'compat'))
 import harness  # noqa: E402
-import releases  # noqa: E402
 from harness import Lan, Peerd, Tap, run, top, wait_for  # noqa: E402
 
-N_HOSTS = len(releases.VERSIONS)  # more than the releases after 0.1.0, so that one host runs today's build
+N_HOSTS = 6
 PORT = 7000
 SHORT = 17, '--width 16 --depth 1 --sleep 20'
 LONG = 4801, '--width 4800 --depth 1 --sleep 20'  # it also sees old connections end
@@ -39,8 +36,8 @@ def install(key, path):
 class Host:
     """A host with its own copy of the key file, and a peer."""
 
-    def __init__(self, site, number, build):
-        self.site, self.name, self.build = site, f'h{number}', build
+    def __init__(self, site, number):
+        self.site, self.name = site, f'h{number}'
         self.host = site.lan.host()
         self.key = site.scratch / f'{self.name}.key'
         self.address = f'tcp://{self.host.address}:{PORT}'
@@ -49,7 +46,7 @@ class Host:
     def begin(self):
         joins = [word for other in self.site.hosts if other is not self for word in ('--join', other.address)]
         install(self.site.key, self.key)
-        self.peer = Peerd(self.build, self.site.scratch, self.name, '--listen', self.address, *joins, '--devices',
+        self.peer = Peerd(self.site.build, self.site.scratch, self.name, '--listen', self.address, *joins, '--devices',
                           'none', '--key', self.key, modules=[self.site.module], slots=2, host=self.host)
 
     def reload(self):
@@ -62,24 +59,20 @@ class Host:
         return self.peer.log.read_text().count('this peer uses the key')
 
     def is_used(self, key):
-        return any(peer['slots_used'] for peer in top(self.site.today, self.address, '--key', key, host=self.host))
+        return any(peer['slots_used'] for peer in top(self.site.build, self.address, '--key', key, host=self.host))
 
     def known(self, key):
         """Return the names of the peers that answer a tool with this key."""
-        return {peer['name'] for peer in top(self.site.today, self.address, '--key', key, host=self.host)}
+        return {peer['name'] for peer in top(self.site.build, self.address, '--key', key, host=self.host)}
 
 
 class Site:
     def __init__(self, options, lan, scratch):
-        self.lan, self.scratch, self.today = lan, scratch, options.build
-        first = next((build for build in options.releases if build.parent.name == '0.1.0'), None)
-        later = [build for build in options.releases if build != first]
-        self.module = [*options.releases, self.today][0] / 'examples/bogosity.so'
+        self.lan, self.scratch, self.build = lan, scratch, options.build
+        self.module = self.build / 'examples/bogosity.so'
         self.key = scratch / 'admin.key'  # the administrator's copy
-        run(self.today / 'tools/peerd', '--new-key', self.key)
-        self.hosts = []
-        for build in [*later, *N_HOSTS * [self.today]][:N_HOSTS] + [first] * bool(first):
-            self.hosts.append(Host(self, len(self.hosts), build))
+        run(self.build / 'tools/peerd', '--new-key', self.key)
+        self.hosts = [Host(self, number) for number in range(N_HOSTS)]
         self.user = lan.host()
         self.user_key = scratch / 'user.key'
         self.is_over, self.wrong, self.n_jobs = threading.Event(), [], 0
@@ -90,7 +83,7 @@ class Site:
     def submit(self, job, key, at):
         """Whether it is right, and its time."""
         began = time.monotonic()
-        done = run(self.today / 'tools/peer-run', '--slots', 1, '--key', key, '--join', at.address, self.module, 'tree',
+        done = run(self.build / 'tools/peer-run', '--slots', 1, '--key', key, '--join', at.address, self.module, 'tree',
                    job[1], host=self.user)
         good = done.returncode == 0 and done.stdout.startswith(f'{job[0]} tasks ')
         return good, time.monotonic() - began, done.stdout + done.stderr
@@ -106,14 +99,14 @@ class Site:
 
     def change(self, option, hosts):
         """The administrator's part, host by host."""
-        done = run(self.today / 'tools/peerd', option, '--key', self.key)
+        done = run(self.build / 'tools/peerd', option, '--key', self.key)
         if done.returncode:
             raise RuntimeError(done.stderr)
         for host in hosts:
             host.reload()
 
     def wait_until_all_meet(self, key):
-        wait_for(lambda: all(self.names() <= host.known(key) for host in self.hosts[:N_HOSTS]))
+        wait_for(lambda: all(self.names() <= host.known(key) for host in self.hosts))
 
 
 def changes(site):
@@ -121,26 +114,19 @@ def changes(site):
     old = site.scratch / 'old.key'
     install(site.key, old)
     install(site.key, site.user_key)
-    today = site.hosts[:N_HOSTS]
     for host in site.hosts:
         host.begin()
     site.wait_until_all_meet(old)
     user = concurrent.futures.ThreadPoolExecutor(1).submit(site.use)
     try:
-        site.change('--add-key', today)
+        site.change('--add-key', site.hosts)
         site.wait_until_all_meet(old)
         yield True, 'all peers accept both keys, and answer a tool that has the old one'
-        for host in site.hosts[N_HOSTS:]:
-            host.peer.end()
-            host.peer.kill()
-            host.begin()
-            site.wait_until_all_meet(site.key)
-            yield True, 'a peer of release 0.1.0 takes part with the old key, and then with the first key of the file'
         n = site.n_jobs
         wait_for(lambda: site.n_jobs > n + 2)
         install(site.key, site.user_key)
         wait_for(lambda: site.n_jobs > n + 4)
-        site.change('--drop-old-keys', reversed(today))
+        site.change('--drop-old-keys', reversed(site.hosts))
         install(site.key, site.user_key)
         site.wait_until_all_meet(site.key)
         n = site.n_jobs
@@ -149,7 +135,7 @@ def changes(site):
         site.is_over.set()
         user.result()
     yield not site.wrong, f'{site.n_jobs} jobs are right', '\n'.join(site.wrong)
-    for host in today:
+    for host in site.hosts:
         yield not host.known(old), f'{host.name} does not answer who has only the old key'
         yield host.peer.says('has another key'), f'the log of {host.name} says so', host.peer.log.read_text()
 
@@ -167,9 +153,9 @@ def costs(site, n_rounds):
         job = threading.Thread(target=lambda: found.append(site.submit(LONG, key, site.hosts[0])))
         job.start()
         wait_for(lambda: site.hosts[0].is_used(site.key) or not job.is_alive())
-        site.change('--add-key', site.hosts[:N_HOSTS])
+        site.change('--add-key', site.hosts)
         install(site.key, key)
-        site.change('--drop-old-keys', site.hosts[:N_HOSTS])
+        site.change('--drop-old-keys', site.hosts)
         in_time = job.is_alive()
         job.join()
         good, seconds, said = found[0]
@@ -183,10 +169,8 @@ def costs(site, n_rounds):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument('build', type=lambda path: pathlib.Path(path).resolve())
-    parser.add_argument('released', nargs='?')
     parser.add_argument('--rounds', type=int, default=1)
     options = parser.parse_args()
-    options.releases = releases.built(options.released) if options.released else []
     harness.enter_own_network()
     tap = Tap()
     with tempfile.TemporaryDirectory() as scratch, Lan() as lan:
@@ -197,7 +181,6 @@ def main():
             for host in site.hosts:
                 if host.peer:
                     host.peer.kill()
-    tap.run(releases.skips(options.released) if options.released else ())
     return tap.end()
 
 

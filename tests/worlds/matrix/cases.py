@@ -12,25 +12,27 @@ INTERFACES = {
     'make': {'memory', 'peer-sh'},  # the latter in place of peer-cc
     'detached': {'cpus', 'memory', 'priority'},
 }
-RELEASES = '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'
 ACCIDENTS = 'calm', 'full-submitter', 'full-worker', 'ctrl-c', 'killed', 'partition'
 # Features that are drawn independently of each other, with their probabilities.
 HOSTS = {'ssh': 0.25, 'no-fuse': 0.3, 'shared-home': 0.25, 'delays': 0.4}
 USER = {'settings': 0.5, 'dotfiles': 0.2, 'caches': 0.2, 'team': 0.6, 'outside': 0.3, 'rerun': 0.5}
 OPTIONS = {'cpus': 0.15, 'memory': 0.15, 'priority': 0.3, 'once': 0.25, 'not-here': 0.4, 'second-user': 0.3}
-# --transport zeromq for the user's program and the hosts of ssh, and for far1 unless it runs an earlier release.
+# --transport zeromq for the user's program and the hosts of ssh, and for far1.
 TRANSPORTS = {'zeromq': 0.2, 'zeromq-worker': 0.2}
 # Tasks remove their files by a pattern; calls get a memmap whose file is reused; the function is a lambda, whose global
 # variables come from an initializer or change between submissions. Only seeds beyond SEEDS draw these.
 HABITS = {'wildcards': 0.4, 'memmap': 0.3, 'lambda': 0.4}
 # These can keep tasks from remote hosts, and would then hide all other faults. So half of the seeds have none of them.
-OBSTACLES = {'no-fuse', 'dotfiles', 'caches', 'outside', *RELEASES}
+OBSTACLES = {'no-fuse', 'dotfiles', 'caches', 'outside'}
 N_TASKS = 20
 # The whole check plays these seeds, and cases that the seeds miss.
 SEEDS = range(60)
-# The gate plays these of them, which have each interface and each accident twice, and the latest release's cases.
+# The gate plays these of them, which have each interface and each accident twice, and these pinned cases.
 GATE_SEEDS = 7, 11, 15, 22, 23, 30, 32, 34, 50, 54, 55, 57
+GATE_PINNED = ['python+memmap+full-submitter', 'python+lambda+partition+no-fuse+memory',
+               'commands+other-packages+once+second-user']
 PINNED = [
+    *GATE_PINNED,
     '24+commands+killed+shared-home+settings+second-user',  # only a run that made a mark removed old ones
     '17986265124+commands+killed+no-fuse+shared-home+team',  # the same for a mark outside the home directory
     'python+once+not-here',  # the first commit created ~/.local, which the other workers had found missing
@@ -38,8 +40,7 @@ PINNED = [
     'detached+ssh+no-fuse+team',  # --attach kept a backup of its own marker file
     'commands+ssh+killed+not-here',  # remote peers must exit with their sessions
     '21655+python+killed+ssh+shared-home+team+not-here',  # calls outlived their program, and SIGPIPE left a marker
-    '28990+make+partition+shared-home+0.2.0',  # peer-cc did not name a host that was silent
-    '17986404944+c+partition+delays+memory+not-here+0.4.0',  # an offer of slots erased the reason for an unused host
+    '28990+make+partition+shared-home+no-fuse',  # peer-cc did not name a host that was silent
     'commands+dotfiles+caches+not-here',  # settings and ~/.cache kept all tasks local
     'python+dotfiles+caches+outside+not-here',
     'detached+dotfiles+caches',
@@ -47,15 +48,6 @@ PINNED = [
     '3+commands+no-fuse+not-here+team+rerun',  # and could not keep the group of a replaced file
     'python+no-fuse+not-here+settings',
     'python+no-fuse+not-here+outside',
-    'python+0.3.0+not-here+settings',
-    'commands+0.5.0+not-here+settings',
-    'python+0.5.0+not-here+priority',
-    'c+0.5.0+cpus',
-    'detached+0.5.0',
-    'commands+0.6.0+not-here+settings',
-    'python+0.6.0+not-here+priority',
-    'c+0.6.0+cpus',
-    'detached+0.6.0',
     'make+peer-sh+partition+team+rerun',
     'make+peer-sh+ctrl-c+settings+outside',
     'make+peer-sh+full-submitter+second-user',
@@ -63,12 +55,9 @@ PINNED = [
     'commands+wildcards+partition+shared-home+second-user',
     'python+wildcards+memmap+not-here',
     'python+wildcards+memmap+killed+ssh',
-    'python+memmap+full-submitter+0.6.0',
     'python+lambda+killed+not-here+second-user',
-    'python+lambda+partition+no-fuse+memory+0.6.0',
     'python+lambda+full-submitter+ssh+once',
     'commands+other-packages+killed+settings+dotfiles+caches',
-    'commands+other-packages+once+second-user+0.6.0',
     'commands+other-packages+not-here+shared-home+team',
     'python+other-packages+partition+ssh+outside',
     'python+other-packages+full-worker+memory',
@@ -90,14 +79,14 @@ class Case:
         seed = int(words.pop(0)) if words[0].isdigit() else 0
         if not words or words[0] not in INTERFACES:
             raise ValueError(f'"{text}" must begin with an interface: {", ".join(INTERFACES)}')
-        known = [*RELEASES, *ACCIDENTS, *HOSTS, *TRANSPORTS, *USER, *sorted(INTERFACES[words[0]]), 'second-user',
+        known = [*ACCIDENTS, *HOSTS, *TRANSPORTS, *USER, *sorted(INTERFACES[words[0]]), 'second-user',
                  'other-packages']
         if unknown := [word for word in words[1:] if word not in known]:
             raise ValueError(f'{words[0]} does not have "{unknown[0]}"; choose from: {", ".join(known)}')
         if len({*words} & {*ACCIDENTS}) > 1:
             raise ValueError(f'"{text}" has more than one accident')
-        if len({*words} & {'ssh', *RELEASES}) > 1 or {'ssh', 'second-user'} <= {*words}:
-            raise ValueError(f'"{text}": a case has one release at most, and ssh has neither a release nor second-user')
+        if {'ssh', 'second-user'} <= {*words}:
+            raise ValueError(f'"{text}": ssh has no second-user')
         return cls(tuple(words), seed)
 
     def __str__(self):
@@ -137,10 +126,8 @@ def draw(seed):
     accident = ACCIDENTS[(seed + seed // len(INTERFACES)) % len(ACCIDENTS)]
     words = [word for word, probability in {**HOSTS, **USER, **OPTIONS}.items() if rng.random() < probability]
     options = INTERFACES[interface]
-    if 'ssh' not in words:  # a cluster of logins has one user, and runs that user's release
+    if 'ssh' not in words:  # a cluster of logins has one user
         options = options | {'second-user'}
-        # The fixed seeds keep the cases that they had with four releases. PINNED has cases with the later ones.
-        words += [rng.choice(RELEASES[:4] if seed in SEEDS else RELEASES)] * (rng.random() < 0.5)
     words += [word for word, probability in TRANSPORTS.items() if rng.random() < probability]
     words += ['peer-sh'] * (interface == 'make' and seed not in SEEDS and rng.random() < 0.5)
     if seed not in SEEDS:

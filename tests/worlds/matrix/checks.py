@@ -5,7 +5,6 @@ import re
 
 import harness
 
-from .cases import RELEASES
 from .hosts import read
 from .user import TABLE
 
@@ -36,7 +35,7 @@ def is_beyond_copy_mode(run):
     A call opens TABLE by its absolute path, and its options rule out a local retry."""
     failures = re.findall('^call [0-9]+ failed: .*', run.errors(), re.M)
     return run.case.has('python') and run.case.has('outside') and run.case.has('not-here', 'once') and \
-        run.case.has('no-fuse', *RELEASES[:3]) and failures and \
+        run.case.has('no-fuse') and failures and \
         all(re.search(f'{TABLE} by an absolute path|/srv.*cannot fetch files on demand', line) for line in failures)
 
 
@@ -96,10 +95,6 @@ def excuses(case, host):
     uses_files, found = case.has('commands', 'python', 'detached', 'make'), []
     if host == 'far1' and case.has('no-fuse') and uses_files:
         found.append('far1.*(virtual root|/dev/fuse)')
-    if host == 'far1' and case.has(*RELEASES[:3]) and uses_files:
-        found.append('far1.*(release|older|upgrade|version)')
-    if host == 'far1' and case.has(*RELEASES[:4]) and not uses_files:
-        found.append('was not used: .*(needs the function|release|older|version)')
     if found and case.has('partition'):  # the run reports the last reason
         found.append('did not respond')
     return found
@@ -130,8 +125,6 @@ def slots(run):
     most = collections.Counter()
     for attempt in run.witness.attempts:
         limit = run.case.slots.get(attempt.host, 0)
-        # A daemon up to 0.4.0 gives a detached root a slot of its own, in which the job then runs a command.
-        limit += bool(attempt.host == 'far1' and run.case.has('detached') and run.case.has(*RELEASES[:4]))
         together = [each for each in (attempt, *attempt.beside) if each.is_released]
         if run.second and attempt.began_s > run.second_began_s + PREEMPT_AFTER_S:  # the other user's may be suspended
             together = [each for each in together if (each.number > 0) == (attempt.number > 0)]

@@ -10,13 +10,10 @@ import failures
 import harness
 import namespaces
 import workstations
-from namespaces import CLUSTER_FILE, ROOT, Host
+from namespaces import CLUSTER_FILE, Host
 from namespaces import listing, read  # noqa: F401 (for the checks and the long runs)
 
-from .cases import RELEASES
-
 PROGRAMS = pathlib.Path(__file__).resolve().parent / 'programs'
-RELEASED = ROOT / 'build-check/released'
 
 
 def install(build, prefix):
@@ -29,8 +26,7 @@ class Site(namespaces.Site):
     """alice submits on near, and bob on desk. far1 and far2 work for them, and far1 is the one that differs."""
 
     def __init__(self, case, prefix, lan, scratch, stack):
-        release = case.has(*RELEASES)
-        super().__init__(prefix, lan, scratch, stack, opt=RELEASED / release / 'build' if release else None)
+        super().__init__(prefix, lan, scratch, stack)
         self.case = case
         if case.has('delays'):
             self.environment['PX_DELAY_SEED'] = str(case.seed + 1)
@@ -56,9 +52,8 @@ class Site(namespaces.Site):
         quota = ['--keep-outcomes-mib', 1] if self.case.has('small-quota') else []
         for host, address, other in zip(self.workers, addresses, reversed(addresses)):
             host.put(user, 'run/key', key, 0o600)
-            program = '/opt/tools/peerd' if host.name == 'far1' and self.case.has(*RELEASES) else 'peerd'
-            has_zeromq = host.name == 'far1' and self.case.has('zeromq-worker') and program == 'peerd'
-            host.daemon = host.start(user, program, '--name', host.name, '--slots', self.case.slots[host.name], '--key',
+            has_zeromq = host.name == 'far1' and self.case.has('zeromq-worker')
+            host.daemon = host.start(user, 'peerd', '--name', host.name, '--slots', self.case.slots[host.name], '--key',
                                      '/run/key', '--listen', address, '--join', other, '--ready-file', '/run/ready',
                                      *quota, *['--transport', 'zeromq'] * bool(has_zeromq), log=host.name)
         self.wait_for_daemons(lambda host: (host.root / 'run/ready').exists())

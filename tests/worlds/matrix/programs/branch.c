@@ -6,8 +6,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#pragma weak px_task_require /* so that cases without resources also use released hosts */
-
 enum { TASKS_MAX = 4096 };
 
 typedef struct item {

@@ -6,9 +6,6 @@
 #include <peerexec/peerexec.hpp>
 #include <sys/stat.h>
 
-#pragma weak px_task_require /* so that cases without resources also use released hosts */
-#pragma weak px_task_required
-
 static int run (px_peer *, int argc, char **argv)
 {
     if (argc < 5)
