@@ -50,8 +50,7 @@ typedef struct px_question {
  *  Ownership: The library copies the question. The answer is aligned to 8 bytes, and is valid until the task asks again
  *             or returns.
  *  Errors:    PX_ELOST if the submitting peer is gone or no longer has the job.
- *             PX_ESTATE if the job accepts no questions, if either peer runs an earlier release, or if the two peers
- *             may not exchange questions.
+ *             PX_ESTATE if the job accepts no questions, or if the two peers may not exchange questions.
  *             PX_ETOOBIG if the question exceeds result_size_max of the submitting peer.
  *             Also PX_EINVAL, PX_ENOMEM, PX_ECANCELLED, and any error of px_question_answer ().
  *  Threads:   Call it only from the task itself.
@@ -69,24 +68,24 @@ enum { PX_ASK_AHEAD_MAX = 16 };
 /** Send a series of questions, with up to `n_ahead` of them unanswered at a time, and wait for all answers. Use this to
  *  stream data to the application without waiting a round trip for each part. The application may get the questions
  *  in any order, but `take` gets the answers in the order of the questions. After an error, neither function is called
- *  again. This function is a weak symbol: with the library of a release before 0.5.0, its address is NULL.
+ *  again.
  *  Ownership: The library copies each question.
  *  Errors:    PX_EINVAL if `n_ahead` is 0 or exceeds PX_ASK_AHEAD_MAX. Otherwise as for px_task_ask ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
 PX_API px_err px_task_ask_pipelined (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
-                                     px_ask_answer_fn *take, void *context) __attribute__ ((weak));
+                                     px_ask_answer_fn *take, void *context);
 
 /** Work like px_task_ask_pipelined (), for questions that tasks on many hosts ask. The application must give equal
  *  questions of one job equal answers. A task may then get an answer from another host that has asked the same
  *  question, so the application sends it about once. This is worthwhile for answers of about 1 MiB. Empty answers are
- *  not shared. This function is a weak symbol: with the library of a release before 0.5.0, its address is NULL.
+ *  not shared.
  *  Ownership: The library copies each question.
  *  Errors:    The same as for px_task_ask_pipelined ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
 PX_API px_err px_task_ask_shared (px_task *task, unsigned n_ahead, px_ask_next_fn *next,
-                                  px_ask_answer_fn *take, void *context) __attribute__ ((weak));
+                                  px_ask_answer_fn *take, void *context);
 
 /** Wait for the next question from any job of this peer. Questions of jobs that have ended are skipped. However, a job
  *  may end just as this call returns. Keep each job's context valid until all threads that handle questions have

@@ -92,46 +92,13 @@ PX_API px_err px_branch_open (px_task *task, const char *point, const px_branch_
 struct px_data;
 
 /** Get the data reference to the resident result of subtask `index`. This is the counterpart of px_branch_result () for
- *  a branch with the option `stay` (see data.h). The symbol is weak, so that modules also load with the libraries of
- *  releases 0.1.0 and 0.2.0.
+ *  a branch with the option `stay` (see data.h).
  *  Errors:    PX_EFAILED if the subtask failed.
  *             PX_ESTATE if the branch was opened without `stay`.
  *             Also the errors of px_branch_result ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
-PX_API px_err px_branch_data (px_branch branch, uint64_t index, struct px_data *data)
-    __attribute__ ((weak));
-
-static px_err px_task_cannot_if_known (px_task *task, const char *format, ...)
-    __attribute__ ((weakref ("px_task_cannot"), unused));
-
-/* Hand a task that creates resident results to another host, because this host's library is too old to support them.
- * The library of release 0.1.0 cannot hand a task on, so the task fails there. */
-PX_INLINE px_err px_task_lacks_data (px_task *task)
-{
-    const char *const why = "the task creates resident results (results kept on their workers), "
-                            "which need peerexec 0.3 or later on the worker";
-    return px_task_cannot_if_known ? px_task_cannot_if_known (task, "%s", why)
-                                   : px_task_fail_at (task, "", 0, "%s", why);
-}
-
-/* Open a branch with px_branch_open (). This wrapper lets a module also run with the library of release 0.1.0, which
- * accepts only the smaller options struct of that release. */
-PX_INLINE px_err px_branch_open_anywhere (px_task *task, const char *point,
-                                          const px_branch_options *options, px_branch *branch)
-{
-    px_branch_options released;
-    px_err err;
-    if (options && options->size == sizeof *options && options->stay && !px_branch_data)
-        return px_task_lacks_data (task);
-    err = px_branch_open (task, point, options, branch);
-    if (err != PX_EINVAL || !options || options->size != sizeof *options || options->once)
-        return err;
-    released = *options;
-    released.size = offsetof (px_branch_options, once);
-    return px_branch_open (task, point, &released, branch);
-}
-#define px_branch_open px_branch_open_anywhere
+PX_API px_err px_branch_data (px_branch branch, uint64_t index, struct px_data *data);
 
 /** Add a subtask that calls `function` with the given input. `function` must be a registered task of the same module.
  *  The call blocks only if the branch already has subtasks_max unfinished subtasks. While it blocks, other tasks can

@@ -110,10 +110,10 @@ PX_API int px_call_is_root (px_task *task, const void *input, size_t input_size,
 
 /** Return the word in which a shipped call notes the loop item that it computes, from 1. A report of a crash names that
  *  item. Store it with __atomic_store_n (). Return NULL unless the call is being retried, so that first attempts pay
- *  nothing. The symbol is weak, so that programs also run on the peers of release 0.4.0.
+ *  nothing.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
-PX_API uint64_t *px_call_item (px_task *task) __attribute__ ((weak));
+PX_API uint64_t *px_call_item (px_task *task);
 
 /** Declare that tasks will call this function through a pointer, so that px_main () checks its global variables, too.
  *  Threads:   Call it from any thread, but not from a task.

@@ -1,7 +1,5 @@
 /* Loops, asynchronous calls, memoization and time limits for calls (call.h). This is the low-level interface below
- * parallel.hpp, async.hpp and hints.hpp; programs use those.
- *
- * The functions are weak, so that modules also load with the library of release 0.4.0. */
+ * parallel.hpp, async.hpp and hints.hpp; programs use those. */
 #ifndef PEEREXEC_CALL_CONTROL_H
 #define PEEREXEC_CALL_CONTROL_H
 
@@ -38,12 +36,12 @@ typedef struct px_call_loop {
  *             Also the error of `take`, and the errors of px_branch_add ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
-PX_API px_err px_call_loop_run (px_task *task, const px_call_loop *loop) __attribute__ ((weak));
+PX_API px_err px_call_loop_run (px_task *task, const px_call_loop *loop);
 
 /** Cancel all parts of a loop, so that px_call_loop_run () returns PX_ECANCELLED.
  *  Threads:   Call it from any thread.
  *  Since:     0.5 */
-PX_API void px_call_loop_cancel (px_branch branch) __attribute__ ((weak));
+PX_API void px_call_loop_cancel (px_branch branch);
 
 /* A call that is waited for in any order, and by any thread. */
 typedef struct px_async px_async;
@@ -65,26 +63,25 @@ typedef struct px_async_options {
  *  Errors:    PX_ENOTASK if the call is not registered. Also the errors of px_spawn () and px_call_root ().
  *  Threads:   Call it from options->task, or without a task from any other thread.
  *  Since:     0.5 */
-PX_API px_err px_async_start (const px_async_options *options, px_async **call, char *why)
-    __attribute__ ((weak));
+PX_API px_err px_async_start (const px_async_options *options, px_async **call, char *why);
 
 /** Wait until a call has ended. A task lets others use its slot in the meantime.
  *  Units:     `deadline_ns` is a time of px_now_ns (), or PX_FOREVER.
  *  Errors:    Only with a deadline: PX_ETIMEOUT, or PX_ECANCELLED if the calling task is cancelled.
  *  Threads:   Call it from any thread.
  *  Since:     0.5 */
-PX_API px_err px_async_wait (px_async *call, uint64_t deadline_ns) __attribute__ ((weak));
+PX_API px_err px_async_wait (px_async *call, uint64_t deadline_ns);
 
 /** Cancel a call, unless it has ended.
  *  Threads:   Call it from any thread.
  *  Since:     0.5 */
-PX_API void px_async_cancel (px_async *call) __attribute__ ((weak));
+PX_API void px_async_cancel (px_async *call);
 
 /** Wait for a call, unpack its result, and free it. `why` is as in px_job_options; NULL = discard the outcome.
  *  Errors:    PX_EFAILED, PX_ECANCELLED
  *  Threads:   Call it from any thread.
  *  Since:     0.5 */
-PX_API px_err px_async_finish (px_async **call, char *why) __attribute__ ((weak));
+PX_API px_err px_async_finish (px_async **call, char *why);
 
 /** Get the result that is memoized for `key`, or compute it with a call that has a px_reuse_def. `react` receives the
  *  outcome. Also when it runs locally, the call has to set its packed result with px_task_result ().
@@ -93,14 +90,13 @@ PX_API px_err px_async_finish (px_async **call, char *why) __attribute__ ((weak)
  *  Since:     0.5 */
 PX_API px_err px_call_memoize (px_task *task, const px_typed_task *typed, const void *input,
                                const void *key, size_t key_size, px_reaction_fn *react,
-                               void *context) __attribute__ ((weak));
+                               void *context);
 
 /** Call `function` within this task, with a time limit as in PX_COST (), and return its result.
  *  Errors:    PX_ETIMEOUT, PX_ENOMEM
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
-PX_API px_err px_call_limited (px_task *task, double limit_s, px_root_fn *function, void *context)
-    __attribute__ ((weak));
+PX_API px_err px_call_limited (px_task *task, double limit_s, px_root_fn *function, void *context);
 
 #ifdef __cplusplus
 }

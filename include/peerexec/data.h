@@ -18,9 +18,7 @@
  * A resident result exists until its branch is closed or cancelled. The task that opened the branch may read the result
  * and pass it to subtasks, which may do the same. If the host that holds a result is lost, the subtask that produced it
  * runs again when the bytes are needed. For this purpose, the library keeps the lineage (the tasks and inputs) of a
- * closed branch for as long as later results depend on it.
- *
- * The functions are weak symbols, so that modules also load with the libraries of releases 0.1.0 and 0.2.0. */
+ * closed branch for as long as later results depend on it. */
 #ifndef PEEREXEC_DATA_H
 #define PEEREXEC_DATA_H
 
@@ -75,14 +73,13 @@ PX_INLINE px_data px_data_part (px_data data, uint64_t offset, uint64_t size)
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
 PX_API px_err px_branch_add_data (px_branch branch, px_task_fn *function, const void *input,
-                                  size_t input_size, const px_data *data, size_t n)
-    __attribute__ ((weak));
+                                  size_t input_size, const px_data *data, size_t n);
 
 /** Return the data references that were passed to the calling task. Programs use px_task_data (), which calls this
- *  function.
+ *  function. The modules of stored jobs refer to it by this name.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
-PX_API const px_data *px_task_data_given (px_task *task, size_t *n) __attribute__ ((weak));
+PX_API const px_data *px_task_data_given (px_task *task, size_t *n);
 
 /** Return the data references that were passed to the calling task, and store their number in *n. The function returns
  *  NULL if there are none.
@@ -92,7 +89,7 @@ PX_API const px_data *px_task_data_given (px_task *task, size_t *n) __attribute_
 PX_INLINE const px_data *px_task_data (px_task *task, size_t *n)
 {
     *n = 0;
-    return px_task_data_given ? px_task_data_given (task, n) : NULL;
+    return px_task_data_given (task, n);
 }
 
 /** Get the bytes that a data reference refers to, and fetch them from another host if necessary. The bytes are aligned
@@ -111,34 +108,32 @@ PX_INLINE const px_data *px_task_data (px_task *task, size_t *n)
  *             If the task returns the error, its failure message gives the details.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
-PX_API px_err px_data_read (px_task *task, const px_data *data, const void **bytes, size_t *size)
-    __attribute__ ((weak));
+PX_API px_err px_data_read (px_task *task, const px_data *data, const void **bytes, size_t *size);
 
 /** Free the bytes that px_data_read () returned. Without this call, they are freed when the task returns.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
-PX_API void px_data_release (px_task *task, const void *bytes) __attribute__ ((weak));
+PX_API void px_data_release (px_task *task, const void *bytes);
 
 /** Copy the bytes of `n` data references into the buffer `to`, one after the other. The results may have any size.
  *  Several of them are transferred in parallel.
  *  Errors:    The same as for px_data_read ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
-PX_API px_err px_data_copy (px_task *task, const px_data *data, size_t n, void *to)
-    __attribute__ ((weak));
+PX_API px_err px_data_copy (px_task *task, const px_data *data, size_t n, void *to);
 
 /** Write the bytes of `n` data references to an open file, starting at the file's current offset. In all other respects
  *  the function works like px_data_copy (), except that this host does not keep the bytes for later tasks.
  *  Errors:    PX_ESYSTEM if the file cannot be written. Also the errors of px_data_read ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
-PX_API px_err px_data_write (px_task *task, const px_data *data, size_t n, int fd)
-    __attribute__ ((weak));
+PX_API px_err px_data_write (px_task *task, const px_data *data, size_t n, int fd);
 
 /** Make the contents of a file the task's result. Programs use px_task_return_file (), which calls this function.
+ *  The modules of stored jobs refer to it by this name.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
-PX_API px_err px_task_result_file (px_task *task, const char *path) __attribute__ ((weak));
+PX_API px_err px_task_result_file (px_task *task, const char *path);
 
 /** Make the contents of a file the task's result, and remove the file. In a branch with the option `stay`, the file may
  *  have any size. A file larger than result_size_max is unlinked, but continues to occupy its disk space.
@@ -148,7 +143,7 @@ PX_API px_err px_task_result_file (px_task *task, const char *path) __attribute_
  *  Since:     0.3 */
 PX_INLINE px_err px_task_return_file (px_task *task, const char *path)
 {
-    return px_task_result_file ? px_task_result_file (task, path) : px_task_lacks_data (task);
+    return px_task_result_file (task, path);
 }
 
 /** Run `n` subtasks with resident results, and wait for them. Subtask i gets item i of `items` as its input and from[i]
@@ -185,37 +180,6 @@ PX_INLINE px_err px_map_data (px_task *task, const char *point, px_task_fn *func
     return err;
 }
 
-/* Run px_fold_data (), but align each result to `alignment` before `reduce` receives it. PX_FOLD_DATA () calls this
- * function. */
-PX_INLINE px_err px_fold_data_aligned (px_task *task, const char *point, px_task_fn *function,
-                                       const px_data *from, size_t n, px_reduce_fn *reduce,
-                                       void *total, size_t alignment)
-{
-    px_branch branch;
-    px_outcome outcome;
-    size_t i;
-    px_err err = px_branch_add_data ? px_branch_open (task, point, NULL, &branch)
-                                    : px_task_lacks_data (task);
-    if (err != PX_OK)
-        return err;
-    for (i = 0; i < n && err == PX_OK; i++)
-        err = px_branch_add_data (branch, function, NULL, 0, from + i, 1);
-    err = err == PX_OK ? px_branch_join (branch) : err;
-    for (i = 0; i < n && err == PX_OK && px_branch_result (branch, i, &outcome) == PX_OK; i++) {
-        px_staging staging;
-        void *result = px_stage (&staging, outcome.bytes, outcome.bytes_size, alignment);
-        if (result) {
-            px_stage_copy (result, outcome.bytes, outcome.bytes_size);
-            reduce (total, result, outcome.bytes_size);
-        } else {
-            err = PX_ENOMEM;
-        }
-        px_value_free (staging.heap);
-    }
-    px_branch_close (branch);
-    return err;
-}
-
 /** Run one subtask for each of `n` data references, and combine the results into *total. `reduce` receives the results
  *  in the order of `from`.
  *  Errors:    The errors of px_branch_add_data () and px_branch_join ().
@@ -224,7 +188,19 @@ PX_INLINE px_err px_fold_data_aligned (px_task *task, const char *point, px_task
 PX_INLINE px_err px_fold_data (px_task *task, const char *point, px_task_fn *function,
                                const px_data *from, size_t n, px_reduce_fn *reduce, void *total)
 {
-    return px_fold_data_aligned (task, point, function, from, n, reduce, total, 1);
+    px_branch branch;
+    px_outcome outcome;
+    size_t i;
+    px_err err = px_branch_open (task, point, NULL, &branch);
+    if (err != PX_OK)
+        return err;
+    for (i = 0; i < n && err == PX_OK; i++)
+        err = px_branch_add_data (branch, function, NULL, 0, from + i, 1);
+    err = err == PX_OK ? px_branch_join (branch) : err;
+    for (i = 0; i < n && err == PX_OK && px_branch_result (branch, i, &outcome) == PX_OK; i++)
+        reduce (total, outcome.bytes, outcome.bytes_size);
+    px_branch_close (branch);
+    return err;
 }
 
 #ifdef __cplusplus

@@ -4,7 +4,8 @@
  *
  * In essence, an executor's main () does this with the module's path and key, which it gets from the peer:
  *
- *     _exit (px_executor_serve (path, key, NULL, NULL) == PX_OK ? 0 : 1);
+ *     const px_executor_host host = {sizeof host};
+ *     _exit (px_executor_serve_host (path, key, &host) == PX_OK ? 0 : 1);
  *
  * A module calls the copy of the library that its process has loaded, and only the copy that runs a task can serve that
  * task's calls. px_exec therefore links to the shared library, and contains no copy of its own. */
@@ -30,19 +31,6 @@ typedef struct px_executor_page {
     uint32_t reserved;
     uint64_t run;
 } px_executor_page;
-
-/** Load a module, and run its tasks for the peer at PX_EXECUTOR_FD_PIPE until the peer closes that pipe. `path` is the
- *  module's file, and `key` is the beginning of its digest. Tasks may still be running when the call returns, so exit
- *  the process at once.
- *
- *  Each thread that runs tasks calls `thread_begin` before its first task and `thread_end` after its last. Both may be
- *  NULL.
- *  Errors:    PX_ESYSTEM or PX_ENOMEM, in which case no task has run. If the module cannot be loaded, the function
- *             notifies the peer and returns PX_OK.
- *  Threads:   Call it once, from the program's main thread.
- *  Since:     0.1 */
-PX_API px_err px_executor_serve (const char *path, uint64_t key, void (*thread_begin) (void),
-                                 void (*thread_end) (void));
 
 /* The header that `px_exec --marks` puts before each piece of text that a task prints through stdio. The header and its
  * text are written in one call. All pieces go to the pipe that was standard output when px_exec started, so that they
@@ -115,10 +103,12 @@ typedef struct px_executor_host {
     px_used_file_fn *used_file;
 } px_executor_host;
 
-/** Run tasks as px_executor_serve () does, with the additional settings and callbacks of `host`. For example, the
- *  program can be notified when a job has ended.
- *  Errors:    PX_EINVAL if host->size is smaller than the first released version of the struct. Also the errors of
- *             px_executor_serve ().
+/** Load a module, and run its tasks for the peer at PX_EXECUTOR_FD_PIPE until the peer closes that pipe. `path` is the
+ *  module's file, and `key` is the beginning of its digest. Tasks may still be running when the call returns, so exit
+ *  the process at once.
+ *  Errors:    PX_EINVAL if host->size is not a valid size of the struct.
+ *             PX_ESYSTEM or PX_ENOMEM, in which case no task has run. If the module cannot be loaded, the function
+ *             notifies the peer and returns PX_OK.
  *  Threads:   Call it once, from the program's main thread.
  *  Since:     0.2 */
 PX_API px_err px_executor_serve_host (const char *path, uint64_t key, const px_executor_host *host);

@@ -52,7 +52,7 @@ PX_INLINE px_scope px_scope_of (px_task *task)
 {
     px_scope scope = {NULL, NULL, PX_OK};
     scope.task = task;
-    scope.row = px_has_rows () ? px_row_of (task) : px_row_closed ();
+    scope.row = px_row_of (task);
     return scope;
 }
 

@@ -195,7 +195,7 @@ PX_API size_t px_job_shares (px_job *job, px_job_share *shares, size_t n_max);
 typedef enum px_bystander_cause {
     PX_BYSTANDER_UNABLE = 1,  /* the peer cannot run the program; `why` has the details */
     PX_BYSTANDER_REFUSES = 2, /* the peer is configured not to accept shipped programs */
-    PX_BYSTANDER_RELEASE = 3, /* the peer's release is too old to accept shipped programs */
+    PX_BYSTANDER_RELEASE = 3, /* never reported */
     /* There is no cluster key, so the peer accepts programs only from its own user and host. */
     PX_BYSTANDER_NO_KEY = 4,
     PX_BYSTANDER_TOO_LARGE = 5, /* inputs or results exceed the peer's size limit */
@@ -206,8 +206,7 @@ typedef enum px_bystander_cause {
     PX_BYSTANDER_UNMET = 9,
     /* The peer's host does not match px_job_options.need. `why` says what the host has instead. */
     PX_BYSTANDER_UNFIT = 10,
-    /* The peer's release is too old. It does not support px_job_options.need, px_branch_options.once or PX_GLOBAL (),
-     * or it ignores shipped files when it looks up the memoized results of a versioned task. */
+    /* The host speaks another protocol version. */
     PX_BYSTANDER_OLDER = 11
 } px_bystander_cause;
 

@@ -57,7 +57,7 @@ extern "C" {
     PX_CATCH_CHUNK (task_name, c)                                                                  \
     PX_KERNEL_DEFINE (task_name, PX_CHUNK_FUNCTION (task_name, c), cl_source, cl_kernel, cl_options)
 
-/* The definition has no arguments and no indices per work item. Releases before 0.5 refuse to load such a module. */
+/* The definition has no arguments and no indices per work item. */
 #define PX_KERNEL_DEFINE(task_name, c, cl_source, cl_kernel, cl_options)                           \
     static px_err task_name (px_task *task, const void *input, size_t input_size);                 \
     static const px_range_def px_range_def_##task_name = {sizeof (px_range_def),                   \

@@ -30,7 +30,7 @@ typedef enum px_memory_kind {
     PX_MEMORY_END = 0,      /* ends a list */
     PX_MEMORY_ROWS = 1,     /* an array with a row of `size` bytes for each item */
     PX_MEMORY_INDIRECT = 2, /* an array with a pointer to such a row for each item */
-    PX_MEMORY_OBJECTS = 3,  /* rows that px_loop.pack sends instead of the library */
+    PX_MEMORY_OBJECTS = 3,  /* rows that cannot be sent, so the loop stays local */
     PX_MEMORY_SCRATCH = 4,  /* `size` bytes that any item may change */
     PX_MEMORY_ANYWHERE =
         5, /* `last` elements of `size` bytes, of which items write different ones; since 0.6 */
@@ -203,9 +203,8 @@ typedef struct px_loop {
     void *(*make_total) (void *context);
     int (*combine) (void *context, void *total, void *part);
     void (*free_total) (void *context, void *total);
-    /* A remote host calls isolate before `run`, to give PX_MEMORY_OBJECTS memory of their own, and pack afterwards, to
-     * serialize them and the total. The submitter then calls unpack. Each may be NULL. */
-    int (*isolate) (void *context, int64_t begin, int64_t end);
+    int (*isolate) (void *context, int64_t begin, int64_t end); /* unused */
+    /* A remote host calls pack after `run` to serialize the total, and the submitter calls unpack. Both may be NULL. */
     int (*pack) (void *context, int64_t begin, int64_t end, void *total, px_packing *to);
     int (*unpack) (void *context, int64_t begin, int64_t end, void *total, const void *bytes,
                    size_t size);

@@ -65,18 +65,16 @@ PX_API void px_start (int *argc, char ***argv);
 /** Return the peer of px_start (), or that of px_main () while `run` runs. If the peer is not open yet in this process,
  *  open it; if that fails, print the reason and exit. So a child of fork () gets a peer of its own. Return NULL if
  *  there is no such peer: before px_start (), after exit () has closed the peer, and in a process that serves other
- *  peers. The symbol is weak, so that programs also run on the peers of release 0.4.0, where the macro returns NULL.
+ *  peers.
  *  Ownership: The library closes the peer. px_peer_close () does nothing to it.
  *  Threads:   Call it from any thread.
  *  Since:     0.5 */
-PX_API px_peer *px_default_peer (void) __attribute__ ((weak));
-#define px_default_peer() (px_default_peer ? (px_default_peer)() : (px_peer *)0)
+PX_API px_peer *px_default_peer (void);
 
-/** Do what px_start () does, with the tasks of `module`; NULL = none. The symbol is weak, like px_default_peer ().
+/** Do what px_start () does, with the tasks of `module`; NULL = none.
  *  Threads:   Call it from the program's main thread.
  *  Since:     0.5 */
-PX_API void px_start_module (int *argc, char ***argv, const px_module_def *module)
-    __attribute__ ((weak));
+PX_API void px_start_module (int *argc, char ***argv, const px_module_def *module);
 
 /* Return the module of a program without PX_MODULE (). Its name is that of `file`, up to the first character that
  * names may not contain. */
@@ -94,22 +92,10 @@ PX_INLINE const px_module_def *px_implicit_module (const char *file)
     return &module;
 }
 
-/* The peers of releases before 0.5.0 make an executor of a program by replacing px_main (), which then never returns.
- * Outside an executor, the px_main () of such a release prints the argument below as an unknown option. */
 PX_INLINE void px_start_in_file (int *argc, char ***argv, const char *file)
 {
     const px_module_def *const defined = &px_module_if_defined;
-    const px_module_def *const module = defined ? defined : px_implicit_module (file);
-    if (px_start_module) {
-        px_start_module (argc, argv, module);
-    } else {
-        char name[] = "", option[] = "--px-start (which needs libpeerexec 0.5.0 or later)";
-        char *arguments[] = {NULL, NULL, NULL};
-        arguments[0] = name;
-        arguments[1] = option;
-        px_main (2, arguments, module, NULL);
-        __builtin_abort ();
-    }
+    px_start_module (argc, argv, defined ? defined : px_implicit_module (file));
 }
 
 #define px_start(argc, argv) px_start_in_file (argc, argv, __FILE__)

@@ -197,8 +197,7 @@ typedef struct px_global_def {
  *  variable before you submit a job, and do not change it while a job runs.
  *
  *  The variable may be a number, a struct or an array, but must not contain pointers. All such variables of a program
- *  together may have at most PX_GLOBALS_SIZE_MAX bytes, so pass larger data as task input. Hosts that run a release
- *  before 0.3 are not used for a program that has such variables.
+ *  together may have at most PX_GLOBALS_SIZE_MAX bytes, so pass larger data as task input.
  *  Since:     0.3 */
 #define PX_GLOBAL(variable) PX_GLOBAL_NUMBERED (variable, __COUNTER__)
 #define PX_GLOBAL_NUMBERED(variable, number) PX_GLOBAL_PARTS (variable, number)

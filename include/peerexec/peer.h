@@ -118,7 +118,7 @@ PX_API px_err px_peer_stats (px_peer *peer, px_stats *stats);
 /* The use of this peer's slots by one user or one job. */
 typedef struct px_usage {
     size_t size;        /* size of this struct in bytes */
-    const char *user;   /* name of the user; "" = the submitter's release sends no name */
+    const char *user;   /* name of the user; "" = the job names none */
     const char *job;    /* job id as in px_job_info; NULL = these are the user's totals */
     uint32_t running;   /* number of tasks that are running now */
     uint32_t suspended; /* number of tasks that are suspended now */

@@ -5,8 +5,7 @@
  *     px_task_publish (task, fd, &data);                      // any task in the cluster can now read the file
  *     px_branch_add_data (branch, use, NULL, 0, &data, 1);    // runs on the publishing host if possible
  *     px_task_unpublish (task, &data);                        // in a later task of the same job and host
- *
- * The functions are weak symbols. With the library of a release before 0.4.0, their addresses are NULL. */
+ */
 #ifndef PEEREXEC_PUBLISH_H
 #define PEEREXEC_PUBLISH_H
 
@@ -26,25 +25,23 @@ extern "C" {
  *  Ownership: The caller still owns `fd`.
  *  Errors:    PX_EFULL if the peer already serves 32,768 files.
  *             PX_ESYSTEM if the file cannot be mapped into memory.
- *             PX_ESTATE if the peer's release is older than 0.4.0.
  *             Also PX_EINVAL, PX_ENOMEM and PX_ECANCELLED.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.4 */
-PX_API px_err px_task_publish (px_task *task, int fd, px_data *data) __attribute__ ((weak));
+PX_API px_err px_task_publish (px_task *task, int fd, px_data *data);
 
 /** Stop serving a file that this job has published on this host. The function ignores any other data reference.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.4 */
-PX_API void px_task_unpublish (px_task *task, const px_data *data) __attribute__ ((weak));
+PX_API void px_task_unpublish (px_task *task, const px_data *data);
 
 /** Deliver a file as px_task_deliver () does, but without computing its SHA-256 digest. A random number identifies the
  *  file instead, which is much faster. The file must not change during the call, because nothing would detect the
- *  change. The submitting peer must run release 0.4.0 or later.
+ *  change.
  *  Errors:    The same as for px_task_deliver ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.4 */
-PX_API px_err px_task_deliver_unhashed (px_task *task, const char *path, px_file *file)
-    __attribute__ ((weak));
+PX_API px_err px_task_deliver_unhashed (px_task *task, const char *path, px_file *file);
 
 /** Return an empty data reference that pins a subtask to the peer with the id `peer_id`. Use it for subtasks that
  *  depend on the state of their process, and pass it to px_branch_add_data (). The subtask waits for a slot of that
@@ -52,7 +49,7 @@ PX_API px_err px_task_deliver_unhashed (px_task *task, const char *path, px_file
  *  cases, the subtask is not executed speculatively as long as its worker responds.
  *  Threads:   Call it from any thread.
  *  Since:     0.4 */
-PX_API px_data px_data_anchor (uint64_t peer_id) __attribute__ ((weak));
+PX_API px_data px_data_anchor (uint64_t peer_id);
 
 /** Open a file in this host's cache for reading and writing, and store its descriptor in *fd. A file that does not
  *  exist is created empty, and counts as `size_bytes` against the limit of the cache. All jobs of the peer's user share
@@ -61,8 +58,7 @@ PX_API px_data px_data_anchor (uint64_t peer_id) __attribute__ ((weak));
  *  Errors:    PX_ESYSTEM if the cache is not writable. Also PX_EINVAL.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.7 */
-PX_API px_err px_task_cache_file (px_task *task, const char *name, uint64_t size_bytes, int *fd)
-    __attribute__ ((weak));
+PX_API px_err px_task_cache_file (px_task *task, const char *name, uint64_t size_bytes, int *fd);
 
 #ifdef __cplusplus
 }

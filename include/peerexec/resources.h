@@ -29,10 +29,9 @@ typedef struct px_resources {
 /** Set the resources of each subtask that this task adds, maps, spawns or forks from now on. NULL restores the default
  *  of one slot. Subtasks do not pass the setting on, and it does not apply to the loops of device.h.
  *
- *  A subtask that fits no host in reach ends with PX_ENOBODY. Hosts with a release before 0.5 are not used.
+ *  A subtask that fits no host in reach ends with PX_ENOBODY.
  *  Ownership: The library copies *each.
  *  Errors:    PX_EINVAL if a number exceeds PX_CPUS_MAX, PX_GPUS_MAX or PX_MEMORY_MAX.
- *             PX_EFAILED if the peer has a release before 0.5. Return it, and another host runs the task.
  *             Also PX_ENOMEM.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.5 */
@@ -70,8 +69,8 @@ PX_API px_err px_map_requiring (px_where where, const px_resources *each,
                                 const px_typed_task *typed, px_clear_fn *clear, const void *items,
                                 size_t n_items, void *results);
 
-/** Set resources as px_task_require () does, but also use hosts with a release before 0.5, where nothing is reserved.
- *  This is for runtimes that have their own fallback there, as the commands of peer-run do.
+/** Set resources as px_task_require () does, and choose the GPU. This is for runtimes whose workers stay on one GPU, as
+ *  the persistent workers of peer-run do.
  *  Units:     `gpu` is the device number that a subtask with one GPU must get; -1 = any.
  *  Errors:    as px_task_require ()
  *  Threads:   Call it only from the task itself.
@@ -80,7 +79,7 @@ PX_API px_err px_task_request (px_task *task, const px_resources *each, int gpu)
 
 /** Set an estimate for each further subtask of this task, in place of the setting of px_task_require (). An estimate
  *  only delays starts. It excludes no host, because it shrinks to what the host has, and a running subtask keeps it for
- *  a limited time, so subtasks that wait for each other cannot hang. Hosts with a release before 0.6 ignore it.
+ *  a limited time, so subtasks that wait for each other cannot hang.
  *  Units:     `lapse_s` is that time in seconds, at least 1; values above 65,535 count as 65,535.
  *  Errors:    PX_EINVAL if `each` has GPUs, or as for px_task_require (). Also PX_ENOMEM.
  *  Threads:   Call it only from the task itself.

@@ -5,8 +5,8 @@
  * Whoever needs the thread's attention sets `room` to 0: a thief, a cancellation, the clock. The library then does the
  * rest.
  *
- * The structs below are version 1 of a layout that the library shares. A library with this layout exports the functions
- * that end in _v1. They are weak, and without them every spawn and sync is a call of px_spawn () or px_sync (). */
+ * The structs below are version 1 of a layout that the library shares. The layout must not change, because the
+ * modules of stored jobs contain these fast paths. */
 #ifndef PEEREXEC_SPAWN_INLINE_H
 #define PEEREXEC_SPAWN_INLINE_H
 
@@ -68,19 +68,13 @@ typedef struct __attribute__ ((may_alias)) px_entry_v1 {
  *  Errors:    PX_ETOOBIG as px_spawn (); the entry is then removed
  *  Threads:   Call it only from the task itself.
  *  Since:     0.4 */
-PX_API px_err px_spawned_v1 (px_task *task) __attribute__ ((weak));
+PX_API px_err px_spawned_v1 (px_task *task);
 
 /** Finish a sync whose plain call has returned `code`, and return what px_sync () returns.
  *  Errors:    as px_sync ()
  *  Threads:   Call it only from the task itself.
  *  Since:     0.4 */
-PX_API px_err px_called_v1 (px_task *called, px_err code) __attribute__ ((weak));
-
-/* Return whether the library has this layout. Nothing below may be called without it. */
-PX_FAST int px_has_rows (void)
-{
-    return px_spawned_v1 != NULL;
-}
+PX_API px_err px_called_v1 (px_task *called, px_err code);
 
 PX_FAST px_row_v1 *px_row_of (px_task *task)
 {
@@ -123,8 +117,7 @@ PX_FAST int px_row_push (px_row_v1 *row, px_entry_v1 *entry, px_task *task,
 /* Return the entry for the task's next spawn; NULL = px_spawn () has to be called. */
 PX_FAST px_entry_v1 *px_entry_next (px_task *task, size_t input_size)
 {
-    return input_size <= PX_ENTRY_INPUT_MAX && px_has_rows () ? px_row_of (task)->newest->after
-                                                              : NULL;
+    return input_size <= PX_ENTRY_INPUT_MAX ? px_row_of (task)->newest->after : NULL;
 }
 
 /* Do what px_spawn () does, with an entry from px_entry_next () whose input is set. */
@@ -177,7 +170,7 @@ PX_FAST px_err px_entry_call (px_task *task, px_entry_v1 *entry, void *result)
 PX_FAST px_err px_sync_inline (px_task *task, px_subtask *subtask, void *result)
 {
     px_entry_v1 *const entry = (px_entry_v1 *)subtask->item;
-    if (PX_RARELY (!px_has_rows () || !px_entry_take (task, entry)))
+    if (PX_RARELY (!px_entry_take (task, entry)))
         return px_sync (task, subtask, result);
     subtask->item = NULL;
     return px_entry_call (task, entry, result);

@@ -182,13 +182,11 @@ typedef struct px_step_operands {
     void *total;
 } px_step_operands;
 
-/** Run one step, on behalf of the macros of this header. The symbol is weak, so that modules also load with the
- *  libraries of earlier releases.
+/** Run one step, on behalf of the macros of this header.
  *  Errors:    PX_EFAILED if an input has the wrong type. Also the errors of px_map_data ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.4 */
-PX_API px_err px_step_run (px_task *task, const px_step *step, const px_step_operands *operands)
-    __attribute__ ((weak));
+PX_API px_err px_step_run (px_task *task, const px_step *step, const px_step_operands *operands);
 
 typedef px_err px_step_fn (px_task *task, const void *input, const void *argument, void *result);
 
@@ -212,9 +210,7 @@ PX_INLINE px_err px_step_map (px_task *task, px_step step, const void *items, co
                               size_t n, const void *argument, px_data *made, int is_typed)
 {
     const px_step_operands operands = {items, argument, from, n, made, is_typed, NULL, NULL};
-    return px_step_run ? px_step_run (task, &step, &operands)
-                       : px_map_data (task, step.typed->name, step.typed->function, items,
-                                      step.typed->input_size, from, n, made);
+    return px_step_run (task, &step, &operands);
 }
 
 PX_INLINE px_err px_step_fold (px_task *task, px_step step, const px_data *from, size_t n,
@@ -222,9 +218,7 @@ PX_INLINE px_err px_step_fold (px_task *task, px_step step, const px_data *from,
                                int is_typed)
 {
     const px_step_operands operands = {NULL, argument, from, n, NULL, is_typed, reduce, total};
-    return px_step_run ? px_step_run (task, &step, &operands)
-                       : px_fold_data_aligned (task, step.typed->name, step.typed->function, from,
-                                               n, reduce, total, step.result_alignment);
+    return px_step_run (task, &step, &operands);
 }
 
 #define PX_STEP_CALLS(name_) (PX_STEP_TASK_is_missing_for_##name_) ()

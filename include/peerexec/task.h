@@ -163,9 +163,8 @@ PX_API uint64_t px_tunable (px_task *task, const char *name, uint64_t standard);
 #define px_best(task, name, value)                                                                 \
     __extension__({                                                                                \
         const __typeof__ ((value) + 0) px_own = (value);                                           \
-        const double px_bound = px_best_at ? px_best_at ((task), (name), (double)px_own,           \
-                                                         PX_PRECISION (__typeof__ ((value) + 0)))  \
-                                           : (double)px_own;                                       \
+        const double px_bound =                                                                    \
+            px_best_at ((task), (name), (double)px_own, PX_PRECISION (__typeof__ ((value) + 0)));  \
         px_bound < (double)px_own ? (__typeof__ ((value) + 0))px_bound : px_own;                   \
     })
 
@@ -176,12 +175,11 @@ PX_API uint64_t px_tunable (px_task *task, const char *name, uint64_t standard);
 #define PX_PRECISION(type) ((type)0.5 > 0 ? sizeof (type) : 0)
 
 /** Announce a value and return the bound, both converted to double. Programs use the macro px_best (), which calls this
- *  function. The symbol is weak, so that modules also load with the library of release 0.1.0, which does not define it.
+ *  function.
  *  Units:     `precision` is PX_PRECISION (type) for the original type of the value.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.2 */
-PX_API double px_best_at (px_task *task, const char *name, double value, size_t precision)
-    __attribute__ ((weak));
+PX_API double px_best_at (px_task *task, const char *name, double value, size_t precision);
 
 /** Pause the task, and let other tasks use its slot in the meantime. Examples and tests use this function to simulate
  *  work.

@@ -41,7 +41,7 @@ extern "C" {
         void *px_value = &px_small;                                                                \
         px_err px_failed;                                                                          \
         if (px_size != sizeof (input_type))                                                        \
-            return px_root_of (px_caller, &name_##_task, px_input, px_size);                       \
+            return px_root_typed (px_caller, &name_##_task, px_input, px_size);                    \
         if (PX_IS_LARGE (result_type)) {                                                           \
             px_value = px_value_new (sizeof (result_type), __alignof__(result_type));              \
             if (!px_value)                                                                         \
@@ -205,24 +205,12 @@ PX_API px_err px_sum_typed (px_where where, const px_typed_task *typed, uint64_t
                             uint64_t end, px_addend number, void *total);
 
 /** Run a typed task whose input has another size than one value has: the root of a map or a sum that was called from
- *  main (), or a subtask with a data reference. It is weak because modules also run with the library of release 0.1.0,
- *  which does not have it.
+ *  main (), or a subtask with a data reference.
  *  Errors:    PX_EFAILED the input is neither; as px_map () and px_for ()
  *  Threads:   Call it only from the task itself.
  *  Since:     0.2 */
 PX_API px_err px_root_typed (px_task *task, const px_typed_task *typed, const void *input,
-                             size_t input_size) __attribute__ ((weak));
-
-PX_INLINE px_err px_root_of (px_task *task, const px_typed_task *typed, const void *input,
-                             size_t input_size)
-{
-    if (px_root_typed)
-        return px_root_typed (task, typed, input, input_size);
-    return px_task_fail_at (
-        task, "", 0,
-        "the input has %zu bytes, but the task expects %u: pass a value of the task's input type",
-        input_size, typed->input_size);
-}
+                             size_t input_size);
 
 #ifdef __cplusplus
 }

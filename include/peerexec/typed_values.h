@@ -3,17 +3,15 @@
  *
  * The library aligns its buffers to 16 bytes, so a value that needs a stricter alignment is copied to aligned memory. A
  * large value is kept on the heap. An input in C counts as large above 4 MiB, and any other value above 64 KiB. Both
- * decisions are made at compile time, so they cost nothing for other types.
- *
- * This code is in a header, not in the library, so that modules also run with the libraries of earlier releases. */
+ * decisions are made at compile time, so they cost nothing for other types. */
 #ifndef PEEREXEC_TYPED_VALUES_H
 #define PEEREXEC_TYPED_VALUES_H
 
 #include <peerexec/task.h>
 
 #define PX_IS_LARGE(type) (sizeof (type) > 65536)
-/* C can copy an input to the heap only by assignment, which a struct with const members does not allow. Programs
- * written for earlier releases may pass such structs, so inputs that fit on a stack are still passed by value. */
+/* C can copy an input to the heap only by assignment, which a struct with const members does not allow. So inputs
+ * that fit on a stack are passed by value. */
 #ifdef __cplusplus
 #define PX_IS_LARGE_INPUT(type) PX_IS_LARGE (type)
 #else

@@ -2,9 +2,7 @@
  * process.
  *
  * px_start () opens the peer at once if an option is given, so that mistakes are reported before the application's own
- * work, and relative paths are read before it changes its directory. Otherwise the first use opens the peer.
- *
- * The weak references of main.h find these functions in the static library because px_main () is in the same file. */
+ * work, and relative paths are read before it changes its directory. Otherwise the first use opens the peer. */
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -219,7 +217,7 @@ void (px_start) (int *argc, char ***argv)
     px_start_module (argc, argv, NULL);
 }
 
-px_peer *(px_default_peer)(void)
+px_peer *px_default_peer (void)
 {
     PXI_KEEP_ERRNO;
     pthread_mutex_lock (&lock);

@@ -194,8 +194,6 @@ px_err pxi_branch_open (px_task *task, const char *point, const px_branch_option
     pxi_task_check_thread (task);
     if (pxi_task_is_cancelled (task))
         return PX_ECANCELLED;
-    if (options.stay && !task->fiber->pool->config.has_data)
-        return px_task_lacks_data (task);
     pxi_bytes *shared;
     px_err err = options.once ? check_once (task, point) : PX_OK;
     err = err == PX_OK ? take_shared (task, &options, how, &shared) : err;

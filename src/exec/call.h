@@ -34,8 +34,7 @@ void pxi_local_root_offer (const pxi_module *module, pxi_local_root *root);
 void pxi_local_root_withdraw (const pxi_module *module, pxi_local_root *root);
 
 /* ---- call_loop.c ---- */
-/* Make a new branch one for calls of this task, which has that index in the module. References to it also have the
- * linker take the weak functions of that file from a static library. */
+/* Make a new branch one for calls of this task, which has that index in the module. */
 void pxi_call_dedicate (pxi_open_branch *branch, const px_typed_task *typed, uint32_t index);
 
 /* ---- array.c ---- */

@@ -142,11 +142,9 @@ static px_err check (px_task *task, const px_data *data, size_t n)
     if (!task)
         return PX_EINVAL;
     pxi_task_check_thread (task);
-    return task->fiber->pool->config.has_data ? pxi_data_check (task, data, n)
-                                              : px_task_lacks_data (task);
+    return pxi_data_check (task, data, n);
 }
 
-/* Agents of earlier releases take this for the end of a read that they do not know. */
 void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice)
 {
     pxi_pool *pool = task->fiber->pool;

@@ -262,9 +262,9 @@ static const char *fault_of (const pxi_elf *file)
         return "is for another CPU architecture";
     if (!find_part (file, PT_INTERP, &part))
         return "is linked statically: link it without -static";
-    if (pxi_elf_imports (file, "px_main"))
+    if (pxi_elf_imports (file, "px_main") || pxi_elf_imports (file, "px_start_module"))
         return NULL;
-    if (pxi_elf_imports (file, "px_start")) /* the macro of main.h also refers to px_main () */
+    if (pxi_elf_imports (file, "px_start")) /* the macro of main.h calls px_start_module () */
         return "has no tasks: it calls px_start () without including <peerexec/peerexec.h>";
     return pxi_elf_imports (file, "px_peer_open")
                ? "calls neither px_start () nor px_main (), so only its own process can run its "

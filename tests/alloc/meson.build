@@ -34,7 +34,7 @@ test('alloc-exec', executable('alloc-exec', 'exec.c', failing_src,
   protocol: 'tap', args: tap_args, suite: 'alloc', timeout: 120)
 
 test('alloc-exec-branches', executable('alloc-exec-branches', 'exec_branches.c', failing_src,
-    include_directories: test_inc, dependencies: [exec_dep, criterion_dep],
+    include_directories: test_inc, dependencies: [api_dep, jansson_dep, m_dep, criterion_dep],
     link_args: failing_link_args),
   protocol: 'tap', args: tap_args, suite: 'alloc')
 
@@ -43,7 +43,7 @@ test('alloc-exec-branches', executable('alloc-exec-branches', 'exec_branches.c',
 test_stories_dir = meson.current_source_dir() / '..' / 'unit'
 stories_src = files('../unit/told.c') + failing_src
 test('alloc-exec-stories', executable('alloc-exec-stories', '../unit/exec_stories.c', stories_src,
-    include_directories: test_inc, dependencies: [exec_dep, criterion_dep],
+    include_directories: test_inc, dependencies: [api_dep, jansson_dep, m_dep, criterion_dep],
     c_args: ['-DTESTS_COUNT_BLOCKS', '-DTEST_STORIES="@0@"'.format(test_stories_dir / 'exec')],
     link_args: failing_link_args + ['-Wl,--wrap=pxi_clock_ns']),
   protocol: 'tap', args: tap_args, suite: 'alloc')

@@ -8,7 +8,7 @@ test('stress-bytes', executable('stress-bytes', 'bytes.c',
 test('stress-deque', executable('stress-deque', 'deque.c',
     include_directories: layer_inc, dependencies: exec_dep), suite: 'stress')
 
-stress_pool = executable('stress-pool', 'pool.c', include_directories: layer_inc, dependencies: exec_dep)
+stress_pool = executable('stress-pool', 'pool.c', include_directories: layer_inc, dependencies: [api_dep, jansson_dep, m_dep])
 test('stress-pool', stress_pool, suite: 'stress', timeout: 120)
 test('stress-pool elsewhere', stress_pool, suite: 'stress', timeout: 120, args: ['elsewhere'])
 test('stress-pool shares', stress_pool, suite: 'stress', timeout: 120, args: ['shares'])

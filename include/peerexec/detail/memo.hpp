@@ -125,13 +125,10 @@ template <bool has_version, class F, class... Args> struct memo {
         Frame own (std::in_place, memo_step<has_version> (), borrowed<F>{&function},
                    borrowed<Args>{&arguments}...);
         call *input = &own;
-        const std::string bytes =
-            px_call_memoize ? key (version, function, arguments...) : std::string ();
+        const std::string bytes = key (version, function, arguments...);
         const auto ask = [&] (px_task *task) {
-            const px_err err = !px_call_memoize
-                                   ? PX_ENOTASK
-                                   : px_call_memoize (task, &typed, &input, bytes.data (),
-                                                      bytes.size (), receive, &input);
+            const px_err err = px_call_memoize (task, &typed, &input, bytes.data (), bytes.size (),
+                                                receive, &input);
             if (!own.result && !own.thrown && err != PX_ENOTASK)
                 check (err);
         };
@@ -159,7 +156,7 @@ template <class Call> auto call_limited (double limit_s, const Call &call)
         std::exception_ptr thrown;
     } own = {call, {}, {}};
     px_task *const task = current_task ();
-    if (!task || !px_call_limited || !(limit_s > 0))
+    if (!task || !(limit_s > 0))
         return call ();
     check (px_call_limited (
         task, limit_s,

@@ -118,7 +118,7 @@ template <class Frame, class Collect> struct loop_parts {
         }
     }
 
-    /* For the library of release 0.4.0, and for code outside of the module. All parts run, and keep their results. */
+    /* For code outside of the module. All parts run, and keep their results. */
     __attribute__ ((noinline, cold)) px_err run_spawned (px_task *task)
     {
         px_err err = PX_OK;
@@ -146,7 +146,7 @@ template <class Frame, class Collect> struct loop_parts {
         const px_call_loop all = {sizeof all,     &Frame::typed, inputs.data (),
                                   inputs.size (), is_last,       frees_results ? weigh : nullptr,
                                   take,           set_watch,     this};
-        px_err err = px_call_loop_run ? px_call_loop_run (task, &all) : PX_ENOTASK;
+        px_err err = px_call_loop_run (task, &all);
         if (err == PX_ENOTASK)
             err = run_spawned (task);
         if (thrown)

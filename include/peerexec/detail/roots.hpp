@@ -74,7 +74,7 @@ struct requirement {
     return current;
 }
 
-/* Start the call of px::async (). Return nullptr if it had to run at once, as with the library of release 0.4.0. */
+/* Start the call of px::async (). Return nullptr if it had to run at once, as code outside of the module does. */
 template <class Frame> px_async *start_async (Frame &made)
 {
     (void)Frame::is_linked;
@@ -99,7 +99,7 @@ template <class Frame> px_async *start_async (Frame &made)
                                       key_of (tables)};
     px_async *started = nullptr;
     char why[PX_WHY_SIZE] = "";
-    const px_err err = px_async_start ? px_async_start (&options, &started, why) : PX_ENOTASK;
+    const px_err err = px_async_start (&options, &started, why);
     if (err == PX_ENOTASK)
         made.code = Frame::run_here (task, &input, nullptr);
     else if (err != PX_OK)

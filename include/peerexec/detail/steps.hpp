@@ -18,7 +18,7 @@ struct step {
     /* Note that the part computes its item `done`. Return whether that is wanted. */
     bool note (px_task *task, size_t done) const
     {
-        uint64_t *const word = task && px_call_item ? px_call_item (task) : nullptr;
+        uint64_t *const word = task ? px_call_item (task) : nullptr;
         if (word)
             __atomic_store_n (word, first + done + 1, __ATOMIC_RELAXED);
         return word != nullptr;

@@ -436,11 +436,6 @@ static px_err serve_host (const char *path, uint64_t key, const px_executor_host
     return PX_OK;
 }
 
-px_err px_executor_serve (const char *path, uint64_t key, void (*begin) (void), void (*end) (void))
-{
-    return serve_host (path, key, &(px_executor_host){.thread_begin = begin, .thread_end = end});
-}
-
 px_err px_executor_serve_host (const char *path, uint64_t key, const px_executor_host *given)
 {
     px_executor_host host = {0};

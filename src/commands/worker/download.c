@@ -24,7 +24,7 @@ typedef struct exchange {
 void download_want (text *to, const char *path, const file_state *file, uint64_t offset,
                     uint32_t flags)
 {
-    flags |= px_task_ask_shared ? WANT_GRANT : 0;
+    flags |= WANT_GRANT;
     record_add (to, &(record){RECORD_WANT_BLOCK, flags, offset, *file, path, NULL, 0});
 }
 
@@ -108,7 +108,7 @@ uint32_t download_blocks (const download *from, text *requests, download_take_fn
                          .again = later,
                          .take = take,
                          .context = context};
-        if (has_reply && px_task_ask_shared)
+        if (has_reply)
             px_task_ask_shared (from->task, PX_ASK_AHEAD_MAX, ask_next, take_block, &next);
         while (has_reply && next.untaken.at != next.untaken.end)
             take_block (&next, NULL, 0);

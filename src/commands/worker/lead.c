@@ -43,7 +43,7 @@ static void announce_kill (px_task *task, int64_t *n_kills, uint32_t number)
 bool work_is_killed (px_task *task, uint64_t number)
 {
     /* A finite value would be added to the job's messages. */
-    double bound = px_best_at ? px_best_at (task, "kill", INFINITY, 0) : 0;
+    double bound = px_best_at (task, "kill", INFINITY, 0);
     return bound < 0 && (uint32_t)(1 - (int64_t)bound) == number;
 }
 

@@ -118,7 +118,7 @@ bool outflow_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
     if (!of->root || !attempt_has_heartbeats (of))
         return watch_poll (of, fds, n, until_ns);
     until_ns = pxi_min (until_ns, publish_if_due (of));
-    if (!vroot_has_chunk (of->root) || !px_task_ask_pipelined)
+    if (!vroot_has_chunk (of->root))
         return watch_poll (of, fds, n, until_ns);
     until_ns = pxi_min (until_ns, pxi_clock_ns () + SERIES_NS);
     return run_series ((series){.by = of, .fds = fds, .n = n, .until_ns = until_ns});
@@ -127,7 +127,7 @@ bool outflow_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
 /* The bytes of a log are copied twice more than those of a stream: into the log, and out of it by the commit. */
 void outflow_drain (work *of)
 {
-    if (!of->root || !px_task_ask_pipelined)
+    if (!of->root)
         return;
     const series all = {.by = of, .until_ns = pxi_clock_ns () + SERIES_NS, .is_draining = true};
     vroot_drain_streams (of->root, true);

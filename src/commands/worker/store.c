@@ -107,7 +107,7 @@ static int open_directory (const work *of)
 int store_open (const work *of)
 {
     struct stat status;
-    if (!of->plan->is_driven || !px_task_publish)
+    if (!of->plan->is_driven)
         return 0;
     pthread_mutex_lock (&lock);
     /* An executor that is reused has emptied its TMPDIR after the last job. */

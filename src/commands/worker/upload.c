@@ -70,8 +70,7 @@ static uint64_t next_size (const sender *of)
 {
     uint64_t per_beat = of->missing / ((pxi_clock_ns () - of->begun_ns) / PXI_MS + 1) *
                         (QUESTION_ALIVE_NS / PXI_MS);
-    uint64_t size = px_task_ask_pipelined ? pxi_min (per_beat / CHUNKS_AHEAD, CHUNK_PIPELINED_MAX)
-                                          : pxi_min (per_beat, CHUNK_MAX);
+    uint64_t size = pxi_min (per_beat / CHUNKS_AHEAD, CHUNK_PIPELINED_MAX);
     size = pxi_min (size, 4 * of->missing); /* the first bytes say little about the rate */
     return pxi_min (pxi_max (size / CHUNK_UNIT, 1) * CHUNK_UNIT, of->head.size - of->sent);
 }
@@ -122,13 +121,12 @@ static px_err send_chunks (sender *of)
     size_t size;
     of->in_log = (scan){records_of (of->log, of->log ? of->head.size : 0), "/"};
     of->sent = of->missing = 0;
-    while ((!of->sent || !px_task_ask_pipelined) && next_chunk (of, &bytes, &size)) {
+    while (!of->sent && next_chunk (of, &bytes, &size)) {
         PX_TRY (px_task_ask (of->by->task, bytes, size, &answer, &size));
         of->begun_ns = of->missing ? of->begun_ns : pxi_clock_ns ();
         take_reply (of, answer, size);
     }
-    if (px_task_ask_pipelined)
-        PX_TRY (px_task_ask_pipelined (of->by->task, CHUNKS_AHEAD, next_chunk, take_reply, of));
+    PX_TRY (px_task_ask_pipelined (of->by->task, CHUNKS_AHEAD, next_chunk, take_reply, of));
     return of->err;
 }
 

@@ -16,13 +16,6 @@
 #include "snapshot/worker/ahead.h"
 #include "snapshot/worker/system.h"
 
-/* The shared object also loads on hosts of earlier releases, to say that they are too old. */
-#if defined(PXI_LOOP_OBJECT)
-#pragma weak px_task_ask
-#pragma weak px_task_poll
-#pragma weak px_task_wake
-#endif
-
 #define PXI_SNAPSHOT_GONE                                                                          \
     "the submitting host did not provide the snapshot of the program's memory, perhaps because "   \
     "the loop has ended"

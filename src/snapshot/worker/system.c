@@ -86,7 +86,7 @@ static void open_file (source *one, px_task *task, const pxi_page_key *key)
         close (one->fd);
     snprintf (name, sizeof name, "library pages 1 %016" PRIx64, one->of.name);
     const uint64_t size = one->of.offset + (one->of.pages.end - one->of.pages.begin);
-    if (!px_task_cache_file || px_task_cache_file (task, name, size, &one->fd) != PX_OK)
+    if (px_task_cache_file (task, name, size, &one->fd) != PX_OK)
         one->fd = -1;
 }
 

@@ -11,9 +11,6 @@
 #include "base/cgroup.h"
 #include "snapshot/worker/state.h"
 
-/* The shared object also loads on hosts of earlier releases, to say that they are too old. */
-#pragma weak px_task_job_state
-
 /* The outputs of a chunk are in the sandbox's pages, in its result, in the task's result, and in the peer. */
 enum { RESULT_COPIES = 4 };
 
@@ -162,10 +159,6 @@ static px_err attempt_chunk (pxi_visit visit, bool is_last)
 static px_err begin_visit (pxi_visit *visit, px_task *task, const void *input, size_t input_size)
 {
     *visit = (pxi_visit){.task = task, .chunk = input};
-    if (!px_task_job_state)
-        return px_task_cannot (
-            task,
-            "parallel loops such as px_parallel_for () need peerexec 0.5.0 or later on the worker");
     if (input_size != sizeof *visit->chunk || !visit->chunk->snapshot)
         return px_task_fail (
             task, "the input is not a chunk of a loop: only px_loop_run () can start this task");

@@ -47,7 +47,6 @@ static px_err spawns (px_task *task, const long *n, long *result)
     return PX_OK;
 }
 
-/* NOLINTNEXTLINE(*.CallAndMessage): a weak function, which a row with entries implies */
 PX_VALUE_TASK (forks, long, long)
 static long forks (px_scope *scope, long n)
 {

@@ -19,8 +19,7 @@ typedef struct fetch {
 
 uint64_t vroot_next_pack (const vroot *of)
 {
-    return of && px_task_ask_shared && !of->plan.mounts && !of->plan.is_once ? 1 + of->referral.end
-                                                                             : 0;
+    return of && !of->plan.mounts && !of->plan.is_once ? 1 + of->referral.end : 0;
 }
 
 static int ask_next (void *context, const void **bytes, size_t *size)
