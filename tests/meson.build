@@ -29,11 +29,11 @@ test('cluster-first-host', pytest, args: files('cluster/network/test_first_host.
   timeout: 400, depends: cluster_fixture_needs)
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
 test('check-script', pytest, args: files('lib/test_check.py'), protocol: 'tap', suite: 'lint', timeout: 120)
-test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: 'unit', timeout: 300)
-test('fingerprints', pytest, args: files('unit/test_fingerprints.py'), protocol: 'tap', suite: 'unit', timeout: 120)
-test('benchmark-page', pytest, args: files('unit/test_benchmark_page.py'), protocol: 'tap', suite: 'unit', timeout: 120)
-test('blobs', pytest, args: files('unit/test_blobs.py'), protocol: 'tap', suite: 'unit', timeout: 120)
-test('python-reference', python, args: [files('../packaging/reference/docstrings.py'), '--check'], suite: 'unit')
+test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: ['unit', 'computing'], timeout: 300)
+test('fingerprints', pytest, args: files('unit/test_fingerprints.py'), protocol: 'tap', suite: ['unit', 'computing'], timeout: 120)
+test('benchmark-page', pytest, args: files('unit/test_benchmark_page.py'), protocol: 'tap', suite: ['unit', 'computing'], timeout: 120)
+test('blobs', pytest, args: files('unit/test_blobs.py'), protocol: 'tap', suite: ['unit', 'computing'], timeout: 120)
+test('python-reference', python, args: [files('../packaging/reference/docstrings.py'), '--check'], suite: ['unit', 'computing'])
 test('tidy', pytest, args: files('lint/test_tidy.py'), protocol: 'tap', suite: 'lint', timeout: 120)
 
 foreach kind : ['unit', 'compat', 'trace', 'sim', 'conform', 'alloc', 'fuzz', 'stress', 'cluster', 'worlds', 'mutants', 'packages', 'sanitizers', 'tune',

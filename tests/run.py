@@ -1,13 +1,18 @@
 """Build and run a selection of meson's tests for tools/check.sh, showing progress, and count the results.
 
-    run.py BUILD NAME COUNTS [--suite S]... [--no-suite S]... [--only LIST] [--jobs N] [--wrapper PROGRAM]
+    run.py BUILD NAME COUNTS [--suite S]... [--no-suite S]... [--only LIST] [--phase computing|peers] [--jobs N]
+           [--wrapper PROGRAM]
 
 NAME labels the progress lines and meson's log. LIST is a file with one test name or pattern on each line. COUNTS
 receives six numbers: written tests that passed, failed and were skipped, seeds that passed and failed, and expected
 failures. Each line of TAP is one test; in the suite "seeds" it is one seed. The explanation of each failure is printed,
-and appended to the file "failures" beside COUNTS. Skipped tests are appended to "skipped", for skips.py.
+and appended to the file "failures" beside COUNTS. Skipped tests are appended to "skipped", for skips.py, and the
+times to "times-of-programs" and "times-of-tests". The exit status is 1 if the tests could not be built.
 
-A deterministic test does not run again while its program, libraries and data are the same as when it last passed."""
+The phase "computing" builds all selected tests, but runs only those that start no peer. The phase "peers" runs the
+others. Each test program gets an empty home directory, so that it finds no caches or learned values of another one.
+
+A simulated test does not run again while its program, libraries and data are the same as when it last passed."""
 
 import argparse
 import collections
@@ -20,15 +25,21 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
+import site
 import subprocess
 import sys
 import time
 
-from lib import tap_format
+from lib import failures, tap_format
 
 TESTS = pathlib.Path(__file__).resolve().parent
 ISOLATED = TESTS / 'lib/isolated.sh'
-DETERMINISTIC = {'unit', 'trace', 'sim', 'tune', 'figures', 'alloc'}
+SIMULATED = {'trace', 'sim', 'tune'}
+COMPUTING = SIMULATED | {'figures', 'fuzz', 'lint', 'computing'}
+# Variables that would lead a test to the user's files in spite of its own home directory.
+OF_THE_USER = re.compile('XDG_(CACHE|CONFIG|DATA|STATE)_HOME|(CACHE|STATE)_DIRECTORY|'
+                         'POCL_CACHE_DIR|PX_OPTIONS|PEEREXEC_.*')
 OUTCOMES = {'OK': 'passed', 'EXPECTEDFAIL': 'passed', 'SKIP': 'skipped'}  # of whole programs; canaries must fail
 DETAIL_LINES_MAX, MESSAGE_LINES_MAX, PROGRESS_S = 120, 200, 10
 
@@ -57,6 +68,10 @@ def select(tests, options, only):
             if (not options.suite or suites_of(test) & set(options.suite)) and
             not suites_of(test) & set(options.no_suite) and
             (only is None or test['name'] in only)]
+
+
+def phase_of(test):
+    return 'computing' if suites_of(test) & COMPUTING else 'peers'
 
 
 def build(directory, name, files):
@@ -93,7 +108,7 @@ def test_data():
 def fingerprint(test, needed):
     """Return a digest of everything that the test reads, or None if it always has to run."""
     paths = [pathlib.Path(word) for word in test['cmd'] if os.path.isabs(word)]
-    if not suites_of(test) & DETERMINISTIC or any(path.suffix == '.py' for path in paths):
+    if not suites_of(test) & SIMULATED or any(path.suffix == '.py' for path in paths):
         return None  # scripts import and open whatever they like
     for folder in filter(None, test['env'].get('LD_LIBRARY_PATH', '').split(':')):
         paths += sorted(path for path in pathlib.Path(folder).glob('*.so*') if path.is_file())
@@ -103,18 +118,32 @@ def fingerprint(test, needed):
 
 # ---- running and counting ---------------------------------------------------------------------------------
 
+def environment_with(homes):
+    """isolated.sh makes a home for each test in this directory. Compiled objects and Python's packages are kept."""
+    found = {name: value for name, value in os.environ.items() if not OF_THE_USER.fullmatch(name)}
+    if shutil.which('ccache'):
+        found['CCACHE_DIR'] = subprocess.check_output(['ccache', '--get-config', 'cache_dir'], text=True).strip()
+    return {**found, 'PX_TEST_HOMES': homes, 'PYTHONUSERBASE': site.getuserbase()}
+
+
+def log_name(options):
+    return f'{options.name}-computing' if options.phase == 'computing' else options.name
+
+
 def run(options, tests):
-    """Return meson's record of each test."""
+    """Return meson's record of each test. Tests with long time limits start first, so that all CPUs end together."""
+    tests = sorted(tests, key=lambda test: (test['is_parallel'], -test['priority'], -test['timeout']))
     wrappers = [] if any('packages' in suites_of(test) for test in tests) else [str(ISOLATED)]  # these use apt
     wrappers += filter(None, [options.wrapper])
     suffix = f'-{os.path.basename(wrappers[0])}' if wrappers else ''  # as meson names its logs
-    log = options.build / f'meson-logs/{options.name}{suffix}.json'
+    log = options.build / f'meson-logs/{log_name(options)}{suffix}.json'
     log.unlink(missing_ok=True)
-    command = ['meson', 'test', '-C', options.build, '--no-rebuild', '--logbase', options.name, '--timeout-multiplier',
-               '3', '--num-processes', str(options.jobs), *(test['name'] for test in tests)]
+    command = ['meson', 'test', '-C', options.build, '--no-rebuild', '--logbase', log_name(options),
+               '--timeout-multiplier', '3', '--num-processes', str(options.jobs), *(test['name'] for test in tests)]
     if wrappers:
         command.append(f'--wrapper={shlex.join(wrappers)}')
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors='replace') as meson:
+    with failures.Directory(prefix='homes-', ignore_cleanup_errors=True) as homes, subprocess.Popen(
+            command, stdout=subprocess.PIPE, text=True, errors='replace', env=environment_with(homes)) as meson:
         for line in meson.stdout:
             if line.startswith('Summary of Failures'):
                 meson.stdout.read()
@@ -154,13 +183,21 @@ def results_of(record):
     return found
 
 
+def record_times(options, name, record, results):
+    append(options, 'times-of-programs', f'{record.get("duration", 0):7.1f} {options.name}: {name}')
+    lines = [f'{result.seconds:7.1f} {options.name}: {name}: {result.name}' for result in results if result.seconds]
+    if lines:
+        append(options, 'times-of-tests', '\n'.join(lines))
+
+
 def check(options):
+    """Return the counts, with a key 'unbuilt' if no test could run."""
     def introspect(what):
         return json.loads((options.build / f'meson-info/intro-{what}.json').read_text(encoding='utf-8'))
 
     totals = collections.Counter()
     only, absent = listed(options.only, introspect('tests')) if options.only else (None, [])
-    for name in absent:
+    for name in absent if options.phase != 'computing' else []:
         totals['skipped'] += 1
         append(options, 'skipped', f'{options.name}: {name}: all tests # this build lacks a library or a compiler')
     tests = select(introspect('tests'), options, only)
@@ -171,8 +208,9 @@ def check(options):
     files = {*itertools.chain(*needs.values())} or [options.build / 'all']
     if (messages := build(options.build, options.name, files) if tests else []) is not None:
         report_failure(options, 'the build' if tests else 'no test is selected', messages)
-        return collections.Counter(failed=1)
-    memory = options.build / f'meson-logs/{options.name}.passed'
+        return collections.Counter(failed=1, unbuilt=1)
+    tests = [test for test in tests if options.phase in (None, phase_of(test))]
+    memory = options.build / f'meson-logs/{log_name(options)}.passed'
     known = {}
     for path in memory.parent.glob('*.passed'):
         known.update(json.loads(path.read_text(encoding='utf-8')))
@@ -184,6 +222,8 @@ def check(options):
     for test in tests:
         name, key = test['name'], prints[test['name']]
         results = [] if key in known else results_of(records.get(name, {'result': 'NOT RUN'}))
+        if name in records:
+            record_times(options, name, records[name], results)
         counts = collections.Counter((result.outcome for result in results), passed=known.get(key, 0))
         for outcome, n in counts.items():
             is_seed = 'seeds' in suites_of(test) and outcome in ('passed', 'failed')
@@ -208,13 +248,15 @@ def main():
     parser.add_argument('--suite', action='append', default=[])
     parser.add_argument('--no-suite', action='append', default=[])
     parser.add_argument('--only', type=pathlib.Path)
+    parser.add_argument('--phase', choices=['computing', 'peers'])
     parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)))
     parser.add_argument('--wrapper')
     options = parser.parse_args()
     totals = check(options)
     kinds = 'passed', 'failed', 'skipped', 'seeds passed', 'seeds failed', 'xfailed'
     options.counts.write_text(' '.join(str(totals[kind]) for kind in kinds) + '\n', encoding='utf-8')
+    return totals['unbuilt']
 
 
 if __name__ == '__main__':
-    main()
+    sys.exit(main())

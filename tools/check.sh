@@ -20,19 +20,22 @@
 #     compat   scripts and stored files of earlier releases
 #     matrix   interfaces, hosts, users, options and accidents in combination; long runs
 #     pythons  the tests of the Python package with the oldest and the newest supported Python; needs micromamba
-#     lint     clang-format, clang-tidy, shellcheck, flake8, mypy
 #     manual   the manual as HTML, its links and its search
+#     lint     clang-format, clang-tidy, shellcheck, flake8, mypy
 #     asan     clang with AddressSanitizer and UBSan: tests in one process, some cluster tests; clang's warnings
 #     tsan     clang with ThreadSanitizer: the stress tests, and remote commands
 #     fuzz     libFuzzer for 40 s, and a planted bug that it must find
 #
-# The check ends with the time of each stage, and the line "N passed, N failed, N skipped". That line counts written
-# tests, and also seeds that failed; the line before it counts all seeds. The exit status is 0 only if nothing failed.
-# Tests that need root are skipped without it. Builds and logs are in build-check/. Failures are repeated at the end,
-# and their directories stay until the next check.
+# The check has two phases. In the first, the stages build, lint and run the tests that only compute, two stages at a
+# time. In the second, they run their tests with real peers, one stage after the other. Peers rightly react to a loaded
+# host, so the phases never overlap. The stages are defined in tools/check/.
 #
-# Stages that mostly wait run one after the other. Those that mostly compute run beside them, at a lower priority, so
-# that no CPU is idle. The stages are defined in tools/check/.
+# The check ends with its slowest tests, the time of each stage, and the line "N passed, N failed, N skipped". That line
+# counts written tests, and also seeds that failed; the line before it counts all seeds. The exit status is 0 only if
+# nothing failed. Tests that need root are skipped without it. Builds and logs are in build-check/. Failures are
+# repeated at the end, and their directories stay until the next check.
+#
+# A check takes only builds, installed programs and the passes of simulated tests from an earlier one.
 set -u
 
 root=$(cd "$(dirname "$0")/.." && pwd) || exit 2
@@ -47,7 +50,7 @@ cd "$root" || exit 2
 . tools/check/pythons.sh
 out=$root/build-check
 records=$out/stages
-all_stages='gcc cluster install packages parent compat matrix pythons lint manual asan tsan fuzz'
+all_stages='gcc cluster install packages parent compat matrix pythons manual lint asan tsan fuzz'
 
 # ---- what to run -------------------------------------------------------------------------------
 
@@ -56,12 +59,9 @@ if [ "${1-}" = --strict ]; then
     is_strict=--strict
     shift
 fi
-if [ "${1-}" = --beside ]; then # called by itself, in the environment below
-    sources=$2
-    for stage in $3; do
-        run_stage "$stage"
-    done
-    exit
+if [ "${1-}" = --compute ]; then # called by itself, in the environment below
+    compute_stage "$2"
+    exit 0
 fi
 if [ "${1-}" = soak ]; then
     soak_minutes=${2-30}
@@ -75,15 +75,15 @@ case $* in
 all | resume) stages=$all_stages ;;
 *) stages=${*:-quick} ;; # a list of words, also as one argument
 esac
-waiting='' computing='' lists='build test'
+due='' lists='build test'
 for stage in $stages; do
     [ "$*" = resume ] && has_passed "$stage" && continue
-    case "$waiting $computing " in *" $stage "*) continue ;; esac
+    case "$due " in *" $stage "*) continue ;; esac
     case $stage in
-    quick | gate | soak | machines | cluster | install | compat | matrix | pythons | manual | tsan)
-        waiting="$waiting $stage"
+    quick | gate | soak | machines | cluster | install | compat | matrix | pythons | manual | tsan | gcc | packages | \
+        parent | lint | asan | fuzz)
+        due="$due $stage"
         ;;
-    gcc | packages | parent | lint | asan | fuzz) computing="$computing $stage" ;;
     all | resume)
         echo "check.sh: '$stage' chooses the stages itself, and takes no other argument" >&2
         exit 2
@@ -100,19 +100,33 @@ for stage in $stages; do
     *) lists="$lists check" ;;
     esac
 done
-forget_stages "$waiting $computing"
+mkdir -p "$out" && touch "$out/lock" || exit 2
+exec 8<"$out/lock"
+if ! flock -n 8; then
+    echo "check.sh: another check is running in $root; wait for it, or use another clone" >&2
+    exit 2
+fi
+forget_stages "$due"
 
 # ---- the environment of the stages -------------------------------------------------------------
 
+remove_temporary_files ()
+{
+    [ ! -L "$out/tmp/public" ] || rm -rf "$(readlink "$out/tmp/public")"
+    rm -rf "$out/tmp"
+}
+
 # shellcheck disable=SC2086 # a list of words
-install_missing $lists || {
+install_missing $lists 8>&- || {
     echo "0 passed, 1 failed, 0 skipped"
     exit 1
 }
 [ -z "$packages_installed" ] || [ ! -d "$out/gcc" ] || touch "$out/gcc/meson-private/coredata.dat" # look for them
-[ ! -e "$out/tmp/retained" ] || rm -rf "$out/tmp"
-results=$out/tmp/results.$$
+remove_temporary_files
+results=$out/tmp/results
 mkdir -p "$results" && chmod +t "$out/tmp" # like /tmp: so peer-run does not take this repository for a test's project
+# Tests that change users work here if this repository is in a closed home.
+public=$(mktemp -d /tmp/px-XXXXXX) && chmod 1777 "$public" && ln -s "$public" "$out/tmp/public" || exit 2
 export TMPDIR="$out/tmp" LC_ALL=C
 # Tests start python3 thousands of times: directly, not through the script of a version manager.
 python=$(python3 -c 'import os, sys; print(os.path.dirname(os.path.realpath(sys.executable)))') || exit 2
@@ -142,40 +156,32 @@ left_over ()
     done
 }
 
-sources=$(digest_sources) before=$(left_over)
-if [ -n "$waiting" ] && [ -n "$computing" ]; then
-    # "timeout" passes signals on to all that was started there. On two CPUs, these stages take over two hours.
-    timeout 5h nice -n 5 sh tools/check.sh $is_strict --beside "$sources" "$computing" &
-    beside=$!
-    trap 'kill $beside; exit 1' INT TERM
-    for stage in $waiting; do
-        run_stage "$stage"
-    done
-    wait $beside
-else
-    for stage in $waiting $computing; do
-        run_stage "$stage"
-    done
-fi
-if [ -z "$before" ]; then # otherwise another check is running here
-    for process in $(left_over); do
-        # It may end with the one before it.
-        result failed "left over: $process $(tr '\0' ' ' 2>/dev/null <"/proc/$process/cmdline")"
-        kill -9 "$process" 2>/dev/null
-    done
-fi
-for stage in $waiting $computing; do
+sources=$(digest_sources) before=$(left_over) began=$(date +%s)
+# Each stage uses all CPUs most of the time. The second one takes those that the first leaves idle.
+say "$due" | xargs -r -n 1 -P 2 sh tools/check.sh $is_strict --compute 8>&-
+computed=$(date +%s)
+for stage in $due; do
+    finish_stage "$stage"
+done 8>&-
+for process in $(left_over | grep -vxF "$before"); do
+    # It may end with the one before it.
+    result failed "left over: $process $(tr '\0' ' ' 2>/dev/null <"/proc/$process/cmdline")"
+    kill -9 "$process" 2>/dev/null
+done
+for stage in $due; do
     [ ! -e "$records/$stage/failures" ] || cat "$records/$stage/failures" >>"$results/failures"
 done
+report_slowest "$due"
 if [ -s "$results/failures" ]; then
     say "Summary of failures (complete in $results/failures):"
     awk 'NR <= 250 || (/^FAILED/ && ++n <= 40)' "$results/failures"
 fi
 n_left_over=$n_failed
-report_stages "$stages" "$waiting $computing"
-[ $n_left_over = 0 ] || forget_stages "$waiting $computing" # any of them may be the cause
+report_stages "$stages" "$due"
+say "Computing took $((computed - began)) s, and the tests with real peers $(($(date +%s) - computed)) s"
+[ $n_left_over = 0 ] || forget_stages "$due" # any of them may be the cause
 n_failed=$((n_failed + n_seeds_failed))
-if [ $n_failed = 0 ]; then rm -rf "$out/tmp"; else touch "$out/tmp/retained"; fi
+[ $n_failed != 0 ] || remove_temporary_files
 [ $n_xfailed = 0 ] || say "Expected failures, counted apart: $n_xfailed"
 say "Seeds of generated scenarios, counted apart: $n_seeds_passed good, $n_seeds_failed bad"
 say "$n_passed passed, $n_failed failed, $n_skipped skipped"

@@ -600,7 +600,7 @@ foreach part : ['commands/elsewhere.py::cluster-commands-elsewhere::stored_resul
                 '../unit/test_fingerprints.py::test_a_result_under_a_released_key_is_found']
   sample_parts += meson.current_source_dir() + '/' + part
 endforeach
-test('compat-sample-parts', pytest, args: sample_parts, protocol: 'tap', suite: 'compat', timeout: 300,
+test('compat-sample-parts', pytest, args: sample_parts, protocol: 'tap', suite: ['compat', 'excerpts'], timeout: 300,
   depends: [cluster_dice, cluster_work, example_apps['queens'], example_modules['uts'], example_programs['fold'],
             example_programs['recurrence'], example_programs['scan'], peerd, peer_jobs, peer_run, peer_top, px_command,
             px_exec, px_program])

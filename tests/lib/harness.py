@@ -106,6 +106,7 @@ class Tap:
     def __init__(self):
         self.n = self.failed = self.skipped = 0
         self.lock, self.thread = threading.RLock(), threading.local()
+        self.checked = time.monotonic()  # a check has taken the time since the one before it
         tempfile.TemporaryDirectory = failures.Directory
         sys.excepthook = lambda _, error, __: self.raised(error)
         signal.signal(signal.SIGTERM, self.terminate)
@@ -125,7 +126,8 @@ class Tap:
                 self.thread.passed = what
             details = [] if good else [*self.place(), str(detail)[:20000], *failures.evidence()]
             tag = [PART_TAG + getattr(self.thread, 'name', 'main')] if SELECTION else []
-            print(tap_format.line(self.n, good, what, tag + details), end='', flush=True)
+            before, self.checked = self.checked, time.monotonic()
+            print(tap_format.line(self.n, good, what, tag + details, self.checked - before), end='', flush=True)
 
     def place(self):
         """Yield the lines at which the current part and the generators that it delegates to are suspended."""
@@ -263,9 +265,11 @@ def is_public(path):
 
 
 def public_tmp():
-    """Return a directory for temporary files that every user can reach: TMPDIR may be in a closed home."""
+    """Return a directory for temporary files that every user can reach: TMPDIR may be in a closed home. tools/check.sh
+    has a link to one that it cleans up."""
     path = pathlib.Path(tempfile.gettempdir()).resolve()
-    return path if is_public(path) else pathlib.Path('/tmp')
+    return next(each for each in (path, (path / 'public').resolve(), pathlib.Path('/tmp'))
+                if each.exists() and is_public(each))
 
 
 def public_build(path):

@@ -8,6 +8,7 @@ import tap_format
 class TapReporter:
     def __init__(self):
         self.n = 0
+        self.seconds = 0  # of the current test, with its fixtures
         self.passed = None  # the report of the current test, which can still fail in its teardown
 
     def write(self, report):
@@ -20,13 +21,14 @@ class TapReporter:
             name += f' # SKIP {report.longrepr[2].removeprefix("Skipped: ")}'
         self.n += 1
         has_failed = report.failed or (report.skipped and hasattr(report, 'wasxfail'))
-        print(tap_format.line(self.n, not has_failed, name, details), end='', flush=True)
+        print(tap_format.line(self.n, not has_failed, name, details, self.seconds), end='', flush=True)
 
     def pytest_collectreport(self, report):
         if not report.passed:
             self.write(report)
 
     def pytest_runtest_logreport(self, report):
+        self.seconds = report.duration + (0 if report.when == 'setup' else self.seconds)
         if not report.passed:
             self.write(report)
         elif report.when == 'teardown' and self.passed:

@@ -3,13 +3,15 @@
 import collections
 import re
 
-Result = collections.namedtuple('Result', 'outcome name reason details')
+Result = collections.namedtuple('Result', 'outcome name reason details seconds', defaults=[0])
+TIMED = re.compile(r'(.*?)(?: +\((\d+\.\d+)s\))?')  # as Criterion adds the time of a test to its name
 RESULT = re.compile(r'(?:(not )?ok\b\s*\d*\s*-?|1\.\.0(?= *#))\s*(.*?)\s*(?:#\s*((?i:skip|todo))\S*\s*(.*))?$')
 OUTCOMES = {(True, ''): 'passed', (True, 'skip'): 'skipped', (False, 'todo'): 'xfailed'}  # by "ok" and directive
 
 
-def line(number, good, name, details=()):
-    """Return the result of one test, followed by its details as comments."""
+def line(number, good, name, details=(), seconds=None):
+    """Return the result of one test, followed by its details as comments. A directive must end the line."""
+    name += '' if seconds is None or '#' in name else f' ({seconds:.2f}s)'
     return f'{"" if good else "not "}ok {number} - {" ".join(name.split())}\n' + \
         ''.join(f'# {text}\n' for detail in details for text in detail.splitlines())
 
@@ -20,7 +22,8 @@ def results(text):
     for row in text.splitlines():
         if match := RESULT.match(row):
             outcome = OUTCOMES.get((not match[1], (match[3] or '').lower()), 'failed')
-            found.append(Result(outcome, match[2], match[4] or '', details := []))
+            name, seconds = TIMED.fullmatch(match[2]).groups()
+            found.append(Result(outcome, name, match[4] or '', details := [], float(seconds or 0)))
         elif re.match(r'\s*#|\s+\S', row):
             details.append(row.removeprefix('# '))
         else:

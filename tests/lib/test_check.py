@@ -11,11 +11,16 @@ import harness
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 STAGES = re.search("all_stages='(.*)'", (ROOT / 'tools/check.sh').read_text())[1].split()
-# A stage sources the file build-acts/STAGE if there is one, and otherwise passes.
-STAGE = '''stage_{0} ()
+# The first phase of a stage sources the file build-acts/STAGE if there is one, and otherwise passes. The second sources
+# build-acts/STAGE-peers.
+STAGE = '''compute_{0} ()
 {{
     echo {0} >>build-ran
     if [ -e build-acts/{0} ]; then . build-acts/{0}; else result passed {0}; fi
+}}
+test_{0} ()
+{{
+    [ ! -e build-acts/{0}-peers ] || . build-acts/{0}-peers
 }}
 '''
 
@@ -45,7 +50,9 @@ class Checkout:
 
 @pytest.fixture
 def checkout(scratch):
-    return Checkout(scratch)
+    yield Checkout(scratch)
+    if (public := scratch / 'build-check/tmp/public').is_symlink():
+        shutil.rmtree(public.resolve())
 
 
 def row(output, stage):
@@ -61,15 +68,64 @@ def test_the_whole_check_runs_every_stage_each_time(checkout):
         assert output.endswith(f'\n{len(STAGES)} passed, 0 failed, 0 skipped\n')
 
 
-@pytest.mark.parametrize('stage', ['cluster', 'asan'], ids=['waiting', 'computing'])
+def test_nothing_computes_beside_the_tests_with_peers(checkout):
+    for stage in STAGES:
+        checkout.act(stage, 'echo computing >>build-order')
+        checkout.act(f'{stage}-peers', 'echo begin >>build-order; echo end >>build-order')
+    assert checkout.check('all')[0] == 0
+    order = (checkout.path / 'build-order').read_text().split()
+    assert order == ['computing'] * len(STAGES) + ['begin', 'end'] * len(STAGES)
+
+
+def test_two_stages_compute_at_once(checkout):
+    os.mkfifo(checkout.path / 'build-meeting')
+    checkout.act('gate', 'echo >build-meeting')
+    checkout.act('lint', 'read -r _ <build-meeting')
+    assert checkout.check('gate', 'lint')[0] == 0
+
+
+def test_a_stage_adds_up_both_phases_unless_its_build_has_failed(checkout):
+    checkout.act('gcc', 'try build /dev/null false')
+    for stage in 'gcc', 'asan':
+        checkout.act(f'{stage}-peers', 'result passed peers')
+    output = checkout.check('gcc', 'asan')[2]
+    assert (row(output, 'gcc'), row(output, 'asan')) == (('0', '1', '0', ''), ('2', '0', '0', ''))
+
+
+@pytest.mark.parametrize('ending', ['result failed planted', 'exit'])
+def test_the_next_check_removes_what_a_failed_one_has_left(checkout, ending):
+    checkout.act('quick', f'touch "$TMPDIR/left" "$TMPDIR/public/left"; {ending}')
+    assert checkout.check()[0] == 1
+    public = (checkout.path / 'build-check/tmp/public').resolve()
+    assert os.listdir(public) == ['left']
+    checkout.act('quick', 'try clean /dev/null test ! -e "$TMPDIR/left"')
+    assert checkout.check()[0] == 0 and not public.exists()
+
+
+def test_a_second_check_in_one_clone_is_refused(checkout):
+    checkout.act('quick', 'sh tools/check.sh lint; echo "status $?"')
+    status, ran, output = checkout.check()
+    assert (status, ran) == (0, ['quick']) and 'another check is running' in output and 'status 2' in output
+
+
+def test_the_slowest_tests_of_all_stages_are_printed(checkout):
+    checkout.act('gcc', 'seq -f "%g.0 gcc: one" 20 >"$results/times-of-programs"')
+    checkout.act('asan-peers', 'echo "100.0 asan: two" | tee "$results/times-of-tests" >"$results/times-of-programs"')
+    output = checkout.check('gcc', 'asan')[2]
+    assert re.search(r'programs.*\n100.0 asan: two\n20.0 gcc: one\n(.*\n){13}The slowest tests.*\n100.0', output)
+
+
+@pytest.mark.parametrize('phase', ['', '-peers'], ids=['computing', 'peers'])
 @pytest.mark.parametrize('act', ['result failed planted', 'n_seeds_failed=1', 'exit 0'])
-def test_only_a_stage_that_has_not_passed_is_resumed(checkout, stage, act):
-    checkout.act(stage, act)
+def test_only_a_stage_that_has_not_passed_is_resumed(checkout, phase, act):
+    stage = 'cluster'
+    checkout.act(stage, ':')
+    checkout.act(stage + phase, act)
     status, ran, output = checkout.check('all')
     assert (status, ran) == (1, sorted(STAGES)) and output.endswith(' 1 failed, 0 skipped\n'), output
     assert checkout.check('resume')[:2] == (1, [stage])
 
-    checkout.act(stage, 'result passed repaired')
+    checkout.act(stage + phase, 'result passed repaired')
     status, ran, output = checkout.check('resume')
     assert (status, ran) == (0, [stage]) and output.endswith(f'\n{len(STAGES)} passed, 0 failed, 0 skipped\n'), output
     assert (row(output, stage)[3], row(output, 'gcc')[3]) == ('', 'from an earlier call')
@@ -107,7 +163,7 @@ def test_the_record_of_another_user_is_not_taken_for_a_result(checkout):
     assert done.returncode == 2 and 'cannot write to' in done.stderr, done.stdout
 
 
-@pytest.mark.parametrize('stage', ['gate', 'lint'], ids=['waiting', 'computing'])
+@pytest.mark.parametrize('stage', ['gate', 'lint-peers'])
 def test_only_a_strict_check_fails_on_an_unlisted_skip(checkout, stage):
     checkout.act(stage, 'result skipped tides "no moon"')
     assert checkout.check('--strict', 'gate', 'lint')[0] == 0

@@ -125,6 +125,42 @@ def test_a_listed_test_that_the_build_lacks_is_a_skip(run, scratch):
     assert (scratch / 'skipped').read_text().startswith('stage: moon: ')
 
 
+def check_twice(run, scratch, tests, *options):
+    """Return what the tests have written to the file `log`. `tests` has the suite and the script of each."""
+    (scratch / 'meson.build').write_text("project('sample')\n" + ''.join(
+        f"test('{suite}', find_program('sh'), args: ['-c', '{script} >>../log'], suite: '{suite}')\n"
+        for suite, script in tests.items()))
+    run('meson', 'setup', 'build').check_returncode()
+    for _ in range(2):
+        run(sys.executable, TESTS / 'run.py', 'build', 'stage', 'counts', *options).check_returncode()
+    return sorted((scratch / 'log').read_text().split())
+
+
+def test_only_the_passes_of_simulated_tests_are_cached(run, scratch):
+    tests = {suite: f'echo {suite}' for suite in ('sim', 'unit', 'alloc')}
+    assert check_twice(run, scratch, tests) == ['alloc', 'alloc', 'sim', 'unit', 'unit']
+
+
+@pytest.mark.parametrize('phase, suite', [('computing', 'lint'), ('peers', 'cluster')])
+def test_a_phase_runs_only_its_own_tests(run, scratch, phase, suite):
+    assert check_twice(run, scratch, {'lint': 'echo lint', 'cluster': 'echo cluster'}, '--phase', phase) == [suite] * 2
+
+
+def test_each_test_has_an_empty_home(run, scratch):
+    script = 'found=$(ls -A ~)$XDG_DATA_HOME; mkdir ~/.cache; echo found:$found'
+    assert check_twice(run, scratch, {'one': script, 'two': script}) == ['found:'] * 4
+    assert not os.listdir(scratch / 'tmp')
+
+
+def test_the_times_of_programs_and_of_single_tests_are_recorded(run, scratch):
+    (scratch / 'meson.build').write_text('''project('sample')
+        test('sky', find_program('printf'), args: '1..2\\nok - sun (12.50s)\\nok - moon\\n', suite: 's')''')
+    run('meson', 'setup', 'build').check_returncode()
+    run(sys.executable, TESTS / 'run.py', 'build', 'stage', 'counts')
+    assert re.fullmatch(r' +\d+\.\d stage: sky\n', (scratch / 'times-of-programs').read_text())
+    assert (scratch / 'times-of-tests').read_text() == '   12.5 stage: sky: sun\n'
+
+
 def test_a_script_at_its_time_limit_says_where_it_was(run):
     done = run(sys.executable, 'sample.py', 'terminated')
     assert done.returncode == 1 and harness.TERMINATED in done.stdout and 'line 16, in terminated' in done.stdout

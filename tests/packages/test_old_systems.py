@@ -20,6 +20,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 MACHINE = platform.machine()
 PLATFORM = {'x86_64': 'linux-64', 'aarch64': 'linux-aarch64'}.get(MACHINE)
 HOUR = 3600
+KEPT = 'tests/old-systems'  # packaging/build.sh copies all of the build except its tests
 GCC_8 = f'gxx_{PLATFORM}=8'
 OPTION = re.compile(r'-(I(?!/usr/include(/\w+-linux-gnu)?$)|D(?!PXI_HAS_)|isystem|W|std=|fopenmp)')
 
@@ -39,7 +40,7 @@ def install(prefix, *packages):
 @pytest.fixture(scope='module')
 def old_headers(build, tmp_path_factory):
     """The directories with the headers of glibc 2.28 and Linux 4.18, and with those of this host's other libraries."""
-    prefix = install(build / 'old-systems/glibc', f'sysroot_{PLATFORM}=2.28')
+    prefix = install(build / KEPT / 'glibc', f'sysroot_{PLATFORM}=2.28')
     newer = set(harness.run('dpkg', '--listfiles', 'libc6-dev', 'linux-libc-dev', check=True).stdout.splitlines())
     libraries = tmp_path_factory.mktemp('include')
     for path in [*pathlib.Path('/usr/include').iterdir(), *pathlib.Path(f'/usr/include/{MACHINE}-linux-gnu').iterdir()]:
@@ -62,7 +63,7 @@ class OldCompiler:
 
 
 def gcc_8(build, name):
-    return install(build / 'old-systems/gcc-8', GCC_8) / f'bin/{MACHINE}-conda-linux-gnu-{name}'
+    return install(build / KEPT / 'gcc-8', GCC_8) / f'bin/{MACHINE}-conda-linux-gnu-{name}'
 
 
 @pytest.fixture(scope='module', params=['host', 'gcc-8'])
@@ -117,7 +118,7 @@ def test_the_cpp_examples_compile_with_gcc_8(build):
 @pytest.fixture(scope='module')
 def bundle(build, tmp_path_factory):
     """The directory into which a newly built bundle was unpacked."""
-    done = harness.run('sh', ROOT / 'packaging/bundle.sh', build / 'old-systems/bundle', env=os.environ, timeout_s=HOUR)
+    done = harness.run('sh', ROOT / 'packaging/bundle.sh', build / KEPT / 'bundle', env=os.environ, timeout_s=HOUR)
     assert done.returncode == 0, done.stdout[-5000:] + done.stderr
     with tarfile.open(done.stdout.splitlines()[-1]) as archive:
         archive.extractall(directory := tmp_path_factory.mktemp('bundle'))
@@ -136,7 +137,7 @@ def test_the_bundle_runs_commands_and_a_loop(build, bundle, scratch):
                        ':::', 'a', 'b', **user)
     assert (done.returncode, done.stdout) == (0, 'a\nb\n'), done.stderr
     flags = harness.run('pkg-config', '--cflags', '--libs', bundle / 'lib/pkgconfig/peerexec.pc', check=True).stdout
-    harness.run(build / f'old-systems/bundle/{MACHINE}/compiler/bin/{MACHINE}-conda-linux-gnu-gcc', '-O1',
+    harness.run(build / KEPT / f'bundle/{MACHINE}/compiler/bin/{MACHINE}-conda-linux-gnu-gcc', '-O1',
                 ROOT / 'tests/packages/loops.c', '-o', scratch / 'loops', *flags.split(),
                 check=True)
     done = harness.run(scratch / 'loops', '--px-local', 1, '--px-not-here', **user)
@@ -144,7 +145,7 @@ def test_the_bundle_runs_commands_and_a_loop(build, bundle, scratch):
 
 
 def test_the_wheel_of_the_bundle_runs_a_call(build, bundle, scratch):
-    wheel, = (build / 'old-systems/bundle').glob(f'peerexecutor-{bundle.name.split("-")[1]}-*manylinux_2_28*.whl')
+    wheel, = (build / KEPT / 'bundle').glob(f'peerexecutor-{bundle.name.split("-")[1]}-*manylinux_2_28*.whl')
     harness.run('/usr/bin/python3', '-m', 'venv', scratch / 'venv', check=True, timeout_s=300)
     harness.run(scratch / 'venv/bin/pip', 'install', '--no-index', wheel, check=True, timeout_s=300)
     done = harness.run(scratch / 'venv/bin/python', '-c', 'from peerexecutor import PeerExecutor\n'

@@ -141,14 +141,14 @@ python = find_program('python3')
 # They read sources and objects. Sanitizers add symbols to objects.
 if get_option('b_sanitize') == 'none'
   foreach name, depends : {'structure': [peerexec_shared] + library_layers, 'documents': []}
-    test(name, python, protocol: 'tap', suite: 'unit', timeout: 120, depends: depends,
+    test(name, python, protocol: 'tap', suite: ['unit', 'computing'], timeout: 120, depends: depends,
       args: [files(name + '.py'), meson.project_source_root(), meson.project_build_root()])
   endforeach
 endif
 
 # ---- man pages and completion ----
 if get_option('b_sanitize') == 'none' and is_variable('tool_pages')
-  test('reference', python, protocol: 'tap', suite: 'unit', timeout: 180, depends: [library_pages, tool_pages],
+  test('reference', python, protocol: 'tap', suite: ['unit', 'computing'], timeout: 180, depends: [library_pages, tool_pages],
     args: [files('reference.py'), meson.project_source_root(), meson.project_build_root()])
 endif
 
@@ -170,9 +170,9 @@ endif
 foreach name, source : typed_sources
   test(name, executable('test-' + name, source, dependencies: peerexec_dep), protocol: 'tap', suite: 'unit', timeout: 60)
 endforeach
-test('typed-wrong', python, protocol: 'tap', suite: 'unit', timeout: 60,
+test('typed-wrong', python, protocol: 'tap', suite: ['unit', 'computing'], timeout: 60,
   args: [files('typed_wrong.py'), meson.project_source_root()])
 if has_cpp
-  test('parallel-wrong', python, protocol: 'tap', suite: 'unit', timeout: 120,
+  test('parallel-wrong', python, protocol: 'tap', suite: ['unit', 'computing'], timeout: 120,
     args: [files('parallel_wrong.py'), meson.project_source_root()])
 endif

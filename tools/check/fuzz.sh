@@ -7,7 +7,7 @@ fuzz_seconds=40
 fuzz_one ()
 {
     name=$(basename "$1")
-    work=$out/fuzz-work/$name
+    work=$out/tmp/fuzz/$name
     mkdir -p "$work/corpus"
     seeds=tests/fuzz/corpus/$name
     [ -d "$seeds" ] || seeds=
@@ -18,8 +18,7 @@ fuzz_one ()
 # is_caught PROGRAM SECONDS: the fuzzer found an input that it objects to, and kept it.
 is_caught ()
 {
-    rm -f "$out/fuzz-work/$(basename "$1")"/crash-*
-    ! fuzz_one "$@" && ls "$out/fuzz-work/$(basename "$1")"/crash-*
+    ! fuzz_one "$@" && ls "$out/tmp/fuzz/$(basename "$1")"/crash-*
 }
 
 # has_ended PID LOG: with success; show what it said.
@@ -31,13 +30,14 @@ has_ended ()
     return $status
 }
 
-stage_fuzz ()
+compute_fuzz ()
 {
     log=$out/fuzz.log
     try "fuzz: configure" "$log" configure_asan || return
-    ninja -C "$out/asan" -t targets all | sed -n 's|^\(tests/fuzz/fuzz-[^/.: ]*\): .*|\1|p' >"$out/tmp/targets"
+    flock "$out/asan.lock" ninja -C "$out/asan" -t targets all |
+        sed -n 's|^\(tests/fuzz/fuzz-[^/.: ]*\): .*|\1|p' >"$out/tmp/targets"
     try "fuzz: there are targets" "$log" test -s "$out/tmp/targets" || return
-    try "fuzz: build" "$log" xargs -a "$out/tmp/targets" ninja -C "$out/asan" || return
+    try "fuzz: build" "$log" xargs -a "$out/tmp/targets" flock "$out/asan.lock" ninja -C "$out/asan" || return
     targets=$(grep -v canary "$out/tmp/targets") n_targets=$(grep -vc canary "$out/tmp/targets")
     # They run at once.
     at_once=$(nproc) begun=''

@@ -83,11 +83,15 @@ install_gcc ()
     return $status
 }
 
-stage_install ()
+compute_install ()
+{
+    try "install: build" "$out/install.log" build_gcc
+}
+
+test_install ()
 {
     log=$out/install.log moved=$out/moved
     rm -rf "$out/installed" "$moved"
-    try "install: build" "$log" build_gcc || return
     try "install: install" "$log" install_gcc || return
     try "install: its last lines" "$log" last_lines_work || return
     try "install: move" "$log" mv "$out/installed" "$moved" || return
@@ -134,13 +138,17 @@ has_no_delay_points ()
 }
 
 # Only what the parent's program needs is compiled, without optimisation: the other stages optimise.
-stage_parent ()
+compute_parent ()
 {
     log=$out/parent.log parent=$out/tmp/parent
     try "parent: make" "$log" make_parent "$parent" &&
         try "parent: configure" "$log" env CC=gcc meson setup "$parent/build" "$parent" \
             --force-fallback-for=peerexec -Dpeerexec:werror=true &&
         try "parent: build" "$log" ninja -C "$parent/build" app &&
-        try "parent: run" "$log" timeout 60 "$parent/build/app" &&
         try "parent: no delay points by default" "$log" has_no_delay_points "$parent"/build/subprojects/*/src/*.so
+}
+
+test_parent ()
+{
+    try "parent: run" "$out/parent.log" timeout 60 "$out/tmp/parent/build/app"
 }

@@ -13,7 +13,7 @@ check_types ()
     packaging=packaging:packaging/python:packaging/reference:packaging/site
     find bench docs examples packaging tools -name '*.py' -exec env \
         MYPYPATH=.:bench/scripts:$shared:tools/python:$packaging \
-        mypy --cache-dir="$out/mypy" --explicit-package-bases --namespace-packages --follow-imports=silent \
+        mypy --cache-dir="$out/tmp/mypy" --explicit-package-bases --namespace-packages --follow-imports=silent \
         --disallow-untyped-defs {} +
 }
 
@@ -52,18 +52,19 @@ has_version ()
     return 1
 }
 
-stage_lint ()
+compute_lint ()
 {
     has_version clang-format 14 && try "lint: clang-format" "$out/lint.log" check_format
-    has_version clang-tidy 14 && check_new_code
     has_version shellcheck 0.9 && try "lint: shellcheck" "$out/lint.log" check_scripts
     has_version flake8 5 &&
         try "lint: flake8" "$out/lint.log" flake8 --max-line-length 120 bench docs examples packaging tests tools
     has_version mypy 1.0 && try "lint: mypy" "$out/lint.log" check_types
+    has_version clang-tidy 14 && check_new_code
 }
 
-stage_manual ()
+compute_manual ()
 {
+    rm -rf "$out/manual"
     try "manual: build" "$out/manual.log" sh tools/manual.sh "$out/manual" &&
         try "manual: search" "$out/manual.log" python3 tests/site/search.py "$out/manual/html"
     try "manual: broken manuals are refused" "$out/manual.log" python3 tests/site/faults.py

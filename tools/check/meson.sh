@@ -1,11 +1,12 @@
 # shellcheck shell=sh disable=SC2154 # tools/check.sh sets the variables
 # The builds of tools/check.sh, and the stages that run meson's tests.
 
-# configure STAGE COMPILER OPTION...
+# configure STAGE COMPILER OPTION...: two stages may share a build, so this holds its lock.
 configure ()
-{
+(
     stage=$1 compiler=$2
     shift 2
+    exec 9>"$out/$stage.lock" && flock 9
     if [ -f "$out/$stage/build.ninja" ]; then
         ninja -C "$out/$stage" build.ninja || return
         grep -q 'POINTS 1' "$out/$stage/src/base/delay_config.h" ||
@@ -19,15 +20,12 @@ configure ()
         rm -rf "${out:?}/$stage"
         return 1
     }
-}
+)
 
 # All stages with gcc share one build. No test asks where a variable is at each instruction.
 configure_gcc ()
 {
-    (
-        flock 9
-        configure gcc gcc -Dprefix="$out/installed" -Dc_args='-fno-var-tracking -fno-var-tracking-assignments'
-    ) 9>"$out/gcc.lock"
+    configure gcc gcc -Dprefix="$out/installed" -Dc_args='-fno-var-tracking -fno-var-tracking-assignments'
 }
 
 build_gcc ()
@@ -35,37 +33,98 @@ build_gcc ()
     configure_gcc && flock "$out/gcc.lock" ninja -C "$out/gcc"
 }
 
-# run_tests STAGE BUILD OPTION...: build and run tests of a build directory.
+# run_tests NAME BUILD OPTION...: in the first phase, build the selected tests, and run those that only compute. In the
+# second, run the others. These wait much of the time, so two run for each CPU. Return an error if the build fails.
 run_tests ()
 {
-    stage=$1 build=$out/$2 counts=$results/$1.counts
+    label=$1 build=$out/$2 counts=$results/$1.counts jobs=$(nproc)
     shift 2
+    [ "$phase" = computing ] || jobs=$((jobs * 2))
     : >"$counts"
     pages=$GLIBC_TUNABLES
     [ "$build" != "$out/gcc" ] || pages= # its tests measure memory
-    GLIBC_TUNABLES=$pages timeout --foreground -k 10 4500 python3 tests/run.py "$build" "$stage" "$counts" "$@"
-    add_counts "$counts" || result failed "$stage: the tests crashed, or took over 75 minutes"
+    GLIBC_TUNABLES=$pages timeout --foreground -k 10 4500 python3 tests/run.py "$build" "$label" "$counts" \
+        --phase "$phase" --jobs "$jobs" "$@"
+    status=$?
+    add_counts "$counts" || result failed "$label: the tests crashed, or took over 75 minutes"
+    return $status
 }
 
-stage_quick ()
+compute_quick ()
 {
-    try "quick: configure" "$out/quick.log" configure_gcc &&
-        run_tests quick gcc --only tests/quick.txt --jobs $(($(nproc) * 3))
+    try "quick: configure" "$out/quick.log" configure_gcc && run_tests quick gcc --only tests/quick.txt
 }
 
-stage_gcc ()
+test_quick ()
 {
-    try "gcc: configure" "$out/gcc.log" configure_gcc &&
-        run_tests gcc gcc --no-suite cluster --no-suite compat --no-suite packages --no-suite worlds \
-            --no-suite matrix --no-suite machines &&
-        try "gcc: everything else builds" "$out/gcc.log" build_gcc &&
-        try "gcc: pages of options" "$out/gcc.log" python3 packaging/reference/options.py "$out/gcc" --check
+    run_tests quick gcc --only tests/quick.txt --jobs $(($(nproc) * 3))
 }
 
-stage_cluster ()
+compute_gate ()
 {
-    try "cluster: build" "$out/cluster.log" build_gcc &&
-        run_tests cluster gcc --suite cluster --suite worlds --jobs $(($(nproc) * 2))
+    try "gate: configure" "$out/gate.log" configure_gcc || return
+    # This test downloads headers. In tests/gate.txt, it would cost all tests their own network namespaces.
+    echo packages-old-glibc >"$results/glibc.txt"
+    run_tests gate gcc --only tests/gate.txt && run_tests gate-glibc gcc --only "$results/glibc.txt"
+}
+
+test_gate ()
+{
+    run_tests gate gcc --only tests/gate.txt --jobs $(($(nproc) * 3))
+}
+
+compute_gcc ()
+{
+    try "gcc: build" "$out/gcc.log" build_gcc || return
+    try "gcc: pages of options" "$out/gcc.log" python3 packaging/reference/options.py "$out/gcc" --check
+    test_gcc
+}
+
+test_gcc ()
+{
+    run_tests gcc gcc --no-suite cluster --no-suite compat --no-suite packages --no-suite worlds --no-suite matrix \
+        --no-suite machines
+}
+
+compute_cluster ()
+{
+    try "cluster: build" "$out/cluster.log" build_gcc && test_cluster
+}
+
+test_cluster ()
+{
+    run_tests cluster gcc --suite cluster --suite worlds
+}
+
+compute_compat ()
+{
+    try "compat: build" "$out/compat.log" build_gcc && test_compat
+}
+
+test_compat ()
+{
+    run_tests compat gcc --suite compat --no-suite excerpts
+}
+
+compute_matrix ()
+{
+    try "matrix: build" "$out/matrix.log" build_gcc
+}
+
+test_matrix ()
+{
+    run_tests matrix gcc --suite matrix
+}
+
+compute_packages ()
+{
+    try "packages: build" "$out/packages.log" build_gcc && test_packages
+}
+
+# These tests build packages before they start peers, so they run one at a time.
+test_packages ()
+{
+    run_tests packages gcc --suite packages --jobs 1
 }
 
 # The stages asan and fuzz share a build. Without optimisation the compiler takes a third of the time, and sanitizers
@@ -79,63 +138,51 @@ configure_asan ()
 # run_processes asan|tsan: tests with real processes, which fail if any process has a sanitizer's report.
 run_processes ()
 {
-    run_tests "$1-processes" "$1" --only "tests/sanitizers/$1.txt" --wrapper "$root/tests/sanitizers/watch.py"
+    run_tests "$1-processes" "$1" --only "tests/sanitizers/$1.txt" --wrapper "$root/tests/sanitizers/watch.py" \
+        --jobs "$(nproc)"
 }
 
-stage_asan ()
+compute_asan ()
 {
-    try "asan: configure" "$out/asan.log" configure_asan && {
-        run_tests asan asan --suite unit --suite trace --suite sim --suite tune --suite conform --suite alloc
-        run_processes asan
-        try "asan: warnings elsewhere" "$out/asan.log" python3 tests/clang_warnings.py "$out/asan"
-    }
+    try "asan: configure" "$out/asan.log" configure_asan && test_asan || return
+    try "asan: warnings elsewhere" "$out/asan.log" flock "$out/asan.lock" python3 tests/clang_warnings.py "$out/asan"
+    return 0
 }
 
-stage_tsan ()
+# The suite "computing" has only scripts, of which a sanitizer would see nothing.
+test_asan ()
+{
+    run_tests asan asan --suite unit --suite trace --suite sim --suite tune --suite conform --suite alloc \
+        --no-suite computing && run_processes asan
+}
+
+compute_tsan ()
 {
     try "tsan: configure" "$out/tsan.log" configure tsan clang -Db_sanitize=thread -Db_lundef=false \
-        -Doptimization=0 -Dc_args=-g1 -Dcpp_args=-g1 &&
-        run_tests tsan tsan --suite stress && run_processes tsan
+        -Doptimization=0 -Dc_args=-g1 -Dcpp_args=-g1 && test_tsan
 }
 
-stage_packages ()
+test_tsan ()
 {
-    try "packages: build" "$out/packages.log" build_gcc && run_tests packages gcc --suite packages
+    run_tests tsan tsan --suite stress --jobs "$(nproc)" && run_processes tsan
 }
 
-stage_gate ()
-{
-    try "gate: configure" "$out/gate.log" configure_gcc || return
-    run_tests gate gcc --only tests/gate.txt --jobs $(($(nproc) * 3))
-    # This test downloads headers. In the list above, it would cost all tests their own network namespaces.
-    echo packages-old-glibc >"$results/glibc.txt"
-    run_tests gate-glibc gcc --only "$results/glibc.txt"
-}
-
-stage_compat ()
-{
-    try "compat: build" "$out/compat.log" build_gcc &&
-        run_tests compat gcc --suite compat --jobs $(($(nproc) * 2))
-}
-
-stage_matrix ()
-{
-    try "matrix: build" "$out/matrix.log" build_gcc &&
-        run_tests matrix gcc --suite matrix --jobs $(($(nproc) * 2))
-}
-
-# The system of the guests is made once, and kept. Each test program runs two or three guests, of which mostly one is
-# busy.
-stage_machines ()
+# The system of the guests is made once, and kept.
+compute_machines ()
 {
     if [ "$(id -u)" != 0 ] || [ "$(uname -m)" != x86_64 ]; then
         result skipped "machines: all tests" "needs root on x86-64"
-        return
+        return 1
     fi
     log=$out/machines.log
     try "machines: system of the guests" "$log" timeout 1800 python3 tests/machines/image.py "$out/machines" &&
-        try "machines: configure" "$log" configure_gcc &&
-        run_tests machines gcc --suite machines
+        try "machines: configure" "$log" configure_gcc && test_machines
+}
+
+# Each test program runs two or three guests, of which mostly one is busy.
+test_machines ()
+{
+    run_tests machines gcc --suite machines --jobs "$(nproc)"
 }
 
 # soak NAME COMMAND...: like try (), but show the output as it appears.
@@ -146,9 +193,13 @@ soak ()
     if GLIBC_TUNABLES='' "$@"; then result passed "$name"; else result failed "$name"; fi
 }
 
-stage_soak ()
+compute_soak ()
 {
-    try "soak: build" "$out/soak.log" build_gcc || return
+    try "soak: build" "$out/soak.log" build_gcc
+}
+
+test_soak ()
+{
     half=$(awk -v minutes="${soak_minutes-30}" 'BEGIN { print minutes / 2 }')
     soak matrix pytest-3 --build="$out/gcc" tests/worlds -v -rfEs -o console_output_style=classic --soak="$half"
     soak scenarios sh tests/lib/isolated.sh python3 tests/worlds/worlds.py "$out/gcc" "$half"

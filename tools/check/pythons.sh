@@ -18,22 +18,27 @@ install_python ()
         say "$2" >"$prefix/complete"
 }
 
-# test_python VERSION PACKAGES LIST
-test_python ()
+# run_with_python VERSION LIST
+run_with_python ()
 {
-    try "pythons: install $1" "$out/pythons.log" install_python "$1" "$2" || return
     export PX_TEST_PYTHON="$out/pythons/$1/bin/python"
-    run_tests "python-$1" gcc --only "$3" --wrapper "$root/tests/lib/other_python.sh" --jobs $(($(nproc) * 2))
+    run_tests "python-$1" gcc --only "$2" --wrapper "$root/tests/lib/other_python.sh"
 }
 
-stage_pythons ()
+compute_pythons ()
 {
     if ! command -v micromamba >/dev/null; then
         result skipped "pythons: all tests" "micromamba is not installed"
-        return
+        return 1
     fi
-    try "pythons: configure" "$out/pythons.log" configure_gcc || return
+    log=$out/pythons.log
+    try "pythons: install $python_oldest" "$log" install_python $python_oldest "$python_libraries $python_science" &&
+        try "pythons: install $python_newest" "$log" install_python $python_newest "$python_libraries" &&
+        try "pythons: configure" "$log" configure_gcc && test_pythons
+}
+
+test_pythons ()
+{
     { cat tests/pythons.txt && echo cluster-python-science; } >"$results/oldest.txt"
-    test_python $python_oldest "$python_libraries $python_science" "$results/oldest.txt"
-    test_python $python_newest "$python_libraries" tests/pythons.txt
+    run_with_python $python_oldest "$results/oldest.txt" && run_with_python $python_newest tests/pythons.txt
 }
