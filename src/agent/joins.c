@@ -12,7 +12,6 @@
 #include "base/thread.h"
 #include "net/diagnosis.h"
 #include "net/search.h"
-#include "wire/codec.h"
 
 #define DIAGNOSE_NS (250 * PXI_MS) /* between two diagnoses of a slow peer */
 #define QUIET_NS (3 * PXI_SECOND)  /* until the log says that this peer waits */
@@ -65,12 +64,14 @@ bool pxi_joins_has (pxi_agent *agent, const pxi_address *address)
     return has_it;
 }
 
-void pxi_joins_differ (pxi_agent *agent, const pxi_address *address, uint16_t version)
+void pxi_joins_differ (pxi_agent *agent, const pxi_address *address, const char *why)
 {
     pthread_mutex_lock (&agent->lock);
     uint32_t at = place_of (agent->joins, address);
-    if (at < agent->joins->n)
-        agent->joins->all[at].version = version;
+    if (at < agent->joins->n) {
+        agent->joins->all[at].differs = true;
+        pxi_fail (PX_EVERSION, agent->joins->mismatch, "%s", why);
+    }
     pthread_cond_broadcast (&agent->changed);
     pthread_mutex_unlock (&agent->lock);
 }
@@ -145,42 +146,30 @@ void pxi_agent_join (pxi_agent *agent, const pxi_address *address)
     pxi_agent_call (agent, join, &copy);
 }
 
-/* Count the addresses whose peers speak another version, and set *at to the first one. */
-static uint32_t count_versions (const pxi_agent *agent, uint32_t *at)
+/* Count the addresses whose peers speak another version. */
+static uint32_t count_versions (const pxi_agent *agent)
 {
     uint32_t n = 0;
-    for (uint32_t i = agent->joins->n; i--;) {
-        if (!agent->joins->all[i].version)
-            continue;
-        *at = i;
-        n++;
-    }
+    for (uint32_t i = 0; i < agent->joins->n; i++)
+        n += agent->joins->all[i].differs;
     return n;
 }
 
 /* Return what has come of joining n addresses; PX_EAGAIN = nothing yet. */
 static px_err joined (const pxi_agent *agent, uint32_t n)
 {
-    uint32_t at = 0, n_version = count_versions (agent, &at);
     if (agent->joins->n_joined)
         return PX_OK;
     if (agent->joins->duplicate)
         return PX_EDUPLICATE;
-    if (agent->joins->n_self + n_version < n)
+    if (agent->joins->n_self + count_versions (agent) < n)
         return PX_EAGAIN;
     return agent->joins->n_self ? PX_ESELF : PX_EVERSION;
 }
 
 static px_err explain_version (const pxi_agent *agent, char *why)
 {
-    uint32_t at = 0;
-    char address[64];
-    count_versions (agent, &at);
-    pxi_address_print (&agent->joins->all[at].address, address);
-    return pxi_fail (PX_EVERSION, why,
-                     "%s: that peer uses protocol version %u, but this peer uses version %d: "
-                     "install the same release on both hosts",
-                     address, agent->joins->all[at].version, PXI_WIRE_VERSION);
+    return pxi_fail (PX_EVERSION, why, "%s", agent->joins->mismatch);
 }
 
 /* The most promising of the addresses that have not answered. */
@@ -197,7 +186,7 @@ static void diagnose (pxi_agent *agent, void *argument)
     best->diagnosis = PXI_DIAGNOSIS_NONE;
     for (uint32_t i = 0; i < joins->n; i++) {
         const pxi_diagnosis found = pxi_diagnose (agent->transport, &joins->all[i].address);
-        if (found <= best->diagnosis || joins->all[i].is_own || joins->all[i].version)
+        if (found <= best->diagnosis || joins->all[i].is_own || joins->all[i].differs)
             continue;
         best->diagnosis = found;
         pxi_address_print (&joins->all[i].address, best->address);
@@ -217,7 +206,6 @@ static px_err explain_silence (const pxi_agent *agent, const char *const *texts,
 /* PX_EAGAIN = no peer has answered or refused. */
 static px_err explain (const pxi_agent *agent, px_err err, const char *const *texts, char *why)
 {
-    uint32_t at = 0;
     switch (err) {
     case PX_ESELF:
         return pxi_fail (err, why,
@@ -229,7 +217,7 @@ static px_err explain (const pxi_agent *agent, px_err err, const char *const *te
     case PX_EVERSION:
         return explain_version (agent, why);
     case PX_EAGAIN:
-        return count_versions (agent, &at) ? explain_version (agent, why) : err;
+        return count_versions (agent) ? explain_version (agent, why) : err;
     default:
         return err;
     }

@@ -4,6 +4,8 @@
 
 #include <stdbool.h>
 
+#include <peerexec/peer.h>
+
 #include "agent/types.h"
 #include "core/action.h"
 
@@ -14,12 +16,12 @@ enum { PXI_JOINS_MAX = 64 };
 typedef struct pxi_joins {
     struct {
         pxi_address address;
-        uint16_t
-            version; /* of the protocol, which the peer there speaks instead of ours; 0 = not known */
-        bool is_own; /* the address leads to this peer itself */
+        bool differs; /* the peer there speaks another version of the protocol */
+        bool is_own;  /* the address leads to this peer itself */
     } all[PXI_JOINS_MAX];
     uint32_t n;
-    uint32_t n_joined; /* answers of other peers */
+    char mismatch[PX_WHY_SIZE]; /* the explanation of the last address that differs */
+    uint32_t n_joined;          /* answers of other peers */
     uint32_t n_self;   /* addresses, or contacts, at which there is only this peer itself */
     bool duplicate;    /* the cluster has a peer of this name already */
     bool is_searching; /* the first pass over a long list is not over */
@@ -37,6 +39,6 @@ void pxi_joins_refused (pxi_agent *agent, const pxi_action *action);
 void pxi_joins_met_self (pxi_agent *agent, const pxi_address *address);
 void pxi_joins_searching (pxi_agent *agent, bool is_searching);
 /* The peer at an address speaks another version of the protocol. */
-void pxi_joins_differ (pxi_agent *agent, const pxi_address *address, uint16_t version);
+void pxi_joins_differ (pxi_agent *agent, const pxi_address *address, const char *why);
 
 #endif

@@ -17,6 +17,7 @@
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/report.h"
 #include "agent/loop.h"
+#include "agent/mismatches.h"
 #include "agent/process/executors.h"
 #include "agent/process/printing.h"
 #include "agent/progress.h"
@@ -282,9 +283,7 @@ static void refuse_malformed (pxi_agent *agent, const char *fault)
 
 static void refuse_undecoded (pxi_agent *agent, px_err err, const char *why)
 {
-    if (err == PX_EVERSION)
-        refuse (agent, why, "install the same release on both hosts");
-    else if (err == PX_ENOMEM)
+    if (err == PX_ENOMEM)
         refuse (agent, why, "free some memory on this host");
     else
         refuse_malformed (agent, why);
@@ -508,6 +507,8 @@ void pxi_mail_deliver (pxi_agent *agent, pxi_link link, pxi_message *message, px
         pxi_bans_send (agent, message->from, message->module, message->task);
     if (message->kind == PXI_INHERIT)
         pxi_cancel_remind (agent, message->from, message->job);
+    if (message->kind == PXI_HELLO || message->kind == PXI_GOSSIP)
+        pxi_mismatches_share (agent, link);
     if (message->kind == PXI_HEIR)
         pxi_progress_tell_heirs (agent, message->job);
     pxi_best_hear (agent, message); /* a job that begins with this message is there now */
@@ -524,19 +525,6 @@ static void answer_status (pxi_agent *agent, pxi_link link, uint64_t sequence,
               cancelled
                   ? cancelled
                   : pxi_report_make (agent, question, is_alone, pxi_link_is_trusted (agent, link)));
-}
-
-/* Report a refusal to callers that wait for a join. The core knows no such peer. */
-static bool take_refusal (pxi_agent *agent, pxi_link link, const pxi_bytes *envelope)
-{
-    uint16_t version;
-    pxi_address address;
-    if (!pxi_codec_peek_refusal (pxi_bytes_data (envelope), pxi_bytes_size (envelope), &version))
-        return false;
-    if (!pxi_transport_link_address (agent->transport, link, &address))
-        return true;
-    pxi_joins_differ (agent, &address, version);
-    return true;
 }
 
 /* Take a message about a job or a file. Return false if it is malformed. */
@@ -587,7 +575,11 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
     if (status.kind == PXI_DIALOG &&
         !pxi_dialog_receive (agent, link, status.from, frames, n_frames))
         refuse_malformed (agent, "it contains an invalid request or reply");
-    if (status.kind >= PXI_CANCEL_JOB && status.kind != PXI_DIALOG &&
+    if (status.kind == PXI_MISMATCHES &&
+        (n_frames != 2 ||
+         !pxi_mismatches_hear (agent, link, status.from, status.sequence, frames[1])))
+        refuse_malformed (agent, "it contains an invalid list of hosts with other versions");
+    if (status.kind >= PXI_CANCEL_JOB && status.kind < PXI_DIALOG &&
         (n_frames != 2 || !take_job_status (agent, link, &status, frames[1])))
         refuse_malformed (agent, "it contains an invalid request or reply about a job");
     if (status.kind == PXI_REASON && n_frames == 3 &&
@@ -605,7 +597,8 @@ void pxi_mail_received (void *context, pxi_link link, pxi_bytes **frames, uint32
     agent->activity++;
     char why[PX_WHY_SIZE];
     pxi_decoded decoded;
-    if (!take_refusal (agent, link, frames[0]) && !take_status (agent, link, frames, n_frames)) {
+    if (!pxi_mismatches_receive (agent, link, frames[0]) &&
+        !take_status (agent, link, frames, n_frames)) {
         px_err err = pxi_codec_decode (pxi_bytes_data (frames[0]), pxi_bytes_size (frames[0]),
                                        n_frames - 1, &decoded, why);
         if (err == PX_OK) {
@@ -614,13 +607,6 @@ void pxi_mail_received (void *context, pxi_link link, pxi_bytes **frames, uint32
             pxi_codec_fini (&decoded);
         } else {
             refuse_undecoded (agent, err, why);
-            /* tell the other side why it hears nothing else */
-            pxi_bytes *refusal = err == PX_EVERSION
-                                     ? pxi_codec_encode_refusal (pxi_bytes_data (frames[0]),
-                                                                 pxi_bytes_size (frames[0]))
-                                     : NULL;
-            if (refusal)
-                pxi_transport_send (agent->transport, &(pxi_address){0}, link, &refusal, 1);
         }
     }
     pxi_bytes_release_all (frames, n_frames);

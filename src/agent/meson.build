@@ -2,7 +2,7 @@ agent_src = files(
   'apply.c', 'ask.c', 'blob.c', 'compare.c', 'contacts.c', 'desktop.c', 'discovery.c', 'errands.c', 'event_loop.c',
   'host.c', 'input.c', 'inbox.c', 'jobs.c', 'joins.c', 'load.c', 'loop.c', 'mail.c', 'marks.c', 'neighbours.c', 'notices.c', 'open.c', 'program.c',
   'progress.c', 'recall.c', 'reload.c', 'requests.c', 'retries.c', 'root.c', 'spare.c', 'spec.c', 'submit.c', 'talk.c', 'turn.c',
-  'reservations.c', 'users.c', 'description.c', 'description_json.c',
+  'mismatches.c', 'reservations.c', 'users.c', 'description.c', 'description_json.c',
   'device/bans.c', 'device/device_runs.c', 'device/devices.c', 'device/fetch.c', 'device/kept.c', 'device/launches.c',
   'device/ranges.c', 'device/request.c', 'device/steps.c',
   'failover/cancel.c', 'failover/follow.c', 'failover/journal.c', 'failover/listing.c', 'failover/periodic.c',

@@ -23,6 +23,7 @@
 #include "agent/monitor/sampler.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
+#include "agent/mismatches.h"
 #include "agent/neighbours.h"
 #include "agent/process/accounts.h"
 #include "agent/process/deaths.h"
@@ -58,6 +59,7 @@ typedef struct whole_agent {
     pxi_spares spares;
     pxi_mail mail;
     pxi_joins joins;
+    pxi_mismatches mismatches;
     pxi_requests requests;
     pxi_recalls recalls;
     pxi_host host;
@@ -76,6 +78,7 @@ static pxi_agent *allocate (void)
     agent->spares = &whole->spares;
     agent->mail = &whole->mail;
     agent->joins = &whole->joins;
+    agent->mismatches = &whole->mismatches;
     agent->requests = &whole->requests;
     agent->recalls = &whole->recalls;
     agent->host = &whole->host;
@@ -269,6 +272,8 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
         config.preempt_ns = agent->config.preempt_ns ? agent->config.preempt_ns : PREEMPT_NS;
     config.inherits = !agent->config.guest;
     config.has_journal = agent->recorder != NULL;
+    config.protocol = pxi_own_release.protocol;
+    config.has_fixed_port = address->kind && !strstr (agent->config.listen, ":*");
     config.clocked = true;
     config.known_bytes_max = agent->config.results_size;
     if (agent->config.data_size)

@@ -44,6 +44,7 @@ struct pxi_agent {
     struct pxi_lasting *lasting; /* agent/failover: jobs that outlive their peer */
     struct pxi_travel *travel;   /* agent/transfer: programs and large files */
     struct pxi_mail *mail;
+    struct pxi_mismatches *mismatches;
     struct pxi_requests *requests;
     struct pxi_recalls *recalls;
     struct pxi_host *host;

@@ -411,7 +411,8 @@ px_err pxi_keep_joining (pxi_agent *agent, const char *const *texts, char *why)
 
 /* The first peer of a cluster may start last, or be busy with many newcomers. So silence is no error, and says nothing
  * of keys. If it lasts, agent/contacts.c logs that. Neither is it an error that the only address is this peer's own:
- * all hosts may have the same configuration. */
+ * all hosts may have the same configuration. Peers of another version may be upgraded next: agent/mismatches.c logs
+ * them. */
 static px_err keep_joining (pxi_agent *agent, const px_peer_options *options,
                             const struct joins *joins, char *why)
 {
@@ -421,7 +422,7 @@ static px_err keep_joining (pxi_agent *agent, const px_peer_options *options,
     if (err != PX_OK)
         return err;
     err = wait_joined (agent, options, joins, n, reason);
-    if (err == PX_OK || err == PX_ESELF)
+    if (err == PX_OK || err == PX_ESELF || err == PX_EVERSION)
         return PX_OK;
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);

@@ -568,6 +568,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_ADVICE] = pxi_lineage_advise,
     [PXI_EV_NUMBER] = pxi_adapt_replace,
     [PXI_EV_RECUR] = pxi_periodic_keep,
+    [PXI_EV_MISMATCH] = pxi_mismatch_event,
     [PXI_EV_FETCHING] = pxi_straggler_fetching,
     [PXI_EV_PIECE_WANTED] = pxi_relay_want,
     [PXI_EV_PIECE_CAME] = pxi_relay_came,

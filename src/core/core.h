@@ -62,6 +62,8 @@ typedef struct pxi_core_config {
     /* self.incarnation is the reading of a clock, which may have been set back: see core/members/view.c */
     bool clocked;
     bool inherits;        /* the driver can go on with the jobs of other peers */
+    uint16_t protocol;    /* version of the protocol that the driver speaks */
+    bool has_fixed_port;  /* peers of the former process at this address will call it */
     bool has_journal;     /* the driver carries out PXI_DO_RECORD */
     bool spills_outcomes; /* the driver moves large outcomes to disk */
     bool speculation, inlining, reservations, volunteers, backoff,
@@ -148,6 +150,7 @@ typedef struct pxi_root_look {
     bool runs;
     bool tells_outcome;  /* it runs here, and other peers may wait for its outcome */
     bool is_unknown;     /* its outcome is wanted here, and a home knows neither it nor a run */
+    bool is_postponed;   /* it is not taken over yet, since hosts of another version may run it */
     uint32_t n_finished; /* results of its subtasks that are kept */
     uint32_t n_heirs;    /* peers that have confirmed that they have the root */
 } pxi_root_look;

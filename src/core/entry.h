@@ -7,7 +7,7 @@
 
 /* The values are in files (store/journal.h). */
 typedef enum pxi_entry_kind {
-    /* this peer runs the root, or is its heir: root, need, n_copies, runner, limit_ns, waits */
+    /* this peer runs the root, or is its heir: root, need, n_copies, runner, limit_ns, waits, version */
     PXI_ENTRY_ROOT = 1,
     PXI_ENTRY_RESULT = 2, /* of a subtask of the root: name, blob, size_bytes, run_ns */
     /* the job has ended, and its root is no longer needed: blob, size_bytes, run_ns, limit_ns (for which the
@@ -32,6 +32,7 @@ typedef struct pxi_entry {
     uint64_t runner;   /* peer that runs the root */
     uint64_t limit_ns; /* time that is left for the job; 0 = any */
     bool waits;        /* the root has not begun: it waits for the start time of its job */
+    uint16_t version;  /* of the protocol under which the root has run last */
     pxi_request_name name;
     uint64_t blob;
     uint32_t size_bytes;

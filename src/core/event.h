@@ -117,6 +117,8 @@ typedef enum pxi_event_kind {
 
     PXI_EV_REACHED, /* address: a peer takes connections there after all */
     PXI_EV_MOVED,   /* address: others reach this peer there from now on */
+    /* peer (0 = not known), address: a member that speaks version `count` of the protocol has just refused this one */
+    PXI_EV_MISMATCH,
 
     /* job, taken (one), data (what it names): a subtask that makes or names data, or states resources. Its executor
      * never runs it by itself, and hands it over again after a PXI_DO_GIVE_BACK */

@@ -49,6 +49,8 @@ enum {
     PXI_RELAYED_PARTS_MAX = 16,
     /* detection times for which a peer keeps a piece for others: hosts seldom lag further behind */
     PXI_RELAY_KEPT_DETECTIONS = 12,
+    /* detection times after its last refusal until a host of another version counts as gone */
+    PXI_MISMATCH_DETECTIONS = 3,
     PXI_BRING_WAITING_MAX = 16, /* masters and jobs that wait for one of them: more ask again */
     /* known to be at a peer, beside those in its record; others are brought again */
     PXI_PROGRAMS_MAX = 64,

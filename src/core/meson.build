@@ -8,7 +8,7 @@ core_src = core_need_src + files(
   'data/relay.c', 'data/tracker.c',
   'devices/ask.c', 'devices/balance.c', 'devices/chunk.c', 'devices/cut.c', 'devices/device.c', 'devices/launches.c', 'devices/rank.c',
   'devices/repeat.c', 'devices/timings.c',
-  'failover/cancelled.c',
+  'failover/cancelled.c', 'failover/mismatch.c',
   'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/periodic.c', 'failover/start.c',
   'members/detection.c', 'members/gossip.c', 'members/handshake.c', 'members/news.c', 'members/patience.c', 'members/view.c',
   'programs/bring.c', 'programs/spread.c',

@@ -143,6 +143,12 @@ bool pxi_stream_address (const pxi_stream *stream, pxi_link link, pxi_address *a
     return true;
 }
 
+int pxi_stream_socket (const pxi_stream *stream, pxi_link link)
+{
+    const pxi_stream_link *found = pxi_map_pointer (&stream->by_id, link);
+    return found ? found->channel.fd : -1;
+}
+
 bool pxi_stream_is_near (const pxi_stream *stream, pxi_link link)
 {
     const pxi_stream_link *found = pxi_map_pointer (&stream->by_id, link);

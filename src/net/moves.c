@@ -47,6 +47,15 @@ void pxi_moves_heard (pxi_transport *transport, pxi_link link, int fd)
     transport->moving[at] = (pxi_moving){.link = link, .fd = fd, .socket = socket_of (fd)};
 }
 
+int pxi_moves_socket (const pxi_transport *transport, pxi_link link)
+{
+    for (const pxi_moving *at = transport->moving; at < transport->moving + PXI_MOVING_MAX; at++) {
+        if (at->link == link && socket_of (at->fd) == at->socket)
+            return at->fd;
+    }
+    return -1;
+}
+
 bool pxi_moves_on (const pxi_transport *transport, pxi_link link)
 {
     for (uint32_t i = 0; i < PXI_MOVING_MAX; i++) {

@@ -60,6 +60,21 @@ int pxi_accept (int listener, int *spare)
     return -1;
 }
 
+bool pxi_socket_host (int fd, pxi_address *host)
+{
+    struct sockaddr_storage at = {.ss_family = AF_UNSPEC};
+    socklen_t size = sizeof at;
+    if (getpeername (fd, (struct sockaddr *)&at, &size) != 0)
+        return false;
+    *host = (pxi_address){.kind = 4, .ip = {127, 0, 0, 1}};
+    const struct in6_addr *six = &((const struct sockaddr_in6 *)&at)->sin6_addr;
+    if (at.ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED (six))
+        memcpy (host->ip, six->s6_addr + 12, 4);
+    else
+        pxi_address_from_socket (host, (const struct sockaddr *)&at);
+    return true;
+}
+
 /* ---- peers of this host ----------------------------------------------------------------------- */
 
 enum {

@@ -15,6 +15,8 @@ int pxi_socket_new (int family);
 int pxi_accept (int listener, int *spare);
 /* Have a spare descriptor again; -1 = there is none yet. */
 void pxi_accept_spare (int *spare);
+/* Write the IP address of the other end, with port 0; for a Unix socket, that of loopback. False: it is not known. */
+bool pxi_socket_host (int fd, pxi_address *host);
 
 /* ---- peers of this host ----------------------------------------------------------------------- */
 

@@ -173,6 +173,8 @@ int pxi_frames_receive (void *socket, pxi_identity *identity, int *source, pxi_b
 /* ---- moves.c ---- */
 /* A whole message has come by the link, from this descriptor. */
 void pxi_moves_heard (pxi_transport *transport, pxi_link link, int fd);
+/* Return the TCP socket of a link that was heard lately; -1 = not known. */
+int pxi_moves_socket (const pxi_transport *transport, pxi_link link);
 /* Return whether a large message was moving on the link at the last look. */
 bool pxi_moves_on (const pxi_transport *transport, pxi_link link);
 

@@ -68,6 +68,8 @@ pxi_link pxi_stream_call (pxi_stream *stream, const pxi_address *address);
 /* Return whether such a call is in flight. */
 bool pxi_stream_is_calling (const pxi_stream *stream, const pxi_address *address);
 bool pxi_stream_address (const pxi_stream *stream, pxi_link link, pxi_address *address);
+/* Return the descriptor of a link; -1 = the link is gone. */
+int pxi_stream_socket (const pxi_stream *stream, pxi_link link);
 /* True if the other end is a process of our user on this host. */
 bool pxi_stream_is_near (const pxi_stream *stream, pxi_link link);
 

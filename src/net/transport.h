@@ -133,6 +133,10 @@ uint32_t pxi_transport_waiting (const pxi_transport *transport, pxi_link link);
 bool pxi_transport_link_address (const pxi_transport *transport, pxi_link link,
                                  pxi_address *address);
 
+/* Write the IP address of the host at the other end of a link that has just delivered a message. The port is 0. Return
+ * false if the address is not known. */
+bool pxi_transport_link_host (const pxi_transport *transport, pxi_link link, pxi_address *host);
+
 /* True if the other end of the link is surely a process of our user on this host. */
 bool pxi_transport_is_near (const pxi_transport *transport, pxi_link link);
 

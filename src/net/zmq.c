@@ -46,6 +46,7 @@
 #include "base/delay.h"
 #include "base/descriptor.h"
 #include "net/router.h"
+#include "net/socket.h"
 #include "net/state.h"
 
 enum {
@@ -189,6 +190,13 @@ bool pxi_transport_link_address (const pxi_transport *transport, pxi_link to, px
     if (link)
         *address = link->address;
     return link != NULL;
+}
+
+bool pxi_transport_link_host (const pxi_transport *transport, pxi_link link, pxi_address *host)
+{
+    return pxi_socket_host (is_stream (link) ? pxi_stream_socket (transport->stream, link)
+                                             : pxi_moves_socket (transport, link),
+                            host);
 }
 
 bool pxi_transport_is_near (const pxi_transport *transport, pxi_link link)

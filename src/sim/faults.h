@@ -32,7 +32,9 @@
        "neighbour") /* other peers of a peer's host use `factor` slots; way: one of them, from 1 */      \
     X (MOVE, "move") /* a peer's host gets another address, in a world with connections */               \
     X (OWNER,                                                                                            \
-       "owner") /* a peer's owner is there: tasks are suspended, and with way 1 handed back */
+       "owner") /* a peer's owner is there: tasks are suspended, and with way 1 handed back */           \
+    X (UPGRADE,                                                                                          \
+       "upgrade") /* a peer's process ends, and is back after duration_ns with the next version */
 
 typedef enum pxi_fault_kind {
 #define PXI_FAULTS_ENUM(name, text) PXI_FAULT_##name,

@@ -708,6 +708,8 @@ void pxi_sim_peer_event (pxi_sim_peer *peer, const pxi_event *event)
 static bool is_refused (const pxi_sim_peer *peer, const pxi_parcel *parcel)
 {
     const pxi_message *message = &parcel->message;
+    if (peer->n_upgrades != peer->world->peers[parcel->from].n_upgrades)
+        return true;
     if (!pxi_message_has_file (message))
         return false;
     if (pxi_message_of_requests (message) || message->kind == PXI_VERIFIED ||
@@ -937,6 +939,7 @@ void pxi_sim_peer_start (pxi_sim_peer *peer)
     if (peer->config->detect_ns)
         config.detect_ns = peer->config->detect_ns;
     config.inherits = true;
+    config.protocol = pxi_sim_version (peer);
     config.has_journal = world->config.sync_ns != 0;
     config.now_ns = pxi_sim_peer_now_ns (peer);
     config.facts = peer->config->facts;

@@ -82,6 +82,7 @@ struct pxi_sim_peer {
     bool unable;  /* starts no executors, but for roots */
     bool returns; /* it is down or leaves, and starts again unless all is calm before */
     bool refuses; /* only its process has ended */
+    uint16_t n_upgrades;
     pxi_sim_journal journal;
     uint32_t n_roots;            /* jobs of it that run */
     uint64_t own_programs;       /* of the jobs that start here; a bit each */
@@ -202,6 +203,7 @@ struct pxi_world {
     pxi_sim_peer *peers;
     pxi_sim_job *jobs;
     pxi_alarm fault_alarm, sweep_alarm;
+    pxi_alarm refusals; /* sim/versions.c */
     uint32_t next_fault;
     uint64_t last_arrival_ns; /* of what was sent before all was calm */
     uint64_t computed_ns;     /* when a burst or a chunk last ended */
@@ -496,5 +498,10 @@ void pxi_sim_peer_set_burst (pxi_sim_peer *peer, pxi_burst *burst, uint64_t at_n
 void pxi_sim_suspension_apply (pxi_sim_executor *executor);
 /* periodic.c: PXI_DO_RECUR */
 void pxi_sim_periodic_recur (pxi_sim_peer *peer, const pxi_action *action);
+
+/* Return the version of the protocol that the peer speaks. */
+uint16_t pxi_sim_version (const pxi_sim_peer *peer);
+/* Give a peer that is down the next version. */
+void pxi_sim_upgrade (pxi_sim_peer *peer);
 
 #endif

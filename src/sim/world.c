@@ -396,6 +396,14 @@ static void begin (pxi_world *world, pxi_sim_peer *peer, const pxi_fault *fault)
         peer->n_moves++;
         peer->moved_ns = world->time.now_ns;
         break;
+    case PXI_FAULT_UPGRADE:
+        crash (world, peer,
+               &(pxi_fault){.kind = PXI_FAULT_CRASH,
+                            .peer = fault->peer,
+                            .way = 1,
+                            .duration_ns = fault->duration_ns});
+        pxi_sim_upgrade (peer);
+        break;
     case PXI_FAULT_KINDS:
         break;
     }

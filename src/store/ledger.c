@@ -12,9 +12,12 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/number.h"
 #include "core/limits.h"
 #include "core/need.h"
 #include "store/records.h"
+
+enum { VERSION_SHIFT = 16 };
 
 /* Only as much of it is written as its kind has. */
 typedef struct head {
@@ -32,7 +35,9 @@ typedef struct head {
             uint64_t module, runner;
             /* that the job had when this was written, and has anew after a restart; 0 = any time */
             uint64_t limit_ns;
-            uint32_t task, n_copies, verify_ppm, waits;
+            uint32_t task, n_copies, verify_ppm;
+            /* bit 0: the root waits for its start; from VERSION_SHIFT: the protocol version, where 0 is 1 */
+            uint32_t state;
             char need[PXI_NEED_SIZE];
         } root;
     };
@@ -92,7 +97,7 @@ static void set_root (head *to, const pxi_entry *entry)
     to->root.task = entry->root.task;
     to->root.n_copies = entry->n_copies;
     to->root.verify_ppm = entry->root.verify_ppm;
-    to->root.waits = entry->waits;
+    to->root.state = (uint32_t)entry->version << VERSION_SHIFT | entry->waits;
     if (entry->need)
         memcpy (to->root.need, entry->need, strnlen (entry->need, sizeof to->root.need - 1));
 }
@@ -270,7 +275,8 @@ pxi_entry pxi_ledger_entry (const pxi_ledger_item *item)
     entry.n_copies = said->root.n_copies;
     entry.runner = said->root.runner;
     entry.limit_ns = said->root.limit_ns;
-    entry.waits = said->root.waits;
+    entry.waits = said->root.state & 1;
+    entry.version = (uint16_t)pxi_max (said->root.state >> VERSION_SHIFT, 1);
     return entry;
 }
 

@@ -472,7 +472,7 @@ pxi_bytes *pxi_codec_encode (const pxi_message *message)
     uint32_t uses = forms[message->kind].uses;
     pxi_arena arena;
     envelope out = PXI__WIRE__ENVELOPE__INIT;
-    out.version = PXI_WIRE_MAGIC | PXI_WIRE_VERSION;
+    out.version = PXI_WIRE_MAGIC | pxi_own_release.protocol;
     out.kind = (uint32_t)message->kind;
     set_plain (message, uses | F_TO, &out);
     uint32_t counts[PXI_COMPARISONS + 1];
@@ -485,17 +485,6 @@ pxi_bytes *pxi_codec_encode (const pxi_message *message)
 
 /* ---- decode: sizes, version, unpacking ------------------------------------------------------- */
 
-/* False: does not begin with the five bytes that envelopes of all versions begin with. */
-static bool read_version (const uint8_t *data, size_t size, uint16_t *version)
-{
-    static const uint8_t magic[] = {(PXI_WIRE_MAGIC >> 16) & 0xff, PXI_WIRE_MAGIC >> 24};
-    if (size < PXI_WIRE_HEADER_SIZE || data[0] != PXI_WIRE_HEADER_TAG ||
-        memcmp (data + 3, magic, sizeof magic) != 0)
-        return false;
-    *version = (uint16_t)(data[1] | data[2] << 8);
-    return true;
-}
-
 static px_err check_header (const uint8_t *data, size_t size, char *why)
 {
     uint16_t version;
@@ -504,14 +493,14 @@ static px_err check_header (const uint8_t *data, size_t size, char *why)
                          PXI_ENVELOPE_SIZE_MAX);
     if (size < PXI_WIRE_HEADER_SIZE)
         return pxi_fail (PX_EMALFORMED, why, "its envelope is truncated after %zu bytes", size);
-    if (!read_version (data, size, &version))
+    if (!pxi_version_read (data, size, &version))
         return pxi_fail (PX_EMALFORMED, why, "it does not begin with a peerexec header");
     if (version == PXI_WIRE_REFUSAL)
         return pxi_fail (PX_EMALFORMED, why, "it rejects a message that this peer has not sent");
-    if (version != PXI_WIRE_VERSION)
+    if (version != pxi_own_release.protocol)
         return pxi_fail (PX_EVERSION, why,
                          "the sender uses protocol version %u, but this peer uses version %d",
-                         version, PXI_WIRE_VERSION);
+                         version, pxi_own_release.protocol);
     return PX_OK;
 }
 
@@ -525,7 +514,7 @@ static px_err unpack (pxi_arena *arena, const uint8_t *data, size_t size, envelo
     if (!*in)
         return pxi_fail (PX_EMALFORMED, why, "it does not match peerexec's protobuf schema");
     /* A later copy of field 1 replaces the first one. */
-    if ((*in)->version != (PXI_WIRE_MAGIC | PXI_WIRE_VERSION))
+    if ((*in)->version != (PXI_WIRE_MAGIC | pxi_own_release.protocol))
         return pxi_fail (PX_EMALFORMED, why, "it states its protocol version twice");
     return PX_OK;
 }
@@ -1059,32 +1048,6 @@ void pxi_codec_fini (pxi_decoded *decoded)
     *decoded = (pxi_decoded){0};
 }
 
-/* ---- refusals of other versions -------------------------------------------------------------- */
-
-pxi_bytes *pxi_codec_encode_refusal (const void *data, size_t size)
-{
-    uint16_t version = 0;
-    bool told = read_version (data, size, &version);
-    PXI_ASSERT (told);
-    const uint8_t out[PXI_WIRE_REFUSAL_SIZE] = {
-        PXI_WIRE_HEADER_TAG,           PXI_WIRE_REFUSAL & 0xff, PXI_WIRE_REFUSAL >> 8,
-        (PXI_WIRE_MAGIC >> 16) & 0xff, PXI_WIRE_MAGIC >> 24,    PXI_WIRE_VERSION & 0xff,
-        PXI_WIRE_VERSION >> 8,         (uint8_t)version,        (uint8_t)(version >> 8),
-    };
-    return pxi_bytes_copy (out, sizeof out);
-}
-
-bool pxi_codec_peek_refusal (const void *data, size_t size, uint16_t *version)
-{
-    const uint8_t *at = data;
-    uint16_t header;
-    if (size < PXI_WIRE_REFUSAL_SIZE || !read_version (at, size, &header) ||
-        header != PXI_WIRE_REFUSAL || (at[7] | at[8] << 8) != PXI_WIRE_VERSION)
-        return false;
-    *version = (uint16_t)(at[5] | at[6] << 8);
-    return *version != PXI_WIRE_VERSION && *version != PXI_WIRE_REFUSAL;
-}
-
 /* ---- questions beside the protocol ----------------------------------------------------------- */
 
 pxi_bytes *pxi_codec_encode_status (uint32_t kind, uint64_t from, uint64_t sequence)
@@ -1092,7 +1055,7 @@ pxi_bytes *pxi_codec_encode_status (uint32_t kind, uint64_t from, uint64_t seque
     PXI_ASSERT (kind >= PXI_STATUS_ASK);
     PXI_ASSERT (kind <= PXI_STATUS_LAST);
     envelope out = PXI__WIRE__ENVELOPE__INIT;
-    out.version = PXI_WIRE_MAGIC | PXI_WIRE_VERSION;
+    out.version = PXI_WIRE_MAGIC | pxi_own_release.protocol;
     out.kind = kind;
     SET (&out, from, from);
     SET (&out, sequence, sequence);

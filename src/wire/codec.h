@@ -13,21 +13,7 @@
 #include "base/steps.h"
 #include "core/message.h"
 #include "core/need.h"
-
-/* The version of the protocol, and how an envelope of any version is told from garbage.
- *
- * A peer that gets an envelope of another version answers with a refusal, which every version reads. It is one frame,
- * laid out once and for all: the header with PXI_WIRE_REFUSAL for a version, then the version that the refuser speaks
- * and the one that it was sent, 16 bits each, little endian. Bytes behind that are left unread. A refusal is never
- * answered. */
-enum {
-    PXI_WIRE_VERSION = 1,        /* this one; no other is understood */
-    PXI_WIRE_MAGIC = 0x50580000, /* high half of the first field */
-    PXI_WIRE_HEADER_SIZE = 5,    /* tag of field 1 and its four bytes, little endian */
-    PXI_WIRE_HEADER_TAG = 0x0d,  /* field 1, 32 bits */
-    PXI_WIRE_REFUSAL = 0xffff,   /* no version of the protocol */
-    PXI_WIRE_REFUSAL_SIZE = 9,
-};
+#include "wire/version.h"
 
 enum {
     PXI_ENVELOPE_SIZE_MAX =
@@ -53,11 +39,6 @@ px_err pxi_codec_decode (const void *data, size_t size, uint32_t n_payloads, pxi
                          char *why);
 void pxi_codec_fini (pxi_decoded *decoded);
 
-/* Return the answer to an envelope that was refused with PX_EVERSION. NULL: out of memory. */
-pxi_bytes *pxi_codec_encode_refusal (const void *data, size_t size);
-/* True: a refusal of a message of this version. *version is what its sender speaks. */
-bool pxi_codec_peek_refusal (const void *data, size_t size, uint16_t *version);
-
 /* Messages between agents beside the protocol (peer-top's questions; records of a traced job, see wire/batch.h;
  * what tasks printed, see wire/batch.h, for peers of PXI_LEVEL_OUTPUT; as text, for peers of PXI_LEVEL_NEEDS, why the
  * sender cannot run a program, or does not fit what a job needs: the sequence number is the key of its digest, or that
@@ -77,7 +58,8 @@ enum {
     PXI_FILE_GIVE = 73,     /* to the peer of a job's root: a task of it delivers a file */
     PXI_FILE_GIVEN = 74,    /* all of it is there, or cannot be kept there */
     PXI_DIALOG = 75,        /* about a question of a task: agent/transfer/dialog.h */
-    PXI_STATUS_LAST = PXI_DIALOG,
+    PXI_MISMATCHES = 76,    /* addresses of hosts with another version: agent/mismatches.h */
+    PXI_STATUS_LAST = PXI_MISMATCHES,
 };
 pxi_bytes *pxi_codec_encode_status (uint32_t kind, uint64_t from, uint64_t sequence);
 typedef struct pxi_status_message {

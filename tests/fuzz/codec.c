@@ -10,6 +10,7 @@
 
 #include "fuzz.h"
 #include "wire/codec.h"
+#include "wire/text.h"
 #include "wire_samples.h"
 
 static void check (const pxi_message *message, uint32_t n_payloads)
@@ -33,11 +34,11 @@ static void check (const pxi_message *message, uint32_t n_payloads)
 /* A refusal answers another version, and nothing answers a refusal. */
 static void refuse (const uint8_t *data, size_t size, px_err err)
 {
-    uint16_t version;
-    if (pxi_codec_peek_refusal (data, size, &version))
-        FUZZ_ASSERT (err == PX_EMALFORMED || err == PX_ETOOBIG, "a refusal that is answered");
-    if (err == PX_EVERSION)
-        pxi_bytes_release (pxi_codec_encode_refusal (data, size));
+    pxi_refuser refuser;
+    if (!pxi_version_decode_refusal (data, size, &refuser))
+        return;
+    FUZZ_ASSERT (err == PX_EMALFORMED || err == PX_ETOOBIG, "a refusal that is answered");
+    FUZZ_ASSERT (pxi_text_valid (refuser.name, strlen (refuser.name)), "a name that is no text");
 }
 
 int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size)

@@ -58,6 +58,11 @@ struct story {
     }
 #define NUMBERED(n, time, number) TREE (n, time, 64, .n_numbers = 1, .numbers = {number})
 #define AT(ms) (START_NS + (ms)*PXI_MS)
+#define UPGRADE(which, ms, down_ms)                                                                \
+    {                                                                                              \
+        .kind = PXI_FAULT_UPGRADE, .at_ns = AT (ms), .peer = which,                                \
+        .duration_ns = (down_ms)*PXI_MS                                                            \
+    }
 #define UNDER_WAY (PXI_MS / 4) /* what was sent then has not arrived yet */
 
 static const struct story stories[] = {
@@ -536,6 +541,44 @@ static const struct story stories[] = {
                  .peer = 1,
                  .duration_ns = PXI_SECOND,
                  .factor = 3}},
+     .sync_ns = 5 * PXI_MS},
+    {.name = "upgrade",
+     .what = "The peers are upgraded one by one, the root's peer first. It finds the job in its "
+             "journal and leaves it to the old side. The last one goes on with the job.",
+     .slots = {1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = LOOP (5, 8 * PXI_SECOND), .copies = 2}},
+     .faults = {UPGRADE (0, 500, 4000), UPGRADE (1, 14000, 4000), UPGRADE (2, 28000, 500)},
+     .sync_ns = 5 * PXI_MS},
+    {.name = "upgrade-ended",
+     .what = "The job ends on the old side, which is upgraded afterwards: the peer that has "
+             "waited with the root hears the outcome, and does not run the job again.",
+     .slots = {1, 1, 1},
+     .jobs = {{.peer = 1, .at_ns = AT (0), .tree = LOOP (2, 2 * PXI_SECOND), .copies = 2}},
+     .faults = {UPGRADE (0, 500, 500), UPGRADE (1, 9000, 500), UPGRADE (2, 10000, 500)},
+     .sync_ns = 5 * PXI_MS,
+     .last_ns = 35 * PXI_SECOND},
+    {.name = "upgrade-heir",
+     .what = "An heir is upgraded, and waits while the root's peer refuses it. That peer dies for "
+             "good: the heir takes over.",
+     .slots = {1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = LOOP (2, 12 * PXI_SECOND), .copies = 1}},
+     .faults = {UPGRADE (1, 500, 500), {.kind = PXI_FAULT_CRASH, .at_ns = AT (10000), .peer = 0}},
+     .sync_ns = 5 * PXI_MS},
+    {.name = "upgrade-other",
+     .what = "A peer that has never had the job is upgraded. It does not hold up the heir when "
+             "the root's peer dies.",
+     .slots = {1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (9000), .tree = LOOP (2, PXI_SECOND), .copies = 1}},
+     .faults = {UPGRADE (2, 100, 500), {.kind = PXI_FAULT_CRASH, .at_ns = AT (9500), .peer = 0}}},
+    {.name = "upgrade-runner",
+     .what = "The root's peer stops responding, and comes back with another version before the "
+             "detection time is over. Both sides wait until the heir is upgraded, too.",
+     .slots = {1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = LOOP (2, PXI_SECOND), .copies = 1}},
+     .faults = {{.kind = PXI_FAULT_CRASH, .at_ns = AT (500), .peer = 0},
+                UPGRADE (0, 501, 0),
+                {.kind = PXI_FAULT_START, .at_ns = AT (1000), .peer = 0},
+                UPGRADE (1, 12000, 500)},
      .sync_ns = 5 * PXI_MS},
 };
 

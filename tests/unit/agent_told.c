@@ -276,8 +276,7 @@ static void tell_frames (pxi_bytes *const *frames, uint32_t n_frames)
     const void *data = pxi_bytes_data (frames[0]);
     size_t size = pxi_bytes_size (frames[0]);
     pxi_status_message status;
-    uint16_t version;
-    if (pxi_codec_peek_refusal (data, size, &version)) {
+    if (pxi_version_decode_refusal (data, size, &(pxi_refuser){0})) {
         tell ("refusal of its version");
     } else if (pxi_codec_peek_status (data, size, &status) == PX_OK && status.kind == PXI_TRACE) {
         tell_records (frames[1]);

@@ -312,6 +312,7 @@ static bool tell (void *context, const pxi_ledger_item *item)
                 entry->root.size_bytes == size && !strcmp (entry->need, "memory >= 1") &&
                 pxi_bytes_size (first) == 4 && !memcmp (pxi_bytes_data (first), "spec", 4)));
     cr_assert_eq (entry->waits, is_root);
+    cr_assert_eq (entry->version, is_root, "a root without a protocol version has version 1");
     cr_assert (is_root ||
                (entry->run_ns == 100 + entry->name.digest[0] && entry->size_bytes == size &&
                 entry->name.digest[1] == entry->job.number && entry->job.origin == 1));
@@ -715,4 +716,13 @@ Test (journal, an_occurrence_replaces_the_root_of_its_predecessor)
     cr_assert (pxi_ledger_needs (&ledger, 22));
     cr_assert (pxi_ledger_needs (&ledger, 11), "another series stays");
     pxi_ledger_fini (&ledger);
+}
+
+Test (journal, a_root_keeps_its_protocol_version)
+{
+    const pxi_entry root = {.kind = PXI_ENTRY_ROOT, .job = {1, 1}, .version = 258};
+    pxi_ledger_item *item = pxi_ledger_item_new (&root, NULL, NULL);
+    cr_expect_eq (pxi_ledger_entry (item).version, 258);
+    cr_expect_not (pxi_ledger_entry (item).waits);
+    pxi_ledger_item_free (item);
 }

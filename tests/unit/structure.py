@@ -5,6 +5,7 @@ keeps no mutable globals, and every public function says who may call it and sin
     structure.py SOURCE_ROOT BUILD_ROOT      writes TAP"""
 
 import graphlib
+import hashlib
 import pathlib
 import re
 import subprocess
@@ -355,6 +356,21 @@ def the_version_is_the_same_everywhere(project):
         yield 'meson.build says %s, version.h %s and %s, the changelog %s' % (version, numbers, text, package)
 
 
+# Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
+WIRE_VERSION, WIRE_DIGEST = 2, 'ba08121dfce76c94'
+
+
+def changed_messages_have_a_new_version(project):
+    """Peers of one protocol version must agree on all messages. Comments and white space do not count."""
+    text = ''.join(read(project.source / name) for name in ('src/wire/peerexec.proto', 'src/core/message.h'))
+    words = re.findall(r'\w+|[^\s\\]', re.sub(r'/\*.*?\*/|//[^\n]*', ' ', text, flags=re.DOTALL))
+    digest = hashlib.sha256(' '.join(words).encode()).hexdigest()[:16]
+    version = int(re.search(r'PXI_WIRE_VERSION = (\d+)', read(project.source / 'src/wire/version.h'))[1])
+    if (version, digest) != (WIRE_VERSION, WIRE_DIGEST):
+        yield (f'the messages or their version have changed: if a release has version {WIRE_VERSION}, raise '
+               f'PXI_WIRE_VERSION in src/wire/version.h; then record the version and {digest!r} in {__file__}')
+
+
 FOLDERS = ['include', 'src', 'tools', 'examples', 'bench', 'packaging', 'tests']
 
 
@@ -463,6 +479,7 @@ CHECKS = [
     rivals_know_nothing_of_the_core, core_includes_only_what_computes,
     public_headers_include_only_each_other, examples_use_the_public_interface_only,
     public_functions_say_who_may_call_them, public_headers_are_short, the_version_is_the_same_everywhere,
+    changed_messages_have_a_new_version,
     lines_fit_and_nothing_is_left_to_do, comments_begin_with_a_noun_or_a_verb, files_open_with_what_they_decide,
     the_wall_clock_decides_nothing, tools_stay_in_the_locale_of_c, files_are_locked_by_one_function,
     core_needs_only_memory_and_computing, library_leaves_its_host_alone,

@@ -139,9 +139,9 @@ static uint32_t make_nonsense (int number, pxi_bytes **frames)
 
 static void count_refusals (void *context, pxi_link link, pxi_bytes **frames, uint32_t n_frames)
 {
-    static const uint8_t refusal[] = {0x0d, 0xff, 0xff, 0x58, 0x50, 1, 0, 99, 0};
+    static const uint8_t refusal[] = {0x0d, 0xff, 0xff, 0x58, 0x50, PXI_WIRE_VERSION, 0, 99, 0};
     int *n = context;
-    *n += n_frames == 1 && pxi_bytes_size (frames[0]) == sizeof refusal &&
+    *n += n_frames == 1 && pxi_bytes_size (frames[0]) > sizeof refusal &&
           !memcmp (pxi_bytes_data (frames[0]), refusal, sizeof refusal);
     ignore_message (NULL, link, frames, n_frames);
 }
@@ -356,25 +356,25 @@ Test (strangers, do_not_pass_other_bytes_for_a_shared_input, .timeout = 60)
 
 /* ---- versions --------------------------------------------------------------------------------- */
 
-/* A peer of version 2 as far as can be: it answers everything with a refusal. */
-typedef struct newer {
+/* A peer of release 0.7.0 as far as can be: it answers everything with a refusal of nine bytes. */
+typedef struct older {
     pxi_transport *transport;
     pthread_t thread;
     atomic_bool over;
-} newer;
+} older;
 
 static void refuse_all (void *context, pxi_link link, pxi_bytes **frames, uint32_t n_frames)
 {
-    static const uint8_t refusal[] = {0x0d, 0xff, 0xff, 0x58, 0x50, 2, 0, 1, 0};
-    newer *peer = context;
+    static const uint8_t refusal[] = {0x0d, 0xff, 0xff, 0x58, 0x50, 1, 0, PXI_WIRE_VERSION, 0};
+    older *peer = context;
     pxi_bytes *answer = pxi_bytes_copy (refusal, sizeof refusal);
     ignore_message (NULL, link, frames, n_frames);
     pxi_transport_send (peer->transport, NULL, link, &answer, 1);
 }
 
-static void *serve_newer (void *argument)
+static void *serve_older (void *argument)
 {
-    newer *peer = argument;
+    older *peer = argument;
     struct pollfd polled = {.fd = pxi_transport_fd (peer->transport), .events = POLLIN};
     while (!atomic_load (&peer->over)) {
         while (pxi_transport_step (peer->transport, 16))
@@ -384,7 +384,7 @@ static void *serve_newer (void *argument)
     return NULL;
 }
 
-static void begin_newer (newer *peer)
+static void begin_older (older *peer)
 {
     const pxi_transport_config config = {.listen = "tcp://127.0.0.1:*",
                                          .message_size_max = 4096,
@@ -394,10 +394,10 @@ static void begin_newer (newer *peer)
                                          .context = peer};
     cr_assert_eq (pxi_transport_new (&config, &peer->transport, NULL), PX_OK);
     atomic_init (&peer->over, false);
-    cr_assert_eq (pthread_create (&peer->thread, NULL, serve_newer, peer), 0);
+    cr_assert_eq (pthread_create (&peer->thread, NULL, serve_older, peer), 0);
 }
 
-static void end_newer (newer *peer)
+static void end_older (older *peer)
 {
     atomic_store (&peer->over, true);
     pthread_join (peer->thread, NULL);
@@ -406,13 +406,13 @@ static void end_newer (newer *peer)
 
 Test (versions, that_differ_are_told_to_who_joins_and_to_who_asks, .timeout = 30)
 {
-    newer other;
+    older other;
     px_peer *peer = NULL, *good = NULL;
     char why[PX_WHY_SIZE], begin[200], *json = NULL;
-    begin_newer (&other);
+    begin_older (&other);
     const char *address = pxi_transport_endpoint (other.transport);
     snprintf (begin, sizeof begin,
-              "%s: that peer uses protocol version 2, but this peer uses version 1: ", address);
+              "the peer at %s runs peerexec 0.7.0 or earlier (protocol version 1), but ", address);
     const char *join[] = {address, NULL, NULL};
     px_peer_options options = PX_PEER_OPTIONS_INIT;
     options.join = join;
@@ -420,7 +420,8 @@ Test (versions, that_differ_are_told_to_who_joins_and_to_who_asks, .timeout = 30
     cr_assert_eq (px_peer_open (&options, &peer, why), PX_EVERSION, "%s", why);
     cr_assert_eq (strncmp (why, begin, strlen (begin)), 0, "%s", why);
     cr_assert_eq (pxi_status_ask (address, NULL, SECOND, &json, why), PX_EVERSION);
-    cr_assert_not_null (strstr (why, "uses protocol version 2"), "%s", why);
+    cr_assert_eq (strncmp (why, begin, strlen (begin)), 0, "%s", why);
+    cr_assert_not_null (strstr (why, " runs " PX_VERSION_TEXT " (protocol version "), "%s", why);
     options.join = NULL;
     cr_assert_eq (px_peer_open (&options, &good, why), PX_OK);
     join[1] = px_peer_address (good);
@@ -429,7 +430,7 @@ Test (versions, that_differ_are_told_to_who_joins_and_to_who_asks, .timeout = 30
                   why);
     px_peer_close (&peer, 0);
     px_peer_close (&good, 0);
-    end_newer (&other);
+    end_older (&other);
     TEST_NO_LEAKS ();
 }
 

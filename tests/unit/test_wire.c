@@ -376,11 +376,11 @@ Test (wire, another_version_is_told_from_garbage)
     uint32_t n_payloads;
     pxi_bytes *bytes = encode_of (PXI_LEAVE, false, &n_payloads);
     uint8_t *data = pxi_bytes_data (bytes);
-    static const uint8_t begin[] = {0x0d, 0x01, 0x00, 0x58, 0x50};
+    static const uint8_t begin[] = {0x0d, PXI_WIRE_VERSION, 0x00, 0x58, 0x50};
     cr_assert_arr_eq (data, begin, sizeof begin);
-    data[1] = 7;
+    data[1] = 99;
     cr_expect_eq (decode (bytes, 0, &decoded, why), PX_EVERSION);
-    cr_expect (strstr (why, "version 7") && strstr (why, "version 1"), "%s", why);
+    cr_expect (strstr (why, "version 99"), "%s", why);
     cr_expect_eq (pxi_codec_decode (data, sizeof begin, 0, &decoded, why), PX_EVERSION);
     data[3] = 'Y';
     cr_expect_eq (decode (bytes, 0, &decoded, why), PX_EMALFORMED);
@@ -391,24 +391,71 @@ Test (wire, another_version_is_told_from_garbage)
 }
 
 /* Laid out for all time: these bytes may never change. */
+#define REFUSAL_OF_258 "\x0d\xff\xffXP\x02\x01??"
+#define ITS_ADDRESS                                                                                \
+    "\0"                                                                                           \
+    "\x09\0\0\0\0\0\0\1"                                                                           \
+    "\4\x58\x1b\12\0\0\5\0\0\0\0\0\0\0\0\0\0\0\0"
+
+static bool decode_refusal (const char *bytes, size_t size, pxi_refuser *refuser)
+{
+    uint8_t copy[200];
+    memcpy (copy, bytes, size);
+    copy[7] = PXI_WIRE_VERSION;
+    copy[8] = 0;
+    return pxi_version_decode_refusal (copy, size, refuser);
+}
+
+Test (wire, a_refusal_with_an_invalid_description_names_only_its_version)
+{
+#define ROW(texts)                                                                                 \
+    {                                                                                              \
+        REFUSAL_OF_258 ITS_ADDRESS texts, sizeof (REFUSAL_OF_258 ITS_ADDRESS texts)                \
+    }
+    static const struct {
+        const char *bytes;
+        size_t size;
+    } rows[] = {ROW ("9.1.0"),
+                ROW ("\0far"),
+                ROW ("<b>\0far"),
+                ROW ("9.1.0\0\x1b[2J"),
+                ROW ("9.1.0\0two\nlines"),
+                ROW ("9.1.0\0\xff"),
+                ROW ("9.1.0\0a-name-that-is-longer-than-31-bytes"),
+                ROW ("9.1.0.0.0.0.0.0.0.0.0.0.0.0.0.0\0far")};
+    pxi_refuser refuser;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        cr_assert (decode_refusal (rows[i].bytes, rows[i].size, &refuser), "row %zu", i);
+        cr_expect_eq (refuser.release.protocol, 258);
+        cr_expect_str_eq (refuser.release.text, "of an unknown release", "row %zu", i);
+        cr_expect (!refuser.name[0] && !refuser.id && !refuser.address.kind, "row %zu", i);
+    }
+    cr_assert (decode_refusal ("\x0d\xff\xffXP\1\0??", 9, &refuser));
+    cr_expect_str_eq (refuser.release.text, "0.7.0 or earlier");
+}
+
 Test (wire, a_refusal_can_be_read_by_every_version)
 {
-    static const uint8_t newer[] = {0x0d, 0x02, 0x01, 0x58, 0x50, 0xff, 0x00},
-                         expected[] = {0x0d, 0xff, 0xff, 0x58, 0x50, 0x01, 0x00, 0x02, 0x01},
-                         theirs[] = {0x0d, 0xff, 0xff, 0x58, 0x50, 0x02, 0x01, 0x01, 0x00, 0x77};
-    uint16_t version = 0;
+    static const char theirs[] = REFUSAL_OF_258 ITS_ADDRESS "9.1.0\0far\0more may follow";
+    const size_t whole = sizeof theirs - sizeof "more may follow";
+    pxi_refuser refuser, cut;
     pxi_decoded decoded;
-    pxi_bytes *bytes = pxi_codec_encode_refusal (newer, sizeof newer);
-    cr_assert_eq (pxi_bytes_size (bytes), sizeof expected);
-    cr_expect_arr_eq ((const uint8_t *)pxi_bytes_data (bytes), expected, sizeof expected);
-    cr_expect_not (pxi_codec_peek_refusal (expected, sizeof expected, &version), "not of ours");
-    cr_expect_eq (pxi_codec_decode (expected, sizeof expected, 0, &decoded, NULL), PX_EMALFORMED,
+    cr_assert (decode_refusal (theirs, sizeof theirs, &refuser));
+    cr_expect_str_eq (refuser.release.text, "9.1.0");
+    cr_expect_str_eq (refuser.name, "far");
+    cr_expect_eq (refuser.id, UINT64_C (0x0100000000000009));
+    cr_expect (pxi_address_same (&refuser.address,
+                                 &(pxi_address){.kind = 4, .port = 7000, .ip = {10, 0, 0, 5}}));
+    pxi_bytes *bytes = pxi_version_encode_refusal (&refuser, '?' << 8 | '?');
+    cr_assert_eq (pxi_bytes_size (bytes), whole);
+    cr_expect_arr_eq ((const char *)pxi_bytes_data (bytes), theirs, whole);
+    cr_expect_not (pxi_version_decode_refusal (theirs, whole, &cut), "it refuses another version");
+    cr_expect_eq (pxi_codec_decode (theirs, whole, 0, &decoded, NULL), PX_EMALFORMED,
                   "a refusal is never refused as a version");
-    cr_expect (pxi_codec_peek_refusal (theirs, sizeof theirs, &version), "more may follow");
-    cr_expect_eq (version, 0x102);
-    for (size_t size = 0; size < PXI_WIRE_REFUSAL_SIZE; size++)
-        cr_expect_not (pxi_codec_peek_refusal (theirs, size, &version), "cut to %zu", size);
-    cr_expect_not (pxi_codec_peek_refusal (newer, sizeof newer, &version));
+    for (size_t size = 0; size < whole; size++) {
+        cr_assert_eq (decode_refusal (theirs, size, &cut), size >= 9, "cut to %zu", size);
+        cr_expect (size < 9 || !cut.name[0], "cut to %zu", size);
+    }
     pxi_bytes_release (bytes);
     TEST_NO_LEAKS ();
 }
@@ -422,7 +469,7 @@ Test (wire, a_version_stated_twice_is_refused)
     uint8_t data[256];
     size_t size = pxi_bytes_size (bytes);
     memcpy (data, pxi_bytes_data (bytes), size);
-    memcpy (data + size, "\x0d\x02\x00\x58\x50", 5);
+    memcpy (data + size, "\x0d\x63\x00\x58\x50", 5);
     cr_expect_eq (pxi_codec_decode (data, size + 5, 0, &decoded, why), PX_EMALFORMED);
     cr_expect (strstr (why, "version"), "%s", why);
     pxi_bytes_release (bytes);
@@ -445,7 +492,7 @@ Test (wire, what_would_unpack_to_more_than_the_cap_is_refused)
     static uint8_t data[PXI_ENVELOPE_SIZE_MAX];
     pxi_decoded decoded;
     char why[PX_WHY_SIZE];
-    static const uint8_t begin[] = {0x0d, 0x01, 0x00, 0x58, 0x50, 0x10, 0x01};
+    static const uint8_t begin[] = {0x0d, PXI_WIRE_VERSION, 0x00, 0x58, 0x50, 0x10, 0x01};
     memcpy (data, begin, sizeof begin);
     size_t size = sizeof begin;
     for (; size + 3 <= sizeof data; size += 3)
@@ -468,7 +515,7 @@ Test (wire, a_status_question_is_told_from_the_protocol)
     ((uint8_t *)pxi_bytes_data (ask))[6] = PXI_STATUS_LAST + 1;
     cr_expect_eq (pxi_codec_peek_status (pxi_bytes_data (ask), pxi_bytes_size (ask), &status),
                   PX_EMALFORMED);
-    ((uint8_t *)pxi_bytes_data (ask))[1] = 2;
+    ((uint8_t *)pxi_bytes_data (ask))[1] = 99;
     cr_expect_eq (pxi_codec_peek_status (pxi_bytes_data (ask), pxi_bytes_size (ask), &status),
                   PX_EVERSION);
     pxi_bytes *leave = encode_of (PXI_LEAVE, false, &n_payloads);

@@ -29,6 +29,7 @@
 #include "peer-up/tunnel.h"
 #include "peer-up/waits.h"
 #include "store/budget.h"
+#include "wire/version.h"
 
 enum { TICK_MS = 5000 };
 
@@ -44,7 +45,8 @@ const char *remote_build (void)
     if (!build[0] && module_find ("px_command.so", path))
         pxi_image_interface (path, interface);
     if (!build[0])
-        pxi_format (build, sizeof build, TUNNEL_MARK "%s %s", PX_VERSION_TEXT, interface);
+        pxi_format (build, sizeof build, TUNNEL_MARK "%s %s protocol %u", pxi_own_release.text,
+                    interface, pxi_own_release.protocol);
     return build;
 }
 

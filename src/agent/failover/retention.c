@@ -66,7 +66,8 @@ static pxi_outcome_fate fate_of (const pxi_agent *agent, pxi_job_id job)
 {
     const struct pxi_lasting *lasting = agent->lasting;
     uint64_t key = key_of (job);
-    if (pxi_core_outcome (agent->core, job))
+    /* Nobody claims the outcome of a root that waits for an upgrade, but its job is not lost. */
+    if (pxi_core_outcome (agent->core, job) || pxi_core_root (agent->core, job).is_postponed)
         return PXI_OUTCOME_HELD;
     for (uint64_t age = 1; age <= pxi_min (lasting->n_dropped, PXI_FATES_MAX); age++) {
         const pxi_dropped_outcome *at =

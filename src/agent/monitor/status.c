@@ -22,6 +22,7 @@
 #include "base/prng.h"
 #include "base/wait.h"
 #include "net/diagnosis.h"
+#include "net/refuser.h"
 #include "net/search.h"
 #include "net/transport.h"
 #include "wire/codec.h"
@@ -51,7 +52,7 @@ struct pxi_status_watch {
     uint64_t heard_ns;  /* when the last answer came */
     uint64_t waited_ns; /* for the answers to the last question */
     pxi_status_question question;
-    uint16_t version; /* protocol version of a peer that refused ours; 0 = no peer did */
+    char mismatch[PX_WHY_SIZE]; /* about a peer that has refused this version; "" = none has */
 };
 
 static void ask (pxi_status_watch *watch, uint32_t index)
@@ -174,14 +175,24 @@ static void take_answer (pxi_status_watch *watch, uint32_t index, const pxi_byte
     json_decref (answer);
 }
 
+static void take_other_version (pxi_status_watch *watch, pxi_link link, const pxi_bytes *envelope)
+{
+    const pxi_refuser self = pxi_version_guest ();
+    pxi_refuser refuser;
+    if (pxi_refuser_answer (watch->transport, link, envelope, &self) ||
+        !pxi_refuser_read (watch->transport, link, envelope, &refuser))
+        return;
+    pxi_refuser_explain (&refuser, self.name, watch->mismatch);
+}
+
 static void received (void *context, pxi_link link, pxi_bytes **frames, uint32_t n_frames)
 {
     pxi_status_watch *watch = context;
     pxi_status_message status;
     px_err err =
         pxi_codec_peek_status (pxi_bytes_data (frames[0]), pxi_bytes_size (frames[0]), &status);
-    pxi_codec_peek_refusal (pxi_bytes_data (frames[0]), pxi_bytes_size (frames[0]),
-                            &watch->version);
+    if (err == PX_EVERSION || err == PX_EMALFORMED)
+        take_other_version (watch, link, frames[0]);
     if (err == PX_OK && status.kind == PXI_STATUS && n_frames == 2 &&
         status.sequence - watch->first < watch->n_targets)
         take_answer (watch, (uint32_t)(status.sequence - watch->first), frames[1]);
@@ -241,7 +252,8 @@ static void ask_unanswered (pxi_status_watch *watch)
 
 static uint64_t patience_ns (const pxi_status_watch *watch, const status_target *target)
 {
-    return pxi_max (target->detect_ns, watch->n_answers || watch->version ? 0 : PXI_SLOW_ANSWER_NS);
+    return pxi_max (target->detect_ns,
+                    watch->n_answers || *watch->mismatch ? 0 : PXI_SLOW_ANSWER_NS);
 }
 
 /* Return a target that is still worth waiting for; NULL = none. */
@@ -436,11 +448,8 @@ static px_err explain (const pxi_status_watch *watch, char *why)
     const char *first = question->n_addresses ? question->addresses[0] : "no address";
     if (watch->n_answers)
         return PX_OK;
-    if (watch->version)
-        return pxi_fail (PX_EVERSION, why,
-                         "%s: that peer uses protocol version %u, but this program uses version "
-                         "%d: install the same release on both hosts",
-                         first, watch->version, PXI_WIRE_VERSION);
+    if (*watch->mismatch)
+        return pxi_fail (PX_EVERSION, why, "%s", watch->mismatch);
     return explain_silence (watch, first, why);
 }
 

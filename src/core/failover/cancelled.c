@@ -115,5 +115,7 @@ bool pxi_cancelled_message (pxi_core *core, const pxi_peer *from, const pxi_mess
         return false;
     else if (keeps_tombstones (from) && pxi_core_is_cancelled (core, heir->job))
         SEND (core, from, PXI_HEIR, .job = heir->job, .err = PX_ECANCELLED);
+    else
+        pxi_mismatch_tell_outcome (core, from, heir->job);
     return true;
 }

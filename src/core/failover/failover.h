@@ -49,6 +49,9 @@ typedef struct pxi_kept_root {
     bool is_written;  /* the journal has the root */
     /* it is from the journal: its home is not asked before, as few peers are known yet */
     uint64_t asks_from_ns;
+    /* of the protocol, from the journal; 0 = the root is not from there, or has run under this version since */
+    uint16_t stored_version;
+    uint64_t refused_ns; /* time when one of its hosts last refused this version; 0 = never */
     uint64_t check_ns;   /* time of the next question for a tombstone */
     uint64_t unknown_ns; /* time since which no peer asked has known the job; 0 = one has, */
     uint64_t asked_ns;   /* when the last one said so, */
@@ -79,6 +82,7 @@ typedef struct pxi_lasting {
     uint32_t n_roots, n_finished;
     uint64_t n_asks; /* questions for outcomes so far */
     pxi_timer heir_timer, outcome_timer;
+    uint64_t refused_ns; /* time when any host last refused this version; 0 = never */
     uint32_t n_cancelled;
     pxi_job_id
         *cancelled; /* room for PXI_CANCELLED_MAX tombstones, the oldest first; NULL = none yet */
@@ -164,6 +168,12 @@ void pxi_heir_ask_runner (pxi_core *core, const pxi_kept_root *kept);
 /* Return how many other peers have confirmed that they have the root, which runs here. */
 uint32_t pxi_heir_count (const pxi_kept_root *kept);
 void pxi_heir_forget_all (pxi_core *core, pxi_kept_root *kept);
+
+void pxi_mismatch_event (pxi_core *core, const pxi_event *event);
+/* Send the job's outcome, if it is here, to a peer that still has the root. */
+void pxi_mismatch_tell_outcome (pxi_core *core, const pxi_peer *to, pxi_job_id job);
+/* Return whether the root must not be taken over yet, because a host of another version may run it. */
+bool pxi_mismatch_postpones (const pxi_core *core, const pxi_kept_root *kept);
 
 void pxi_start_event (pxi_core *core, const pxi_event *event);
 /* The root has begun, here or at another peer. */

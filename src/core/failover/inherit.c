@@ -171,6 +171,13 @@ static bool is_lost (pxi_core *core, pxi_kept_root *kept)
  * so. */
 static void take_over (pxi_core *core, pxi_kept_root *kept)
 {
+    if (pxi_mismatch_postpones (
+            core, kept)) { /* a peer that is upgraded later may know more of the job */
+        kept->due = false;
+        kept->declines = true;
+        pxi_inherit_wake_within (core, 0);
+        return;
+    }
     uint64_t wait_ns = kept->has_root ? patience_ns (core, kept) : 0;
     kept->due = wait_ns > 0;
     if (kept->due) {
@@ -184,6 +191,7 @@ static void take_over (pxi_core *core, pxi_kept_root *kept)
     pxi_job *job = able ? pxi_job_open (core, &kept->spec, kept->need) : NULL;
     kept->runs = job && pxi_worker_root (core, job, &kept->spec);
     kept->number += kept->runs;
+    kept->stored_version = kept->runs ? 0 : kept->stored_version;
     kept->declines = !kept->runs;
     kept->lost = kept->declines && is_lost (core, kept);
     if (kept->runs)
@@ -446,6 +454,8 @@ static bool follow (pxi_core *core, pxi_kept_root *kept, const pxi_peer *from,
     }
     if (direct || message->sequence > kept->number || runner != kept->runner)
         kept->runner_ns = core->now_ns; /* what others say of a peer counts once */
+    if (direct)
+        kept->refused_ns = kept->stored_version = 0;
     kept->number = message->sequence;
     pxi_kept_set_runner (core, kept, runner);
     for (uint32_t i = 1; i < message->n_heirs; i++) {
@@ -513,7 +523,7 @@ static void look_at_roots (pxi_core *core, void *owner)
         pxi_cancelled_ask (core, kept);
         if (kept->declines) {
             kept->declines = false;
-            kept->searches = true;
+            kept->searches = !pxi_mismatch_postpones (core, kept);
             ask_no_more (core, kept);
             if (kept->lost) {
                 SAY (core, "no peer knows the job -> its application hears that it is lost");
@@ -535,7 +545,8 @@ static void look_at_roots (pxi_core *core, void *owner)
         }
         if (!kept->runs && kept->runner && core->now_ns - kept->runner_ns >= 2 * core->handshake_ns)
             pxi_heir_ask_runner (core, kept);
-        if (!asks (core, kept) && core->now_ns >= kept->asks_from_ns)
+        if (!asks (core, kept) && core->now_ns >= kept->asks_from_ns &&
+            !pxi_mismatch_postpones (core, kept))
             ask_again (core, kept);
     }
     if (!pxi_list_is_empty (&core->lasting->roots))

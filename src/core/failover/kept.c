@@ -34,6 +34,7 @@ pxi_root_look pxi_core_root (const pxi_core *core, pxi_job_id job)
                            .runs = runs && !ends && !(kept && kept->yields),
                            .tells_outcome = kept && kept->runs,
                            .is_unknown = kept && kept->unknown_ns && !kept->has_root,
+                           .is_postponed = kept && pxi_mismatch_postpones (core, kept),
                            .n_finished = kept ? pxi_map_size (&kept->finished_by_name) : 0,
                            .n_heirs = kept ? pxi_heir_count (kept) : 0};
 }
@@ -149,10 +150,12 @@ void pxi_kept_write_root (pxi_core *core, pxi_kept_root *kept, uint64_t runner)
     char *need = kept->need ? pxi_core_scratch (core, PXI_NEED_SIZE) : NULL;
     if (need)
         memcpy (need, kept->need, PXI_NEED_SIZE); /* the root may go in this step */
-    kept->is_written = (need || !kept->need) &&
-                       RECORD (core, kept, PXI_ENTRY_ROOT, .root = kept->spec, .need = need,
-                               .n_copies = kept->n_copies, .runner = runner,
-                               .limit_ns = pxi_start_limit_ns (core, kept), .waits = !kept->begun);
+    kept->is_written =
+        (need || !kept->need) &&
+        RECORD (core, kept, PXI_ENTRY_ROOT, .root = kept->spec, .need = need,
+                .n_copies = kept->n_copies, .runner = runner,
+                .limit_ns = pxi_start_limit_ns (core, kept), .waits = !kept->begun,
+                .version = kept->stored_version ? kept->stored_version : core->config.protocol);
 }
 
 void pxi_kept_write_end (pxi_core *core, pxi_kept_root *kept)
@@ -254,6 +257,7 @@ static void restore_root (pxi_core *core, const pxi_entry *entry)
     kept->runner = entry->runner == core->self.id ? 0 : entry->runner;
     kept->runner_ns = core->now_ns;
     kept->asks_from_ns = core->now_ns + core->config.detect_ns / 2;
+    kept->stored_version = entry->version;
     kept->is_written = true;
     kept->check_ns = 0;
 }

@@ -33,6 +33,7 @@ void pxi_periodic_ended (pxi_core *core, const pxi_kept_root *kept, uint64_t out
                          .need = need ? memcpy (need, kept->need, PXI_NEED_SIZE) : NULL,
                          .n_copies = kept->n_copies,
                          .runner = kept->runs && !kept->over ? core->self.id : kept->runner,
+                         .version = kept->stored_version,
                          .blob = outcome};
     ACT (core, PXI_DO_RECUR, .job = kept->job, .entry = entry);
 }
@@ -56,6 +57,8 @@ void pxi_periodic_keep (pxi_core *core, const pxi_event *event)
         return;
     }
     SAY (core, "periodic job has ended -> its next occurrence is kept");
+    kept->stored_version = next->version; /* the series may have gone on at any host */
+    kept->refused_ns = next->version ? core->lasting->refused_ns : 0;
     pxi_start_set_limit (core, kept, next->limit_ns);
     pxi_kept_write_root (core, kept, next->runner);
     if (core->draining) {
