@@ -549,19 +549,15 @@ void pxi_jobs_take (pxi_agent *agent, const pxi_action *action)
         pxi_agent_step (agent, &event);
         return;
     }
-    *take =
-        (pxi_agent_take){.wanted = {.token = action->token,
-                                    .count = action->count,
-                                    .task = action->task,
-                                    .who = {action->peer, action->device},
-                                    .fixed_ns = action->fixed_ns,
-                                    .item_cost = action->item_cost,
-                                    .wave = action->wave,
-                                    .is_released = action->peer != agent->id &&
-                                                   !pxi_core_has_feature (agent->core, action->peer,
-                                                                          PXI_FEATURE_KERNELS),
-                                    .queue_ns = action->queue_ns,
-                                    .memory_bytes = action->memory_bytes}};
+    *take = (pxi_agent_take){.wanted = {.token = action->token,
+                                        .count = action->count,
+                                        .task = action->task,
+                                        .who = {action->peer, action->device},
+                                        .fixed_ns = action->fixed_ns,
+                                        .item_cost = action->item_cost,
+                                        .wave = action->wave,
+                                        .queue_ns = action->queue_ns,
+                                        .memory_bytes = action->memory_bytes}};
     pxi_list_add_last (&executor->takes, &take->in_executor);
     pxi_notices_want (executor, take);
 }
@@ -663,12 +659,9 @@ static void complete_subtask (pxi_agent *agent, const pxi_action *action)
         outcome.value = pxi_bytes_copy (&action->data, sizeof action->data);
         outcome.code = outcome.value ? outcome.code : PX_ENOMEM;
     }
-    bool bound = action->peer != agent->id &&
-                 !pxi_core_understands (agent->core, action->peer, PXI_LEVEL_RESULTS);
-    pxi_command command =
-        PXI_COMMAND (COMPLETE, complete, .subtask = action->subtask, .attempts = action->attempts,
-                     .outcome = outcome, .who = {action->peer, action->device},
-                     .run_ns = action->run_ns, .bound = bound);
+    pxi_command command = PXI_COMMAND (
+        COMPLETE, complete, .subtask = action->subtask, .attempts = action->attempts,
+        .outcome = outcome, .who = {action->peer, action->device}, .run_ns = action->run_ns);
     snprintf (command.complete.peer_name, sizeof command.complete.peer_name, "%s",
               pxi_mail_name (agent, action->peer));
     if (pxi_printing_hold (agent, executor, action, &command))

@@ -211,7 +211,7 @@ px_err pxi_mail_own_address (pxi_agent *agent, const pxi_address *toward, uint32
     if (pxi_address_is_wildcard (address))
         pxi_own_choose (address, toward, n_toward);
     pxi_address_print (address, agent->endpoint);
-    address->stream_port = pxi_transport_takes_streams (agent->transport) ? address->port : 0;
+    address->has_streams = pxi_transport_takes_streams (agent->transport);
     return PX_OK;
 }
 
@@ -234,8 +234,7 @@ static void follow_host (pxi_agent *agent, void *unused)
     pxi_own_choose (&moved.address, &stated, 1);
     if (pxi_address_is_loopback (&moved.address))
         return;
-    moved.address.stream_port =
-        pxi_transport_takes_streams (agent->transport) ? moved.address.port : 0;
+    moved.address.has_streams = pxi_transport_takes_streams (agent->transport);
     pxi_address_print (&moved.address, agent->mail->moved_to);
     pxi_log (&agent->log, PX_LOG_NOTICE, "net",
              "the address of this host has changed: peers now reach this peer at %s",
@@ -444,30 +443,16 @@ static uint64_t sending_ns (pxi_agent *agent, uint64_t peer, pxi_link link)
     return since_ns > STEP_MAX_NS ? since_ns - STEP_MAX_NS : since_ns;
 }
 
-/* Without a key only peers of our user on this host may bring programs, or get ours. All others count as peers that
- * know nothing of programs. Return false for what such a peer does not say. */
-static bool hide_programs (const pxi_agent *agent, pxi_link link, pxi_message *message)
+bool pxi_link_is_trusted (const pxi_agent *agent, pxi_link link)
 {
-    const uint32_t before = PXI_LEVEL_PROGRAMS - 1;
-    if (agent->config.key)
-        return true;
-    bool is_near = pxi_transport_is_near (agent->transport, link);
-    if (!is_near && message->level > before)
-        message->level = before;
-    /* The array lies in the memory of the decoded message, which is ours. */
-    pxi_peer_record *records = (pxi_peer_record *)message->records;
-    for (uint32_t i = 0; i < message->n_records; i++) {
-        bool is_own = i == 0 && records[i].id == message->from;
-        if (!(is_own && is_near) && records[i].level > before)
-            records[i].level = before;
-    }
-    return is_near || (message->kind != PXI_BRING && message->kind != PXI_PROGRAM);
+    return agent->config.key || pxi_transport_is_near (agent->transport, link);
 }
 
 void pxi_mail_deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_bytes **payloads)
 {
     message->accepted |= message->kind == PXI_BRING && pxi_offers_has (agent, message->module);
-    if (!hide_programs (agent, link, message)) {
+    message->is_trusted = pxi_link_is_trusted (agent, link);
+    if (!pxi_message_is_allowed (message)) {
         refuse (agent,
                 "programs are exchanged with other hosts or users only if the cluster has a key",
                 "give all peers the same key file with --key FILE");
@@ -505,8 +490,6 @@ void pxi_mail_deliver (pxi_agent *agent, pxi_link link, pxi_message *message, px
     pxi_agent_step (agent, &event);
     if (message->kind == PXI_PROBE && message->for_device)
         pxi_bans_send (agent, message->from, message->module, message->task);
-    if (message->kind == PXI_INHERIT)
-        pxi_cancel_remind (agent, message->from, message->job);
     if (message->kind == PXI_HELLO || message->kind == PXI_GOSSIP)
         pxi_mismatches_share (agent, link);
     if (message->kind == PXI_HEIR)
@@ -769,9 +752,7 @@ static void send_reason (pxi_agent *agent, const pxi_action *action)
     const char *text = is_paused       ? agent->host->why
                        : message->need ? lacks
                                        : pxi_reasons_find (agent, agent->id, key);
-    /* A peer that sends a need understands the answer, even if we have not met it before. */
-    if (!text ||
-        (!message->need && !pxi_core_understands (agent->core, message->to, PXI_LEVEL_NEEDS)))
+    if (!text)
         return;
     if (message->need)
         pxi_need_explain (message->need, agent->facts ? agent->facts : "", lacks, sizeof lacks);

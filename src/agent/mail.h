@@ -62,6 +62,9 @@ void pxi_mail_send_part (pxi_agent *agent, const pxi_action *action, pxi_bytes *
 pxi_seen *pxi_mail_seen (pxi_agent *agent, uint64_t id);
 /* Return the name of a peer, this one included; "?" = not known. */
 const char *pxi_mail_name (pxi_agent *agent, uint64_t id);
+/* Return whether the process at the other end may run any program here. Only then may it exchange programs and files
+ * with this peer, and read the details of errors. Without a key, only processes of this user on this host may. */
+bool pxi_link_is_trusted (const pxi_agent *agent, pxi_link link);
 void pxi_mail_view_changed (pxi_agent *agent, const pxi_action *action);
 /* Find the address at which others reach this peer (kind 0: nowhere), and write it to agent->endpoint. `toward` as for
  * pxi_own_choose (). */

@@ -243,11 +243,8 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.self.incarnation = agent->incarnation;
     config.self.address = *address;
     config.self.slots = (uint16_t)agent->config.slots;
-    config.self.level = PXI_LEVEL;
-    config.self.flags = PXI_PEER_NAMES | PXI_PEER_FORGETS;
-    config.self.features =
-        PXI_FEATURE_BROADCASTS | (agent->has_broadcasts ? PXI_FEATURE_ANY_BROADCAST : 0);
-    config.relays = agent->config.key != NULL;
+    config.self.flags = agent->has_broadcasts ? PXI_PEER_ANY_BROADCAST : 0;
+    config.has_key = config.relays = agent->config.key != NULL;
     config.relay_bytes_max = pxi_cgroup_memory (&pxi_cgroup_own) / 16; /* tasks need the rest */
     config.self.processor = pxi_facts_processor ();
     config.self.input_max = (uint32_t)agent->config.input_size_max;

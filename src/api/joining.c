@@ -51,7 +51,7 @@ static greeting hear (int fd, int wait_ms)
 
 static greeting greet (pxi_address address, int wait_ms)
 {
-    address.stream_port = address.port;
+    address.has_streams = true;
     const int fd = pxi_far_connect (&address);
     const greeting heard = fd >= 0 ? hear (fd, wait_ms) : GREETING_NONE;
     pxi_far_reset (fd);

@@ -576,7 +576,7 @@ static void won (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned 
 
 static uint32_t limit_of (uint32_t said)
 {
-    return said ? said : PXI_SIZE_MAX_DEFAULT;
+    return said ? said : PXI_SIZE_MAX_DEFAULT; /* until its record has arrived */
 }
 
 /* Return true if the attempt failed at a limit of its worker that is lower than ours. */

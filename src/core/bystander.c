@@ -100,8 +100,7 @@ void pxi_bystander_helped (const pxi_core *core, pxi_job *job, const pxi_peer *p
 
 void pxi_bystander_too_small (pxi_job *job, const pxi_peer *peer)
 {
-    note (job, peer,
-          peer->record.features & PXI_FEATURE_RESOURCES ? PX_BYSTANDER_UNFIT : PX_BYSTANDER_OLDER);
+    note (job, peer, PX_BYSTANDER_UNFIT);
 }
 
 void pxi_bystander_cannot (pxi_job *job, const pxi_peer *peer, uint32_t err)
@@ -110,8 +109,6 @@ void pxi_bystander_cannot (pxi_job *job, const pxi_peer *peer, uint32_t err)
         return; /* core/fit.c keeps it */
     if (err == PX_ETOOBIG)
         note (job, peer, PX_BYSTANDER_TOO_LARGE);
-    else if (err == PX_EVERSION)
-        note (job, peer, PX_BYSTANDER_OLDER);
     else if (err != PX_ESTATE && (err != PX_ENOMODULE || pxi_spread_takes (peer)))
         note (job, peer, PX_BYSTANDER_UNABLE);
 }
@@ -141,20 +138,14 @@ static uint32_t cause_by_record (const pxi_peer *peer, uint64_t module)
     if (!record->slots || pxi_pick_names (peer, module) || pxi_spread_takes (peer) ||
         (record->flags & (PXI_PEER_MORE_MODULES | PXI_PEER_GUEST)))
         return 0;
-    if (record->flags &
-        PXI_PEER_PROGRAMS) /* the driver hides the level of those that it does not trust */
+    if (record->flags & PXI_PEER_PROGRAMS) /* but it is not trusted */
         return peer->heard_ns ? PX_BYSTANDER_NO_KEY : PX_BYSTANDER_UNMET;
-    return record->level == PXI_LEVEL_0_1_0 ? PX_BYSTANDER_RELEASE : PX_BYSTANDER_REFUSES;
+    return PX_BYSTANDER_REFUSES;
 }
 
-/* Return why the peer is not used for what the job needs; 0 = it may be. */
-static uint32_t cause_by_need (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
+static bool is_unfit (pxi_fit fit)
 {
-    pxi_fit fit = pxi_fit_of (core, job, peer);
-    if (fit == PXI_UNFIT || fit == PXI_UNFIT_BEFORE)
-        return PX_BYSTANDER_UNFIT;
-    bool is_known = peer->record.slots && fit == PXI_FIT_NOT_ASKED;
-    return !is_known ? 0 : peer->heard_ns ? PX_BYSTANDER_OLDER : PX_BYSTANDER_UNMET;
+    return fit == PXI_UNFIT || fit == PXI_UNFIT_BEFORE;
 }
 
 static uint32_t cause_of (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
@@ -165,9 +156,8 @@ static uint32_t cause_of (const pxi_core *core, const pxi_job *job, const pxi_pe
         return 0;
     if (peer->unresponsive)
         return PX_BYSTANDER_SILENT;
-    uint32_t by_need = cause_by_need (core, job, peer);
-    if (by_need)
-        return by_need;
+    if (is_unfit (pxi_fit_of (core, job, peer)))
+        return PX_BYSTANDER_UNFIT;
     return cause == OFFERED ? 0 : cause ? cause : cause_by_record (peer, job->module);
 }
 
@@ -191,7 +181,8 @@ static bool is_open (const pxi_core *core, const pxi_job *job, const pxi_peer *p
         return (job->need && fit == PXI_FITS) ||
                ((fit == PXI_FITS || fit == PXI_FIT_OPEN) &&
                 pxi_silent_ns (core, peer->heard_ns) < 2 * pxi_detection_ns (core, peer));
-    if (!cause && (peer->record.flags & PXI_PEER_GUEST) && cause_by_need (core, job, peer))
+    if (!cause && (peer->record.flags & PXI_PEER_GUEST) &&
+        (is_unfit (fit) || fit == PXI_FIT_NOT_ASKED))
         return false; /* nobody misses the help of a guest, but one that does not fit is none */
     return cause ? cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE ||
                        cause == PX_BYSTANDER_UNMET
@@ -205,8 +196,7 @@ static bool refuses (const pxi_core *core, const pxi_job *job, const pxi_peer *p
 {
     uint32_t at = entry_of (job, peer->record.id), by_record = cause_by_record (peer, job->module);
     pxi_fit fit = pxi_fit_of (core, job, peer);
-    return job->unfit_here && (fit == PXI_UNFIT || fit == PXI_UNFIT_BEFORE ||
-                               (by_record && by_record != PX_BYSTANDER_UNMET) ||
+    return job->unfit_here && (is_unfit (fit) || (by_record && by_record != PX_BYSTANDER_UNMET) ||
                                (at < job->bystanders->n && job->bystanders->of[at].refuses));
 }
 

@@ -123,17 +123,12 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     core->unable = whole->unable;
     core->config = *config;
     core->self = config->self;
-    if (core->self.level > PXI_LEVEL_0_1_0)
-        core->self.flags |= PXI_PEER_RIDERS | PXI_PEER_EARLY | PXI_PEER_NEWS | PXI_PEER_DATA;
-    core->self.features =
-        core->self.level > PXI_LEVEL_0_1_0 ? config->self.features | PXI_FEATURES : 0;
-    if (core->self.features && config->has_journal)
-        core->self.features |= PXI_FEATURE_JOURNAL;
+    if (config->has_journal)
+        core->self.flags |= PXI_PEER_JOURNAL;
     core->now_ns = core->started_ns = core->resumed_ns = config->now_ns;
-    if (core->self.level > PXI_LEVEL_0_1_0)
-        core->self.detect_ms = (uint32_t)((config->detect_ns + PXI_MS - 1) / PXI_MS);
+    core->self.detect_ms = (uint32_t)((config->detect_ns + PXI_MS - 1) / PXI_MS);
     core->longest_detect_ns = config->detect_ns;
-    /* Never slower than by default: a released peer judges this one by its own detection time. */
+    /* Never slower than by default, because handshakes also find lost messages. */
     core->handshake_ns = pxi_min (config->detect_ns, PXI_DETECT_NS) / PXI_HANDSHAKES;
     core->next_id = 1;
     core->memory_bytes = sizeof *whole;
@@ -329,7 +324,6 @@ void pxi_core_seek (pxi_core *core, void *job)
 
 pxi_message *pxi_core_send (pxi_core *core, const pxi_peer *to, const pxi_message *what)
 {
-    PXI_ASSERT (pxi_view_understands (to, pxi_message_level (what->kind)));
     pxi_action *action = ACT (core, PXI_DO_SEND, .address = *pxi_view_address (to));
     pxi_message *message = &action->message;
     *message = *what;
@@ -337,7 +331,6 @@ pxi_message *pxi_core_send (pxi_core *core, const pxi_peer *to, const pxi_messag
     message->from_incarnation = core->self.incarnation;
     message->to = to->record.id;
     message->to_incarnation = to->record.incarnation;
-    message->level = core->self.level;
     message->detect_ms = core->self.detect_ms;
     core->stats.messages_sent++;
     core->stats.messages_work += what->kind > PXI_REFUSED;
@@ -433,11 +426,7 @@ static void dispatch_message (pxi_core *core, const pxi_message *message)
     from->pins++;
     pxi_view_heard (core, from);
     pxi_detection_learn (core, from, message->detect_ms);
-    const uint32_t level = pxi_message_level (message->kind);
-    if (!pxi_view_understands (from, level))
-        from->record.level = level; /* it has just shown that */
-    if (message->kind == PXI_PROBE || message->kind == PXI_DISPATCH)
-        from->record.level = message->level;
+    pxi_view_set_trust (core, from, message->is_trusted || PXI_MUTANT (BRING_UNTRUSTED));
     message_handlers[message->kind](core, from, message);
     pxi_view_unpin (core, from);
 }

@@ -61,6 +61,7 @@ typedef struct pxi_core_config {
     bool isolated;
     /* self.incarnation is the reading of a clock, which may have been set back: see core/members/view.c */
     bool clocked;
+    bool has_key; /* only holders of the key get in, so peers are trusted before they have spoken */
     bool inherits;        /* the driver can go on with the jobs of other peers */
     uint16_t protocol;    /* version of the protocol that the driver speaks */
     bool has_fixed_port;  /* peers of the former process at this address will call it */
@@ -120,13 +121,11 @@ bool pxi_core_remembers (const pxi_core *core, pxi_job_id job);
 
 /* True if parts of this file have not come in time, and none has come since. */
 bool pxi_core_asks_again (const pxi_core *core, uint64_t module);
-/* Has this peer said that it understands this level of messages? */
-bool pxi_core_understands (const pxi_core *core, uint64_t peer, uint32_t level);
+/* Return whether the peer is known, and may exchange programs and files with this one. */
+bool pxi_core_trusts (const pxi_core *core, uint64_t peer);
 /* List the peers whose devices could run steps of the job, this one first, and return their number. */
 uint32_t pxi_core_device_peers (pxi_core *core, pxi_job_id id, pxi_device_host *hosts,
                                 uint32_t n_max);
-/* Return whether the peer is known to have this PXI_FEATURE. */
-bool pxi_core_has_feature (const pxi_core *core, uint64_t peer, uint32_t feature);
 /* True if the peer has said that it leaves, until it is gone. Then it may have been started again. */
 bool pxi_core_leaves (const pxi_core *core, uint64_t peer);
 /* True if the peer is known, answers, and has not said that it leaves. */
@@ -170,7 +169,6 @@ bool pxi_core_is_cancelled (const pxi_core *core, pxi_job_id job);
 /* Whether a journal has a root that runs here. The highest value that is true of any peer counts. */
 typedef enum pxi_durability {
     PXI_JOURNALS_NONE,
-    PXI_JOURNALS_UNKNOWN, /* an heir of an earlier release does not say whether it has one */
     PXI_JOURNALS_UNFIT,   /* a peer has one, but does not fit the job */
     PXI_JOURNALS_PENDING, /* a peer has one, and has not confirmed the root */
     PXI_JOURNALS_FAILING, /* an heir cannot write to its journal */

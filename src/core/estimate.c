@@ -171,23 +171,12 @@ static bool not_sent (const pxi_core *core, pxi_peer *peer, const pxi_subtask *s
 static bool takes_broadcast (const pxi_peer *peer, uint64_t size_bytes)
 {
     const pxi_peer_record *there = &peer->record;
-    return there->features & PXI_FEATURE_BROADCASTS &&
-           pxi_view_understands (peer, PXI_LEVEL_FILES) &&
-           (there->features & PXI_FEATURE_ANY_BROADCAST || size_bytes <= there->input_max);
+    return peer->is_trusted &&
+           (there->flags & PXI_PEER_ANY_BROADCAST || size_bytes <= there->input_max);
 }
 
 bool pxi_estimate_fits (pxi_core *core, pxi_peer *peer, const pxi_subtask *subtask)
 {
-    if (subtask->spec.once && !pxi_view_understands (peer, PXI_LEVEL_ONCE)) {
-        SAY (core, "%s might start s%llu again -> not sent", pxi_core_name (peer),
-             SAY_ID (subtask->id));
-        return not_sent (core, peer, subtask, PX_EVERSION);
-    }
-    if (!pxi_attempt_suits (&subtask->spec, &peer->record)) {
-        SAY (core, "%s is too old for s%llu -> not sent", pxi_core_name (peer),
-             SAY_ID (subtask->id));
-        return not_sent (core, peer, subtask, PX_EVERSION);
-    }
     const pxi_peer_record *there = &peer->record;
     pxi_estimate_key key = pxi_estimate_key_of (subtask);
     const pxi_cost_task *cost =

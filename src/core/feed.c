@@ -24,12 +24,9 @@ enum {
     STOCK_PART = 8,    /* of an even share of the waiting subtasks, which a batch may have */
     STOCKED_TRIPS = 4, /* for which a worker whose stock has run out still gets batches */
     STOCK_MAX = PXI_EARLY_MAX - 2 * PXI_CARRIED_MAX,
-    OLDER_STOCK_MAX = 2 * PXI_CARRIED_MAX, /* peers of 0.3.0 let 256 attempts wait */
 };
 #define EAGER_NS (5 * PXI_MS) /* with longer pauses, feeding does not wait for five run times */
 #define NOISE_NS (PXI_MS / 4) /* by which timers and messages are late on a real host */
-#define OLDER_RUN_MAX_NS                                                                           \
-    (PXI_EARLY_NS / 4) /* peers without PXI_PEER_EARLY take no longer ones early */
 
 /* The times of one subtask at a peer. */
 typedef struct passage {
@@ -42,14 +39,13 @@ static uint32_t stock_of (const pxi_core *core, pxi_job *job, const pxi_peer *pe
                           const passage *course)
 {
     uint64_t run_ns = pxi_max (course->run_ns, pxi_straggler_alike_ns (job));
-    if (!(peer->record.flags & PXI_PEER_EARLY) || run_ns > PXI_STOCK_NS ||
+    if (run_ns > PXI_STOCK_NS ||
         pxi_max (course->usual.in_bytes, course->usual.out_bytes) > PXI_INLINE_SIZE_MAX ||
         !pxi_straggler_alike_ns (job))
         return 0;
     uint64_t n = pxi_min (peer->record.slots * PXI_STOCK_NS / run_ns,
                           job->place.surplus / (STOCK_PART * (core->n_responsive + 1)));
-    bool is_older = !pxi_view_understands (peer, PXI_LEVEL_QUESTIONS);
-    return n > 1 ? (uint32_t)pxi_min (n, is_older ? OLDER_STOCK_MAX : STOCK_MAX) : 0;
+    return n > 1 ? (uint32_t)pxi_min (n, STOCK_MAX) : 0;
 }
 
 /* Return whether the peer is fed, and fill in `course` if so. If run times vary widely, a subtask may wait behind a
@@ -71,13 +67,10 @@ static bool is_fed (const pxi_core *core, pxi_job *job, const pxi_peer *peer, pa
                                       pxi_cost_hope (&link->out, &link->in, core->now_ns));
     course->out_ns = pxi_cost_move_ns (course->usual.out_bytes,
                                        pxi_cost_hope (&link->in, &link->out, core->now_ns));
-    bool takes =
-        (peer->record.flags & PXI_PEER_EARLY) ||
-        (course->run_ns <= OLDER_RUN_MAX_NS && course->usual.in_bytes <= PXI_INLINE_SIZE_MAX);
     if ((course->n_stock = stock_of (core, job, peer, course)))
         return true;
     uint64_t pause_ns = link->trip_ns + course->in_ns + course->out_ns;
-    if (!is_full || !takes || !course->run_ns || WORTH_PART * pause_ns < course->run_ns)
+    if (!is_full || !course->run_ns || WORTH_PART * pause_ns < course->run_ns)
         return false;
     if (pxi_straggler_is_new (job))
         return pause_ns >= EAGER_NS && pxi_straggler_agree (job);

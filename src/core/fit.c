@@ -129,8 +129,6 @@ pxi_fit pxi_fit_of (const pxi_core *core, const pxi_job *job, const pxi_peer *pe
     const bool has_answered = pxi_map_get (&job->need->answers, peer->record.id, &answer);
     if (!has_answered && core->screens_peers && is_screened_out (job->need, peer))
         return PXI_UNFIT;
-    if (!pxi_view_understands (peer, PXI_LEVEL_NEEDS))
-        return has_answered && answer == NEVER ? PXI_UNFIT : PXI_FIT_NOT_ASKED;
     if (!has_answered)
         return PXI_FIT_OPEN;
     return answer == FITS ? PXI_FITS : answer > core->now_ns ? PXI_UNFIT : PXI_UNFIT_BEFORE;

@@ -19,7 +19,7 @@ typedef struct pxi_need {
 typedef enum pxi_fit {
     PXI_FITS,          /* the peer fits what the job needs */
     PXI_FIT_OPEN,      /* it has not said so */
-    PXI_FIT_NOT_ASKED, /* it would not understand, or is a guest of another process */
+    PXI_FIT_NOT_ASKED, /* it is a guest of another process */
     PXI_UNFIT,
     PXI_UNFIT_BEFORE, /* it may have changed */
 } pxi_fit;

@@ -22,13 +22,13 @@ static uint64_t not_before (uint64_t expected_ns, uint64_t known_ns)
     return expected_ns >= known_ns ? expected_ns : 2 * known_ns - expected_ns;
 }
 
-/* Peers without PXI_PEER_EARLY confirm a dispatch only in their next handshake. */
+/* A worker confirms a dispatch of large inputs at once, and any other one in its next handshake. */
 bool pxi_forecast_travels (const pxi_core *core, const pxi_attempt_state *attempt)
 {
     if (attempt->confirmed)
         return false;
     bool is_bulk = attempt->subtask->spec.size_bytes >= PXI_BULK_BYTES;
-    return attempt->carried || (is_bulk && (attempt->peer->record.flags & PXI_PEER_EARLY)) ||
+    return attempt->carried || is_bulk ||
            (attempt->travels_ns && core->now_ns - attempt->travels_ns < 2 * core->handshake_ns);
 }
 

@@ -98,7 +98,7 @@ static px_idle_cause cause_at (const outlook *at, const pxi_peer *peer)
     if (!is_able)
         return told == PX_BYSTANDER_BUSY ? PX_IDLE_BUSY : PX_IDLE_FETCHING;
     const pxi_asked_worker *worker = at->sized ? pxi_sized_worker (job, peer) : NULL;
-    if (worker && worker->capacity.cpus && !fits_beside_ours (at, peer, &worker->capacity))
+    if (worker && worker->has_answered && !fits_beside_ours (at, peer, &worker->capacity))
         return cause_of_size (at->sized);
     if (!peer->n_questions && !awaits_inputs (at, peer) &&
         (worker ? worker->digest : at->is_crowded || pxi_pick_is_reserved (job, peer)))

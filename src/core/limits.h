@@ -17,7 +17,7 @@ enum {
     PXI_KEYS_MAX = 1024,
     PXI_DISPATCH_MAX = 32,      /* attempts in one dispatch: what one lease may hold */
     PXI_BATCH_MAX = 16,         /* short attempts for one slot: they share a round trip */
-    PXI_CARRIED_MAX = 64,       /* the same in a probe, to peers with PXI_PEER_RIDERS */
+    PXI_CARRIED_MAX = 64,       /* the same in a probe */
     PXI_EARLY_MAX = 512,        /* attempts of a job that wait for a slot of their worker */
     PXI_RESULTS_MAX = 32,       /* results in one message */
     PXI_INLINE_SIZE_MAX = 1200, /* input bytes that ride in any probe: one datagram */

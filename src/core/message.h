@@ -16,10 +16,9 @@
 
 typedef struct pxi_address {
     uint8_t kind; /* 0 = none, 4 = TCP over IPv4, 6 = TCP over IPv6 */
-    uint8_t reserved;
-    uint16_t port; /* host order */
-    uint16_t
-        stream_port; /* for streams, without ZeroMQ: `port`, or a second one of release 0.2.0; 0 = none, or not known */
+    bool
+        has_streams; /* its port also takes streams, without ZeroMQ; false also if that is not known */
+    uint16_t port;  /* host order */
     uint8_t ip[16]; /* network order; IPv4 in the first four */
 } pxi_address;
 
@@ -44,80 +43,35 @@ static inline bool pxi_address_is_loopback (const pxi_address *address)
                               : address->kind == 6 && memcmp (address->ip, six, sizeof six) == 0;
 }
 
-/* Flags of a peer. DEVICES: it has some that may be asked for. UNREACHED: the peer that passes the record on could not
- * connect to its address. A peer that finds the flag in its own record learns that others cannot reach it. FORMER: told
- * to a newcomer, what is known of its name from before. PROGRAMS: it takes programs that it lacks
- * (core/programs/bring.c). GUEST: it is there for jobs of its own, and runs no others (pxi_peer_serves ()).
- * RIDERS: it takes up to PXI_CARRIED_MAX subtasks in a probe. This is no level, because peers without a key hide levels
- * from PXI_LEVEL_PROGRAMS on. BATCHES: the same of release 0.2.0, whose executors crash when they hand over so many for
- * a peer with this flag. So no other peer sets it. */
+/* Flags of a peer. */
 enum {
     PXI_PEER_LEAVING = 1,
     PXI_PEER_SURPLUS = 2,
     PXI_PEER_MORE_MODULES = 4,
-    PXI_PEER_DEVICES = 8,
+    PXI_PEER_DEVICES = 8, /* it has devices that may be asked for */
+    /* The peer that passes the record on could not connect to its address. A peer that finds the flag in its own record
+     * learns that others cannot reach it. */
     PXI_PEER_UNREACHED = 16,
-    PXI_PEER_FORMER = 32,
-    PXI_PEER_PROGRAMS = 64,
-    PXI_PEER_GUEST = 128,
-    PXI_PEER_BATCHES = 256,
-    PXI_PEER_RIDERS = 512,
-    /* it names results of tasks with a version by files, too: exec/reuse.c */
-    PXI_PEER_NAMES = 1024,
-    PXI_PEER_FORGETS = 2048, /* it understands PXI_REQUEST_REPLACED and PXI_REQUEST_SPREAD */
-    /* it takes subtasks that are sent early (core/feed.c), and confirms a dispatch of large inputs at once */
-    PXI_PEER_EARLY = 4096,
-    PXI_PEER_NEWS = 8192,  /* it keeps partners, and passes news on (core/members/news.c) */
-    PXI_PEER_DEAD = 16384, /* the record tells of its death. Only for peers with PXI_PEER_NEWS */
-    PXI_PEER_DATA = 32768, /* it holds and reads data (core/data/), and understands DATA */
+    PXI_PEER_FORMER = 32,         /* told to a newcomer: what is known of its name from before */
+    PXI_PEER_PROGRAMS = 64,       /* it takes programs that it lacks (core/programs/bring.c) */
+    PXI_PEER_GUEST = 128,         /* it runs only jobs of its own (pxi_peer_serves ()) */
+    PXI_PEER_JOURNAL = 256,       /* it writes the roots that it keeps to a journal */
+    PXI_PEER_ANY_BROADCAST = 512, /* it fetches broadcast data beyond its input_max */
+    PXI_PEER_DEAD = 1024,         /* the record tells of its death (core/members/news.c) */
 };
 
-/* Features of a peer. Releases up to 0.4.0 refuse further flags, but skip this field. Unknown bits are ignored. */
-enum {
-    PXI_FEATURE_RESOURCES = 1,    /* it admits subtasks by their CPUs, memory and GPUs */
-    PXI_FEATURE_DESCRIPTIONS = 2, /* it understands the descriptions and tombstones of jobs */
-    PXI_FEATURE_JOURNAL = 4,      /* it writes the roots that it keeps to a journal */
-    PXI_FEATURE_BROADCASTS = 8, /* it fetches large broadcast data as a file, up to its input_max */
-    PXI_FEATURE_ANY_BROADCAST = 16, /* and also beyond that */
-    PXI_FEATURE_KERNELS = 32,       /* it runs steps on its devices, and chunks that name data */
-    PXI_FEATURES = PXI_FEATURE_RESOURCES | PXI_FEATURE_DESCRIPTIONS | PXI_FEATURE_KERNELS,
-};
-
-/* The level of messages that a peer understands. Release 0.1.0 does not state one. Each new kind of message raises the
- * last level by one and is sent only to peers of that level: see pxi_message_level () and src/extending.md. */
-enum {
-    PXI_LEVEL_0_1_0 = 0,
-    PXI_LEVEL_SAID = 1,    /* says its level, and understands nothing more */
-    PXI_LEVEL_OUTPUT = 2,  /* takes what tasks printed: wire/batch.h */
-    PXI_LEVEL_NEEDS = 3,   /* what a job needs of hosts: core/need.h */
-    PXI_LEVEL_RESULTS = 4, /* REQUEST and ANSWER: can be the home of requests */
-    PXI_LEVEL_ONCE = 6,    /* pxi_attempt.once. Peers that say 5 do not know it */
-    /* BRING and PROGRAM: sends the programs that it has. Also PXI_REASON of wire/codec.h. Only what goes with programs
-     * has a higher level, because peers that get none of ours count as of the level below (agent/mail.c) */
-    PXI_LEVEL_PROGRAMS = 7,
-    /* takes large files that tasks deliver: agent/transfer/offers.c. Goes with programs */
-    PXI_LEVEL_FILES = 8,
-    /* takes questions of tasks: agent/transfer/dialog.h. Goes with programs */
-    PXI_LEVEL_QUESTIONS = 9,
-    /* tracks and passes on pieces: core/data/relay.h. Goes with programs */
-    PXI_LEVEL_RELAY = 10,
-    PXI_LEVEL = PXI_LEVEL_RELAY,
-};
-
+/* Until the record of a peer has arrived, all but its id and incarnation is 0. */
 typedef struct pxi_peer_record {
     uint64_t id;          /* of the name when one was given, random otherwise; never 0 */
     uint64_t incarnation; /* rises at each start of the same id */
     pxi_address address;  /* kind 0: cannot be reached first, only answered */
     uint16_t slots;
     uint16_t flags;
-    uint32_t level;                 /* may be higher than ours */
-    uint32_t input_max, result_max; /* bytes that the peer takes; 0 = not said, as release 0.1.0 */
-    /* names what results can depend on: equal for equal features; 0 = not said */
-    uint32_t processor;
-    uint32_t
-        beat; /* rises within an incarnation if the peer is alive after all, or its record changes */
-    uint32_t features;
-    uint32_t detect_ms; /* its detection time; 0 = not said, as by releases up to 0.5.0 */
+    uint32_t input_max, result_max; /* bytes that the peer takes */
+    uint32_t processor; /* names what results can depend on: equal for equal CPU features */
+    /* rises within an incarnation if the peer is alive after all, or its record changes */
+    uint32_t beat;
+    uint32_t detect_ms; /* its detection time */
     uint32_t n_modules;
     uint64_t modules[PXI_PEER_MODULES_MAX]; /* first 8 bytes of each digest, big endian */
     char name[PXI_NAME_SIZE];
@@ -170,7 +124,7 @@ static inline bool pxi_job_precedes (pxi_job_id earlier, pxi_job_id later)
 }
 
 typedef struct pxi_job_owner {
-    uint32_t user;    /* a hash of the name; 0 = not said, as by releases up to 0.3.0 */
+    uint32_t user;    /* a hash of the name; 0 = not known */
     int32_t priority; /* among the jobs of that user: the higher one runs first */
 } pxi_job_owner;
 
@@ -283,7 +237,7 @@ static inline bool pxi_same_key (pxi_key a, pxi_key b)
     return a.subtask == b.subtask && a.attempt == b.attempt;
 }
 
-/* The fate of the result of an attempt. The values are on the wire. A peer without PXI_PEER_DATA returns it. */
+/* The fate of the result of an attempt. The values are on the wire. */
 typedef enum pxi_stays {
     PXI_STAYS_NOT,
     PXI_STAYS_THERE,   /* its worker holds it if it can, and returns a receipt */
@@ -309,10 +263,9 @@ typedef struct pxi_attempt {
     pxi_trail trail;
     /* share of the subtasks below it that are repeated elsewhere, to compare results */
     uint32_t verify_ppm;
-    /* its subtask never starts again once it may have started (core/retry.c). Only for peers of PXI_LEVEL_ONCE */
+    /* its subtask never starts again once it may have started (core/retry.c) */
     bool once;
     uint8_t stays;       /* pxi_stays */
-    uint16_t wants;      /* flags that its worker must have; not on the wire */
     pxi_job_owner owner; /* not on the wire: the driver reads it from the job's specification */
     pxi_resources resources;
     /* size of the large broadcast data that `shared` refers to; 0 = `shared` is the data. Not on the wire */
@@ -325,13 +278,6 @@ typedef struct pxi_attempt {
 static inline bool pxi_attempt_is_step (const pxi_attempt *attempt)
 {
     return attempt->once && attempt->n_items;
-}
-
-/* Return whether the peer's release can run the attempt. */
-static inline bool pxi_attempt_suits (const pxi_attempt *attempt, const pxi_peer_record *peer)
-{
-    return !(attempt->wants & ~peer->flags) &&
-           (!attempt->n_items || !attempt->n_data || peer->features & PXI_FEATURE_KERNELS);
 }
 
 /* The end of an attempt, as its worker reports it. Values are on the wire. */
@@ -380,7 +326,7 @@ typedef enum pxi_data_word {
     PXI_DATA_GONE = 6,      /* they will not come: err says why */
     PXI_DATA_HOLD = 7,      /* to an owner: the sender holds the results of these attempts */
     PXI_DATA_DROP = 8,      /* to a holder: drop these; the answer to each HOLD */
-    /* About the piece that data.id and data.sum name; only for peers of PXI_LEVEL_RELAY. */
+    /* About the piece that data.id and data.sum name. */
     /* to its source: which peer sends it? data.holder has not, and sequence is the pxi_relay_fault */
     PXI_DATA_WANT = 9,
     PXI_DATA_FROM = 10, /* to a WANT: data.holder sends it, 0 = wait. sequence is its checksum */
@@ -461,7 +407,7 @@ typedef enum pxi_telling {
     X (CHASE, 24)         /* from home to home: looks for requests that wait for each other */     \
     X (INHERIT, 25)       /* to an heir: the root of a job, or results of its subtasks */          \
     X (HEIR, 26)          /* to an INHERIT: what has come */                                       \
-    X (DATA, 27)          /* about results that stay; only for peers with PXI_PEER_DATA */
+    X (DATA, 27)          /* about results that stay */
 
 typedef enum pxi_message_kind {
 #define PXI_MESSAGES_ENUM(name, value) PXI_##name = value,
@@ -471,14 +417,6 @@ typedef enum pxi_message_kind {
 
 #define PXI_MESSAGE_LAST PXI_DATA
 
-/* The lowest level of peers that understand a kind. A new kind is added here with its level. */
-static inline uint32_t pxi_message_level (pxi_message_kind kind)
-{
-    return kind <= PXI_SHARED || kind == PXI_DATA ? PXI_LEVEL_0_1_0
-           : kind <= PXI_PROGRAM                  ? PXI_LEVEL_PROGRAMS
-                                                  : PXI_LEVEL_RESULTS;
-}
-
 /* Which fields each kind uses:
  *   HELLO, WELCOME        records (own first), checksum, sequence: a WELCOME repeats that of the HELLO that it answers
  *   GOSSIP, GOSSIP_REPLY  records (own first), checksum (of the sender's view; 0 = none), linked (the receiver is a
@@ -487,7 +425,7 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *   REFUSED               err
  *   PROBE                 probe, job, module, n_slots (wanted), reserve, quiet (a peer that keeps a reservation need
  *                         not answer), has_inline and then attempts, early (they are for slots that the job has there),
- *                         duration_ns (what each of them takes, about; 0 = not known), level, need
+ *                         duration_ns (what each of them takes, about; 0 = not known), need
  *                         for a device instead: for_device, needs_device (no slot can do it), task,
  *                         n_items (that wait to be cut), and neither
  *                         reserve nor attempts
@@ -500,9 +438,9 @@ static inline uint32_t pxi_message_level (pxi_message_kind kind)
  *   CANNOT                probe, err, duration_ns (do not ask sooner), sequence (PX_ENOBODY: how far its sender is
  *                         from what the job needs); for the driver also module and need, which do not travel: its
  *                         words go in a message of their own
- *   DISPATCH              lease, attempts, level, need
+ *   DISPATCH              lease, attempts, need
  *   DECLINE               lease, probe, job; or device: of the receiver, computes what C does not; with for_device,
- *                         module and task, which releases up to 0.3.0 neither send nor read
+ *                         module and task
  *   RESULT                results, n_slots (free there now; a hint)
  *   CANCEL, HANDSHAKE     keys; HANDSHAKE also sequence, duration_ns (the sender's patience in a network pause),
  *                         reserve (it has no other worker for the attempts)
@@ -540,7 +478,8 @@ typedef struct pxi_message {
     uint64_t duration_ns;
     uint64_t sequence;
     uint32_t n_slots;
-    uint32_t level;     /* that the sender understands: its record may not have come yet */
+    /* set by the receiver's driver: it came over a link that may carry programs and files (pxi_peer.is_trusted) */
+    bool is_trusted;
     uint32_t detect_ms; /* as in the sender's record; in messages of all kinds */
     uint32_t err;       /* px_err */
     bool reserve, quiet, early, has_inline, accepted, for_device, needs_device;
@@ -564,7 +503,7 @@ typedef struct pxi_message {
     uint64_t heirs[1 + PXI_COPIES_MAX];
     /* peer that its root's peer asks as the home of the outcome; 0 = not chosen yet */
     uint64_t home;
-    /* of the job: see core/need.h; NULL = none. Only for peers of PXI_LEVEL_NEEDS */
+    /* of the job: see core/need.h; NULL = none */
     const char *need;
     pxi_job_owner owner; /* of the job of a PROBE */
 
@@ -590,6 +529,12 @@ typedef struct pxi_message {
     uint32_t n_bests;
     const struct pxi_best *bests;
 } pxi_message;
+
+/* Return whether a received message may be handed to the core: only trusted peers exchange programs and files. */
+static inline bool pxi_message_is_allowed (const pxi_message *message)
+{
+    return message->is_trusted || (message->kind != PXI_BRING && message->kind != PXI_PROGRAM);
+}
 
 /* Return whether the message is about requests. */
 static inline bool pxi_message_of_requests (const pxi_message *message)

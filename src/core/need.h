@@ -22,7 +22,7 @@ enum {
 };
 
 /* An internal fact: a hash of the peer's name, or 0 for a guest. "px-rank<=N" selects any number of peers with one
- * word, where their names would not fit into a need. Peers before release 0.5 lack it. */
+ * word, where their names would not fit into a need. */
 #define PXI_NEED_RANK "px-rank"
 enum { PXI_NEED_RANK_DIGITS = 15 };
 

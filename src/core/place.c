@@ -360,8 +360,7 @@ static void probe_inline (pxi_core *core, pxi_job *job, pxi_peer *peer,
 static pxi_subtask *retry_for (const pxi_job *job, const pxi_peer *peer)
 {
     PXI_LIST_EACH_OF (pxi_subtask, subtask, in_retry, &job->away.retry) {
-        if (pxi_retry_avoids (subtask) != peer->record.id && !pxi_branch_full (subtask->branch) &&
-            pxi_attempt_suits (&subtask->spec, &peer->record))
+        if (pxi_retry_avoids (subtask) != peer->record.id && !pxi_branch_full (subtask->branch))
             return subtask;
     }
     return NULL;
@@ -378,12 +377,6 @@ static uint32_t room_of (const pxi_job *job)
     return held < branch->number ? branch->number - held : 1;
 }
 
-static uint32_t carried_max (const pxi_peer *peer)
-{
-    return peer->record.flags & (PXI_PEER_RIDERS | PXI_PEER_BATCHES) ? PXI_CARRIED_MAX
-                                                                     : PXI_BATCH_MAX;
-}
-
 /* Return how many subtasks of a loop to send together: if their run times are alike, as many as take a few round
  * trips, but few enough to leave some for other peers. */
 static uint32_t batch_for (const pxi_core *core, pxi_job *job, const pxi_peer *peer)
@@ -393,7 +386,7 @@ static uint32_t batch_for (const pxi_core *core, pxi_job *job, const pxi_peer *p
         return 1;
     uint64_t fit = pxi_estimate_batch (core, job, peer, run_ns, PXI_BATCH_TRIPS * peer->rtt_ns);
     uint64_t share = job->place.surplus / (2 * (core->n_responsive + 1));
-    uint32_t batch = 1 + pxi_min (pxi_min (fit, share), carried_max (peer) - 1);
+    uint32_t batch = 1 + pxi_min (pxi_min (fit, share), PXI_CARRIED_MAX - 1);
     return pxi_min (room_of (job), batch);
 }
 
@@ -498,7 +491,7 @@ void pxi_place_send_early (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_
     pxi_adapt_widen (core,
                      PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away)->subtask->branch, n);
     uint32_t share = 1 + job->place.surplus / (2 * (core->n_responsive + 1));
-    n = pxi_min (pxi_min (n, share), pxi_min (carried_max (peer), room_of (job)));
+    n = pxi_min (pxi_min (n, share), pxi_min (PXI_CARRIED_MAX, room_of (job)));
     bool may = !pxi_pick_held_up (peer) && may_send (core, job, peer);
     pxi_take *take = may ? take_begin (core, job, peer, 0, n) : NULL;
     if (take)
@@ -878,8 +871,7 @@ static void on_offer (pxi_core *core, pxi_peer *from, pxi_probe *probe, const px
             job->estimate.home_until_ns = 0; /* this peer was not among those refused */
         if (probe && core->busy_ratio < BUSY_RATIO_HIGH)
             job->place.n_busy = 0; /* else the earlier questions count for all subtasks */
-        /* A peer of release 0.1.0 that offers nothing has no slot to spare: do not ask it again soon. */
-        if (probe || (message->lease && !message->resources.cpus))
+        if (probe || !message->resources.cpus)
             pxi_reserve_end_at (job, from);
     }
     from->busy_until_ns = 0;

@@ -12,10 +12,8 @@ enum {
 
 /* The values are on the wire. */
 enum {
-    /* on a peer without PXI_FEATURE_RESOURCES, the task reserves its resources itself */
-    PXI_RESOURCES_FALLBACK = 1,
     /* a task that holds resources may be waiting for this one. Set by the core, also without `cpus` */
-    PXI_RESOURCES_NESTED = 2,
+    PXI_RESOURCES_NESTED = 1,
 };
 
 typedef struct pxi_resources {
@@ -25,7 +23,7 @@ typedef struct pxi_resources {
     uint8_t pinned_gpu; /* the one GPU that it needs, from 1; 0 = any */
     uint8_t flags;
     /* Not 0: CPUs and memory are only an estimate, which shrinks to fit any host, and lapses when the subtask has run
-     * for so many seconds. In a capacity: the peer lets estimates lapse. */
+     * for so many seconds.  */
     uint16_t lapse_s;
 } pxi_resources;
 

@@ -104,8 +104,7 @@ static bool waits_for_slot (const pxi_core *core, const pxi_subtask *subtask)
 {
     for (uint32_t i = 0; i < core->n_view && subtask->job->unfit_here; i++) {
         const pxi_peer *peer = core->view[i];
-        if (pxi_view_responsive (peer) && pxi_pick_is_able (core, peer, subtask->job) &&
-            pxi_attempt_suits (&subtask->spec, &peer->record))
+        if (pxi_view_responsive (peer) && pxi_pick_is_able (core, peer, subtask->job))
             return true;
     }
     return false;

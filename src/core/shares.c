@@ -101,7 +101,7 @@ pxi_account *pxi_shares_acquire (pxi_core *core, pxi_job_id id, pxi_job_owner ow
         return NULL;
     pxi_shares_charge (core);
     account = account ? account : find (&shares->idle, id);
-    /* A probe of an earlier release names no owner, but the subtasks that follow it do. */
+    /* An account may be opened before the owner of its job is known. */
     if (!account || (owner.user && !account->user->id)) {
         pxi_user *user = ensure_user (core, owner.user);
         if (!user || (!account && !(account = account_new (core, id, user))))

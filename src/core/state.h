@@ -27,8 +27,11 @@
 typedef struct pxi_peer {
     /* First the fields that are read for many peers when one is chosen. */
     bool in_view : 1, unresponsive : 1, leaving : 1;
-    bool gone : 1;         /* evicted from the view; kept so that hearsay does not bring it back */
-    bool needs_more : 1;   /* its last probe was for hosts that this one does not fit */
+    bool gone : 1;       /* evicted from the view; kept so that hearsay does not bring it back */
+    bool needs_more : 1; /* its last probe was for hosts that this one does not fit */
+    /* It may exchange programs, files, questions of tasks and relayed pieces with this peer. With a key, all peers may.
+     * Without one, the link of its last message decides: only peers of this user on this host may. */
+    bool is_trusted : 1;
     bool unreached : 1;    /* nobody takes connections at the address of its record */
     uint16_t missed;       /* rounds of gossip without an answer */
     uint32_t passed_offer; /* place.offer of a job that keeps its subtasks for others; 0 = none */

@@ -317,10 +317,8 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
     if (subtask->range_flags & PXI_RANGE_NEEDS_DEVICE ||
         (subtask->range_flags && target && !silent (subtask)))
         return false;
-    if (target &&
-        (pxi_branch_full (subtask->branch) ||
-         !pxi_attempt_suits (&subtask->spec, &target->record) ||
-         !pxi_demand_fits (subtask, target) || pxi_estimate_moves_much (core, subtask, target)))
+    if (target && (pxi_branch_full (subtask->branch) || !pxi_demand_fits (subtask, target) ||
+                   pxi_estimate_moves_much (core, subtask, target)))
         return false;
     if (silent (subtask) || is_stuck (core, subtask))
         return true;

@@ -98,7 +98,7 @@ static void tell (pxi_core *core, pxi_job *job, uint64_t blob)
         return;
     }
     const pxi_peer *origin = pxi_view_find (core, job->id.origin);
-    if (origin && pxi_view_understands (origin, pxi_message_level (PXI_VERIFIED)))
+    if (origin)
         SEND (core, origin, PXI_VERIFIED, .job = job->id, .verified = job->verify->here,
               .sequence = job->verify->number, .accepted = blob != 0, .blob = blob);
     pxi_core_forget (core, blob);
@@ -312,9 +312,7 @@ static bool is_like (const pxi_core *core, const pxi_subtask *subtask, const pxi
     const pxi_peer_record *record = peer ? &peer->record : &core->self;
     if (peer && !core->config.isolated && is_here (core, subtask->job) && !subtask->job->unfit_here)
         return false;
-    return record->id != subtask->first->peer &&
-           (!peer ||
-            (pxi_attempt_suits (&subtask->spec, record) && pxi_demand_fits (subtask, peer))) &&
+    return record->id != subtask->first->peer && (!peer || pxi_demand_fits (subtask, peer)) &&
            (record->processor == subtask->first->processor || PXI_MUTANT (PROCESSOR_IGNORED));
 }
 

@@ -607,8 +607,8 @@ void pxi_worker_cannot (pxi_core *core, const pxi_peer *to, const pxi_message *p
     SAY (core, "probe from %s -> cannot: %s", pxi_core_name (to), px_err_text ((px_err)err));
 }
 
-/* Return whether this peer runs subtasks of the job. Masters know it from its record, except for those of earlier
- * releases and those that have no record yet. */
+/* Return whether this peer runs subtasks of the job. Masters know it from its record, unless that has
+ * not arrived yet. */
 static bool serves (const pxi_core *core, pxi_job_id job)
 {
     return pxi_peer_serves (&core->self, job.origin) || PXI_MUTANT (USERS_GUEST_SERVES_ALL);

@@ -408,7 +408,6 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
     taken->declared = pxi_task_declared (pool, item);
     taken->limit_ns = pxi_task_limit_ns (pool, item);
     taken->attempt.once = branch->once;
-    taken->attempt.wants = pool->names_files ? PXI_PEER_NAMES : 0;
     taken->attempt.size_bytes =
         (uint32_t)(item->packed ? pxi_bytes_size (input) : item->input_size);
     taken->attempt.blob = batch->n;
@@ -749,7 +748,7 @@ static pxi_item *set_outcome (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *
         add_plain_share (run, command);
     if (!alone && pxi_chain_decode (command->outcome.chain, &chain) == PX_OK)
         add_shares (run, chain.shares, chain.n_shares);
-    item->bound = chain.bound || command->bound;
+    item->bound = chain.bound;
     run->scheduling_ns += chain.scheduling_ns;
     run->duplicate_ns += chain.duplicate_ns;
     merge_points (run, chain.points, chain.n_points);

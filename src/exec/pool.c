@@ -940,9 +940,7 @@ static bool copy_config (pxi_pool *pool, const pxi_executor_config *config)
 static void look_at_tasks (pxi_pool *pool, const pxi_module *module)
 {
     for (uint32_t i = 0; i < module->n_tasks; i++) {
-        const px_reuse_def *reuse = module->reuse_of[i];
         pool->declares |= module->cost_of[i] != NULL;
-        pool->names_files |= reuse && reuse->version[0] && module->files && module->files->n;
     }
 }
 

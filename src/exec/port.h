@@ -143,7 +143,6 @@ typedef struct pxi_cmd_complete {
     char peer_name[PXI_NAME_SIZE];
     bool known;       /* the result was there already: nobody is to be named for it */
     px_answer answer; /* and where; 0 = not known */
-    bool bound;       /* as in pxi_chain, of a peer that would not say so */
 } pxi_cmd_complete;
 
 typedef struct pxi_cmd_tell {

@@ -45,10 +45,7 @@ static px_err require (px_task *task, const px_resources *each, uint8_t flags, i
         return PX_OK;
     }
     if (!fiber->pool->config.has_resources)
-        return flags & PXI_RESOURCES_FALLBACK
-                   ? PX_OK
-                   : px_task_cannot (task, "subtasks that reserve CPUs, GPUs or memory need "
-                                           "peerexec 0.5 or later on the worker");
+        return PX_OK;
     pxi_trouble *trouble = pxi_task_trouble (task);
     if (!trouble)
         return PX_ENOMEM;
@@ -68,7 +65,7 @@ px_err px_task_require (px_task *task, const px_resources *each)
 
 px_err px_task_request (px_task *task, const px_resources *each, int gpu)
 {
-    return task ? require (task, each, PXI_RESOURCES_FALLBACK, gpu) : PX_EINVAL;
+    return task ? require (task, each, 0, gpu) : PX_EINVAL;
 }
 
 px_err px_task_expect (px_task *task, const px_resources *each, uint32_t lapse_s)
@@ -76,7 +73,7 @@ px_err px_task_expect (px_task *task, const px_resources *each, uint32_t lapse_s
     if (!task || (each && each->gpus) || !lapse_s)
         return PX_EINVAL;
     const bool is_known = task->fiber->pool->config.has_estimates;
-    PX_TRY (require (task, is_known ? each : NULL, PXI_RESOURCES_FALLBACK, -1));
+    PX_TRY (require (task, is_known ? each : NULL, 0, -1));
     if (pxi_task_required (task))
         task->trouble->required.lapse_s = (uint16_t)pxi_min (lapse_s, UINT16_MAX);
     return PX_OK;

@@ -442,9 +442,7 @@ struct pxi_pool {
     _Atomic uint64_t next_sleep_ns, told_duration_ns;
     _Atomic uint64_t starved_until_ns; /* no stack can be had before this time; 0 = try */
     pxi_stacks stacks;
-    bool declares; /* some of its tasks declare costs */
-    /* files travel with the program, and some tasks have a version: see reuse.c */
-    bool names_files;
+    bool declares;                 /* some of its tasks declare costs */
     _Atomic bool *nests;           /* by task: reported as having subtasks of its own */
     _Atomic uint64_t range_events; /* events after which a refused thread may get a chunk; from 1 */
     _Atomic (pxi_open_branch *) all_branches;

@@ -5,7 +5,7 @@
  *         public-key = "..."
  *         secret-key = "..."
  *
- * Each further section `curve` is a key that is accepted as well. Release 0.1.0 reads the first one only.
+ * Each further section `curve` is a key that is accepted as well.
  *
  * It is read here, not by CZMQ, which the library cannot use: it keeps globals and takes the
  * process's signals. Thread: any. */

@@ -1,8 +1,8 @@
 /* How links over stream sockets are made. A peer may have only one of this cluster's keys: they are tried in turn.
  *
  * Both ends shake hands by TLS if they have a key. Then the caller says a first word. Without a key it waits for one
- * in return, because whatever forwards the port may not let streams through. Release 0.2.0, which has a second port for
- * streams, says none. The first word also offers to take compressed parts, so between hosts both ends say it. */
+ * in return, because whatever forwards the port may not let streams through. The first word also offers to take
+ * compressed parts, so between hosts both ends say it. */
 #include <errno.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -56,34 +56,25 @@ pxi_link pxi_stream_open (pxi_stream *stream, const pxi_address *address)
     return link->id;
 }
 
-/* Return the port that a call goes to. A second port changes when its peer restarts. */
-static pxi_address port_of (const pxi_address *address)
-{
-    pxi_address port = *address;
-    port.port = address->stream_port;
-    return port;
-}
-
 static void call_far (pxi_stream *stream, const pxi_address *address, uint32_t trial)
 {
     int fd = stream->far ? pxi_far_connect (address) : -1;
     pxi_stream_link *link = fd >= 0 ? open_link (stream, fd, address, PXI_LINK_CONNECTING) : NULL;
     if (link)
         link->trial = trial;
-    else if (stream->far && address->stream_port == address->port) /* no route, for now */
+    else if (stream->far) /* no route, for now */
         pxi_gone_forget (&stream->failed, address);
 }
 
 /* A firewall may let through ZeroMQ alone: the pauses grow. */
 pxi_link pxi_stream_call (pxi_stream *stream, const pxi_address *address)
 {
-    pxi_address port = port_of (address);
-    if (!address->stream_port || pxi_map_pointer (&stream->by_address, pxi_address_key (address)) ||
-        !pxi_gone_may_tell (&stream->failed, &port, pxi_clock_ns ()))
+    if (!address->has_streams || pxi_map_pointer (&stream->by_address, pxi_address_key (address)) ||
+        !pxi_gone_may_tell (&stream->failed, address, pxi_clock_ns ()))
         return 0;
     pxi_link near = pxi_stream_open (stream, address);
     if (near)
-        pxi_gone_forget (&stream->failed, &port);
+        pxi_gone_forget (&stream->failed, address);
     else
         call_far (stream, address, 0);
     return near;
@@ -93,11 +84,10 @@ pxi_link pxi_stream_call (pxi_stream *stream, const pxi_address *address)
 
 void pxi_opening_greeted (pxi_stream *stream, pxi_stream_link *link)
 {
-    const pxi_address port = port_of (&link->address);
     pxi_link_set_state (stream, link, PXI_LINK_OPEN);
-    if (!port.kind)
+    if (!link->address.kind)
         return;
-    pxi_gone_forget (&stream->failed, &port);
+    pxi_gone_forget (&stream->failed, &link->address);
     stream->config.called (stream->config.context, &link->address, link->id);
 }
 
@@ -112,7 +102,7 @@ static void opened (pxi_stream *stream, pxi_stream_link *link)
         pxi_sender_measure (&link->sender, &stream->zstd);
     if (calls || is_plain || is_remote)
         pxi_link_say (stream, link, PXI_PART_DROP, 0, is_remote ? PXI_PART_TAKES_ZSTD : 0);
-    if (calls && (!is_plain || link->address.stream_port != link->address.port))
+    if (calls && !is_plain)
         pxi_opening_greeted (stream, link);
 }
 
@@ -163,10 +153,10 @@ static void begin (pxi_stream *stream, pxi_stream_link *link)
     pxi_link_watch (stream, EPOLL_CTL_MOD, link->channel.fd, EPOLLIN, link->id);
 }
 
-/* If nobody takes connections at a peer's only port, that says nothing against streams: the peer is not there. */
+/* If nobody takes connections at a peer's port, that says nothing against streams: the peer is not there. */
 void pxi_opening_fail (pxi_stream *stream, pxi_stream_link *link)
 {
-    if (link->state == PXI_LINK_CONNECTING && link->address.stream_port == link->address.port)
+    if (link->state == PXI_LINK_CONNECTING)
         pxi_gone_forget (&stream->failed, &link->address);
     pxi_link_close (stream, link, PXI_STREAM_GONE);
 }

@@ -5,7 +5,7 @@
  *     BEGIN   header, u64 size of each frame, u64 name of the largest
  *     PART    header, `size` bytes more of the message `number`
  *     DROP    header: nothing more comes of the message `number`; 0 = of none, the first word on a link. In
- *             that word, `size` has the PXI_PART_TAKES_ bits of its sender, which releases up to 0.4.0 ignore
+ *             that word, `size` has the PXI_PART_TAKES_ bits of its sender
  *     HAVE    header, from its receiver: the first `size` bytes of its largest frame are here, from an earlier transfer
  *     SKIP    header, to its receiver: what comes next of that frame begins at `size`
  *     RENEW   header: its sender has other keys: its receiver may have them, too. `number` 1: it no longer accepts

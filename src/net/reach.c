@@ -58,9 +58,7 @@ bool pxi_reach_try (pxi_reach *reach, const pxi_address *address)
     pxi_reach_trial *trial = place_for (reach, address, &under_way);
     if (under_way || !trial)
         return true;
-    pxi_address port = *address;
-    port.stream_port = address->port;
-    int fd = pxi_far_connect (&port);
+    int fd = pxi_far_connect (address);
     if (fd < 0 && (errno == EMFILE || errno == ENFILE))
         return false;
     struct epoll_event event = {.events = EPOLLOUT, .data.ptr = trial};

@@ -38,11 +38,9 @@ void pxi_renew_check (pxi_stream *stream, pxi_stream_link *link)
 static void call_successor (pxi_stream *stream, pxi_stream_link *link)
 {
     const pxi_address address = link->address;
-    pxi_address port = address;
-    port.port = address.stream_port;
     link->called_ns = pxi_clock_ns ();
     pxi_link_hide (stream, link);
-    pxi_gone_forget (&stream->failed, &port);
+    pxi_gone_forget (&stream->failed, &address);
     if (!pxi_stream_open (stream, &address))
         pxi_stream_call (stream, &address);
 }

@@ -188,9 +188,7 @@ static bool start_probe (pxi_search *search, const pxi_address *address, uint32_
                                      pxi_near_is_among (search->interfaces, address)};
     if (search->wanted && !search->wanted (search->context, &candidate))
         return true;
-    pxi_address port = *address;
-    port.stream_port = address->port;
-    const int fd = pxi_far_connect (&port);
+    const int fd = pxi_far_connect (address);
     if (fd < 0)
         return errno != EMFILE && errno != ENFILE;
     search->probes[search->n_probes++] =

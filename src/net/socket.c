@@ -248,7 +248,7 @@ bool pxi_far_is_remote (int fd)
 int pxi_far_connect (const pxi_address *address)
 {
     struct sockaddr_storage at;
-    socklen_t size = pxi_address_to_socket (address, address->stream_port, &at);
+    socklen_t size = pxi_address_to_socket (address, address->port, &at);
     int fd = pxi_socket_new (at.ss_family);
     if (fd >= 0 && (connect (fd, (struct sockaddr *)&at, size) == 0 || errno == EINPROGRESS))
         return fd;

@@ -61,7 +61,7 @@ void pxi_stream_welcome (pxi_stream *stream, int fd);
 pxi_link pxi_stream_find (const pxi_stream *stream, const pxi_address *address);
 /* Try to make one on this host. 0 = nobody of this user listens there. */
 pxi_link pxi_stream_open (pxi_stream *stream, const pxi_address *address);
-/* Call a peer whose record has named a port for this (address->stream_port), unless that is under way, or has failed
+/* Call a peer whose record says that it takes streams (address->has_streams), unless that is under way, or has failed
  * not long ago. Return the link if the peer is on this host; otherwise 0, and pxi_stream_find () has the link once it
  * is made. */
 pxi_link pxi_stream_call (pxi_stream *stream, const pxi_address *address);

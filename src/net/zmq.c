@@ -131,11 +131,10 @@ static pxi_dealer *link_to (const pxi_transport *transport, const pxi_address *a
     return serves || !address ? answered : pxi_dealer_find (transport, address);
 }
 
-/* The peer is reached by another link than one to its address. Others are told that address: try it now and then.
- * Release 0.1.0, which names no second port, would log every trial. */
+/* The peer is reached by another link than one to its address. Others are told that address: try it now and then. */
 static void try_stated (pxi_transport *transport, const pxi_address *address)
 {
-    if (address->stream_port && pxi_gone_may_tell (&transport->stated, address, pxi_clock_ns ()))
+    if (address->has_streams && pxi_gone_may_tell (&transport->stated, address, pxi_clock_ns ()))
         pxi_dealer_reach (transport, address);
 }
 
@@ -174,7 +173,7 @@ px_err pxi_transport_send (pxi_transport *transport, const pxi_address *address,
         return err;
     if (!link && addressed)
         link = pxi_dealer_open (transport, address,
-                                address->stream_port == address->port &&
+                                address->has_streams &&
                                     pxi_stream_is_calling (transport->stream, address));
     if (link)
         return pxi_dealer_send (transport, link, frames, n_frames);

@@ -21,6 +21,7 @@
  *   devices     what is held of them is leased, taken for or run on, and never more than they have;
  *               a launch fails only if no device can run it
  *   fetched     nobody asks for a shared input that is here; while nothing is disturbed it comes once
+ *   trust       programs and files are exchanged with trusted peers only (sim/mail tells)
  *   bounded     timers and memory, programs on their way
  *   quiet       nothing is left when all is over
  *

@@ -31,9 +31,8 @@ static struct pxi_sim_wish *wish_of (const pxi_world *world, uint64_t key)
 static bool is_certain (const pxi_world *world, const pxi_world_file *file)
 {
     const pxi_sim_peer *from = &world->peers[file->from], *to = &world->peers[file->to];
-    bool is_old = world->config.peers[file->from].older || world->config.peers[file->to].older;
-    return !is_old && !world->config.n_faults && pxi_check_is_undisturbed (world) && to->up &&
-           pxi_sim_program_knows (to, from);
+    return pxi_sim_trust (from, to) && !world->config.n_faults &&
+           pxi_check_is_undisturbed (world) && to->up && pxi_sim_program_knows (to, from);
 }
 
 static void ask (void *owner)

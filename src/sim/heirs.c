@@ -119,8 +119,7 @@ static bool can_inherit (const pxi_sim_job *job, const pxi_peer_look *look)
     bool has_module = false;
     for (uint32_t i = 0; i < look->record.n_modules; i++)
         has_module |= look->record.modules[i] == pxi_sim_program_module (job->config);
-    return has_module && !look->unresponsive && !look->leaving &&
-           look->record.level >= PXI_LEVEL_RESULTS;
+    return has_module && !look->unresponsive && !look->leaving;
 }
 
 /* Return whether the peer knows another one that can go on with the job. One that is gone might be chosen first, so

@@ -189,7 +189,7 @@ static bool may_work (const pxi_sim_peer *peer, const pxi_sim_job *job, const px
         task->size.cpus || (pxi_sweep_must_find_idle (world) &&
                             run_ns >= pxi_max (WORTH_TRIPS * world->slowest_ns, SHORT_NS));
     return task->may_leave && is_worth && world->time.now_ns >= task->since_ns + FRESH_NS &&
-           !peer->config->guest && !peer->config->other_user && !peer->config->older &&
+           !peer->config->guest && !peer->config->other_user &&
            (peer->programs & pxi_sim_program_bit (pxi_sim_program_module (job->config))) &&
            pxi_sim_need_fits (world, peer->index, job->config) &&
            !has_suspended (peer, user_of (job));

@@ -183,7 +183,9 @@ static const pxi_message *carried (pxi_world *world, pxi_sim_peer *from, const p
 
 pxi_parcel *pxi_mail_wrap (pxi_sim_peer *from, const pxi_sim_peer *to, const pxi_message *message)
 {
-    pxi_sim_need_sent (from, to, message);
+    pxi_sim_need_sent (from, message);
+    if (from->config->is_untrusted && (message->kind == PXI_BRING || message->kind == PXI_PROGRAM))
+        pxi_check_broken (from, "trust: %s sent to %s", pxi_message_name (message->kind), to->name);
     const pxi_message *arrived = carried (from->world, from, message);
     pxi_parcel *parcel = arrived ? pxi_mail_parcel (from, to->index, arrived, message) : NULL;
     pxi_sim_relay_send (from, parcel, message);
@@ -212,7 +214,7 @@ void pxi_mail_post (pxi_world *world, pxi_parcel *parcel)
     uint64_t size_bytes = size_of (parcel);
     if (parcel->message.kind == PXI_CANCEL)
         pxi_transfer_cancel (world, parcel->from, parcel->to, &parcel->message, false);
-    if (pxi_transfer_is_one (world, parcel, size_bytes)) {
+    if (pxi_transfer_is_one (world, size_bytes)) {
         pxi_transfer_begin (world, parcel, size_bytes);
         return;
     }

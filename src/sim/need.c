@@ -32,8 +32,7 @@ void pxi_sim_need_given_back (const pxi_sim_peer *peer, const pxi_sim_job *job,
                           (ull)back->subtask);
 }
 
-void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_sim_peer *to,
-                        const pxi_message *message)
+void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_message *message)
 {
     const pxi_sim_job *job =
         message->kind == PXI_PROBE || message->n_attempts
@@ -44,6 +43,4 @@ void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_sim_peer *to,
         return;
     if (!message->need)
         pxi_check_broken (from, "need: %s without it", pxi_message_name (message->kind));
-    if (to->config->older)
-        pxi_check_broken (from, "need: told to %s, which knows none", to->name);
 }

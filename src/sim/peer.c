@@ -317,7 +317,7 @@ static pxi_sim_executor *executor_new (pxi_sim_peer *peer, pxi_sim_job *job)
         .processor = peer->config->processor,
         .devices = peer->config->n_devices > 0,
         .has_one_worker = peer->config->has_one_worker,
-        .names = peer->config->older ? NULL : &job->names,
+        .names = &job->names,
         .next_id = &peer->next_id,
         .port = &executor->port,
     };
@@ -727,11 +727,7 @@ static bool is_refused (const pxi_sim_peer *peer, const pxi_parcel *parcel)
 static void unpack (pxi_sim_peer *peer, pxi_parcel *parcel)
 {
     pxi_message *message = &parcel->message;
-    if (peer->config->older) /* it skips the fields that it does not know */
-        message->n_demands = 0;
     for (uint32_t i = 0; i < message->n_attempts; i++) {
-        if (peer->config->older)
-            parcel->attempts[i].resources = (pxi_resources){0};
         parcel->attempts[i].blob = pxi_sim_peer_blob (peer, &parcel->payloads[i]);
         parcel->attempts[i].digest = pxi_virtual_digest (&parcel->payloads[i].node);
         const pxi_sim_job *job = pxi_world_job_find (peer->world, parcel->attempts[i].job);
@@ -764,7 +760,8 @@ void pxi_sim_peer_deliver (void *owner)
         free (parcel);
         return;
     }
-    if (peer->up && !is_refused (peer, parcel)) {
+    parcel->message.is_trusted = pxi_sim_trust (peer, &peer->world->peers[parcel->from]);
+    if (peer->up && pxi_message_is_allowed (&parcel->message) && !is_refused (peer, parcel)) {
         unpack (peer, parcel);
         pxi_sim_relay_receive (peer, parcel);
         parcel->message.accepted |= parcel->message.kind == PXI_BRING &&
@@ -861,12 +858,8 @@ static pxi_peer_record record_of (const pxi_sim_peer *peer)
         .incarnation = peer->incarnation ? peer->incarnation : 1,
         .address = pxi_sim_peer_address (peer),
         .slots = (uint16_t)peer->config->slots,
-        .level = peer->config->older ? PXI_LEVEL_0_1_0 : PXI_LEVEL,
+        .processor = 1 + peer->config->processor,
     };
-    if (record.level)
-        record.processor = 1 + peer->config->processor;
-    if (record.level && peer->config->has_no_relay)
-        record.level = PXI_LEVEL_QUESTIONS;
     if (peer->config->guest)
         record.flags |= PXI_PEER_GUEST;
     memcpy (record.name, peer->name, sizeof record.name);
@@ -935,6 +928,7 @@ void pxi_sim_peer_start (pxi_sim_peer *peer)
     pxi_sim_program_start (peer);
     pxi_core_config config = world->config.core;
     config.self = record_of (peer);
+    config.has_key = !peer->config->is_untrusted;
     config.seed = pxi_prng_next (&peer->prng);
     if (peer->config->detect_ns)
         config.detect_ns = peer->config->detect_ns;

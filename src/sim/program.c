@@ -56,8 +56,7 @@ void pxi_sim_program_runs (const pxi_sim_peer *peer, uint64_t module)
 
 bool pxi_sim_program_helps (const pxi_sim_peer *peer, const pxi_sim_peer *owner)
 {
-    bool gets_any = peer->config->takes && !peer->config->unfit && !peer->config->older &&
-                    !owner->config->older;
+    bool gets_any = peer->config->takes && !peer->config->unfit && pxi_sim_trust (peer, owner);
     return (peer->programs & owner->waiting) || (gets_any && owner->waiting);
 }
 
@@ -74,7 +73,7 @@ void pxi_sim_program_record (const pxi_sim_peer *peer, pxi_peer_record *record)
         if (peer->programs >> program & 1)
             record->modules[record->n_modules++] = PXI_SIM_MODULE + program;
     }
-    if (peer->config->takes && !peer->config->older)
+    if (peer->config->takes)
         record->flags |= PXI_PEER_PROGRAMS;
 }
 

@@ -36,8 +36,6 @@ static bool is_exact (const pxi_world *world)
     bool exact = !config->calm_ns && !config->n_faults && !config->short_of_memory &&
                  !config->core.speculation && config->core.view_max >= config->n_peers &&
                  20 * world->slowest_ns < config->core.detect_ns;
-    for (uint32_t i = 0; i < config->n_peers; i++)
-        exact = exact && !config->peers[i].older;
     for (uint32_t i = 0; i < config->n_jobs; i++) {
         const pxi_world_job *job = &config->jobs[i];
         bool loses =

@@ -43,8 +43,6 @@ void pxi_sim_resources_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_acti
     const pxi_resources stated = pxi_workload_resources (&job->config->tree, &input->node),
                         *got = &run->attempt.resources;
     job->served |= pxi_workload_size_bit (stated.cpus);
-    if (peer->config->older && (stated.flags & PXI_RESOURCES_FALLBACK))
-        return;
     const bool is_stated = stated.lapse_s
                                ? got->cpus <= stated.cpus && got->memory_mib <= stated.memory_mib
                                : got->cpus == pxi_min (stated.cpus, peer->config->slots) &&
@@ -96,7 +94,7 @@ void pxi_sim_resources_check (const pxi_sim_peer *peer, uint32_t n_roots)
     const uint32_t slots = peer->config->slots;
     uint32_t cpus = 0;
     PXI_LIST_EACH_OF (const pxi_sim_executor, executor, in_peer, &peer->executors) {
-        const bool is_reserved = !peer->config->older && !executor->job->config->tree.least.lapse_s;
+        const bool is_reserved = !executor->job->config->tree.least.lapse_s;
         PXI_LIST_EACH_OF (const pxi_burst, burst, in_executor, &executor->bursts) {
             if (!burst->left_ns && !burst->cancelled && !executor->has_raced)
                 cpus += burst->cpus && is_reserved ? pxi_min (burst->cpus, slots) : 1;

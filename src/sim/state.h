@@ -269,7 +269,7 @@ bool pxi_sim_is_reached (pxi_sim_peer *from, const pxi_sim_peer *to);
 /* ---- transfer.c ------------------------------------------------------------------------------- */
 
 /* Return whether the parcel, which has this size on the wire, travels in parts. */
-bool pxi_transfer_is_one (const pxi_world *world, const pxi_parcel *parcel, uint64_t size_bytes);
+bool pxi_transfer_is_one (const pxi_world *world, uint64_t size_bytes);
 /* takes the parcel */
 void pxi_transfer_begin (pxi_world *world, pxi_parcel *parcel, uint64_t size_bytes);
 /* Return when the oldest transfer that is still on its way began, by the sender's clock; 0 = there is none. */
@@ -371,8 +371,7 @@ bool pxi_sim_need_fits (const pxi_world *world, uint32_t peer, const pxi_world_j
 void pxi_sim_need_runs (const pxi_sim_peer *peer, const pxi_sim_job *job, const pxi_action *run);
 void pxi_sim_need_given_back (const pxi_sim_peer *peer, const pxi_sim_job *job,
                               const pxi_action *back);
-void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_sim_peer *to,
-                        const pxi_message *message);
+void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_message *message);
 
 /* ---- resources.c ------------------------------------------------------------------------------ */
 
@@ -503,5 +502,11 @@ void pxi_sim_periodic_recur (pxi_sim_peer *peer, const pxi_action *action);
 uint16_t pxi_sim_version (const pxi_sim_peer *peer);
 /* Give a peer that is down the next version. */
 void pxi_sim_upgrade (pxi_sim_peer *peer);
+
+/* Return whether the two peers may exchange programs and files. */
+static inline bool pxi_sim_trust (const pxi_sim_peer *one, const pxi_sim_peer *other)
+{
+    return !one->config->is_untrusted && !other->config->is_untrusted;
+}
 
 #endif

@@ -445,12 +445,12 @@ static void draw_no_faults (pxi_swarm *swarm)
     config->network.extra.mean_ns %= PXI_MS;
     for (uint32_t i = 0; i < config->n_peers; i++) {
         swarm->peers[i].liar = PXI_LIAR_NONE;
-        swarm->peers[i].left_behind = swarm->peers[i].absent = swarm->peers[i].older = false;
+        swarm->peers[i].left_behind = swarm->peers[i].absent = swarm->peers[i].is_untrusted = false;
     }
 }
 
 /* The faults and the limits of a world, with links on which a payload takes from a tenth of the detection time to four
- * times as long. What release 0.1.0 sends blocks what is behind it, so there it takes no longer than the rest. */
+ * times as long. */
 static void draw_large (pxi_swarm *swarm, uint64_t seed)
 {
     pxi_prng prng = drawn_from (seed, UINT64_C (0x6c61726765));
@@ -458,10 +458,10 @@ static void draw_large (pxi_swarm *swarm, uint64_t seed)
     pxi_network_config *network = &config->network;
     if (one_in (&prng, 2) || !config->calm_ns)
         draw_no_faults (swarm);
-    bool older = one_in (&prng, 4);
-    for (uint32_t i = 0; older && i < config->n_peers; i++)
-        swarm->peers[i].older = one_in (&prng, 2);
-    uint64_t most = older ? 2 : one_in (&prng, 2) ? 8 : 40;
+    bool has_untrusted = one_in (&prng, 4);
+    for (uint32_t i = 0; has_untrusted && i < config->n_peers; i++)
+        swarm->peers[i].is_untrusted = one_in (&prng, 2);
+    uint64_t most = one_in (&prng, 2) ? 8 : 40;
     uint64_t takes_ns = config->core.detect_ns * between (&prng, 1, most) / 10;
     network->parts = true;
     network->queue_bytes = 0;
@@ -539,13 +539,14 @@ static void draw_programs (pxi_swarm *swarm, uint64_t seed)
     pxi_world_config *config = &swarm->config;
     if (one_in (&prng, 4))
         draw_large (swarm, seed);
-    bool none_takes = one_in (&prng, 20), all_take = one_in (&prng, 3), older = one_in (&prng, 6);
+    bool none_takes = one_in (&prng, 20), all_take = one_in (&prng, 3),
+         has_untrusted = one_in (&prng, 6);
     for (uint32_t i = 0; i < config->n_peers; i++) {
         pxi_world_peer *peer = &swarm->peers[i];
         peer->no_module = false;
         peer->takes = !none_takes && (all_take || !one_in (&prng, 3));
         peer->unfit = one_in (&prng, 6);
-        peer->older = peer->older || (older && one_in (&prng, 3));
+        peer->is_untrusted = peer->is_untrusted || (has_untrusted && one_in (&prng, 3));
     }
     bool same = one_in (&prng, 3);
     for (uint32_t i = 0; i < config->n_jobs; i++) {
@@ -569,8 +570,8 @@ static bool is_dependable (const pxi_swarm *swarm, uint32_t index)
             (fault->kind == PXI_FAULT_CRASH || fault->kind == PXI_FAULT_DRAIN))
             return false; /* it may never come back */
     }
-    return peer->facts && !peer->older && !peer->no_module && !peer->absent && !peer->left_behind &&
-           peer->liar == PXI_LIAR_NONE && !peer->guest && !peer->other_user;
+    return peer->facts && !peer->is_untrusted && !peer->no_module && !peer->absent &&
+           !peer->left_behind && peer->liar == PXI_LIAR_NONE && !peer->guest && !peer->other_user;
 }
 
 enum { WAYS_IN_TIME = 10 };
@@ -589,10 +590,10 @@ static void draw_needs (pxi_swarm *swarm, uint64_t seed)
     pxi_prng prng = drawn_from (seed, UINT64_C (0x6e65656473));
     pxi_world_config *config = &swarm->config;
     uint32_t n_dependable = 0;
-    bool older = one_in (&prng, 4), rare = one_in (&prng, 2);
+    bool has_untrusted = one_in (&prng, 4), rare = one_in (&prng, 2);
     for (uint32_t i = 0; i < config->n_peers; i++) {
         pxi_world_peer *peer = &swarm->peers[i];
-        peer->older = older && one_in (&prng, 3);
+        peer->is_untrusted = has_untrusted && one_in (&prng, 3);
         peer->facts = one_in (&prng, 3) == rare ? "gpu=1\n" : NULL;
         n_dependable += is_dependable (swarm, i);
     }
@@ -659,9 +660,9 @@ static void draw_requests (pxi_swarm *swarm, uint64_t seed)
 {
     pxi_prng prng = drawn_from (seed, UINT64_C (0x72657175657374));
     pxi_world_config *config = &swarm->config;
-    bool same = one_in (&prng, 2), older = one_in (&prng, 6);
+    bool same = one_in (&prng, 2), has_untrusted = one_in (&prng, 6);
     for (uint32_t i = 0; i < config->n_peers; i++)
-        swarm->peers[i].older = older && one_in (&prng, 3);
+        swarm->peers[i].is_untrusted = has_untrusted && one_in (&prng, 3);
     for (uint32_t i = 0; i < config->n_jobs; i++) {
         pxi_world_job *job = &swarm->jobs[i];
         pxi_serial serial;
@@ -726,15 +727,13 @@ static void draw_heirs (pxi_swarm *swarm, uint64_t seed)
 {
     pxi_prng prng = drawn_from (seed, UINT64_C (0x6865697273));
     pxi_world_config *config = &swarm->config;
-    bool older = one_in (&prng, 6);
+    bool has_untrusted = one_in (&prng, 6);
     for (uint32_t i = 0; i < config->n_peers; i++) {
         swarm->peers[i].liar = PXI_LIAR_NONE;
-        swarm->peers[i].older = older && one_in (&prng, 3);
+        swarm->peers[i].is_untrusted = has_untrusted && one_in (&prng, 3);
     }
     for (uint32_t i = 0; i < config->n_jobs; i++)
-        swarm->jobs[i].copies = one_in (&prng, 8) || swarm->peers[swarm->jobs[i].peer].older
-                                    ? 0
-                                    : (uint32_t)between (&prng, 1, 4);
+        swarm->jobs[i].copies = one_in (&prng, 8) ? 0 : (uint32_t)between (&prng, 1, 4);
     for (uint32_t i = 0; i < config->n_faults; i++) {
         const pxi_world_job *job = &swarm->jobs[pxi_prng_below (&prng, config->n_jobs)];
         if (hits_roots (swarm->faults[i].kind) && one_in (&prng, 2) && job->peer)
@@ -764,11 +763,11 @@ static void draw_journals (pxi_swarm *swarm, uint64_t seed)
 static void draw_once (pxi_swarm *swarm, uint64_t seed)
 {
     pxi_prng prng = drawn_from (seed, UINT64_C (0x6f6e6365));
-    bool older = one_in (&prng, 4), compares = one_in (&prng, 4);
+    bool has_untrusted = one_in (&prng, 4), compares = one_in (&prng, 4);
     swarm->config.network.duplicate_ppm = 0;
     for (uint32_t i = 0; i < swarm->config.n_peers; i++) {
         swarm->peers[i].liar = PXI_LIAR_NONE;
-        swarm->peers[i].older = older && one_in (&prng, 3);
+        swarm->peers[i].is_untrusted = has_untrusted && one_in (&prng, 3);
     }
     for (uint32_t i = 0; i < swarm->config.n_jobs; i++) {
         swarm->jobs[i].tree.once_levels = (uint32_t)between (&prng, 1, 3);
@@ -776,8 +775,7 @@ static void draw_once (pxi_swarm *swarm, uint64_t seed)
     }
     bool outlive = one_in (&prng, 3), journals = one_in (&prng, 2);
     for (uint32_t i = 0; i < swarm->config.n_jobs && outlive; i++)
-        swarm->jobs[i].copies =
-            swarm->peers[swarm->jobs[i].peer].older ? 0 : (uint32_t)between (&prng, 1, 3);
+        swarm->jobs[i].copies = (uint32_t)between (&prng, 1, 3);
     if (outlive && journals)
         draw_journals (swarm, seed);
 }
@@ -836,7 +834,8 @@ static void draw_data (pxi_swarm *swarm, uint64_t seed)
 {
     pxi_prng prng = drawn_from (seed, UINT64_C (0x64617461));
     pxi_world_config *config = &swarm->config;
-    bool one_slot = one_in (&prng, 3), older = one_in (&prng, 5), compares = one_in (&prng, 5);
+    bool one_slot = one_in (&prng, 3), has_untrusted = one_in (&prng, 5),
+         compares = one_in (&prng, 5);
     uint32_t size_bytes = (uint32_t)(2000 * magnitude (&prng, 2));
     if (one_in (&prng, 5))
         (one_in (&prng, 2) ? draw_heirs : draw_heirs_with_journals) (swarm, seed);
@@ -850,8 +849,7 @@ static void draw_data (pxi_swarm *swarm, uint64_t seed)
     for (uint32_t i = 0; i < config->n_peers; i++) {
         pxi_world_peer *peer = &swarm->peers[i];
         peer->liar = PXI_LIAR_NONE;
-        /* A virtual older peer would report comparisons, and so pass for one that can be an heir. */
-        peer->older = older && !compares && !is_root (swarm, i) && one_in (&prng, 2);
+        peer->is_untrusted = has_untrusted && !is_root (swarm, i) && one_in (&prng, 2);
         peer->slots = one_slot ? 1 : peer->slots;
         peer->disk_bytes = one_in (&prng, 2) ? 0 : size_bytes * between (&prng, 1, 12);
         n_slots += peer->slots;
@@ -959,8 +957,8 @@ static void draw_sized (pxi_swarm *swarm, uint64_t seed)
     for (uint32_t i = 0; i < swarm->config.n_jobs; i++) {
         pxi_tree *tree = &swarm->jobs[i].tree;
         tree->sized_ppm = 500000 * (uint32_t)between (&prng, !i, 2);
-        tree->least =
-            (pxi_resources){.cpus = 1, .flags = one_in (&prng, 2) ? PXI_RESOURCES_FALLBACK : 0};
+        tree->least = (pxi_resources){.cpus = 1};
+        (void)one_in (&prng, 2); /* pinned seeds count on this draw */
         tree->most.cpus = (uint16_t)between (&prng, 1, 6);
         tree->most.memory_mib = one_in (&prng, 2) ? 0 : 1000;
         tree->most.gpus = (uint8_t)between (&prng, 0, 2);
@@ -990,7 +988,7 @@ static void draw_relay (pxi_swarm *swarm, uint64_t seed)
         config->core.data_bytes_max = between (&prng, 0, 40) * config->core.part_bytes;
     for (uint32_t i = 0; i < config->n_peers; i++) {
         swarm->peers[i].corrupts = one_in (&prng, 8);
-        swarm->peers[i].has_no_relay = one_in (&prng, 12);
+        swarm->peers[i].is_untrusted |= one_in (&prng, 12);
     }
 }
 
@@ -1005,7 +1003,6 @@ static void draw_slow (pxi_swarm *swarm, uint64_t seed)
     const uint64_t usual_ns = config->core.detect_ns, most = between (&prng, 2, 8);
     config->core.detect_ns *= most;
     for (uint32_t i = 0; i < config->n_peers; i++) {
-        swarm->peers[i].older = false; /* it would not state its time */
         swarm->peers[i].detect_ns = usual_ns * (one_in (&prng, 2) ? 1 : between (&prng, 2, most));
     }
     for (uint32_t i = 0; i < config->n_faults; i++) {
@@ -1128,7 +1125,7 @@ static const struct part {
     {JOBS ("crashing-tasks", crash_times)},
     {JOBS ("shared", tree.shared_ppm)},
     {PEERS ("devices", n_devices)},
-    {PEERS ("older", older)},
+    {PEERS ("untrusted", is_untrusted)},
     {PEERS ("hidden", hidden)},
     {JOBS ("programs", program)},
     {JOBS ("needs", need)},

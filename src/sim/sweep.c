@@ -137,14 +137,6 @@ static void see_work (pxi_sim_peer *peer)
     peer->n_runs_seen = peer->n_runs;
 }
 
-/* Return whether the peer could start subtasks again that must not, so that it gets none of their jobs. */
-static bool is_too_old (const pxi_sim_peer *peer, const pxi_sim_peer *owner)
-{
-    return peer->config->older &&
-           PXI_LIST_FIND (pxi_sim_executor, executor, in_peer, &owner->executors,
-                          executor->job->config->tree.once_levels);
-}
-
 /* Since when each that it knows to be there has been idle while its own subtasks wait. */
 static void check_idle (pxi_world *world, pxi_sim_peer *owner, uint64_t bound_ns)
 {
@@ -154,8 +146,7 @@ static void check_idle (pxi_world *world, pxi_sim_peer *owner, uint64_t bound_ns
     for (uint32_t i = 0, n = pxi_sim_peer_view (owner); i < n && owner->waits; i++) {
         uint64_t id = looks[i].record.id;
         if (looks[i].unresponsive || id - 1 >= world->config.n_peers ||
-            !world->peers[id - 1].idle || !pxi_sim_program_helps (&world->peers[id - 1], owner) ||
-            is_too_old (&world->peers[id - 1], owner))
+            !world->peers[id - 1].idle || !pxi_sim_program_helps (&world->peers[id - 1], owner))
             continue;
         uint64_t idle_ns =
             pxi_sim_peer_own_ns (owner) - since_ns (owner, &owner->idle_there, &still, id);

@@ -17,10 +17,7 @@ enum { PAYS_PART = 4 };         /* the core's estimates of run and transfer may 
 bool pxi_thrift_applies (const pxi_world *world)
 {
     const pxi_world_config *config = &world->config;
-    bool calm = config->network.parts && !config->calm_ns && !config->short_of_memory;
-    for (uint32_t i = 0; calm && i < config->n_peers; i++)
-        calm = !config->peers[i].older;
-    return calm;
+    return config->network.parts && !config->calm_ns && !config->short_of_memory;
 }
 
 static bool began_now (const pxi_sim_peer *peer, const pxi_away_look *looks, uint32_t n,

@@ -14,11 +14,9 @@ enum { SMALL_MAX = 64 << 10 };    /* bytes of a message that goes in one piece *
 #define TOLD_NS (100 * PXI_MS)    /* between two reports that bytes are arriving */
 #define STUCK_NS (3 * PXI_SECOND) /* as the agent's transport */
 
-bool pxi_transfer_is_one (const pxi_world *world, const pxi_parcel *parcel, uint64_t size_bytes)
+bool pxi_transfer_is_one (const pxi_world *world, uint64_t size_bytes)
 {
-    const pxi_world_peer *peers = world->config.peers;
-    return world->config.network.parts && size_bytes > SMALL_MAX && !peers[parcel->from].older &&
-           !peers[parcel->to].older;
+    return world->config.network.parts && size_bytes > SMALL_MAX;
 }
 
 static void lose (pxi_world *world, pxi_parcel *parcel, const char *why)

@@ -51,14 +51,13 @@ typedef struct pxi_world_peer {
     uint32_t speed_permille; /* 1000 = a task takes its time */
     bool no_module;          /* answers CANNOT */
     bool takes, unfit;       /* it takes programs that it lacks; it can run none of them */
-    bool older;              /* understands what release 0.1.0 does */
+    bool is_untrusted;       /* as a peer on another host in a cluster without a key */
     bool guest;              /* is there for jobs of its own only */
     /* belongs to another user of the submitting host: it accepts subtasks, which then say that they cannot run */
     bool other_user;
     bool absent; /* until a fault of kind START or MASS_JOIN */
     /* takes no connections: others reach it once it has called them */
     bool hidden;
-    bool has_no_relay;   /* as release 0.4.0 */
     bool has_one_worker; /* its executors keep their subtasks for the first peer that takes one */
     bool corrupts;       /* the pieces that it passes on */
     bool left_behind;    /* gone for good when all is calm */

@@ -50,20 +50,10 @@ static bool put_text (pxi_arena *arena, const char *text, size_t size_max,
 #define SET_CLEAN(out, field, arena, text, size_max)                                               \
     ((out)->has_##field = put_text (arena, text, size_max, &(out)->field))
 
-/* Release 0.1.0 refuses a chain with an error that it does not have, and with the chain goes the reason of a failure:
- * a later error is told beside one of its own. */
-static void set_code (uint32_t code, Pxi__Wire__Failure *out)
-{
-    bool released = code <= PX_ECONFIG;
-    SET_ALWAYS (out, code, released ? code : PX_EFAILED);
-    out->has_later_code = !released && pxi_err_is_known ((px_err)code);
-    out->later_code = code;
-}
-
 static void set_failure (pxi_arena *arena, const px_failure *failure, Pxi__Wire__Failure *out)
 {
     pxi__wire__failure__init (out);
-    set_code ((uint32_t)failure->code, out);
+    SET_ALWAYS (out, code, pxi_err_is_known (failure->code) ? failure->code : PX_EFAILED);
     SET_ALWAYS (out, level, failure->level < PXI_LEVEL_MAX ? failure->level : PXI_LEVEL_MAX);
     SET (out, attempt, failure->attempt);
     SET (out, line, failure->line);

@@ -78,7 +78,6 @@ enum {
     F_ASKS_DEVICE = 1 << 19, /* for_device, needs_device, task, n_items */
     F_DEVICE = 1 << 20,
     F_LOOKS = 1 << 21, /* of a device: class, memory, speed */
-    F_LEVEL = 1 << 22,
     F_OFFSET = 1 << 23,
     F_FILE = 1 << 24, /* file_bytes */
     F_NEED = 1 << 25,
@@ -103,14 +102,14 @@ static const form forms[] = {
     [PXI_LEAVE] = {0, F_TO},
     [PXI_REFUSED] = {F_ERR, F_TO | F_ERR},
     [PXI_PROBE] = {F_PROBE | F_JOB | F_MODULE | F_SLOTS | F_DURATION | F_RESERVE | F_QUIET |
-                       F_INLINE | F_ASKS_DEVICE | F_LEVEL | F_NEED,
+                       F_INLINE | F_ASKS_DEVICE | F_NEED,
                    F_TO | F_PROBE | F_JOB | F_SLOTS},
     [PXI_OFFER] = {F_PROBE | F_LEASE | F_SLOTS | F_DURATION | F_ACCEPTED | F_JOB | F_DEVICE |
                        F_LOOKS,
                    F_TO},
     [PXI_BUSY] = {F_PROBE | F_RESERVE | F_DURATION | F_MODULE, F_TO | F_PROBE},
     [PXI_CANNOT] = {F_PROBE | F_ERR | F_DURATION | F_SEQUENCE, F_TO | F_PROBE | F_ERR},
-    [PXI_DISPATCH] = {F_LEASE | F_ATTEMPTS | F_LEVEL | F_NEED, F_TO | F_LEASE | F_ATTEMPTS},
+    [PXI_DISPATCH] = {F_LEASE | F_ATTEMPTS | F_NEED, F_TO | F_LEASE | F_ATTEMPTS},
     [PXI_DECLINE] = {F_LEASE | F_PROBE | F_JOB | F_DEVICE | F_MODULE | F_ASKS_DEVICE, F_TO},
     [PXI_RESULT] = {F_RESULTS | F_SLOTS, F_TO | F_RESULTS},
     [PXI_CANCEL] = {F_KEYS, F_TO | F_KEYS},
@@ -196,7 +195,6 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
     FIELD (F_LOOKS, wave, wave)                                                                    \
     FIELD (F_LOOKS, item_cost, item_cost)                                                          \
     FIELD (F_LOOKS, queue_ns, queue_ns)                                                            \
-    FIELD (F_LEVEL, level, level)                                                                  \
     FIELD (F_OFFSET, offset, offset)                                                               \
     FIELD (F_FILE, file_bytes, file_bytes)                                                         \
     FIELD (F_HOME, home, home)                                                                     \
@@ -233,12 +231,10 @@ static void set_plain (const pxi_message *message, uint32_t uses, envelope *out)
     FIELD (incarnation)                                                                            \
     FIELD (slots)                                                                                  \
     FIELD (flags)                                                                                  \
-    FIELD (level)                                                                                  \
     FIELD (input_max)                                                                              \
     FIELD (result_max)                                                                             \
     FIELD (beat)                                                                                   \
     FIELD (detect_ms)                                                                              \
-    FIELD (features)                                                                               \
     FIELD (processor)
 
 static void set_record (const pxi_peer_record *record, Pxi__Wire__PeerRecord *out)
@@ -253,7 +249,7 @@ static void set_record (const pxi_peer_record *record, Pxi__Wire__PeerRecord *ou
                                            : 0);
     if (out->has_ip) {
         SET (out, port, record->address.port);
-        SET (out, stream_port, record->address.stream_port);
+        SET (out, takes_streams, record->address.has_streams);
     }
     out->n_modules = record->n_modules;
     out->modules = (uint64_t *)record->modules;
@@ -678,10 +674,9 @@ static px_err take_address (const Pxi__Wire__PeerRecord *in, pxi_address *addres
     if (in->ip.len == 0)
         return PX_OK;
     CHECK (in->port >= 1 && in->port <= UINT16_MAX, "port %u is out of range", in->port);
-    CHECK (in->stream_port <= UINT16_MAX, "port %u is out of range", in->stream_port);
     address->kind = in->ip.len == 4 ? 4 : 6;
     address->port = (uint16_t)in->port;
-    address->stream_port = (uint16_t)in->stream_port;
+    address->has_streams = in->takes_streams;
     memcpy (address->ip, in->ip.data, in->ip.len);
     return PX_OK;
 }
@@ -978,12 +973,11 @@ static px_err take_texts (const envelope *in, uint32_t uses, pxi_decoded *decode
     return PX_OK;
 }
 
-/* A later version may count more. */
 static px_err take_verified (const envelope *in, uint32_t uses, pxi_message *message, char *why)
 {
     if (!(uses & F_VERIFIED))
         return PX_OK;
-    CHECK (in->n_verified > PXI_COMPARISONS, "it contains %zu counts of comparisons, not %d",
+    CHECK (in->n_verified == PXI_COMPARISONS + 1, "it contains %zu counts of comparisons, not %d",
            in->n_verified, PXI_COMPARISONS + 1);
     message->verified.n_chosen = in->verified[0];
     memcpy (message->verified.n, in->verified + 1, sizeof message->verified.n);

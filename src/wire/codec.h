@@ -39,12 +39,11 @@ px_err pxi_codec_decode (const void *data, size_t size, uint32_t n_payloads, pxi
                          char *why);
 void pxi_codec_fini (pxi_decoded *decoded);
 
-/* Messages between agents beside the protocol (peer-top's questions; records of a traced job, see wire/batch.h;
- * what tasks printed, see wire/batch.h, for peers of PXI_LEVEL_OUTPUT; as text, for peers of PXI_LEVEL_NEEDS, why the
- * sender cannot run a program, or does not fit what a job needs: the sequence number is the key of its digest, or that
- * of the need; with a third frame, which releases up to 0.3.0 ignore, why a kernel is barred: agent/device/bans.c;
- * for peers of PXI_LEVEL_RESULTS, what agent/failover/cancel.c and agent/failover/follow.c say of a job; for
- * peers of PXI_LEVEL_FILES, what agent/transfer/offers.c says of a file): kind >= 64; the body is frame 1. */
+/* Messages between agents beside the protocol: kind >= 64, and the body is frame 1.
+ *
+ * TRACE and OUTPUT are laid out in wire/batch.h. A REASON says in words why the sender cannot run a program, or does
+ * not fit what a job needs: the sequence number is the key of its digest, or that of the need. With a third frame, it
+ * says why a kernel is barred (agent/device/bans.c). */
 enum {
     PXI_STATUS_ASK = 64,
     PXI_STATUS = 65,
@@ -71,7 +70,7 @@ px_err pxi_codec_peek_status (const void *data, size_t size, pxi_status_message 
 
 /* Messages beside the protocol that are a few numbers: 8 bytes each, little-endian. NULL when out of memory. */
 pxi_bytes *pxi_words_encode (const uint64_t *words, uint32_t n);
-/* Return false if there are not exactly `n`. A later release may send more only in another kind of message. */
+/* Return false if there are not exactly `n`.  */
 bool pxi_words_decode (const pxi_bytes *frame, uint64_t *words, uint32_t n);
 
 #endif

@@ -150,8 +150,7 @@ Test (keys, who_is_told_of_another_key_reads_its_file_again)
     start (&server, FORMER, "tcp://127.0.0.1:*");
     key = path;
     node_start (&client, "tcp://127.0.0.1:*");
-    server.address.stream_port =
-        pxi_transport_takes_streams (server.transport) ? server.address.port : 0;
+    server.address.has_streams = pxi_transport_takes_streams (server.transport);
     do {
         exchange (&client, &server); /* until a stream takes over from ZeroMQ */
     } while (!(server.link & PXI_LINK_STREAM) || server.link >> 63);

@@ -92,9 +92,8 @@ static void node_open (struct node *node, const char *listen)
         return;
     cr_assert_eq (
         pxi_address_parse (pxi_transport_endpoint (node->transport), &node->address, NULL), PX_OK);
-    node->address.stream_port =
-        pxi_transport_takes_streams (node->transport) ? node->address.port : 0;
-    cr_assert_neq (node->address.stream_port, 0);
+    node->address.has_streams = pxi_transport_takes_streams (node->transport);
+    cr_assert (node->address.has_streams);
 }
 
 static void node_close (struct node *node)
@@ -318,7 +317,7 @@ Test (stream, a_large_message_that_nobody_reads_ends_its_link)
 
 static int stranger (const struct node *node)
 {
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons (node->address.stream_port)};
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons (node->address.port)};
     at.sin_addr.s_addr = htonl (INADDR_LOOPBACK);
     int fd = socket (AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     cr_assert_geq (fd, 0);

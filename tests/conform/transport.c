@@ -1011,8 +1011,8 @@ Test (transport, a_peer_of_this_host_is_near_though_its_record_names_a_port_for_
     struct node a, b;
     node_start (&a, "tcp://127.0.0.1:*");
     node_start (&b, "");
-    a.address.stream_port = pxi_transport_takes_streams (a.transport) ? a.address.port : 0;
-    cr_assert_neq (a.address.stream_port, 0);
+    a.address.has_streams = pxi_transport_takes_streams (a.transport);
+    cr_assert (a.address.has_streams);
     cr_assert_eq (node_send (&b, &a.address, 0, "x", 1), PX_OK);
     PUMP_UNTIL (a.n_received == 1, &a, &b);
     cr_expect (came_near (&a));
@@ -1171,7 +1171,7 @@ Test (transport, zeromq_at_either_end_carries_all_messages)
                                  pxi_transport_takes_streams (client.transport);
         cr_expect_eq (has_streams, i == 3);
         server.echo = true;
-        server.address.stream_port = server.address.port;
+        server.address.has_streams = true;
         for (uint64_t n = 1; n <= 20; n++) {
             cr_assert_eq (node_send (&client, &server.address, client.link, "x", 1), PX_OK);
             PUMP_UNTIL (client.n_received == n, &server, &client);

@@ -65,9 +65,7 @@ static void fill_records (void)
         record->result_max = i % 3 ? UINT32_MAX : 0;
         record->processor = i % 2 ? UINT32_MAX - i : 0;
         record->detect_ms = i % 3 ? UINT32_MAX >> i : 0;
-        record->features = i % 2 ? UINT32_MAX : 0;
         record->flags = (uint16_t)(i == 15 ? PXI_PEER_UNREACHED : i);
-        record->level = i % 3 ? UINT32_MAX >> i : PXI_LEVEL_0_1_0;
         record->n_modules = i % (PXI_PEER_MODULES_MAX + 1);
         for (uint32_t j = 0; j < record->n_modules; j++)
             record->modules[j] = UINT64_MAX / (j + 1);
@@ -241,7 +239,6 @@ static void add_plain (pxi_message *message)
     if (kind == PXI_PROBE || kind == PXI_DISPATCH || kind == PXI_INHERIT) {
         static char need[PXI_NEED_SIZE];
         memset (need, 'n', sizeof need - 1);
-        message->level = kind == PXI_INHERIT ? 0 : UINT32_MAX;
         message->need = need;
     }
     if (kind == PXI_CHASE) {
@@ -491,8 +488,8 @@ static bool records_same (const pxi_peer_record *a, const pxi_peer_record *b)
 {
     return a->id == b->id && a->incarnation == b->incarnation &&
            memcmp (&a->address, &b->address, sizeof a->address) == 0 && a->slots == b->slots &&
-           a->flags == b->flags && a->features == b->features && a->detect_ms == b->detect_ms &&
-           a->level == b->level && a->processor == b->processor && a->n_modules == b->n_modules &&
+           a->flags == b->flags && a->detect_ms == b->detect_ms && a->processor == b->processor &&
+           a->n_modules == b->n_modules &&
            memcmp (a->modules, b->modules, sizeof a->modules) == 0 &&
            strcmp (a->name, b->name) == 0;
 }
@@ -561,15 +558,15 @@ bool wire_message_same (const pxi_message *a, const pxi_message *b)
            a->to_incarnation == b->to_incarnation && a->probe == b->probe && a->lease == b->lease &&
            a->job.origin == b->job.origin && a->job.number == b->job.number &&
            a->module == b->module && a->duration_ns == b->duration_ns &&
-           a->sequence == b->sequence && a->n_slots == b->n_slots && a->level == b->level &&
-           a->detect_ms == b->detect_ms && a->err == b->err && a->reserve == b->reserve &&
-           a->has_inline == b->has_inline && a->accepted == b->accepted &&
-           a->for_device == b->for_device && a->needs_device == b->needs_device &&
-           a->task == b->task && a->device == b->device && a->device_class == b->device_class &&
-           a->n_items == b->n_items && a->memory_bytes == b->memory_bytes &&
-           a->fixed_ns == b->fixed_ns && a->item_cost == b->item_cost &&
-           a->queue_ns == b->queue_ns && a->wave == b->wave && a->offset == b->offset &&
-           a->file_bytes == b->file_bytes && a->home == b->home && a->n_heirs == b->n_heirs &&
+           a->sequence == b->sequence && a->n_slots == b->n_slots && a->detect_ms == b->detect_ms &&
+           a->err == b->err && a->reserve == b->reserve && a->has_inline == b->has_inline &&
+           a->accepted == b->accepted && a->for_device == b->for_device &&
+           a->needs_device == b->needs_device && a->task == b->task && a->device == b->device &&
+           a->device_class == b->device_class && a->n_items == b->n_items &&
+           a->memory_bytes == b->memory_bytes && a->fixed_ns == b->fixed_ns &&
+           a->item_cost == b->item_cost && a->queue_ns == b->queue_ns && a->wave == b->wave &&
+           a->offset == b->offset && a->file_bytes == b->file_bytes && a->home == b->home &&
+           a->n_heirs == b->n_heirs &&
            memcmp (a->heirs, b->heirs, a->n_heirs * sizeof *a->heirs) == 0 &&
            pxi_same_shared (&a->shared, &b->shared) &&
            memcmp (&a->verified, &b->verified, sizeof a->verified) == 0 && arrays_same (a, b) &&

@@ -47,6 +47,7 @@
     X (BRING_ONCE, 7, "a program that has not come is asked for again")                            \
     X (BRING_ANEW, 7, "another peer is asked for the rest of a program")                           \
     X (NEED_IGNORED, 1, "a peer that does not fit what a job needs runs none of it")               \
+    X (BRING_UNTRUSTED, 10, "without a key, programs are not exchanged with other hosts")          \
     X (REQUEST_TWICE, 18, "who asks for what another peer computes waits for that")                \
     X (REQUEST_CLAIMED_FOREVER, 4, "a request whose peer is lost is computed by another one")      \
     X (REQUEST_ASKED_ONCE, 3, "a request whose answer has not come is repeated")                   \

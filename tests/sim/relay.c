@@ -127,7 +127,7 @@ Test (relay, peers_that_cannot_reach_each_other_lose_little_time)
 Test (relay, peers_without_the_feature_get_their_own_copy)
 {
     const pxi_world_config config = prepare (8);
-    peers[3].has_no_relay = true;
+    peers[3].is_untrusted = true;
     expect (&config, (outcome){3, 2.6, 8});
 }
 

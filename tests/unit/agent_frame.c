@@ -106,17 +106,12 @@ Test (frame, what_became_of_a_subtask_passes_whole)
     expect_who (passed.complete.who, 6, 7);
     cr_assert_eq (passed.complete.run_ns, 8);
     cr_assert_str_eq (passed.complete.peer_name, "there");
-    cr_assert (!passed.complete.known && !passed.complete.bound);
+    cr_assert_not (passed.complete.known);
     pxi_command_release (&passed);
-    pxi_command bound = PXI_COMMAND (COMPLETE, complete, .subtask = 4, .attempts = 5, .who = {6, 7},
-                                     .run_ns = 8, .peer_name = "there");
-    bound.complete.bound = true;
-    passed = pass_command (bound);
-    cr_assert (!passed.complete.known && passed.complete.bound);
     passed = pass_command (PXI_COMMAND (COMPLETE, complete, .subtask = 9,
                                         .outcome.value = saying ("value"), .known = true,
                                         .answer = PX_ANSWER_DISK));
-    cr_assert (passed.complete.subtask == 9 && passed.complete.known && !passed.complete.bound);
+    cr_assert (passed.complete.subtask == 9 && passed.complete.known);
     expect_bytes (passed.complete.outcome.value, "value");
     pxi_command_release (&passed);
     TEST_NO_LEAKS ();

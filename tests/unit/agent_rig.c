@@ -60,7 +60,7 @@ void __wrap_pxi_core_step (pxi_core *core, const pxi_event *event, pxi_actions *
 uint32_t __wrap_pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t n_max);
 bool __wrap_pxi_core_awaits (const pxi_core *core, const pxi_shared_name *name);
 bool __wrap_pxi_core_awaits_part (const pxi_core *core, const pxi_message *message);
-bool __wrap_pxi_core_understands (const pxi_core *core, uint64_t peer, uint32_t level);
+bool __wrap_pxi_core_trusts (const pxi_core *core, uint64_t peer);
 uint32_t __wrap_pxi_core_peers (const pxi_core *core, uint64_t now_ns, pxi_peer_look *looks,
                                 uint32_t n_max);
 pxi_root_look __wrap_pxi_core_root (const pxi_core *core, pxi_job_id job);
@@ -177,9 +177,9 @@ bool __wrap_pxi_core_awaits_part (const pxi_core *core, const pxi_message *messa
     return true;
 }
 
-bool __wrap_pxi_core_understands (const pxi_core *core, uint64_t peer, uint32_t level)
+bool __wrap_pxi_core_trusts (const pxi_core *core, uint64_t peer)
 {
-    return !rig.is_released;
+    return true;
 }
 
 pxi_root_look __wrap_pxi_core_root (const pxi_core *core, pxi_job_id job)

@@ -47,7 +47,6 @@ struct rig {
     uint32_t n_waiting;        /* messages that wait for each link */
     bool has_left;             /* messages that the last event led to have left, */
     bool left_before;          /* also before the last command was given */
-    bool is_released;          /* others are of release 0.1.0 */
     bool has_programs;         /* executors are processes, which the test plays too */
     bool process_died;         /* the next that is asked for */
 };

@@ -994,11 +994,6 @@ static void printed (void)
     wait_ms (100);
     tell_step ("It does not travel for ever.");
     receive_text (theirs, "", "five\n", PXI_OUTPUT_HOPS_MAX);
-    tell_step ("A master of an earlier release does not understand it.");
-    rig.is_released = true;
-    receive_text (theirs, "port.one", "six\n\x1b[2J\n", 0);
-    wait_ms (100);
-    rig.is_released = false;
     tell_step ("What is left goes when the job does.");
     receive_text (theirs, "", "seven\n", 0);
     close_job (theirs);

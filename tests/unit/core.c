@@ -726,7 +726,7 @@ enum { TRIP_US = 1000 };
 
 typedef struct batch {
     pxi_message probe;
-    pxi_attempt riding[PXI_BATCH_MAX];
+    pxi_attempt riding[PXI_CARRIED_MAX];
 } batch;
 
 static bool asked (const struct rig *rig, batch *asked)
@@ -734,7 +734,7 @@ static bool asked (const struct rig *rig, batch *asked)
     const pxi_message *probe = sent (rig, PXI_PROBE);
     if (!probe)
         return false;
-    cr_assert_leq (probe->n_attempts, PXI_BATCH_MAX);
+    cr_assert_leq (probe->n_attempts, PXI_CARRIED_MAX);
     asked->probe = *probe;
     memcpy (asked->riding, probe->attempts, probe->n_attempts * sizeof *asked->riding);
     return true;
@@ -744,7 +744,7 @@ static bool asked (const struct rig *rig, batch *asked)
 static void hand_over_all (struct rig *rig, uint64_t first, uint32_t n, uint32_t number,
                            uint32_t left)
 {
-    pxi_taken taken[PXI_DISPATCH_MAX];
+    pxi_taken taken[PXI_CARRIED_MAX];
     cr_assert_leq (n, rig->count);
     for (uint32_t i = 0; i < n; i++)
         taken[i] = (pxi_taken){.subtask = first + i,
@@ -788,8 +788,10 @@ static void learn (struct rig *rig, const uint64_t run_ns[2])
     for (uint32_t i = 0; i < 8; i++) {
         hand_over_all (rig, 70 + i, 1, 64, 200);
         cr_assert (asked (rig, &one));
+        nothing_left (rig); /* to send early */
         rig->now_ns += TRIP_US * (PXI_MS / 1000);
         accepted (rig, &one);
+        nothing_left (rig);
         ended (rig, &one, 0, run_ns[i % 2]);
         step (rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 200});
     }
@@ -846,13 +848,14 @@ Test (core, a_subtask_is_given_up_long_after_its_limit)
 }
 
 static const uint64_t SHORT_NS[2] = {PXI_MS / 10, PXI_MS / 10};
+enum { N_SHORT = 37 }; /* so many go together: they take about four trips */
 
 Test (core, short_subtasks_of_a_loop_go_together_and_are_accepted_as_a_whole)
 {
     struct rig rig = rig_new (1);
     batch all;
     learn (&rig, SHORT_NS);
-    cr_assert_eq (rig.count, PXI_BATCH_MAX);
+    cr_assert_eq (rig.count, N_SHORT, "%u", rig.count);
     hand_over_all (&rig, 100, PXI_BATCH_MAX, 64, 100);
     cr_assert (asked (&rig, &all));
     cr_assert_eq (all.probe.n_attempts, PXI_BATCH_MAX);
@@ -911,38 +914,17 @@ Test (core, the_next_batch_is_under_way_while_one_is_done)
     struct rig rig = rig_new (1);
     batch first, second;
     learn (&rig, SHORT_NS);
-    hand_over_all (&rig, 100, PXI_BATCH_MAX, 64, 200);
+    hand_over_all (&rig, 100, N_SHORT, 200, 2000);
     cr_assert (asked (&rig, &first));
     cr_assert_eq (first.probe.duration_ns, PXI_MS / 10);
     accepted (&rig, &first);
-    cr_assert_eq (did (&rig, PXI_DO_TAKE)->count, PXI_BATCH_MAX);
-    hand_over_all (&rig, 200, PXI_BATCH_MAX, 64, 200);
+    cr_assert_eq (rig.count, PXI_CARRIED_MAX);
+    hand_over_all (&rig, 200, PXI_CARRIED_MAX, 200, 2000);
     cr_assert (asked (&rig, &second));
     cr_assert_eq (second.probe.to, first.probe.to);
     cr_assert_not (second.probe.reserve, "it has a batch to do");
-    cr_assert_eq (n_away (&rig), 2 * PXI_BATCH_MAX);
+    cr_assert_eq (n_away (&rig), N_SHORT + PXI_CARRIED_MAX);
     rig_free (&rig);
-}
-
-Test (core, a_peer_that_takes_more_at_once_gets_more)
-{
-    static const uint16_t flags[] = {PXI_PEER_BATCHES, PXI_PEER_RIDERS};
-    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
-        struct rig rig = rig_new (1);
-        batch first;
-        pxi_peer_record record = record_of (11);
-        pxi_message gossip = from (11, PXI_GOSSIP);
-        record.flags = flags[i];
-        gossip.records = &record;
-        gossip.n_records = 1;
-        learn (&rig, SHORT_NS);
-        hear (&rig, gossip);
-        hand_over_all (&rig, 100, PXI_BATCH_MAX, 64, 200);
-        cr_assert (asked (&rig, &first));
-        accepted (&rig, &first);
-        cr_assert_gt (did (&rig, PXI_DO_TAKE)->count, PXI_BATCH_MAX);
-        rig_free (&rig);
-    }
 }
 
 Test (core, a_batch_that_came_too_early_says_nothing_of_others)
@@ -950,16 +932,17 @@ Test (core, a_batch_that_came_too_early_says_nothing_of_others)
     struct rig rig = rig_new (1);
     batch first, second;
     learn (&rig, SHORT_NS);
-    hand_over_all (&rig, 100, PXI_BATCH_MAX, 64, 200);
+    hand_over_all (&rig, 100, N_SHORT, 200, 2000);
     cr_assert (asked (&rig, &first));
     accepted (&rig, &first);
-    hand_over_all (&rig, 200, PXI_BATCH_MAX, 64, 200);
+    hand_over_all (&rig, 200, PXI_CARRIED_MAX, 200, 2000);
     cr_assert (asked (&rig, &second));
     pxi_message busy = from (11, PXI_BUSY);
     busy.probe = second.probe.probe;
     hear (&rig, busy);
-    cr_assert_eq (n_away (&rig), PXI_BATCH_MAX, "the first stays");
-    cr_assert_not_null (did (&rig, PXI_DO_TAKE), "somebody may be free");
+    cr_assert_eq (n_away (&rig), N_SHORT, "the first stays");
+    meet (&rig, 12);
+    cr_assert (did (&rig, PXI_DO_TAKE) && did (&rig, PXI_DO_TAKE)->peer == 12, "without a pause");
     rig_free (&rig);
 }
 
@@ -996,10 +979,10 @@ Test (core, no_more_is_asked_for_than_the_branch_may_send)
     struct rig rig = rig_new (1);
     batch first;
     learn (&rig, SHORT_NS);
-    hand_over_all (&rig, 100, PXI_BATCH_MAX, PXI_BATCH_MAX + 3, 200);
+    hand_over_all (&rig, 100, N_SHORT, N_SHORT + 3, 2000);
     cr_assert (asked (&rig, &first));
     accepted (&rig, &first);
-    cr_assert_eq (did (&rig, PXI_DO_TAKE)->count, 3);
+    cr_assert_eq (rig.count, 3);
     rig_free (&rig);
 }
 

@@ -8,6 +8,8 @@
 
 enum { PROGRAM = 1000, FILE_BLOB = 600 };
 
+enum { UNTRUSTED, TRUSTED };
+
 /* A peer that takes programs. */
 static struct rig taker_new (uint32_t slots, uint32_t n_modules)
 {
@@ -15,7 +17,6 @@ static struct rig taker_new (uint32_t slots, uint32_t n_modules)
     config.self = record_of (ME);
     config.self.incarnation = 5;
     config.self.slots = (uint16_t)slots;
-    config.self.level = PXI_LEVEL;
     config.self.flags = PXI_PEER_PROGRAMS;
     config.self.n_modules = n_modules;
     for (uint32_t i = 0; i < n_modules; i++)
@@ -26,14 +27,14 @@ static struct rig taker_new (uint32_t slots, uint32_t n_modules)
     return rig;
 }
 
-static void meet_with (struct rig *rig, uint64_t id, uint16_t flags, uint32_t level,
+static void meet_with (struct rig *rig, uint64_t id, uint16_t flags, bool is_trusted,
                        uint64_t module)
 {
     pxi_peer_record record = record_of (id);
     record.flags = flags;
-    record.level = level;
     record.modules[0] = module;
     pxi_message hello = from (id, PXI_HELLO);
+    hello.is_trusted = is_trusted;
     hello.records = &record;
     hello.n_records = 1;
     hear (rig, hello);
@@ -43,7 +44,6 @@ static pxi_message probe_for (uint64_t id, uint64_t probe, uint64_t module)
 {
     pxi_message message = probe_from (id, probe, NULL, id);
     message.module = module;
-    message.level = PXI_LEVEL;
     return message;
 }
 
@@ -138,8 +138,8 @@ Test (bring, asks_another_one_that_has_it_when_nobody_answers)
 {
     struct rig rig = taker_new (1, 1);
     meet (&rig, 11);
-    meet_with (&rig, 13, 0, PXI_LEVEL_0_1_0, PROGRAM);
-    meet_with (&rig, 14, 0, PXI_LEVEL, PROGRAM);
+    meet_with (&rig, 13, 0, UNTRUSTED, PROGRAM);
+    meet_with (&rig, 14, 0, TRUSTED, PROGRAM);
     hear (&rig, probe_for (11, 1, PROGRAM));
     rig.now_ns += PXI_MS;
     hear (&rig, from (11, PXI_HANDSHAKE));
@@ -148,7 +148,7 @@ Test (bring, asks_another_one_that_has_it_when_nobody_answers)
         advance (&rig, 20 * PXI_MS);
         to = sent (&rig, PXI_BRING) ? sent (&rig, PXI_BRING)->to : 0;
     }
-    cr_assert_eq (to, 14, "a released peer does not understand the question");
+    cr_assert_eq (to, 14, "an untrusted peer is not asked");
     program_comes (&rig, 14, PROGRAM, false);
     cr_assert_eq (sent (&rig, PXI_BRING)->to, 11, "it waits, and may not have heard");
     program_comes (&rig, 11, PROGRAM, false);
@@ -203,7 +203,7 @@ Test (bring, goes_on_at_another_peer_from_where_it_was)
     uint64_t offsets[8], to = 0;
     uint32_t n;
     meet (&rig, 11);
-    meet_with (&rig, 14, 0, PXI_LEVEL, PROGRAM);
+    meet_with (&rig, 14, 0, TRUSTED, PROGRAM);
     hear (&rig, probe_for (11, 1, PROGRAM));
     cr_assert (asked_for (&rig, offsets, &n) == 11 && n == PXI_PARTS_MAX && offsets[0] == 0 &&
                offsets[3] == 3);
@@ -239,7 +239,7 @@ Test (bring, asks_another_peer_first_when_what_came_is_another_program)
 {
     struct rig rig = taker_new (1, 1);
     meet (&rig, 11);
-    meet_with (&rig, 14, 0, PXI_LEVEL, PROGRAM);
+    meet_with (&rig, 14, 0, TRUSTED, PROGRAM);
     hear (&rig, probe_for (11, 1, PROGRAM));
     for (uint32_t i = 1; i < PXI_FETCHES_MAX; i++) {
         program_comes (&rig, i % 2 ? 11 : 14, PROGRAM, true);
@@ -290,7 +290,7 @@ Test (bring, gets_a_few_at_once_and_is_asked_again_for_the_others)
     rig_free (&rig);
 }
 
-Test (bring, is_not_for_devices_nor_for_released_masters_nor_for_peers_that_take_none)
+Test (bring, is_not_for_devices_nor_for_untrusted_masters_nor_for_peers_that_take_none)
 {
     struct rig rig = taker_new (1, 1);
     meet (&rig, 11);
@@ -301,7 +301,7 @@ Test (bring, is_not_for_devices_nor_for_released_masters_nor_for_peers_that_take
     hear (&rig, probe);
     cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOMODULE);
     probe = probe_for (11, 2, PROGRAM);
-    probe.level = PXI_LEVEL_0_1_0;
+    probe.is_trusted = false;
     hear (&rig, probe);
     cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOMODULE);
     rig_free (&rig);
@@ -355,13 +355,13 @@ static void answer (struct rig *rig, uint64_t id, pxi_message_kind kind, uint64_
     hear (rig, message);
 }
 
-/* 11 lacks the program and takes it, 12 takes none, 13 is of an earlier release. */
+/* 11 lacks the program and takes it, 12 takes none, 13 is not trusted. */
 static struct rig master_new (void)
 {
     struct rig rig = taker_new (1, 1);
-    meet_with (&rig, 11, PXI_PEER_PROGRAMS, PXI_LEVEL, OTHER_MODULE);
-    meet_with (&rig, 12, 0, PXI_LEVEL, OTHER_MODULE);
-    meet_with (&rig, 13, PXI_PEER_PROGRAMS, PXI_LEVEL_0_1_0, OTHER_MODULE);
+    meet_with (&rig, 11, PXI_PEER_PROGRAMS, TRUSTED, OTHER_MODULE);
+    meet_with (&rig, 12, 0, TRUSTED, OTHER_MODULE);
+    meet_with (&rig, 13, PXI_PEER_PROGRAMS, UNTRUSTED, OTHER_MODULE);
     submit_with_surplus (&rig, 5);
     return rig;
 }
@@ -393,12 +393,11 @@ Test (spread, asks_who_takes_programs_and_gives_work_once_slots_are_offered)
     rig_free (&rig);
 }
 
-/* Released peers do not pass the level of others on. */
-Test (spread, asks_a_peer_as_soon_as_it_says_that_it_takes_programs)
+Test (spread, asks_a_peer_as_soon_as_it_is_trusted)
 {
     struct rig rig = master_new ();
     rig.now_ns += PXI_MS;
-    meet_with (&rig, 13, PXI_PEER_PROGRAMS, PXI_LEVEL, OTHER_MODULE);
+    meet_with (&rig, 13, PXI_PEER_PROGRAMS, TRUSTED, OTHER_MODULE);
     cr_assert_eq (sent (&rig, PXI_PROBE)->to, 13);
     rig_free (&rig);
 }
@@ -467,7 +466,7 @@ Test (bystander, is_nobody_while_subtasks_have_hardly_waited)
     cr_assert_eq (cause_of (&rig, 11), PX_BYSTANDER_LATE);
     cr_assert_eq (cause_of (&rig, 12), PX_BYSTANDER_REFUSES);
     cr_assert_eq (cause_of (&rig, 13), PX_BYSTANDER_UNMET);
-    meet_with (&rig, 13, PXI_PEER_PROGRAMS, PXI_LEVEL_0_1_0, OTHER_MODULE);
+    meet_with (&rig, 13, PXI_PEER_PROGRAMS, UNTRUSTED, OTHER_MODULE);
     cr_assert_eq (cause_of (&rig, 13), PX_BYSTANDER_NO_KEY);
     rig_free (&rig);
 }
@@ -513,7 +512,7 @@ Test (bystander, is_nobody_who_has_offered_slots)
 Test (bystander, stays_unable_although_it_offers_the_slot_of_the_task_that_said_so)
 {
     struct rig rig = taker_new (1, 1);
-    meet_with (&rig, 11, 0, PXI_LEVEL, MODULE);
+    meet_with (&rig, 11, 0, TRUSTED, MODULE);
     submit_with_surplus (&rig, 5);
     hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 100, 64, 4);
     const pxi_returned cannot = {.key = sent (&rig, PXI_PROBE)->attempts[0].key,
@@ -528,13 +527,11 @@ Test (bystander, stays_unable_although_it_offers_the_slot_of_the_task_that_said_
     rig_free (&rig);
 }
 
-Test (bystander, of_an_earlier_release_takes_no_programs)
+Test (bystander, is_no_guest)
 {
     struct rig rig = master_new ();
-    meet_with (&rig, 14, 0, PXI_LEVEL_0_1_0, OTHER_MODULE);
-    meet_with (&rig, 15, PXI_PEER_GUEST, PXI_LEVEL, OTHER_MODULE);
+    meet_with (&rig, 15, PXI_PEER_GUEST, TRUSTED, OTHER_MODULE);
     rig.now_ns += 100 * PXI_MS;
-    cr_assert_eq (cause_of (&rig, 14), PX_BYSTANDER_RELEASE);
     cr_assert_eq (cause_of (&rig, 15), 0, "a guest is not missed");
     rig_free (&rig);
 }
@@ -545,7 +542,7 @@ Test (bystander, is_still_wanted_if_it_is_silent_for_a_moment)
     struct rig rig = taker_new (1, 1);
     uint32_t n_able;
     const pxi_attempt root = {.key = {0, 1}, .job = {ME, 1}, .module = MODULE, .blob = 500};
-    meet_with (&rig, 11, 0, PXI_LEVEL, MODULE);
+    meet_with (&rig, 11, 0, TRUSTED, MODULE);
     step (&rig, (pxi_event){.kind = PXI_EV_SUBMIT, .attempt = root, .count = 1});
     cr_assert (pxi_core_has_wanted (rig.core, rig.now_ns, root.job, &n_able));
     pxi_view_unresponsive (rig.core, pxi_view_find (rig.core, 11));
@@ -560,8 +557,8 @@ Test (bystander, is_asked_before_subtasks_wait_if_it_is_wanted)
 {
     struct rig rig = taker_new (1, 1);
     uint32_t n_able;
-    meet_with (&rig, 11, PXI_PEER_PROGRAMS, PXI_LEVEL, OTHER_MODULE);
-    meet_with (&rig, 12, 0, PXI_LEVEL, OTHER_MODULE);
+    meet_with (&rig, 11, PXI_PEER_PROGRAMS, TRUSTED, OTHER_MODULE);
+    meet_with (&rig, 12, 0, TRUSTED, OTHER_MODULE);
     const pxi_attempt root = {.key = {0, 1}, .job = {ME, 1}, .module = MODULE, .blob = 500};
     step (&rig, (pxi_event){.kind = PXI_EV_SUBMIT, .attempt = root, .count = 1});
     uint64_t probe = sent (&rig, PXI_PROBE)->probe;
@@ -601,8 +598,8 @@ static void want (struct rig *rig, uint64_t from, bool no_longer)
 Test (bring, gets_a_file_only_from_the_peer_that_offers_it)
 {
     struct rig rig = taker_new (1, 1);
-    meet_with (&rig, 12, 0, PXI_LEVEL, PROGRAM);
-    meet_with (&rig, 11, 0, PXI_LEVEL, MODULE);
+    meet_with (&rig, 12, 0, TRUSTED, PROGRAM);
+    meet_with (&rig, 11, 0, TRUSTED, MODULE);
     want (&rig, 11, false);
     cr_assert_eq (sent (&rig, PXI_BRING)->to, 11);
     cr_assert_eq (n_sent (&rig, PXI_BRING), PXI_PARTS_MAX);
@@ -623,7 +620,7 @@ Test (bring, gets_a_file_only_from_the_peer_that_offers_it)
 Test (bring, tells_why_a_file_does_not_come)
 {
     struct rig rig = taker_new (1, 1);
-    meet_with (&rig, 11, 0, PXI_LEVEL, MODULE);
+    meet_with (&rig, 11, 0, TRUSTED, MODULE);
     want (&rig, 11, false);
     program_comes (&rig, 11, PROGRAM, false);
     cr_assert_eq (did (&rig, PXI_DO_PROGRAM)->err, PX_ESTALE, "it is not offered");
@@ -640,7 +637,7 @@ Test (bring, tells_why_a_file_does_not_come)
 Test (bring, gets_a_file_whole_and_tries_nothing)
 {
     struct rig rig = taker_new (1, 1);
-    meet_with (&rig, 11, 0, PXI_LEVEL, MODULE);
+    meet_with (&rig, 11, 0, TRUSTED, MODULE);
     want (&rig, 11, false);
     program_comes (&rig, 11, PROGRAM, true);
     cr_assert (did (&rig, PXI_DO_PROGRAM)->flag);

@@ -132,12 +132,7 @@ Test (data, that_a_task_writes_to_a_file_leaves_no_copy)
         .size = 9, .result_size = 9, .mark = PXI_DATA_MARK, .id = 11, .sum = 5, .holder = HOLDER};
     const pxi_attempt root = {.key = {0, 1}, .job = {ME, 1}, .module = MODULE, .blob = 500};
     struct rig rig = rig_configured (pxi_core_config_default ());
-    pxi_peer_record record = record_of (HOLDER);
-    record.flags |= PXI_PEER_DATA;
-    pxi_message hello = from (HOLDER, PXI_HELLO);
-    hello.records = &record;
-    hello.n_records = 1;
-    hear (&rig, hello);
+    meet (&rig, HOLDER);
     step (&rig, (pxi_event){.kind = PXI_EV_SUBMIT, .attempt = root});
     const uint64_t run = did (&rig, PXI_DO_RUN)->run;
     cr_expect (is_fetched (&rig, run, &data, true));
@@ -170,12 +165,7 @@ Test (data, that_is_published_is_served_until_its_publisher_withdraws_it_or_ends
     enum { READER = 7, OWN = 3, OTHER = 4 };
     struct rig rig = rig_configured (pxi_core_config_default ());
     px_data files[3];
-    pxi_peer_record record = record_of (READER);
-    record.flags |= PXI_PEER_DATA;
-    pxi_message hello = from (READER, PXI_HELLO);
-    hello.records = &record;
-    hello.n_records = 1;
-    hear (&rig, hello);
+    meet (&rig, READER);
     for (uint64_t i = 0; i < 3; i++) {
         files[i] = (px_data){
             .size = 9, .result_size = 9, .mark = PXI_DATA_MARK, .id = 2 + 2 * i, .sum = 5};

@@ -66,7 +66,7 @@ static uint32_t cause_of (const struct rig *rig, uint64_t peer)
 Test (fit, a_peer_runs_only_what_it_fits)
 {
     struct rig rig = rig_of ("gpu=a100\n");
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     pxi_attempt inlined = attempt_of (7, 1);
     pxi_message probe = probe_from (11, 1, &inlined, 1);
     probe.need = "gpu=h100";
@@ -88,7 +88,6 @@ Test (fit, a_peer_that_offers_no_device_still_fits)
         struct rig rig = rig_of ("memory=1000\n");
         pxi_peer_record record = record_of (11);
         pxi_message hello = from (11, PXI_HELLO);
-        record.level = PXI_LEVEL;
         record.flags |= PXI_PEER_DEVICES;
         hello.records = &record;
         hello.n_records = 1;
@@ -108,7 +107,7 @@ Test (fit, a_peer_that_offers_no_device_still_fits)
 Test (fit, a_dispatch_to_a_peer_that_does_not_fit_comes_back)
 {
     struct rig rig = rig_of (NULL);
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     const pxi_attempt attempt = attempt_of (7, 1);
     pxi_message dispatch = from (11, PXI_DISPATCH);
     dispatch.lease = 3;
@@ -129,8 +128,8 @@ Test (fit, a_master_that_screens_peers_asks_none_whose_name_is_excluded)
         snprintf (need, sizeof need, "memory>=2000 name!=%s", record_of (11).name);
         if (screens)
             pxi_core_screen_peers (rig.core);
-        meet_at (&rig, 11, PXI_LEVEL);
-        meet_at (&rig, 12, PXI_LEVEL);
+        meet (&rig, 11);
+        meet (&rig, 12);
         submit (&rig, need);
         cr_assert_neq (probe_to (&rig, 12), 0, "only the peer knows its memory");
         cr_assert_eq (probe_to (&rig, 11) == 0, screens);
@@ -145,15 +144,12 @@ Test (fit, a_job_whose_own_host_does_not_fit_looks_for_others_at_once)
     const pxi_job_id job = {ME, 1};
     uint64_t nearest;
     uint32_t n_able;
-    meet_at (&rig, 11, PXI_LEVEL);
-    meet_at (&rig, 12, PXI_LEVEL);
-    meet_at (&rig, 13, PXI_LEVEL_0_1_0);
+    meet (&rig, 11);
+    meet (&rig, 12);
     submit (&rig, "memory>=2000");
     cr_assert (did (&rig, PXI_DO_RUN)->elsewhere, "only the root runs here");
     uint64_t first = probe_to (&rig, 11), second = probe_to (&rig, 12);
     cr_assert (first && second);
-    cr_assert_eq (probe_to (&rig, 13), 0, "it would not understand the need");
-    cr_assert_eq (cause_of (&rig, 13), PX_BYSTANDER_OLDER);
     is_unfit (&rig, 11, first, 500);
     cr_assert (pxi_core_has_wanted (rig.core, rig.now_ns, job, &n_able), "the other one may fit");
     cr_assert_not (pxi_core_fits (rig.core, job, &nearest));
@@ -174,7 +170,7 @@ Test (fit, a_job_waits_for_a_silent_peer_until_it_is_forgotten)
     struct rig rig = rig_of (NULL);
     const pxi_job_id job = {ME, 1};
     uint32_t n_able;
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     submit (&rig, "gpu=a100");
     is_busy (&rig, 11, probe_to (&rig, 11));
     cr_assert (pxi_core_has_wanted (rig.core, rig.now_ns, job, &n_able));
@@ -197,7 +193,7 @@ Test (fit, a_job_waits_for_a_peer_whose_first_answer_is_late)
     struct rig rig = rig_of (NULL);
     const pxi_job_id job = {ME, 1};
     uint32_t n_able;
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     submit (&rig, "gpu=a100");
     pxi_view_unresponsive (rig.core, pxi_view_find (rig.core, 11));
     cr_assert_eq (cause_of (&rig, 11), PX_BYSTANDER_SILENT);
@@ -210,7 +206,7 @@ Test (fit, a_job_waits_for_a_peer_whose_first_answer_is_late)
 Test (fit, an_offer_that_nobody_asked_for_is_used_only_if_its_peer_fits)
 {
     struct rig rig = rig_of ("gpu=a100\n");
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     submit (&rig, "gpu=a100");
     active (&rig, ME, 1, 1, 0, 1);
     step (&rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 5});
@@ -264,12 +260,12 @@ Test (fit, no_worker_is_asked_out_of_turn_if_no_other_host_could_take_its_work)
     uint32_t n_handshakes[2] = {0};
     for (int has_other = 0; has_other < 2; has_other++) {
         struct rig rig = rig_of (NULL);
-        meet_at (&rig, 11, PXI_LEVEL);
+        meet (&rig, 11);
         submit (&rig, "gpu=a100");
         takes_subtask (&rig, 11);
         nothing_left (&rig);
         if (has_other)
-            meet_at (&rig, 12, PXI_LEVEL);
+            meet (&rig, 12);
         for (const uint64_t end_ns = rig.now_ns + PXI_SECOND; rig.now_ns < end_ns;) {
             rig.now_ns = pxi_core_wake_ns (rig.core);
             step (&rig, (pxi_event){.kind = PXI_EV_TICK});
@@ -297,7 +293,7 @@ static void refuses_for (struct rig *rig, uint64_t id, px_err err, uint64_t dura
         } else if (rig->token) {
             take_one (rig, subtask++);
         } else if (n++ % 2) {
-            meet_at (rig, id, PXI_LEVEL); /* it answers all the time */
+            meet (rig, id); /* it answers all the time */
         } else {
             rig->now_ns += 100 * PXI_MS;
             step (rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 2});
@@ -310,7 +306,7 @@ Test (fit, a_job_does_not_wait_for_a_peer_that_never_could_run_its_program)
 {
     struct rig rig = rig_of (NULL);
     uint32_t n_able;
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     submit (&rig, "gpu=a100");
     is_busy (&rig, 11, probe_to (&rig, 11));
     active (&rig, ME, 1, 1, 0, 1);
@@ -327,7 +323,7 @@ Test (fit, a_job_ends_when_the_only_host_that_helped_has_refused_for_long)
     for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
         struct rig rig = rig_of (NULL);
         uint32_t n_able;
-        meet_at (&rig, 11, PXI_LEVEL);
+        meet (&rig, 11);
         submit (&rig, "gpu=a100");
         helps (&rig, 11);
         refuses_for (&rig, 11, refusals[i], 20 * PXI_SECOND);

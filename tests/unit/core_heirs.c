@@ -162,7 +162,7 @@ static uint32_t n_asked_within (struct rig *rig, uint64_t ns)
 Test (root, is_not_sent_again_at_once_if_a_peer_refuses_it)
 {
     struct rig rig = rig_inheriting ();
-    meet_at (&rig, 12, PXI_LEVEL);
+    meet (&rig, 12);
     step (&rig, (pxi_event){.kind = PXI_EV_SUBMIT,
                             .copies = 1,
                             .attempt = {.job = {ME, 1}, .module = MODULE, .blob = 500}});

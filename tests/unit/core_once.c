@@ -5,11 +5,10 @@
 
 enum { SUBTASK = 70 };
 
-/* `wants` are flags that the peer does not have. */
-static struct rig rig_wanting (uint64_t peer, uint32_t level, bool once, uint16_t wants)
+static struct rig rig_with (uint64_t peer)
 {
     struct rig rig = rig_configured (pxi_core_config_default ());
-    meet_at (&rig, peer, level);
+    meet (&rig, peer);
     submit_with_surplus (&rig, 1);
     pxi_taken taken = {.subtask = SUBTASK,
                        .branch = 900,
@@ -19,19 +18,13 @@ static struct rig rig_wanting (uint64_t peer, uint32_t level, bool once, uint16_
                                    .module = MODULE,
                                    .size_bytes = 100,
                                    .blob = SUBTASK,
-                                   .once = once,
-                                   .wants = wants}};
+                                   .once = true}};
     step (&rig, (pxi_event){.kind = PXI_EV_TAKEN,
                             .job = {ME, 1},
                             .token = rig.token,
                             .taken = &taken,
                             .n_taken = 1});
     return rig;
-}
-
-static struct rig rig_with (uint64_t peer, uint32_t level)
-{
-    return rig_wanting (peer, level, true, 0);
 }
 
 /* The peer has taken the subtask that was sent to it. */
@@ -66,7 +59,7 @@ static void expect_lost (const struct rig *rig, uint64_t peer)
 
 Test (once, a_lost_peer_ends_what_it_had)
 {
-    struct rig rig = rig_with (11, PXI_LEVEL);
+    struct rig rig = rig_with (11);
     cr_assert (sent (&rig, PXI_PROBE)->attempts[0].once);
     is_accepted (&rig, 11);
     wait (&rig, 10 * PXI_SECOND);
@@ -76,7 +69,7 @@ Test (once, a_lost_peer_ends_what_it_had)
 
 Test (once, a_crash_is_the_end_and_its_reason_is_kept)
 {
-    struct rig rig = rig_with (11, PXI_LEVEL);
+    struct rig rig = rig_with (11);
     is_accepted (&rig, 11);
     const pxi_returned crashed = {.key = {SUBTASK, 1}, .result = PXI_RESULT_CRASHED, .blob = 71};
     hear (&rig, result_from (11, &crashed));
@@ -87,7 +80,7 @@ Test (once, a_crash_is_the_end_and_its_reason_is_kept)
 
 Test (once, what_was_handed_back_goes_on)
 {
-    struct rig rig = rig_with (11, PXI_LEVEL);
+    struct rig rig = rig_with (11);
     is_accepted (&rig, 11);
     const pxi_returned returned = {.key = {SUBTASK, 1}, .result = PXI_RESULT_RETURNED};
     hear (&rig, result_from (11, &returned));
@@ -98,7 +91,7 @@ Test (once, what_was_handed_back_goes_on)
 
 Test (once, a_late_answer_may_still_say_that_nothing_has_started)
 {
-    struct rig rig = rig_with (11, PXI_LEVEL);
+    struct rig rig = rig_with (11);
     pxi_message busy = from (11, PXI_BUSY);
     busy.probe = sent (&rig, PXI_PROBE)->probe;
     wait (&rig, 2 * PXI_SECOND);
@@ -108,30 +101,13 @@ Test (once, a_late_answer_may_still_say_that_nothing_has_started)
     rig_free (&rig);
 }
 
-Test (once, peers_that_do_not_know_it_get_no_such_subtask)
-{
-    for (int once = 0; once < 2; once++) {
-        struct rig rig = once ? rig_with (11, PXI_LEVEL_ONCE - 1)
-                              : rig_wanting (11, PXI_LEVEL, false, PXI_PEER_NAMES);
-        pxi_bystander_look look;
-        uint32_t n_there;
-        cr_assert_eq (did (&rig, PXI_DO_GIVE_BACK)->subtask, SUBTASK);
-        cr_assert_null (sent (&rig, PXI_PROBE));
-        rig.now_ns += PXI_SECOND;
-        cr_assert_eq (
-            pxi_core_bystanders (rig.core, rig.now_ns, (pxi_job_id){ME, 1}, &look, 1, &n_there), 1);
-        cr_assert_eq (look.cause, PX_BYSTANDER_OLDER);
-        rig_free (&rig);
-    }
-}
-
 /* A worker that leaves at once hands back what it runs. A master that may not start it again has to know. */
 Test (once, a_worker_that_leaves_says_that_it_had_started)
 {
     struct rig rig = rig_configured (pxi_core_config_default ());
     pxi_attempt attempt = attempt_of (7, 1);
     attempt.once = true;
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     hear (&rig, probe_from (11, 1, &attempt, 1));
     cr_assert_not_null (did (&rig, PXI_DO_RUN));
     step (&rig, (pxi_event){.kind = PXI_EV_DRAIN, .flag = true});

@@ -174,7 +174,7 @@ Test (core, a_peer_that_is_gone_for_days_is_still_asked)
 }
 
 /* Both of two peers may give each other up while all others reach both. */
-Test (core, a_peer_that_was_given_up_is_asked_when_others_tell_of_it)
+Test (core, a_peer_that_was_given_up_is_back_when_another_objects)
 {
     struct rig rig = late_rig ();
     pxi_peer_record records[] = {record_of (2), record_of (3)};
@@ -186,10 +186,9 @@ Test (core, a_peer_that_was_given_up_is_asked_when_others_tell_of_it)
     }
     rig.now_ns += 3 * PXI_SECOND;
     hear_of (&rig, PXI_GOSSIP_REPLY, 2, records, 2, (pxi_address){0});
-    cr_assert_eq (sent (&rig, PXI_GOSSIP)->to, 3);
+    cr_assert_null (did (&rig, PXI_DO_VIEW), "its teller has not heard of the death yet");
+    records[1].beat++;
     hear_of (&rig, PXI_GOSSIP_REPLY, 2, records, 2, (pxi_address){0});
-    cr_assert_null (sent (&rig, PXI_GOSSIP), "not at once again");
-    hear_of (&rig, PXI_GOSSIP_REPLY, 3, &records[1], 1, (pxi_address){0});
     cr_assert_eq (did (&rig, PXI_DO_VIEW)->count, 2);
     rig_free (&rig);
 }
@@ -311,21 +310,20 @@ Test (core, a_later_peer_of_the_same_name_is_refused_by_the_first)
     rig_free (&rig);
 }
 
-/* Release 0.1.0 drops what it takes for words of a former self. */
-Test (core, a_peer_that_nobody_answers_tries_later_incarnations)
+/* Peers that it meets later would take each rise for a restart. */
+Test (core, a_peer_that_nobody_answers_keeps_its_incarnation)
 {
     struct rig rig = clocked_rig (2, 500);
+    uint32_t n_hellos = 0;
     step (&rig, (pxi_event){.kind = PXI_EV_JOIN, .address = record_of (1).address});
-    uint64_t highest = 0;
     while (rig.now_ns < 60 * PXI_SECOND) {
         rig.now_ns = pxi_core_wake_ns (rig.core);
         step (&rig, (pxi_event){.kind = PXI_EV_TICK});
         const pxi_message *hello = sent (&rig, PXI_HELLO);
-        if (hello && rig.now_ns < 3 * PXI_SECOND)
-            highest = hello->from_incarnation;
-        cr_assert (!hello || hello->from_incarnation <= highest, "it does not go on for ever");
+        cr_assert (!hello || hello->from_incarnation == 500);
+        n_hellos += hello != NULL;
     }
-    cr_assert_geq (highest, 366 * 86400 * PXI_SECOND);
+    cr_assert_gt (n_hellos, 16);
     rig_free (&rig);
 }
 

@@ -186,7 +186,6 @@ Test (homes, are_no_guests_if_others_are_there)
 {
     struct rig rig = rig_keeping (2000);
     pxi_peer_record guest = record_of (2);
-    guest.level = PXI_LEVEL;
     guest.flags |= PXI_PEER_GUEST;
     pxi_message hello = from (2, PXI_HELLO);
     hello.records = &guest;
@@ -212,24 +211,11 @@ static void say (struct rig *rig, uint64_t id, pxi_request_word word, uint64_t b
     hear (rig, request);
 }
 
-Test (asked, no_released_peer_is_a_home)
-{
-    struct rig rig = rig_keeping (2000);
-    for (uint64_t id = 11; id < 30; id++)
-        meet_at (&rig, id, PXI_LEVEL_RESULTS - 1);
-    for (uint64_t request = 1; request < 30; request++) {
-        ask (&rig, request, request);
-        cr_expect (is_to_compute (&rig, request), "this peer is the only home");
-        cr_expect_null (sent (&rig, PXI_REQUEST));
-    }
-    rig_free (&rig);
-}
-
 Test (asked, a_home_has_one_peer_compute_and_gives_the_result_to_others)
 {
     struct rig rig = rig_keeping (2000);
-    meet_at (&rig, 11, PXI_LEVEL);
-    meet_at (&rig, 12, PXI_LEVEL);
+    meet (&rig, 11);
+    meet (&rig, 12);
     say (&rig, 11, PXI_REQUEST_WANTED, 0);
     cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_COMPUTE);
     say (&rig, 12, PXI_REQUEST_WANTED, 0);
@@ -245,7 +231,7 @@ Test (asked, a_home_has_one_peer_compute_and_gives_the_result_to_others)
 Test (asked, a_home_hears_of_a_result_that_replaces_another)
 {
     struct rig rig = rig_keeping (2000);
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     uint64_t request = 1;
     while (pxi_request_home (rig.core, &(pxi_request_name){{request, 1}}) == ME)
         request++;
@@ -259,19 +245,12 @@ Test (asked, a_home_hears_of_a_result_that_replaces_another)
     rig_free (&rig);
 }
 
-/* Peer 11 is of a release, 12 and 13 forget results. */
 static struct rig rig_of_three (void)
 {
     struct rig rig = rig_keeping (2000);
     for (uint64_t id = 11; id <= 13; id++) {
-        pxi_peer_record record = record_of (id);
-        pxi_message hello = from (id, PXI_HELLO);
-        record.level = PXI_LEVEL;
-        record.flags |= id == 11 ? 0 : PXI_PEER_FORGETS;
-        hello.records = &record;
-        hello.n_records = 1;
         rig.now_ns += PXI_MS;
-        hear (&rig, hello);
+        meet (&rig, id);
     }
     return rig;
 }
@@ -293,12 +272,13 @@ Test (asked, all_peers_hear_of_a_result_that_was_computed_again)
     struct rig rig = rig_of_three ();
     const pxi_request_note note = {name_of (7), PXI_REQUEST_REPLACED, 5};
     step (&rig, (pxi_event){.kind = PXI_EV_REPLACED, .replaced = &note, .n_requests = 1});
-    cr_expect_eq (word_for (&rig, 11), 0);
+    cr_expect_eq (word_for (&rig, 11), PXI_REQUEST_REPLACED);
     cr_expect_eq (word_for (&rig, 12), PXI_REQUEST_REPLACED);
     cr_expect_eq (word_for (&rig, 13), PXI_REQUEST_SPREAD);
     say (&rig, 13, PXI_REQUEST_SPREAD, 0);
     cr_expect_eq (word_for (&rig, 12), PXI_REQUEST_REPLACED);
-    cr_expect (!word_for (&rig, 11) && !word_for (&rig, 13));
+    cr_expect_eq (word_for (&rig, 11), PXI_REQUEST_REPLACED);
+    cr_expect_not (word_for (&rig, 13));
     say (&rig, 13, PXI_REQUEST_REPLACED, 0);
     cr_expect_null (sent (&rig, PXI_REQUEST), "it is passed on once");
     rig_free (&rig);
@@ -308,8 +288,8 @@ Test (asked, all_peers_hear_of_a_result_that_was_computed_again)
 Test (asked, a_home_has_the_next_peer_compute_if_the_first_is_lost)
 {
     struct rig rig = rig_keeping (2000);
-    meet_at (&rig, 11, PXI_LEVEL);
-    meet_at (&rig, 12, PXI_LEVEL);
+    meet (&rig, 11);
+    meet (&rig, 12);
     say (&rig, 11, PXI_REQUEST_WANTED, 0);
     say (&rig, 12, PXI_REQUEST_WANTED, 0);
     const pxi_message *answer = NULL;
@@ -328,7 +308,7 @@ Test (asked, a_home_has_one_more_peer_compute_what_is_late)
 {
     struct rig rig = rig_keeping (2000);
     for (uint64_t id = 11; id <= 13; id++)
-        meet_at (&rig, id, PXI_LEVEL);
+        meet (&rig, id);
     say (&rig, 11, PXI_REQUEST_WANTED, 0);
     say (&rig, 12, PXI_REQUEST_LATE, 0);
     cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_COMPUTE);
@@ -349,8 +329,8 @@ Test (asked, a_home_has_one_more_peer_compute_what_is_late)
 Test (asked, a_newcomer_hears_which_peer_is_the_home)
 {
     struct rig rig = rig_keeping (2000);
-    meet_at (&rig, 11, PXI_LEVEL);
-    meet_at (&rig, 12, PXI_LEVEL);
+    meet (&rig, 11);
+    meet (&rig, 12);
     pxi_request_note note = {name_of (1), PXI_REQUEST_WANTED, 0};
     while (pxi_request_home (rig.core, &note.name) != 12)
         note.name.digest[0]++;

@@ -194,7 +194,7 @@ Test (core_resources, a_suspended_root_resumes_when_its_subtask_starts_elsewhere
 {
     uint64_t other;
     struct rig rig = rig_suspended (&other);
-    meet_at (&rig, 2, PXI_LEVEL);
+    meet (&rig, 2);
     cr_assert_eq (offer_cpu (&rig, 1), 1);
     const pxi_action *suspend = await (&rig, PXI_DO_SUSPEND, 10);
     cr_assert (suspend && suspend->count == 0, "the root stays suspended");
@@ -205,7 +205,7 @@ Test (core_resources, a_full_branch_does_not_block_other_branches)
 {
     struct rig rig = rig_waiting ();
     active (&rig, ME, 1, 1, 0, 1);
-    meet_at (&rig, 2, PXI_LEVEL);
+    meet (&rig, 2);
     for (uint64_t id = 1; id <= 4; id++) {
         const pxi_taken taken = {
             .subtask = id,
@@ -299,48 +299,5 @@ Test (core_resources, the_reason_begins_with_what_a_subtask_waits_for)
     hand (&rig, ONE_GPU);
     pxi_core_why (rig.core, rig.now_ns, why, sizeof why);
     cr_assert_str_eq (why, "a subtask waits for 1 CPU and 1 GPU to be free");
-    rig_free (&rig);
-}
-
-Test (core_resources, features_survive_a_record_that_a_released_peer_relays)
-{
-    struct rig rig = rig_waiting ();
-    pxi_peer_record records[] = {record_of (2), record_of (3)};
-    pxi_message gossip = from (2, PXI_GOSSIP);
-    gossip.records = records;
-    gossip.n_records = 2;
-    records[1].features = PXI_FEATURE_RESOURCES;
-    hear (&rig, gossip);
-    records[1].features = 0;
-    records[1].beat++;
-    hear (&rig, gossip);
-    cr_assert (pxi_core_has_feature (rig.core, 3, PXI_FEATURE_RESOURCES));
-    records[1].incarnation++;
-    hear (&rig, gossip);
-    cr_assert_not (pxi_core_has_feature (rig.core, 3, PXI_FEATURE_RESOURCES));
-    rig_free (&rig);
-}
-
-Test (core_resources, a_released_peer_stays_too_old_although_it_offers_slots_later)
-{
-    struct rig rig = rig_waiting ();
-    pxi_bystander_look look = {0};
-    uint32_t n_there;
-    active (&rig, ME, 1, 1, 0, 1);
-    meet_at (&rig, 2, PXI_LEVEL);
-    hand (&rig, (pxi_resources){.cpus = 1, .memory_mib = 10});
-    cr_assert_not_null (sent (&rig, PXI_PROBE));
-    pxi_message offer = from (2, PXI_OFFER);
-    offer.job = (pxi_job_id){ME, 1};
-    offer.n_slots = 1;
-    offer.probe = sent (&rig, PXI_PROBE)->probe;
-    for (offer.lease = 1; offer.lease <= 2; offer.lease++, offer.probe = 0) {
-        hear (&rig, offer);
-        cr_assert_null (sent (&rig, PXI_DISPATCH));
-        cr_assert_eq (
-            pxi_core_bystanders (rig.core, rig.now_ns + PXI_SECOND, offer.job, &look, 1, &n_there),
-            1, "after offer %d", (int)offer.lease);
-        cr_assert_eq (look.cause, PX_BYSTANDER_OLDER);
-    }
     rig_free (&rig);
 }

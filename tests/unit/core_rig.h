@@ -93,8 +93,12 @@ static inline pxi_peer_record record_of (uint64_t id)
 
 static inline pxi_message from (uint64_t id, pxi_message_kind kind)
 {
-    return (pxi_message){
-        .kind = kind, .from = id, .from_incarnation = 9, .to = ME, .to_incarnation = 5};
+    return (pxi_message){.kind = kind,
+                         .from = id,
+                         .from_incarnation = 9,
+                         .to = ME,
+                         .to_incarnation = 5,
+                         .is_trusted = true};
 }
 
 static inline pxi_message result_from (uint64_t id, const pxi_returned *returned)
@@ -202,26 +206,15 @@ static inline void finish (struct rig *rig, uint64_t run, uint64_t blob)
           (pxi_event){.kind = PXI_EV_FINISHED, .run = run, .result = PXI_RESULT_OK, .blob = blob});
 }
 
-/* A peer of today's level with this configuration, apart from what is its own. */
+/* A peer with this configuration, apart from what is its own. */
 static inline struct rig rig_configured (pxi_core_config config)
 {
     config.self = record_of (ME);
     config.self.incarnation = 5;
-    config.self.level = PXI_LEVEL;
     config.seed = 1;
     struct rig rig = {.core = pxi_core_new (&config), .now_ns = PXI_MS};
     cr_assert_not_null (rig.core);
     return rig;
-}
-
-static inline void meet_at (struct rig *rig, uint64_t id, uint32_t level)
-{
-    pxi_peer_record record = record_of (id);
-    record.level = level;
-    pxi_message hello = from (id, PXI_HELLO);
-    hello.records = &record;
-    hello.n_records = 1;
-    hear (rig, hello);
 }
 
 #endif

@@ -18,14 +18,12 @@ static void hand_step (struct rig *rig, uint64_t peer)
             .kind = PXI_EV_HANDED, .job = {ME, 1}, .taken = &taken, .n_taken = 1, .data = &anchor});
 }
 
-static struct rig rig_beside (uint32_t features)
+static struct rig rig_beside (void)
 {
     struct rig rig = rig_new (1);
     pxi_peer_record record = record_of (THEM);
     pxi_message hello = from (THEM, PXI_HELLO);
     record.flags |= PXI_PEER_DEVICES;
-    record.level = PXI_LEVEL;
-    record.features = features;
     hello.records = &record;
     hello.n_records = 1;
     hear (&rig, hello);
@@ -36,7 +34,7 @@ static struct rig rig_beside (uint32_t features)
 Test (steps, run_on_their_device_although_all_slots_are_busy)
 {
     const pxi_device_look gpu = {.usable = true, .slots = 3}, devices[] = {gpu, gpu};
-    struct rig rig = rig_beside (PXI_FEATURE_KERNELS);
+    struct rig rig = rig_beside ();
     step (&rig, (pxi_event){.kind = PXI_EV_DEVICES, .devices = devices, .n_devices = 2});
     active (&rig, ME, 1, 1, 0, 1);
     hand_step (&rig, ME);
@@ -47,7 +45,7 @@ Test (steps, run_on_their_device_although_all_slots_are_busy)
 
 Test (steps, need_no_probe_and_are_lost_with_a_silent_peer)
 {
-    struct rig rig = rig_beside (PXI_FEATURE_KERNELS);
+    struct rig rig = rig_beside ();
     const uint64_t until_ns = rig.now_ns + 2 * pxi_core_config_default ().detect_ns;
     hand_step (&rig, THEM);
     cr_assert_not_null (sent (&rig, PXI_DISPATCH));
@@ -57,17 +55,6 @@ Test (steps, need_no_probe_and_are_lost_with_a_silent_peer)
         rig.now_ns = pxi_core_wake_ns (rig.core);
         step (&rig, (pxi_event){.kind = PXI_EV_TICK});
     }
-    cr_expect_eq (did (&rig, PXI_DO_COMPLETE)->result, PXI_RESULT_LOST);
-    rig_free (&rig);
-}
-
-Test (steps, never_go_to_a_released_peer)
-{
-    pxi_device_host host;
-    struct rig rig = rig_beside (0);
-    cr_expect_eq (pxi_core_device_peers (rig.core, (pxi_job_id){ME, 1}, &host, 1), 0);
-    hand_step (&rig, THEM);
-    cr_assert (!sent (&rig, PXI_DISPATCH) && did (&rig, PXI_DO_COMPLETE));
     cr_expect_eq (did (&rig, PXI_DO_COMPLETE)->result, PXI_RESULT_LOST);
     rig_free (&rig);
 }

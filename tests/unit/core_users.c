@@ -106,7 +106,7 @@ Test (retries, are_placed_again_after_any_refusal)
         config.backoff = false;
         struct rig rig = rig_configured (config);
         for (uint64_t id = 11; id <= 13; id++)
-            meet_at (&rig, id, PXI_LEVEL);
+            meet (&rig, id);
         step (&rig, (pxi_event){.kind = PXI_EV_SUBMIT,
                                 .attempt = {.key = {0, 1}, .job = {ME, 1}, .module = MODULE},
                                 .need = i % 2 ? "gpu=1" : NULL});
@@ -132,7 +132,7 @@ Test (retries, keep_the_reason_for_a_refusal_while_another_attempt_runs)
 {
     enum { REASON = 600 };
     struct rig rig = rig_configured (pxi_core_config_default ());
-    meet_at (&rig, 11, PXI_LEVEL);
+    meet (&rig, 11);
     submit_with_surplus (&rig, 1);
     hand_over (&rig, rig.token, 70, 4, 100);
     const pxi_message first = *sent (&rig, PXI_PROBE);

@@ -349,38 +349,6 @@ Test (exec_reuse, a_result_from_another_peer_is_shared)
     rig_free (rig);
 }
 
-static uint32_t wants_of_a_subtask (const char *task_version, uint32_t n_files)
-{
-    pxi_files files = {.lock = PTHREAD_MUTEX_INITIALIZER, .has_digest = true, .n = n_files};
-    pxi_notice notice = {0};
-    version = task_version;
-    rig_files = &files;
-    struct rig *rig = new_rig (1);
-    submit (rig, PXI_COMMAND (RUN, run, .run = ++rig->runs, .task = SAME, .elsewhere = true,
-                              .input = pxi_bytes_copy (&rig->runs, 8)));
-    while (!notice.taken.n) {
-        pxi_notice_release (&notice);
-        submit (rig, PXI_COMMAND (TAKE, take, .token = 1, .count = 1));
-        notice = wait_notice (rig, PXI_NOTE_TAKEN);
-    }
-    uint32_t wants = notice.taken.items[0].attempt.wants;
-    pxi_notice_release (&notice);
-    submit (rig, PXI_COMMAND (STOP, stop, .run = rig->runs));
-    notice = wait_notice (rig, PXI_NOTE_FINISHED);
-    pxi_notice_release (&notice);
-    rig_free (rig);
-    return wants;
-}
-
-/* Peers of release 0.2.0 would find results of other files. */
-Test (exec_reuse, is_for_peers_that_know_files_if_a_task_has_a_version)
-{
-    cr_expect_eq (wants_of_a_subtask ("", 0), 0);
-    cr_expect_eq (wants_of_a_subtask ("", 1), 0);
-    cr_expect_eq (wants_of_a_subtask ("2", 0), 0);
-    cr_expect_eq (wants_of_a_subtask ("2", 1), PXI_PEER_NAMES);
-}
-
 Test (exec_reuse, what_was_used_longest_ago_is_forgotten)
 {
     struct rig *rig = new_rig (1);

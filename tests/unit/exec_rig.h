@@ -65,7 +65,6 @@ static bool rig_has_devices;
 static uint32_t rig_taken_max;                /* subtasks in one answer to a TAKE; 0 = any number */
 static const px_cost_def *const *rig_costs;   /* what each task declares; NULL = nothing */
 static const px_reuse_def *const *rig_reuses; /* of each task; NULL = no results are shared */
-static pxi_files *rig_files;                  /* that travel with the program; NULL = none */
 static pxi_bests *rig_bests; /* table for px_best (); NULL = one of the pool's own */
 
 /* No two limits are alike, so that a test sees which one is used. */
@@ -82,7 +81,6 @@ static const pxi_module *rig_module (struct rig *rig)
         rig->reuses[i] = rig_reuses ? rig_reuses[i] : NULL;
     }
     rig->module = (pxi_module){.name = "test",
-                               .files = rig_files,
                                .n_tasks = tasks.n,
                                .task_names = rig->names,
                                .task_functions = rig->functions,

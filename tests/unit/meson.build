@@ -32,7 +32,7 @@ wrapped = {
   'agent-port': ['px_deadline_ns', 'pthread_cond_timedwait'],
   'agent-devices': ['pxi_core_step'],
 }
-foreach name : ['core_step', 'core_away', 'core_awaits', 'core_awaits_part', 'core_understands', 'core_peers', 'core_root',
+foreach name : ['core_step', 'core_away', 'core_awaits', 'core_awaits_part', 'core_trusts', 'core_peers', 'core_root',
     'transport_send', 'transport_is_near', 'transport_large', 'transport_drop', 'transport_sending_since_ns', 'transport_arrival', 'transport_waiting',
     'pool_new', 'process_start', 'process_open', 'process_step', 'process_end', 'process_kill', 'process_reap', 'clock_ns', 'log',
     'agent_alarm_set', 'transport_count', 'transport_hold', 'transport_flush', 'diagnose']

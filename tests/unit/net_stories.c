@@ -418,8 +418,8 @@ static void node_open (struct node *node, char name, bool listens)
                                       .context = node};
     *node = (struct node){.name = name};
     cr_assert_eq (pxi_stream_new (&config, &node->stream), PX_OK);
-    node->address = (pxi_address){.kind = 4, .port = (uint16_t)name, .ip = {127, 0, 0, 1}};
-    node->listener = listens ? pxi_far_listen (&node->address, &node->address.stream_port) : -1;
+    node->address = (pxi_address){.kind = 4, .has_streams = listens, .ip = {127, 0, 0, 1}};
+    node->listener = listens ? pxi_far_listen (&node->address, &node->address.port) : -1;
     cr_assert_eq (node->listener >= 0, listens);
 }
 
@@ -520,8 +520,8 @@ Test (net_stories, links_come_and_go)
     uint32_t before = nodes[0].n_events;
     TURN_UNTIL (nodes[0].n_events > before, nodes, 3);
     send_to (nodes, 3, 0, 3, nodes[3].link, 1);
-    tell ("\n# its port is tried again after a minute, then after two\n");
-    for (uint32_t second = 0; second <= 200; second += 10, now_ns += 10 * PXI_SECOND) {
+    tell ("\n# a closed port says nothing against streams, so each call tries it\n");
+    for (uint32_t second = 0; second <= 20; second += 10, now_ns += 10 * PXI_SECOND) {
         pxi_stream_call (nodes[0].stream, &nodes[3].address);
         if (pxi_stream_waits (nodes[0].stream))
             tell ("after %u s\n", second);
@@ -599,7 +599,7 @@ Test (net_stories, a_link_whose_key_is_removed_ends_after_its_large_message)
 
 static int stranger (const struct node *node)
 {
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons (node->address.stream_port)};
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons (node->address.port)};
     at.sin_addr.s_addr = htonl (INADDR_LOOPBACK);
     int fd = socket (AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     cr_assert_eq (connect (fd, (struct sockaddr *)&at, sizeof at), 0, "%s", strerror (errno));

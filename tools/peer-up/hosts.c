@@ -197,7 +197,7 @@ static bool takes_connections (const char *text)
 {
     pxi_address address;
     pxi_address_parse (text, &address, NULL);
-    address.stream_port = address.port;
+    address.has_streams = true;
     struct pollfd connected = {.fd = pxi_far_connect (&address), .events = POLLOUT};
     const bool takes =
         connected.fd >= 0 && poll (&connected, 1, CONNECT_MS) == 1 && !pxi_far_error (connected.fd);

@@ -120,7 +120,7 @@ static bool start (tunnel *in, uint32_t slots, const char *name)
     const char *address = px_peer_address (peer);
     pxi_format (why, sizeof why, "127.0.0.1%s", strrchr (address, ':'));
     pxi_address_parse (why, &in->target, NULL);
-    in->target.stream_port = in->target.port;
+    in->target.has_streams = true;
     tunnel_say (in, "ready %s", address);
     return true;
 }

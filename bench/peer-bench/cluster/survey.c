@@ -181,12 +181,8 @@ static void take_record (host_list *hosts, const pxi_peer_record *record)
         return;
     }
     row->is_local = record->address.kind && pxi_near_is_this_host (&record->address);
-    if (!strcmp (row->version, "0.1.0") && record->level > PXI_LEVEL_0_1_0)
-        strcpy (row->version, "0.2.0"); /* which still calls itself 0.1.0 */
     if (!(record->flags & PXI_PEER_PROGRAMS))
-        row->refusal = record->level == PXI_LEVEL_0_1_0
-                           ? HOST_IS_TOO_OLD
-                           : "it does not accept programs (see peerd --programs)";
+        row->refusal = "it does not accept programs (see peerd --programs)";
     if (record->input_max && record->result_max)
         row->bytes_max = (uint32_t)pxi_min (record->input_max, record->result_max);
 }

@@ -96,7 +96,7 @@ static void send_reason (pxi_agent *agent, pxi_link link, const ban *sent)
 void pxi_bans_send (pxi_agent *agent, uint64_t peer, uint64_t module, uint32_t task)
 {
     const pxi_seen *seen = agent->bans ? pxi_mail_seen (agent, peer) : NULL;
-    if (!seen || !seen->link || !pxi_core_understands (agent->core, peer, PXI_LEVEL_NEEDS))
+    if (!seen || !seen->link)
         return;
     uint64_t now_ns = pxi_clock_ns ();
     for (ban *at = agent->bans->own.all; at < agent->bans->own.all + BANS_MAX && at->reason; at++) {

@@ -131,13 +131,7 @@ bool pxi_cancel_hears (pxi_agent *agent, const pxi_bytes *body)
 
 /* ---- for the administrator ------------------------------------------------------------------- */
 
-bool pxi_link_is_trusted (const pxi_agent *agent, pxi_link link)
-{
-    return agent->config.key || pxi_transport_is_near (agent->transport, link);
-}
-
-/* Pass the question on to the peer where the job was submitted, along the link by which it gives work to this one. A
- * peer of an earlier release answers something else, which is dropped. */
+/* Pass the question on to the peer where the job was submitted, along the link by which it gives work to this one. */
 static bool pass_on (pxi_agent *agent, uint64_t origin, const pxi_bytes *question)
 {
     const pxi_seen *seen = origin == agent->id ? NULL : pxi_mail_seen (agent, origin);
@@ -145,19 +139,6 @@ static bool pass_on (pxi_agent *agent, uint64_t origin, const pxi_bytes *questio
         return false;
     return pxi_tell (agent, &(pxi_address){0}, seen->link, PXI_STATUS_ASK, 0,
                      pxi_bytes_copy (pxi_bytes_data (question), pxi_bytes_size (question)));
-}
-
-void pxi_cancel_remind (pxi_agent *agent, uint64_t runner, pxi_job_id id)
-{
-    char text[sizeof PXI_STATUS_CANCEL + PXI_ID_SIZE] = PXI_STATUS_CANCEL " ";
-    if (pxi_core_has_feature (agent->core, runner, PXI_FEATURE_DESCRIPTIONS) ||
-        !pxi_core_is_cancelled (agent->core, id))
-        return;
-    pxi_id_print (id, 0, text + sizeof PXI_STATUS_CANCEL);
-    pxi_bytes *question = pxi_bytes_copy (text, strlen (text));
-    if (question)
-        pass_on (agent, runner, question);
-    pxi_bytes_release (question);
 }
 
 /* Return the word for the result of the question; for "refused", `why` has the reason. */

@@ -79,8 +79,8 @@ void pxi_outcomes_end (pxi_agent *agent);
 
 /* ---- retention.c: outcomes that are held, have expired or were evicted ----------------------- */
 
-/* The sequence number of a PXI_JOB_ASK whose sender understands the answers of retention.c, and of a PXI_JOB_TOLD that
- * is such an answer. Releases before 0.4 send 0, and ignore the number. */
+/* The sequence number of a PXI_JOB_ASK whose sender also wants the answer of retention.c, and of a PXI_JOB_TOLD that
+ * is such an answer. */
 enum { PXI_RETENTION_SEQUENCE = 1 };
 
 /* Remember why the core has dropped an outcome, given its PXI_DO_FORGET or its entry in the journal. */
@@ -101,10 +101,6 @@ void pxi_cancel_elsewhere (pxi_agent *agent, pxi_root *root);
 /* Another peer asks, or tells that it has cancelled a job without copies. False: malformed. */
 bool pxi_cancel_receives (pxi_agent *agent, pxi_link link, const pxi_bytes *body);
 bool pxi_cancel_hears (pxi_agent *agent, const pxi_bytes *body);
-/* Return whether the process at the other end may run any program here, and so may read the details of errors. */
-bool pxi_link_is_trusted (const pxi_agent *agent, pxi_link link);
-/* A peer runs this root. Have it cancel the job if there is a tombstone here, which released peers do not take. */
-void pxi_cancel_remind (pxi_agent *agent, uint64_t runner, pxi_job_id id);
 /* Carry out an administrator's question, and return the answer; NULL = it is another question, or out of memory. */
 pxi_bytes *pxi_cancel_answer (pxi_agent *agent, pxi_link link, const pxi_bytes *question);
 

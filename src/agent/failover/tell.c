@@ -34,8 +34,7 @@ void pxi_tell_peers (pxi_agent *agent, uint64_t only, uint32_t kind, const uint6
     for (uint32_t i = 0; i < n_peers; i++) {
         const pxi_peer_record *record = &looks[i].record;
         const pxi_seen *seen = pxi_mail_seen (agent, record->id);
-        if ((!only || only == record->id) &&
-            pxi_core_understands (agent->core, record->id, PXI_LEVEL_RESULTS))
+        if (!only || only == record->id)
             pxi_tell (agent, &record->address, seen ? seen->link : 0, kind,
                       kind == PXI_JOB_ASK ? PXI_RETENTION_SEQUENCE : 0,
                       pxi_words_encode (words, n));

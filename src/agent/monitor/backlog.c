@@ -81,7 +81,6 @@ static void ask_all (pxi_agent *agent, void *n_own)
         const uint64_t n_before = before ? before->n_queued : 0;
         const bool may_have_jobs = peers[i].master || record->flags & PXI_PEER_GUEST || n_before;
         if (may_have_jobs && seen && !peers[i].unresponsive && !peers[i].leaving &&
-            record->features & PXI_FEATURE_DESCRIPTIONS &&
             pxi_tell (agent, &record->address, seen->link, PXI_STATUS, PXI_MONITOR_BACKLOG_ASK,
                       pxi_bytes_acquire (agent->empty)))
             asked[n++] = (pxi_backlog_source){record->id, n_before, true};

@@ -113,8 +113,7 @@ static json_t *make_sizes (const pxi_agent *agent)
 
 static json_t *takes_streams (const pxi_peer_look *look)
 {
-    return json_boolean (look->record.address.kind &&
-                         look->record.address.stream_port == look->record.address.port);
+    return json_boolean (look->record.address.has_streams);
 }
 
 json_t *pxi_report_address (const pxi_peer_look *look)

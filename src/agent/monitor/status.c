@@ -127,7 +127,7 @@ static void add_named (pxi_status_watch *watch, const json_t *answer)
         pxi_address address;
         if (!text || !text[0] || pxi_address_parse (text, &address, NULL) != PX_OK)
             continue;
-        address.stream_port = json_is_true (json_object_get (peer, "streams")) ? address.port : 0;
+        address.has_streams = json_is_true (json_object_get (peer, "streams"));
         const json_int_t detect_ms = json_integer_value (json_object_get (peer, "detect_ms"));
         const uint64_t detect_ns =
             pxi_min ((uint64_t)detect_ms, PXI_DETECT_MAX_NS / PXI_MS) * PXI_MS;

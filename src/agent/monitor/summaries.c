@@ -356,7 +356,7 @@ static void send_to_daemons (pxi_agent *agent, const summary *made)
         const pxi_peer_record *record = &peers[i].record;
         const pxi_seen *seen = pxi_mail_seen (agent, record->id);
         if (!seen || !seen->link || peers[i].unresponsive || peers[i].leaving ||
-            record->flags & PXI_PEER_GUEST || !(record->features & PXI_FEATURE_DESCRIPTIONS))
+            record->flags & PXI_PEER_GUEST)
             continue;
         send_summary (agent, seen->link, made);
         n_sent++;

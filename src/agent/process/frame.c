@@ -94,8 +94,7 @@ static const frame_layout commands[] = {
                            {CMD (complete.run_ns, run_ns)},
                            {CMD (complete.answer, wanted)},
                            {CMD (complete.peer_name, peer_name)},
-                           {CMD_BIT (complete.known, 1)},
-                           {CMD_BIT (complete.bound, 2)}},
+                           {CMD_BIT (complete.known, 1)}},
                           {{CMD_PART (complete.outcome.value, 1)},
                            {CMD_PART (complete.outcome.chain, 2)}}},
     [PXI_CMD_SLOTS] = {{{CMD (slots.count, count)}, {CMD (slots.extra_for, run)}}, {{0}}},
@@ -308,7 +307,6 @@ static pxi_resources get_resources (const pxi_frame_header *header)
                            .cpus = (uint16_t)header->attempts,
                            .gpus = (uint8_t)header->n_items,
                            .pinned_gpu = (uint8_t)header->device,
-                           .flags = header->flag & PXI_RESOURCES_FALLBACK,
                            .lapse_s = (uint16_t)header->wanted};
 }
 

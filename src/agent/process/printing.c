@@ -101,14 +101,13 @@ static void pass_on (pxi_agent *agent, pxi_agent_job *job, uint64_t master,
     while (batch && !pxi_outputs_is_empty (&printing->outputs)) {
         uint64_t named = pxi_outputs_next_master (&printing->outputs), to = named ? named : master;
         const pxi_seen *seen = pxi_mail_seen (agent, to);
-        bool understood = pxi_core_understands (agent->core, to, PXI_LEVEL_OUTPUT);
         *batch = (pxi_output_batch){.job = job->id, .n_hops = printing->n_hops};
         fill (&printing->outputs, batch, items);
-        if (understood && seen)
+        if (seen)
             pxi_tell (agent, to == master ? address : NULL, seen->link, PXI_OUTPUT, 0,
                       pxi_output_encode (batch));
         for (uint32_t i = 0; i < batch->n; i++) {
-            if (!understood)
+            if (!seen)
                 log_piece (agent, &items[i]->piece);
             free (items[i]);
         }

@@ -1,6 +1,6 @@
 /* Questions of tasks that run here, until their answers have come: the asking side of dialog.h.
  *
- * A question is sent at once, unless it is very large or the submitting peer is not known to understand it. Then a
+ * A question is sent at once, unless it is very large or the submitting peer is not known to be trusted. Then a
  * CHECK goes first. A shared question first waits for the core, which may get its answer from another peer. One thread,
  * the loop's. */
 #include <stdlib.h>
@@ -27,8 +27,8 @@ typedef struct pxi_ask {
     uint64_t round;
     pxi_dialog_sent sent;
     uint64_t check_ns;
-    uint32_t n_silent;  /* checks since the submitting peer was last heard */
-    bool is_understood; /* that peer is known to take questions from this one */
+    uint32_t n_silent; /* checks since the submitting peer was last heard */
+    bool is_trusted;   /* that peer is known to take questions from this one */
     bool is_shared;
     bool is_held;        /* until the core has decided where its answer comes from */
     pxi_piece_name name; /* of that answer */
@@ -81,28 +81,16 @@ static void find_origin (pxi_agent *agent, uint64_t id)
         i++;
     asks->origin.id = id;
     asks->origin.address = i < n && !looks[i].leaving ? looks[i].record.address : (pxi_address){0};
-    asks->origin.level = i < n ? looks[i].record.level : PXI_LEVEL_0_1_0;
+    asks->origin.is_trusted = false;
     free (looks);
 }
 
-static bool understands (pxi_agent *agent, uint64_t id)
+static bool trusts (pxi_agent *agent, uint64_t id)
 {
-    if (id == agent->id || pxi_core_understands (agent->core, id, PXI_LEVEL_QUESTIONS))
+    if (id == agent->id || pxi_core_trusts (agent->core, id))
         return true;
     find_origin (agent, id);
-    return agent->travel->asks.origin.level >= PXI_LEVEL_QUESTIONS;
-}
-
-/* Return whether a submitting peer that is not known to understand questions surely does not. A level below
- * PXI_LEVEL_PROGRAMS may be hearsay, or hidden for lack of a key, unless the peer has sent work here itself. */
-static bool is_too_old (pxi_agent *agent, const pxi_agent_job *job)
-{
-    const pxi_seen *seen = pxi_mail_seen (agent, job->id.origin);
-    bool is_master = false;
-    for (uint32_t i = 0; i < PXI_MASTERS_MAX; i++)
-        is_master |= job->masters[i] == job->id.origin;
-    return pxi_core_understands (agent->core, job->id.origin, PXI_LEVEL_PROGRAMS) ||
-           (is_master && seen && pxi_may_exchange (agent, seen->link));
+    return agent->travel->asks.origin.is_trusted;
 }
 
 static pxi_dialog_message message_of (pxi_agent *agent, const pxi_ask *ask, pxi_dialog_kind kind)
@@ -164,7 +152,7 @@ static void check_all (pxi_agent *agent, void *unused)
             pxi_dialog_wake (agent, &asks->due, check_all, ask->check_ns);
         else if (ask->n_silent * PXI_DIALOG_CHECK_NS < pxi_dialog_lost_ns (agent, ask->job.origin))
             send_check (agent, ask);
-        else if (!ask->is_understood && pxi_core_answers (agent->core, ask->job.origin))
+        else if (!ask->is_trusted && pxi_core_answers (agent->core, ask->job.origin))
             finish (agent, ask, PX_ESTATE, NULL);
         else
             finish (agent, ask, PX_ELOST, NULL);
@@ -174,7 +162,7 @@ static void check_all (pxi_agent *agent, void *unused)
 void pxi_asks_heard (pxi_agent *agent, uint64_t peer)
 {
     PXI_LIST_EACH_OF (pxi_ask, ask, in_asks, &agent->travel->asks.all) {
-        if (ask->job.origin == peer && ask->is_understood)
+        if (ask->job.origin == peer && ask->is_trusted)
             ask->n_silent = 0;
     }
 }
@@ -188,13 +176,13 @@ void pxi_asks_receive (pxi_agent *agent, const pxi_dialog_message *message)
     if (!ask)
         return;
     if (!message->is_trusted) {
-        if (!ask->is_understood) /* else there is a better link, which a later CHECK finds */
+        if (!ask->is_trusted) /* else there is a better link, which a later CHECK finds */
             finish (agent, ask, PX_ESTATE, NULL);
         return;
     }
-    if (!ask->is_understood && asks->origin.id == message->peer)
-        asks->origin.level = PXI_LEVEL_QUESTIONS;
-    ask->is_understood = true;
+    if (!ask->is_trusted && asks->origin.id == message->peer)
+        asks->origin.is_trusted = true;
+    ask->is_trusted = true;
     ask->n_silent = 0;
     if (message->kind == PXI_DIALOG_ANSWER) {
         const pxi_ask was = *ask;
@@ -235,7 +223,7 @@ void pxi_asks_forget (pxi_agent *agent, uint64_t executor, uint64_t token)
         if (ask->executor != executor || (token && ask->token != token))
             continue;
         const pxi_dialog_message message = message_of (agent, ask, PXI_DIALOG_FORGET);
-        if (ask->is_understood)
+        if (ask->is_trusted)
             pxi_dialog_send (agent, &message, NULL);
         pxi_dialog_drop (agent, &ask->sent);
         ask_free (ask);
@@ -249,12 +237,10 @@ void pxi_asks_take (pxi_agent *agent, const pxi_agent_executor *executor, const 
         pxi_asks_forget (agent, executor->number, note->token);
         return;
     }
-    bool is_understood = understands (agent, executor->job_id.origin);
-    bool is_refused = !is_understood && is_too_old (agent, executor->job);
-    pxi_ask *ask = is_refused ? NULL : malloc (sizeof *ask);
+    const bool is_trusted = trusts (agent, executor->job_id.origin);
+    pxi_ask *ask = malloc (sizeof *ask);
     if (!ask) {
-        answer_task (agent, executor->number, note->token, is_refused ? PX_ESTATE : PX_ENOMEM,
-                     NULL);
+        answer_task (agent, executor->number, note->token, PX_ENOMEM, NULL);
         return;
     }
     *ask = (pxi_ask){.executor = executor->number,
@@ -263,12 +249,12 @@ void pxi_asks_take (pxi_agent *agent, const pxi_agent_executor *executor, const 
                      .number = agent->incarnation + ++asks->n_asked,
                      .bytes = pxi_bytes_acquire (note->bytes),
                      .round = 1,
-                     .is_understood = is_understood};
+                     .is_trusted = is_trusted};
     pxi_list_add_last (&asks->all, &ask->in_asks);
     if (ask->job.origin == agent->id) {
         const pxi_dialog_message message = message_of (agent, ask, PXI_DIALOG_ASK);
         pxi_dialog_send (agent, &message, NULL);
-    } else if (!is_understood || pxi_bytes_size (ask->bytes) > AT_ONCE_MAX) {
+    } else if (!is_trusted || pxi_bytes_size (ask->bytes) > AT_ONCE_MAX) {
         send_check (agent, ask);
     } else if (note->is_shared) {
         ask->is_shared = ask->is_held = true;

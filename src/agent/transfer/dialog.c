@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "agent/mail.h"
 #include "agent/transfer/state.h"
 #include "base/digest.h"
 #include "base/error.h"
@@ -130,7 +131,7 @@ bool pxi_dialog_receive (pxi_agent *agent, pxi_link link, uint64_t from, pxi_byt
                                   .size = words[SIZE],
                                   .frame_max = words[FRAME_MAX],
                                   .err = is_known ? (px_err)words[ERR] : PX_ELOST,
-                                  .is_trusted = pxi_may_exchange (agent, link)};
+                                  .is_trusted = pxi_link_is_trusted (agent, link)};
     bool has_bytes = message.kind == PXI_DIALOG_ASK ||
                      (message.kind == PXI_DIALOG_ANSWER && message.err == PX_OK);
     uint32_t n = n_frames - HEAD_FRAMES;

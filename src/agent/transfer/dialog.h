@@ -70,7 +70,7 @@ typedef struct pxi_asks {
     struct { /* the submitting peer that was asked last */
         uint64_t id;
         pxi_address address;
-        uint32_t level;
+        bool is_trusted; /* it has answered over a trusted link */
     } origin;
 } pxi_asks;
 

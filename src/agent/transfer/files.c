@@ -431,7 +431,7 @@ bool pxi_files_take (pxi_agent *agent, const pxi_message *message, pxi_bytes *pa
                                            .to = message->to,
                                            .to_incarnation = message->to_incarnation,
                                            .module = message->module,
-                                           .level = message->level,
+                                           .is_trusted = message->is_trusted,
                                            .offset = message->offset,
                                            .file_bytes = message->file_bytes,
                                            .accepted = true};

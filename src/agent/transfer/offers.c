@@ -296,7 +296,7 @@ static void take_delivery (pxi_agent *agent, pxi_job_id id, const px_file *file,
 bool pxi_offers_given (pxi_agent *agent, pxi_link link, uint64_t from, const pxi_bytes *body)
 {
     uint64_t words[WORDS];
-    if (!pxi_words_decode (body, words, WORDS) || !pxi_may_exchange (agent, link))
+    if (!pxi_words_decode (body, words, WORDS) || !pxi_link_is_trusted (agent, link))
         return false;
     px_file file = {.size = words[SIZE], .peer = from};
     for (uint32_t i = DIGEST; i < WORDS; i++)
@@ -309,7 +309,7 @@ bool pxi_offers_given (pxi_agent *agent, pxi_link link, uint64_t from, const pxi
 bool pxi_offers_arrived (pxi_agent *agent, pxi_link link, uint64_t from, const pxi_bytes *body)
 {
     uint64_t words[ANSWER_WORDS];
-    if (!pxi_words_decode (body, words, ANSWER_WORDS) || !pxi_may_exchange (agent, link))
+    if (!pxi_words_decode (body, words, ANSWER_WORDS) || !pxi_link_is_trusted (agent, link))
         return false;
     has_arrived (agent, from, words[ARRIVED],
                  pxi_err_is_known ((px_err)words[ERR]) ? (px_err)words[ERR] : PX_ESYSTEM);
@@ -319,8 +319,7 @@ bool pxi_offers_arrived (pxi_agent *agent, pxi_link link, uint64_t from, const p
 void pxi_offers_deliver (pxi_agent *agent, const pxi_agent_executor *executor, pxi_note_file *note)
 {
     bool is_here = executor->job_id.origin == agent->id;
-    bool is_known =
-        is_here || pxi_core_understands (agent->core, executor->job_id.origin, PXI_LEVEL_FILES);
+    bool is_known = is_here || pxi_core_trusts (agent->core, executor->job_id.origin);
     pxi_offer *offer = note->fd && is_known ? offer_new (agent, note->fd, &note->file, "") : NULL;
     if (!offer) {
         pxi_files_answer (agent, executor->number, note->token, is_known ? PX_ENOMEM : PX_ELOST, 0,

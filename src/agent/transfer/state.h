@@ -92,12 +92,6 @@ static inline uint64_t pxi_file_key (const px_file *file)
     return be64toh (second);
 }
 
-/* Return whether files may be exchanged with this peer. Without a key, only peers of our user on this host may. */
-static inline bool pxi_may_exchange (const pxi_agent *agent, pxi_link link)
-{
-    return agent->config.key || pxi_transport_is_near (agent->transport, link);
-}
-
 /* Return whether both name the same bytes. */
 static inline bool pxi_file_same (const px_file *a, const px_file *b)
 {

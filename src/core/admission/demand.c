@@ -2,10 +2,7 @@
  *
  * Workers are asked a few at a time, until nothing waits or all have a claim. After that a worker hears only of changes
  * in the set of sizes, and gets a renewal now and then, however many subtasks wait. Only about as many workers may
- * drain as there are subtasks, and one more each time that the wait doubles.
- *
- * A released peer reads such a probe as a question for a slot. Its answer lacks a capacity, and it then gets only
- * subtasks that reserve their resources themselves. */
+ * drain as there are subtasks, and one more each time that the wait doubles. */
 #include <stdio.h>
 
 #include "core/adapt.h"
@@ -29,7 +26,6 @@ enum {
 #define TELL_EACH_NS (PXI_MS / 10) /* between two passes over the workers, for each of them */
 #define CHANGE_NS (50 * PXI_MS)    /* between two changes of one claim */
 #define LOOK_NS PXI_SECOND         /* for peers whose pause is over */
-#define RELEASED_RENEW_NS (1500 * PXI_MS)
 /* For which subtasks that fit no host wait for one in a new job. One that has run or is detached has PXI_RETURN_NS. */
 #define MET_NS PXI_SECOND
 
@@ -125,7 +121,7 @@ static bool has_hope (pxi_core *core, const pxi_subtask *subtask, pxi_resources 
             (worker->has_answered || pxi_pick_is_able (core, peer, job) ||
              pxi_spread_may_get (core, job, peer)))
             return true;
-        is_too_small |= worker->capacity.cpus > 0;
+        is_too_small |= worker->has_answered;
         most->memory_mib = pxi_max (most->memory_mib, worker->capacity.memory_mib);
         most->gpus = (uint8_t)pxi_max (most->gpus, worker->capacity.gpus);
     }
@@ -249,10 +245,9 @@ static void tell_workers (pxi_core *core, pxi_job *job)
         pxi_demand demands[PXI_DEMANDS_MAX];
         pxi_peer *peer = pxi_view_find (core, worker->peer);
         const uint32_t n = n_more || worker->digest ? demands_for (core, job, peer, demands) : 0;
-        const uint64_t renew_ns = worker->capacity.cpus ? PXI_CLAIM_RENEW_NS : RELEASED_RENEW_NS;
         const uint64_t pause_ns = !worker->digest                            ? 0
                                   : worker->digest != digest_of (demands, n) ? CHANGE_NS
-                                                                             : renew_ns;
+                                                                             : PXI_CLAIM_RENEW_NS;
         if (!n)
             withdraw (core, job, worker);
         else if (core->now_ns < worker->asked_ns + pause_ns)
@@ -349,7 +344,6 @@ void pxi_demand_answered (pxi_core *core, const pxi_probe *probe, const pxi_mess
     worker->refuses = false;
     worker->has_answered = true;
     worker->capacity = answer->resources;
-    peer->record.features |= answer->resources.cpus ? PXI_FEATURE_RESOURCES : 0;
     if (answer->kind == PXI_BUSY)
         peer->busy_until_ns = core->now_ns + answer->duration_ns;
     if (job->sized->n_queued && !fits_any (core, job, peer))
@@ -377,8 +371,7 @@ bool pxi_demand_fits (const pxi_subtask *subtask, const pxi_peer *peer)
         return true;
     const pxi_asked_worker *worker = pxi_sized_worker (subtask->job, peer);
     return worker && worker->has_answered &&
-           pxi_size_fits (&worker->capacity, &subtask->spec.resources) &&
-           (!subtask->spec.resources.lapse_s || worker->capacity.lapse_s);
+           pxi_size_fits (&worker->capacity, &subtask->spec.resources);
 }
 
 /* Send one subtask under the lease. NULL = none was sent. */
@@ -386,9 +379,7 @@ static pxi_message *dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const 
 {
     const bool may = is_usable (core, job, to) && core->now_ns >= to->returned_until_ns;
     pxi_attempt *spec = may ? pxi_core_scratch (core, sizeof *spec) : NULL;
-    pxi_subtask *subtask =
-        spec ? pxi_sized_take (core, job, to, offer->resources.cpus ? &offer->resources : NULL)
-             : NULL;
+    pxi_subtask *subtask = spec ? pxi_sized_take (core, job, to, &offer->resources) : NULL;
     if (!subtask)
         return NULL;
     const bool fits = pxi_estimate_fits (core, to, subtask);
@@ -423,8 +414,7 @@ bool pxi_demand_offered (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi
         return false;
     pxi_asked_worker *worker = pxi_sized_worker (job, from);
     job->sized->has_changed = true; /* the peer may just have got the program */
-    if (!worker || worker->capacity.cpus)
-        return false;
-    worker->digest = 0; /* the offer has used up its reservation */
-    return worker->has_answered && dispatch (core, job, from, offer);
+    if (worker && !worker->has_answered)
+        worker->digest = 0; /* the offer has used up its reservation */
+    return false;
 }

@@ -28,8 +28,7 @@ pxi_resources pxi_ledger_capacity (const pxi_core *core)
         core->config.job_memory_mib ? core->config.job_memory_mib : UINT32_MAX;
     return (pxi_resources){.cpus = core->self.slots,
                            .memory_mib = pxi_min (core->config.memory_mib, limit_mib),
-                           .gpus = (uint8_t)pxi_min (core->config.n_gpus, PXI_GPUS_MAX),
-                           .lapse_s = 1};
+                           .gpus = (uint8_t)pxi_min (core->config.n_gpus, PXI_GPUS_MAX)};
 }
 
 void pxi_core_limit_jobs (pxi_core *core, uint32_t memory_mib)

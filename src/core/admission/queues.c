@@ -39,20 +39,15 @@ bool pxi_size_covers (const pxi_resources *offered, const pxi_resources *size)
 
 bool pxi_size_fits (const pxi_resources *capacity, const pxi_resources *size)
 {
-    if (!capacity->cpus)
-        return size->flags & PXI_RESOURCES_FALLBACK;
     return size->lapse_s ||
            (size->memory_mib <= capacity->memory_mib && size->gpus <= capacity->gpus);
 }
 
-/* Idle CPUs cost more than shared ones, so an estimate is rounded down to a number that fills the host. A peer that
- * would keep an estimate for ever gets none: tasks that wait for each other could hang there. */
+/* Idle CPUs cost more than shared ones, so an estimate is rounded down to a number that fills the host. */
 pxi_resources pxi_size_at (const pxi_resources *capacity, pxi_resources size)
 {
     if (!size.lapse_s)
         return size;
-    if (!capacity->lapse_s)
-        return (pxi_resources){.cpus = 1, .flags = size.flags};
     size.memory_mib = pxi_min (size.memory_mib, capacity->memory_mib);
     size.cpus = (uint16_t)pxi_max (pxi_min (size.cpus, capacity->cpus), 1);
     while (size.cpus > 1 && capacity->cpus % size.cpus > capacity->cpus / UNUSED_PART)

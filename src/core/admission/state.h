@@ -24,7 +24,7 @@ typedef struct pxi_asked_worker {
     uint32_t rank; /* its place in the list */
     bool is_asked, has_answered, refuses;
     uint32_t n_cannot;      /* subtasks in a row that it could not run */
-    pxi_resources capacity; /* no CPUs: a released peer */
+    pxi_resources capacity; /* once it has answered */
     uint64_t probe, asked_ns;
     uint64_t digest; /* of the demands that it has; 0 = none */
 } pxi_asked_worker;

@@ -182,11 +182,6 @@ static bool may_run (const pxi_recipe *recipe, const pxi_peer *peer)
     const pxi_subtask *subtask = recipe->subtask;
     if (!peer)
         return !subtask->job->unfit_here || must_stay (recipe);
-    if (subtask->spec.wants & ~peer->record.flags) {
-        if (peer->record.slots)
-            pxi_bystander_cannot (subtask->job, peer, PX_EVERSION);
-        return false;
-    }
     return !pxi_branch_full (subtask->branch);
 }
 
@@ -214,8 +209,7 @@ static uint64_t move_ns (const pxi_core *core, const pxi_recipe *recipe, const p
  * be probed for longer than a few quanta. */
 static bool will_take (const pxi_core *core, const pxi_peer *peer, const pxi_job *job)
 {
-    return peer && !peer->unresponsive && !peer->leaving && pxi_data_is_known_to (peer) &&
-           pxi_pick_is_able (core, peer, job) &&
+    return peer && !peer->unresponsive && !peer->leaving && pxi_pick_is_able (core, peer, job) &&
            peer->busy_until_ns <= core->now_ns + PAUSED_QUANTA * core->config.quantum_ns;
 }
 

@@ -24,7 +24,7 @@ static bool may_use_own (const pxi_core *core, const pxi_job *job)
 static bool may_use (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
 {
     return peer && !peer->leaving && !peer->gone && !peer->watch.is_dead &&
-           peer->record.features & PXI_FEATURE_KERNELS && pxi_fit_may_ask (core, job, peer) &&
+           pxi_fit_may_ask (core, job, peer) &&
            (pxi_pick_is_able (core, peer, job) || pxi_spread_may_get (core, job, peer));
 }
 
@@ -43,8 +43,6 @@ uint32_t pxi_core_device_peers (pxi_core *core, pxi_job_id id, pxi_device_host *
             continue;
         if (may_use (core, job, peer))
             hosts[n++] = (pxi_device_host){peer->record.id, peer->rtt_ns};
-        else if (!(peer->record.features & PXI_FEATURE_KERNELS))
-            pxi_bystander_cannot (job, peer, PX_EVERSION);
     }
     return n;
 }

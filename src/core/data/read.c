@@ -288,7 +288,7 @@ static const pxi_run *run_with_master (const pxi_core *core, uint64_t id)
     const pxi_run *run = pxi_map_pointer (&core->runs, id);
     while (run && run->redo)
         run = pxi_map_pointer (&core->runs, run->redo->subtask->run);
-    return run && run->master && pxi_data_is_known_to (run->master) ? run : NULL;
+    return run && run->master ? run : NULL;
 }
 
 /* Return the end of the pause for a holder; NULL = it has none. */
@@ -313,8 +313,7 @@ static void shun (pxi_core *core, uint64_t holder)
 static void ask_others (pxi_core *core, pxi_read *read)
 {
     const pxi_peer *holder = pxi_view_find (core, read->data.holder);
-    if (holder && !holder->unresponsive && !find_pause (core, holder->record.id) &&
-        pxi_data_is_known_to (holder)) {
+    if (holder && !holder->unresponsive && !find_pause (core, holder->record.id)) {
         ask (core, read, READ_HOLDER, holder, NULL);
         return;
     }

@@ -307,7 +307,6 @@ static void begin (pxi_core *core, pxi_recipe *recipe, pxi_subtask *subtask)
     subtask->recipe = recipe;
     pxi_lineage_begin (core, subtask);
     subtask->is_anchored = pxi_recipe_anchor (recipe) != NULL;
-    subtask->spec.wants |= recipe->n_named ? PXI_PEER_DATA : 0;
     pxi_near_queue (core, subtask);
 }
 

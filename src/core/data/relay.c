@@ -204,7 +204,7 @@ static void deliver (pxi_core *core, const piece *one)
     reply.accepted = true;
     reply.from = one->source;
     reply.from_incarnation = source ? source->record.incarnation : 0;
-    reply.level = source ? source->record.level : 0;
+    reply.is_trusted = source && source->is_trusted;
     reply.to = core->self.id;
     reply.to_incarnation = core->self.incarnation;
     if (source || !reply.kind)
@@ -216,7 +216,7 @@ static void send_request (pxi_core *core, const pxi_peer *source, const pxi_mess
 {
     if (!request->kind)
         ACT (core, PXI_DO_PIECE, .piece = name);
-    else if (source && pxi_view_understands (source, pxi_message_level (request->kind)))
+    else if (source && (source->is_trusted || request->kind != PXI_BRING))
         pxi_core_send (core, source, request);
 }
 
@@ -229,20 +229,19 @@ static void tell_want (pxi_core *core, piece *one, uint64_t holder, pxi_relay_fa
               .data = pxi_relay_data (one->name, one->size_bytes, holder));
 }
 
-static bool relays (const pxi_peer_record *peer)
+static bool relays (const pxi_peer *peer)
 {
-    return peer->level >= PXI_LEVEL_RELAY && !(peer->flags & PXI_PEER_GUEST);
+    return peer->is_trusted && !(peer->record.flags & PXI_PEER_GUEST);
 }
 
 bool pxi_relay_is_possible (const pxi_core *core, const pxi_peer *source, uint64_t size_bytes)
 {
-    if (!source || source->unresponsive || !pxi_view_understands (source, PXI_LEVEL_RELAY) ||
-        !core->config.relays || !relays (&core->self) ||
-        core->now_ns < core->data->relay->direct_until_ns || size_bytes < SIZE_MIN ||
-        !pxi_data_fits (&core->self, size_bytes))
+    if (!source || source->unresponsive || !source->is_trusted || !core->config.relays ||
+        (core->self.flags & PXI_PEER_GUEST) || core->now_ns < core->data->relay->direct_until_ns ||
+        size_bytes < SIZE_MIN || !pxi_data_fits (&core->self, size_bytes))
         return false;
     for (uint32_t i = 0; i < core->n_view; i++) {
-        if (core->view[i] != source && relays (&core->view[i]->record))
+        if (core->view[i] != source && relays (core->view[i]))
             return true;
     }
     return false;

@@ -57,12 +57,6 @@ static inline uint64_t pxi_data_id (const pxi_peer_record *master, uint64_t subt
     return pxi_mix64 (subtask ^ pxi_mix64 (master->id ^ pxi_mix64 (master->incarnation))) | 1;
 }
 
-/* A peer whose record has not come yet may know data. If it does not, it refuses the message. */
-static inline bool pxi_data_is_known_to (const pxi_peer *peer)
-{
-    return (peer->record.flags & PXI_PEER_DATA) || !peer->record.slots;
-}
-
 /* Return whether a peer takes so many bytes in one message. */
 static inline bool pxi_data_fits (const pxi_peer_record *peer, uint64_t size_bytes)
 {

@@ -35,15 +35,9 @@ static uint64_t tries_of (const pxi_job *job, const pxi_peer *peer, uint32_t dev
     return n;
 }
 
-static bool is_too_old (const pxi_job *job, const pxi_peer *peer)
-{
-    return peer && job->range->flags & PXI_RANGE_EXTENDED &&
-           !(peer->record.features & PXI_FEATURE_KERNELS);
-}
-
 bool pxi_launch_may_try (const pxi_job *job, const pxi_peer *peer, uint32_t device)
 {
-    return tries_of (job, peer, device) < TRIES_MAX && !is_too_old (job, peer);
+    return tries_of (job, peer, device) < TRIES_MAX;
 }
 
 /* Without memory the try is not counted, and so it is repeated. */
@@ -89,10 +83,6 @@ void pxi_launch_reported (pxi_core *core, pxi_job *job, const pxi_event *event)
     if (event->token && event->token <= range->newest)
         return;
     range->newest = pxi_max (range->newest, event->token);
-    for (uint32_t i = 0; range->flags & PXI_RANGE_EXTENDED && i < core->n_view; i++) {
-        if (is_too_old (job, core->view[i]) && core->view[i]->record.flags & PXI_PEER_DEVICES)
-            pxi_bystander_cannot (job, core->view[i], PX_EVERSION);
-    }
     pxi_launch_forget (core, job);
 }
 

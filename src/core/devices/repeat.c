@@ -62,8 +62,7 @@ static bool pays (const pxi_core *core, const pxi_subtask *subtask, const pxi_re
     const pxi_attempt_state *only = only_of (subtask);
     const pxi_peer *peer = repeater->peer;
     if (!only || (only->peer == peer && (!repeater->device || only->device == repeater->device)) ||
-        (peer &&
-         (pxi_branch_full (subtask->branch) || !pxi_attempt_suits (&subtask->spec, &peer->record))))
+        (peer && pxi_branch_full (subtask->branch)))
         return false;
     if (is_stalled (core, only) || (!peer && only->peer && pxi_handshake_silent (only->peer)))
         return true;

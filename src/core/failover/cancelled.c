@@ -75,17 +75,11 @@ static void learn (pxi_core *core, pxi_job_id job)
     }
 }
 
-static bool keeps_tombstones (const pxi_peer *peer)
-{
-    return peer->record.features & PXI_FEATURE_DESCRIPTIONS && pxi_view_responsive (peer) &&
-           pxi_view_understands (peer, PXI_LEVEL_RESULTS);
-}
-
 void pxi_cancelled_announce (pxi_core *core, pxi_job_id job)
 {
     learn (core, job);
     for (uint32_t i = 0; i < core->n_view; i++) {
-        if (keeps_tombstones (core->view[i]))
+        if (pxi_view_responsive (core->view[i]))
             SEND (core, core->view[i], PXI_HEIR, .job = job, .err = PX_ECANCELLED);
     }
 }
@@ -98,7 +92,7 @@ void pxi_cancelled_ask (pxi_core *core, pxi_kept_root *kept)
     const uint64_t first = pxi_mix64 (core->now_ns ^ kept->ask) >> 1;
     for (uint32_t i = 0, n = 0; i < core->n_view && n < N_ASKED; i++) {
         const pxi_peer *peer = core->view[(first + i) % core->n_view];
-        if (!keeps_tombstones (peer))
+        if (!pxi_view_responsive (peer))
             continue;
         SEND (core, peer, PXI_HEIR, .job = kept->job, .sequence = QUESTION);
         n++;
@@ -113,7 +107,7 @@ bool pxi_cancelled_message (pxi_core *core, const pxi_peer *from, const pxi_mess
         learn (core, heir->job);
     else if (heir->sequence != QUESTION)
         return false;
-    else if (keeps_tombstones (from) && pxi_core_is_cancelled (core, heir->job))
+    else if (pxi_view_responsive (from) && pxi_core_is_cancelled (core, heir->job))
         SEND (core, from, PXI_HEIR, .job = heir->job, .err = PX_ECANCELLED);
     else
         pxi_mismatch_tell_outcome (core, from, heir->job);

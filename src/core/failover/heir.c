@@ -53,8 +53,7 @@ static pxi_heir *find (pxi_kept_root *kept, uint64_t peer)
 static bool is_there (pxi_kept_root *kept, const pxi_peer *peer)
 {
     return pxi_view_responsive (peer) && !peer->silent_ns &&
-           !(peer->record.flags & PXI_PEER_GUEST) &&
-           pxi_view_understands (peer, PXI_LEVEL_RESULTS) && !find (kept, peer->record.id);
+           !(peer->record.flags & PXI_PEER_GUEST) && !find (kept, peer->record.id);
 }
 
 /* Return an heir of the former run of the root; NULL = none is left. It has the root, so it can run it, even if this
@@ -72,7 +71,7 @@ static pxi_peer *former_heir (pxi_core *core, pxi_kept_root *kept)
 
 static bool has_journal (const pxi_peer *peer)
 {
-    return peer->record.features & PXI_FEATURE_JOURNAL && !(peer->record.flags & PXI_PEER_GUEST);
+    return peer->record.flags & PXI_PEER_JOURNAL && !(peer->record.flags & PXI_PEER_GUEST);
 }
 
 /* Return whether another peer has a journal, while neither this one nor an heir has. */
@@ -98,7 +97,7 @@ pxi_durability pxi_core_durability (const pxi_core *core, pxi_job_id id)
         const pxi_heir *heir = find (kept, peer->record.id);
         pxi_durability its;
         if (!has_journal (peer) || !pxi_view_responsive (peer))
-            its = heir && !peer->record.features ? PXI_JOURNALS_UNKNOWN : PXI_JOURNALS_NONE;
+            its = PXI_JOURNALS_NONE;
         else if (heir && heir->has_root)
             its = heir->is_journal_failing ? PXI_JOURNALS_FAILING : PXI_JOURNALS_WRITTEN;
         else
@@ -242,9 +241,7 @@ static void tell (pxi_core *core, const pxi_kept_root *kept, pxi_heir *heir, pxi
 
 static bool is_lost (const pxi_core *core, const pxi_heir *heir, const pxi_peer *peer)
 {
-    return !peer || peer->leaving || peer->gone ||
-           !pxi_view_understands (peer, PXI_LEVEL_RESULTS) ||
-           peer->record.incarnation != heir->incarnation ||
+    return !peer || peer->leaving || peer->gone || peer->record.incarnation != heir->incarnation ||
            pxi_ended_seems (core, peer, heir->heard_ns) ||
            (pxi_silent_ns (core, heir->heard_ns) > pxi_detection_ns (core, peer) &&
             !pxi_view_arrives (core, peer));
@@ -295,7 +292,7 @@ void pxi_heir_hand_on (pxi_core *core, const pxi_kept_root *kept)
 {
     for (uint32_t i = 0; i < kept->n_copies; i++) {
         const pxi_peer *peer = pxi_view_find (core, kept->heirs[i].peer);
-        if (peer && pxi_view_understands (peer, PXI_LEVEL_RESULTS))
+        if (peer)
             send (core, kept, peer);
     }
 }
@@ -303,7 +300,7 @@ void pxi_heir_hand_on (pxi_core *core, const pxi_kept_root *kept)
 void pxi_heir_send_outcome (pxi_core *core, const pxi_peer *to, const pxi_known *outcome)
 {
     pxi_request_note *note = pxi_core_scratch (core, sizeof *note);
-    if (!note || !pxi_view_understands (to, PXI_LEVEL_RESULTS))
+    if (!note)
         return;
     bool large = outcome->size_bytes > PXI_ANSWER_BYTES;
     *note = (pxi_request_note){outcome->name, PXI_REQUEST_KNOWN, large ? core->self.id : 0};
@@ -333,7 +330,7 @@ pxi_message *pxi_heir_confirm (pxi_core *core, const pxi_peer *to)
 void pxi_heir_ask_runner (pxi_core *core, const pxi_kept_root *kept)
 {
     const pxi_peer *runner = pxi_view_find (core, kept->runner);
-    if (!runner || !pxi_view_understands (runner, PXI_LEVEL_RESULTS))
+    if (!runner)
         return;
     pxi_message *message = pxi_heir_confirm (core, runner);
     message->job = kept->job;

@@ -150,7 +150,7 @@ static uint64_t patience_ns (pxi_core *core, const pxi_kept_root *kept)
 /* This peer only wants to hear the outcome. Neither the home nor random peers know who runs the root. Heirs may need
  * the detection time to take over. If twice that time is over, return true: the driver hears that the job is lost.
  *
- * A released home may have a longer detection time than any that is known. Then all of its answers are slow, and take
+ * If the home is slow, all of its answers come after the detection time, and take
  * about equally long. Any other long pause means that the root has run meanwhile. */
 static bool is_lost (pxi_core *core, pxi_kept_root *kept)
 {
@@ -242,8 +242,7 @@ void pxi_inherit_want (pxi_core *core, const pxi_event *event)
 
 void pxi_inherit_submitted (pxi_core *core, const pxi_event *event)
 {
-    pxi_kept_root *kept =
-        core->self.level >= PXI_LEVEL_RESULTS ? pxi_kept_new (core, event->attempt.job) : NULL;
+    pxi_kept_root *kept = pxi_kept_new (core, event->attempt.job);
     if (!kept)
         return; /* it is a job without copies */
     kept->runs = kept->began_here = true;

@@ -42,7 +42,7 @@ void pxi_periodic_ended (pxi_core *core, const pxi_kept_root *kept, uint64_t out
 void pxi_periodic_keep (pxi_core *core, const pxi_event *event)
 {
     const pxi_entry *next = event->entry;
-    if (!next) { /* a released peer makes no tombstone */
+    if (!next) { /* it was cancelled; journals up to release 0.4.0 have no tombstones */
         if (!pxi_core_is_cancelled (core, event->job))
             pxi_cancelled_announce (core, event->job);
         return;

@@ -1,6 +1,5 @@
 /* Each message states the detection time of its sender, so both peers of a relation know the pair's time from the
- * first message on. Records state it too, for peers that watch or probe a peer which they have never heard. Releases up
- * to 0.5.0 state none, and drop the field from the records that they pass on. */
+ * first message on. Records state it too, for peers that watch or probe a peer which they have never heard. */
 #include "core/members/detection.h"
 
 void pxi_detection_learn (pxi_core *core, pxi_peer *peer, uint32_t detect_ms)

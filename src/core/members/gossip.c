@@ -115,11 +115,8 @@ void pxi_gossip_unlink (pxi_core *core, pxi_peer *peer)
     peer->watch.linked_ns = 0;
 }
 
-/* Released peers say nothing of links. They stay partners of this peer alone. */
 void pxi_gossip_heard (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    if (!(from->record.flags & PXI_PEER_NEWS))
-        return;
     if (!message->linked)
         pxi_gossip_unlink (core, from);
     else if (message->kind == PXI_GOSSIP)

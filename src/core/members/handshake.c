@@ -278,8 +278,7 @@ void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master, const pxi_me
     uint32_t n = 0;
     pxi_report *reports = NULL;
     for (uint32_t i = 0; i < dispatch->n_attempts; i++) {
-        if (dispatch->attempts[i].size_bytes < PXI_BULK_BYTES ||
-            !(core->self.flags & PXI_PEER_EARLY))
+        if (dispatch->attempts[i].size_bytes < PXI_BULK_BYTES)
             continue;
         if (reports || (reports = pxi_core_scratch (core, dispatch->n_attempts * sizeof *reports)))
             reports[n++] = (pxi_report){.key = dispatch->attempts[i].key, .run_ns = 1};

@@ -25,11 +25,6 @@ static pxi_news *news_of (const pxi_core *core)
     return &core->members->news;
 }
 
-static bool takes_news (const pxi_peer *peer)
-{
-    return peer->record.flags & PXI_PEER_NEWS;
-}
-
 void pxi_news_init (pxi_core *core)
 {
     pxi_list_init (&news_of (core)->untold);
@@ -114,7 +109,7 @@ static void tell_partners (pxi_core *core, void *owner)
         drop_newcomers (core);
     for (uint32_t i = 0; i < gossip->n_partners; i++) {
         letter open = {.to = gossip->partners[i], .telling = PXI_TELLS_NEWS};
-        if (!takes_news (open.to) || open.to->record.id == news->teller)
+        if (open.to->record.id == news->teller)
             continue;
         if (news->is_own_untold)
             begin (core, &open);
@@ -143,7 +138,7 @@ static void tell_soon (pxi_core *core, uint64_t teller)
 void pxi_news_tell (pxi_core *core, pxi_peer *peer, uint64_t teller)
 {
     pxi_news_count (core, peer);
-    if (!term_of (&peer->record) || !(core->self.flags & PXI_PEER_NEWS))
+    if (!term_of (&peer->record))
         return;
     if (!pxi_list_holds (&peer->watch.in_news))
         pxi_list_add_last (&news_of (core)->untold, &peer->watch.in_news);
@@ -154,7 +149,7 @@ void pxi_news_tell (pxi_core *core, pxi_peer *peer, uint64_t teller)
 
 void pxi_news_accuse (pxi_core *core, pxi_peer *peer)
 {
-    if (peer->watch.is_dead || !(core->self.flags & PXI_PEER_NEWS))
+    if (peer->watch.is_dead)
         return;
     if (!peer->leaving)
         SAY (core, "%s silent for long -> all are told", pxi_core_name (peer));
@@ -187,7 +182,7 @@ static void end_grace (pxi_core *core, void *owner)
                        next_ns + core->config.gossip_ns / GATHER_PART);
 }
 
-/* The accuser may have a shorter detection time than this peer, or be a release that does not know the accused's. */
+/* The accuser may have a shorter detection time than this peer. */
 static void doom (pxi_core *core, pxi_peer *peer)
 {
     pxi_timer *grace = &news_of (core)->grace;

@@ -11,9 +11,8 @@
  * of it with the mark gives it no work before it has spoken.
  *
  * An incarnation is the reading of a wall clock, which may have been set back since the last start. A newcomer that
- * is taken for its former self hears the incarnation that is known of its name, and rises above it. Release 0.1.0
- * does not answer such a HELLO: without any answer, the newcomer tries higher incarnations. Meanwhile other peers may
- * have joined the newcomer. They take any rise for a restart, and abandon the work that they share with it.
+ * is taken for its former self hears the incarnation that is known of its name, and rises above it. Meanwhile other
+ * peers may have joined the newcomer. They take any rise for a restart, and abandon the work that they share with it.
  *
  * Invariants: in_view is set for each peer in the view; a peer is freed only when it is in no view and in no
  * relation. */
@@ -43,19 +42,14 @@ enum {
     NEWCOMERS_MAX = 4,
     INTRODUCED_MAX = 64, /* peers in the view: more of them meet in time */
 };
-#define TOLD_FOR_NS                                                                                \
-    (20 * PXI_SECOND) /* for which released peers pass on a peer that they have heard */
-#define JOINING_NS (3 * PXI_SECOND) /* in which what a newcomer learns is no news to others */
+#define TOLD_FOR_NS (20 * PXI_SECOND) /* after which no peer passes on one that has fallen silent */
+#define JOINING_NS (3 * PXI_SECOND)   /* in which what a newcomer learns is no news to others */
 #define JOIN_RETRY_NS (250 * PXI_MS)
 /* Rounds at this pace, as long as somebody may wait for the answer; then ever fewer: a host that is down stays so. */
 enum { JOIN_ROUNDS = 16, JOIN_DOUBLINGS = 4 };
 #define GONE_FOR_NS (60 * PXI_SECOND) /* evicted: hearsay is not believed this long */
 /* a name clash after this is the other side's problem */
 #define REFUSAL_COUNTS_NS (5 * PXI_SECOND)
-/* How far back a clock may have been set, by and by, and for how many HELLOs each guess is tried. */
-static const uint64_t GUESSES_NS[] = {3600 * PXI_SECOND, 86400 * PXI_SECOND,
-                                      366 * 86400 * PXI_SECOND};
-enum { GUESSES = sizeof GUESSES_NS / sizeof *GUESSES_NS, GUESS_EVERY = 2 };
 
 static void join_tick (pxi_core *core, void *owner);
 
@@ -83,6 +77,7 @@ static pxi_peer *peer_new (pxi_core *core, uint64_t id, uint64_t incarnation)
     peer->walk = &whole->walk;
     peer->record.id = id;
     peer->record.incarnation = incarnation;
+    peer->is_trusted = core->config.has_key;
     PXI_LISTS_INIT (&peer->away, &peer->runs, &peer->watch.in_list, &peer->watch.in_news);
     pxi_list_add_last (&core->all_peers, &peer->in_core);
     return peer;
@@ -113,21 +108,18 @@ bool pxi_view_responsive (const pxi_peer *peer)
     return peer->in_view && !peer->unresponsive && !peer->leaving;
 }
 
-bool pxi_view_understands (const pxi_peer *peer, uint32_t level)
+void pxi_view_set_trust (pxi_core *core, pxi_peer *peer, bool is_trusted)
 {
-    return peer->record.level >= level;
+    const bool took = pxi_spread_takes (peer);
+    peer->is_trusted = is_trusted;
+    if (pxi_spread_takes (peer) && !took)
+        pxi_spread_look_soon (core);
 }
 
-bool pxi_core_understands (const pxi_core *core, uint64_t id, uint32_t level)
+bool pxi_core_trusts (const pxi_core *core, uint64_t id)
 {
     const pxi_peer *peer = pxi_map_pointer (&core->peers, id);
-    return peer && pxi_view_understands (peer, level);
-}
-
-bool pxi_core_has_feature (const pxi_core *core, uint64_t id, uint32_t feature)
-{
-    const pxi_peer *peer = pxi_map_pointer (&core->peers, id);
-    return peer && (peer->record.features & feature);
+    return peer && peer->is_trusted;
 }
 
 const char *pxi_core_name_of (const pxi_core *core, uint64_t id)
@@ -287,10 +279,8 @@ static void note_answered_at (const pxi_core *core, pxi_peer *peer)
     peer->answered_at = (pxi_address){0};
     if (!stated)
         peer->answered_at = core->called;
-    const pxi_address *own = &peer->record.address;
     if (leads_far (&peer->answered_at))
-        peer->answered_at.stream_port =
-            own->stream_port == own->port ? peer->answered_at.port : own->stream_port;
+        peer->answered_at.has_streams = peer->record.address.has_streams;
 }
 
 /* ---- restart, silence, return --------------------------------------------------------------- */
@@ -303,7 +293,8 @@ static void peer_restarted (pxi_core *core, pxi_peer *peer, uint64_t incarnation
     if (!PXI_MUTANT (RESTART_IGNORED))
         pxi_handshake_lost (core, peer, "restarted");
     set_marks (core, peer, false, false);
-    peer->missed = peer->record.beat = peer->record.features = peer->record.detect_ms = 0;
+    peer->missed = peer->record.beat = peer->record.detect_ms = 0;
+    peer->is_trusted = core->config.has_key;
     peer->watch.is_dead = peer->watch.has_own_word = false;
     peer->watch.doubted_ns = peer->watch.doomed_ns = 0;
     pxi_gossip_unlink (core, peer);
@@ -509,24 +500,19 @@ static void record_update (pxi_peer *peer, const pxi_peer_record *record)
         peer->answered_at = (pxi_address){0};
     }
     const uint32_t beat = pxi_max (peer->record.beat, record->beat);
-    /* Released peers pass records on without features. */
-    const uint32_t features = peer->record.features | record->features;
     const uint32_t detect_ms = peer->record.detect_ms;
     peer->record = *record;
-    peer->record.features = features;
     peer->record.detect_ms = detect_ms; /* see pxi_detection_learn () */
     peer->record.beat = beat;
     peer->record.name[PXI_NAME_SIZE - 1] = 0;
     peer->record.flags &= (uint16_t) ~(PXI_PEER_LEAVING | PXI_PEER_UNREACHED | PXI_PEER_DEAD);
 }
 
-/* Take a later record from hearsay. The level stays: without a key, hearsay has a lower one (agent/mail.c). */
+/* Take a later record from hearsay. */
 static void record_raise (pxi_peer *peer, const pxi_peer_record *record)
 {
-    const uint32_t level = pxi_max (peer->record.level, record->level);
     peer->watch.has_own_word = pxi_address_same (&peer->record.address, &record->address);
     record_update (peer, record);
-    peer->record.level = level;
 }
 
 /* Return whether a full view takes newcomers only in place of silent peers. */
@@ -612,11 +598,10 @@ static uint32_t draw_sample (pxi_core *core)
     return n;
 }
 
-/* Released peers have no checksum, and learn from samples alone. */
 static bool wants_sample (const pxi_core *core, const pxi_peer *receiver, pxi_message_kind kind)
 {
-    return kind <= PXI_WELCOME || !(receiver->record.flags & core->self.flags & PXI_PEER_NEWS) ||
-           !core->members->news.n_agreed || receiver->watch.differs || !pxi_news_checksum (core);
+    return kind <= PXI_WELCOME || !receiver->record.slots || !core->members->news.n_agreed ||
+           receiver->watch.differs || !pxi_news_checksum (core);
 }
 
 pxi_message *pxi_view_send (pxi_core *core, const pxi_peer *receiver, pxi_message_kind kind,
@@ -639,10 +624,8 @@ pxi_message *pxi_view_send (pxi_core *core, const pxi_peer *receiver, pxi_messag
             !drawn->watch.is_dead && pxi_view_may_tell (core, drawn, receiver))
             records[n++] = pxi_view_record_of (drawn);
     }
-    const bool has_news = core->self.flags & PXI_PEER_NEWS;
     return SEND (core, receiver, kind, .sequence = sequence, .records = records, .n_records = n,
-                 .checksum = has_news ? pxi_news_checksum (core) : 0,
-                 .linked = has_news && receiver->watch.linked_ns);
+                 .checksum = pxi_news_checksum (core), .linked = receiver->watch.linked_ns != 0);
 }
 
 static void introduce_some (pxi_core *core, pxi_peer *to, const uint64_t *others, uint32_t n_others)
@@ -685,7 +668,6 @@ typedef struct merging {
     uint32_t n_new; /* newcomers that a full view may still take */
     bool is_news;   /* partners have not heard of a peer that is new to this one */
     bool is_flood;  /* PXI_TELLS_NEWS */
-    bool is_older;  /* its sender knows nothing of news */
 } merging;
 
 /* A view that is a sample keeps deaths of peers outside it, so that each is passed on once. A peer that was heard
@@ -710,14 +692,10 @@ static void merge_death (pxi_core *core, pxi_peer *peer, const pxi_peer_record *
 }
 
 /* Return whether hearsay of a known peer, with no later state, is dropped. */
-static bool is_known_better (pxi_core *core, pxi_peer *peer, const pxi_peer_record *record,
-                             const merging *from)
+static bool is_known_better (pxi_core *core, pxi_peer *peer, const pxi_peer_record *record)
 {
-    if (peer->watch.is_dead) {
-        if (from->is_older && peer->unresponsive)
-            ask_vouched (core, peer);
+    if (peer->watch.is_dead)
         return true;
-    }
     if (peer->in_view && peer->record.address.kind) {
         try_address (core, peer, &record->address);
         return true;
@@ -750,7 +728,7 @@ static void merge_record (pxi_core *core, const pxi_peer_record *record, bool ow
     const bool later = peer && !newer && record->beat > peer->record.beat;
     if (peer && !newer)
         pxi_detection_learn (core, peer, record->detect_ms);
-    if (!own && ((peer && !newer && !later && is_known_better (core, peer, record, from)) ||
+    if (!own && ((peer && !newer && !later && is_known_better (core, peer, record)) ||
                  (record->flags & PXI_PEER_LEAVING)))
         return;
     if (!peer && (is_closed (core, from->n_new) ||
@@ -816,9 +794,7 @@ static void merge (pxi_core *core, const pxi_message *message)
                     .n_new = NEWCOMERS_MAX,
                     .is_news = is_flood || message->kind == PXI_HELLO || !joined_ns ||
                                core->now_ns - joined_ns >= JOINING_NS,
-                    .is_flood = is_flood,
-                    .is_older =
-                        !message->n_records || !(message->records[0].flags & PXI_PEER_NEWS)};
+                    .is_flood = is_flood};
     for (uint32_t i = 0; i < message->n_records; i++)
         pxi_map_prefetch (&core->peers, message->records[i].id);
     for (uint32_t i = 0; i < message->n_records; i++)
@@ -843,21 +819,9 @@ static void say_hello (pxi_core *core, const pxi_pending_join *join)
     pxi_view_send (core, &nobody, PXI_HELLO, join->sequence);
 }
 
-/* Release 0.1.0 does not tell a former self why it gets no answer. */
-static void guess_incarnation (pxi_core *core)
-{
-    if (!core->config.clocked || core->members->welcomed || core->members->has_joiners ||
-        core->members->n_raised == GUESSES ||
-        core->members->join_rounds < GUESS_EVERY * (core->members->n_raised + 2))
-        return;
-    SAY (core, "no answer -> from later, in case our name is known from there");
-    core->self.incarnation += GUESSES_NS[core->members->n_raised++];
-}
-
 static void join_tick (pxi_core *core, void *owner)
 {
     pxi_members *members = core->members;
-    guess_incarnation (core);
     for (uint32_t i = 0; i < members->n_joins; i++)
         say_hello (core, &members->joins[i]);
     if (!members->n_joins)
@@ -1007,8 +971,7 @@ static void tell_known (pxi_core *core, const pxi_peer *known, const pxi_message
 }
 
 /* True if a peer's latest known incarnation is surely gone, so that a lower one is the present one: the clock of its
- * host was set back, or the former process had guessed a later incarnation (guess_incarnation ()). No peer tells of the
- * former one any more. */
+ * host was set back. No peer tells of the former one any more. */
 static bool is_over (const pxi_core *core, const pxi_peer *known)
 {
     return core->config.clocked && !pxi_view_responsive (known) &&
@@ -1072,7 +1035,7 @@ void pxi_view_unreached (pxi_core *core, const pxi_event *event)
         SAY (core, "%s is not reached at its address -> by its own connection",
              pxi_core_name (peer));
         peer->unreached = true;
-        if (!peer->leaving && (peer->record.flags & PXI_PEER_NEWS))
+        if (!peer->leaving)
             pxi_gossip_ask (core, peer); /* so it learns to keep its links */
     }
 }
@@ -1156,7 +1119,6 @@ void pxi_view_leave (pxi_core *core)
     for (uint32_t i = 0; i < core->n_view; i++) {
         const pxi_peer *peer = core->view[i];
         if (pxi_view_is_small (core) || peer->watch.linked_ns ||
-            !(peer->record.flags & PXI_PEER_NEWS) ||
             (peer->heard_ns && core->now_ns - peer->heard_ns < TOLD_FOR_NS))
             SEND (core, peer, PXI_LEAVE);
     }

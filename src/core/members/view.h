@@ -33,9 +33,8 @@ typedef struct pxi_members {
     pxi_pending_join joins[PXI_JOINS_MAX];
     uint32_t n_joins, join_rounds;
     uint64_t join_sequence;
-    bool welcomed;     /* a peer has welcomed this incarnation */
-    bool has_joiners;  /* this peer has welcomed another one */
-    uint32_t n_raised; /* times that the incarnation was raised without an answer */
+    bool welcomed;    /* a peer has welcomed this incarnation */
+    bool has_joiners; /* this peer has welcomed another one */
     uint32_t n_gone;
     pxi_timer join;
     pxi_gossip gossip;
@@ -74,9 +73,7 @@ void pxi_view_introduce (pxi_core *core, pxi_peer *to, const uint64_t *others, u
 const pxi_address *pxi_view_address (const pxi_peer *peer);
 /* True if the peer is one of core->n_responsive. */
 bool pxi_view_responsive (const pxi_peer *peer);
-/* Has the peer said that it understands this level of messages? False also while only peers of release 0.1.0, which do
- * not pass levels on, have told of it. */
-bool pxi_view_understands (const pxi_peer *peer, uint32_t level);
+void pxi_view_set_trust (pxi_core *core, pxi_peer *peer, bool is_trusted);
 /* Free the peer if nothing refers to it any more. */
 void pxi_view_unref (pxi_core *core, pxi_peer *peer);
 void pxi_view_unpin (pxi_core *core, pxi_peer *peer);

@@ -219,8 +219,7 @@ static void let_next_begin (pxi_core *core)
 
 static bool may_have (const pxi_program *program, const pxi_peer *peer)
 {
-    return !peer->unresponsive && peer->record.id != program->asked &&
-           pxi_view_understands (peer, PXI_LEVEL_PROGRAMS);
+    return !peer->unresponsive && peer->record.id != program->asked && peer->is_trusted;
 }
 
 /* Return the next peer to ask: a master that waits for the program, one whose record names it, or else the same one
@@ -241,7 +240,7 @@ static pxi_peer *whom_to_ask (pxi_core *core, const pxi_program *program)
     }
     pxi_peer *same = pxi_view_find (core, program->offered ? program->offered : program->asked);
     bool may_answer = same && (program->offered || !same->unresponsive);
-    return may_answer && pxi_view_understands (same, PXI_LEVEL_PROGRAMS) ? same : NULL;
+    return may_answer && same->is_trusted ? same : NULL;
 }
 
 /* Return how long to wait until a part begins to arrive. Its sender may have to read it from a slow disk first, and
@@ -276,7 +275,7 @@ static void ask_for_missing (pxi_core *core, const pxi_program *program, const p
 static const pxi_peer *who_is_asked (pxi_core *core, const pxi_program *program)
 {
     const pxi_peer *peer = pxi_view_find (core, program->asked);
-    return peer && pxi_view_understands (peer, PXI_LEVEL_PROGRAMS) ? peer : NULL;
+    return peer && peer->is_trusted ? peer : NULL;
 }
 
 /* Ask for the parts that were not asked for yet. If no peer is there now, the timer finds one at once. */
@@ -362,8 +361,7 @@ static void answer_busy (pxi_core *core, const pxi_peer *to, const pxi_message *
 /* True if this peer gets programs, and the other one sends them. */
 static bool may_bring (const pxi_core *core, const pxi_peer *from)
 {
-    return (core->self.flags & PXI_PEER_PROGRAMS) && !core->draining &&
-           pxi_view_understands (from, PXI_LEVEL_PROGRAMS);
+    return (core->self.flags & PXI_PEER_PROGRAMS) && !core->draining && from->is_trusted;
 }
 
 /* The master has not heard of this peer's programs yet: it took an offer for work that needs another one. */

@@ -6,7 +6,7 @@
  * Until then the master asks again before its reservation lapses. PXI_SPREAD_MAX peers of a job get the file at the
  * same time, because they share the master's link; each one that has it makes room for the next, and may pass it on.
  *
- * Peers of earlier releases, and peers whose owner takes no programs, are not asked. A peer that cannot run the program
+ * Untrusted peers, and peers whose owner takes no programs, are not asked. A peer that cannot run the program
  * is not asked before the time that its answer states.
  *
  * Invariants: a peer has at most one entry of a job; a probe from here counts in n_questions of its peer, not in the
@@ -27,8 +27,7 @@
 
 bool pxi_spread_takes (const pxi_peer *peer)
 {
-    return (peer->record.flags & PXI_PEER_PROGRAMS) &&
-           pxi_view_understands (peer, PXI_LEVEL_PROGRAMS);
+    return (peer->record.flags & PXI_PEER_PROGRAMS) && peer->is_trusted;
 }
 
 static bool has_refused (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)

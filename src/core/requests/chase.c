@@ -169,8 +169,7 @@ typedef struct chase {
 static void send (pxi_core *core, uint64_t to, const chase *next)
 {
     const pxi_peer *peer = pxi_view_find (core, to);
-    bool understands = peer && pxi_view_understands (peer, PXI_LEVEL_RESULTS);
-    pxi_request_note *notes = understands ? pxi_core_scratch (core, 2 * sizeof *notes) : NULL;
+    pxi_request_note *notes = peer ? pxi_core_scratch (core, 2 * sizeof *notes) : NULL;
     if (!notes)
         return; /* another one follows */
     notes[0] = (pxi_request_note){next->at, next->is_home ? PXI_REQUEST_NEEDS : PXI_REQUEST_NEEDED,

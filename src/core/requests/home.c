@@ -118,7 +118,7 @@ static void notify (pxi_core *core, uint64_t id, const pxi_request_note *note,
     const pxi_peer *peer = pxi_view_find (core, id);
     if (id == core->self.id)
         pxi_request_answered (core, note, known && known->blob ? known : NULL);
-    else if (peer && pxi_view_understands (peer, PXI_LEVEL_RESULTS))
+    else if (peer)
         send_note (core, peer, note, known);
 }
 

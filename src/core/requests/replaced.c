@@ -6,12 +6,6 @@
 #include "core/members/view.h"
 #include "core/requests/requests.h"
 
-static bool forgets (const pxi_peer *peer)
-{
-    return (peer->record.flags & PXI_PEER_FORGETS) && !peer->leaving &&
-           pxi_view_understands (peer, PXI_LEVEL_RESULTS);
-}
-
 /* Return NULL if there is no memory. */
 static pxi_request_note *notes_with (pxi_core *core, const pxi_request_note *notes, uint32_t n,
                                      pxi_request_word word)
@@ -27,7 +21,7 @@ static void tell_view (pxi_core *core, const pxi_request_note *notes, uint32_t n
 {
     const pxi_request_note *told = notes_with (core, notes, n, PXI_REQUEST_REPLACED);
     for (uint32_t i = 0; told && i < core->n_view; i++) {
-        if (core->view[i] != except && forgets (core->view[i]))
+        if (core->view[i] != except && !core->view[i]->leaving)
             SEND (core, core->view[i], PXI_REQUEST, .requests = told, .n_requests = n);
     }
 }
@@ -38,7 +32,7 @@ static const pxi_peer *choose_spreader (const pxi_core *core)
     const pxi_peer *best = NULL;
     for (uint32_t i = 0; i < core->n_view; i++) {
         const pxi_peer *peer = core->view[i];
-        if (forgets (peer) && !(peer->record.flags & PXI_PEER_GUEST) &&
+        if (!peer->leaving && !(peer->record.flags & PXI_PEER_GUEST) &&
             (!best || peer->heard_ns > best->heard_ns))
             best = peer;
     }

@@ -151,8 +151,7 @@ static bool runs_root (const pxi_request *request)
 /* Return NULL if there is no room: the subtask then shares nothing. */
 static pxi_ask *ask_new (pxi_core *core, pxi_job_id job, const pxi_asked *asked)
 {
-    if (core->self.level < PXI_LEVEL_RESULTS ||
-        pxi_map_get (&core->requests->asks, asked->subtask, NULL))
+    if (pxi_map_get (&core->requests->asks, asked->subtask, NULL))
         return NULL;
     pxi_request *request = pxi_request_find (core, &asked->name);
     request = request ? request : request_new (core, &asked->name);
@@ -321,7 +320,7 @@ void pxi_request_ran (pxi_core *core, const pxi_run *run, const pxi_event *finis
                                                                 .size_bytes = finished->size_bytes,
                                                                 .run_ns = finished->run_ns});
     pxi_request *request = pxi_request_find (core, name);
-    if (!known || known->home || core->self.level < PXI_LEVEL_RESULTS)
+    if (!known || known->home)
         return;
     request = request ? request : request_new (core, name);
     if (!request)
@@ -350,8 +349,7 @@ static uint64_t weight_of (const pxi_peer_record *peer, uint64_t key)
 static bool is_there (const pxi_core *core, const pxi_peer *peer)
 {
     bool lately = core->now_ns - peer->lost_ns < pxi_detection_ns (core, peer);
-    return !peer->gone && !peer->leaving && !peer->silent_ns && (!peer->unresponsive || lately) &&
-           pxi_view_understands (peer, PXI_LEVEL_RESULTS);
+    return !peer->gone && !peer->leaving && !peer->silent_ns && (!peer->unresponsive || lately);
 }
 
 /* Return the home of a request, or with `first` the peer that will be its home when that one is gone. *moved: the home
@@ -674,7 +672,7 @@ static bool is_misplaced (const pxi_core *core, const pxi_known *known)
 void pxi_request_replaced (pxi_core *core, const pxi_request_name *name)
 {
     const pxi_known *known = pxi_known_here (core, name);
-    if (!known || core->self.level < PXI_LEVEL_RESULTS)
+    if (!known)
         return;
     announce (core, known);
     pxi_request *request = pxi_request_find (core, name);

@@ -84,7 +84,7 @@ static void send_file (node *self, const char *to, const char *path, uint64_t me
     pxi_address address;
     pxi_bytes *file = pxi_bytes_map (open (path, O_RDONLY | O_CLOEXEC));
     require (file && pxi_address_parse (to, &address, NULL) == PX_OK, "bad file or address");
-    address.stream_port = address.port;
+    address.has_streams = true;
     uint64_t began_ns = pxi_clock_ns (), size = pxi_bytes_size (file), n_sent = 0;
     for (uint64_t at = 0; at < size || self->n_replies < n_sent;) {
         if (at >= size || n_sent - self->n_replies >= in_flight) {
