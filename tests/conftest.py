@@ -103,6 +103,12 @@ def scratch(request):
 
 
 @pytest.fixture
+def fix(monkeypatch):
+    """A function that fixes decisions of the peers that the harness starts afterwards: see harness.fixed ()."""
+    return lambda *decisions: monkeypatch.setitem(harness.ENVIRONMENT, *harness.fixed(*decisions).popitem())
+
+
+@pytest.fixture
 def lan():
     """A harness.Lan in a new network namespace, in which the test runs as root."""
     if obstacle := harness.network_obstacle():

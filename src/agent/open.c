@@ -40,6 +40,7 @@
 #include "base/capacity.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fixed.h"
 #include "base/thread.h"
 #include "module/image.h"
 #include "net/socket.h"
@@ -260,7 +261,8 @@ static px_err open_core (pxi_agent *agent, const pxi_address *address, char *why
     config.now_ns = pxi_clock_ns ();
     config.detect_ns = agent->config.detect_ns;
     config.introduce_ns = PXI_MS; /* the first job may begin as soon as its peers are there */
-    config.speculation = agent->config.speculation;
+    config.speculation = agent->config.speculation && !pxi_is_fixed (PXI_FIXED_SPECULATION);
+    config.ignores_costs = pxi_is_fixed (PXI_FIXED_PLACEMENT);
     config.shared_size_max = agent->config.input_size_max;
     config.isolated = is_isolated (agent);
     config.weights = agent->users->weights.all;

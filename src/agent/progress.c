@@ -17,6 +17,7 @@
 #include "agent/root.h"
 #include "agent/state.h"
 #include "base/clock.h"
+#include "base/fixed.h"
 #include "base/print.h"
 #include "core/queued.h"
 
@@ -193,7 +194,8 @@ static void tell_waits (pxi_agent *agent, pxi_agent_job *job)
         (lacks_resources || (job->surplus && !pxi_core_fits (agent->core, job->id, &nearest)));
     if (!waits || !job->helped_ns)
         job->helped_ns = now_ns;
-    if (job->helped_ns == UINT64_MAX || now_ns - job->helped_ns < WAITS_NS)
+    const uint64_t patience_ns = lacks_resources ? 0 : pxi_fixed_patience_ns ();
+    if (job->helped_ns == UINT64_MAX || now_ns - job->helped_ns < WAITS_NS + patience_ns)
         return;
     job->helped_ns = UINT64_MAX;
     if (agent->has_elastic_hosts || agent->has_starting_hosts || job->root->is_only_absent)

@@ -30,6 +30,7 @@
 #include "base/descendants.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/fixed.h"
 #include "base/names.h"
 #include "base/number.h"
 #include "base/print.h"
@@ -229,7 +230,9 @@ px_err pxi_options_use (const px_peer_options *options, const char *name, pxi_ag
     uint32_t n_processors = pxi_processors ();
     if (!options->slots)
         config->slots = n_processors < PXI_SLOTS_MAX ? n_processors : PXI_SLOTS_MAX;
-    config->detect_ns = or_default (options->detect_ns, PXI_DETECT_NS);
+    config->detect_ns =
+        or_default (options->detect_ns,
+                    pxi_is_fixed (PXI_FIXED_DETECTION) ? PXI_FIXED_DETECT_NS : PXI_DETECT_NS);
     config->stack_option = options->stack_option ? options->stack_option : "stack_size";
     config->input_size_max = or_default (options->input_size_max, SIZE_MAX_DEFAULT);
     config->result_size_max = or_default (options->result_size_max, SIZE_MAX_DEFAULT);

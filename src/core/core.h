@@ -71,6 +71,7 @@ typedef struct pxi_core_config {
         adaptation; /* default true; off for comparison */
     uint64_t
         relay_bytes_max; /* of pieces that it keeps, if that is less than data_bytes_max allows; default no limit */
+    bool ignores_costs; /* no estimate keeps a subtask here */
     bool relays; /* it fetches pieces from other peers than their source (core/data/relay.h) */
 } pxi_core_config;
 

@@ -196,7 +196,8 @@ uint32_t pxi_estimate_leaves (const pxi_core *core, pxi_job *job, const pxi_peer
                               const pxi_subtask *subtask, uint32_t n_waiting)
 {
     pxi_estimate_key key = subtask ? pxi_estimate_key_of (subtask) : job->estimate.usual;
-    if (!key.known || job->unfit_here || (subtask && subtask->spec.n_items))
+    if (!key.known || job->unfit_here || core->config.ignores_costs ||
+        (subtask && subtask->spec.n_items))
         return UINT32_MAX;
     pxi_cost_answer answer =
         ask (core, job, peer, &key, n_waiting ? n_waiting : 1, &(pxi_cost_queue){0});

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fixed.h"
 #include "net/address.h"
 #include "net/link.h"
 #include "net/part.h"
@@ -98,7 +99,7 @@ static void opened (pxi_stream *stream, pxi_stream_link *link)
     link->key = is_plain ? 0 : pxi_tls_key (link->channel.tls);
     pxi_renew_check (stream, link);
     const bool is_remote = pxi_far_is_remote (link->channel.fd);
-    if (is_remote)
+    if (is_remote && !pxi_is_fixed (PXI_FIXED_COMPRESSION))
         pxi_sender_measure (&link->sender, &stream->zstd);
     if (calls || is_plain || is_remote)
         pxi_link_say (stream, link, PXI_PART_DROP, 0, is_remote ? PXI_PART_TAKES_ZSTD : 0);

@@ -6,6 +6,7 @@
 #include "agent/agent.h"
 #include "base/capacity.h"
 #include "base/clock.h"
+#include "base/fixed.h"
 #include "snapshot/round.h"
 
 enum { ROUNDS_STOPPED_MAX = 2, PAUSE_CALLS_MAX = 64 };
@@ -71,6 +72,9 @@ bool pxi_call_should_leave (pxi_call *call, bool is_free)
     if (!call->may_leave || call->hosts.is_forced)
         return call->may_leave;
     const pxi_outlook outlook = outlook_of (call, is_free);
+    if (pxi_is_fixed (PXI_FIXED_PLACEMENT))
+        return outlook.n_left > outlook.n_free &&
+               pxi_agent_has_others (call->hosts.agent) == PXI_OTHERS_AT_HAND;
     if (!pxi_payoff_may_leave (&outlook) ||
         pxi_agent_has_others (call->hosts.agent) != PXI_OTHERS_AT_HAND ||
         (call->outer &&

@@ -108,6 +108,7 @@ class Cluster(namespaces.Site):
     def __init__(self, prefix, lan, scratch, stack):
         super().__init__(prefix, lan, scratch, stack)
         self.near, self.workers, self.numbers = Host(self, 'near', shares_home=True), [], itertools.count(1)
+        self.environment.update(harness.fixed('compression'))
         self.unfinished = set()  # processes whose end the test has not waited for
         self.project = self.near.root / PROJECT[1:]
         self.witness = Witness(self)
@@ -121,6 +122,10 @@ class Cluster(namespaces.Site):
         self.write_cluster_files()
 
     hosts = property(lambda self: [self.near, *self.workers])
+
+    def fix(self, *decisions):
+        """Fix further decisions of the programs that start afterwards: see harness.fixed ()."""
+        self.environment.update(harness.fixed(*self.environment[harness.FIXED].split(','), *decisions))
 
     def write_cluster_files(self):
         text = self.key + 'cluster\n    format = 1\n' + \

@@ -31,6 +31,8 @@ TICK_S = 1 / os.sysconf('SC_CLK_TCK')
 MARK = 'PX_TEST_MARK'  # inherited by everything that a test starts
 # Profiles of the user who runs the test are not the test's. Peers find OpenCL devices only with_devices ().
 ENVIRONMENT = dict(os.environ, XDG_DATA_HOME='/dev/null', OCL_ICD_VENDORS='/nonexistent', **{MARK: str(os.getpid())})
+FIXED, DECISIONS = 'PX_FIXED', {'placement', 'speculation', 'compression', 'detection', 'patience'}
+ENVIRONMENT[FIXED] = ''
 ENVIRONMENT.pop('LD_LIBRARY_PATH', None)  # with which the tools would load another library
 for secret in [name for name in ENVIRONMENT if re.search('(?i)SECRET|PASS|CREDENTIAL|TOKEN|KEY|AUTH|PAT$|_PWD', name) or
                re.search('://[^/ ]*@', ENVIRONMENT[name])]:
@@ -77,6 +79,13 @@ def observe(good, look):
     with contextlib.suppress(TimeoutError):
         wait_for(lambda: seen.append(look()) or good(seen[-1]))
     return seen[-1]
+
+
+def fixed(*decisions):
+    """Return the variable that fixes these decisions of peers, beside those that are fixed by default. Each peer of the
+    test should get it. src/base/fixed.h describes the decisions."""
+    assert set(decisions) <= DECISIONS, decisions
+    return {FIXED: ','.join(filter(None, [ENVIRONMENT[FIXED], *decisions]))}
 
 
 def until_placed(attempt, is_right, is_placed):

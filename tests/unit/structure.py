@@ -56,6 +56,7 @@ HOST_ALLOWED = {
     ('agent', 'monitor_sampler.c.o'): {'secure_getenv'},  # whether peer-bench has
     ('base', 'capacity.c.o'): {'getenv'},  # the GPUs and the Slurm allocation that this process was given
     ('base', 'affinity.c.o'): {'getenv'},  # whether OpenMP pins threads
+    ('base', 'fixed.c.o'): {'secure_getenv'},  # what a test has fixed
     ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
     ('snapshot', 'scan.c.o'): {'_exit', 'sigaction'},  # the child that holds a snapshot
@@ -71,6 +72,7 @@ GLOBALS_ALLOWED = {
     ('base', 'secrets.c.o'),  # what no snapshot of the process may contain
     ('api', 'start.c.o'),  # the default peer
     ('base', 'affinity.c.o'),  # the CPUs at the start of the process
+    ('base', 'fixed.c.o'),  # what a test has fixed
     ('base', 'delay.c.o'),  # only in test builds
 }
 

@@ -16,6 +16,7 @@
 
 #include "agent/monitor/status.h"
 #include "base/descriptor.h"
+#include "base/fixed.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "base/text.h"
@@ -525,7 +526,7 @@ void hosts_end (void)
     prompts_end ();
     for (host *at = hosts; at < hosts + n_hosts; at++) {
         if (!at->was_up && !at->is_overdue && at->state < HOST_CLOSES &&
-            pxi_clock_ns () - began_ns >= NOTICED_NS)
+            pxi_clock_ns () - began_ns >= NOTICED_NS + pxi_fixed_patience_ns ())
             output_tell ("peer-up: warning: %s was not used: it was still starting when the "
                          "cluster stopped\n",
                          at->login->host);

@@ -12,6 +12,7 @@
 #include "agent/root.h"
 #include "agent/state.h"
 #include "base/clock.h"
+#include "base/fixed.h"
 #include "base/print.h"
 #include "wire/text.h"
 
@@ -119,6 +120,13 @@ static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_ro
         name_libraries (root->module, bystander);
 }
 
+static bool is_only_slow (const px_bystander *bystander)
+{
+    const px_bystander_cause cause = bystander->cause;
+    return !bystander->why[0] && (cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE ||
+                                  cause == PX_BYSTANDER_UNMET);
+}
+
 /* Allocate the results: the loop may run on the stack of a task, which has no room for arrays. */
 px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
                                    uint32_t *n_there)
@@ -132,8 +140,14 @@ px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint3
     px_bystander *bystanders = malloc (*n_there * sizeof *bystanders);
     if (looks && bystanders)
         *n = pxi_core_bystanders (agent->core, now_ns, root->id, looks, *n_there, n_there);
-    for (uint32_t i = 0; i < *n; i++)
-        fill (agent, &looks[i], root, &bystanders[i]);
+    const bool is_patient =
+        root->started_ns && now_ns < root->started_ns + pxi_fixed_patience_ns ();
+    const uint32_t n_looks = *n;
+    *n = 0;
+    for (uint32_t i = 0; i < n_looks; i++) {
+        fill (agent, &looks[i], root, &bystanders[*n]);
+        *n += !(is_patient && is_only_slow (&bystanders[*n]));
+    }
     free (looks);
     return bystanders;
 }

@@ -12,6 +12,7 @@
 #include "agent/monitor/samples.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/fixed.h"
 #include "base/number.h"
 #include "base/wait.h"
 #include "commands/cc/state.h"
@@ -334,7 +335,8 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
                                 .secrets = secrets,
                                 .may_lend = !with->wanted && !with->keeps_software},
                       .samples = pxi_samples_open (getenv (PXI_BENCH_VARIABLE)),
-                      .alone_ns = is_quiet ? 0 : px_deadline_ns (ALONE_NS)};
+                      .alone_ns =
+                          is_quiet ? 0 : px_deadline_ns (ALONE_NS + pxi_fixed_patience_ns ())};
     expect_signals ();
     pxi_list_init (&own.clients);
     if (!own.maker.desk)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/capacity.h"
+#include "base/fixed.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "cli/output.h"
@@ -322,8 +323,9 @@ static void withdraw (struct run *in, struct command *start)
     const rerun_host *known = rerun_find (&in->policy, host, false);
     if (!start->is_away || (files && !desk_accept (files, start->serial)))
         return;
-    if (age_ns >= SLOW_START_NS && *host && !fleet_is_here (in->fleet, host) &&
-        !(known && known->n_successes) && !in->driver.has_told_of_start) {
+    if (age_ns >= SLOW_START_NS + pxi_fixed_patience_ns () && *host &&
+        !fleet_is_here (in->fleet, host) && !(known && known->n_successes) &&
+        !in->driver.has_told_of_start) {
         output_tell ("peer-run: %s was not used: its workers were still starting after %.0f s\n",
                      host, (double)age_ns / 1e9);
         in->driver.has_told_of_start = true;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/fixed.h"
 #include "base/number.h"
 #include "commands/client/state.h"
 #include "commands/client/wakeup.h"
@@ -86,7 +87,7 @@ static void tell_waits (struct run *in)
     }
     if (!in->started_ns || (!is_limited && fleet_runs (in->fleet)))
         in->started_ns = now_ns;
-    if (now_ns - in->started_ns < WAITS_NS)
+    if (now_ns - in->started_ns < WAITS_NS + (is_limited ? 0 : pxi_fixed_patience_ns ()))
         return;
     char why[2 * PX_WHY_SIZE];
     snprintf (why, sizeof why, "%s", is_limited ? in->limit : explain_wait (in));

@@ -5,6 +5,7 @@
 
 #if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
 
+#include "base/fixed.h"
 #include "base/number.h"
 #include "snapshot/nest.h"
 #include "snapshot/payoff.h"
@@ -95,6 +96,9 @@ static uint64_t idle_slots (void)
 static bool should_branch (const call *of)
 {
     const pxi_outlook outlook = outlook_of (of);
+    if (pxi_is_fixed (PXI_FIXED_PLACEMENT))
+        return !of->site->has_given_up && outlook.n_left > outlook.n_free &&
+               pxi_inner_can_branch ();
     if (of->site->has_given_up || !pxi_payoff_may_leave (&outlook) ||
         !pxi_payoff_may_nest (&outlook, SANDBOX->chunk.work_s * 1e9, of->loop->depth) ||
         now_ns () < SANDBOX->barred_ns || !pxi_inner_can_branch () ||
