@@ -55,7 +55,7 @@ px_command = shared_module('px_command', px_command_src, command_interface, '../
 subdir('common/http')
 
 # ---- peerd ----
-tools_common = static_library('pxtools', '../src/cli/abbreviations.c', '../src/cli/cluster.c', '../src/cli/help.c', '../src/cli/hints.c', '../src/cli/options.c', '../src/cli/executor.c', 'common/files.c', '../src/cli/hosts.c', '../src/cli/local.c', '../src/cli/output.c', '../src/cli/reference.c', '../src/cli/say.c',
+tools_common = static_library('pxtools', '../src/cli/cluster.c', '../src/cli/help.c', '../src/cli/hints.c', '../src/cli/options.c', '../src/cli/executor.c', 'common/files.c', '../src/cli/hosts.c', '../src/cli/local.c', '../src/cli/output.c', '../src/cli/reference.c', '../src/cli/say.c',
   api_joining_src,
   include_directories: [src_inc, inc, include_directories('.')], dependencies: jansson_dep)
 tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_lib], dependencies: jansson_dep,

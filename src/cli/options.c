@@ -1,6 +1,7 @@
 #include "cli/options.h"
 
 #include <errno.h>
+#include <getopt.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +10,6 @@
 #include <peerexec/version.h>
 
 #include "base/boolean.h"
-#include "cli/abbreviations.h"
 #include "cli/help.h"
 #include "cli/hints.h"
 #include "cli/output.h"
@@ -144,9 +144,8 @@ const option_entry *options_find (const option_table *table, const char *name)
     return NULL;
 }
 
-static void fill_long_options (const option_table *table, long_option_table *to)
+static void fill_long_options (const option_table *table, struct option *options)
 {
-    struct option options[ENTRIES_MAX + 3];
     size_t n = 0;
     for (; n < table->n_entries; n++)
         options[n] =
@@ -156,7 +155,6 @@ static void fill_long_options (const option_table *table, long_option_table *to)
     options[n++] = (struct option){"help", optional_argument, NULL, HELP};
     options[n++] = (struct option){"version", no_argument, NULL, VERSION};
     options[n] = (struct option){0};
-    abbreviations_keep (table->form ? table->form : table->program, options, to);
 }
 
 static options_end wrong (const option_table *table, const char *what, const char *why)
@@ -206,15 +204,15 @@ static options_end reject (const option_table *table, const char *word)
 options_end options_parse (const option_table *table, int argc, char **argv, bool stop_at_first,
                            void *settings, int *first)
 {
-    long_option_table known;
+    struct option known[ENTRIES_MAX + 3];
     char why[160], letters[2 * LETTERS_MAX + 4];
     int found;
-    fill_long_options (table, &known);
+    fill_long_options (table, known);
     fill_letters (table, stop_at_first, letters);
     output_check_at_end (table->lost ? table->lost : 1);
     opterr = 0;
     optind = 1;
-    while ((found = getopt_long (argc, argv, letters, known.options, NULL)) != -1) {
+    while ((found = getopt_long (argc, argv, letters, known, NULL)) != -1) {
         if (found == HELP && optarg && strcmp (optarg, "json") != 0)
             return wrong (table, "--help", "expected --help or --help=json");
         if (found == HELP) {

@@ -143,8 +143,7 @@ typedef struct option_table {
         *groups;              /* the last one has no heading; options in no group are listed last */
     const char *main_options; /* names of the options that -h lists, separated by blanks */
     const struct option_table *first_form; /* another use of the tool, which help explains first */
-    const char *form;             /* the name of this use in abbreviations.c; NULL = `program` */
-    const char *epilogue;         /* of --help: notes and exit codes; may be NULL */
+    const char *epilogue;                  /* of --help: notes and exit codes; may be NULL */
     const option_letter *letters; /* the last one has none; NULL = there are no short forms */
     int lost;                     /* exit code if standard output cannot be written; 0 = 1 */
 } option_table;

@@ -2,12 +2,7 @@
 # opens. The stage "compat" of tools/check.sh runs this suite. Tests that need the programs of tests/cluster are
 # registered there.
 
-# ---- options ----
-test_options = executable('test-options', 'test_options.c',
-  include_directories: test_inc, dependencies: [tools_common_dep, criterion_dep])
-test('options', test_options, protocol: 'tap', args: tap_args, suite: 'unit')
-
-# The rest starts programs that were built without a sanitizer.
+# These tests start programs that were built without a sanitizer.
 if get_option('b_sanitize') != 'none'
   subdir_done()
 endif

@@ -232,7 +232,6 @@ static const option_letter LETTERS[] = {
 
 const option_table commands_options = {
     .program = "peer-run",
-    .form = "peer-run --",
     .usage = "[OPTION]... -- COMMAND [::: INPUT...] [:::: FILE...]",
     .purpose =
         "Run a command for each input, in parallel on all hosts of the cluster.\n"

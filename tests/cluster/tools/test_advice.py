@@ -14,6 +14,7 @@ PACKAGE = pathlib.Path(__file__).parents[3] / 'tools/python'
 MISTAKES = [
     ('peer-run --keep-ordr -- echo ::: a', 255, '--keep-ordr: no such option; did you mean --keep-order?'),
     ('peer-run --job 2 -- echo ::: a', 255, '--jobs'),
+    ('peer-run --mem 1G -- echo ::: a', 255, '--mem: no such option; did you mean --mem'),
     ('peer-run --keep_order -- echo ::: a', 255, 'did you mean --keep-order?'),
     ('peer-run --peers 127.0.0.1:1 -- echo ::: a', 255, 'did you mean --join'),
     ('peer-run --px-ssh lab -- echo ::: a', 255, 'did you mean --sshlogin'),
