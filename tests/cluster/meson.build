@@ -583,6 +583,8 @@ test('cluster-key-change', python, protocol: 'tap', suite: 'cluster', timeout: 3
 
 test('compat-stored', pytest, args: files('../compat/test_stored.py'), protocol: 'tap', suite: 'compat', timeout: 300,
   depends: [cluster_fixture_needs, cluster_work, peer_cache, peer_tune, example_modules['bogosity']])
+test('compat-releases', pytest, args: files('../compat/test_releases.py'), protocol: 'tap', suite: 'compat', timeout: 600,
+  depends: [cluster_fixture_needs, peer_cache, peer_tune])
 test('compat-samples', python, protocol: 'tap', suite: 'compat', timeout: 120,
   args: [files('../compat/samples.py'), meson.project_build_root()],
   depends: [cluster_work, peerd, peer_run, peer_top, px_command, px_exec])

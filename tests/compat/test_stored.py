@@ -1,5 +1,4 @@
-"""Files that releases from 0.5.0 on have written still work. The samples are in stored/, so these tests need no build
-of a release."""
+"""Single files that releases have written still work. README.md lists the samples, which are in stored/."""
 
 import json
 import pathlib
@@ -15,6 +14,30 @@ STORED = pathlib.Path(__file__).resolve().parent / 'stored'
 SAMPLE_JOB = 'c51b23765e4ecdb6'
 
 
+def test_a_configuration_with_its_key_and_address_list_applies(build, scratch):
+    """The sample has every setting of 0.1.0 and 0.2.0 that does not depend on the host."""
+    shutil.copytree(STORED / 'settings-1', scratch, dirs_exist_ok=True)
+    shutil.copy(build / 'examples/bogosity.so', scratch / 'module.so')
+    key, ready = scratch / 'cluster.key', scratch / 'sample.ready'
+    key.chmod(0o600)
+    with harness.start(build / 'tools/peerd', '--config', 'peerd.cfg', cwd=scratch) as peer:
+        try:
+            harness.wait_for(lambda: ready.exists() or peer.poll() is not None)
+            done = harness.run(build / 'tools/peer-run', '--key', key, '--join', ready.read_text().strip(), '--need',
+                               'gpu=a100', '--joblog', '-', '--', 'true', ':::', 1, cwd=scratch, check=True)
+        finally:
+            peer.terminate()
+    assert done.stdout.splitlines()[1].split('\t')[1] == 'sample'
+    assert peer.returncode == 0
+
+
+def test_a_profile_gives_its_number(build, scratch):
+    harness.run(build / 'tools/peer-run', '--local', 3, '--slots', 1, '--profile', STORED / 'profile-1', '--json',
+                scratch / 'summary', build / 'examples/bogosity.so', 'tree', '--width 4 --depth 1', check=True)
+    points = json.loads((scratch / 'summary').read_text())['points']
+    assert {point['name']: point['number'] for point in points} == {'bogosity.children': 2}
+
+
 def limit_of(build, directory):
     done = harness.run(build / 'tools/peer-cache', '--directory', directory, '--json', check=True)
     shown, = json.loads(done.stdout)['directories']
@@ -26,7 +49,7 @@ def test_a_cache_limit_without_a_version_applies(build, scratch):
     assert limit_of(build, scratch) == (20 << 30, '--set-limit', '')
 
 
-def test_the_version_of_a_cache_limit_follows_the_line_that_0_5_0_reads(build, scratch):
+def test_the_version_of_a_cache_limit_follows_the_size(build, scratch):
     harness.run(build / 'tools/peer-cache', '--directory', scratch, '--set-limit', '20G', check=True)
     assert (scratch / 'limit').read_text() == (STORED / 'cache-limit-1').read_text() + 'format 1\n'
     assert limit_of(build, scratch) == (20 << 30, '--set-limit', '')
