@@ -53,7 +53,7 @@ JOBS = {
                          f"'{step('options')}' ::: 3 4"),
     'pipe': ('0.3.0', f"seq 3 4 | peer-run --detach -k --pipe -N 1 -- '{steps('pipe')}'"),
     'server': ('0.3.0', f"peer-run --detach -k --server -- '{steps('server')}' ::: 3 4"),
-    'shared': ('0.3.0', f"cd /tmp && peer-run --detach --shared /tmp -- '{step('shared')}' ::: 3"),
+    'shared': ('0.4.0', f"cd /tmp && peer-run --detach --shared /tmp -- '{step('shared')}' ::: 3"),
     'later': ('0.4.0', 'date -d "+9 years" "+%F 05:00" >../jobs/start; '
                        'peer-run --detach --at "$(cat ../jobs/start)" -- echo ::: 1'),
     'periodic': ('0.4.0', f"peer-run --every 2 -- '{step('periodic')}' ::: 3"),

@@ -134,11 +134,9 @@ def check_later(cluster, job):
 
 
 def check_periodic(cluster, job):
-    """The first occurrence may be one that was missed for too long, and is only reported."""
+    """The series continues, although it has missed all starts since the sample was made."""
+    cluster.wait_for(lambda: freeze.is_in_journal(cluster.workers[0], 'periodic 3 far1'))
     done = cluster.run('peer-run', '--attach', id_of(cluster, job))
-    if done.code:
-        assert 'missed' in done.errors, done.errors
-        done = cluster.run('peer-run', '--attach', id_of(cluster, job))
     assert (done.code, done.output) == (0, 'periodic 3 far1\n'), done.errors
 
 
