@@ -63,6 +63,10 @@ cluster_slow_disk = shared_module('slow_disk', 'programs/slow_disk.c', name_pref
 # tests/unit/documents.py fails if a page with examples is missing here. The quick check builds only what its pages need.
 manual_needs = [peerexec_shared, peerd, peer_cc, peer_jobs, peer_run, peer_sh, peer_top, peer_up, px_command, px_device, px_exec,
   px_program]
+manual_all_needs = [manual_needs, peerexec_static, shown_tools, library_pages, get_variable('tool_pages', [])]
+foreach _, module : example_modules
+  manual_all_needs += module
+endforeach
 manual_quick = ['tutorials/commands', 'guides/commands', 'concepts/files']
 manual_pages = {'others': ['README', 'CONTRIBUTING', 'SECURITY', 'benchmarks', 'protocol', 'figures/README']}
 foreach directory, names : {
@@ -86,13 +90,7 @@ foreach name, pages : manual_pages
   foreach page : pages
     paths += meson.project_source_root() / 'docs' / page + '.md'
   endforeach
-  needs = manual_needs
-  if pages[0] not in manual_quick
-    needs += [peerexec_static, shown_tools, library_pages, get_variable('tool_pages', [])]
-    foreach _, module : example_modules
-      needs += module
-    endforeach
-  endif
+  needs = pages[0] in manual_quick ? manual_needs : manual_all_needs
   test('cluster-manual-' + name, python, protocol: 'tap', suite: 'cluster', timeout: 400, depends: needs,
     args: [files('tools/manual.py'), meson.project_build_root(), paths])
 endforeach
@@ -585,6 +583,9 @@ test('compat-stored', pytest, args: files('../compat/test_stored.py'), protocol:
   depends: [cluster_fixture_needs, cluster_work, peer_cache, peer_tune, example_modules['bogosity']])
 test('compat-releases', pytest, args: files('../compat/test_releases.py'), protocol: 'tap', suite: 'compat', timeout: 600,
   depends: [cluster_fixture_needs, peer_cache, peer_tune])
+test('compat-manual', python, protocol: 'tap', suite: 'compat', timeout: 1800,
+  args: [files('../compat/manual_examples.py'), meson.project_build_root()],
+  depends: manual_all_needs)
 test('compat-samples', python, protocol: 'tap', suite: 'compat', timeout: 120,
   args: [files('../compat/samples.py'), meson.project_build_root()],
   depends: [cluster_work, peerd, peer_run, peer_top, px_command, px_exec])

@@ -181,19 +181,23 @@ def gnu_parallel_options(build, page):
             f'listed: {names}\naccepted: {known}'
 
 
+def run_pages(tap, build, pages):
+    cpus = sorted(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, random.sample(cpus, min(N_SLOTS, len(cpus))))  # a peer has a slot for each of its CPUs
+    os.umask(0o022)
+    for page in map(os.path.relpath, pages):
+        tap.run(examples(build, page))
+        if pathlib.Path(page).resolve() == ROOT / 'docs/coming-from/gnu-parallel.md':
+            tap.run(gnu_parallel_options(build, page))
+
+
 def main():
     arguments = [word for word in sys.argv[1:] if word != '--verbose']
     if len(arguments) < 2:
         sys.exit(__doc__)
-    build, cpus = pathlib.Path(arguments[0]).resolve(), sorted(os.sched_getaffinity(0))
     harness.enter_own_network()
-    os.sched_setaffinity(0, random.sample(cpus, min(N_SLOTS, len(cpus))))  # a peer has a slot for each of its CPUs
-    os.umask(0o022)
     tap = harness.Tap()
-    for page in map(os.path.relpath, arguments[1:]):
-        tap.run(examples(build, page))
-        if pathlib.Path(page).resolve() == ROOT / 'docs/coming-from/gnu-parallel.md':
-            tap.run(gnu_parallel_options(build, page))
+    run_pages(tap, pathlib.Path(arguments[0]).resolve(), arguments[1:])
     return tap.end()
 
 
