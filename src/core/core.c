@@ -19,6 +19,7 @@
 #include "core/fit.h"
 #include "core/failover/failover.h"
 #include "core/lease.h"
+#include "core/members/borders.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
 #include "core/place.h"
@@ -331,6 +332,7 @@ pxi_message *pxi_core_send (pxi_core *core, const pxi_peer *to, const pxi_messag
     message->from_incarnation = core->self.incarnation;
     message->to = to->record.id;
     message->to_incarnation = to->record.incarnation;
+    message->to_anchor = to->record.anchor;
     message->detect_ms = core->self.detect_ms;
     core->stats.messages_sent++;
     core->stats.messages_work += what->kind > PXI_REFUSED;
@@ -517,6 +519,8 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_ARRIVING] = pxi_view_arriving,
     [PXI_EV_UNREACHED] = pxi_view_unreached,
     [PXI_EV_JOIN] = pxi_view_join,
+    [PXI_EV_ANCHOR] = pxi_borders_anchor,
+    [PXI_EV_REMOVALS] = pxi_borders_remove,
     [PXI_EV_REACHED] = pxi_view_reached,
     [PXI_EV_MOVED] = pxi_view_moved,
     [PXI_EV_HOST_BUSY] = on_host_busy,

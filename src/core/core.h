@@ -133,6 +133,12 @@ bool pxi_core_leaves (const pxi_core *core, uint64_t peer);
 bool pxi_core_answers (const pxi_core *core, uint64_t peer);
 /* Return whether some peer cannot connect to this one, and so needs the links that this one has made. */
 bool pxi_core_is_hidden (const pxi_core *core);
+/* Return whether the sender of a message means this peer, and not one that was moved to another cluster since. */
+bool pxi_core_is_meant (const pxi_core *core, const pxi_message *message);
+/* Return whether the sender of a message is a removed daemon. */
+bool pxi_core_bars_sender (const pxi_core *core, const pxi_message *message);
+/* Return whether this peer can leave its cluster without harm: it shares neither work nor replicas with others. */
+bool pxi_core_may_move (const pxi_core *core);
 /* Return the name of this peer as it lives in the core; "" = not known yet. */
 const char *pxi_core_name_of (const pxi_core *core, uint64_t peer);
 

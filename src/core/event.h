@@ -28,8 +28,12 @@ typedef enum pxi_event_kind {
     /* nobody takes connections at address: a peer may speak to us by another way. flag: its host says so, as it does if
      * the peer's process has ended */
     PXI_EV_UNREACHED,
-    /* join the peer at address. flag: no longer, if nobody has answered yet */
+    /* join the peer at address, if it has this anchor; 0 = any. flag: no longer, if nobody has answered yet */
     PXI_EV_JOIN,
+    /* anchor: of this peer from now on. flag: it leaves its cluster first, which pxi_core_may_move () has allowed */
+    PXI_EV_ANCHOR,
+    /* removals: the removed hosts; NULL = none. The driver keeps the list unchanged until the next such event */
+    PXI_EV_REMOVALS,
     /* flag: the owner of the host says "not now" (switch file, load). count: a pxi_host_wish */
     PXI_EV_HOST_BUSY,
     /* leave: refuse new work, say LEAVE, finish; PXI_DO_DRAINED when done. flag: do not finish, hand everything back
@@ -287,6 +291,8 @@ typedef struct pxi_event {
     pxi_stayed stayed;
     uint64_t whole;
     pxi_piece_name piece;
+    const struct pxi_removals *removals;
+    uint32_t anchor;
 } pxi_event;
 
 #endif

@@ -10,6 +10,7 @@ core_src = core_need_src + files(
   'devices/repeat.c', 'devices/timings.c',
   'failover/cancelled.c', 'failover/mismatch.c',
   'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/periodic.c', 'failover/start.c',
+  'members/borders.c', 'members/removals.c',
   'members/detection.c', 'members/gossip.c', 'members/handshake.c', 'members/news.c', 'members/patience.c', 'members/view.c',
   'programs/bring.c', 'programs/spread.c',
   'requests/chase.c', 'requests/home.c', 'requests/known.c', 'requests/replaced.c', 'requests/request.c')

@@ -72,10 +72,13 @@ typedef struct pxi_peer_record {
     /* rises within an incarnation if the peer is alive after all, or its record changes */
     uint32_t beat;
     uint32_t detect_ms; /* its detection time */
+    uint32_t anchor;    /* see core/members/borders.c; 0 = its cluster has no borders */
     uint32_t n_modules;
     uint64_t modules[PXI_PEER_MODULES_MAX]; /* first 8 bytes of each digest, big endian */
     char name[PXI_NAME_SIZE];
 } pxi_peer_record;
+
+#define PXI_ANCHOR_NONE UINT32_MAX /* of a peer that is told to join no address */
 
 /* Return the id of the guest that holds the slots of a submitting process beside its peer `submitter`
  * (px_peer_options.guest_of). Since it is derived, every master knows whose jobs that guest runs without being told. */
@@ -470,6 +473,7 @@ typedef struct pxi_message {
     pxi_message_kind kind;
     uint64_t from, from_incarnation; /* sender */
     uint64_t to, to_incarnation;     /* 0 = the peer at the address, unknown yet (HELLO) */
+    uint32_t to_anchor;              /* that the sender expects of the receiver; 0 = any */
 
     uint64_t probe;
     uint64_t lease;

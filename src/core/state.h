@@ -88,6 +88,8 @@ typedef struct pxi_peer {
         bool is_back;        /* it was dead until its present message */
         bool differs;        /* its checksum differed from ours last time */
         bool has_welcomed;   /* it answered at an address that this peer joined */
+        bool has_joined;     /* it has joined this peer */
+        bool is_outside;     /* it is no longer of this cluster, and is not remembered */
         bool has_own_word;   /* its record came from itself */
         uint64_t linked_ns;  /* time when it became a partner; 0 = it is none */
         uint64_t talked_ns;  /* time of the last gossip with it */

@@ -859,6 +859,7 @@ static pxi_peer_record record_of (const pxi_sim_peer *peer)
         .address = pxi_sim_peer_address (peer),
         .slots = (uint16_t)peer->config->slots,
         .processor = 1 + peer->config->processor,
+        .anchor = peer->config->anchor,
     };
     if (peer->config->guest)
         record.flags |= PXI_PEER_GUEST;
@@ -909,6 +910,11 @@ static void join (pxi_sim_peer *peer, uint32_t other)
 static void join_somebody (pxi_sim_peer *peer)
 {
     pxi_world *world = peer->world;
+    if (peer->config->anchor) {
+        if (peer->config->anchor != PXI_ANCHOR_NONE)
+            join (peer, peer->config->anchor - 1);
+        return;
+    }
     if (world->config.join_first && peer->index)
         join (peer, 0);
     for (uint32_t draw = 0; draw < 64; draw++) {

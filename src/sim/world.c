@@ -129,6 +129,16 @@ uint64_t pxi_world_job_ns (const pxi_world *world, uint32_t index)
     return job->done_ns ? job->done_ns - job->config->at_ns : 0;
 }
 
+void pxi_world_operate (pxi_world *world, uint32_t peer, const pxi_event *event)
+{
+    pxi_sim_peer_event (&world->peers[peer], event);
+}
+
+pxi_address pxi_world_address (const pxi_world *world, uint32_t peer)
+{
+    return pxi_sim_peer_address (&world->peers[peer]);
+}
+
 void pxi_world_fetching (pxi_world *world, uint32_t index, uint32_t worker, bool is_fetching)
 {
     const pxi_sim_job *job = &world->jobs[index];

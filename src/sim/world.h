@@ -55,7 +55,8 @@ typedef struct pxi_world_peer {
     bool guest;              /* is there for jobs of its own only */
     /* belongs to another user of the submitting host: it accepts subtasks, which then say that they cannot run */
     bool other_user;
-    bool absent; /* until a fault of kind START or MASS_JOIN */
+    uint32_t anchor; /* the only peer that it joins, from 1, or PXI_ANCHOR_NONE; 0 = it joins any */
+    bool absent;     /* until a fault of kind START or MASS_JOIN */
     /* takes no connections: others reach it once it has called them */
     bool hidden;
     bool has_one_worker; /* its executors keep their subtasks for the first peer that takes one */
@@ -238,6 +239,9 @@ uint64_t pxi_world_job_ns (const pxi_world *world, uint32_t job);
 void pxi_world_fault (pxi_world *world, const pxi_fault *fault); /* now */
 /* Tell a job's peer now whether a worker is fetching the job's data, as PXI_EV_FETCHING. */
 void pxi_world_fetching (pxi_world *world, uint32_t job, uint32_t worker, bool is_fetching);
+/* Give the core of a peer, which is up, an event of its operator now. */
+void pxi_world_operate (pxi_world *world, uint32_t peer, const pxi_event *event);
+pxi_address pxi_world_address (const pxi_world *world, uint32_t peer);
 void pxi_world_calm (pxi_world *world); /* now: heal everything */
 /* To look at only; NULL = it is down. Its id is `peer` + 1. */
 const pxi_core *pxi_world_core (const pxi_world *world, uint32_t peer);

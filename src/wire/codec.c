@@ -161,6 +161,7 @@ static uint64_t duration_max_ns (pxi_message_kind kind)
     FIELD (F_TO, from_incarnation, from_incarnation)                                               \
     FIELD (F_TO, to, to)                                                                           \
     FIELD (F_TO, to_incarnation, to_incarnation)                                                   \
+    FIELD (F_TO, to_anchor, to_anchor)                                                             \
     FIELD (F_PROBE, probe, probe)                                                                  \
     FIELD (F_LEASE, lease, lease)                                                                  \
     FIELD (F_JOB, job_origin, job.origin)                                                          \
@@ -233,6 +234,7 @@ static void set_plain (const pxi_message *message, uint32_t uses, envelope *out)
     FIELD (flags)                                                                                  \
     FIELD (input_max)                                                                              \
     FIELD (result_max)                                                                             \
+    FIELD (anchor)                                                                                 \
     FIELD (beat)                                                                                   \
     FIELD (detect_ms)                                                                              \
     FIELD (processor)

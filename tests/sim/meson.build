@@ -73,6 +73,7 @@ shown = {
   'timed': ['timed.c', 120], 'searches': ['search.c', 120], 'devices': ['devices.c', 120],
   'users': ['users.c', 30], 'pauses': ['pauses.c', 60], 'shares': ['shares.c', 480], 'resources': ['resources.c', 480],
   'relay': ['relay.c', 480], 'detection': ['detection.c', 60], 'gpus': ['gpus.c', 120],
+  'borders': ['borders.c', 60],
   'rivals': ['rivals.c', 120], # the schedulers that experts know, beside ours
   'adapt': ['adapt.c', 480], 'matrix': ['matrix.c', 240], 'members': ['members.c', 240], 'data': ['data.c', 120],
 }

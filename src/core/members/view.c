@@ -24,6 +24,7 @@
 #include "core/devices/devices.h"
 #include "core/forecast.h"
 #include "core/lease.h"
+#include "core/members/borders.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
 #include "core/place.h"
@@ -192,6 +193,8 @@ bool pxi_view_has_relations (const pxi_peer *peer)
 
 bool pxi_view_remembers (const pxi_core *core, const pxi_peer *gone)
 {
+    if (gone->watch.is_outside)
+        return false;
     if (gone->leaving)
         return core->now_ns - gone->lost_ns < GONE_FOR_NS;
     return core->now_ns - gone->lost_ns < PXI_FORGOTTEN_NS || core->members->n_gone <= GONE_KEPT ||
@@ -266,7 +269,8 @@ bool pxi_view_may_tell (const pxi_core *core, const pxi_peer *peer, const pxi_pe
 {
     return peer->record.address.kind && (peer != receiver || peer->watch.is_dead) &&
            (!(peer->record.flags & PXI_PEER_GUEST) || pxi_view_is_small (core)) &&
-           may_tell (&peer->record.address, &receiver->record.address);
+           may_tell (&peer->record.address, &receiver->record.address) &&
+           !pxi_borders_separate (core, peer, receiver);
 }
 
 /* The peer has answered at the address that we called. This need not be the one that its record states. */
@@ -637,7 +641,8 @@ static void introduce_some (pxi_core *core, pxi_peer *to, const uint64_t *others
     uint32_t n = 1;
     for (uint32_t i = 0; i < n_others; i++) {
         const pxi_peer *other = pxi_view_find (core, others[i]);
-        if (other && may_tell (&other->record.address, pxi_view_address (to)))
+        if (other && may_tell (&other->record.address, pxi_view_address (to)) &&
+            !pxi_borders_separate (core, other, to))
             records[n++] = other->record;
     }
     to->asked_ns = core->now_ns;
@@ -718,7 +723,7 @@ static bool has_changed (const pxi_peer_record *before, const pxi_peer_record *n
 static void merge_record (pxi_core *core, const pxi_peer_record *record, bool own, merging *from)
 {
     pxi_peer *peer = pxi_view_find (core, record->id);
-    if (peer && record->incarnation < peer->record.incarnation)
+    if ((peer && record->incarnation < peer->record.incarnation) || pxi_borders_bar (core, record))
         return;
     if (!own && (record->flags & PXI_PEER_DEAD)) {
         merge_death (core, peer, record, from);
@@ -751,6 +756,7 @@ static void merge_record (pxi_core *core, const pxi_peer_record *record, bool ow
         record_raise (peer, record);
     pxi_detection_learn (core, peer, record->detect_ms);
     peer->watch.has_own_word |= own;
+    peer->watch.is_outside = false;
     if (pxi_spread_takes (peer) && !took)
         pxi_spread_look_soon (core);
     bool doubted = !own && !peer->heard_ns && (record->flags & PXI_PEER_UNREACHED);
@@ -815,8 +821,9 @@ static void merge (pxi_core *core, const pxi_message *message)
 
 static void say_hello (pxi_core *core, const pxi_pending_join *join)
 {
-    pxi_peer nobody = {.record.address = join->address};
-    pxi_view_send (core, &nobody, PXI_HELLO, join->sequence);
+    pxi_peer nobody = {.record = {.address = join->address, .anchor = join->anchor}};
+    if (!pxi_borders_bar (core, &nobody.record))
+        pxi_view_send (core, &nobody, PXI_HELLO, join->sequence);
 }
 
 static void join_tick (pxi_core *core, void *owner)
@@ -848,9 +855,12 @@ void pxi_view_join (pxi_core *core, const pxi_event *event)
         at++;
     if (event->flag && at < members->n_joins)
         forget_join (core, at);
+    else if (at < members->n_joins && !event->anchor)
+        members->joins[at].anchor = 0;
     if (event->flag || at < members->n_joins || at == PXI_JOINS_MAX)
         return;
-    members->joins[at] = (pxi_pending_join){event->address, ++members->join_sequence};
+    members->joins[at] =
+        (pxi_pending_join){event->address, ++members->join_sequence, event->anchor};
     members->n_joins++;
     members->join_rounds = 0;
     say_hello (core, &members->joins[at]);
@@ -986,7 +996,7 @@ pxi_peer *pxi_view_sender (pxi_core *core, const pxi_message *message)
         met_self (core, message);
         return NULL;
     }
-    if (!for_us (core, message))
+    if (!pxi_borders_admit (core, message) || !for_us (core, message))
         return NULL;
     if (message->kind == PXI_REFUSED) {
         const bool is_joining = core->members->n_joins && !core->members->welcomed;
@@ -1077,6 +1087,7 @@ void pxi_view_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
 {
     switch (message->kind) {
     case PXI_HELLO:
+        from->watch.has_joined = true;
         merge (core, message);
         core->members->has_joiners = true;
         pxi_view_send (core, from, PXI_WELCOME, message->sequence);

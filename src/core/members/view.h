@@ -13,6 +13,7 @@
 typedef struct pxi_pending_join {
     pxi_address address;
     uint64_t sequence;
+    uint32_t anchor; /* that the peer there must have; 0 = any */
 } pxi_pending_join;
 
 enum { PXI_JOINS_MAX = 64 }; /* addresses joined at the same time */
@@ -39,6 +40,7 @@ typedef struct pxi_members {
     pxi_timer join;
     pxi_gossip gossip;
     pxi_news news;
+    const struct pxi_removals *removals; /* the driver's; NULL = none */
 } pxi_members;
 
 void pxi_view_init (pxi_core *core);
