@@ -27,6 +27,8 @@ test('cluster-ignored-lines', pytest, args: files('cluster/network/test_ignored_
   suite: 'cluster', timeout: 400, depends: cluster_fixture_needs)
 test('cluster-first-host', pytest, args: files('cluster/network/test_first_host.py'), protocol: 'tap', suite: 'cluster',
   timeout: 400, depends: cluster_fixture_needs)
+test('cluster-borders', pytest, args: files('cluster/network/test_borders.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: cluster_fixture_needs)
 test('runner', pytest, args: files('lib/test_runner.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd, px_exec])
 test('check-script', pytest, args: files('lib/test_check.py'), protocol: 'tap', suite: 'lint', timeout: 120)
 test('conflict-model', pytest, args: files('unit/test_conflict_model.py'), protocol: 'tap', suite: ['unit', 'computing'], timeout: 300)

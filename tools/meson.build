@@ -61,7 +61,7 @@ tools_common = static_library('pxtools', '../src/cli/cluster.c', '../src/cli/hel
 tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_lib], dependencies: jansson_dep,
   include_directories: include_directories('.'))
 peerd = executable('peerd', 'peerd/files.c', 'peerd/idle.c', 'peerd/loop.c', 'peerd/main.c',
-  'peerd/report.c', 'peerd/settings.c', 'peerd/web.c', czmq_dep.found() ? 'common/beacon.c' : 'common/beacon_absent.c',
+  'peerd/removal.c', 'peerd/report.c', 'peerd/settings.c', 'peerd/web.c', czmq_dep.found() ? 'common/beacon.c' : 'common/beacon_absent.c',
   'common/config.c', 'common/rights.c', api_fault_src,
   include_directories: [src_inc, inc], link_with: commands_shared,
   dependencies: [peerexec_dep, http_dep, tools_common_dep, base_dep, czmq_dep, zmq_dep, thread_dep],

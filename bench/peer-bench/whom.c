@@ -23,6 +23,8 @@ static bool use (bench_t *bench, const pxi_cluster *cluster)
     const pxi_status_question question = {.addresses = cluster->addresses,
                                           .n_addresses = cluster->n_addresses,
                                           .is_any_enough = true,
+                                          .n_hints = cluster->n_addresses - cluster->n_lines,
+                                          .anchor = cluster->anchor,
                                           .key = cluster->path,
                                           .transport = bench->settings.transport,
                                           .timeout_ns = ANSWER_NS,

@@ -27,7 +27,9 @@ extern "C" {
  *  - The key file that the peer was opened with. The peer reads the file again, and uses its keys from then on. A peer
  *    that was opened without a key remains without one, and logs that.
  *
- *  - `join`, or the addresses in `cluster`. The peer joins new addresses, and does not forget old ones.
+ *  - `join`, or the addresses in `cluster`. The peer joins new addresses. With `keep_joining`, it also stops joining
+ *    those that are gone. If its first address is gone, it leaves its cluster, unless it shares jobs with that cluster:
+ *    then it keeps all of its addresses, and logs a warning.
  *
  *  - `attributes`, `load_max`, `busy_file` and `log_level`.
  *
@@ -47,6 +49,12 @@ PX_API px_err px_peer_reload (px_peer *peer, const px_peer_options *options, cha
  *  Threads:   Call it from any thread, but not from a task.
  *  Since:     0.2 */
 PX_API void px_peer_describe (px_peer *peer);
+
+/** Return nonzero if this peer has heard that `peerd --remove-host` has removed it from its cluster. The other peers
+ *  ignore it then, so a daemon should close it. The call does not block.
+ *  Threads:   Call it from any thread.
+ *  Since:     0.8 */
+PX_API int px_peer_is_removed (const px_peer *peer);
 
 #ifdef __cplusplus
 }

@@ -49,12 +49,14 @@ px_err pxi_agent_usage (pxi_agent *agent, px_usage_fn *told, void *context);
 const char *pxi_agent_address (const pxi_agent *agent);
 const pxi_registry *pxi_agent_registry (const pxi_agent *agent);
 
-/* Ask the peer at this address, until it answers. */
-void pxi_agent_join (pxi_agent *agent, const pxi_address *address);
+/* Ask the peer at this address, until it answers. It does so only if it has this anchor; 0 = any. */
+void pxi_agent_join (pxi_agent *agent, const pxi_address *address, uint32_t anchor);
 /* Keep joining the address in `text` for as long as the peer is open. A name that cannot be resolved is tried again,
  * a name that moves is followed, and a lost peer is joined again. PX_EADDRESS, with `why`, if the text is not an
  * address; PX_ENOMEM. */
-px_err pxi_agent_keep_joining (pxi_agent *agent, const char *text, char *why);
+px_err pxi_agent_keep_joining (pxi_agent *agent, const char *text, uint32_t anchor, char *why);
+/* Stop joining the addresses of pxi_agent_keep_joining () that are not among the `n` texts. */
+void pxi_agent_keep_only (pxi_agent *agent, const char *const *texts, uint32_t n);
 /* Wait until a peer at one of `n` addresses has answered. PX_OK; PX_EDUPLICATE; PX_ESELF, PX_EVERSION: all were
  * refused; PX_ENOPEER. `why` speaks of `texts`. While an address accepts connections, the wait lasts for up to
  * `slow_ns` instead of `timeout_ns`, and the log says so. */

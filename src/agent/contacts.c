@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/agent.h"
 #include "agent/discovery.h"
 #include "agent/joins.h"
 #include "agent/monitor/monitor.h"
@@ -32,6 +33,7 @@
 typedef struct pxi_contact {
     pxi_agent *agent;
     char *text;
+    uint32_t anchor; /* that the peer there must have; 0 = any */
     bool numeric;
     pxi_address addresses[PXI_ADDRESSES_MAX];
     uint32_t n;     /* 0 = not known yet */
@@ -135,7 +137,7 @@ static void join_at (pxi_contact *contact, const pxi_address *addresses, uint32_
         if (is_own (contact, &joined[i]))
             pxi_joins_met_self (contact->agent, &joined[i]);
         else
-            pxi_joins_begin (contact->agent, &joined[i]);
+            pxi_joins_begin (contact->agent, &joined[i], contact->anchor);
     }
 }
 
@@ -173,12 +175,15 @@ static bool peer_answers (pxi_agent *agent, uint64_t peer)
 static void doubt (pxi_contact *contact)
 {
     pxi_agent *agent = contact->agent;
-    if (!contact->asked || !contact->doubt_ns || pxi_clock_ns () < contact->doubt_ns)
+    if (!contact->asked || contact->anchor || !contact->doubt_ns ||
+        pxi_clock_ns () < contact->doubt_ns)
         return;
     contact->doubt_ns = 0;
     char cause[PX_WHY_SIZE];
     pxi_diagnosis best = PXI_DIAGNOSIS_NONE;
     for (uint32_t i = 0; i < contact->n; i++) {
+        if (pxi_borders_is_barred (agent, "", &contact->addresses[i]))
+            return;
         const pxi_diagnosis found = pxi_diagnose (agent->transport, &contact->addresses[i]);
         best = found > best ? found : best;
     }
@@ -241,7 +246,7 @@ static void contact_free (pxi_contact *contact)
     free (contact);
 }
 
-px_err pxi_contacts_add (pxi_agent *agent, const char *text, char *why)
+px_err pxi_contacts_add (pxi_agent *agent, const char *text, uint32_t anchor, char *why)
 {
     bool numeric = false;
     px_err err = pxi_address_check (text, &numeric, why);
@@ -253,6 +258,7 @@ px_err pxi_contacts_add (pxi_agent *agent, const char *text, char *why)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     contact->agent = agent;
     contact->text = strdup (text);
+    contact->anchor = anchor;
     contact->numeric = numeric;
     contact->doubt_ns = pxi_clock_ns () + DOUBT_NS;
     contact->pause_ns = PAUSE_MIN_NS;
@@ -265,6 +271,32 @@ px_err pxi_contacts_add (pxi_agent *agent, const char *text, char *why)
     else
         contact_free (contact);
     return err;
+}
+
+typedef struct kept_texts {
+    const char *const *all;
+    uint32_t n;
+} kept_texts;
+
+/* Hints go in any case, since one may have become an address that this peer is told to join. */
+static void keep_only (pxi_agent *agent, void *argument)
+{
+    const kept_texts *kept = argument;
+    pxi_discovery_stop (agent);
+    PXI_LIST_EACH_OF_SAFE (pxi_contact, contact, in_agent, &agent->contacts) {
+        uint32_t at = 0;
+        while (at < kept->n && strcmp (kept->all[at], contact->text) != 0)
+            at++;
+        if (at < kept->n && !contact->anchor)
+            continue;
+        leave_addresses (contact);
+        contact_free (contact);
+    }
+}
+
+void pxi_agent_keep_only (pxi_agent *agent, const char *const *texts, uint32_t n)
+{
+    pxi_agent_call (agent, keep_only, &(kept_texts){texts, n});
 }
 
 void pxi_contacts_fini (pxi_agent *agent)

@@ -9,8 +9,9 @@
 #include "agent/types.h"
 #include "core/message.h"
 
-/* Add a contact and begin to join it. PX_EADDRESS, with `why`, if the text is not an address; PX_ENOMEM. */
-px_err pxi_contacts_add (pxi_agent *agent, const char *text, char *why);
+/* Add a contact and begin to join it, as pxi_joins_begin () does. PX_EADDRESS, with `why`, if the text is not an
+ * address; PX_ENOMEM. */
+px_err pxi_contacts_add (pxi_agent *agent, const char *text, uint32_t anchor, char *why);
 /* Note that `peer` has answered at the address; 0 = this peer itself is there. Return the number of contacts
  * that this settles: a name with further addresses is not settled by this peer itself. */
 uint32_t pxi_contacts_answered (pxi_agent *agent, const pxi_address *address, uint64_t peer);

@@ -39,13 +39,15 @@ typedef struct pending_join {
 typedef struct pxi_discovery {
     pxi_agent *agent;
     pxi_search *search;
-    pxi_map answered;                  /* id of the peer that has answered, by key of the address */
+    pxi_map answered; /* id of the peer that has answered, by key of the address */
+    pxi_map anchors;  /* that the peer must have, by the same key; 0 or absent = any */
     pending_join pending[PENDING_MAX]; /* the oldest first */
     uint32_t n_pending;
     uint32_t n_free_joins;  /* left of the burst */
     pxi_peer_look *members; /* the view, during a step; NULL = not read yet */
     uint32_t n_members;
     bool keeps, is_eager, is_first_pass, has_joined;
+    bool is_told;                 /* the list has addresses without an anchor */
     uint64_t joined_ns, pause_ns; /* start of the latest join; time until the next pass */
     pxi_agent_alarm alarm;
 } pxi_discovery;
@@ -81,6 +83,7 @@ static bool is_wanted (void *context, const pxi_candidate *candidate)
 {
     pxi_discovery *of = context;
     return place_of (of, &candidate->address) == of->n_pending &&
+           !pxi_borders_is_barred (of->agent, "", &candidate->address) &&
            !is_known (of, &candidate->address);
 }
 
@@ -114,7 +117,9 @@ static void join_found (pxi_discovery *of, uint64_t now_ns)
         of->pending[of->n_pending++] = (pending_join){found.address, now_ns};
         of->n_free_joins -= of->n_free_joins > 0;
         of->joined_ns = now_ns;
-        pxi_joins_begin (of->agent, &found.address);
+        uint64_t anchor = 0;
+        pxi_map_get (&of->anchors, pxi_address_key (&found.address), &anchor);
+        pxi_joins_begin (of->agent, &found.address, (uint32_t)anchor);
     }
 }
 
@@ -185,6 +190,14 @@ static void step (pxi_agent *agent, void *owner)
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
+static void discovery_free (pxi_discovery *of)
+{
+    pxi_search_free (&of->search);
+    pxi_map_fini (&of->answered);
+    pxi_map_fini (&of->anchors);
+    free (of);
+}
+
 void pxi_discovery_fini (pxi_agent *agent)
 {
     pxi_discovery *of = agent->joins->discovery;
@@ -192,29 +205,58 @@ void pxi_discovery_fini (pxi_agent *agent)
     if (!of)
         return;
     pxi_agent_alarm_off (agent, &of->alarm);
-    pxi_search_free (&of->search);
-    pxi_map_fini (&of->answered);
-    free (of);
+    discovery_free (of);
 }
 
-static void install (pxi_agent *agent, void *argument)
+static void give_up_all (pxi_agent *agent)
 {
-    pxi_discovery *former = agent->joins->discovery, *of = argument;
-    while (former && former->n_pending)
-        give_up_oldest (former);
+    pxi_discovery *of = agent->joins->discovery;
+    while (of && of->n_pending)
+        give_up_oldest (of);
     pxi_discovery_fini (agent);
+}
+
+void pxi_discovery_stop (pxi_agent *agent)
+{
+    if (agent->joins->discovery && agent->joins->discovery->is_told)
+        give_up_all (agent);
+}
+
+static void install (pxi_agent *agent, void *of)
+{
+    give_up_all (agent);
     agent->joins->discovery = of;
     pxi_joins_searching (agent, true);
     step (agent, of);
 }
 
-px_err pxi_discovery_start (pxi_agent *agent, const char *const *texts, uint32_t n, bool keeps)
+/* Note the anchor of each address, from its first entry. Return false if out of memory. */
+static bool note_anchors (pxi_discovery *of, const char *const *texts, const uint32_t *anchors,
+                          uint32_t n)
+{
+    for (uint32_t i = n; i--;) {
+        pxi_address address;
+        bool is_numeric;
+        of->is_told |= !anchors[i];
+        if (pxi_address_check (texts[i], &is_numeric, NULL) == PX_OK && is_numeric &&
+            pxi_address_parse (texts[i], &address, NULL) == PX_OK &&
+            !pxi_map_put (&of->anchors, pxi_address_key (&address), anchors[i]))
+            return false;
+    }
+    return true;
+}
+
+px_err pxi_discovery_start (pxi_agent *agent, const char *const *texts, const uint32_t *anchors,
+                            uint32_t n, bool keeps)
 {
     pxi_discovery *of = calloc (1, sizeof *of);
-    if (of)
-        of->search = pxi_search_new (texts, n, is_wanted, of);
-    if (!of || !of->search) {
-        free (of);
+    if (!of)
+        return PX_ENOMEM;
+    pxi_map_init (&of->answered, PXI_ADDRESSES_MAX * PXI_LISTED_MAX, pxi_system_seed ());
+    pxi_map_init (&of->anchors, PXI_LISTED_MAX, pxi_system_seed ());
+    of->search = pxi_search_new (texts, n, is_wanted, of);
+    if (!of->search || !note_anchors (of, texts, anchors, n)) {
+        discovery_free (of);
         return PX_ENOMEM;
     }
     of->agent = agent;
@@ -223,7 +265,6 @@ px_err pxi_discovery_start (pxi_agent *agent, const char *const *texts, uint32_t
     of->is_first_pass = true;
     of->n_free_joins = of->is_eager ? EAGER_MAX : BURST;
     of->pause_ns = PAUSE_MIN_NS;
-    pxi_map_init (&of->answered, PXI_ADDRESSES_MAX * PXI_LISTED_MAX, pxi_system_seed ());
     pxi_agent_call (agent, install, of);
     return PX_OK;
 }

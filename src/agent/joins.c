@@ -42,9 +42,9 @@ static uint32_t place_of (const pxi_joins *joins, const pxi_address *address)
     return at;
 }
 
-void pxi_joins_begin (pxi_agent *agent, const pxi_address *address)
+void pxi_joins_begin (pxi_agent *agent, const pxi_address *address, uint32_t anchor)
 {
-    pxi_event event = {.kind = PXI_EV_JOIN, .address = *address};
+    pxi_event event = {.kind = PXI_EV_JOIN, .address = *address, .anchor = anchor};
     pxi_joins *joins = agent->joins;
     pthread_mutex_lock (&agent->lock);
     bool is_new = place_of (joins, address) == joins->n && joins->n < PXI_JOINS_MAX;
@@ -137,13 +137,13 @@ void pxi_joins_refused (pxi_agent *agent, const pxi_action *action)
 
 static void join (pxi_agent *agent, void *argument)
 {
-    pxi_joins_begin (agent, argument);
+    const pxi_event *event = argument;
+    pxi_joins_begin (agent, &event->address, event->anchor);
 }
 
-void pxi_agent_join (pxi_agent *agent, const pxi_address *address)
+void pxi_agent_join (pxi_agent *agent, const pxi_address *address, uint32_t anchor)
 {
-    pxi_address copy = *address;
-    pxi_agent_call (agent, join, &copy);
+    pxi_agent_call (agent, join, &(pxi_event){.address = *address, .anchor = anchor});
 }
 
 /* Count the addresses whose peers speak another version. */

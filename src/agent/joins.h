@@ -6,6 +6,7 @@
 
 #include <peerexec/peer.h>
 
+#include "agent/borders.h"
 #include "agent/types.h"
 #include "core/action.h"
 
@@ -26,10 +27,11 @@ typedef struct pxi_joins {
     bool duplicate;    /* the cluster has a peer of this name already */
     bool is_searching; /* the first pass over a long list is not over */
     struct pxi_discovery *discovery; /* that search; NULL = none. The loop's, without the lock */
+    pxi_borders borders;             /* without the lock */
 } pxi_joins;
 
-/* Join an address. On the loop's own thread. */
-void pxi_joins_begin (pxi_agent *agent, const pxi_address *address);
+/* Join an address, if the peer there has this anchor; 0 = any. On the loop's own thread. */
+void pxi_joins_begin (pxi_agent *agent, const pxi_address *address, uint32_t anchor);
 /* Return whether this peer was told to join the address. */
 bool pxi_joins_has (pxi_agent *agent, const pxi_address *address);
 /* A peer has answered at an address, or has refused this one. */

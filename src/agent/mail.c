@@ -467,6 +467,7 @@ void pxi_mail_deliver (pxi_agent *agent, pxi_link link, pxi_message *message, px
         return;
     }
     note_sender (agent, message, link);
+    pxi_borders_tell (agent, link, message);
     pxi_relayed_receive (agent, message, pxi_message_has_file (message) ? payloads[0] : NULL);
     if (pxi_message_has_file (message) && pxi_files_take (agent, message, payloads[0]))
         return;
@@ -503,10 +504,12 @@ static void answer_status (pxi_agent *agent, pxi_link link, uint64_t sequence,
     pxi_follow_masters (agent);
     if (pxi_activity_asked (agent, link, sequence, question, is_alone))
         return;
-    pxi_bytes *cancelled = pxi_cancel_answer (agent, link, question);
+    pxi_bytes *obeyed = pxi_cancel_answer (agent, link, question);
+    if (!obeyed)
+        obeyed = pxi_borders_answer (agent, question);
     pxi_tell (agent, &(pxi_address){0}, link, PXI_STATUS, sequence,
-              cancelled
-                  ? cancelled
+              obeyed
+                  ? obeyed
                   : pxi_report_make (agent, question, is_alone, pxi_link_is_trusted (agent, link)));
 }
 
@@ -562,6 +565,8 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
         (n_frames != 2 ||
          !pxi_mismatches_hear (agent, link, status.from, status.sequence, frames[1])))
         refuse_malformed (agent, "it contains an invalid list of hosts with other versions");
+    if (status.kind == PXI_REMOVED && (n_frames != 2 || !pxi_borders_hear (agent, frames[1])))
+        refuse_malformed (agent, "it contains an invalid list of removed hosts");
     if (status.kind >= PXI_CANCEL_JOB && status.kind < PXI_DIALOG &&
         (n_frames != 2 || !take_job_status (agent, link, &status, frames[1])))
         refuse_malformed (agent, "it contains an invalid request or reply about a job");

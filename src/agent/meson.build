@@ -1,5 +1,5 @@
 agent_src = files(
-  'apply.c', 'ask.c', 'blob.c', 'compare.c', 'contacts.c', 'desktop.c', 'discovery.c', 'errands.c', 'event_loop.c',
+  'apply.c', 'ask.c', 'blob.c', 'borders.c', 'compare.c', 'contacts.c', 'desktop.c', 'discovery.c', 'errands.c', 'event_loop.c',
   'host.c', 'input.c', 'inbox.c', 'jobs.c', 'joins.c', 'load.c', 'loop.c', 'mail.c', 'marks.c', 'neighbours.c', 'notices.c', 'open.c', 'program.c',
   'progress.c', 'recall.c', 'reload.c', 'requests.c', 'retries.c', 'root.c', 'spare.c', 'spec.c', 'submit.c', 'talk.c', 'turn.c',
   'mismatches.c', 'reservations.c', 'users.c', 'description.c', 'description_json.c',

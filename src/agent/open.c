@@ -355,6 +355,7 @@ void pxi_agent_free (pxi_agent *agent)
     pxi_look_fini (agent);
     pxi_mail_fini (agent);
     pxi_core_free (&agent->core);
+    pxi_borders_fini (agent);
     free (agent->facts);
     free (agent->accounts);
     pxi_transport_free (&agent->transport);
@@ -545,6 +546,7 @@ const pxi_registry *pxi_agent_registry (const pxi_agent *agent)
 
 struct contact_call {
     const char *text;
+    uint32_t anchor;
     char *why;
     px_err err;
 };
@@ -552,12 +554,12 @@ struct contact_call {
 static void add_contact (pxi_agent *agent, void *argument)
 {
     struct contact_call *call = argument;
-    call->err = pxi_contacts_add (agent, call->text, call->why);
+    call->err = pxi_contacts_add (agent, call->text, call->anchor, call->why);
 }
 
-px_err pxi_agent_keep_joining (pxi_agent *agent, const char *text, char *why)
+px_err pxi_agent_keep_joining (pxi_agent *agent, const char *text, uint32_t anchor, char *why)
 {
-    struct contact_call call = {text, why, PX_OK};
+    struct contact_call call = {text, anchor, why, PX_OK};
     pxi_agent_call (agent, add_contact, &call);
     return call.err;
 }

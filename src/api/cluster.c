@@ -180,6 +180,9 @@ static void fill_joins (pxi_membership *membership, px_peer_options *options)
 {
     membership->is_used = true;
     options->join = membership->file.addresses;
+    /* A daemon of this host has this anchor now, but may be moved while this peer stays. */
+    membership->n_told =
+        membership->file.n_lines + (options->keep_joining ? 0 : membership->file.n_local);
 }
 
 static px_err use_file (pxi_membership *membership, px_peer_options *options, char *why)
@@ -225,36 +228,80 @@ static void keep_port (pxi_membership *membership, px_peer_options *options, uin
     options->listen = membership->own_port;
 }
 
-/* Temporary daemons, such as those of peer-up and --local, have a managed file or a plain key, and leave no file in the
- * home. Hosts and clusters may share a home. The first address stands for the cluster, since keys change. */
+/* Return whether one of the file's lines is this address, however it is written. */
+static bool is_listed (const pxi_cluster *file, const char *text)
+{
+    pxi_address address, line;
+    for (uint32_t i = 0; i < file->n_lines; i++) {
+        if (pxi_cluster_anchor (file->addresses[i]) == pxi_cluster_anchor (text))
+            return true;
+    }
+    if (pxi_address_parse (text, &address, NULL) != PX_OK)
+        return false;
+    for (uint32_t i = 0; i < file->n_lines && i < PXI_SHORT_LIST_MAX; i++) {
+        if (pxi_address_parse (file->addresses[i], &line, NULL) == PX_OK &&
+            pxi_address_same (&line, &address))
+            return true;
+    }
+    return false;
+}
+
+/* A daemon that takes only the key from a cluster file belongs to the file's cluster if it joins one of its lines.
+ *
+ * Temporary daemons, such as those of peer-up and --local, have a managed file or a plain key, and leave no last peers
+ * in the home. Hosts and clusters may share a home. The first address stands for the cluster, since keys change. For a
+ * daemon that joins nobody, its own port does. */
 static void prepare_daemon (pxi_membership *membership, px_peer_options *options)
 {
     char name[HOST_NAME_MAX + 1] = "", text[2 * PXI_CLUSTER_ADDRESS_SIZE];
+    const char *first = options->join ? options->join[0] : NULL;
     pxi_cluster of_key;
     pxi_digest digest;
     const bool has_file =
         pxi_cluster_read (options->key, &of_key, NULL) == PX_OK || *membership->file.path;
+    if (of_key.is_managed ||
+        (!membership->is_used && first && of_key.n_lines && is_listed (&of_key, first)))
+        membership->anchor = of_key.anchor;
     pxi_cluster_fini (&of_key);
     if (of_key.is_managed)
         return;
-    strcpy (membership->tags, of_key.tags);
-    if (!options->listen || !pxi_names_count (options->join))
-        return;
+    if (membership->anchor == of_key.anchor)
+        strcpy (membership->tags, of_key.tags);
     gethostname (name, HOST_NAME_MAX);
-    pxi_format (text, sizeof text, "%s %s", options->name ? options->name : name, options->join[0]);
+    const char *port = options->listen ? strrchr (options->listen, ':') : NULL;
+    const char *cluster = first ? first : port;
+    pxi_format (text, sizeof text, "%s %s", options->name ? options->name : name,
+                cluster ? cluster : "");
     pxi_digest_bytes (text, strlen (text), &digest);
-    if (pxi_cluster_state_path (pxi_digest_key (&digest), has_file, membership->last.path) ||
-        has_file)
-        keep_port (membership, options, pxi_digest_key (&digest));
+    const uint64_t id = pxi_digest_key (&digest);
+    pxi_cluster_state_path ("removed", id, true, membership->removed.path);
+    if (options->listen && first &&
+        (pxi_cluster_state_path ("peers", id, has_file, membership->last.path) || has_file))
+        keep_port (membership, options, id);
 }
 
 px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options, char *why)
 {
-    *membership = (pxi_membership){.key = options->key};
+    *membership = (pxi_membership){.key = options->key, .n_told = pxi_names_count (options->join)};
     const px_err err = options->cluster ? use_file (membership, options, why) : PX_OK;
-    if (err == PX_OK && options->keep_joining && !options->guest && options->key)
+    if (err != PX_OK)
+        return err;
+    if (!membership->file.is_managed)
+        membership->anchor = pxi_cluster_anchor (options->join ? options->join[0] : NULL);
+    if (options->keep_joining && !options->guest && options->key)
         prepare_daemon (membership, options);
-    return err;
+    return PX_OK;
+}
+
+uint32_t pxi_membership_expects (const pxi_membership *membership, uint32_t entry)
+{
+    return entry < membership->n_told ? 0 : membership->anchor;
+}
+
+void pxi_membership_restore (pxi_membership *membership, pxi_agent *agent)
+{
+    pxi_removed_hosts_read (&membership->removed, agent);
+    pxi_last_peers_read (&membership->last, membership->anchor);
 }
 
 /* An address for --announce may work only from outside. */

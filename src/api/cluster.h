@@ -3,11 +3,15 @@
 #define PXI_API_CLUSTER_H
 
 #include "api/last_peers.h"
+#include "api/removed_hosts.h"
 #include "store/cluster.h"
 
 typedef struct pxi_membership {
     pxi_cluster file;
     pxi_last_peers last;
+    pxi_removed_hosts removed;
+    uint32_t anchor; /* see core/members/borders.c */
+    uint32_t n_told; /* of the addresses to join, the first ones; the others are hints */
     char tags[PXI_CLUSTER_TAGS_SIZE]; /* "" = this peer is not published */
     /* The address to listen on with this daemon's usual port, and as it was given; NULL = it is used as given */
     char own_port[PXI_CLUSTER_ADDRESS_SIZE];
@@ -29,6 +33,10 @@ void pxi_membership_warn (const pxi_membership *membership, pxi_log_sink *log);
 /* Fill in what `options` leaves open from the cluster file that it names. It points into `membership` then.
  * PX_ESYSTEM, PX_ECONFIG, PX_ENOMEM with `why`. Call pxi_membership_fini () in any case. */
 px_err pxi_membership_use (pxi_membership *membership, px_peer_options *options, char *why);
+/* Return the anchor that the peer at this entry of the addresses to join must have; 0 = any. */
+uint32_t pxi_membership_expects (const pxi_membership *membership, uint32_t entry);
+/* Read the files that an earlier daemon with this anchor has left. */
+void pxi_membership_restore (pxi_membership *membership, pxi_agent *agent);
 /* Let the programs of this host find a daemon, until the returned socket is closed. -1 = they cannot. */
 int pxi_membership_publish (const pxi_membership *membership, const pxi_agent *agent);
 void pxi_membership_fini (pxi_membership *membership);

@@ -5,48 +5,78 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/borders.h"
 #include "agent/discovery.h"
 #include "agent/loop.h"
 #include "agent/monitor/monitor.h"
 #include "base/file.h"
-#include "base/print.h"
 #include "base/text.h"
+#include "net/transport.h"
 #include "store/cluster.h"
 
-void pxi_last_peers_join (pxi_last_peers *last, pxi_agent *agent)
+#define ANCHOR "# anchor "
+
+/* The file is an address list. A comment before an address has its anchor in hexadecimal. */
+void pxi_last_peers_read (pxi_last_peers *last, uint32_t own_anchor)
 {
-    const char *texts[PXI_LAST_PEERS_MAX];
     pxi_text file;
-    uint32_t n = 0;
-    if (pxi_text_read (last->path, 1 << 16, &file, NULL) != PX_OK)
+    uint32_t anchor = own_anchor;
+    if (!*last->path || pxi_text_read (last->path, 1 << 16, &file, NULL) != PX_OK)
         return;
-    for (char *rest = file.bytes, *line; n < PXI_LAST_PEERS_MAX && (line = strsep (&rest, "\n"));) {
+    for (char *rest = file.bytes, *line;
+         last->n < PXI_LAST_PEERS_MAX && (line = strsep (&rest, "\n"));) {
+        struct pxi_last_peer *peer = &last->all[last->n];
         bool is_numeric;
-        if (pxi_address_check (line, &is_numeric, NULL) != PX_OK || !is_numeric)
-            continue;
-        pxi_format (last->addresses[n], sizeof *last->addresses, "%s", line);
-        texts[n] = last->addresses[n];
-        n++;
+        if (strncmp (line, ANCHOR, strlen (ANCHOR)) == 0)
+            anchor = (uint32_t)strtoul (line + strlen (ANCHOR), NULL, 16);
+        peer->anchor = anchor;
+        last->n += pxi_address_check (line, &is_numeric, NULL) == PX_OK && is_numeric &&
+                   pxi_address_parse (line, &peer->address, NULL) == PX_OK;
     }
     pxi_text_free (&file);
-    pxi_discovery_start (agent, texts, n, true);
 }
 
-static void add (pxi_last_peers *last, const pxi_address *address)
+void pxi_last_peers_join (const pxi_last_peers *last, pxi_agent *agent)
 {
-    char text[64];
-    pxi_address_print (address, text);
-    for (uint32_t i = 0; i < PXI_LAST_PEERS_MAX; i++) {
-        if (!strcmp (last->addresses[i], text))
-            return;
+    char addresses[PXI_LAST_PEERS_MAX][64];
+    const char *texts[PXI_LAST_PEERS_MAX];
+    uint32_t anchors[PXI_LAST_PEERS_MAX];
+    for (uint32_t i = 0; i < last->n; i++) {
+        pxi_address_print (&last->all[i].address, addresses[i]);
+        texts[i] = addresses[i];
+        anchors[i] = last->all[i].anchor;
     }
-    memmove (last->addresses + 1, last->addresses, sizeof last->addresses - sizeof text);
-    strcpy (last->addresses[0], text);
+    pxi_discovery_start (agent, texts, anchors, last->n, true);
+}
+
+static void add (pxi_last_peers *last, const pxi_peer_record *record)
+{
+    for (struct pxi_last_peer *known = last->all; known < last->all + last->n; known++) {
+        if (!pxi_address_same (&known->address, &record->address))
+            continue;
+        last->is_changed |= known->anchor != record->anchor;
+        known->anchor = record->anchor;
+        return;
+    }
+    last->n += last->n < PXI_LAST_PEERS_MAX;
+    memmove (last->all + 1, last->all, sizeof last->all - sizeof *last->all);
+    last->all[0] = (struct pxi_last_peer){record->address, record->anchor};
     last->is_changed = true;
 }
 
+static void drop_removed (pxi_last_peers *last, const pxi_agent *agent)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < last->n; i++) {
+        if (!pxi_borders_is_barred (agent, "", &last->all[i].address))
+            last->all[n++] = last->all[i];
+    }
+    last->is_changed |= n != last->n;
+    last->n = n;
+}
+
 /* On the loop's thread. */
-static void add_members (pxi_agent *agent, void *last)
+static void read_members (pxi_agent *agent, void *last)
 {
     uint32_t n, n_left = PXI_LAST_PEERS_MAX;
     pxi_peer_look *looks = pxi_members_read (agent, &n);
@@ -54,10 +84,11 @@ static void add_members (pxi_agent *agent, void *last)
         if (look->unresponsive || look->left || !look->record.address.kind ||
             look->record.flags & PXI_PEER_GUEST)
             continue;
-        add (last, &look->record.address);
+        add (last, &look->record);
         n_left--;
     }
     free (looks);
+    drop_removed (last, agent);
 }
 
 static bool write_file (const pxi_last_peers *last)
@@ -66,8 +97,11 @@ static bool write_file (const pxi_last_peers *last)
     if (pxi_cluster_make_folder (last->path, NULL) != PX_OK ||
         !pxi_file_begin (&file, last->path, PXI_FILE_SYNCED | PXI_FILE_ANEW))
         return false;
-    for (uint32_t i = 0; i < PXI_LAST_PEERS_MAX && *last->addresses[i]; i++)
-        fprintf (file.file, "%s\n", last->addresses[i]);
+    for (uint32_t i = 0; i < last->n; i++) {
+        char address[64];
+        pxi_address_print (&last->all[i].address, address);
+        fprintf (file.file, ANCHOR "%08x\n%s\n", last->all[i].anchor, address);
+    }
     return pxi_file_end (&file);
 }
 
@@ -75,7 +109,7 @@ void pxi_last_peers_update (pxi_last_peers *last, pxi_agent *agent)
 {
     if (!*last->path)
         return;
-    pxi_agent_call (agent, add_members, last);
+    pxi_agent_call (agent, read_members, last);
     last->is_changed = last->is_changed && !write_file (last);
     if (last->is_changed && !last->has_failed)
         pxi_log (pxi_agent_log (agent), PX_LOG_NOTICE, "cluster",

@@ -9,6 +9,7 @@ api_up_src = files('up.c') # also of peer-run
 api_src = files('ask.c', 'async.c', 'attach.c', 'bundle.c', 'cache_file.c', 'cluster.c', 'console.c', 'file.c', 'job.c', 'kernel.c', 'last_peers.c', 'launcher.c', 'loop.c', 'loop_setup.c', 'main.c',
   'main_settings.c', 'outcome.c', 'peer.c', 'plugin.c', 'presence.c', 'demand.c', 'reload.c', 'run.c', 'start.c', 'talk.c', 'typed.c', 'tuning/costs.c', 'tuning/report.c',
   'tuning/tuning.c')
+api_src += files('removed_hosts.c')
 api_src += api_tuning_src + api_fault_src + api_joining_src + api_try_src + api_up_src
 api_args = ['-DPX_LIBEXEC_DIRECTORY="@0@"'.format(prefix / libexecdir),
             '-DPX_BIN_DIRECTORY="@0@"'.format(prefix / get_option('bindir')),

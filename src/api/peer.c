@@ -13,6 +13,7 @@
 
 #include <peerexec/report.h>
 
+#include "agent/borders.h"
 #include "agent/discovery.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/sampler.h"
@@ -284,7 +285,9 @@ static px_err load_modules (const px_peer_options *options, bool has_loops,
 
 /* The addresses to join that are known now. Of a list that is searched, they only say which network it means. */
 struct joins {
+    const pxi_membership *membership;
     pxi_address addresses[JOINS_MAX];
+    uint32_t n_told; /* of the addresses, the first ones; the others are hints */
     uint32_t n, n_texts;
     bool is_searched;
     bool is_from_file; /* they are those of a cluster file */
@@ -328,6 +331,8 @@ static px_err parse_joins (const px_peer_options *options, bool any, struct join
     for (uint32_t i = 0; i < joins->n_texts && err == PX_OK; i++) {
         err = parse_join (options->join[i], options->keep_joining, joins, why);
         err = any ? PX_OK : err;
+        if (i < joins->membership->n_told)
+            joins->n_told = joins->n;
     }
     return err;
 }
@@ -358,9 +363,15 @@ static px_err wait_joined (pxi_agent *agent, const px_peer_options *options,
         options->join_timeout_ns || options->keep_joining ? 0 : slow_ns, why);
 }
 
-static px_err search (pxi_agent *agent, const char *const *texts, bool keeps, char *why)
+static px_err search (pxi_agent *agent, const pxi_membership *membership, const char *const *texts,
+                      bool keeps, char *why)
 {
-    px_err err = pxi_discovery_start (agent, texts, pxi_names_count (texts), keeps);
+    const uint32_t n = pxi_names_count (texts);
+    uint32_t *anchors = calloc (n + 1, sizeof *anchors);
+    for (uint32_t i = 0; anchors && i < n; i++)
+        anchors[i] = pxi_membership_expects (membership, i);
+    const px_err err = anchors ? pxi_discovery_start (agent, texts, anchors, n, keeps) : PX_ENOMEM;
+    free (anchors);
     return err == PX_OK ? PX_OK : pxi_fail (err, why, "%s", px_err_text (err));
 }
 
@@ -369,10 +380,11 @@ static px_err join_all (pxi_agent *agent, const px_peer_options *options, const 
 {
     if (!joins->is_searched) {
         for (uint32_t i = 0; i < joins->n; i++)
-            pxi_agent_join (agent, &joins->addresses[i]);
+            pxi_agent_join (agent, &joins->addresses[i],
+                            i < joins->n_told ? 0 : joins->membership->anchor);
         return wait_joined (agent, options, joins, joins->n, why);
     }
-    px_err err = search (agent, options->join, false, why);
+    px_err err = search (agent, joins->membership, options->join, false, why);
     if (err != PX_OK)
         return err;
     pxi_agent_wait_searched (agent);
@@ -401,15 +413,38 @@ static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
     return PX_OK;
 }
 
-px_err pxi_keep_joining (pxi_agent *agent, const char *const *texts, char *why)
+px_err pxi_keep_joining (pxi_agent *agent, const pxi_membership *membership,
+                         const char *const *texts, char *why)
 {
     const uint32_t n = pxi_names_count (texts);
     px_err err = PX_OK;
     if (n > PXI_SHORT_LIST_MAX)
-        return search (agent, texts, true, why);
+        return search (agent, membership, texts, true, why);
     for (uint32_t i = 0; i < n && err == PX_OK; i++)
-        err = pxi_agent_keep_joining (agent, texts[i], why);
+        err = pxi_agent_keep_joining (agent, texts[i], pxi_membership_expects (membership, i), why);
     return err;
+}
+
+static bool is_alone (pxi_agent *agent)
+{
+    return pxi_agent_others (agent, &(px_peer_other){0}, 0) == 0;
+}
+
+/* Wait for a listed peer, and else for one of the last peers. These are a last resort, or two clusters that have once
+ * been merged would never come apart. A peer that has found this one meanwhile is not joined again, but counts. */
+static px_err wait_for_any (pxi_agent *agent, const px_peer_options *options,
+                            const struct joins *joins, char *why)
+{
+    const pxi_last_peers *last = &joins->membership->last;
+    px_err err = wait_joined (agent, options, joins, joins->n_texts, why);
+    /* a longer list has the agent's only search */
+    if (err == PX_OK || err == PX_ESELF || !last->n || joins->n_texts > PXI_SHORT_LIST_MAX)
+        return err;
+    pxi_last_peers_join (last, agent);
+    if (err == PX_ENOPEER && is_alone (agent))
+        err = pxi_agent_wait_joined (agent, options->join, joins->n_texts + last->n,
+                                     CLUSTER_TIMEOUT_NS, 0, why);
+    return err == PX_ENOPEER && !is_alone (agent) ? PX_OK : err;
 }
 
 /* The first peer of a cluster may start last, or be busy with many newcomers. So silence is no error, and says nothing
@@ -421,10 +456,10 @@ static px_err keep_joining (pxi_agent *agent, const px_peer_options *options,
 {
     char reason[PX_WHY_SIZE] = "";
     const uint32_t n = joins->n_texts;
-    px_err err = pxi_keep_joining (agent, options->join, why);
+    px_err err = pxi_keep_joining (agent, joins->membership, options->join, why);
     if (err != PX_OK)
         return err;
-    err = wait_joined (agent, options, joins, n, reason);
+    err = wait_for_any (agent, options, joins, reason);
     if (err == PX_OK || err == PX_ESELF || err == PX_EVERSION)
         return PX_OK;
     if (err != PX_ENOPEER)
@@ -440,9 +475,8 @@ static px_err keep_joining (pxi_agent *agent, const px_peer_options *options,
 static px_err join (pxi_agent *agent, const px_peer_options *options, pxi_membership *membership,
                     const struct joins *joins, char *why)
 {
-    /* a longer list has the agent's only search */
-    if (*membership->last.path && joins->n_texts <= PXI_SHORT_LIST_MAX)
-        pxi_last_peers_join (&membership->last, agent);
+    pxi_agent_set_anchor (agent, membership->anchor, false);
+    pxi_membership_restore (membership, agent);
     if (options->keep_joining)
         return keep_joining (agent, options, joins, why);
     if (membership->is_used)
@@ -456,7 +490,8 @@ static px_err open_agent (const px_peer_options *options, pxi_membership *member
                           unsigned flags, pxi_agent **agent, char *why)
 {
     char name[PX_NAME_SIZE_MAX + 1];
-    struct joins joins = {.is_from_file = membership->is_used,
+    struct joins joins = {.membership = membership,
+                          .is_from_file = membership->is_used,
                           .may_be_first = flags & PXI_OPEN_MAY_BE_FIRST};
     pxi_registry *registry = NULL;
     make_name (name, sizeof name);
@@ -656,7 +691,7 @@ px_err px_peer_join (px_peer *peer, const char *address)
     px_err err = address ? pxi_address_parse_all (address, parsed, PXI_ADDRESSES_MAX, &n, NULL)
                          : PX_EADDRESS;
     for (uint32_t i = 0; i < n; i++)
-        pxi_agent_join (peer->agent, &parsed[i]);
+        pxi_agent_join (peer->agent, &parsed[i], 0);
     return err;
 }
 

@@ -51,7 +51,9 @@ px_err pxi_options_use (const px_peer_options *options, const char *name, pxi_ag
 /* Check the number and the syntax of the addresses to join. PX_EINVAL, PX_EADDRESS with `why`. */
 px_err pxi_options_check_joins (const px_peer_options *options, char *why);
 /* Join these addresses, which end with NULL, for as long as the peer is open. PX_EADDRESS, PX_ENOMEM with `why`. */
-px_err pxi_keep_joining (pxi_agent *agent, const char *const *texts, char *why);
+struct pxi_membership;
+px_err pxi_keep_joining (pxi_agent *agent, const struct pxi_membership *membership,
+                         const char *const *texts, char *why);
 enum {
     /* A peer that finds its own address among those to join needs no answer from another one, so that all hosts can
      * have the same command line. */

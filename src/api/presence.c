@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "agent/borders.h"
 #include "api/demand.h"
 #include "base/names.h"
 #include "base/number.h"
@@ -31,6 +32,7 @@ enum {
 struct pxi_presence {
     pxi_agent *agent;
     pxi_last_peers last;
+    pxi_removed_hosts removed;
     char cluster[PATH_MAX];                   /* "" = it has no rendezvous directory */
     char announced[PXI_CLUSTER_ADDRESS_SIZE]; /* "" = nothing */
     char **known;                             /* addresses that were joined or skipped */
@@ -62,7 +64,7 @@ static void join_new (pxi_presence *of)
         if (!is_new || n_left || is_member)
             *kept++ = *name;
         if (is_new && n_left && pxi_address_parse (*name, &address, NULL) == PX_OK) {
-            pxi_agent_join (of->agent, &address);
+            pxi_agent_join (of->agent, &address, pxi_agent_anchor (of->agent));
             of->answered_ns = pxi_clock_ns () + ANSWER_NS;
             n_left--;
         }
@@ -94,10 +96,16 @@ static void remove_stale (const pxi_presence *of)
     }
 }
 
+static void save (pxi_presence *of)
+{
+    pxi_last_peers_update (&of->last, of->agent);
+    pxi_removed_hosts_update (&of->removed, of->agent);
+}
+
 /* peer-up announces a host before it stops saying that hosts are starting, so this reads in the opposite order. */
 static void update (pxi_presence *of)
 {
-    pxi_last_peers_update (&of->last, of->agent);
+    save (of);
     if (!*of->cluster)
         return;
     const bool is_starting =
@@ -153,12 +161,14 @@ pxi_presence *pxi_presence_begin (pxi_agent *agent, pxi_membership *membership)
     if (membership->is_used && membership->is_announced)
         mkdir (directory, 0700);
     const bool has_directory = membership->is_used && access (directory, R_OK) == 0;
-    pxi_presence *made = has_directory || *membership->last.path ? calloc (1, sizeof *made) : NULL;
+    const bool has_files = *membership->last.path || *membership->removed.path;
+    pxi_presence *made = has_directory || has_files ? calloc (1, sizeof *made) : NULL;
     if (!made)
         return NULL;
     made->agent = agent;
     made->answered_ns = pxi_clock_ns () + ANSWER_NS;
     made->last = membership->last;
+    made->removed = membership->removed;
     strcpy (made->cluster, has_directory ? membership->file.real_path : "");
     made->is_managed =
         membership->file.is_managed && !pxi_agent_configuration (agent)->keep_joining;
@@ -176,6 +186,11 @@ pxi_presence *pxi_presence_begin (pxi_agent *agent, pxi_membership *membership)
     return NULL;
 }
 
+bool pxi_presence_is_announced (const pxi_presence *presence)
+{
+    return presence && presence->is_announced;
+}
+
 void pxi_presence_end (pxi_presence **presence)
 {
     pxi_presence *of = *presence;
@@ -187,6 +202,6 @@ void pxi_presence_end (pxi_presence **presence)
     pthread_cond_signal (&of->changed);
     pthread_mutex_unlock (&of->lock);
     pthread_join (of->thread, NULL);
-    pxi_last_peers_update (&of->last, of->agent);
+    save (of);
     presence_free (of);
 }

@@ -1,4 +1,4 @@
-/* A peer's presence in the rendezvous directory of its cluster (store/rendezvous.h), and its last peers. */
+/* A peer's presence in the rendezvous directory of its cluster (store/rendezvous.h), and its files of state. */
 #ifndef PXI_API_PRESENCE_H
 #define PXI_API_PRESENCE_H
 
@@ -8,9 +8,11 @@
 typedef struct pxi_presence pxi_presence;
 
 /* Announce the peer if the membership asks for that, and join peers that are announced later. Takes file.announced.
- * Keeps the last peers up to date. NULL = there is nothing to do, or no memory. */
+ * Keeps the last peers and the removed hosts up to date. NULL = there is nothing to do, or no memory. */
 pxi_presence *pxi_presence_begin (pxi_agent *agent, pxi_membership *membership);
 /* NULL is fine. */
 void pxi_presence_end (pxi_presence **presence);
+/* Return whether the peer has an entry in the rendezvous directory. NULL is fine. */
+bool pxi_presence_is_announced (const pxi_presence *presence);
 
 #endif

@@ -2,15 +2,19 @@
  * goes on; then its loop takes over everything in one step. */
 #include <peerexec/service.h>
 
+#include "agent/borders.h"
 #include "agent/reload.h"
 #include "api/bundle.h"
 #include "api/cluster.h"
 #include "api/keep.h"
 #include "api/peer.h"
+#include "api/presence.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/names.h"
 #include "module/files.h"
 #include "module/registry.h"
+#include "net/search.h"
 #include "store/unread.h"
 
 /* Reload with bundles in place of modules that have private libraries, so that they get the keys of a fresh start. */
@@ -34,6 +38,58 @@ static px_err reload_bundled (pxi_agent *agent, const pxi_agent_config *config,
     return err;
 }
 
+/* Return whether the peer is no longer told to join the address that its anchor stands for. */
+static bool is_moved (uint32_t anchor, const pxi_membership *membership, const char *const *join)
+{
+    for (uint32_t i = 0; i < membership->n_told; i++) {
+        if (pxi_cluster_anchor (join[i]) == anchor)
+            return false;
+    }
+    return anchor != PXI_ANCHOR_NONE;
+}
+
+/* Return false if the peer has to keep its anchor. */
+static bool change_anchor (pxi_agent *agent, const pxi_membership *membership,
+                           const char *const *join)
+{
+    const bool moves = is_moved (pxi_agent_anchor (agent), membership, join);
+    if (!pxi_agent_set_anchor (agent, membership->anchor, moves)) {
+        pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "cluster",
+                 "the first address to join has changed, but this peer keeps its addresses, "
+                 "because it shares jobs with its present cluster: reload it again when they have "
+                 "ended, or restart it");
+        return false;
+    }
+    if (moves)
+        pxi_log (pxi_agent_log (agent), PX_LOG_NOTICE, "cluster",
+                 "the first address to join has changed, so this peer has left its cluster");
+    return true;
+}
+
+/* The addresses have been checked. Each anchor has its own files, and so its own presence. That begins last, since it
+ * takes over some texts of `join`. */
+static void change_joins (px_peer *peer, pxi_membership *membership, const char *const *join)
+{
+    pxi_agent *agent = peer->agent;
+    const bool stays = pxi_agent_configuration (agent)->keep_joining;
+    const bool is_new = stays && membership->anchor != pxi_agent_anchor (agent);
+    const bool is_searched = pxi_names_count (join) > PXI_SHORT_LIST_MAX;
+    if (is_new && !change_anchor (agent, membership, join))
+        return;
+    if (is_new) {
+        membership->is_announced = pxi_presence_is_announced (peer->presence);
+        pxi_presence_end (&peer->presence);
+        pxi_membership_restore (membership, agent);
+    }
+    if (stays)
+        pxi_agent_keep_only (agent, join, is_searched ? 0 : membership->n_told);
+    pxi_keep_joining (agent, membership, join, NULL);
+    if (is_new)
+        peer->presence = pxi_presence_begin (agent, membership);
+    pxi_descriptor_close (peer->published);
+    peer->published = pxi_membership_publish (membership, agent);
+}
+
 static px_err reload (px_peer *peer, px_peer_options *options, char *why)
 {
     pxi_agent *agent = peer->agent;
@@ -55,9 +111,7 @@ static px_err reload (px_peer *peer, px_peer_options *options, char *why)
             pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, PXI_UNREAD_SCOPE,
                      "%s: restart this peer to apply the new value of 'detect-ms'",
                      membership.file.path);
-        pxi_keep_joining (agent, options->join, NULL); /* has been checked */
-        pxi_descriptor_close (peer->published);
-        peer->published = pxi_membership_publish (&membership, agent);
+        change_joins (peer, &membership, options->join);
     }
     pxi_membership_fini (&membership);
     return err;
@@ -77,6 +131,11 @@ px_err px_peer_reload (px_peer *peer, const px_peer_options *given, char why[PX_
                          "open a new peer in the child");
     px_err err = pxi_options_copy (given, &options, why);
     return err == PX_OK ? reload (peer, &options, why) : err;
+}
+
+int px_peer_is_removed (const px_peer *peer)
+{
+    return peer && pxi_agent_is_removed (peer->agent);
 }
 
 void px_peer_describe (px_peer *peer)

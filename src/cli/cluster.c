@@ -133,9 +133,13 @@ bool asked_find (const char *program, struct asked *asked)
     if (!asked->key || strcmp (asked->key, path) != 0)
         cluster_warn_of_lines (path);
     asked->key = asked->key ? asked->key : file.path;
-    for (uint32_t i = 0; i < file.n_addresses && !asked->join.n; i++)
+    if (asked->join.n)
+        return true;
+    for (uint32_t i = 0; i < file.n_addresses; i++)
         asked->join.items[i] = file.addresses[i];
-    asked->join.n = asked->join.n ? asked->join.n : file.n_addresses;
+    asked->join.n = file.n_addresses;
+    asked->n_hints = file.n_addresses - file.n_lines;
+    asked->anchor = file.anchor;
     return true;
 }
 

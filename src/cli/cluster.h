@@ -43,7 +43,8 @@ void cluster_warn_of_lines (const char *path);
 struct asked {
     list_option join;
     const char *key, *cluster, *transport;
-    bool is_any_enough; /* for pxi_status_question: `join` is a cluster file's, or as long */
+    bool is_any_enough;       /* for pxi_status_question: `join` is a cluster file's, or as long */
+    uint32_t n_hints, anchor; /* for pxi_status_question; 0 = `join` is no cluster file's */
 };
 
 /* `offset` is that of a struct asked in the tool's settings. */

@@ -79,10 +79,21 @@ void pxi_cluster_own_path (const char *name, char path[PATH_MAX])
     put_places (name, path, of_host);
 }
 
-bool pxi_cluster_state_path (uint64_t id, bool may_use_home, char path[PATH_MAX])
+uint32_t pxi_cluster_anchor (const char *address)
+{
+    pxi_digest digest;
+    if (!address)
+        return PXI_ANCHOR_NONE;
+    if (strncmp (address, "tcp://", strlen ("tcp://")) == 0)
+        address += strlen ("tcp://");
+    pxi_digest_bytes (address, strlen (address), &digest);
+    return 1 + (uint32_t)(pxi_digest_key (&digest) % (PXI_ANCHOR_NONE - 1));
+}
+
+bool pxi_cluster_state_path (const char *kind, uint64_t id, bool may_use_home, char path[PATH_MAX])
 {
     char name[32];
-    pxi_format (name, sizeof name, "peers-%016llx", (unsigned long long)id);
+    pxi_format (name, sizeof name, "%s-%016llx", kind, (unsigned long long)id);
     return put_path (path, getenv ("STATE_DIRECTORY"), "", name) ||
            (may_use_home && (put_path (path, getenv ("XDG_STATE_HOME"), "/peerexec", name) ||
                              put_path (path, getenv ("HOME"), "/.local/state/peerexec", name)));
@@ -117,9 +128,10 @@ static void fill_tags (const char *text, pxi_cluster *cluster)
     for (pxi_zpl keys = {.at = text};
          pxi_zpl_next (&keys, "curve", "public-key", key, sizeof key);) {
         const pxi_digest_part parts[] = {{key, strlen (key)},
-                                         {cluster->name, strlen (cluster->name)}};
+                                         {cluster->name, strlen (cluster->name)},
+                                         {&cluster->anchor, sizeof cluster->anchor}};
         const size_t size = strlen (cluster->tags);
-        pxi_digest_parts (parts, 2, &digest);
+        pxi_digest_parts (parts, 3, &digest);
         pxi_digest_hex (&digest, hex);
         pxi_format (cluster->tags + size, sizeof cluster->tags - size, "%.8s,", hex);
     }
@@ -169,6 +181,7 @@ static void add_daemons (pxi_cluster *cluster)
             pxi_names_find (cluster->addresses, cluster->local[n]) < 0)
             cluster->addresses[cluster->n_addresses++] = cluster->local[n++];
     }
+    cluster->n_local = n;
     fclose (sockets);
 }
 
@@ -209,14 +222,15 @@ static px_err parse_addresses (const char *text, pxi_cluster *cluster, char *why
         cluster->addresses[cluster->n_addresses++] = to;
         to = stpcpy (to, value) + 1;
     }
+    cluster->anchor = cluster->is_managed ? 0 : pxi_cluster_anchor (cluster->addresses[0]);
+    fill_tags (text, cluster);
+    add_daemons (cluster);
     for (char **name = cluster->announced; name && *name && cluster->n_addresses < PXI_LISTED_MAX;
          name++) {
         bool is_numeric;
         if (pxi_address_check (*name, &is_numeric, NULL) == PX_OK && is_numeric)
             cluster->addresses[cluster->n_addresses++] = *name;
     }
-    fill_tags (text, cluster);
-    add_daemons (cluster);
     return PX_OK;
 }
 

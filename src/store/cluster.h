@@ -22,12 +22,14 @@ typedef struct pxi_cluster {
     char path[PATH_MAX]; /* also of the key */
     char name[PX_NAME_SIZE_MAX + 1];
     char real_path[PATH_MAX]; /* absolute, for its rendezvous directory */
-    const char **addresses;   /* of the file, the directory and this host's daemons; NULL last */
+    const char **addresses;   /* of the file, this host's daemons and the directory; NULL last */
     char **announced;         /* the texts of the directory; NULL = there is none */
     char local[PXI_CLUSTER_LOCAL_MAX][64]; /* the texts of the daemons */
-    char tags[PXI_CLUSTER_TAGS_SIZE];      /* "DIGEST," of the name with each public key */
-    uint32_t n_addresses, n_lines;         /* in all, and of the file */
-    bool tunes;                            /* "tune = yes": programs tune themselves */
+    /* "DIGEST," of the name and the anchor with each public key */
+    char tags[PXI_CLUSTER_TAGS_SIZE];
+    uint32_t n_addresses, n_lines, n_local; /* in all, of the file, and of the daemons */
+    uint32_t anchor;                        /* of its first address; 0 = it is managed */
+    bool tunes;                             /* "tune = yes": programs tune themselves */
     bool is_managed; /* "managed = yes": peer-up has made the file, and announces all hosts */
     bool not_here;   /* "not-here = yes": runs keep the submitting host free */
     uint32_t
@@ -43,8 +45,11 @@ typedef struct pxi_cluster {
 bool pxi_cluster_find (const char *name, char path[PATH_MAX]);
 /* Write the path of the user's own file of that name; "" = there is no place for one. */
 void pxi_cluster_own_path (const char *name, char path[PATH_MAX]);
-/* Write the path of a daemon's last peers, in the state directory of a service or of the user. False: there is none. */
-bool pxi_cluster_state_path (uint64_t id, bool may_use_home, char path[PATH_MAX]);
+/* Return the anchor (core/members/borders.c) of a peer whose first address to join is this; NULL = it has none. */
+uint32_t pxi_cluster_anchor (const char *address);
+/* Write the path of a daemon's file of this kind, in the state directory of a service or of the user. False: there is
+ * none. */
+bool pxi_cluster_state_path (const char *kind, uint64_t id, bool may_use_home, char path[PATH_MAX]);
 /* Where pxi_cluster_find () finds none: return whether there is one that we cannot read, which `why` names. */
 bool pxi_cluster_is_hidden (const char *name, char *why);
 /* PX_ESYSTEM, PX_ECONFIG with `why` as for pxi_fail (); PX_ENOMEM. */

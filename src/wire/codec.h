@@ -58,7 +58,8 @@ enum {
     PXI_FILE_GIVEN = 74,    /* all of it is there, or cannot be kept there */
     PXI_DIALOG = 75,        /* about a question of a task: agent/transfer/dialog.h */
     PXI_MISMATCHES = 76,    /* addresses of hosts with another version: agent/mismatches.h */
-    PXI_STATUS_LAST = PXI_MISMATCHES,
+    PXI_REMOVED = 77,       /* the removed hosts of the cluster: agent/borders.c */
+    PXI_STATUS_LAST = PXI_REMOVED,
 };
 pxi_bytes *pxi_codec_encode_status (uint32_t kind, uint64_t from, uint64_t sequence);
 typedef struct pxi_status_message {

@@ -719,9 +719,9 @@ static void answered (px_err refused, uint64_t peer, uint16_t port)
 static void joining (void)
 {
     tell_step ("An address is asked again until it answers, ever more seldom.");
-    cr_assert_eq (pxi_contacts_add (rig.agent, "tcp://127.0.0.1:5", NULL), PX_OK);
+    cr_assert_eq (pxi_contacts_add (rig.agent, "tcp://127.0.0.1:5", 0, NULL), PX_OK);
     for (int i = 0; i < 3; i++) /* after reloads, too */
-        cr_assert_eq (pxi_contacts_add (rig.agent, "tcp://127.0.0.1:6", NULL), PX_OK);
+        cr_assert_eq (pxi_contacts_add (rig.agent, "tcp://127.0.0.1:6", 0, NULL), PX_OK);
     wait_ms (20000);
     answered (PX_OK, THEM, 5);
     answered (PX_OK, THEM, 5);
@@ -759,7 +759,7 @@ static void around (void)
         see (i == 2 || i == 3 || i == 6, i == 6);
     tell_step ("A contact that answers is not asked again.");
     see (false, false);
-    cr_assert_eq (pxi_contacts_add (rig.agent, "tcp://127.0.0.1:5", NULL), PX_OK);
+    cr_assert_eq (pxi_contacts_add (rig.agent, "tcp://127.0.0.1:5", 0, NULL), PX_OK);
     answered (PX_OK, THEM, 5);
     wait_ms (25000);
     tell_step ("Until it is silent.");

@@ -238,6 +238,8 @@ int main (int argc, char **argv)
                                           .addresses = settings.asked.join.items,
                                           .n_addresses = settings.asked.join.n,
                                           .is_any_enough = settings.asked.is_any_enough,
+                                          .n_hints = settings.asked.n_hints,
+                                          .anchor = settings.asked.anchor,
                                           .reach = true,
                                           .key = settings.asked.key,
                                           .transport = settings.asked.transport,

@@ -126,6 +126,8 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
                                           .addresses = settings->asked.join.items,
                                           .n_addresses = settings->asked.join.n,
                                           .is_any_enough = settings->asked.is_any_enough,
+                                          .n_hints = settings->asked.n_hints,
+                                          .anchor = settings->asked.anchor,
                                           .reach = !settings->only,
                                           .key = settings->asked.key,
                                           .transport = settings->asked.transport,

@@ -30,9 +30,11 @@
 #include "cli/scratch.h"
 #include "peerd/files.h"
 #include "peerd/idle.h"
+#include "peerd/removal.h"
 #include "peerd/report.h"
 #include "peerd/web.h"
 
+enum { REMOVAL_MS = 500 };     /* between two looks whether this host was removed */
 enum { CLOSE_MS = 15000 };     /* for the end of executors, after the time to finish work */
 enum { FOLLOW_MS = 86400000 }; /* for a task that began just as the peers of --idle-file left */
 
@@ -162,7 +164,8 @@ static void reload_start (struct reload *reload)
 /* All that the main thread serves while the peer is open. */
 struct served {
     struct loop loop;
-    struct loop_source signals;
+    struct loop_source signals, removal;
+    bool is_removed;
     struct reload reload;
     struct pulse pulse;
     struct web web;
@@ -202,6 +205,16 @@ static void take_signals (struct served *served)
     loop_add (&served->loop, &served->signals);
 }
 
+/* A removed daemon that stayed would take the others for dead, and run their replicated jobs a second time. */
+static void look_for_removal (struct loop_source *timer)
+{
+    struct served *served = timer->context;
+    timer->due_ns = px_deadline_ns (REMOVAL_MS * UINT64_C (1000000));
+    served->is_removed = px_peer_is_removed (served->loop.peer);
+    if (served->is_removed)
+        loop_end (&served->loop);
+}
+
 /* Until a signal says to end; then leave, unless a second one ends the process at once. */
 static void serve (struct served *served, struct beacon *beacon)
 {
@@ -209,11 +222,16 @@ static void serve (struct served *served, struct beacon *beacon)
     pulse_begin (&served->pulse, loop);
     service_tell ("READY=1");
     idle_begin (loop);
+    served->removal = (struct loop_source){.fd = -1, .step = look_for_removal, .context = served};
+    loop_add (loop, &served->removal);
     loop_run (loop);
+    loop_remove (loop, &served->removal);
     const bool is_shared_exit = idle_end (loop);
     beacon_stop (&beacon);
     web_end (&served->web, loop);
-    uint64_t drain_ms = is_shared_exit ? FOLLOW_MS : served->reload.drain_ms;
+    uint64_t drain_ms = served->is_removed ? 0
+                        : is_shared_exit   ? FOLLOW_MS
+                                           : served->reload.drain_ms;
     say_log (NULL, PX_LOG_NOTICE, "peerd",
              "this peer is shutting down; a second signal exits immediately");
     service_tell ("STOPPING=1\nSTATUS=shutting down, and waiting for its running "
@@ -284,6 +302,7 @@ static int run (struct served *served, const struct settings *settings,
         say_log (NULL, PX_LOG_NOTICE, "peerd", why);
         explain_no_cluster (settings);
         serve (served, beacon);
+        code = served->is_removed ? EXIT_USAGE : 0;
         if (settings->ready_file)
             line_file_remove (settings->ready_file);
     } else {
@@ -311,6 +330,8 @@ int main (int argc, char **argv)
         return make_key (settings.new_key);
     if (settings.add_key || settings.drop_old_keys)
         return change_keys (&settings);
+    if (settings.remove_host || settings.add_host)
+        return change_hosts (&settings);
     if (!executor_find (executor)) {
         output_tell ("peerd: %s: this part of peerexec is missing: install peerexec again\n",
                      executor);

@@ -35,6 +35,11 @@ static const option_entry ENTRIES[] = {
     {FLAG ("new-cluster", AT (new_cluster),
            "create a cluster file with a new key and this host's address, and run as the cluster's "
            "first peer")},
+    {TEXT ("remove-host", AT (remove_host), "HOST",
+           "remove HOST from the running cluster for good, and exit. HOST is the name of a peer or "
+           "of a host, or an address")},
+    {TEXT ("add-host", AT (add_host), "HOST",
+           "let a removed HOST join the cluster again, and exit")},
     {FLAG ("add-key", AT (add_key),
            "start a key rotation: add a new key to the cluster file (or the --key file), and exit. "
            "Peers use the newest key, and still accept the older ones")},
@@ -150,6 +155,7 @@ static const option_table TABLE = {
     .groups =
         (const option_group[]){
             {"Joining a cluster", "new-cluster cluster join hosts beacon name"},
+            {"Removing a host", "remove-host add-host"},
             {"Keys", "key new-key add-key drop-old-keys"},
             {"Network", "listen announce transport tcp-only detect-ms"},
             {"What this host offers",
@@ -174,7 +180,7 @@ static const option_table TABLE = {
         "and the key, and reopens --log-file. SIGQUIT logs the peer's state.\n"
         "Exit codes: 0 stopped by a signal, or idle; 1 could not start (port in use, name taken, "
         "invalid module);\n"
-        "2 invalid options or configuration.\n",
+        "2 invalid options or configuration, or the host was removed from the cluster.\n",
 };
 
 int settings_read (int argc, char **argv, struct settings *to, char why[CONFIG_WHY_SIZE])

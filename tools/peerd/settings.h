@@ -24,7 +24,7 @@ struct settings {
     double task_seconds, preempt_s, hand_back_s;
     const char *task_user, *task_group, *programs, *commands, *keep_results, *journal, *http,
         *http_token;
-    const char *transport;
+    const char *transport, *remove_host, *add_host;
     bool no_speculation, in_process, tcp_only, confine, desktop, new_cluster, add_key,
         drop_old_keys;
     config_texts texts;

@@ -121,6 +121,8 @@ px_err survey_ask (const struct asked *cluster, uint64_t answer_ns, host_list *t
     pxi_status_question question = {.addresses = cluster->join.items,
                                     .n_addresses = cluster->join.n,
                                     .is_any_enough = cluster->is_any_enough,
+                                    .n_hints = cluster->n_hints,
+                                    .anchor = cluster->anchor,
                                     .reach = true,
                                     .key = cluster->key,
                                     .transport = cluster->transport,

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/borders.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/state.h"
 #include "agent/state.h"
@@ -55,7 +56,8 @@ void pxi_members_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t n)
     }
     for (uint32_t i = 0; i < n; i++) {
         const pxi_peer_look *look = &looks[i];
-        bool is_known = look->heard_ns_ago < now_ns && !(look->record.flags & PXI_PEER_GUEST);
+        bool is_known = look->heard_ns_ago < now_ns && !(look->record.flags & PXI_PEER_GUEST) &&
+                        !pxi_borders_is_barred (agent, look->record.name, &look->record.address);
         pxi_member *member = is_known ? ensure (agent, look->record.id) : NULL;
         if (!member)
             continue;
@@ -90,6 +92,19 @@ void pxi_members_restarted (pxi_agent *agent, uint64_t id)
         return;
     member->restarted_ns[member->n_restarts++ % PXI_RESTARTS_MAX] = pxi_clock_ns ();
     warn (agent, member);
+}
+
+void pxi_members_forget (pxi_agent *agent, bool only_removed)
+{
+    for (uint32_t i = 0; agent->look->members && i < PXI_MEMBERS_MAX; i++) {
+        pxi_member *member = &agent->look->members[i];
+        pxi_address address = {0};
+        if (!member->id)
+            continue;
+        pxi_address_parse (member->address, &address, NULL);
+        if (!only_removed || pxi_borders_is_barred (agent, member->name, &address))
+            member->id = 0;
+    }
 }
 
 bool pxi_members_was_at (const pxi_agent *agent, const char *address)

@@ -87,6 +87,8 @@ bool pxi_members_was_at (const pxi_agent *agent, const char *address);
 void pxi_members_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t n);
 /* A peer has come with a higher incarnation. */
 void pxi_members_restarted (pxi_agent *agent, uint64_t id);
+/* Forget the members that were removed from the cluster, or all. */
+void pxi_members_forget (pxi_agent *agent, bool only_removed);
 
 /* ---- bystanders.c: peers that do not help with a job ----------------------------------------- */
 

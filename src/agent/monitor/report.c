@@ -14,6 +14,7 @@
 
 #include "agent/agent.h"
 #include "agent/blob.h"
+#include "agent/borders.h"
 #include "agent/device/bans.h"
 #include "agent/device/devices.h"
 #include "agent/host.h"
@@ -122,7 +123,7 @@ json_t *pxi_report_address (const pxi_peer_look *look)
     if (look->record.address.kind)
         pxi_address_print (&look->record.address, address);
     return PXI_SET (json_object (), {"address", json_string (address)},
-                    {"streams", takes_streams (look)},
+                    {"anchor", number (look->record.anchor)}, {"streams", takes_streams (look)},
                     {"detect_ms", number (look->record.detect_ms)},
                     {"unresponsive", json_boolean (look->unresponsive)},
                     {"leaving", json_boolean (look->leaving)});
@@ -138,8 +139,9 @@ json_t *pxi_report_peer (const pxi_peer_look *look)
     return PXI_SET (
         json_object (), {"name", json_string (look->record.name)},
         {"id", id_text (look->record.id)}, {"address", json_string (address)},
-        {"streams", takes_streams (look)}, {"slots", number (look->record.slots)},
-        {"rtt_us", number (look->rtt_ns / 1000)}, {"bytes_per_s", number (look->bytes_per_s)},
+        {"anchor", number (look->record.anchor)}, {"streams", takes_streams (look)},
+        {"slots", number (look->record.slots)}, {"rtt_us", number (look->rtt_ns / 1000)},
+        {"bytes_per_s", number (look->bytes_per_s)},
         {"slowness_permille", number (look->slowness_permille)},
         {"heard_ms_ago", number (heard_ms)}, {"unresponsive", json_boolean (look->unresponsive)},
         {"leaving", json_boolean (look->leaving)}, {"master", json_boolean (look->master)},
@@ -415,6 +417,7 @@ void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
         .resources = pxi_core_resources (agent->core),
         .id = agent->id,
         .incarnation = agent->incarnation,
+        .anchor = pxi_agent_anchor (agent),
         .age_ms = now_ns > agent->started_ns ? (now_ns - agent->started_ns) / PXI_MS : 0,
         .host_busy = agent->host->is_busy,
         .draining = agent->draining,
@@ -439,8 +442,9 @@ json_t *pxi_report_begin (const pxi_report_head *head)
     return PXI_SET (
         json_object (), {"name", json_string (head->name)}, {"id", id_text (head->id)},
         {"incarnation", id_text (head->incarnation)}, {"address", json_string (head->address)},
-        {"version", json_string (PX_VERSION_TEXT)}, {"age_ms", number (head->age_ms)},
-        {"host_busy", json_boolean (head->host_busy)}, {"draining", json_boolean (head->draining)},
+        {"anchor", number (head->anchor)}, {"version", json_string (PX_VERSION_TEXT)},
+        {"age_ms", number (head->age_ms)}, {"host_busy", json_boolean (head->host_busy)},
+        {"draining", json_boolean (head->draining)},
         {"files_short", json_boolean (head->files_short)}, {"guest", json_boolean (head->guest)},
         {"slots", number (head->stats.slots)}, {"slots_used", number (head->stats.slots_used)},
         {"stats", make_stats (&head->stats)}, {"links", number (head->links)},
@@ -464,8 +468,7 @@ static json_t *make (pxi_agent *agent, bool is_alone)
         {"runs", make_runs (agent)}, {"away", make_away (agent)}, {"costs", make_costs (agent)});
 }
 
-/* Write only addresses, for asking further peers. */
-static json_t *make_addresses (pxi_agent *agent)
+json_t *pxi_report_addresses (pxi_agent *agent)
 {
     json_t *array = json_array ();
     uint32_t n;
@@ -485,8 +488,8 @@ static json_t *make_roster (pxi_agent *agent, bool is_alone, bool is_trusted)
     pxi_user_usage users[PXI_USERS_TOLD];
     json_t *roster = pxi_roster_report (agent, is_trusted, &n_left_out);
     return PXI_SET (json_object (), {"name", json_string (agent->name)},
-                    {"id", id_text (agent->id)},
-                    {"peers", is_alone ? json_array () : make_addresses (agent)},
+                    {"id", id_text (agent->id)}, {"anchor", number (pxi_agent_anchor (agent))},
+                    {"peers", is_alone ? json_array () : pxi_report_addresses (agent)},
                     {"users", make_users (users, pxi_users_read (agent, users, PXI_USERS_TOLD))},
                     {"roster", roster}, {"roster_left_out", number (n_left_out)});
 }
@@ -502,7 +505,8 @@ static json_t *make_errors (pxi_agent *agent, const pxi_bytes *question, bool is
         return NULL;
     memcpy (text, pxi_bytes_data (question), size);
     return PXI_SET (json_object (), {"id", id_text (agent->id)},
-                    {"peers", is_alone ? json_array () : make_addresses (agent)},
+                    {"anchor", number (pxi_agent_anchor (agent))},
+                    {"peers", is_alone ? json_array () : pxi_report_addresses (agent)},
                     {"descriptions", pxi_summaries_errors (agent, text + n + 1, with_details)});
 }
 

@@ -34,6 +34,7 @@ typedef struct pxi_identity {
 typedef struct pxi_report_head {
     char name[PXI_NAME_SIZE], address[64];
     uint64_t id, incarnation, age_ms;
+    uint32_t anchor;
     bool host_busy, draining, files_short;
     bool guest;       /* it is there for jobs of its own */
     bool shares_host; /* its slots are the processors of its host */
@@ -54,6 +55,8 @@ struct json_t *pxi_report_job_id (pxi_job_id job);
 struct json_t *pxi_report_peer (const pxi_peer_look *look);
 /* Return only what is needed to ask the peer. */
 struct json_t *pxi_report_address (const pxi_peer_look *look);
+/* Return that of all peers. */
+struct json_t *pxi_report_addresses (pxi_agent *agent);
 /* The body of an answer to a status question with this body; NULL = out of memory. */
 pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone,
                             bool is_trusted);

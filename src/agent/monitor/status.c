@@ -38,6 +38,7 @@ typedef struct status_target {
     bool is_expected;   /* others say that the peer is there */
     bool is_listed;     /* the caller has named the address, so the peer is asked for its view */
     uint32_t group;     /* of alternatives, of which one has to answer; 0 = none */
+    uint32_t anchor;    /* that its answer must have; 0 = any */
     uint64_t peer;      /* id in its last answer; 0 = none */
     uint64_t clock_ms;  /* in its last answer: the next one has what is newer; 0 = none yet */
     uint64_t detect_ns; /* its detection time if others say that it is raised; else 0 */
@@ -63,12 +64,11 @@ static void ask (pxi_status_watch *watch, uint32_t index)
     if (watch->question.about && target->clock_ms)
         snprintf (about, sizeof about, "%s %" PRIu64 "%s", watch->question.about, target->clock_ms,
                   index ? " " PXI_STATUS_ALONE : "");
-    else if (watch->question.about)
-        snprintf (about, sizeof about, "%s", watch->question.about);
+    const char *body = about[0] || !watch->question.about ? about : watch->question.about;
     const bool is_alone = index >= VIEWS_MAX && !target->is_listed && !watch->question.wants_views;
     pxi_bytes *frames[] = {
         pxi_codec_encode_status (PXI_STATUS_ASK, watch->from, watch->first + index),
-        pxi_bytes_copy (about, strlen (about)),
+        pxi_bytes_copy (body, strlen (body)),
         is_alone ? pxi_bytes_copy (PXI_STATUS_ALONE, strlen (PXI_STATUS_ALONE)) : NULL};
     if (frames[0] && frames[1])
         pxi_transport_send (watch->transport, &target->address, 0, frames, frames[2] ? 3 : 2);
@@ -85,11 +85,26 @@ static status_target *find_target (const pxi_status_watch *watch, const pxi_addr
     return NULL;
 }
 
+/* Return the anchor that the peer at a listed address must have; 0 = any. */
+static uint32_t hinted_anchor (const pxi_status_question *question, const pxi_address *address)
+{
+    char text[64];
+    pxi_address_print (address, text);
+    for (uint32_t i = 0; question->n_hints && i < question->n_addresses; i++) {
+        if (strcmp (question->addresses[i], text) == 0 ||
+            strcmp (question->addresses[i], text + strlen ("tcp://")) == 0)
+            return i < question->n_addresses - question->n_hints ? 0 : question->anchor;
+    }
+    return 0;
+}
+
 static void add_target (pxi_status_watch *watch, status_target target)
 {
     status_target *known = find_target (watch, &target.address);
     if (known) {
         known->is_expected |= target.is_expected;
+        if (known->anchor && (target.is_expected || !target.anchor))
+            known->anchor = target.anchor;
         known->detect_ns = pxi_max (known->detect_ns, target.detect_ns);
     } else if (watch->n_targets < PXI_STATUS_PEERS_MAX) {
         watch->targets[watch->n_targets++] = target;
@@ -107,13 +122,20 @@ static void add_found (pxi_status_watch *watch)
 {
     status_target found = {.is_listed = !watch->n_answers};
     pxi_search_step (watch->search, !watch->n_answers);
-    while (pxi_search_take (watch->search, &found.address))
+    while (pxi_search_take (watch->search, &found.address)) {
+        found.anchor = hinted_anchor (&watch->question, &found.address);
         add_target (watch, found);
+    }
 }
 
 static bool is_searching (const pxi_status_watch *watch)
 {
     return watch->search && !pxi_search_is_over (watch->search);
+}
+
+static uint32_t anchor_of (const json_t *peer)
+{
+    return (uint32_t)json_integer_value (json_object_get (peer, "anchor"));
 }
 
 static void add_named (pxi_status_watch *watch, const json_t *answer)
@@ -134,6 +156,7 @@ static void add_named (pxi_status_watch *watch, const json_t *answer)
         add_target (watch, (status_target){
                                .address = address,
                                .is_expected = !is_gone,
+                               .anchor = anchor_of (peer),
                                .detect_ns = !is_gone && detect_ns > PXI_DETECT_NS ? detect_ns : 0});
     }
 }
@@ -161,7 +184,10 @@ static void take_answer (pxi_status_watch *watch, uint32_t index, const pxi_byte
         return;
     json_t *answer = json_loadb (pxi_bytes_data (body), size, 0, NULL);
     pxi_address_print (&watch->targets[index].address, address);
-    if (json_is_object (answer)) {
+    const uint32_t anchor = watch->targets[index].anchor;
+    if (anchor && anchor_of (answer) && anchor_of (answer) != anchor) { /* it was moved */
+        watch->targets[index].is_expected = false;
+    } else if (json_is_object (answer)) {
         if (!is_repeated (watch, &watch->targets[index], answer))
             watch->question.answer (watch->question.context, address, answer);
         json_int_t clock_ms = json_integer_value (json_object_get (answer, "clock_ms"));
@@ -348,7 +374,10 @@ static px_err add_listed (pxi_status_watch *watch, const char *text, uint32_t gr
     uint32_t n;
     px_err err = pxi_address_parse_all (text, all, PXI_ADDRESSES_MAX, &n, why);
     for (uint32_t i = 0; i < n; i++)
-        add_target (watch, (status_target){.address = all[i], .is_listed = true, .group = group});
+        add_target (watch, (status_target){.address = all[i],
+                                           .is_listed = true,
+                                           .group = group,
+                                           .anchor = hinted_anchor (&watch->question, &all[i])});
     return err;
 }
 

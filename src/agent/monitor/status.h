@@ -26,6 +26,9 @@
 /* The body of a question whose answer has only id, `finished` (see below) and finished_left_out. That list goes back as
  * far as outcomes are kept. It may name a job twice, once with details if the link is trusted. */
 #define PXI_STATUS_FINISHED "finished"
+/* Behind it may stand a list of removed hosts (store/removals.h), which the peer merges into its own. The answer begins
+ * as the usual one, and has peers, gone [{name, address}], removed (its list), and saved (that list is on disk). */
+#define PXI_STATUS_REMOVED "removed\n"
 
 enum {
     PXI_FINISHED_KEPT_MS = 3600000, /* time for which a finished job is recent */
@@ -38,6 +41,7 @@ enum {
  * `answer`, an object, lives for the call. Its members:
  *   name, id, incarnation, address, version, host_busy, draining, guest (booleans; a guest is there for jobs of its own
  *                only), slots, slots_used
+ *   anchor     see core/members/borders.c. Each entry of `peers` has one, too
  *   host, user, host_id (equal for the peers of one host), shares_host (its slots are the processors of that host)
  *   full_disk  a directory of the peer whose disk is full; "" = none
  *   users      [{user, running, suspended, slot_ms}]: the 32 who have had the most slot time here
@@ -113,6 +117,8 @@ typedef struct pxi_status_question {
     uint32_t n_addresses;
     /* the addresses are ways into one cluster, as in a cluster file: most may be down, or unknown names */
     bool is_any_enough;
+    /* the last n_hints addresses are only remembered, so their answers count only if they have this anchor */
+    uint32_t n_hints, anchor;
     bool reach;      /* also every peer that is named in an answer and has an address, each once */
     const char *key; /* file of the cluster's key; NULL = none */
     const char *transport; /* as in px_peer_options */
