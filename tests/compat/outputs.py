@@ -27,7 +27,8 @@ COMMANDS = 'echo {}; sleep 0.2; test {} != b', ':::', *'abc'
 WAIT_S = 60
 JOB_ID = re.compile(r'[0-9a-z]{26}')  # as the name of a key, it is printed as JOB
 # Keys that a test sees only by chance: those of a slow host, and of a job in the moment after its end.
-BY_CHANCE = re.compile(r'\bslow\b|(jobs\[\]\.description|descriptions\.JOB)\.(code|ended) ')
+BY_CHANCE = re.compile(r'\bslow\b|(jobs\[\]\.description|descriptions\.JOB)\.(code|ended) |'
+                       r'last_state null|JOB\.total number')
 
 
 def keys_of(value, path=''):
