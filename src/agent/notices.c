@@ -501,7 +501,7 @@ static void on_taken (pxi_agent *agent, pxi_agent_executor *executor, const pxi_
     uint32_t n = 0;
     for (uint32_t i = 0; i < batch->n; i++) {
         pxi_attempt *attempt = &batch->items[i].attempt;
-        /* Both are padding in programs of 0.1.0 and 0.2.0, which launch no kernels. */
+        /* Other subtasks with data are handed over unasked, so an executor is not believed here. */
         attempt->n_data = is_kernel (executor->module, attempt->task) ? attempt->n_data : 0;
         attempt->stays = 0;
         if (take_item (agent, executor, batch, i))

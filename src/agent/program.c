@@ -5,7 +5,7 @@
  * Libraries that came with a program are found before others of their name (LD_LIBRARY_PATH). px_exec and px_program.so
  * take that out of the environment, too. If tasks have restricted rights, px_exec must start without that path,
  * or a shipped libc.so.6 would run with the peer's rights. It then gets the directory by --libraries, and sets the
- * variable after it has dropped its rights. Released executors refuse that option, so it is passed only where needed.
+ * variable after it has dropped its rights. That costs another exec (), so the option is passed only where needed.
  *
  * OpenMP, and with it BLAS, would start a thread for each processor in every task (OMP_NUM_THREADS). */
 #include "agent/program.h"
@@ -176,7 +176,7 @@ static void add (arguments *to, const char *word)
     to->words[to->n++] = word;
 }
 
-/* Add a limit, if it is set: programs of an earlier release know none. */
+/* Add a limit, if it is set. */
 static void add_limit (arguments *to, const char *name, uint64_t limit)
 {
     if (!limit)

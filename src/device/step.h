@@ -53,7 +53,6 @@ typedef struct pxi_step_greeting {
     uint32_t n_devices; /* of the peer */
     uint32_t units;     /* pxi_device_wave_units () */
     uint64_t memory_size, alloc_size_max;
-    uint64_t has_queues; /* the greeting of 0.6.0 ends before it */
 } pxi_step_greeting;
 
 typedef struct pxi_step_view {

@@ -399,7 +399,7 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
                          .attempts = item->attempts,
                          .crashes = item->crashes};
     taken->attempt.key.subtask = item->subtask;
-    taken->attempt.job.number = pxi_lanes_number_of (item); /* a released frame has no other room */
+    taken->attempt.job.number = pxi_lanes_number_of (item); /* the agent reads and replaces it */
     taken->attempt.trail = pxi_item_run (item)->trail;
     taken->attempt.trail.n_hops++;
     if (pxi_map_size (&pool->requests))
@@ -535,18 +535,11 @@ static void tell_again (pxi_pool *pool)
         pxi_pool_tell_surplus (pool);
 }
 
-/* Return how many subtasks the answer may have. Agents of release 0.2.0 ask for more than fit the pipe. */
-static uint32_t most_of (const pxi_pool *pool, const pxi_cmd_take *command)
-{
-    uint32_t most = pool->config.taken_max;
-    return most && most < command->count ? most : command->count;
-}
-
 /* Hand over chunks that were cut for this TAKE, then waiting subtasks. Return the chunks that stay. */
 static pxi_item *take (pxi_pool *pool, const pxi_cmd_take *command, pxi_item *chunks)
 {
     pxi_item *left = NULL;
-    uint32_t count = most_of (pool, command);
+    const uint32_t count = command->count;
     bool for_slots = !command->who.device;
     pxi_note_taken batch = {.token = command->token};
     bool has_room = make_room (&batch, count);
@@ -558,7 +551,7 @@ static pxi_item *take (pxi_pool *pool, const pxi_cmd_take *command, pxi_item *ch
         take_deques (pool, &batch, most < count ? (uint32_t)most : count);
     }
     /* A proxy may keep subtasks for other peers. */
-    const bool is_empty = batch.n < command->count && for_slots && !pxi_proxies_waiting (pool);
+    const bool is_empty = batch.n < count && for_slots && !pxi_proxies_waiting (pool);
     batch.n_waiting = is_empty ? 0 : pxi_pool_surplus (pool);
     pxi_notice notice = {.kind = PXI_NOTE_TAKEN, .taken = batch};
     pxi_pool_notify (pool, &notice);
@@ -575,7 +568,7 @@ void pxi_away_take (pxi_pool *pool, const pxi_cmd_take *command)
         pthread_mutex_lock (&pool->lock);
         bool for_slots = !command->who.device;
         uint32_t others = for_slots ? pxi_pool_waiting (pool) : 0;
-        uint32_t count = most_of (pool, command);
+        uint32_t count = command->count;
         uint32_t most = for_slots ? pxi_pool_surplus (pool) : count;
         most = most < count ? most : count;
         if (others < most)
@@ -833,8 +826,7 @@ pxi_item *pxi_away_withdraw_locked (pxi_pool *pool, pxi_open_branch *branch, pxi
     return withdrawn;
 }
 
-/* Spawned subtasks and calls are cancelled one by one. An agent before 0.5.0 ignores the notice, and drops them when
- * their branch ends. */
+/* Spawned subtasks and calls are cancelled one by one. */
 static pxi_item *withdraw_singly (pxi_pool *pool, pxi_open_branch *branch, pxi_item *withdrawn)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_item, item, in_exported, &branch->exported) {

@@ -200,8 +200,6 @@ static px_err name_file (const pxi_executor_config *config, int fd, px_data *dat
     uint64_t random[2];
     if (fstat (fd, &status) != 0 || !S_ISREG (status.st_mode) || !status.st_size)
         return PX_EINVAL;
-    if (!config->has_questions)
-        return PX_ESTATE;
     if (getrandom (random, sizeof random, 0) != sizeof random)
         return PX_ESYSTEM;
     const px_data named = {.size = (uint64_t)status.st_size,
@@ -250,7 +248,7 @@ px_err px_task_publish (px_task *task, int fd, px_data *data)
 
 void px_task_unpublish (px_task *task, const px_data *data)
 {
-    if (task && data && task->fiber->pool->config.has_questions)
+    if (task && data)
         pxi_file_unpublish (task->fiber->pool, data);
 }
 

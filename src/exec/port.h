@@ -38,7 +38,7 @@ typedef struct pxi_outcome {
 
 /* The branch point whose number limits the remote subtasks of all loops of a job together. Under such a limit, a remote
  * subtask gets one slot, and its own loops stay on its host. PXI_NUMBER_MAX is no limit, but has the job report this
- * point if its loops are nested. Releases before 0.6 ignore it. */
+ * point if its loops are nested. */
 #define PXI_ALL_LOOPS "all-loops"
 
 /* Return the id by which the core knows the branch point of this name; 0 for an empty name. */
@@ -331,8 +331,7 @@ typedef struct pxi_note_kept {
 } pxi_note_kept;
 
 typedef struct pxi_note_told {
-    /* 0 = the bytes are a pxi_task_report of the run `n_heard`, or a report of side effects if that is 0, too.
-     * Released agents drop both. */
+    /* 0 = the bytes are a pxi_task_report of the run `n_heard`, or a report of side effects if that is 0, too. */
     uint64_t run;
     pxi_bytes *bytes; /* NULL = none */
     uint64_t n_heard; /* bytes that the task has heard since the last TOLD */
@@ -342,7 +341,7 @@ typedef enum pxi_file_word {
     PXI_FILE_FETCH = 1, /* get it from the peer that offers it */
     PXI_FILE_DELIVER,   /* have the peer of the job's root get it */
     PXI_FILE_FORGET,    /* the task does not wait any longer */
-    /* Only with pxi_executor_config.has_questions. The digest begins with the id and the checksum of a px_data. */
+    /* The digest begins with the id and the checksum of a px_data. */
     PXI_FILE_PUBLISH,
     PXI_FILE_UNPUBLISH, /* no answer follows */
     /* Only with pxi_executor_config.has_broadcasts: offer the file for the branch `token`. No answer follows. */
@@ -356,7 +355,7 @@ typedef struct pxi_note_file {
     px_file file;
 } pxi_note_file;
 
-/* In place of an advice, only with pxi_executor_config.has_kernels: the answer is an array of pxi_device_host. */
+/* In place of an advice: the answer is an array of pxi_device_host. */
 enum { PXI_ASK_DEVICE_HOSTS = 0x100, PXI_DEVICE_HOSTS_MAX = 64 };
 
 typedef struct pxi_note_read {
@@ -371,7 +370,6 @@ typedef struct pxi_note_read {
 /* No peer takes larger results, and so none takes larger questions. */
 #define PXI_QUESTION_SIZE_MAX ((uint64_t)UINT32_MAX)
 
-/* Only for agents with pxi_executor_config.has_questions. */
 typedef struct pxi_note_ask {
     uint64_t token;   /* names the question; an id as those of subtasks */
     pxi_bytes *bytes; /* NULL = the task does not wait any longer */
@@ -469,20 +467,12 @@ typedef struct pxi_executor_config {
     uint32_t n_points;
     /* a digest of the variables that travel with the job; 0 = there are none */
     uint64_t values_key;
-    bool fixed_numbers; /* they do not adapt */
-    bool default_rises; /* nobody has set branch_number: where it is too small it may rise */
-    bool nests_loops;   /* the submitter has called px_nest_loops () */
-    bool devices;       /* this peer has some, or looks for them */
-    bool has_data;      /* the agent knows results that stay: those of 0.1.0 and 0.2.0 do not */
-    bool has_questions; /* the agent knows PXI_NOTE_ASK and PXI_FILE_PUBLISH, since 0.4.0 */
-    bool has_resources; /* the agent admits subtasks by their resources, since 0.5.0 */
-    bool has_estimates; /* it knows pxi_resources.lapse_s, since 0.6.0 */
-    bool has_kernels;   /* the agent has PXI_FEATURE_KERNELS, since 0.6.0 */
-    /* broadcast data may exceed input_size_max: that is the default, and the agent knows PXI_FILE_BROADCAST */
-    bool has_broadcasts;
-    /* subtasks in one PXI_NOTE_TAKEN, if an agent asks for more; 0 = any number */
-    uint32_t taken_max;
-    pxi_bests *bests; /* what tasks have found; NULL = the pool has a table of its own */
+    bool fixed_numbers;  /* they do not adapt */
+    bool default_rises;  /* nobody has set branch_number: where it is too small it may rise */
+    bool nests_loops;    /* the submitter has called px_nest_loops () */
+    bool devices;        /* this peer has some, or looks for them */
+    bool has_broadcasts; /* broadcast data may exceed input_size_max, which is the default */
+    pxi_bests *bests;    /* what tasks have found; NULL = the pool has a table of its own */
     /* time so far in which tasks were suspended, which their limits do not count; NULL = none */
     const _Atomic uint64_t *suspended_ns;
     pxi_activity *activity;     /* what its threads tell of their work; NULL = nothing */

@@ -51,8 +51,7 @@ static px_err fail (px_task *task, px_err err)
         why = "the application's peer does not answer, or no longer has the job";
     else if (err == PX_ESTATE)
         why = "either the job does not accept questions (see px_job_options.question_context), or "
-              "one of the peers is older than release 0.4, or the peers are on different hosts and "
-              "have no key";
+              "the peers are on different hosts and have no key";
     else if (err == PX_ETOOBIG)
         why = "the question or its answer is too large: " PXI_RESULT_RAISED;
     if (err != PX_ECANCELLED)
@@ -68,8 +67,6 @@ static px_err send_question (px_task *task, const void *bytes, size_t size, bool
     pxi_fiber_bind (task->fiber); /* another application would answer differently */
     if (px_task_cancelled (task))
         return PX_ECANCELLED;
-    if (!pool->config.has_questions)
-        return fail (task, PX_ESTATE);
     if (size > PXI_QUESTION_SIZE_MAX)
         return fail (task, PX_ETOOBIG);
     pxi_bytes *question = pxi_task_trouble (task) ? pxi_bytes_copy (bytes, size) : NULL;

@@ -152,16 +152,13 @@ void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice)
         PXI_NOTICE (READ, read, .run = task->fiber->run->id, .token = pool->config.id_base,
                     .forget = true, .advice = advice, .data = data);
     pthread_mutex_lock (&pool->lock);
-    if (pool->config.has_data)
-        pxi_pool_notify (pool, &notice);
+    pxi_pool_notify (pool, &notice);
     pthread_mutex_unlock (&pool->lock);
 }
 
 pxi_bytes *pxi_data_device_hosts (px_task *task)
 {
     ask one = {.advice = PXI_ASK_DEVICE_HOSTS};
-    if (!task->fiber->pool->config.has_kernels)
-        return NULL;
     begin (task, &one);
     await (task, &one);
     return end (&one);

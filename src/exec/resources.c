@@ -31,7 +31,7 @@ px_err pxi_resources_convert (px_task *task, const px_resources *each, pxi_resou
     return PX_OK;
 }
 
-static px_err require (px_task *task, const px_resources *each, uint8_t flags, int gpu)
+static px_err require (px_task *task, const px_resources *each, int gpu)
 {
     pxi_fiber *fiber = task->fiber;
     pxi_resources required = {0};
@@ -44,15 +44,12 @@ static px_err require (px_task *task, const px_resources *each, uint8_t flags, i
         }
         return PX_OK;
     }
-    if (!fiber->pool->config.has_resources)
-        return PX_OK;
     pxi_trouble *trouble = pxi_task_trouble (task);
     if (!trouble)
         return PX_ENOMEM;
     const bool is_pinned = required.gpus == 1 && gpu >= 0 && gpu < PX_GPUS_MAX;
     fiber->n_requiring += !trouble->required.cpus;
     required.pinned_gpu = (uint8_t)(is_pinned ? gpu + 1 : 0);
-    required.flags = flags;
     trouble->required = required;
     pxi_row_hide (fiber);
     return PX_OK;
@@ -60,20 +57,19 @@ static px_err require (px_task *task, const px_resources *each, uint8_t flags, i
 
 px_err px_task_require (px_task *task, const px_resources *each)
 {
-    return task ? require (task, each, 0, -1) : PX_EINVAL;
+    return task ? require (task, each, -1) : PX_EINVAL;
 }
 
 px_err px_task_request (px_task *task, const px_resources *each, int gpu)
 {
-    return task ? require (task, each, 0, gpu) : PX_EINVAL;
+    return task ? require (task, each, gpu) : PX_EINVAL;
 }
 
 px_err px_task_expect (px_task *task, const px_resources *each, uint32_t lapse_s)
 {
     if (!task || (each && each->gpus) || !lapse_s)
         return PX_EINVAL;
-    const bool is_known = task->fiber->pool->config.has_estimates;
-    PX_TRY (require (task, is_known ? each : NULL, 0, -1));
+    PX_TRY (require (task, each, -1));
     if (pxi_task_required (task))
         task->trouble->required.lapse_s = (uint16_t)pxi_min (lapse_s, UINT16_MAX);
     return PX_OK;

@@ -22,7 +22,7 @@
 
 #define SAME_OFFSET(public, field, type, own)                                                      \
     static_assert (offsetof (public, field) == offsetof (type, own),                               \
-                   "spawn_inline.h is a released layout")
+                   "the modules of stored jobs have the layout of spawn_inline.h")
 SAME_OFFSET (px_thread_v1, low, pxi_thread, low);
 SAME_OFFSET (px_thread_v1, room, pxi_thread, room);
 SAME_OFFSET (px_thread_v1, n_until_look, pxi_thread, n_until_look);

@@ -1,8 +1,8 @@
 /* Typed steps over resident results (peerexec/steps.h).
  *
  * A reference carries a tag of its type in `spare`: the class and the spelling. Types of different classes are an
- * error. So are types that are spelt differently, except between functions of release 0.3, where that is a warning: C
- * cannot tell a typedef from another struct of the same size, and such programs have to keep working.
+ * error. So are types that are spelt differently, except between plain typed tasks, where that is a warning: C
+ * cannot tell a typedef from another struct of the same size.
  *
  * References are copied freely, so none can be counted. Instead a branch remembers the array that received its results.
  * When a later step writes to that array, the core is advised that those results may go (core/data/lineage.c). */

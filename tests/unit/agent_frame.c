@@ -142,6 +142,34 @@ Test (frame, what_an_application_tells_passes_whole)
 
 /* ---- notices ---------------------------------------------------------------------------------- */
 
+static pxi_resources pass_resources (uint64_t token, pxi_resources resources)
+{
+    pxi_notice notice = {.kind = PXI_NOTE_TAKEN, .taken = {.token = token, .n = 1}};
+    notice.taken.items = calloc (1, sizeof *notice.taken.items);
+    notice.taken.inputs = calloc (1, sizeof *notice.taken.inputs);
+    notice.taken.shared = calloc (1, sizeof *notice.taken.shared);
+    notice.taken.items->attempt.resources = resources;
+    notice.taken.inputs[0] = saying ("input");
+    pxi_notice passed = pass_notice (notice);
+    resources = passed.taken.items->attempt.resources;
+    pxi_notice_release (&passed);
+    return resources;
+}
+
+Test (frame, resources_pass_only_if_they_are_valid_and_handed_over)
+{
+    const pxi_resources valid = {
+        .memory_mib = 70000, .cpus = 3, .gpus = 1, .pinned_gpu = 2, .lapse_s = 9};
+    const pxi_resources passed = pass_resources (0, valid);
+    cr_expect (passed.memory_mib == 70000 && passed.cpus == 3 && passed.gpus == 1 &&
+               passed.pinned_gpu == 2 && passed.lapse_s == 9);
+    cr_expect_eq (pass_resources (1, valid).cpus, 0);
+    cr_expect_eq (pass_resources (0, (pxi_resources){.cpus = 1, .flags = 1}).flags, 0);
+    cr_expect_eq (pass_resources (0, (pxi_resources){.cpus = 1, .gpus = PXI_GPUS_MAX + 1}).cpus, 0);
+    cr_expect_eq (pass_resources (0, (pxi_resources){.memory_mib = 1}).memory_mib, 0);
+    TEST_NO_LEAKS ();
+}
+
 /* The second subtask's input lies first, as a pool may leave them. */
 Test (frame, subtasks_pass_with_their_inputs)
 {
@@ -250,7 +278,7 @@ Test (frame, what_is_no_notice_is_refused)
         {.sub = PXI_NOTE_CLOSED, .n_parts = 1},
         {.sub = PXI_NOTE_FINISHED, .n_parts = 2, .result = PXI_RESULT_CANNOT + 1},
         {.sub = PXI_NOTE_TAKEN, .n_taken = 1, .n_parts = 2},
-        {.sub = PXI_NOTE_TAKEN, .n_taken = 1, .n_parts = 2, .meta_size = PXI_FRAME_TAKEN_SIZE},
+        {.sub = PXI_NOTE_TAKEN, .n_taken = 1, .n_parts = 2, .meta_size = sizeof (pxi_taken)},
         {.sub = PXI_NOTE_TAKEN, .n_taken = PXI_DISPATCH_MAX + 1},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

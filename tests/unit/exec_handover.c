@@ -377,23 +377,6 @@ Test (exec_handover, a_subtask_that_is_added_while_the_last_one_leaves_is_offere
     finish_well (rig);
 }
 
-/* An agent that asks for more than the answer can have hears of the rest as of new ones. */
-Test (exec_handover, subtasks_beyond_those_that_one_answer_can_have_are_offered_again)
-{
-    rig_taken_max = 2;
-    struct rig *rig = rig_with_subtasks (5);
-    cr_assert_eq (wait_notice (rig, PXI_NOTE_SURPLUS).surplus.count, 1);
-    pxi_notice taken = take (rig, 4);
-    cr_assert_eq (taken.taken.n, 2);
-    cr_assert_eq (taken.taken.n_waiting, 0);
-    cr_assert_eq (wait_notice (rig, PXI_NOTE_SURPLUS).surplus.count, 3);
-    for (uint32_t i = 0; i < 2; i++)
-        submit (rig, PXI_COMMAND (GIVE_BACK, give_back, .subtask = taken.taken.items[i].subtask));
-    pxi_notice_release (&taken);
-    finish_well (rig);
-    rig_taken_max = 0;
-}
-
 /* When a branch may have more workers again, the agent asks for subtasks only if it believes that some wait. */
 Test (exec_handover, subtasks_of_a_branch_that_was_capped_are_offered_when_it_is_not)
 {

@@ -62,7 +62,6 @@ static void notified (void *context, pxi_notice *notice)
 
 /* Settings of the pools that are made from here on. */
 static bool rig_has_devices;
-static uint32_t rig_taken_max;                /* subtasks in one answer to a TAKE; 0 = any number */
 static const px_cost_def *const *rig_costs;   /* what each task declares; NULL = nothing */
 static const px_reuse_def *const *rig_reuses; /* of each task; NULL = no results are shared */
 static pxi_bests *rig_bests; /* table for px_best (); NULL = one of the pool's own */
@@ -111,7 +110,6 @@ static struct rig *rig_new_with (uint32_t slots, size_t stack_size, const char *
                                   .numbers = &none,
                                   .n_points = stays ? 1 : 0,
                                   .devices = rig_has_devices,
-                                  .taken_max = rig_taken_max,
                                   .bests = rig_bests,
                                   .notify = notified,
                                   .notify_context = rig};

@@ -48,7 +48,7 @@ static void note_crash (const void *fault)
     page->task = task;
     page->reserved = (uint32_t)(own.library->stack_overflow (fault, NULL) / 1024);
     own.verdict->fault = page->reserved ? 0 : (uintptr_t)fault;
-    own.verdict->item = own.library->item ? own.library->item () : 0;
+    own.verdict->item = own.library->item ();
     page->known = 1;
 }
 

@@ -78,18 +78,15 @@ bool library_load (library_functions *found)
     const struct {
         const char *name;
         void *place;
-    } wanted[] = {{"px_executor_serve_host", &found->serve_host},
-                  {"px_executor_current", &found->current},
-                  {"px_executor_printing", &found->printing},
-                  {"px_stack_overflow", &found->stack_overflow},
-                  {"px_err_text", &found->err_text}};
+    } wanted[] = {
+        {"px_executor_serve_host", &found->serve_host}, {"px_executor_current", &found->current},
+        {"px_executor_printing", &found->printing},     {"px_executor_item", &found->item},
+        {"px_stack_overflow", &found->stack_overflow},  {"px_err_text", &found->err_text}};
     for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++) {
         void *function = library ? dlsym (library, wanted[i].name) : NULL;
         if (!function)
             return false;
         memcpy (wanted[i].place, &function, sizeof function);
     }
-    void *item = dlsym (library, "px_executor_item");
-    memcpy (&found->item, &item, sizeof item);
     return true;
 }

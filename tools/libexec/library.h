@@ -11,7 +11,7 @@ typedef struct library_functions {
     __typeof__ (px_executor_serve_host) *serve_host;
     __typeof__ (px_executor_current) *current;
     __typeof__ (px_executor_printing) *printing;
-    __typeof__ (px_executor_item) *item; /* NULL = the library is of an earlier release */
+    __typeof__ (px_executor_item) *item;
     __typeof__ (px_stack_overflow) *stack_overflow;
     __typeof__ (px_err_text) *err_text;
 } library_functions;

@@ -86,7 +86,7 @@ _Noreturn void serve (const serve_plan *plan)
     _exit (err == PX_OK ? 0 : 1); /* Tasks may be running: nothing is torn down under them. */
 }
 
-/* A peer of an earlier release gives less memory, so its size is that of the file. */
+/* The size depends on the peer's number of slots, so it is that of the file. */
 px_executor_page *page_map (size_t *size)
 {
     struct stat file;

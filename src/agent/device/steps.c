@@ -102,8 +102,7 @@ static pxi_bytes *result (pxi_agent *agent, pxi_agent_run *run,
     pxi_step_greeting greeting = {.n_devices = agent->devices->n,
                                   .units = pxi_device_wave_units (info),
                                   .memory_size = info->memory_size,
-                                  .alloc_size_max = info->alloc_size_max,
-                                  .has_queues = true};
+                                  .alloc_size_max = info->alloc_size_max};
     pxi_step step;
     memcpy (&step, run->slot_data, sizeof step); /* the input of a stopped run may be gone */
     if (step.kind == PXI_STEP_OPEN)

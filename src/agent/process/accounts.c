@@ -142,7 +142,7 @@ static uint64_t worth (const pxi_unix_account *account)
     return !account->user[0] ? 0 : account->user[0] == UNNAMED ? 1 : 2 + account->used_ns;
 }
 
-/* Jobs of earlier releases name no user, so each submitting process counts as one. */
+/* A job that names no user, as some stored ones do, has its submitting process as the user. */
 const pxi_unix_account *pxi_accounts_for_job (pxi_agent *agent, const pxi_agent_job *job, char *why)
 {
     char user[PX_USER_SIZE];

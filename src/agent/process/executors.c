@@ -45,11 +45,6 @@ static void fill_config (pxi_agent_executor *executor, const pxi_spec *spec,
         .branch_number = spec->branch_number != PX_NUMBER_DEFAULT ? spec->branch_number
                                                                   : agent->config.branch_number,
         .devices = agent->devices != NULL,
-        .has_data = true,
-        .has_questions = true,
-        .has_resources = true,
-        .has_estimates = true,
-        .has_kernels = true,
         .has_broadcasts = agent->has_broadcasts,
         .bests = &executor->bests,
         .origin = agent->origin,
@@ -373,7 +368,7 @@ void pxi_executors_submit (pxi_agent_executor *executor, pxi_command command)
     executor->port->ops->submit (executor->port, &command);
 }
 
-/* Released executors ignore this command, because they have no such run. */
+/* No run has the id 0, so the command only wakes the waiting tasks. */
 void pxi_executors_wake (pxi_agent_executor *executor)
 {
     if (executor && executor->job && !pxi_list_is_empty (&executor->runs))

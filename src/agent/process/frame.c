@@ -14,7 +14,6 @@
 
 static_assert (PXI_PIPE_TAKEN_MAX * sizeof (pxi_taken) <= PXI_PIPE_META_MAX,
                "a full TAKEN is one frame");
-static_assert (sizeof (void *) != 8 || PXI_FRAME_TAKEN_SIZE == 280, "a released layout");
 
 enum { FIELDS_MAX = 20, PARTS_MAX = 2, COMMAND_PARTS = 4 };
 
@@ -287,27 +286,13 @@ bool pxi_frame_get_command (pxi_frame *frame, pxi_command *command)
 
 /* ---- notices --------------------------------------------------------------------------------- */
 
-/* A subtask with resources comes alone, so they fit into the header. */
-static void put_resources (pxi_frame_header *header, const pxi_resources *resources)
+/* Only a subtask that is handed over unasked, without a token, may have resources. */
+static void check_resources (const pxi_frame_header *header, pxi_resources *resources)
 {
-    header->memory_bytes = resources->memory_mib;
-    header->attempts = resources->cpus;
-    header->n_items = resources->gpus;
-    header->device = resources->pinned_gpu;
-    header->flag = resources->flags;
-    header->wanted = resources->lapse_s;
-}
-
-static pxi_resources get_resources (const pxi_frame_header *header)
-{
-    if (header->token || !(uint16_t)header->attempts || header->n_items > PXI_GPUS_MAX ||
-        header->device > PXI_GPUS_MAX)
-        return (pxi_resources){0};
-    return (pxi_resources){.memory_mib = (uint32_t)header->memory_bytes,
-                           .cpus = (uint16_t)header->attempts,
-                           .gpus = (uint8_t)header->n_items,
-                           .pinned_gpu = (uint8_t)header->device,
-                           .lapse_s = (uint16_t)header->wanted};
+    if (header->token || !resources->cpus || resources->gpus > PXI_GPUS_MAX ||
+        resources->pinned_gpu > PXI_GPUS_MAX)
+        *resources = (pxi_resources){0};
+    resources->flags = 0; /* only the core sets them */
 }
 
 /* The items are the frame's meta, the inputs its first parts, and the shared inputs those after them. */
@@ -318,16 +303,12 @@ static void put_taken (pxi_frame *frame, const pxi_note_taken *taken)
     header->token = taken->token;
     header->count = taken->n_waiting;
     header->n_taken = taken->n;
-    header->meta_size = (uint32_t)(taken->n * PXI_FRAME_TAKEN_SIZE);
+    header->meta_size = (uint32_t)(taken->n * sizeof (pxi_taken));
     header->n_parts = 2 * taken->n;
     frame->meta = taken->items;
-    if (taken->n)
-        put_resources (header, &taken->items[0].attempt.resources);
     for (uint32_t i = 0; i < taken->n; i++) {
         frame->parts[i] = taken->inputs[taken->items[i].attempt.blob];
         frame->parts[taken->n + i] = taken->shared[i];
-        memmove ((char *)frame->meta + i * PXI_FRAME_TAKEN_SIZE, &taken->items[i],
-                 PXI_FRAME_TAKEN_SIZE);
     }
     free (taken->inputs);
     free (taken->shared);
@@ -337,7 +318,7 @@ static bool taken_is_valid (const pxi_frame *frame)
 {
     const pxi_frame_header *header = &frame->header;
     if (header->n_taken > PXI_PIPE_TAKEN_MAX || header->n_parts != 2 * header->n_taken ||
-        header->meta_size != header->n_taken * PXI_FRAME_TAKEN_SIZE)
+        header->meta_size != header->n_taken * sizeof (pxi_taken))
         return false;
     for (uint32_t i = 0; i < header->n_taken; i++) {
         if (!frame->parts[i])
@@ -363,9 +344,8 @@ static bool get_taken (pxi_frame *frame, pxi_notice *notice)
         return false;
     }
     for (; taken.n < n; taken.n++) {
-        memcpy (&taken.items[taken.n], (char *)frame->meta + taken.n * PXI_FRAME_TAKEN_SIZE,
-                PXI_FRAME_TAKEN_SIZE);
-        taken.items[taken.n].attempt.resources = get_resources (&frame->header);
+        taken.items[taken.n] = ((const pxi_taken *)frame->meta)[taken.n];
+        check_resources (&frame->header, &taken.items[taken.n].attempt.resources);
         taken.items[taken.n].attempt.blob = taken.n;
         taken.inputs[taken.n] = move_part (frame, taken.n);
         taken.shared[taken.n] = move_part (frame, n + taken.n);

@@ -7,9 +7,6 @@
 #include "agent/process/pipe.h"
 #include "exec/port.h"
 
-/* The part of a pxi_taken that a frame has, as in all releases. */
-#define PXI_FRAME_TAKEN_SIZE offsetof (pxi_taken, attempt.resources)
-
 /* Fill a clean frame, which takes over what the command or notice refers to. The shared input of a RUN is the caller's
  * to add, because a process keeps some of them. */
 void pxi_frame_put_command (pxi_frame *frame, const pxi_command *command);

@@ -21,7 +21,8 @@
 #include "net/channel.h"
 
 enum {
-    PXI_PIPE_VERSION = 1,
+    /* Raise it with each change of the frames or of the shared page (verdict.h). */
+    PXI_PIPE_VERSION = 2,
     /* subtasks in one frame: agent/notices.c asks for more in several */
     PXI_PIPE_TAKEN_MAX = PXI_DISPATCH_MAX,
     PXI_PIPE_PARTS_MAX = 2 * PXI_PIPE_TAKEN_MAX, /* input and shared input of each */
@@ -34,11 +35,11 @@ typedef enum pxi_frame_kind {
      * for people. In both, part 1 = what the program printed before. */
     PXI_FRAME_READY = 1,
     PXI_FRAME_REFUSED,
-    PXI_FRAME_OPEN, /* to the process: meta = pxi_open; part 0 = the job's specification; flag = PXI_OPEN_ bits */
+    PXI_FRAME_OPEN,    /* to the process: meta = pxi_open; part 0 = the job's specification */
     PXI_FRAME_COMMAND, /* sub = pxi_command_kind */
     PXI_FRAME_NOTICE,  /* sub = pxi_notice_kind */
     PXI_FRAME_STARVED, /* last from the process: it ends, having no memory left */
-    PXI_FRAME_ARENA,   /* to a process that has PXI_READY_ARENA: the file of the shared memory */
+    PXI_FRAME_ARENA,   /* to a process that is ready: the file of the shared memory */
 } pxi_frame_kind;
 
 /* Flat: commands and notices share fields, and agent/frame.c knows which serve each kind. */
@@ -66,26 +67,13 @@ typedef struct pxi_frame {
 /* Releases what the frame holds. */
 void pxi_frame_fini (pxi_frame *frame);
 
-/* Features of the executor, in the flag of READY. */
-enum { PXI_READY_ARENA = 1, PXI_READY_RETURNS = 2 /* knows STOP with `returns` */ };
-/* The agent calls pxi_executors_wake (). Released executors ignore the bit beside PXI_OPEN_DATA. */
-enum { PXI_OPEN_WAKES = 16 };
-/* Features of the agent. Executors of 0.3.0 take any bit for PXI_OPEN_DATA. */
-enum {
-    PXI_OPEN_DATA = 1,
-    PXI_OPEN_QUESTIONS = 2,
-    PXI_OPEN_RESOURCES = 4,
-    PXI_OPEN_BROADCASTS = 8,
-    PXI_OPEN_KERNELS = 32,
-    PXI_OPEN_ESTIMATES = 64
-};
-
 /* The part of the peer's and job's configuration that is not in the specification. */
 typedef struct pxi_open {
     uint64_t peer_id, id_base, stack_size, input_size_max, result_size_max, results_size;
     int32_t branch_number;
     uint32_t slots;
     uint32_t devices; /* it has some, or looks for them */
+    uint32_t has_broadcasts;
     char peer_name[PXI_NAME_SIZE];
 } pxi_open;
 

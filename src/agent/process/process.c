@@ -31,7 +31,6 @@
 #include "module/told.h"
 #include "wire/text.h"
 
-enum { FOREIGN_TEXT_SIZE = 100 };
 #define END_NS (10 * PXI_SECOND) /* to end all that tasks have started, and to remove their files */
 
 /* ---- starting -------------------------------------------------------------------------------- */
@@ -247,8 +246,6 @@ static void submit (pxi_executor *executor, pxi_command *command)
 {
     pxi_process *process = (pxi_process *)executor;
     pxi_frame frame = {0};
-    if (command->kind == PXI_CMD_STOP && command->stop.returns && !process->returns)
-        return;
     pxi_frame_put_command (&frame, command);
     if (command->kind == PXI_CMD_RUN)
         add_shared (process, &command->run, &frame);
@@ -284,6 +281,7 @@ px_err pxi_process_open (pxi_process *process, const pxi_executor_config *config
     open->branch_number = config->branch_number;
     open->slots = config->slots;
     open->devices = config->devices;
+    open->has_broadcasts = config->has_broadcasts;
     snprintf (open->peer_name, sizeof open->peer_name, "%s", config->peer_name);
     process->executor.ops = &process_ops;
     process->notify = config->notify;
@@ -292,12 +290,6 @@ px_err pxi_process_open (pxi_process *process, const pxi_executor_config *config
     memset (process->shared, 0, sizeof process->shared);
     pxi_bests_clear (pxi_verdict_bests (process->page));
     pxi_frame frame = {.header = {.kind = PXI_FRAME_OPEN, .meta_size = sizeof *open, .n_parts = 1}};
-    frame.header.flag = (config->has_data ? PXI_OPEN_DATA | PXI_OPEN_WAKES : 0) |
-                        (config->has_questions ? PXI_OPEN_QUESTIONS : 0) |
-                        (config->has_kernels ? PXI_OPEN_KERNELS : 0) |
-                        (config->has_estimates ? PXI_OPEN_ESTIMATES : 0) |
-                        (config->has_resources ? PXI_OPEN_RESOURCES : 0) |
-                        (config->has_broadcasts ? PXI_OPEN_BROADCASTS : 0);
     frame.meta = open;
     frame.parts[0] = pxi_bytes_acquire (spec);
     send_frame (process, &frame);
@@ -322,11 +314,10 @@ static bool take_greeting (pxi_process *process, pxi_frame *frame)
     process->printed_first = frame->parts[1];
     frame->parts[0] = frame->parts[1] = NULL;
     process->ready = frame->header.kind == PXI_FRAME_READY;
-    process->returns = frame->header.flag & PXI_READY_RETURNS;
-    if (process->ready && frame->header.flag & PXI_READY_ARENA)
+    if (process->ready) {
         share_memory (process);
-    if (process->ready)
         return true;
+    }
     process->refused_err = PX_ENOMODULE;
     snprintf (process->refused, sizeof process->refused, "%.*s", (int)frame->header.meta_size,
               frame->meta ? (const char *)frame->meta : "");
@@ -488,18 +479,18 @@ static pxi_notice describe_death (const pxi_process *process, const pxi_child_de
     return notice;
 }
 
-/* Say that the process is of another release. Return false if it is not, as far as it has said. */
-static bool explain_foreign (const pxi_process *process, char text[FOREIGN_TEXT_SIZE])
+/* Say why a process has ended without a greeting. */
+static void explain_early_end (pxi_process *process, const pxi_child_death *death)
 {
-    uint32_t version = process->pipe.frame.header.version;
-    if (!pxi_pipe_is_foreign (&process->pipe))
-        return false;
-    size_t size = (size_t)snprintf (text, FOREIGN_TEXT_SIZE,
-                                    ": it belongs to another release than this peer");
-    if (version != PXI_PIPE_VERSION)
-        snprintf (text + size, FOREIGN_TEXT_SIZE - size, " (pipe protocol %u instead of %d)",
-                  version, PXI_PIPE_VERSION);
-    return true;
+    process->refused_err = PX_ESYSTEM;
+    if (pxi_pipe_is_foreign (&process->pipe))
+        snprintf (process->refused, sizeof process->refused,
+                  "the executor (the process that runs tasks) belongs to another release than this "
+                  "peer: install one release on its host, and restart the peer");
+    else
+        snprintf (process->refused, sizeof process->refused,
+                  "the executor (the process that runs tasks) ended by %s before it was ready%s",
+                  death->text, explain (verdict_of (process)));
 }
 
 bool pxi_process_reap (pxi_process *process)
@@ -509,14 +500,8 @@ bool pxi_process_reap (pxi_process *process)
         return false;
     while (receive (process, UINT32_MAX) == PXI_CHANNEL_DONE)
         continue;
-    if (!process->ready && !process->refused[0] && !process->killed) {
-        char why[FOREIGN_TEXT_SIZE];
-        process->refused_err = PX_ESYSTEM;
-        snprintf (process->refused, sizeof process->refused,
-                  "the executor (the process that runs tasks) ended by %s before it was ready%s",
-                  death.text,
-                  explain_foreign (process, why) ? why : explain (verdict_of (process)));
-    }
+    if (!process->ready && !process->refused[0] && !process->killed)
+        explain_early_end (process, &death);
     process->starved |= process->pipe.starved;
     bool was_open = process->state == PXI_PROCESS_OPEN;
     process->state = PXI_PROCESS_ENDING;

@@ -42,9 +42,8 @@ typedef struct pxi_process {
     pxi_notify_fn *notify; /* of the job */
     void *notify_context;
     bool starved; /* it ends because there was no memory, in it or here */
-    bool returns; /* it has PXI_READY_RETURNS */
     bool ready;   /* it has loaded the module, */
-    /* and told its tasks (module/told.h); NULL = a release that does not tell. */
+    /* and told its tasks (module/told.h). */
     pxi_bytes *table;
     /* Text that the program printed before it called px_main (); NULL = none. */
     pxi_bytes *printed_first;

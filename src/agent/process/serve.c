@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,7 +51,6 @@ typedef struct exec_server {
     pxi_origin *origin;
     uint64_t look_ns;    /* when to look again at tasks that have a limit of time, */
     uint64_t hurry_ns;   /* and at threads that have not reported progress */
-    bool agent_wakes;    /* else waiting tasks are woken at each hurry_ns */
     bool over;           /* the agent is gone, or no memory is left */
     atomic_bool starved; /* no memory is left: this process ends */
     exec_letter end;     /* wakes the main thread for it */
@@ -194,7 +192,6 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
                           &spec) ||
         (spec.values_size && !pxi_values_set (server->module, spec.values, spec.values_size)))
         return false;
-    server->agent_wakes = frame->header.flag & PXI_OPEN_WAKES;
     uint32_t n_lanes;
     pxi_activity *activity =
         pxi_verdict_activity (server->host.page, server->host.page_size, &n_lanes);
@@ -209,13 +206,7 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
         .results_size = open->results_size,
         .branch_number = open->branch_number,
         .devices = open->devices != 0,
-        .has_data = (frame->header.flag & PXI_OPEN_DATA) != 0,
-        .has_questions = (frame->header.flag & PXI_OPEN_QUESTIONS) != 0,
-        .has_kernels = (frame->header.flag & PXI_OPEN_KERNELS) != 0,
-        .has_estimates = (frame->header.flag & PXI_OPEN_ESTIMATES) != 0,
-        .has_resources = (frame->header.flag & PXI_OPEN_RESOURCES) != 0,
-        .has_broadcasts = (frame->header.flag & PXI_OPEN_BROADCASTS) != 0,
-        .taken_max = PXI_PIPE_TAKEN_MAX,
+        .has_broadcasts = open->has_broadcasts != 0,
         .bests = server->host.page ? pxi_verdict_bests (server->host.page) : NULL,
         .activity = activity,
         .suspended_ns =
@@ -310,12 +301,9 @@ static pxi_pass pass (void *context)
     server->over |= !receive_commands (server) || !send_letters (server);
     look_at_tasks (server);
     uint64_t now_ns = pxi_clock_ns ();
-    if (server->pool && now_ns >= server->hurry_ns) {
-        if (!server->agent_wakes)
-            server->pool->ops->submit (server->pool, &PXI_COMMAND (STOP, stop, .run = 0));
+    if (server->pool && now_ns >= server->hurry_ns)
         server->hurry_ns =
             now_ns + (server->pool->ops->hurry (server->pool) ? HURRY_NS : 10 * HURRY_NS);
-    }
     return server->over ? PXI_PASS_LEFT : PXI_PASS_DONE;
 }
 
@@ -389,33 +377,21 @@ static bool load (exec_server *server, const char *path, uint64_t key)
         return refuse (server, why);
     }
     /* the peer may not have loaded the module, and needs its tasks */
-    pxi_frame frame = {
-        .header = {.kind = PXI_FRAME_READY, .flag = PXI_READY_ARENA | PXI_READY_RETURNS},
-        .parts = {pxi_module_tell (server->module)}};
+    pxi_frame frame = {.header = {.kind = PXI_FRAME_READY},
+                       .parts = {pxi_module_tell (server->module)}};
     return frame.parts[0] && greet (server, &frame);
 }
 
-/* Unblock signals that the peer has blocked while the program started. A peer of an earlier release has left them
- * so, and SIGTERM could not end processes of tasks. */
-static void let_signals_in (void)
+px_err px_executor_serve_host (const char *path, uint64_t key, const px_executor_host *given)
 {
-    sigset_t set;
-    sigemptyset (&set);
-    sigaddset (&set, SIGTERM);
-    sigaddset (&set, SIGINT);
-    sigaddset (&set, SIGHUP);
-    pthread_sigmask (SIG_UNBLOCK, &set, NULL);
-}
-
-static px_err serve_host (const char *path, uint64_t key, const px_executor_host *host)
-{
-    let_signals_in ();
+    if (!PXI_HAS (given, job_end) || given->size > PXI_SIZED_MAX)
+        return PX_EINVAL;
     pxi_affinity_widen ();
     fcntl (PX_EXECUTOR_FD_PIPE, F_SETFD, FD_CLOEXEC); /* no affair of what tasks start */
     exec_server *server = calloc (1, sizeof *server);
     if (!server)
         return PX_ENOMEM;
-    server->host = *host;
+    pxi_sized_copy (&server->host, sizeof server->host, given, given->size);
     server->origin = pxi_origin_new ();
     server->loop.pass = pass;
     server->loop.pass_letters = pass_letters;
@@ -434,13 +410,4 @@ static px_err serve_host (const char *path, uint64_t key, const px_executor_host
         serve (server);
     /* Not freed: tasks may be running, and the process is about to end. */
     return PX_OK;
-}
-
-px_err px_executor_serve_host (const char *path, uint64_t key, const px_executor_host *given)
-{
-    px_executor_host host = {0};
-    if (!PXI_HAS (given, job_end) || given->size > PXI_SIZED_MAX)
-        return PX_EINVAL;
-    pxi_sized_copy (&host, sizeof host, given, given->size);
-    return serve_host (path, key, &host);
 }

@@ -1,6 +1,6 @@
 /* Why an executor has ended, where its exit code or signal does not say enough. px_exec notes it in the memory that
- * it shares with its peer, behind px_executor_page. What a program of another release does not write is 0, and what
- * task code has written there is no more than text for people. */
+ * it shares with its peer, behind px_executor_page. What task code has written there is no more than text for
+ * people. The command modules of stored jobs use the px_exec_ functions, so those and their structs must not change. */
 #ifndef PXI_AGENT_VERDICT_H
 #define PXI_AGENT_VERDICT_H
 
@@ -13,8 +13,7 @@
 #include "base/activity.h"
 #include "base/best.h"
 
-/* Behind PXI_SHARED_PAGE_SIZE bytes there is a pxi_activity, unless the peer or the executor is of an earlier
- * release. */
+/* Behind PXI_SHARED_PAGE_SIZE bytes there is a pxi_activity. */
 enum {
     PXI_VERDICT_OFFSET = 64,
     PXI_SUSPENSION_OFFSET = 1984,
@@ -45,7 +44,7 @@ typedef struct pxi_victims {
     } all[PXI_VICTIMS_MAX];
 } pxi_victims;
 
-/* Return the table of this executor. px_exec has this function for modules; that of release 0.2.0 does not. */
+/* Return the table of this executor. Only px_exec has these functions, so they are weak. */
 pxi_victims *px_exec_victims (void) __attribute__ ((weak, visibility ("default")));
 
 /* A host that shuts down sends SIGTERM to its processes in any order. A failure that may come from that signal waits so
@@ -60,7 +59,7 @@ typedef struct pxi_shutdown {
     _Atomic uint32_t has_children; /* set by the executor: tasks have waited for other processes */
 } pxi_shutdown;
 
-/* Return the evidence of this executor. px_exec has this function for modules since release 0.4. */
+/* Return the evidence of this executor. */
 const pxi_shutdown *px_exec_shutdown (void) __attribute__ ((weak, visibility ("default")));
 
 /* Tasks that stand still (agent/process/suspension.c). */
@@ -70,7 +69,7 @@ typedef struct pxi_suspension {
     _Atomic uint32_t is_handled; /* set by a module that suspends its tasks itself */
 } pxi_suspension;
 
-/* px_exec has this function for modules since release 0.4. */
+/* Return the suspensions of this executor. */
 pxi_suspension *px_exec_suspension (void) __attribute__ ((weak, visibility ("default")));
 
 typedef struct pxi_verdict {

@@ -77,8 +77,8 @@ static bool name_inputs (launch_run *run)
 {
     const pxi_kernel_call *call = &run->call;
     uint32_t n = 1;
-    bool is_named = call->task->fiber->pool->config.has_kernels;
-    if (is_named && call->source) {
+    bool is_named = true;
+    if (call->source) {
         run->names[0] = pxi_published_acquire (
             call->task->fiber->pool, pxi_bytes_data (call->source), pxi_bytes_size (call->source));
         is_named = run->names[0] != NULL;
@@ -328,20 +328,11 @@ static px_err choose_format (launch_run *run, char *why)
     run->names_later = call->def->run && !range->needs_new_devices;
     if (run->names_later || name_inputs (run) || !range->needs_new_devices)
         return PX_OK;
-    if (config->has_kernels)
-        return px_task_cancelled (call->task)
-                   ? PX_ECANCELLED
-                   : pxi_fail (PX_ENOMEM, why,
-                               "cannot copy its source or its whole inputs: out of memory or file "
-                               "descriptors");
-    if (!range->needs_new_slots && !call->is_variant)
-        return PX_OK;
-    px_task_cannot (
-        call->task,
-        "kernel '%s' has planes, a source from run time, very large whole inputs or a buffer "
-        "in two arguments, which this peer does not support: upgrade it to release 0.6 or later",
-        call->def->name);
-    return PX_EVERSION;
+    return px_task_cancelled (call->task)
+               ? PX_ECANCELLED
+               : pxi_fail (PX_ENOMEM, why,
+                           "cannot copy its source or its whole inputs: out of memory or file "
+                           "descriptors");
 }
 
 static px_err run_launch (launch_run *run, char *why)

@@ -37,8 +37,7 @@ uint64_t pxi_queue_batch_key (const pxi_resident_launch *launch)
 void pxi_queue_batch_learn (const pxi_resident_launch *launch, const pxi_sent *step)
 {
     pxi_resident *all = launch->all;
-    const bool may_batch =
-        launch->call->is_queued && launch->split.n == 1 && all->devices[step->device].has_queues;
+    const bool may_batch = launch->call->is_queued && launch->split.n == 1;
     const uint64_t n =
         may_batch && step->run_ns && !pxi_sent_has_text (step) ? STEADY_NS / step->run_ns : 0;
     if (launch->call->is_queued)

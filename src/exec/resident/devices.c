@@ -134,9 +134,8 @@ static void list_hosts (pxi_resident *all)
 
 static void take_greeting (pxi_resident *all, pxi_resident_device *device, const pxi_sent *sent)
 {
-    pxi_step_greeting greeting = {0};
-    memcpy (&greeting, pxi_sent_result (sent), pxi_min (sent->item->result_size, sizeof greeting));
-    device->has_queues = greeting.has_queues;
+    pxi_step_greeting greeting;
+    memcpy (&greeting, pxi_sent_result (sent), sizeof greeting);
     device->is_probed = device->is_ready;
     device->is_ready = true;
     device->memory_size = greeting.memory_size;

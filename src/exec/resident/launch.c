@@ -257,8 +257,6 @@ px_err pxi_resident_run (pxi_resident *all, const pxi_kernel_call *call)
         (pxi_launch_is_splittable (range) ? range->local : range->global)[range->split];
     launch.look.n_groups = range->global[range->split] / launch.group_rows;
     launch.look.group_items = launch.group_rows * pxi_launch_row_items (range);
-    if (!all->task->fiber->pool->config.has_kernels)
-        return PX_EEND;
     if (launch.kernel && call->source)
         launch.source = pxi_published_acquire (
             all->task->fiber->pool, pxi_bytes_data (call->source), pxi_bytes_size (call->source));

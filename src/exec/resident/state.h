@@ -90,9 +90,8 @@ typedef struct pxi_resident_kernel {
 
 typedef struct pxi_resident_device {
     pxi_who who;
-    bool is_listed; /* the agent has named its peer in the last answer */
-    bool is_ready;  /* it has answered a greeting since it was last lost */
-    bool has_queues;
+    bool is_listed;  /* the agent has named its peer in the last answer */
+    bool is_ready;   /* it has answered a greeting since it was last lost */
     bool has_served; /* it has run a new launch since it was last lost */
     uint32_t units, n_losses, n_stale;
     uint64_t awaited_until_ns; /* if it was lost after it had served */

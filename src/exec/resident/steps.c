@@ -141,13 +141,12 @@ px_err pxi_sent_begin (pxi_resident *all, const pxi_step_spec *spec, pxi_sent **
     pxi_sent *sent = malloc (sizeof *sent);
     if (!sent)
         return PX_ENOMEM;
-    *sent = (pxi_sent){
-        .device = spec->device,
-        .kind = spec->kind,
-        .storage_size = spec->opens ? spec->opens->size : 0,
-        .n_references = 1,
-        .sent_ns = pxi_clock_ns (),
-        .read_size = spec->kind == PXI_STEP_GREET ? offsetof (pxi_step_greeting, has_queues) : 0};
+    *sent = (pxi_sent){.device = spec->device,
+                       .kind = spec->kind,
+                       .storage_size = spec->opens ? spec->opens->size : 0,
+                       .n_references = 1,
+                       .sent_ns = pxi_clock_ns (),
+                       .read_size = spec->kind == PXI_STEP_GREET ? sizeof (pxi_step_greeting) : 0};
     sent->read_size += spec->batch ? sizeof (uint64_t) : 0;
     for (size_t i = 0; i < spec->n_reads; i++)
         sent->read_size += spec->reads[i].span.size;

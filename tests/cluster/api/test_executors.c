@@ -289,9 +289,9 @@ Test (executors, that_speak_nonsense_are_ended)
 Test (executors, of_another_release_are_told)
 {
     expect_of_script ("#!/bin/sh\n"
-                      "printf '\\002\\000\\000\\000\\100\\000\\000\\000' >&3\n",
-                      "before it was ready: it belongs to another release than this peer (pipe "
-                      "protocol 2 instead of 1)");
+                      "printf '\\001\\000\\000\\000\\100\\000\\000\\000' >&3\n",
+                      "belongs to another release than this peer: install one release on its host, "
+                      "and restart the peer");
 }
 
 static void copy_file (const char *from, const char *to)
