@@ -1,6 +1,6 @@
 /* The file .usage in a root estimates its size: what the last eviction left, plus all that was added since. Removals
  * are not subtracted, and updates take no lock, so one may get lost. Each eviction measures the root again, and one
- * runs on every day on which something is added. That also counts what earlier releases have written.
+ * runs on every day on which something is added.
  *
  * An eviction frees an eighth of the limit, and the next one waits until a sixteenth was added. So its cost for each
  * added byte is bounded, also if entries in use keep the root above the limit. */
@@ -24,8 +24,7 @@
 #define DEFAULT_MIN (UINT64_C (16) << 20)
 #define LIMIT_MIN 0x1p20
 #define LIMIT_MAX 0x1p60
-/* The version of the file `limit` follows the size, because release 0.5.0 reads only the first line. That release
- * writes no version, which also means 1. */
+/* The version of the file `limit` follows the size. A file without one has version 1. */
 #define FORMAT_KEY "\nformat "
 #define FORMAT_VERSION 1
 enum { FREED_PART = 8, ADDED_PART = 16, RECOUNT_S = 86400, TEXT_SIZE = 256 };
@@ -154,13 +153,13 @@ static bool write_usage (int fd, const usage *now)
     return fd >= 0 && pwrite (fd, now, sizeof *now, 0) == sizeof *now;
 }
 
-/* Evict from a place, and correct its estimate. `coming` bytes were accounted for, but may not be written yet. */
-static void evict (const pxi_cache_place *place, const pxi_eviction *plan, uint64_t coming,
+/* Evict from a root, and correct its estimate. `coming` bytes were accounted for, but may not be written yet. */
+static void evict (const char *root, const pxi_eviction *plan, uint64_t coming,
                    pxi_cache_report *report)
 {
-    const int fd = place->only == PXI_CACHE_KINDS ? open_usage (place->path, 0) : -1;
+    const int fd = open_usage (root, 0);
     const uint64_t before = read_usage (fd).bytes;
-    pxi_cache_evict (place, plan, report);
+    pxi_cache_evict (root, plan, report);
     const uint64_t left = pxi_cache_sum (report->kept).bytes + coming;
     write_usage (fd, &(usage){USAGE_MAGIC, left + pxi_above (read_usage (fd).bytes, before), left,
                               time (NULL)});
@@ -183,29 +182,28 @@ static uint64_t excess_over_limit (void *context, uint64_t in_use, uint64_t unus
     return counted > limit - limit / ADDED_PART ? counted - (limit - limit / FREED_PART) : 0;
 }
 
-static void trim (const pxi_cache_place *place, uint64_t coming, pxi_cache_report *report)
+static void trim (const char *root, uint64_t coming, pxi_cache_report *report)
 {
-    request wanted = {place->path, coming};
-    evict (place, &(pxi_eviction){PXI_CACHE_ALL_KINDS, PXI_EVICT_OLD, excess_over_limit, &wanted},
+    request wanted = {root, coming};
+    evict (root, &(pxi_eviction){PXI_CACHE_ALL_KINDS, PXI_EVICT_OLD, excess_over_limit, &wanted},
            coming, report);
 }
 
-static bool find_root (const pxi_cache *cache, pxi_cache_place *root)
+static bool find_root (const pxi_cache *cache, char root[PATH_MAX])
 {
-    root->only = PXI_CACHE_KINDS;
-    pxi_cache_root (cache, root->path);
+    pxi_cache_root (cache, root);
     return cache->folder[0] && cache->kind < PXI_CACHE_KINDS;
 }
 
 /* If the estimate cannot be written, the disk is full, and the caller's own write leads to pxi_cache_make_room (). */
 void pxi_cache_add (const pxi_cache *cache, uint64_t bytes)
 {
-    pxi_cache_place root;
+    char root[PATH_MAX];
     pxi_cache_report report;
-    const int fd = find_root (cache, &root) ? open_usage (root.path, O_CREAT) : -1;
+    const int fd = find_root (cache, root) ? open_usage (root, O_CREAT) : -1;
     if (fd < 0)
         return;
-    const uint64_t limit = pxi_cache_limit_of (root.path, read_usage (fd).bytes, NULL).bytes;
+    const uint64_t limit = pxi_cache_limit_of (root, read_usage (fd).bytes, NULL).bytes;
     const int64_t now_s = time (NULL);
     usage now = read_usage (fd); /* again, to keep the time for a lost update short */
     now.bytes += bytes;
@@ -216,7 +214,7 @@ void pxi_cache_add (const pxi_cache *cache, uint64_t bytes)
     const bool is_written = write_usage (fd, &now);
     close (fd);
     if (is_due && is_written)
-        trim (&root, bytes, &report);
+        trim (root, bytes, &report);
 }
 
 /* A quota does not show in the free space, so half of the cache goes. Nothing goes for a file that can never fit. */
@@ -230,18 +228,18 @@ static uint64_t excess_on_full_disk (void *context, uint64_t in_use, uint64_t un
 bool pxi_cache_make_room (const pxi_cache *cache, uint64_t bytes)
 {
     const int error = errno;
-    pxi_cache_place root;
+    char root[PATH_MAX];
     pxi_cache_report report;
-    if ((error != ENOSPC && error != EDQUOT) || !find_root (cache, &root))
+    if ((error != ENOSPC && error != EDQUOT) || !find_root (cache, root))
         return false;
     request wanted = {cache->folder, bytes};
-    evict (&root, &(pxi_eviction){PXI_CACHE_ALL_KINDS, PXI_EVICT_OLD, excess_on_full_disk, &wanted},
+    evict (root, &(pxi_eviction){PXI_CACHE_ALL_KINDS, PXI_EVICT_OLD, excess_on_full_disk, &wanted},
            0, &report);
     errno = error;
     return pxi_cache_sum (report.removed).n_entries;
 }
 
-void pxi_cache_trim (const pxi_cache_place *place, pxi_cache_report *report)
+void pxi_cache_trim (const char *root, pxi_cache_report *report)
 {
-    trim (place, 0, report);
+    trim (root, 0, report);
 }

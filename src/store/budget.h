@@ -33,7 +33,7 @@ void pxi_cache_add (const pxi_cache *cache, uint64_t bytes);
 /* Call this after a write of `bytes` has failed: it evicts if errno says that the disk or quota is full. Return whether
  * it has removed something. errno stays. */
 bool pxi_cache_make_room (const pxi_cache *cache, uint64_t bytes);
-/* Evict now if a place is beyond its limit. */
-void pxi_cache_trim (const pxi_cache_place *place, pxi_cache_report *report);
+/* Evict now if a root is beyond its limit. */
+void pxi_cache_trim (const char *root, pxi_cache_report *report);
 
 #endif

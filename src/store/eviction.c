@@ -56,8 +56,9 @@ static const struct rule {
         {32, {"#.tar.gz", "#.tested"}, {"new.*"}, .new_s = NEW_S, .expiry_s = 7 * DAY_S},
     [PXI_CACHE_BUNDLES] =
         {32, {"#"}, {"new.*"}, .lock = "/bin/peer-up", .new_s = NEW_S, .expiry_s = 30 * DAY_S},
-    [PXI_CACHE_SOFTWARE] = {32, {"#-*"}, {".begun-*"}, .lock = "", .expiry_s = 30 * DAY_S},
-    [PXI_CACHE_COMMANDS] = {16, {"#"}, {NULL}, .expiry_s = 30 * DAY_S},
+    /* Nothing uses these, so all their entries count as abandoned. */
+    [PXI_CACHE_SOFTWARE] = {32, {NULL}, {"#-*", ".begun-*"}, .lock = ""},
+    [PXI_CACHE_COMMANDS] = {16, {NULL}, {"#"}, .lock = ""},
 };
 
 /* ---- locks ------------------------------------------------------------------------------------ */
@@ -193,7 +194,7 @@ static bool remove_tree (int parent, const char *name, int depth)
 /* ---- one pass --------------------------------------------------------------------------------- */
 
 typedef struct pass {
-    const pxi_cache_place *place;
+    const char *root;
     const pxi_eviction *plan;
     pxi_cache_report *report;
     int64_t now_ns;
@@ -211,9 +212,7 @@ typedef struct claims {
 static void write_path (const pass *in, pxi_cache_kind kind, const char *name, const char *suffix,
                         char path[PATH_MAX])
 {
-    const bool is_root = in->place->only == PXI_CACHE_KINDS;
-    pxi_format (path, PATH_MAX, "%s%s%s/%s%s", in->place->path, is_root ? "/" : "",
-                is_root ? pxi_cache_name (kind) : "", name, suffix);
+    pxi_format (path, PATH_MAX, "%s/%s/%s%s", in->root, pxi_cache_name (kind), name, suffix);
 }
 
 static void note_error (pass *in, pxi_cache_kind kind, const char *name)
@@ -249,14 +248,6 @@ static bool claim_file (const char *path, int *fd)
 {
     *fd = pxi_cache_claim (path);
     return *fd >= 0 || errno == ENOENT || errno == ENOTDIR || errno == ELOOP;
-}
-
-/* The peers of release 0.4.0 do not lock their bundle, but a program that runs cannot be opened for writing. */
-static bool is_running (const char *path)
-{
-    const int fd = open (path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    pxi_descriptor_close (fd);
-    return fd < 0 && errno == ETXTBSY;
 }
 
 static void release (const claims *held)
@@ -364,15 +355,6 @@ static bool examine (const pass *in, const char *name, entry *found)
     return true;
 }
 
-static bool is_running_bundle (const pass *in, const entry *of, const char *name)
-{
-    char path[PATH_MAX];
-    if (of->kind != PXI_CACHE_BUNDLES || of->is_partial)
-        return false;
-    write_path (in, of->kind, name, RULES[of->kind].lock, path);
-    return is_running (path);
-}
-
 static void visit (pass *in, pxi_cache_kind kind, const char *name)
 {
     static const struct timespec used_now[2] = {{.tv_nsec = UTIME_NOW}, {.tv_nsec = UTIME_OMIT}};
@@ -386,7 +368,7 @@ static void visit (pass *in, pxi_cache_kind kind, const char *name)
     const int64_t idle_s = (in->now_ns - found.used_ns) / SECOND_NS;
     const bool has_expired = found.is_partial || (rule->expiry_s && idle_s >= rule->expiry_s);
     const bool is_due = mode == PXI_EVICT_ALL || (mode == PXI_EVICT_OLD && has_expired);
-    if (!claim (in, &found, name, &held) || (is_due && is_running_bundle (in, &found, name))) {
+    if (!claim (in, &found, name, &held)) {
         count (in->report->in_use, &found);
         if (mode != PXI_EVICT_NOTHING && rule->lock && !found.is_partial && errno == EBUSY)
             utimensat (in->directories[kind], name, kind == PXI_CACHE_BUNDLES ? NULL : used_now,
@@ -400,9 +382,9 @@ static void visit (pass *in, pxi_cache_kind kind, const char *name)
 }
 
 /* A journal keeps its own copies of programs in a subdirectory of the same name. */
-static bool has_journal (const pxi_cache_place *place)
+static bool has_journal (const char *root)
 {
-    DIR *all = place->only == PXI_CACHE_KINDS ? opendir (place->path) : NULL;
+    DIR *all = opendir (root);
     bool has = false;
     for (const struct dirent *next; (next = pxi_folder_next (&all));)
         has |= matches ("journal-*", next->d_name, 0);
@@ -447,8 +429,7 @@ static void remove_oldest (pass *in)
         const entry *oldest = &in->unused[i];
         const char *name = in->names + oldest->name_at;
         claims held;
-        if (claim (in, oldest, name, &held) && !is_running_bundle (in, oldest, name) &&
-            remove_entry (in, oldest, name))
+        if (claim (in, oldest, name, &held) && remove_entry (in, oldest, name))
             excess = pxi_above (excess, oldest->bytes);
         release (&held);
     }
@@ -464,17 +445,15 @@ pxi_cache_size pxi_cache_sum (const pxi_cache_size sizes[PXI_CACHE_KINDS])
     return sum;
 }
 
-void pxi_cache_evict (const pxi_cache_place *place, const pxi_eviction *plan,
-                      pxi_cache_report *report)
+void pxi_cache_evict (const char *root, const pxi_eviction *plan, pxi_cache_report *report)
 {
     struct timespec now;
     clock_gettime (CLOCK_REALTIME, &now);
-    pass in = {.place = place, .plan = plan, .report = report, .now_ns = nanoseconds (now)};
+    pass in = {.root = root, .plan = plan, .report = report, .now_ns = nanoseconds (now)};
     *report = (pxi_cache_report){.error = 0};
     for (pxi_cache_kind kind = 0; kind < PXI_CACHE_KINDS; kind++) {
         in.directories[kind] = -1;
-        if (plan->kinds & 1U << kind && (place->only == PXI_CACHE_KINDS || place->only == kind) &&
-            (kind != PXI_CACHE_PROGRAMS || !has_journal (place)))
+        if (plan->kinds & 1U << kind && (kind != PXI_CACHE_PROGRAMS || !has_journal (root)))
             scan (&in, kind);
     }
     if (plan->mode == PXI_EVICT_OLD && plan->excess)
@@ -488,10 +467,10 @@ void pxi_cache_evict (const pxi_cache_place *place, const pxi_eviction *plan,
 bool pxi_cache_sweep (const pxi_cache *cache, pxi_eviction_mode mode)
 {
     pxi_cache_report report;
-    pxi_cache_place place = {.only = cache->kind};
+    char root[PATH_MAX];
     if (!cache->folder[0] || cache->kind >= PXI_CACHE_KINDS)
         return false;
-    strcpy (place.path, cache->folder);
-    pxi_cache_evict (&place, &(pxi_eviction){.kinds = PXI_CACHE_ALL_KINDS, .mode = mode}, &report);
+    pxi_cache_root (cache, root);
+    pxi_cache_evict (root, &(pxi_eviction){.kinds = 1U << cache->kind, .mode = mode}, &report);
     return report.kept[cache->kind].n_entries;
 }

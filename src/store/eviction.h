@@ -46,9 +46,8 @@ typedef struct pxi_eviction {
     void *context;
 } pxi_eviction;
 
-/* Fill in a report. Entries that are in use stay in every mode. */
-void pxi_cache_evict (const pxi_cache_place *place, const pxi_eviction *plan,
-                      pxi_cache_report *report);
+/* Evict from a root, and fill in a report. Entries that are in use stay in every mode. */
+void pxi_cache_evict (const char *root, const pxi_eviction *plan, pxi_cache_report *report);
 /* The same for one subdirectory alone. Return whether entries are left. */
 bool pxi_cache_sweep (const pxi_cache *cache, pxi_eviction_mode mode);
 

@@ -67,12 +67,11 @@ static bool name_root (int index, char root[PATH_MAX])
     return join (getenv (variables[index]), below[index], root);
 }
 
-/* `infix` is "" for a root. */
-static bool name_temporary (int index, const char *infix, char path[PATH_MAX])
+static bool name_temporary (int index, char path[PATH_MAX])
 {
     const char *const parents[N_TEMPORARY] = {getenv ("TMPDIR"), "/tmp", "/var/tmp", "/dev/shm"};
     char own[64];
-    pxi_format (own, sizeof own, "/peerexec-%s%u", infix, (unsigned)geteuid ());
+    pxi_format (own, sizeof own, "/peerexec-%u", (unsigned)geteuid ());
     return join (parents[index], own, path);
 }
 
@@ -87,8 +86,8 @@ bool pxi_cache_main_root (char root[PATH_MAX])
 
 void pxi_cache_temporary_root (char root[PATH_MAX])
 {
-    if (!name_temporary (0, "", root))
-        name_temporary (1, "", root);
+    if (!name_temporary (0, root))
+        name_temporary (1, root);
 }
 
 void pxi_cache_root (const pxi_cache *cache, char root[PATH_MAX])
@@ -104,8 +103,8 @@ static bool is_own_directory (const struct stat *status)
     return S_ISDIR (status->st_mode) && status->st_uid == geteuid ();
 }
 
-/* Return true if this user can write there, and nobody else: the entries decide which code runs as this user. Earlier
- * releases created the private kinds with the user's umask. */
+/* Return true if this user can write there, and nobody else: the entries decide which code runs as this user. A
+ * private directory that was created with the user's umask is made private. */
 static bool is_safe (const char *path, mode_t mode)
 {
     struct stat status;
@@ -156,7 +155,7 @@ static bool try_local (pxi_cache *cache)
         !pxi_disk_is_networked (root))
         return false;
     for (int i = 0; i < N_ON_DISK; i++) {
-        if (name_temporary (i, "", root) && is_local_and_executable (root) &&
+        if (name_temporary (i, root) && is_local_and_executable (root) &&
             try_temporary (cache, root))
             return true;
     }
@@ -175,7 +174,7 @@ px_err pxi_cache_open (pxi_cache *cache, pxi_cache_kind kind, char *why)
             return PX_OK;
     }
     for (int i = 0; i < 2; i++) { /* $TMPDIR and /tmp */
-        if (name_temporary (i, "", root) && try_temporary (cache, root))
+        if (name_temporary (i, root) && try_temporary (cache, root))
             return PX_OK;
     }
     return pxi_fail (PX_ESYSTEM, why,
@@ -222,8 +221,7 @@ bool pxi_cache_open_spare (pxi_cache *cache, pxi_cache_kind kind)
     char root[PATH_MAX];
     cache->kind = kind;
     for (int i = 0; i < N_TEMPORARY; i++) {
-        if (name_temporary (i, "", root) && try_temporary (cache, root) &&
-            pxi_cache_is_usable (cache))
+        if (name_temporary (i, root) && try_temporary (cache, root) && pxi_cache_is_usable (cache))
             return true;
     }
     cache->folder[0] = '\0';
@@ -233,14 +231,14 @@ bool pxi_cache_open_spare (pxi_cache *cache, pxi_cache_kind kind)
 /* ---- listing ---------------------------------------------------------------------------------- */
 
 typedef struct listing {
-    pxi_cache_place *places;
-    struct stat seen[PXI_CACHE_PLACES_MAX];
+    char (*roots)[PATH_MAX];
+    struct stat seen[PXI_CACHE_ROOTS_MAX];
     size_t n;
 } listing;
 
-_Static_assert(N_NAMED + 3 * N_TEMPORARY <= PXI_CACHE_PLACES_MAX, "every candidate fits");
+_Static_assert(N_NAMED + N_TEMPORARY <= PXI_CACHE_ROOTS_MAX, "every candidate fits");
 
-static void add_place (listing *to, const char *path, pxi_cache_kind only, bool is_temporary)
+static void add_root (listing *to, const char *path, bool is_temporary)
 {
     struct stat *status = &to->seen[to->n];
     if (is_temporary ? lstat (path, status) != 0 || !is_own_directory (status)
@@ -250,25 +248,20 @@ static void add_place (listing *to, const char *path, pxi_cache_kind only, bool 
         if (to->seen[i].st_dev == status->st_dev && to->seen[i].st_ino == status->st_ino)
             return;
     }
-    strcpy (to->places[to->n].path, path);
-    to->places[to->n++].only = only;
+    strcpy (to->roots[to->n++], path);
 }
 
-size_t pxi_cache_list_places (pxi_cache_place places[PXI_CACHE_PLACES_MAX])
+size_t pxi_cache_list_roots (char roots[PXI_CACHE_ROOTS_MAX][PATH_MAX])
 {
     char path[PATH_MAX];
-    listing all = {.places = places};
+    listing all = {.roots = roots};
     for (int i = 0; i < N_NAMED; i++) {
         if (name_root (i, path))
-            add_place (&all, path, PXI_CACHE_KINDS, false);
+            add_root (&all, path, false);
     }
     for (int i = 0; i < N_TEMPORARY; i++) {
-        if (name_temporary (i, "", path))
-            add_place (&all, path, PXI_CACHE_KINDS, true);
-        if (name_temporary (i, "opencl-", path))
-            add_place (&all, path, PXI_CACHE_OPENCL, true);
-        if (name_temporary (i, "packed-", path))
-            add_place (&all, path, PXI_CACHE_PACKED, true);
+        if (name_temporary (i, path))
+            add_root (&all, path, true);
     }
     return all.n;
 }

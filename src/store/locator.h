@@ -17,7 +17,7 @@ typedef enum pxi_cache_kind {
     PXI_CACHE_RECALL,
     PXI_CACHE_PACKED,
     PXI_CACHE_BUNDLES,
-    PXI_CACHE_SOFTWARE, /* only release 0.3.0 writes these two */
+    PXI_CACHE_SOFTWARE, /* nothing writes these two any more; they remain so that eviction empties them */
     PXI_CACHE_COMMANDS,
     PXI_CACHE_KINDS, /* the kinds below cannot be fetched again, and are never counted or evicted */
     PXI_CACHE_ATTACHED = PXI_CACHE_KINDS,
@@ -51,15 +51,9 @@ bool pxi_cache_main_root (char root[PATH_MAX]);
 /* Write the root in $TMPDIR, or else in /tmp, which need not exist. */
 void pxi_cache_temporary_root (char root[PATH_MAX]);
 
-/* A root, or a directory in which an earlier release kept one kind alone. */
-typedef struct pxi_cache_place {
-    char path[PATH_MAX];
-    pxi_cache_kind only; /* PXI_CACHE_KINDS = it is a root */
-} pxi_cache_place;
+enum { PXI_CACHE_ROOTS_MAX = 7 };
 
-enum { PXI_CACHE_PLACES_MAX = 16 };
-
-/* List each existing place of this user once, the main root first, and return their number. Creates nothing. */
-size_t pxi_cache_list_places (pxi_cache_place places[PXI_CACHE_PLACES_MAX]);
+/* List each existing root of this user once, the main root first, and return their number. Creates nothing. */
+size_t pxi_cache_list_roots (char roots[PXI_CACHE_ROOTS_MAX][PATH_MAX]);
 
 #endif

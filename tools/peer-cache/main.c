@@ -26,8 +26,8 @@ static const struct {
     [PXI_CACHE_RECALL] = {"recall", "lists of files to prefetch for remote commands"},
     [PXI_CACHE_PACKED] = {"packed", "archives of peerexec to send to ssh hosts"},
     [PXI_CACHE_BUNDLES] = {"bundles", "copies of peerexec that other hosts have sent"},
-    [PXI_CACHE_SOFTWARE] = {"software", "software that peerexec 0.3.0 fetched (no longer used)"},
-    [PXI_CACHE_COMMANDS] = {"commands", "file lists of peerexec 0.3.0 (no longer used)"},
+    [PXI_CACHE_SOFTWARE] = {"software", "unused software, which the next eviction removes"},
+    [PXI_CACHE_COMMANDS] = {"commands", "unused file lists, which the next eviction removes"},
 };
 
 static const char *const SOURCES[] = {[PXI_LIMIT_DEFAULT] = "default",
@@ -80,7 +80,7 @@ static const option_table TABLE = {
 };
 
 typedef struct inspected {
-    const pxi_cache_place *place;
+    const char *root;
     pxi_cache_report report;
     pxi_cache_limit limit;
 } inspected;
@@ -103,16 +103,13 @@ static void print_place (const inspected *of, bool shows_removed)
     char path[PATH_MAX], size[SIZE_TEXT], other[SIZE_TEXT];
     const pxi_cache_report *report = &of->report;
     const pxi_cache_size kept = pxi_cache_sum (report->kept);
-    strcpy (path, of->place->path);
+    strcpy (path, of->root);
     pxi_print_plain (path);
     printf ("%s: ", path);
     if (shows_removed)
         printf ("removed %s, kept ", size_text (pxi_cache_sum (report->removed).bytes, size));
-    printf ("%s", size_text (kept.bytes, size));
-    if (of->place->only == PXI_CACHE_KINDS)
-        printf (", limit %s (%s)\n", size_text (of->limit.bytes, other), SOURCES[of->limit.source]);
-    else
-        printf (", left by an earlier release\n");
+    printf ("%s, limit %s (%s)\n", size_text (kept.bytes, size), size_text (of->limit.bytes, other),
+            SOURCES[of->limit.source]);
     if (kept.n_entries)
         printf ("  %-8s %10s %10s %9s  %s\n", "KIND", "SIZE", "IN USE", "ENTRIES", "CONTENTS");
     for (int kind = 0; kind < PXI_CACHE_KINDS; kind++) {
@@ -140,18 +137,15 @@ static json_t *json_totals (const pxi_cache_report *of)
 static json_t *json_place (const inspected *of)
 {
     const pxi_cache_report *report = &of->report;
-    const bool is_root = of->place->only == PXI_CACHE_KINDS;
-    json_t *place = json_pack ("{s:o?}", "path", json_string (of->place->path));
+    json_t *place = json_pack ("{s:o?}", "path", json_string (of->root));
     json_t *kinds = json_object ();
     for (int kind = 0; kind < PXI_CACHE_KINDS; kind++)
         json_object_set_new (
             kinds, KINDS[kind].name,
             json_sizes (report->kept[kind], report->in_use[kind], report->removed[kind]));
     json_object_update_new (place, json_totals (report));
-    json_object_set_new (place, "limit_bytes",
-                         is_root ? json_integer ((json_int_t)of->limit.bytes) : json_null ());
-    json_object_set_new (place, "limit_source",
-                         is_root ? json_string (SOURCES[of->limit.source]) : json_null ());
+    json_object_set_new (place, "limit_bytes", json_integer ((json_int_t)of->limit.bytes));
+    json_object_set_new (place, "limit_source", json_string (SOURCES[of->limit.source]));
     json_object_set_new (place, "kinds", kinds);
     return place;
 }
@@ -189,11 +183,10 @@ static bool complain_of (const char *option, const char *value, const char *why)
 
 /* Root acts as the owner of the directory, so it creates no file that the owner cannot replace, and the owner's links
  * lead it nowhere else. */
-static bool enter (const char *directory, pxi_cache_place *place)
+static bool enter (const char *directory, char root[PATH_MAX])
 {
     struct stat status;
-    place->only = PXI_CACHE_KINDS;
-    if (!realpath (directory, place->path) || stat (place->path, &status) != 0)
+    if (!realpath (directory, root) || stat (root, &status) != 0)
         return complain_of ("--directory", directory, strerror (errno));
     if (!S_ISDIR (status.st_mode))
         return complain_of ("--directory", directory, strerror (ENOTDIR));
@@ -202,7 +195,7 @@ static bool enter (const char *directory, pxi_cache_place *place)
         return complain_of (
             "--directory", directory,
             "it belongs to another user: run this command as that user, or as root");
-    setenv ("CACHE_DIRECTORY", place->path, 1);
+    setenv ("CACHE_DIRECTORY", root, 1);
     return true;
 }
 
@@ -217,12 +210,12 @@ static bool complain_of_storing (const char *root, int error)
 }
 
 /* Without --directory, the limit goes into the first root that can be written, as the entries do. */
-static bool set_limit (const pxi_cache_place *named, uint64_t bytes)
+static bool set_limit (const char *named, uint64_t bytes)
 {
     char root[PATH_MAX], why[PX_WHY_SIZE];
     pxi_cache cache;
     if (named)
-        strcpy (root, named->path);
+        strcpy (root, named);
     else if (pxi_cache_open (&cache, PXI_CACHE_RECALL, why) == PX_OK)
         pxi_cache_root (&cache, root);
     else
@@ -249,10 +242,10 @@ static bool inspect (const struct settings *settings, inspected *to, char *why)
     const pxi_eviction plan = {.kinds = choose_kinds (settings->kind),
                                .mode = settings->clears ? PXI_EVICT_ALL : PXI_EVICT_NOTHING};
     if (settings->limit && !settings->clears)
-        pxi_cache_trim (to->place, &to->report);
+        pxi_cache_trim (to->root, &to->report);
     else
-        pxi_cache_evict (to->place, &plan, &to->report);
-    to->limit = pxi_cache_limit_of (to->place->path, pxi_cache_sum (to->report.kept).bytes, why);
+        pxi_cache_evict (to->root, &plan, &to->report);
+    to->limit = pxi_cache_limit_of (to->root, pxi_cache_sum (to->report.kept).bytes, why);
     return !to->report.error || output_complain (to->report.failed, strerror (to->report.error));
 }
 
@@ -270,8 +263,8 @@ static bool check (const struct settings *settings, const char *argument, uint64
 
 int main (int argc, char **argv)
 {
-    static pxi_cache_place places[PXI_CACHE_PLACES_MAX] = {{.only = PXI_CACHE_KINDS}};
-    static inspected all[PXI_CACHE_PLACES_MAX];
+    static char roots[PXI_CACHE_ROOTS_MAX][PATH_MAX];
+    static inspected all[PXI_CACHE_ROOTS_MAX];
     struct settings settings = {0};
     char why[PX_WHY_SIZE] = "";
     uint64_t limit = 0;
@@ -281,16 +274,16 @@ int main (int argc, char **argv)
         return end == OPTIONS_SHOWN ? EXIT_DONE : EXIT_USAGE;
     if (!check (&settings, first < argc ? argv[first] : NULL, &limit))
         return EXIT_USAGE;
-    if (settings.directory && !enter (settings.directory, places))
+    if (settings.directory && !enter (settings.directory, roots[0]))
         return EXIT_FAILED;
-    if (settings.limit && !set_limit (settings.directory ? places : NULL, limit))
+    if (settings.limit && !set_limit (settings.directory ? roots[0] : NULL, limit))
         return EXIT_FAILED;
-    size_t n = settings.directory ? 1 : pxi_cache_list_places (places);
+    size_t n = settings.directory ? 1 : pxi_cache_list_roots (roots);
     if (!n)
-        n = pxi_cache_main_root (places->path);
+        n = pxi_cache_main_root (roots[0]);
     bool is_done = true;
     for (size_t i = 0; i < n; i++) {
-        all[i].place = &places[i];
+        all[i].root = roots[i];
         is_done &= inspect (&settings, &all[i], why);
         if (!settings.json)
             print_place (&all[i], settings.clears || settings.limit);

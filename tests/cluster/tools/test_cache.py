@@ -3,7 +3,6 @@ import fcntl
 import json
 import os
 import pathlib
-import shutil
 import time
 
 import pytest
@@ -94,8 +93,7 @@ def test_the_oldest_entries_of_all_kinds_go_first(user):
 
 @pytest.mark.parametrize('option', [['--clear'], ['--set-limit', '1M']])
 @pytest.mark.parametrize('kind, locked', [
-    ('programs', ''), ('programs', '.files'), ('files', ''), ('bundles', ''), ('opencl', '/..'),
-    ('software', '/../../..')])
+    ('programs', ''), ('programs', '.files'), ('files', ''), ('bundles', ''), ('opencl', '/..')])
 def test_an_entry_in_use_stays(user, kind, locked, option):
     entry = put(user.root / ENTRIES[kind], 2 * MIB, 9999 * HOUR)
     if locked == '.files':
@@ -108,39 +106,30 @@ def test_an_entry_in_use_stays(user, kind, locked, option):
     assert user.ask('--clear')['entries'] == 0 and not entry.exists()
 
 
-def test_the_running_bundle_of_an_earlier_release_stays(user):
-    program = put(user.root / ENTRIES['bundles'])
-    shutil.copy(shutil.which('sh'), program)
-    with harness.start(program, '-c', 'read line', stdin=-1):
-        assert user.ask('--clear')['entries'] == 1
-    assert user.ask('--clear')['entries'] == 0
-
-
 def test_expired_and_abandoned_entries_go_below_the_limit(user):
     gone = [put(user.root / name, age_s=hours * HOUR) for name, hours in [
         (ENTRIES['packed'], 8 * 24), (ENTRIES['bundles'], 31 * 24), (ENTRIES['files'], 1), ('programs/.begun-1', 0),
-        (ENTRIES['blocks'] + '~12', 2), ('packed/new.abcdef/archive', 2)]]
+        (ENTRIES['blocks'] + '~12', 2), ('packed/new.abcdef/archive', 2), (ENTRIES['software'], 0),
+        (ENTRIES['commands'], 0)]]
     kept = [put(user.root / name, age_s=hours * HOUR) for name, hours in [
         (ENTRIES['programs'], 9999), (ENTRIES['blocks'] + '~13', 0), (f'bundles/{"4" * 32}/bin/peer-up', 29 * 24)]]
     user.ask('--set-limit', '1G')
     assert [path for path in gone + kept if path.exists()] == kept
 
 
-def test_all_directories_and_those_of_earlier_releases_are_found(user, scratch):
+def test_all_directories_are_found(user, scratch):
     other = ['unshare', '-U', f'--map-user={UID}']
     if harness.run(*other, 'true').returncode:
         pytest.skip('no user namespaces')
     roots = [scratch / 'named', scratch / 'xdg/peerexec', user.root, scratch / f'tmp/peerexec-{UID}']
     entries = [put(root / ENTRIES['blocks']) for root in roots]
-    entries += [put(scratch / f'tmp/peerexec-{kind}-{UID}' / ENTRIES[kind].split('/')[1])
-                for kind in ('opencl', 'packed')]
     variables = {'CACHE_DIRECTORY': str(roots[0]), 'XDG_CACHE_HOME': str(scratch / 'xdg'),
                  'TMPDIR': str(scratch / 'tmp')}
     shown = json.loads(user.run('--json', before=other, **variables).stdout)
-    assert [place['path'] for place in shown['directories'][:4]] == list(map(str, roots))
-    assert shown['entries'] == 6 and shown['bytes'] >= 6 * 64 * KIB
+    assert [place['path'] for place in shown['directories']] == list(map(str, roots))
+    assert shown['entries'] == 4 and shown['bytes'] >= 4 * 64 * KIB
     done = user.run('--clear', before=other, **variables)
-    assert done.returncode == 0 and done.stdout.count(', kept 0, ') == 6, done
+    assert done.returncode == 0 and done.stdout.count(', kept 0, ') == 4, done
     assert not any(path.exists() for path in entries)
 
 
@@ -204,7 +193,7 @@ def cluster(user, lan):
 
 @pytest.mark.parametrize('by_variable', [False, True])
 def test_a_worker_keeps_its_limit_and_evicts_other_kinds(user, cluster, by_variable):
-    old = [put(user.root / ENTRIES[kind], MIB, HOUR) for kind in ('programs', 'opencl', 'software')]
+    old = [put(user.root / ENTRIES[kind], MIB, HOUR) for kind in ('programs', 'opencl', 'bundles')]
     memo = put(user.root / 'calls' / digest_name(1), MIB, 2 * HOUR)
     module, other = user.build / 'tools/px_command.so', user.scratch / 'other.so'
     other.write_bytes(module.read_bytes() + b'\0')  # so the worker fetches the submitter's
