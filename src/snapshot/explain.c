@@ -419,7 +419,7 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
     case PXI_STOP_MOVED:
         pxi_print (to, "moves memory of an output, which existed before the loop, to an owner that "
                        "serialization cannot give it to");
-        return "Copy the values instead, or recompile if the program has the headers of 0.6";
+        return "Copy the values instead";
     case PXI_STOP_CONFLICT:
         pxi_print (to, "and another item use the same element or row of ");
         print_memory (to, stop->address, &(px_loop){0});

@@ -226,7 +226,7 @@ static pxi_round_end open_round (pxi_master *master, pxi_round *round)
     px_task_wake (master->lingering ? master->root : NULL);
     pthread_mutex_unlock (&master->lock);
     if ((round->overlap = pxi_overlap_of (&loop->def)) == PXI_OVERLAP_OBJECTS)
-        return fail (round, PXI_OVERLAP_OBJECTS_TEXT);
+        return fail (round, pxi_overlap_explain_objects (&loop->def));
     if (!pxi_slot_reserve (loop))
         return PXI_ROUND_DECLINED;
     round->snapshot = pxi_capture_take (master->capture, loop, round->why);

@@ -1,4 +1,4 @@
-/* Whether the program has opted in to nested parallel loops. Release 0.5.0 promises serial ones. Any thread. */
+/* Whether the program has opted in to nested parallel loops. Without that, they are serial. Any thread. */
 #ifndef PXI_SNAPSHOT_NEST_H
 #define PXI_SNAPSHOT_NEST_H
 

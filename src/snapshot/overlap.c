@@ -32,11 +32,6 @@ static uintptr_t first_in_both (pxi_extent a, pxi_extent b)
     return begin < pxi_min (a.end, b.end) ? begin : 0;
 }
 
-static bool has_objects (const px_memory *memory)
-{
-    return memory->kind == PX_MEMORY_OBJECTS || memory->kind == PX_MEMORY_OWNERS;
-}
-
 /* An array that is passed as both the old and the new state is declared twice. */
 static bool is_same (const px_memory *a, const px_memory *b)
 {
@@ -46,6 +41,8 @@ static bool is_same (const px_memory *a, const px_memory *b)
 
 pxi_overlap pxi_overlap_of (const px_loop *def)
 {
+    if (pxi_loop_declares (def, PX_MEMORY_OBJECTS))
+        return PXI_OVERLAP_OBJECTS;
     /* Objects can share memory, such as a reference count. */
     bool is_disjoint = !pxi_loop_declares (def, PX_MEMORY_OWNERS);
     PXI_EACH_MEMORY (a, def) {
@@ -53,12 +50,22 @@ pxi_overlap pxi_overlap_of (const px_loop *def)
         for (const px_memory *b = def->memory; b < a; b++) {
             if (!first_in_both (hull, hull_of (def, b, &is_disjoint)))
                 continue;
-            if (has_objects (a) && has_objects (b))
+            if (a->kind == PX_MEMORY_OWNERS && b->kind == PX_MEMORY_OWNERS)
                 return PXI_OVERLAP_OBJECTS;
             is_disjoint &= is_same (a, b);
         }
     }
     return is_disjoint ? PXI_OVERLAP_NONE : PXI_OVERLAP_POSSIBLE;
+}
+
+/* The modules of stored jobs may have been compiled with release 0.5.0, whose C++ loops declare PX_MEMORY_OBJECTS. */
+const char *pxi_overlap_explain_objects (const px_loop *def)
+{
+    return pxi_loop_declares (def, PX_MEMORY_OBJECTS)
+               ? "its outputs are PX_MEMORY_OBJECTS, which cannot be sent. Compile the program "
+                 "again"
+               : "two of its outputs contain the same objects, which own memory. Declare each "
+                 "object only once";
 }
 
 /* ---- other loops of the process --------------------------------------------------------------- */

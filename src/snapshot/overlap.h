@@ -7,13 +7,12 @@
 typedef enum pxi_overlap {
     PXI_OVERLAP_NONE,     /* the declarations give each item rows of its own */
     PXI_OVERLAP_POSSIBLE, /* they do not, or it would take too long to tell */
-    PXI_OVERLAP_OBJECTS,  /* an object that owns memory is in two outputs */
+    PXI_OVERLAP_OBJECTS,  /* an object that owns memory is in two outputs, or cannot be sent */
 } pxi_overlap;
 
-#define PXI_OVERLAP_OBJECTS_TEXT                                                                   \
-    "two of its outputs contain the same objects, which own memory. Declare each object only once"
-
 pxi_overlap pxi_overlap_of (const px_loop *def);
+/* Return why a loop with PXI_OVERLAP_OBJECTS stays local, and what to do. */
+const char *pxi_overlap_explain_objects (const px_loop *def);
 
 /* A running loop whose items may write the same elements as those of another loop. */
 typedef struct pxi_listed_loop {

@@ -234,6 +234,7 @@ Test (loop, outputs_overlap_unless_each_item_has_rows_of_its_own)
         {{PX_WRITES_ANYWHERE (bytes, 1000)}, PXI_OVERLAP_POSSIBLE},
         {{objects}, PXI_OVERLAP_POSSIBLE},
         {{objects, objects}, PXI_OVERLAP_OBJECTS},
+        {{{PX_MEMORY_OBJECTS, bytes, 10, 0, 4}}, PXI_OVERLAP_OBJECTS},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const px_loop def = {.end = 4, .memory = cases[i].memory};

@@ -169,7 +169,9 @@ void pxi_inner_branch (pxi_loop *loop, pxi_inner_round *round)
     const int64_t began_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC),
                   offset_ns = self->work_offset_ns;
     if (overlap == PXI_OVERLAP_OBJECTS) {
-        stop (&of, "", (pxi_stop){.kind = PXI_STOP_FAILURE, .path = PXI_OVERLAP_OBJECTS_TEXT});
+        pxi_stop why = {.kind = PXI_STOP_FAILURE};
+        pxi_format (why.path, sizeof why.path, "%s", pxi_overlap_explain_objects (&loop->def));
+        stop (&of, "", why);
         return;
     }
     const uint64_t grain = send_snapshot (loop, round->grain);

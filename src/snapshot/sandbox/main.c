@@ -283,8 +283,7 @@ static bool run_units (const pxi_loop *loop, uint64_t unit, uint64_t end_unit)
     const int64_t begin = pxi_loop_item (loop, unit), end = pxi_loop_item (loop, end_unit);
     pxi_extent packed = {0, 0};
     void *total = def->make_total ? def->make_total (def->context) : NULL;
-    if ((def->isolate && def->isolate (def->context, begin, end)) ||
-        !run_items (def, begin, end, total) ||
+    if (!run_items (def, begin, end, total) ||
         (pxi_loop_packs_units (def) &&
          !pxi_sandbox_pack (PXI_CHUNK_PACKED, unit, begin, end, total, &packed)) ||
         (total && def->survey && !pxi_objects_check_total (def, begin, end, total, packed)))

@@ -46,14 +46,10 @@ void pxi_outputs_begin (int64_t begin, int64_t end)
     }
 }
 
-/* While no block is in use, a pointer is stale padding, or is as dangling as in a local run. But px_loop.isolate moves
- * objects to the heap, and px_loop.pack then frees them. */
+/* While no block is in use, a pointer is stale padding, or is as dangling as in a local run. */
 void pxi_outputs_check_pointers (const void *bytes, size_t size, bool is_output)
 {
-    const px_loop *def = &SANDBOX->loop->def;
-    const bool may_point =
-        SANDBOX->n_blocks || (is_output && pxi_loop_declares (def, PX_MEMORY_OBJECTS));
-    const void *pointer = may_point ? pxi_audit_find_pointer (bytes, size) : NULL;
+    const void *pointer = SANDBOX->n_blocks ? pxi_audit_find_pointer (bytes, size) : NULL;
     if (pointer)
         pxi_audit_stop (PXI_STOP_POINTER, is_output ? (uintptr_t)pointer : 0, NULL);
 }
@@ -144,10 +140,8 @@ static void collect_row (pxi_extent row, int64_t kind)
         const size_t size = piece.end - piece.begin;
         if (!has_changed (piece))
             continue;
-        if (kind != PX_MEMORY_OBJECTS) {
-            pxi_outputs_check_pointers ((const void *)piece.begin, size, true);
-            note_changed_blocks (piece);
-        }
+        pxi_outputs_check_pointers ((const void *)piece.begin, size, true);
+        note_changed_blocks (piece);
         if (size < PXI_PAGE)
             pxi_audit_restore (piece);
     }

@@ -1,5 +1,4 @@
-/* The file in the cache is sparse, and has each page where the library has it. All processes of a user share it.
- * Workers before release 0.7.0 have none. */
+/* The file in the cache is sparse, and has each page where the library has it. All processes of a user share it. */
 #include "snapshot/worker/system.h"
 
 #include <fcntl.h>

@@ -33,6 +33,7 @@ STOPS = {
     'long_chain': 'a chain below 1000',
     'shared_pointers': 'not to std::shared_ptr',
     'other_row': 'changes memory at',
+    'stored_objects': 'its outputs are PX_MEMORY_OBJECTS',
     'declared_twice': 'two of its outputs contain the same objects'}
 
 

@@ -442,6 +442,15 @@ void declared_twice ()
     print (rows[n - 1]);
 }
 
+/* The loops of release 0.5.0, which stored jobs may contain, declare their objects in this way. */
+void stored_objects ()
+{
+    Rows rows (n);
+    const px_memory objects = {PX_MEMORY_OBJECTS, rows.data (), sizeof rows[0], 0, int64_t (n)};
+    loop ([&] (size_t i) { rows[i].push_back (2); }, px::detail::declared<void>{objects});
+    print (rows[n - 1]);
+}
+
 /* ---- memory that changes its owner ------------------------------------------------------------ */
 
 using Row = std::vector<long>;
@@ -936,6 +945,7 @@ int main (int argc, char **argv)
                                                       CASE (other_row),
                                                       CASE (short_last_row),
                                                       CASE (declared_twice),
+                                                      CASE (stored_objects),
                                                       CASE (swapped_members),
                                                       CASE (rotated_buffers),
                                                       CASE (moved_between_outputs),
