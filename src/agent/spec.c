@@ -483,7 +483,7 @@ pxi_job_label pxi_spec_label (const pxi_bytes *bytes)
     return label;
 }
 
-/* Release 0.4.0 copies "px:failed:" unchanged, so the point says which occurrence it is about. */
+/* A stored job may have a stale "px:failed:", so the point says which occurrence it is about. */
 pxi_last_run pxi_spec_last (const pxi_bytes *bytes)
 {
     const uint64_t last = read_digits (bytes, LAST), failed = read_digits (bytes, FAILED);

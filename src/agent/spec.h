@@ -5,7 +5,7 @@
  *     u8 version = 1 | u8 flags | u16 n_points | i32 default branch number
  *         flags: 1 = trace, 2 = numbers stay, 4 = the default rises
  *     n_points times: i32 branch number | u8 length > 0 | the point's name, without NUL
- * Release 0.1.0 refuses other flags. What it does not know is the number of a point that no program has: "px:again" = 1
+ * Journals store this layout. Further settings are the number of a point that no program has: "px:again" = 1
  * says that results kept from earlier jobs are to be replaced. Jobs with copies have two more: "px:secret:" and 16
  * hexadecimal digits are a digest of the secret that cancels the job from elsewhere, and "px:from:", 8 such digits, ':'
  * and a name tell when the job was submitted, in seconds of Unix time, and by which peer. "px:start:"
@@ -87,7 +87,7 @@ pxi_job_owner pxi_spec_owner (const pxi_bytes *bytes, char *user);
 
 /* The part of a job's description that is known at its submission. */
 typedef struct pxi_job_label {
-    char name[PX_JOB_NAME_SIZE]; /* "" = a release before 0.5.0 has submitted the job */
+    char name[PX_JOB_NAME_SIZE]; /* "" = the job has none, as in journals before 0.5.0 */
     uint64_t total;              /* 0 = not known */
 } pxi_job_label;
 

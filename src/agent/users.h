@@ -26,7 +26,7 @@ typedef struct pxi_users {
 } pxi_users;
 
 typedef struct pxi_user_usage {
-    char name[PX_USER_SIZE]; /* "" = submitters of releases that name no user */
+    char name[PX_USER_SIZE]; /* "" = jobs that name no user */
     pxi_user_look look;
 } pxi_user_usage;
 

@@ -1,5 +1,5 @@
 /* Files that tasks keep in this host's cache. They lie among the blocks of remote files, which need no locks either, so
- * every release counts and evicts them. */
+ * they are counted and evicted with those. */
 #include <peerexec/publish.h>
 
 #include <fcntl.h>

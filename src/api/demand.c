@@ -39,7 +39,7 @@ void pxi_demand_of_run (pxi_published *to, pxi_agent *agent, const char *cluster
     pxi_agent_expect_hosts (agent, are_starting, is_elastic, why);
     if (is_elastic)
         pxi_agent_load (agent, &load);
-    /* To release 0.4.0, the entry alone means that tasks are queued. */
+    /* On a full disk the entry stays empty, so its name says whether tasks are queued. */
     const bool is_due = load.queued[0].n || load.n_running;
     char path[PATH_MAX];
     pxi_rendezvous_path (cluster, load.queued[0].n ? PXI_RENDEZVOUS_WANTED : PXI_RENDEZVOUS_SERVED,

@@ -156,7 +156,7 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
     /* Without room for this, a subtask that runs twice prints twice. */
     if (err == PX_OK && root->output == pxi_console_print)
         pxi_spec_set (&root->spec, PXI_SPEC_PRINTS_ONCE, NULL);
-    /* Released programs may use all points. Their jobs then name no user. */
+    /* A program may use all points. Its jobs then name no user. */
     if (err == PX_OK) {
         err = pxi_spec_set_owner (&root->spec, pxi_agent_user (agent), options->priority,
                                   options->why);

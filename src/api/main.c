@@ -227,7 +227,7 @@ static px_peer *open_peer (main_settings *from, const px_module_def *module)
     given.profile = choose_profile (from);
     given.tune = numbers[TUNE] != 0;
     given.no_learning = numbers[NO_LEARN] != 0;
-    /* A released program that serves the cluster runs only its own code. */
+    /* A program of px_main () that serves the cluster runs only its own code. */
     const bool has_loops = !numbers[SERVE] || numbers[WITH_PARENT] || from->is_started;
     px_peer *peer = open_with (from, &given, has_loops ? PXI_OPEN_LOOPS : 0);
     if (peer) {

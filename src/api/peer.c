@@ -183,7 +183,7 @@ static px_err check_config (const pxi_agent_config *config, char *why)
 
 /* ---- defaults -------------------------------------------------------------------------------- */
 
-/* An application built against an older header has a shorter struct. */
+/* The program of a stored job may have been built with an older header, and have a shorter struct. */
 px_err pxi_options_copy (const px_peer_options *given, px_peer_options *options, char *why)
 {
     *options = (px_peer_options)PX_PEER_OPTIONS_INIT;

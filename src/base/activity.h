@@ -15,9 +15,9 @@
 enum {
     /* of one lane: they cover five minutes if a bar is one second long */
     PXI_BARS_MAX = 320,
-    PXI_KINDS_MAX = 57,   /* tasks of a module, in its order, that are counted */
-    PXI_INPUT_WORDS = 34, /* with `input_size`, they replace seven kinds of the released layout */
-    PXI_MISHAPS_MAX = 8,  /* last failures of tasks */
+    PXI_KINDS_MAX = 57, /* tasks of a module, in its order, that are counted */
+    PXI_INPUT_WORDS = 34,
+    PXI_MISHAPS_MAX = 8,        /* last failures of tasks */
     PXI_MISHAP_TEXT_SIZE = 200, /* with the NUL */
     PXI_NUMBERS_MAX = 16,       /* branch points */
     PXI_NUMBER_NAME_SIZE = 64,

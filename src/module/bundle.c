@@ -3,8 +3,8 @@
  * A bundle comes from another host, so every field is checked before it is used: names lead to no other folder and
  * differ from each other, and the sizes add up to that of the bundle.
  *
- * Version 2 has the same layout, and says that executors must preload some of the files. Only such bundles get it, so
- * that releases before 0.4.0 refuse them and accept all others. */
+ * Version 2 has the same layout, and says that executors must preload some of the files. Only such bundles get it,
+ * because the digest of a bundle names memoized results. */
 #include "module/bundle.h"
 
 #include <assert.h>

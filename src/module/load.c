@@ -279,7 +279,7 @@ static px_err add_catch (pxi_module *module, const px_catch_def *def, char *why)
     return PX_OK;
 }
 
-/* Add what a module says of its tasks beside their names. One that was built with older headers lacks some tables.
+/* Add what a module says of its tasks beside their names. That of a stored job may lack some tables.
  *
  * Such a module does not name its C++ runtime, nor does one in C that calls C++. Then the runtime is looked up among
  * what the module is linked with. */

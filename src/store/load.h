@@ -20,7 +20,7 @@ typedef struct pxi_queued_tasks {
     pxi_amount each;
 } pxi_queued_tasks;
 
-/* All fields are 64-bit words. New ones go to the end, and are 0 in the entries of earlier releases. */
+/* All fields are 64-bit words. New ones go to the end. */
 typedef struct pxi_load {
     uint64_t serial; /* changes with each write, so that readers need not compare clocks */
     pxi_amount capacity, used;

@@ -15,8 +15,7 @@
 
 enum { VERSION = 1, INDENT = 4, LINE_SIZE_MAX = 1023, N_KEYS_MAX = 32 };
 
-/* The hosts are written as a comment, because earlier releases read the same files, and refuse a key that they do not
- * know. */
+/* Version 1 of the format has no key for the hosts, so they are written as a comment. */
 #define HOSTS_COMMENT "# hosts = "
 
 typedef enum section_kind {

@@ -16,7 +16,7 @@
 #define PXI_RENDEZVOUS_LOCK "lock"         /* held by peer-up */
 #define PXI_RENDEZVOUS_STOPPED "stopped"   /* contains why peer-up submits no allocations */
 #define PXI_RENDEZVOUS_IDLE "idle-"        /* and a Slurm job id: the file of peerd --idle-file */
-/* These contain a load (store/load.h). Release 0.4.0 has only the first, and leaves it empty. */
+/* These contain a load (store/load.h). */
 #define PXI_RENDEZVOUS_WANTED "wanted-" /* and the name of a run with queued tasks */
 #define PXI_RENDEZVOUS_SERVED "served-" /* and the name of a run all of whose tasks are running */
 #define PXI_RENDEZVOUS_NODE "node-"     /* and JOB-HOST:PORT of a peerd in a Slurm job */

@@ -22,7 +22,7 @@
 #include "core/requests/name.h"
 
 enum { FOLDER_MODE = 0700, NAME_SIZE = 32, PATH_SIZE = PATH_MAX + NAME_SIZE, SHARE_SHIFT = 3 };
-/* REMOVED takes the place of a result, without a body. Release 0.2.0 skips it. */
+/* REMOVED takes the place of a result, without a body. */
 enum { KIND_RESULT = 1, KIND_NOTE = 2, KIND_REMOVED = 3 };
 #define KIND "results" /* with its NUL */
 static_assert (sizeof KIND == PXI_RECORDS_KIND_SIZE, "as a file of records wants it");

@@ -60,7 +60,7 @@ static int open_target (story_t *story, target_t *target, const char *path, bool
     const pxi_profile_file *best = pxi_profiles_choose (&all, &wanted, say_profile, story);
     if (best)
         target->before = *best;
-    /* Earlier releases gave the profile of the same cluster another name. */
+    /* A stored profile of the same cluster may have another name. */
     if (best && !strcmp (best->profile.task, profile->task) &&
         pxi_fingerprint_same (&best->profile.cluster, &profile->cluster))
         memcpy (target->path, best->path, sizeof target->path);

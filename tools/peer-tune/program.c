@@ -193,7 +193,7 @@ static void judge (program_t *program, const run_t *run, bool is_default, trial_
     else if (trial->code == PX_ENOTASK)
         snprintf (trial->why, sizeof trial->why,
                   "the program ran no job: peer-tune needs a program that runs tasks or parallel "
-                  "loops with libpeerexec 0.4 or later, commands with peer-run (not detached), or "
+                  "loops with libpeerexec, commands with peer-run (not detached), or "
                   "Python calls with peerexecutor");
     else
         take_records (program, records, n_records, trial);

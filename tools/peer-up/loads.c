@@ -29,7 +29,7 @@ static void add_queued (scaling_view *to, const pxi_load *load)
         pxi_load_add (to->queued, load->queued[i].each, load->queued[i].n);
 }
 
-/* An empty entry is from release 0.4.0, or on a full disk. Its name still says whether tasks are queued. */
+/* On a full disk, an entry is empty. Its name still says whether tasks are queued. */
 static void read_runs (const char *cluster, const char *kind, uint64_t n_unknown, scaling_view *to)
 {
     char path[PATH_MAX], **names = pxi_rendezvous_list (cluster, kind);

@@ -8,7 +8,6 @@
 #include <peerexec/peer.h>
 
 enum { HOSTS_MAX = 1024 };
-#define HOST_IS_TOO_OLD "its peerd is too old; upgrade it"
 #define HOST_TIME_IS_UP "the time limit was reached; raise --time-limit"
 
 typedef enum metric {

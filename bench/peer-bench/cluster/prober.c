@@ -52,9 +52,6 @@ static const char *explain (const px_bystander *host_itself)
     case PX_BYSTANDER_NO_KEY:
         return "it accepts programs from other hosts or users only in a cluster with a key; see "
                "'peerd --new-cluster'";
-    case PX_BYSTANDER_OLDER:
-    case PX_BYSTANDER_RELEASE:
-        return HOST_IS_TOO_OLD;
     default:
         return causes_explain (host_itself);
     }

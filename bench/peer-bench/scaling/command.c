@@ -155,7 +155,7 @@ static int plan (session *of)
                          ? "peer-bench: the program '%s' started peerexec, but ran no tasks or "
                            "parallel loops, so there is nothing to measure\n"
                          : "peer-bench: the program '%s' did not use peerexec, so there is nothing "
-                           "to measure; check that it uses libpeerexec 0.5 or later, and if it "
+                           "to measure; check that it uses libpeerexec, and if it "
                            "skips finished work, remove its results with --prepare\n",
                      to->words[0]);
         return EXIT_SHORT;

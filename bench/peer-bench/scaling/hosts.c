@@ -1,5 +1,5 @@
 /* A need goes with every subtask, so it also keeps the subtasks of remote tasks on the chosen hosts. It names the
- * excluded hosts, which all releases understand. If their names are too long, it limits the rank instead. The order is
+ * excluded hosts. If their names are too long, it limits the rank instead. The order is
  * always that of the ranks, so both ways choose the same hosts. */
 #include "peer-bench/scaling/hosts.h"
 

@@ -90,8 +90,6 @@ const char *results_explain (const member *unable)
         return *unable->unused.why ? "it does not meet the program's requirements for hosts"
                                    : "the program did not use it in two warm-up runs, so it "
                                      "may not match the program's --need; see the log of its peerd";
-    case PX_BYSTANDER_OLDER:
-        return "its peerd is too old for the program; upgrade it";
     case PX_BYSTANDER_UNABLE:
         return *unable->unused.why ? unable->unused.why
                                    : "it cannot run the program; see the log of its peerd";

@@ -310,7 +310,7 @@ static void update_profile (const pxi_tuning *tuning, self_tuning *self, pxi_ste
     memcpy (profile->digest, tuning->digest, sizeof profile->digest);
     pxi_profile_date (profile, pxi_clock_unix_ns ());
     if (pxi_fingerprint_same (&profile->cluster, &tuning->cluster))
-        profile->cluster.hosts = tuning->cluster.hosts; /* earlier releases did not record them */
+        profile->cluster.hosts = tuning->cluster.hosts; /* a stored profile may lack them */
     profile->runs = pxi_min (profile->runs + 1, PXI_PROFILE_RUNS_MAX);
     if (pxi_walk_is_same (&self->plan.next, &self->steps.saved))
         profile->makespan_s = (double)tuning->busy_ns / 1e9;

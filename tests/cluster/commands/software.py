@@ -108,7 +108,7 @@ def kinds(site):
     yield site.doubles('.venv/bin/python', 'main.py'), 'its Python by a relative path'
     yield site.doubles('./main.py', **active), 'by #! and PATH'
     yield site.doubles('. .venv/bin/activate; python main.py {}'), 'by its script activate'
-    yield site.doubles('scaled', options=['--software', '1M'], **conda), 'conda'
+    yield site.doubles('scaled', **conda), 'conda'
     yield site.doubles('python3', '../tools/main.py'), 'a script outside the project, with a module beside it'
     yield site.doubles('python', '-c', 'import editable, sys; print(editable.FACTOR * int(sys.argv[1]))', **active), \
         'an editable installation'
