@@ -215,6 +215,19 @@ def test_the_command_of_a_removed_host_runs_again(cluster):
     assert (cluster.finish(job).code, job.output) == (0, 'far2\n')
 
 
+def test_a_standby_continues_the_job_of_a_removed_host(cluster):
+    first = cluster.add_worker()
+    submitted = cluster.run('peer-run', '--detach', '--', 'attend {} && hostname', ':::', 1)
+    cluster.held(on=first)
+    second = cluster.add_worker()
+    cluster.wait_for(lambda: json.loads(cluster.run('peer-jobs', '--json').output)['jobs'][0]['heirs'])
+    assert cluster.run('peerd', '--remove-host', 'far1').code == 0
+    assert cluster.finish(first.daemon).code == 2
+    cluster.release(*cluster.held(on=second))
+    done = cluster.run('peer-run', '--attach', submitted.output.strip())
+    assert (done.code, done.output) == (0, 'far2\n')
+
+
 def test_wrong_requests_change_nothing(cluster):
     only = add(cluster)
     for words, code, text in [(('--remove-host', 'no such host'), 1, 'is neither a peer'),
