@@ -445,3 +445,25 @@ def test_xarray_writes_netcdf_and_zarr(site):
             found = xarray.open_zarr('data.zarr').compute(scheduler='sync')
             assert found.value.equals(wanted) and found.host.min() == 1
     ''', timeout_s=300)
+
+
+def test_xarray_may_read_and_write_with_its_locks_in_opposite_orders(local):
+    """In some processes the addresses of the locks give that order. The pause lets another thread take the second."""
+    need('dask.array', 'xarray', 'netCDF4')
+    local.run('''
+    if __name__ == '__main__':
+        import dask, numpy, xarray
+        from xarray.backends import locks, netCDF4_
+        data = xarray.Dataset({'value': ('x', numpy.arange(64))})
+        data.to_netcdf('in.nc')
+        reading, combine, enter = netCDF4_.NETCDF4_PYTHON_LOCK, netCDF4_.combine_locks, locks.SerializableLock.__enter__
+        def combine_in_reverse(parts):
+            combined = combine(parts)
+            combined.locks = (*reversed(reading.locks), *set(combined.locks).difference(reading.locks))
+            return combined
+        netCDF4_.combine_locks = combine_in_reverse
+        locks.SerializableLock.__enter__ = lambda lock: (enter(lock), time.sleep(0.01))
+        with start() as executor, dask.config.set(scheduler=executor), xarray.open_dataset('in.nc', chunks=4) as opened:
+            (opened * 2).to_netcdf('out.nc')
+        assert xarray.load_dataset('out.nc').equals(data * 2)
+    ''')

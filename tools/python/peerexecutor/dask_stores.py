@@ -55,6 +55,18 @@ def needs_script(task_info: Any) -> bool:
         any(type(part).__name__.lower().endswith('lock') for part in parts)
 
 
+def order_locks(target: Any) -> None:
+    """Make a netCDF target of xarray take the locks of the C libraries in the same order as readers do.
+
+    xarray orders locks by their addresses, in a way that gives writers the opposite order in about one process of 20.
+    A thread that reads one file and a thread that writes another can then deadlock."""
+    reading = getattr(sys.modules.get('xarray.backends.netCDF4_'), 'NETCDF4_PYTHON_LOCK', None)
+    writing: Any = getattr(getattr(target, 'datastore', None), 'lock', None)
+    shared = getattr(reading, 'locks', ())
+    if shared and set(shared) <= set(getattr(writing, 'locks', ())):
+        writing.locks = (*shared, *(lock for lock in writing.locks if lock not in shared))
+
+
 @functools.lru_cache(1)
 def find_threads(_pid: int) -> ThreadPoolExecutor:
     return ThreadPoolExecutor(len(os.sched_getaffinity(0)))
@@ -70,5 +82,9 @@ def store_here(executor: Any, execute: Callable[..., Any], batch: list[Any],
     """Start a batch of Dask's tasks if it stores a chunk. `is_resident` recognises the futures among its inputs."""
     if 'dask.array' not in sys.modules or not any(needs_script(item[1]) for item in batch):
         return None
+    for _, (task, inputs), *_ in batch:
+        for part in *list_parts(task), *inputs.values():
+            if package_of(part) == 'xarray' and hasattr(type(part), '__setitem__'):
+                order_locks(part)
     executor.note_local_work(NOTICE)
     return find_threads(os.getpid()).submit(run, execute, batch, is_resident)
