@@ -12,6 +12,9 @@ criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['
   sources: has_fork_locks ? files('sanitizers/fork_locks.c') : [],
   link_args: ['-Wl,--no-as-needed,@0@,--as-needed'.format(git2.full_path()), use_gold])
 
+# Tests share compiled kernels here. run.py removes the directory before it runs any.
+test_cache = meson.current_build_dir() / 'cache'
+
 # A file of pytest tests is registered like this:
 #     test('cluster-x', pytest, args: files('test_x.py'), protocol: 'tap', suite: 'cluster', timeout: 120, depends: [peerd])
 pytest = find_program('lib/pytest.sh')

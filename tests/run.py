@@ -138,6 +138,7 @@ def run(options, tests):
     suffix = f'-{os.path.basename(wrappers[0])}' if wrappers else ''  # as meson names its logs
     log = options.build / f'meson-logs/{log_name(options)}{suffix}.json'
     log.unlink(missing_ok=True)
+    shutil.rmtree(options.build / 'tests/cache', ignore_errors=True)  # compiled kernels, and checks that they passed
     command = ['meson', 'test', '-C', options.build, '--no-rebuild', '--logbase', log_name(options),
                '--timeout-multiplier', '3', '--num-processes', str(options.jobs), *(test['name'] for test in tests)]
     if wrappers:

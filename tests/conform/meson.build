@@ -49,7 +49,7 @@ endforeach
 conform_device = executable('test-conform-device', 'device.c', include_directories: test_inc,
   dependencies: [device_dep, criterion_dep, m_dep],
   c_args: ['-DTEST_DEVICE="@0@"'.format(px_device.full_path()),
-           '-DTEST_CACHE="@0@"'.format(meson.current_build_dir() / 'device-cache')])
+           '-DTEST_CACHE="@0@"'.format(test_cache)])
 # Oclgrind is a second OpenCL implementation: it checks every access, and has memory of its own, as a GPU has. Mesa's
 # rusticl is a driver for real GPUs, here on the CPU. If one is not installed, the loader finds no device, and the tests are skipped.
 foreach name, variables : {

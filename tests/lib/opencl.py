@@ -37,7 +37,7 @@ def without_device(what, message):
 
 
 def environment(build, vendor):
-    """Return the environment of a pytest test whose only device is the vendor's. Compiled kernels stay in the build."""
+    """Return the environment of a pytest test whose only device is the vendor's. tests/run.py empties its cache."""
     if not VENDORS[vendor].exists():
         import pytest  # the script runs without it
         pytest.skip(f'{vendor} is not installed')
