@@ -92,13 +92,20 @@ void cluster_pause (void)
     poll (NULL, 0, 1);
 }
 
-static px_job *run (px_peer *peer, const char *task, const void *input, size_t input_size,
-                    const px_job_options *options, px_outcome *outcome)
+px_job *cluster_submit (px_peer *peer, const char *task, const void *input, size_t input_size,
+                        const px_job_options *options)
 {
     px_job *job = NULL;
     px_err err = px_job_submit (peer, task, input, input_size, options, &job);
     cr_assert_eq (err, PX_OK, "%s", px_err_name (err));
-    err = px_job_wait (job, px_deadline_ns (SECONDS (60)), outcome);
+    return job;
+}
+
+px_job *cluster_run_with (px_peer *peer, const char *task, const void *input, size_t input_size,
+                          const px_job_options *options, px_outcome *outcome)
+{
+    px_job *job = cluster_submit (peer, task, input, input_size, options);
+    px_err err = px_job_wait (job, px_deadline_ns (SECONDS (60)), outcome);
     cr_assert_eq (err, PX_OK, "%s is not finished after 60 s", task);
     return job;
 }
@@ -106,26 +113,17 @@ static px_job *run (px_peer *peer, const char *task, const void *input, size_t i
 px_job *cluster_run (px_peer *peer, const char *task, const void *input, size_t input_size,
                      px_outcome *outcome)
 {
-    return run (peer, task, input, input_size, NULL, outcome);
+    return cluster_run_with (peer, task, input, input_size, NULL, outcome);
 }
 
-px_job *cluster_run_with (px_peer *peer, const char *task, const void *input, size_t input_size,
-                          const px_job_options *options, bool others, px_outcome *outcome)
+px_job_options *cluster_away_from (const px_peer *peer)
 {
-    px_job *job = NULL;
-    CLUSTER_UNTIL ((px_job_free (&job), job = run (peer, task, input, input_size, options, outcome),
-                    !others || outcome->code != PX_OK || px_job_shares (job, NULL, 0) > 1));
-    return job;
-}
-
-void cluster_keep_running (px_job **job, px_peer *peer, const char *task, const void *input,
-                           size_t input_size)
-{
-    px_outcome outcome;
-    if (*job && px_job_wait (*job, 0, &outcome) != PX_OK)
-        return;
-    px_job_free (job);
-    cr_assert_eq (px_job_submit (peer, task, input, input_size, NULL, job), PX_OK);
+    static char need[sizeof "name!=" + PX_NAME_SIZE_MAX];
+    static px_job_options options;
+    snprintf (need, sizeof need, "name!=%s", px_peer_name (peer));
+    options = (px_job_options)PX_JOB_OPTIONS_INIT;
+    options.need = need;
+    return &options;
 }
 
 uint64_t cluster_number (px_peer *peer, const char *task, const void *input, size_t input_size)

@@ -51,14 +51,15 @@ void cluster_pause (void);
 /* Submit, wait at most 60 s, and hand over the job with its outcome. */
 px_job *cluster_run (px_peer *peer, const char *task, const void *input, size_t input_size,
                      px_outcome *outcome);
-/* The same with options (NULL = none). With `others` the job runs again until another peer has had a part in it: on a
- * loaded host the submitter may have done everything before the others have answered. */
+/* The same with options (NULL = none). */
 px_job *cluster_run_with (px_peer *peer, const char *task, const void *input, size_t input_size,
-                          const px_job_options *options, bool others, px_outcome *outcome);
-/* Submit the job, or submit it again if it has ended. For a condition that the first run may not meet: see
- * cluster_run_with (). */
-void cluster_keep_running (px_job **job, px_peer *peer, const char *task, const void *input,
-                           size_t input_size);
+                          const px_job_options *options, px_outcome *outcome);
+/* Submit a job, and return it at once. */
+px_job *cluster_submit (px_peer *peer, const char *task, const void *input, size_t input_size,
+                        const px_job_options *options);
+/* Return options with which all subtasks leave `peer`. They are valid until the next call. A test of the scheduler's own
+ * choice instead has a job for which the submitter alone needs two seconds, which outlasts a pause of the others. */
+px_job_options *cluster_away_from (const px_peer *peer);
 /* cluster_run () for a result of 8 bytes; the job is freed. */
 uint64_t cluster_number (px_peer *peer, const char *task, const void *input, size_t input_size);
 /* Nodes of a tree of work.tree. */

@@ -78,12 +78,12 @@ Test (executors, hand_over_many_short_subtasks_at_once)
 {
     test_cluster cluster;
     px_outcome outcome;
-    const char *load = "20000 50 16 16 0";
+    const char *load = "40000 50 16 16 0";
     cluster_begin (&cluster, 2, APART);
-    px_job *job = cluster_run_with (cluster.peers[0], "work.loads", load, strlen (load), NULL, true,
-                                    &outcome);
+    px_job *job = cluster_run (cluster.peers[0], "work.loads", load, strlen (load), &outcome);
     cr_assert_eq (outcome.code, PX_OK);
-    cr_assert (!strncmp (outcome.bytes, "loads 20000 ", 12));
+    cr_assert_gt (px_job_shares (job, NULL, 0), 1);
+    cr_assert (!strncmp (outcome.bytes, "loads 40000 ", 12));
     cr_assert_eq (CLUSTER_SUM (&cluster, attempts_crashed), 0);
     px_job_free (&job);
     cluster_end (&cluster);
@@ -369,13 +369,12 @@ Test (executors, do_not_load_a_file_that_was_written_over)
 Test (executors, may_be_killed_by_anybody)
 {
     test_cluster cluster;
-    px_job *job = NULL;
     px_outcome outcome;
     uint64_t count = 0;
     cluster_begin (&cluster, 2, APART);
-    work_tree tree = {6, 4, MILLISECONDS (1) / 4};
-    CLUSTER_UNTIL ((cluster_keep_running (&job, cluster.peers[0], "work.tree", &tree, sizeof tree),
-                    cluster_stats (cluster.peers[1]).attempts_here > 0));
+    work_tree tree = {6, 4, MILLISECONDS (2) / 5};
+    px_job *job = cluster_submit (cluster.peers[0], "work.tree", &tree, sizeof tree, NULL);
+    CLUSTER_UNTIL (cluster_stats (cluster.peers[1]).attempts_here > 0);
     cr_assert_geq (cluster_kill_children (), 2);
     cr_assert_eq (px_job_wait (job, px_deadline_ns (SECONDS (60)), &outcome), PX_OK);
     cr_assert_eq (outcome.code, PX_OK);
@@ -389,15 +388,15 @@ Test (executors, may_be_killed_by_anybody)
 Test (executors, that_were_killed_leave_the_shared_input_to_others)
 {
     test_cluster cluster;
-    px_job *job = NULL;
     px_outcome outcome;
     uint64_t sum = 0, bytes = 0;
     work_sums what = {60, 1 << 20, 0, MILLISECONDS (5)};
     cluster_begin (&cluster, 3, APART);
     for (uint64_t i = 0; i < what.size; i++)
         bytes += work_shared_byte (i);
-    CLUSTER_UNTIL ((cluster_keep_running (&job, cluster.peers[0], "work.sums", &what, sizeof what),
-                    CLUSTER_SUM (&cluster, shared_received) > 0));
+    px_job *job = cluster_submit (cluster.peers[0], "work.sums", &what, sizeof what,
+                                  cluster_away_from (cluster.peers[0]));
+    CLUSTER_UNTIL (CLUSTER_SUM (&cluster, shared_received) > 0);
     cr_assert_geq (cluster_kill_children (), 2);
     cr_assert_eq (px_job_wait (job, px_deadline_ns (SECONDS (60)), &outcome), PX_OK);
     cr_assert_eq (outcome.code, PX_OK);

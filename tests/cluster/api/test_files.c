@@ -97,7 +97,7 @@ static px_job *run_elsewhere (px_peer *peer, const char *task, const px_file *fi
     px_job_options options = PX_JOB_OPTIONS_INIT;
     snprintf (need, sizeof need, "name!=%s", px_peer_name (peer));
     options.need = need;
-    px_job *job = cluster_run_with (peer, task, files, n * sizeof *files, &options, false, outcome);
+    px_job *job = cluster_run_with (peer, task, files, n * sizeof *files, &options, outcome);
     px_outcome_print (outcome, text, sizeof text);
     cr_log_info ("%s", text);
     return job;

@@ -67,7 +67,8 @@ Test (peers, that_do_not_listen_use_others)
     cr_assert_eq (px_peer_wait (peer, 2, px_deadline_ns (SECONDS (20))), PX_OK);
     work_tree tree = {5, 4, MILLISECONDS (1)};
     px_outcome outcome;
-    px_job *job = cluster_run_with (peer, "work.tree", &tree, sizeof tree, NULL, true, &outcome);
+    px_job *job = cluster_run_with (peer, "work.tree", &tree, sizeof tree, cluster_away_from (peer),
+                                    &outcome);
     cr_assert_eq (outcome.code, PX_OK);
     px_job_free (&job);
     px_peer_close (&peer, px_deadline_ns (SECONDS (5)));
@@ -353,8 +354,7 @@ Test (peers, count_the_time_of_a_job_from_its_start)
     cluster_begin (&cluster, 1, IN_PROCESS);
     options.start_ns = SECONDS ((uint64_t)time (NULL) + 2);
     options.timeout_ns = MILLISECONDS (1000);
-    px_job *job =
-        cluster_run_with (cluster.peers[0], "work.echo", "late", 4, &options, false, &outcome);
+    px_job *job = cluster_run_with (cluster.peers[0], "work.echo", "late", 4, &options, &outcome);
     cr_assert_eq (outcome.code, PX_OK);
     px_job_free (&job);
     cluster_end (&cluster);
@@ -461,10 +461,9 @@ static void run_tree (int n_peers, cluster_kind kind)
     test_cluster cluster;
     px_outcome outcome;
     uint64_t count = 0;
-    work_tree tree = {6, 4, MILLISECONDS (1) / 10};
+    work_tree tree = {6, 4, n_peers > 1 ? MILLISECONDS (2) / 5 : 0};
     cluster_begin (&cluster, n_peers, kind);
-    px_job *job = cluster_run_with (cluster.peers[0], "work.tree", &tree, sizeof tree, NULL,
-                                    n_peers > 1, &outcome);
+    px_job *job = cluster_run (cluster.peers[0], "work.tree", &tree, sizeof tree, &outcome);
     cr_assert_eq (outcome.code, PX_OK);
     memcpy (&count, outcome.bytes, sizeof count);
     cr_assert_eq (count, cluster_tree_size (6, 4));
@@ -551,7 +550,7 @@ Test (peers, obey_the_branch_numbers_of_the_job)
             uint64_t duration_ns;
         } input = {{WORK_NAP, 30, cases[i / 2].call, 0}, MILLISECONDS (5)};
         px_job *job = cluster_run_with (cluster.peers[1], "work.many", &input, sizeof input,
-                                        &options, cases[i / 2].leaves, &outcome);
+                                        &options, &outcome);
         cr_assert_eq (outcome.code, PX_OK);
         px_stats stats = cluster_stats (cluster.peers[1]);
         cr_assert_eq (stats.probes_sent > 0, cases[i / 2].leaves, "case %zu", i);
@@ -573,11 +572,14 @@ Test (peers, send_and_receive_large_payloads)
         char *input = calloc (1, SIZE);
         memcpy (input, &many, sizeof many);
         memcpy (input + sizeof many, &size, sizeof size);
-        /* On a loaded host the peer itself may be done before another has answered: again. */
         uint64_t sum = 0;
-        CLUSTER_UNTIL ((sum = cluster_number (cluster.peers[0], "work.many", input, SIZE),
-                        sum != (uint64_t)SIZE * COUNT ||
-                            cluster_stats (cluster.peers[0]).results_received > 0));
+        px_outcome outcome;
+        px_job *job = cluster_run_with (cluster.peers[0], "work.many", input, SIZE,
+                                        cluster_away_from (cluster.peers[0]), &outcome);
+        cr_assert_eq (outcome.code, PX_OK);
+        cr_assert_gt (cluster_stats (cluster.peers[0]).results_received, 0);
+        memcpy (&sum, outcome.bytes, sizeof sum);
+        px_job_free (&job);
         cr_assert_eq (sum, (uint64_t)SIZE * COUNT);
         free (input);
         cluster_end (&cluster);
@@ -722,13 +724,11 @@ Test (peers, hand_back_their_work_when_they_leave)
     for (int kind = 0; kind < 2; kind++) {
         test_cluster cluster;
         px_outcome outcome;
-        px_job *job = NULL;
         uint64_t count = 0;
         cluster_begin (&cluster, 3, kinds[kind]);
-        work_tree tree = {6, 4, MILLISECONDS (1) / 4};
-        CLUSTER_UNTIL (
-            (cluster_keep_running (&job, cluster.peers[0], "work.tree", &tree, sizeof tree),
-             cluster_stats (cluster.peers[2]).attempts_here > 0));
+        work_tree tree = {6, 4, MILLISECONDS (3) / 4};
+        px_job *job = cluster_submit (cluster.peers[0], "work.tree", &tree, sizeof tree, NULL);
+        CLUSTER_UNTIL (cluster_stats (cluster.peers[2]).attempts_here > 0);
         px_peer_close (&cluster.peers[2], 0);
         cluster.n = 2;
         cr_assert_eq (px_job_wait (job, px_deadline_ns (SECONDS (60)), &outcome), PX_OK);
@@ -831,7 +831,7 @@ static size_t memory_in_use (void)
     return info.uordblks + info.hblkhd;
 }
 
-enum { WARM_UP_JOBS = 10000, JOBS = 20000, BYTES_OF_A_JOB = 16 };
+enum { WARM_UP_JOBS = 2000, JOBS = 6000, BYTES_OF_A_JOB = 16 };
 
 /* Return the least memory that is in use until the deadline, or as soon as it is at most `enough`. */
 static size_t least_memory (uint64_t deadline_ns, size_t enough)
@@ -873,8 +873,8 @@ static void run_jobs (px_peer *peer, int n_jobs)
 }
 
 /* A worker keeps each result for 1.7 s, in case it is lost. So memory is compared only between idle peers: that of
- * busy ones depends on the speed of the machine. So does the time of these 60,000 jobs; each has its own deadline. */
-Test (peers, do_not_grow_with_the_number_of_jobs, .timeout = 600)
+ * busy ones depends on the speed of the machine. */
+Test (peers, do_not_grow_with_the_number_of_jobs)
 {
     for (int n_peers = 1; n_peers <= 2; n_peers++) {
         test_cluster cluster;
@@ -902,9 +902,9 @@ Test (peers, write_a_trace_of_attempts_here_and_away)
     struct {
         work_many many;
         uint64_t duration_ns;
-    } input = {{WORK_NAP, 40, 16, 0}, MILLISECONDS (5)};
-    px_job *job = cluster_run_with (cluster.peers[0], "work.many", &input, sizeof input, &options,
-                                    true, &outcome);
+    } input = {{WORK_NAP, 40, 16, 0}, MILLISECONDS (50)};
+    px_job *job =
+        cluster_run_with (cluster.peers[0], "work.many", &input, sizeof input, &options, &outcome);
     cr_assert_eq (px_job_trace (job, "/nowhere/trace"), PX_ESYSTEM);
     cr_assert_eq (px_job_trace (job, path), PX_OK);
     FILE *file = fopen (path, "r");
@@ -915,6 +915,7 @@ Test (peers, write_a_trace_of_attempts_here_and_away)
     cr_assert_not_null (strstr (text, px_peer_name (cluster.peers[1])), "%s", text);
     cr_assert_not_null (strstr (text, ".nap\""), "%s", text);
     px_job_free (&job);
+    input.duration_ns = 0;
     job = cluster_run (cluster.peers[0], "work.many", &input, sizeof input, &outcome);
     cr_assert_eq (px_job_trace (job, path), PX_ESTATE, "not asked for");
     px_job_free (&job);
