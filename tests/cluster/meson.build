@@ -13,7 +13,7 @@ foreach name : ['ask', 'cycles', 'peers', 'executors', 'files', 'hosts', 'limits
     executable('test-cluster-' + name, 'api/test_' + name + '.c', link_whole: cluster_common,
       include_directories: [include_directories('..')],
       dependencies: [peerexec_dep, criterion_dep], c_args: cluster_args),
-    protocol: 'tap', args: ['--tap', '--jobs', '1'], suite: 'cluster', timeout: name == 'peers' ? 900 : 300,
+    protocol: 'tap', args: ['--tap', '--jobs', '1'], suite: 'cluster', timeout: 300,
     depends: [cluster_work, px_exec])
 endforeach
 
@@ -105,8 +105,8 @@ foreach name, file : {'process-pool': 'test_process_pool.py', 'python-state': 't
   test('cluster-' + name, pytest, args: files('python' / file), protocol: 'tap', suite: 'cluster', timeout: 900,
     depends: [peerd, peer_run, px_command, px_exec])
 endforeach
-test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
-  timeout: 600, depends: [peerd, peer_run, peer_top, px_command, px_exec])
+test('cluster-advice-of-hosts', pytest, args: files('commands/test_advice_of_hosts.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 120, depends: cluster_fixture_needs)
 test('cluster-bulk-costs', pytest, args: files('commands/test_bulk_costs.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: cluster_fixture_needs)
 test('cluster-power-cuts', pytest, args: files('commands/test_power_cuts.py'), protocol: 'tap', suite: 'cluster',
@@ -237,8 +237,7 @@ if host_machine.cpu_family() == 'x86_64'
   test('cluster-snapshot-pages', pytest, args: files('library/test_snapshot_pages.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, touches])
   test('cluster-snapshot-relays', pytest, args: files('library/test_snapshot_relays.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
-    depends: [peerd, peer_cache, px_exec, px_program, touches, executable('cached_file', 'programs/cached_file.c', dependencies: peerexec_dep),
-      shared_module('uncompressed', 'programs/uncompressed.c', name_prefix: '', dependencies: zstd_dep.partial_dependency(compile_args: true))])
+    depends: [peerd, peer_cache, px_exec, px_program, touches, executable('cached_file', 'programs/cached_file.c', dependencies: peerexec_dep)])
   test('cluster-nested-loops', pytest, args: files('library/test_nested_loops.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, executable('nested', 'programs/nested.c', dependencies: [peerexec_dep, thread_dep]),
       executable('nest_cases', 'programs/nest_cases.c', dependencies: [peerexec_dep, thread_dep, dl_dep]),
@@ -288,11 +287,14 @@ test('cluster-debugging', pytest, args: files('library/test_debugging.py'), prot
   depends: [cluster_debugged, peerd, px_exec, px_program])
 
 # ---- large broadcast data ----
+cluster_broadcasts = []
 if has_cpp
+  cluster_broadcasts = executable('broadcasts', 'programs/broadcasts.cpp', dependencies: peerexec_dep, override_options: 'optimization=1')
   test('cluster-broadcasts', pytest, args: files('library/test_broadcasts.py'), protocol: 'tap', suite: 'cluster',
-    timeout: 400, depends: [peerd, px_exec, px_program,
-      executable('broadcasts', 'programs/broadcasts.cpp', dependencies: peerexec_dep, override_options: 'optimization=1')])
+    timeout: 400, depends: [peerd, px_exec, px_program, cluster_broadcasts])
 endif
+test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [cluster_fixture_needs, cluster_broadcasts])
 
 # ---- transports ----
 test('cluster-transport', pytest, args: files('network/test_transport.py'), protocol: 'tap', suite: 'cluster',
@@ -485,7 +487,7 @@ scripts = {
   'bundle': [['library/bundle.py'], 300,
     [cluster_work, peerd, peer_run, peer_top, peer_tune, px_exec, px_program, px_device, peerexec_shared]],
   # shared libraries that the submitter has selected
-  'libraries': [['library/libraries.py'], 300, [peerd, peer_run, px_exec, px_program, px_device, peerexec_shared]],
+  'libraries': [['library/libraries.py'], 300, [peerd, peer_run, peer_top, px_exec, px_program, px_device, peerexec_shared]],
   # peers that do not help, and why
   'bystanders': [['monitoring/bystanders.py'], 300,
     [peerd, peer_run, peer_top, px_exec, px_program, px_device, peerexec_shared, example_modules['uts']]],

@@ -26,13 +26,13 @@ import traceback
 import failures
 import tap_format
 
-TIMEOUT_S, EXIT_S, PLACED_MAX = 60, 10, 20
+TIMEOUT_S, EXIT_S = 60, 10
 TICK_S = 1 / os.sysconf('SC_CLK_TCK')
 MARK = 'PX_TEST_MARK'  # inherited by everything that a test starts
 # Profiles of the user who runs the test are not the test's. Peers find OpenCL devices only with_devices ().
 ENVIRONMENT = dict(os.environ, XDG_DATA_HOME='/dev/null', OCL_ICD_VENDORS='/nonexistent', **{MARK: str(os.getpid())})
 FIXED, DECISIONS = 'PX_FIXED', {'placement', 'speculation', 'compression', 'detection', 'patience'}
-ENVIRONMENT[FIXED] = ''
+ENVIRONMENT[FIXED] = ALWAYS_FIXED = 'patience'
 ENVIRONMENT.pop('LD_LIBRARY_PATH', None)  # with which the tools would load another library
 for secret in [name for name in ENVIRONMENT if re.search('(?i)SECRET|PASS|CREDENTIAL|TOKEN|KEY|AUTH|PAT$|_PWD', name) or
                re.search('://[^/ ]*@', ENVIRONMENT[name])]:
@@ -85,18 +85,7 @@ def fixed(*decisions):
     """Return the variable that fixes these decisions of peers, beside those that are fixed by default. Each peer of the
     test should get it. src/base/fixed.h describes the decisions."""
     assert set(decisions) <= DECISIONS, decisions
-    return {FIXED: ','.join(filter(None, [ENVIRONMENT[FIXED], *decisions]))}
-
-
-def until_placed(attempt, is_right, is_placed):
-    """Run a job whose test needs the scheduler to use other peers by its own choice; other tests use --need. On a
-    loaded host a short job may rightly end first, so it runs up to PLACED_MAX times. A run that is not right is
-    returned at once: repeating never hides a wrong result."""
-    for _ in range(PLACED_MAX):
-        if not is_right(found := attempt()) or is_placed(found):
-            break
-        print('# no other peer was used in time', flush=True)
-    return found
+    return {FIXED: ','.join([ENVIRONMENT[FIXED], *decisions])}
 
 
 # ---- TAP ------------------------------------------------------------------------------------------------
@@ -407,6 +396,21 @@ def top(build, address, *options, host=None):
     """Return the status of every peer in reach of this one; empty when nobody answers."""
     done = run(build / 'tools/peer-top', '--once', '--json', '--join', address, *options, host=host)
     return json.loads(done.stdout) if done.returncode == 0 else []
+
+
+def knows_unused(n_unused, build, address):
+    """Return whether a running job in reach of this peer knows why this many peers are not used."""
+    return any(job['bystanders'].startswith(f'{n_unused} of ') for peer in top(build, address) for job in peer['jobs'])
+
+
+def run_until_unused(n_unused, build, address, *command, env, **more):
+    """Run travels.c or carries.c, whose local tasks are held until the job knows why this many peers are not used. A
+    short job may otherwise end before the peers have answered."""
+    pipes = dict.fromkeys(('stdin', 'stdout', 'stderr'), subprocess.PIPE)
+    with start(*command, env={**env, 'HELD': '1'}, **pipes, **more) as process:
+        wait_for(lambda: process.poll() is not None or knows_unused(n_unused, build, address))
+        output, errors = process.communicate(timeout=TIMEOUT_S)
+    return subprocess.CompletedProcess(command, process.returncode, output, errors)
 
 
 def look(build, address, host):

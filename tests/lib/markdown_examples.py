@@ -10,7 +10,8 @@ HOSTS = 'host-a', 'host-b', 'host-c'
 PROMPT = re.compile(rf'({"|".join(HOSTS)})?\$ (.*)')
 FENCE = re.compile(r'( *)(`{3,}|~{3,}) *([\w+-]*)[^`]*')
 LIST_ITEM = re.compile(r'( *)(?:[-*+]|\d+\.) ')
-MARKER = re.compile(r'(file|not run|setup|needs|cluster|opencl|slurm|varies|unordered|eventually)(?::\s*(.*))?', re.S)
+MARKER = re.compile(r'(file|not run|setup|needs|cluster|opencl|slurm|speculation|varies|unordered|eventually)'
+                    r'(?::\s*(.*))?', re.S)
 REPOSITORY_FILE = re.compile(r'[\w-]+(?:/[\w.-]+)+')
 OF_BLOCKS = 'file', 'not run', 'varies', 'unordered', 'eventually'  # the other markers are steps by themselves
 WITH_TEXT = 'file', 'not run', 'setup', 'needs'
@@ -19,14 +20,6 @@ ANY = '...'
 UNIT = r'(?: ?(?:[num]?s|[kKMG]i?B|B)\b)'
 VARYING = re.compile(rf'(\b(?:0x)?(?=[a-f]*\d)[0-9a-f]{{4,}}\b(?![.,]\d){UNIT}?|\d+(?:[.,]\d+)*{UNIT}?| +)')
 VALUE = rf'(?:0x)?[0-9a-f]+(?:[.,]\d+)*{UNIT}?'
-# Notices that depend only on the load of the machine. A page may show one, but need not.
-SLOW_HOSTS = r'\d+ (?:(?:was|were|had) (?:busy|still fetching the program|not connected yet)|did not respond)'
-TRANSIENT = re.compile(rf'\S+: (?:\d+ of \d+ other peers (?:was|were) not used: {SLOW_HOSTS}(?:, {SLOW_HOSTS})*|'
-                       r'warning: \S+ was not used: it was still starting when the cluster stopped|'
-                       r'PeerExecutorWarning: peer-run: \S+ was not used: its workers were still starting after .*|'
-                       r'job \S+ waits for hosts, which are busy.*|'
-                       r'commands wait: hosts that can run them are busy.*|'
-                       r'.*discarded .* of work .*(?:another attempt finished first|which changed while it ran.*))')
 
 
 @dataclasses.dataclass
@@ -180,6 +173,4 @@ def compare(step, printed, may_continue=False):
     """Return whether this output is what the page shows, and whether further output could still make it so."""
     wanted = [None if line.strip() == ANY else pattern(line, 'varies' in step.markers) for line in tidy(step.lines)]
     method = compare_in_any_order if 'unordered' in step.markers else compare_in_order
-    lines = [line for line in tidy(printed.split('\n'))
-             if not TRANSIENT.fullmatch(line) or any(one and one.fullmatch(line) for one in wanted)]
-    return method(wanted + [None] * may_continue, lines)
+    return method(wanted + [None] * may_continue, tidy(printed.split('\n')))

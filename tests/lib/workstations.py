@@ -25,7 +25,7 @@ PYTHON, SSHD = '/usr/bin/python3', '/usr/sbin/sshd'
 DELAY_SEED = os.environ.get('PX_DELAY_SEED', '')
 ENVIRONMENT = {'HOME': f'/home/{USER}', 'USER': USER, 'LOGNAME': USER, 'SHELL': '/bin/bash', 'LANG': 'C.UTF-8',
                'PATH': f'{PREFIX}/bin:/usr/bin:/bin', harness.MARK: harness.ENVIRONMENT[harness.MARK],
-               'PX_DELAY_SEED': DELAY_SEED}
+               'PX_DELAY_SEED': DELAY_SEED, **harness.fixed()}
 # The paths are relative, because the mounts may hide the scratch directory.
 BOOT = f'''set -e
 hostname "$1"
@@ -46,9 +46,8 @@ SSHD_CONFIGURATION = f'''HostKey /run/host_key
 PidFile none
 StrictModes no
 UsePAM no
-SetEnv LANG=C.UTF-8 PX_DELAY_SEED={DELAY_SEED}
 Subsystem sftp internal-sftp
-'''
+SetEnv LANG=C.UTF-8 PX_DELAY_SEED={DELAY_SEED}'''
 SLURM_PROGRAMS = '/usr/sbin/slurmctld', '/usr/sbin/slurmd', '/usr/sbin/munged', '/usr/bin/srun'
 SLURM_CONFIGURATION = f'''ClusterName=manual
 SlurmUser={USER}
@@ -146,7 +145,7 @@ class Workstation:
         self.shell.stdin.write('set -m; _exit_with () { return "$1"; }\n')
 
     def start(self, *command, **more):
-        self.daemons.append(harness.start(*command, host=self, env=ENVIRONMENT, **more))
+        self.daemons.append(harness.start(*command, host=self, env=self.site.environment, **more))
         return self.daemons[-1]
 
     def start_daemon(self, *command):
@@ -157,7 +156,7 @@ class Workstation:
         return log
 
     def run(self, *command):
-        return harness.run(*command, host=self, env=ENVIRONMENT)
+        return harness.run(*command, host=self, env=self.site.environment)
 
     def type(self, command, timeout_s):
         """Run a command in the shell, and set `status`. Return the descriptor for Site.printed ().
@@ -192,8 +191,8 @@ class Site:
 
     Raises PermissionError where the namespaces cannot be made."""
 
-    def __init__(self, lan, scratch, names, with_opencl=(), share_home=False):
-        self.scratch = scratch
+    def __init__(self, lan, scratch, names, with_opencl=(), share_home=False, fixed=()):
+        self.scratch, self.environment = scratch, {**ENVIRONMENT, **harness.fixed(*fixed)}
         self.hosts, self.outputs, self.numbers = {}, {}, itertools.count()
         networks = {name: lan.host() for name in names}
         write(scratch / 'etc/hosts', '127.0.0.1 localhost\n' +
@@ -217,7 +216,8 @@ class Site:
                 write(path, key.read_text(), 0o600)
             write(host.home / '.ssh/authorized_keys', public)
             write(host.home / '.ssh/known_hosts', f'* {public}')
-            write(host.files / 'run/sshd_config', SSHD_CONFIGURATION)
+            write(host.files / 'run/sshd_config',
+                  f'{SSHD_CONFIGURATION} {harness.FIXED}={self.environment[harness.FIXED]}\n')
             logs.append(host.start_daemon(SSHD, '-D', '-e', '-f', '/run/sshd_config'))
         wait_for_daemons(lambda: all('listening' in log.read_text() for log in logs), logs)
 

@@ -34,8 +34,6 @@ EXPECTED = re.compile('is unresponsive|is back|has restarted|has left|cannot rea
                       'No space left|process .* ended|limit|no answer|was refused|connected, but did not|'
                       'needs a restart|another key|heir|standby|shutting down|Too many open files')
 
-WAITS = 'peer-run: commands wait: .*\n'  # on a loaded host
-
 
 def settings(rng):
     mib = rng.sample(range(1, 48), 4)
@@ -334,7 +332,7 @@ def output(site, member, sizes):
     """Both streams of a command."""
     command = f'head -c {sizes[0]} /dev/zero; head -c {sizes[1]} /dev/zero >&2; : {{}}'
     done = site.commands(member, '--', command, ':::', 1, text=False)
-    said = re.sub(WAITS.encode(), b'', done.stderr)
+    said = done.stderr
     if [done.returncode, len(done.stdout), len(said)] != [0, *sizes]:
         raise Wrong(f'{sizes}: {done.returncode} {len(done.stdout)} {len(said)} {said[:300]}')
 
@@ -547,7 +545,7 @@ def long(site, member, number):
 
 def wait_for_long(site):
     for number, (process, member, peer) in site.long.items():
-        said = re.sub(WAITS, '', process.communicate(timeout=ENDED_S)[1])
+        said = process.communicate(timeout=ENDED_S)[1]
         n = (site.scratch / 'marks').read_text().split().count(str(number))
         if process.returncode or said or (n != 1 and member.peer is peer):
             raise Wrong(f'a long command ended {process.returncode} and began {n} times: {said}')

@@ -56,10 +56,10 @@ def test_a_cluster_gives_the_serial_answer(build, joining, program, nest_seed):
 
 @pytest.mark.parametrize('program', PROGRAMS)
 @pytest.mark.parametrize('options', [('--px-not-here',), ()], ids=['not-here', 'here'])
-def test_each_level_uses_results_of_other_processes(build, joining, program, options):
+def test_each_level_uses_results_of_other_processes(build, joining, fix, program, options):
     command = build / 'tests/worlds' / program, len(options), 'spread'
-    n_moved = harness.until_placed(lambda: play(command, '--px-slots', 1, '--px-want', 3, *options, *joining)[0],
-                                   bool, all)
+    fix('placement', 'speculation', 'detection')
+    n_moved, = play(command, '--px-slots', 1, '--px-want', 3, *options, *joining)
     assert len(n_moved) == LEVELS and all(n_moved)
 
 

@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -13,7 +12,6 @@ import harness
 
 WHERE = 'readlink /proc/self/ns/net'
 PIPES = {'stdout': subprocess.PIPE, 'stderr': subprocess.PIPE}
-SLOW = re.compile('peer-sh: .*(no other host is reachable|is not used for now.*)\n')  # on a loaded machine
 
 
 class Site:
@@ -23,7 +21,8 @@ class Site:
         self.scratch, self.shell, self.work = scratch, scratch / 'far-sh', scratch / 'home/a project'
         self.user = harness.user_at(host, scratch / 'home')
         self.user['env'] = {'PATH': os.defpath, **{name: value for name, value in self.user['env'].items()
-                                                   if name in ('HOME', harness.MARK) or 'SAN_' in name}}
+                                                   if name in ('HOME', harness.MARK) or 'SAN_' in name},
+                            **harness.fixed('detection')}
         self.work.mkdir()
         self.shell.write_text(f'#!/bin/sh\nexec {build}/tools/peer-sh {" ".join(map(str, options))} -j 1 "$@"\n')
         self.shell.chmod(0o755)
@@ -41,7 +40,7 @@ class Site:
 
     def run(self, *words, **more):
         done = harness.run(*words, cwd=self.work, **self.user, **more)
-        return done.returncode, done.stdout, SLOW.sub('', done.stderr)
+        return done.returncode, done.stdout, done.stderr
 
     def make(self, *words):
         return self.run('make', '-s', '-j8', f'SHELL={self.shell}', *words)
@@ -57,11 +56,7 @@ class Site:
 
 def end(process):
     output, errors = process.stdout.read(), process.stderr.read() if process.stderr else ''
-    return process.wait(harness.TIMEOUT_S), SLOW.sub('', output), SLOW.sub('', errors)
-
-
-def next_line(stream):
-    return next((line for line in stream if not SLOW.match(line)), '')
+    return process.wait(harness.TIMEOUT_S), output, errors
 
 
 def stop_dispatchers():
@@ -131,7 +126,7 @@ def test_a_local_command_inherits_descriptors_and_ignored_signals(alone):
 
 def test_a_signal_reaches_the_command(alone):
     with alone.start(alone.shell, '-c', 'trap "exit 7" TERM; echo on; while sleep 0.01; do :; done') as process:
-        next_line(process.stdout)
+        process.stdout.readline()
         process.terminate()
         assert end(process)[0] == 7
     with alone.start(alone.shell, '-c', 'exec sleep 600') as process:
@@ -259,7 +254,7 @@ def test_only_a_command_that_reads_its_input_stays_local(site):
     with site.busy():
         assert site.run(site.shell, '-c', WHERE, stdin=None, input='unread\n') == (0, site.far, '')
         process = site.start(site.shell, '-c', 'wc -l >> count; echo done', stdin=subprocess.PIPE)
-        assert 'it reads standard input' in next_line(process.stderr)
+        assert 'it reads standard input' in process.stderr.readline()
     assert process.communicate('a\nb\n')[0] == 'done\n' and site.read('count') == '2\n'
 
 
@@ -269,9 +264,9 @@ def test_long_output_comes_early_and_only_once(site):
              '2>/dev/null; echo three; exit 3'
     with site.busy():
         process = site.start(site.shell, '-c', script, stderr=subprocess.STDOUT)
-        assert [next_line(process.stdout) for _ in range(2)] == ['one\n', 'two\n']
+        assert [process.stdout.readline() for _ in range(2)] == ['one\n', 'two\n']
         harness.signal_all(harness.wait_for(remote_sleepers(site)), signal.SIGKILL)
-        assert 'far' in next_line(process.stdout)
+        assert 'far' in process.stdout.readline()
     assert end(process) == (3, 'three\n', '')
 
 
@@ -280,9 +275,9 @@ def test_a_background_process_outlives_its_recipe_and_still_prints(site):
     script = f'echo one; if [ "$({WHERE})" = "{site.far.strip()}" ]; then exec sleep 600; else cat {later} & fi'
     with site.busy():
         process = site.start(site.shell, '-c', script, stderr=subprocess.STDOUT)
-        assert next_line(process.stdout) == 'one\n'
+        assert process.stdout.readline() == 'one\n'
         harness.signal_all(harness.wait_for(remote_sleepers(site)), signal.SIGKILL)
-        assert 'it failed on that host' in next_line(process.stdout)
+        assert 'it failed on that host' in process.stdout.readline()
     assert process.wait(harness.TIMEOUT_S) == 0
     later.write_text('two\n')
     assert end(process)[1] == 'two\n'
@@ -316,7 +311,7 @@ def test_recipes_that_abort_cost_others_nothing(site):
     (site.scratch / 'home/tables/legs').write_text('4\n')
     with site.busy():
         held = [site.start(site.shell, '-c', 'sh private')]
-        advice = next_line(held[0].stderr)
+        advice = held[0].stderr.readline()
         assert 'it uses ~/tables/legs, which is not exported' in advice and '--save-export write ~/tables' in advice
         held += [site.start(site.shell, '-c', script) for script in ['sh private', 'echo 4 | rev | cat'] * 4]
         for _ in range(5):
@@ -328,7 +323,7 @@ def test_recipes_that_abort_cost_others_nothing(site):
 def test_a_lost_host_is_reported(site):
     with site.busy():
         process = site.start(site.shell, '-c', f'echo on >&2; [ "$({WHERE})" != "{site.far.strip()}" ] || sleep 600')
-        assert next_line(process.stderr) == 'on\n'
+        assert process.stderr.readline() == 'on\n'
         site.worker.signal(signal.SIGKILL)
     code, _, errors = end(process)
     assert code == 0 and 'far' in errors and 'lost' in errors and 'on\n' not in errors, errors

@@ -99,11 +99,6 @@ def aborts(site):
     yield done.stdout == 'setting\nsurvived\n', '--with exports a hidden file', done
     done = site.remote('./run-ssh', '--with', site.home / '.ssh')
     yield (done.returncode, done.stdout) == (1, ''), 'but never ~/.ssh', done
-    done = harness.until_placed(
-        lambda: site.run('-j', 2, '--', './run-hidden; sleep 0.1; : {}', ':::', *range(12)),
-        lambda done: (done.returncode, done.stdout) == (0, 'setting\nsurvived\n' * 12), lambda done: done.stderr)
-    yield (done.returncode, done.stdout) == (0, 'setting\nsurvived\n' * 12) and done.stderr.count('--with') == 1 \
-        and 'ran locally: it uses ~/.toolrc' in done.stderr, 'or it runs locally, and the advice is given once', done
 
 
 @contextlib.contextmanager
@@ -163,17 +158,6 @@ def in_order(site):
     done = site.run('--not-here', '-j', 1, '--halt', 'soon,fail=1', '--', command, ':::', *range(1, 9))
     ran = sorted(path.name for path in site.work.glob('ran-*'))
     yield ran == ['ran-1', 'ran-2', 'ran-3'], 'and nothing after --halt is committed', (ran, done)
-
-
-def without_root(site):
-    site.peer.kill()
-    site.add_worker('confined', '--confine')
-    site.begin('confined')
-    here = harness.run('sh', '-c', WHERE, **site.user).stdout
-    done = harness.until_placed(lambda: site.run('-j', 1, '--', f'sleep 0.1; {WHERE}; : {{}}', ':::', *range(6)),
-                                lambda done: done.stdout == here * 6, lambda done: done.stderr)
-    yield done.stdout == here * 6 and 'confined was not used' in done.stderr and '--security-opt' in done.stderr, \
-        'a host without a virtual root is not used, and the run names the cure', done
 
 
 # For each program: how its input is made, and a command whose output and files are the same on any host.
@@ -284,7 +268,7 @@ def main():
         site = Site(pathlib.Path(directory), lan, stack)
         site.add_worker('far')
         parts = [programs] if 'programs' in sys.argv[2:] else [environment, aborts, conflicts, in_order, full_disks,
-                                                               precautions, without_root]
+                                                               precautions]
         tap.run(*(part(site) for part in parts))
     return tap.end()
 

@@ -102,12 +102,16 @@ def changed_in_place(scratch):
     module = installation.folder / WORK
     with Peerd(installation.folder, scratch, 'written', '--devices', 'none', modules=[WORK]) as peer:
         module.write_bytes(module.read_bytes() + b'changed')
-        command = [TOOLS / 'peer-run', '--slots', '1', '--join', peer.address, BUILD / WORK, 'work.lingers', '4 100']
+        command = [TOOLS / 'peer-run', '--slots', '1', '--join', peer.address, '--name', 'mine',
+                   BUILD / WORK, 'work.marks']
         for _ in range(2):
-            done = harness.until_placed(lambda: harness.run(*command), lambda done: 'lingered 4' in done.stdout,
-                                        lambda done: ' on written: ' in done.stderr)
-            heard = 'lingered 4' in done.stdout and ' on written: ' in done.stderr
-            yield heard, 'a job hears why a peer does nothing for it', done.stdout + done.stderr
+            with Gate(scratch, 4, ['mine']) as gate, \
+                    harness.start(*command, gate.input, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as job:
+                wait_for(lambda: harness.knows_unused(1, BUILD, peer.address))
+                gate.open()
+                output, text = job.communicate(timeout=harness.TIMEOUT_S)
+            yield job.returncode == 0 and 'marked 4' in output and 'has changed since this peerd' in text, \
+                'a job hears why a peer does nothing for it', output + text
         yield peer.says('has changed since this peerd was started'), 'and so does the log of that peer'
         yield peer.end() == 0, 'which leaves as ever'
 

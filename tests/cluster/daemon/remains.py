@@ -78,9 +78,9 @@ def on_peers(scratch):
     with Peerd(BUILD, scratch, 'one', '--devices', 'none', **plan) as one, \
             Peerd(BUILD, scratch, 'two', '--devices', 'none', '--join', one.address, **plan) as two:
         for k in range(2):
-            done = harness.until_placed(
-                lambda: site.run('--join', one.address, BUILD / MODULE, 'everywhere', f'done {LEAVE} sleep 0.1'),
-                lambda done: done.stdout == 'mode 700\n', lambda _: all_have_worked(one, two))
+            met = tempfile.mkdtemp(dir=scratch)  # each peer's executor leaves a file there
+            meet = f'cd {met}; touch $PPID; until [ $(ls | wc -l) -ge 3 ]; do sleep 0.05; done'
+            done = site.run('--join', one.address, BUILD / MODULE, 'everywhere', f'done {LEAVE} {meet}')
             yield done.stdout == 'mode 700\n', f'job {k + 1} on three peers', done.stdout + done.stderr
             yield all_have_worked(one, two), 'each of which has a part'
             yield from clean_but_for_idle(site, (one, two))

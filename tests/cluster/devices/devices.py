@@ -217,11 +217,11 @@ def program_prints_error(host):
     with host.peer('w', '--devices', 'all', modules=()) as peer:
         the_device(peer)
 
-        def run():
+        def run(*options):
             return harness.run(BUILD / 'tests/cluster/kernels-program', '--px-slots', 1, '--px-join', peer.address,
-                               'kernels.all_broken', LARGE, env=host.environment)
-        harness.until_placed(run, lambda done: done.stdout == 2 * f'0 of {LARGE} wrong\n',
-                             lambda _: is_barred(peer, 'broken'))
+                               *options, 'kernels.all_broken', LARGE, env=host.environment)
+        run('--px-not-here')
+        wait_for(lambda: is_barred(peer, 'broken'), COMPILE_S)
         done = run()
         yield done.stdout == 2 * f'0 of {LARGE} wrong\n' and done.stderr.count('recover from') == 1 and \
             'undeclared' in done.stderr, "a program prints the compiler's message, once for its two jobs", done

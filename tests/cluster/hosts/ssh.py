@@ -75,8 +75,8 @@ def checks(far, daemon):
                                 text=True)
         result = process.stdout.readline().strip()
         print(f'# the {run} run took {time.monotonic() - began:.2f} s until its result; ssh alone {login_s:.2f} s')
-        errors = [line for line in process.communicate()[1].splitlines()  # a busy host may take 10 s to log in
-                  if not any(notice in line for notice in ('version of', 'versions of', 'commands wait'))]
+        errors = [line for line in process.communicate()[1].splitlines()
+                  if not any(notice in line for notice in ('version of', 'versions of'))]
         programs_seen.append([path.stat().st_ino for path in bundles.glob('*/bin/peer-up')])
         yield (process.returncode, {result}, errors) == (0, namespaces(far), []), \
             f'the {run} run reaches it, whatever its login prints', errors

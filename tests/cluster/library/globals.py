@@ -10,7 +10,6 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 from harness import Tap  # noqa: E402
-from markdown_examples import TRANSIENT  # noqa: E402
 
 IMPURE = 6
 ALONE = ('--px-slots', 1, '--px-cluster', 'none')
@@ -27,11 +26,6 @@ def gated(scratch):
     return {**harness.ENVIRONMENT, 'GLOBALS_GATES': str(scratch)}
 
 
-def is_quiet(done):
-    """Return whether the program printed no warning, except that a peer was too slow to be used."""
-    return all(map(TRANSIENT.fullmatch, done.stderr.splitlines()))
-
-
 def named(program, scratch):
     done = harness.run(program, *ALONE, 'factor=10')
     yield done.stdout.splitlines() == [*values(10), 'alone'] and not done.stderr, 'alone, nothing is said', done
@@ -42,7 +36,7 @@ def named(program, scratch):
     done = harness.run(program, *HELPED, '--px-verify', '100%', 'factor=10', env=gated(scratch))
     yield done.returncode == IMPURE, '--px-verify compares with the program itself', done
     done = harness.run(program, *HELPED, '--px-compute-again', 'unread=10', 'unread=20')
-    yield done.stdout.splitlines()[0] == values(1)[0] and is_quiet(done), \
+    yield done.stdout.splitlines()[0] == values(1)[0] and not done.stderr, \
         'variables that tasks do not read, only count in, or fill themselves, cause no line', done
 
 
@@ -69,12 +63,12 @@ def without_names(build, program, scratch):
     done = harness.run(stripped, *HELPED, 'factor=10', env=environment)
     yield done.stderr.count('written to a global variable') == 1, 'a line, if without names', done
     done = harness.run(stripped, *HELPED, 'unread=10', 'carried=10', env=environment)
-    yield done.stdout.splitlines()[:2] == values(1, 10) and is_quiet(done), 'and no line without a cause', done
+    yield done.stdout.splitlines()[:2] == values(1, 10) and not done.stderr, 'and no line without a cause', done
 
 
 def travelling(program, scratch):
     done = harness.run(program, *HELPED, 'carried=10', 'carried=20', 'carried=10', env=gated(scratch))
-    yield done.stdout.splitlines() == [*values(10, 20, 10), 'others helped'] and is_quiet(done), \
+    yield done.stdout.splitlines() == [*values(10, 20, 10), 'others helped'] and not done.stderr, \
         'each job has the value that the variable had when it was submitted', done
     done = harness.run(program, *HELPED, '--px-verify', '100%', 'sizes=5', env=gated(scratch))
     yield done.returncode == 0 and done.stdout.startswith('6 7 8 ') and 'compared' in done.stderr, \
@@ -114,11 +108,12 @@ def after_cancelled_job(build, scratch):
     (scratch / 'sweep').mkdir()
     done = harness.run(build / 'tests/cluster/sweep', '--px-local', 1, '--px-slots', 2, '--px-not-here',
                        scratch / 'sweep')
-    yield (done.returncode, done.stdout) == (0, '2\n') and is_quiet(done), \
+    yield (done.returncode, done.stdout) == (0, '2\n') and not done.stderr, \
         'a job waits for the last task of a job that had other values', done
 
 
 def main():
+    harness.ENVIRONMENT.update(harness.fixed('detection'))
     build = pathlib.Path(sys.argv[1]).resolve()
     program = build / 'tests/cluster/globals'
     tap = Tap()

@@ -4,7 +4,6 @@
 
 Between peers on one host, and between two hosts. Waits for events only."""
 
-import functools
 import pathlib
 import sys
 import tempfile
@@ -16,12 +15,13 @@ from harness import Lan, Peerd, Tap, run  # noqa: E402
 MODULE = 'tests/cluster/work.so'
 SLOTS = 2, 4, 8
 EACH_US = 20000
+LONG_US = 300000  # the local slots need over two seconds for the large loops
 
 
-def play(build, peer, host, slots, count):
+def play(build, peer, host, slots, count, each_us=EACH_US):
     """A loop at a peer with so many slots. Returns its output, and whether another peer has worked for it."""
     done = run(build / 'tests/cluster/job', '--name', 'home', '--listen', f'tcp://{host.address}:*', '--speculation', 0,
-               slots, peer.address, 1, build / MODULE, 'work.loads', f'{count} {EACH_US} 100 16 0', host=host)
+               slots, peer.address, 1, build / MODULE, 'work.loads', f'{count} {each_us} 100 16 0', host=host)
     return done.stdout, f'share.{peer.name} ' in done.stdout
 
 
@@ -30,8 +30,7 @@ def check(build, peer, host, where):
         for count in sorted({1, slots // 2, slots - 1}):
             said, left = play(build, peer, host, slots, count)
             yield f'loads {count} ' in said and not left, f'{where}: {count} subtasks stay at {slots} free slots', said
-        said, left = harness.until_placed(functools.partial(play, build, peer, host, slots, 8 * slots),
-                                          lambda found, n=8 * slots: f'loads {n} ' in found[0], lambda found: found[1])
+        said, left = play(build, peer, host, slots, 8 * slots, LONG_US)
         yield f'loads {8 * slots} ' in said and left, f'{where}: some of {8 * slots} leave {slots} slots', said
 
 

@@ -13,7 +13,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
-from harness import ENVIRONMENT, Peerd, Tap, run, until_placed, wait_for  # noqa: E402
+from harness import ENVIRONMENT, Peerd, Tap, run, run_until_unused, wait_for  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
 PEEREXEC = [f'-L{BUILD / "src"}', '-lpeerexec', f'-Wl,-rpath,{BUILD / "src"}']
@@ -95,9 +95,10 @@ def selected_by_the_file(site, far):
     yield uses(2, site.run(site.link('slash', 'new/libbare.so'), far), 'a library that is linked by its path')
 
 
-def says(text, action, name):
-    done = until_placed(action, lambda done: done.returncode == 0, lambda done: text in done.stderr)
-    return done.returncode == 0 and text in done.stderr, name, done
+def names_cause(site, program, peer, directory, cause, **more):
+    done = run_until_unused(1, BUILD, peer.address, program, 1, '--px-slots', 1, '--px-join', peer.address,
+                            env={**site.env, 'LD_LIBRARY_PATH': str(directory)}, **more)
+    return done.returncode == 0 and cause in done.stderr, f'an unused peer is named: {cause}', done
 
 
 def limit_files():
@@ -106,19 +107,15 @@ def limit_files():
 
 
 def unused_hosts_are_named(site, far, program, module):
-    new = str(site.new.parent)
     with site.peer('own', '--programs', 'loaded', '--module', module) as own:
         yield uses(1, site.run(module, own), 'a peer with the same module and library is used')
         own.process.send_signal(signal.SIGHUP)
         wait_for(lambda: 'has reloaded' in own.log.read_text())
         yield uses(1, site.run(module, own), 'also after it has reloaded its configuration')
-        yield says("the job needs the submitter's libhelps.so",
-                   lambda: site.run(program, own, n_peers=1, LD_LIBRARY_PATH=new), 'a peer that takes no programs')
+        yield names_cause(site, program, own, site.new.parent, "the job needs the submitter's libhelps.so")
     unseen = library(site.scratch / 'unseen/libhelps.so', 7)
     os.truncate(unseen, 2 * FILE_SIZE_MAX)
-    yield says('libhelps.so cannot be shipped',
-               lambda: run(program, 1, '--px-slots', 1, '--px-join', far.address, preexec_fn=limit_files,
-                           env={**site.env, 'LD_LIBRARY_PATH': str(unseen.parent)}), 'no room in the cache')
+    yield names_cause(site, program, far, unseen.parent, 'libhelps.so cannot be shipped', preexec_fn=limit_files)
 
 
 def main():

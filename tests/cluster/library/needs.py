@@ -60,8 +60,8 @@ def hosts(scratch):
             'no rack, and the closest match, new, has gpu=a100' in done.stderr, \
             'no host fits: the job fails at once and says what is nearest', \
             f'{done.returncode} {done.stderr}'
-        done = harness.until_placed(lambda: run(SELF, '--px-join', plain.address, '--px-need', 'gpu=a100', TREE),
-                                    lambda done: done.returncode == 0, lambda done: ': 2 do not' in done.stderr)
+        done = run(SELF, *(word for peer in (plain, old, new) for word in ('--px-join', peer.address)),
+                   '--px-need', 'gpu=a100', TREE, env={**harness.ENVIRONMENT, **harness.fixed('detection')})
         yield done.returncode == 0 and ': 2 of 3 other peers were not used: 2 do not match --need\n' in done.stderr, \
             'a program travels only to the host that fits', f'{done.returncode} {done.stderr}'
         yield new.says('KiB from') and 'KiB from' not in plain.log.read_text() + old.log.read_text(), \

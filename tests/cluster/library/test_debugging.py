@@ -63,7 +63,10 @@ def test_a_crash_in_a_cpp_loop_names_its_item(build, loop):
 
 
 @pytest.mark.parametrize('compiler', ['gcc', 'clang'])
-def test_thread_sanitizer_reports_only_races_of_the_program(build, scratch, compiler):
+def test_thread_sanitizer_reports_only_races_of_the_program(build, scratch, fix, compiler):
+    """The worker's slots may still be leased to one job when the next one asks for them. After a pause, the program
+    would report that worker as busy, if `patience` were not fixed."""
+    fix('detection')
     program = compile_program(build, scratch, compiler, 'sanitized.c', '-fsanitize=thread', '-O1', '-g')
     for options in ALONE, ('--px-local', 1), PLACES['processes']:
         done = run(program, *options, '--px-slots', 3)
@@ -73,13 +76,12 @@ def test_thread_sanitizer_reports_only_races_of_the_program(build, scratch, comp
 
 
 @pytest.mark.parametrize('compiler', ['g++', 'clang++'])
-def test_thread_sanitizer_accepts_cpp_calls(build, scratch, compiler):
+def test_thread_sanitizer_accepts_cpp_calls(build, scratch, fix, compiler):
+    fix('detection')
     program = compile_program(build, scratch, compiler, 'sanitized.cpp', '-fsanitize=thread', '-std=c++17')
     for options in ALONE, ('--px-local', 1):
         done = run(program, *options, '--px-slots', 3)
-        # The program runs two jobs at once, and one of them may keep the worker busy.
-        errors = done.stderr.replace(f'{program}: 1 of 1 other peers was not used: 1 was busy\n', '')
-        assert (errors, done.stdout, done.returncode) == ('', '26750 26750\n', 0), options
+        assert (done.stderr, done.stdout, done.returncode) == ('', '26750 26750\n', 0), options
 
 
 @pytest.fixture

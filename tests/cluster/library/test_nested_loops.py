@@ -10,7 +10,7 @@ import signal
 
 import pytest
 
-from harness import read_each, run, until_placed, wait_for
+from harness import read_each, run, wait_for
 from loop_hosts import (MOVED, Cluster, finish, loop_processes, output_until_it_waits, received_bytes, rename_host,
                         tag_of)
 from test_snapshot_hosts import MIB, ROOT
@@ -26,6 +26,12 @@ Places = collections.namedtuple('Places', 'outer_moved inner_moved inner_shared'
 def cluster(build, scratch, lan):
     with Cluster(build, scratch, lan) as made:
         yield made
+
+
+@pytest.fixture
+def placed(fix):
+    """Every loop leaves its caller if it can, and remote items are not repeated."""
+    fix('placement', 'speculation', 'detection')
 
 
 def start(cluster, *words, **more):
@@ -98,14 +104,17 @@ def test_the_submitter_is_the_master_of_an_inner_loop(cluster):
 
 
 @pytest.mark.parametrize('one_name, point', [(0, 'outer'), (0, 'inner'), (1, 'outer'), (1, 'outer/2')])
-def test_each_level_has_its_own_branch_number(cluster, one_name, point):
+def test_each_level_has_its_own_branch_number(cluster, placed, one_name, point):
     """A worker runs its own share of an inner loop in other processes too, so only hosts tell."""
+    held, tag = ('inner', MOVED) if point == 'outer' else ('outer', TAG_OUTER)
     for _ in range(2):
-        cluster.add(slots=4)
+        cluster.add(held, slots=4)
     words = 'nest', 'outer=3', 'ms=40', f'one_name={one_name}', NEST, '--px-want 2', profile_with(cluster, point)
     limited, free = (0, 1) if point == 'outer' else (1, 0)
-    places = until_placed(lambda: places_of(start(cluster, *words, 'by_host=1')), lambda found: not found[limited],
-                          lambda found: found[free])
+    program = start(cluster, *words, 'by_host=1', host_name=held)
+    cluster.wait_for_held(program, tag)
+    cluster.open(program)
+    places = places_of(program)
     assert not places[limited] and places[free], places
 
 
@@ -116,11 +125,10 @@ def test_inner_loops_stay_plain_while_the_outer_one_fills_the_cluster(cluster):
     assert places.outer_moved == 64 and places.inner_moved <= 64 * 4 // 8
 
 
-def test_a_hidden_write_keeps_an_inner_loop_with_its_outer_item(cluster):
+def test_a_hidden_write_keeps_an_inner_loop_with_its_outer_item(cluster, placed):
     cluster.add(slots=6)
     words = 'nest', 'outer=2', 'calls=2', 'ms=40', 'hidden_write=1', NEST, NOT_HERE
-    calls, warnings = until_placed(lambda: calls_and_warnings(start(cluster, *words)),
-                                   lambda found: found[0] == [(2, 0, 0)] * 2, lambda found: 'continues' in found[1])
+    calls, warnings = calls_and_warnings(start(cluster, *words))
     assert calls == [(2, 0, 0)] * 2 and re.findall("the loop '(.*?)' continues", warnings) == ['inner'], warnings
 
 
@@ -141,28 +149,28 @@ def test_a_submitter_that_ran_a_workers_inner_items_can_wait_for_its_children(cl
     places_of(program)
 
 
-def test_an_inner_loop_in_a_coroutine_gives_the_serial_answer(cluster):
-    def was_sent(found):
-        (places,), warnings = found
-        return places.inner_moved or "'copy_word' continues" in warnings
-
+def test_an_inner_loop_in_a_coroutine_gives_the_serial_answer(cluster, placed):
     cluster.add(slots=4)
-    found = until_placed(lambda: calls_and_warnings(start(cluster, 'coroutine', NEST, NOT_HERE)), bool, was_sent)
-    assert was_sent(found) and "'outer' continues" not in found[1], found
+    (places,), warnings = calls_and_warnings(start(cluster, 'coroutine', NEST, NOT_HERE))
+    assert places.inner_moved or "'copy_word' continues" in warnings, warnings
+    assert "'outer' continues" not in warnings, warnings
 
 
-def test_a_busy_outer_item_is_not_reported_as_a_conflict(cluster):
-    cluster.add(slots=4)
+def test_a_busy_outer_item_is_not_reported_as_a_conflict(cluster, placed):
+    cluster.add('inner', slots=4)
     words = 'busy', NEST, WANT, '--px-slots 2', profile_with(cluster, 'outer', slots=2)
-    _, warnings = until_placed(lambda: calls_and_warnings(start(cluster, *words)), lambda _: True,
-                               lambda found: 'continues' in found[1])
+    program = start(cluster, *words, host_name='inner')
+    cluster.wait_for_held(program, MOVED)
+    cluster.open(program)
+    _, warnings = calls_and_warnings(program)
     assert 'cannot be stored' in warnings and 'use the same element' not in warnings, warnings
 
 
 @pytest.mark.parametrize('case, options', [('freed', [NOT_HERE]), ('chain', WANT.split())])
-def test_a_worker_shares_an_inner_loop_after_a_freed_block_or_a_lopsided_recursion(cluster, case, options):
+def test_a_worker_shares_an_inner_loop_after_a_freed_block_or_a_lopsided_recursion(cluster, fix, case, options):
+    fix('speculation', 'detection')
     cluster.add(slots=6)
-    assert until_placed(lambda: run_case(cluster, case, *options)[0], lambda _: True, bool)
+    assert run_case(cluster, case, *options)[0]
 
 
 def test_a_remote_item_may_call_qsort_first(cluster):
@@ -173,11 +181,11 @@ def test_a_remote_item_may_call_qsort_first(cluster):
 
 def test_inner_loops_that_are_too_small_for_other_hosts_are_explained(cluster):
     cluster.add(slots=2)
-    warnings = until_placed(lambda: run_case(cluster, 'small_steps', '--px-slots', 2)[1], lambda _: True, bool)
+    warnings = run_case(cluster, 'small_steps', '--px-slots', 2)[1]
     assert warnings.count('its inner loops are too small') == 1, warnings
 
 
-def test_a_fortran_nest_is_a_tree(cluster, build, scratch):
+def test_a_fortran_nest_is_a_tree(cluster, placed, build, scratch):
     def count_moved(option):
         output, warnings, code = cluster.run(program=scratch / 'nested', options=option.split())
         assert code == 0 and 'continues' not in warnings, warnings
@@ -191,7 +199,7 @@ def test_a_fortran_nest_is_a_tree(cluster, build, scratch):
     assert count_moved('--px-slots 4') == 0
     cluster.add(slots=6)
     for option in NOT_HERE, WANT:
-        assert until_placed(lambda: count_moved(option), lambda _: True, bool)
+        assert count_moved(option)
 
 
 # ---- without px_nest_loops () -----------------------------------------------------------------------------

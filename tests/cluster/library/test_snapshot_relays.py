@@ -29,10 +29,10 @@ LITTLE, MOST = 0.25, 0.75  # parts of a library
 
 
 @pytest.fixture
-def cluster(build, scratch, lan, monkeypatch):
+def cluster(build, scratch, lan, fix):
     """The tests count pages by the bytes on a link. A busy machine makes links seem slow, and compression would then
     halve the bytes of code on some of them. So only the tests of failures, whose links are slow, keep it."""
-    monkeypatch.setitem(harness.ENVIRONMENT, 'LD_PRELOAD', str(build / 'tests/cluster/uncompressed.so'))
+    fix('compression')
     with Cluster(build, scratch, lan) as made:
         yield made
 
@@ -137,7 +137,7 @@ def test_changed_blocks_that_items_no_longer_touch_are_not_fetched(cluster):
 
 @pytest.fixture
 def compression(cluster, monkeypatch):
-    monkeypatch.delitem(harness.ENVIRONMENT, 'LD_PRELOAD')
+    monkeypatch.setitem(harness.ENVIRONMENT, harness.FIXED, harness.ALWAYS_FIXED)
 
 
 def limit(host, rate):

@@ -46,10 +46,9 @@ def at_home(scratch):
     return environment
 
 
-def says(end, *command, **more):
-    """Whether the run ends with this text. On a loaded host, the program may arrive too late at first."""
-    done = harness.until_placed(lambda: run(*command, **more), lambda done: done.returncode == 0,
-                                lambda done: done.stderr.endswith(end))
+def says(end, peer, *command, env):
+    """Whether the run ends with this text, which begins with the number of unused peers."""
+    done = harness.run_until_unused(end.split()[1], BUILD, peer.address, *command, env=env)
     return done.returncode == 0 and done.stderr.endswith(end), done
 
 
@@ -67,11 +66,11 @@ def causes(scratch):
         where = ['--px-slots', 1, '--px-join', able.address, '--px-join', paused.address]
         good, done = says(': 3 of 3 other peers were not used: 1 lacks libnvidia-absent.so.27, 1 does not accept '
                           'programs (see peerd --programs), 1 was busy (paused: its --busy-file exists)\n',
-                          scratch / 'needs', *where,
-                          env=mine)
+                          able, scratch / 'needs', *where, env=mine)
         yield good and done.stderr.count('\n') == 1, 'each cause is told, in one line', done.stderr
         good, done = says(': 2 of 3 other peers were not used: 1 does not accept programs (see peerd --programs), '
-                          '1 was busy (paused: its --busy-file exists)\n', scratch / 'travels', *where, 2, env=home)
+                          '1 was busy (paused: its --busy-file exists)\n',
+                          able, scratch / 'travels', *where, 2, env=home)
         yield good, 'nothing of a peer that helped', done.stderr
         summary = scratch / 'summary'
         (scratch / 'two').write_bytes((2).to_bytes(4, sys.byteorder))  # the job goes on until two peers have worked
@@ -114,9 +113,8 @@ def wanted(scratch):
 def older_processor(scratch):
     home = at_home(scratch)
     with Peerd(BUILD, scratch, 'old', slots=2, modules=(), env=home) as peer:
-        done = harness.until_placed(
-            lambda: run(scratch / 'travels', '--px-slots', 1, '--px-join', peer.address, env=home),
-            lambda done: done.returncode == 0, lambda done: 'signal 4' in done.stderr)
+        done = harness.run_until_unused(1, BUILD, peer.address, scratch / 'travels', '--px-slots', 1, '--px-join',
+                                        peer.address, env=home)
         yield done.returncode == 0 and 'built for a newer CPU' in done.stderr, \
             'a host with an older processor does not end the job', done
 
@@ -132,6 +130,7 @@ def nobody(scratch):
 
 
 def main():
+    ENVIRONMENT.update(harness.fixed('detection'))
     tap = Tap()
     with tempfile.TemporaryDirectory() as directory:
         tap.run(*(part(pathlib.Path(directory)) for part in (causes, wanted, older_processor, nobody)))

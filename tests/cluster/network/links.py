@@ -86,9 +86,7 @@ class Scene:
 def check(scene):
     for load, link, least, most in CASES:
         try:
-            back, took_s = harness.until_placed(lambda load=load, link=link: scene.play(load, link),
-                                                lambda found, allowed=most * load.count: found[0] <= allowed,
-                                                lambda found, wanted=least * load.count: found[0] >= wanted)
+            back, took_s = scene.play(load, link)
         except RuntimeError as wrong:
             yield False, f'{load.name}, {link}: all are done', wrong
             continue

@@ -11,6 +11,8 @@
 
 #include <unistd.h>
 
+#include "../../lib/attend.h"
+
 enum { ITEMS = 12 };
 
 struct seen {
@@ -42,6 +44,13 @@ static seen look (int item)
     return look_at (static_cast<const uint32_t *> (table), size / sizeof (uint32_t), item);
 }
 PX_FUNCTION (look, int, seen)
+
+static seen look_when_released (int item)
+{
+    attend (item);
+    return look (item);
+}
+PX_FUNCTION (look_when_released, int, seen)
 
 static px_err pass_on (px_task *task, const int *item, seen *result)
 {
@@ -120,6 +129,9 @@ static px_err compute (px_peer *peer, const std::string &way, int mib, all_seen 
     std::printf ("table %d %" PRIuPTR "\n", getpid (), reinterpret_cast<uintptr_t> (table.data ()));
     if (way == "nested")
         return PX_MAP_BROADCAST (peer, pass_on, items, ITEMS, all->of, table.data (), size);
+    if (way == "held")
+        return PX_MAP_BROADCAST (peer, look_when_released, items, ITEMS, all->of, table.data (),
+                                 size);
     if (way == "twice")
         PX_TRY (PX_MAP_BROADCAST (peer, look, items, ITEMS, all->of, table.data (), size));
     if (way == "main" || way == "twice")

@@ -34,7 +34,7 @@ static long sum_of (px_accumulate_fn *item, size_t n, void *context)
 /* Count the item if it runs in another process than its caller. */
 static void count_moved (size_t i, void *caller, void *total)
 {
-    usleep (ITEM_US);
+    usleep (8 * ITEM_US); /* the loop outlasts a pause of the other process */
     *(long *)total += getpid () != *(const pid_t *)caller;
 }
 
@@ -157,7 +157,9 @@ static void take_steps (size_t i, void *context, void *total)
 
 static long small_steps (char **unused)
 {
-    usleep (10 * ITEM_US); /* so that the program has met the cluster */
+    px_peer_other other = {0};
+    while (!px_peer_others (px_default_peer (), &other, 1) || !other.slots)
+        usleep (1000);
     return sum_of (take_steps, 1, NULL);
 }
 

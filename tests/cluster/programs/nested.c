@@ -266,12 +266,13 @@ static void local_output (settings given)
 typedef struct copying {
     const uint64_t *from;
     uint64_t to[ITEMS_MAX];
-    pid_t processes[ITEMS_MAX];
+    pid_t caller, processes[ITEMS_MAX];
 } copying;
 
 static void copy_word (size_t i, void *context)
 {
     copying *of = context;
+    hold ("inner", getpid () != of->caller);
     usleep (15000);
     of->to[i] = of->from[i];
     of->processes[i] = getpid ();
@@ -283,6 +284,7 @@ static void copy_words (copying *of, uint64_t *from)
     for (size_t i = 0; i < ITEMS_MAX; i++)
         from[i] = word_at (i);
     of->from = from;
+    of->caller = getpid ();
     need (!px_parallel_for (0, ITEMS_MAX, copy_word, of, PX_WRITES (of->to),
                             PX_WRITES (of->processes)));
     for (size_t i = 0; i < ITEMS_MAX; i++) {

@@ -18,6 +18,8 @@ typedef struct piece_result {
     char name[PX_NAME_SIZE_MAX + 1];
 } piece_result;
 
+static int is_held; /* in the submitter's process, tasks wait for the end of standard input */
+
 static px_err piece (px_task *task, const void *input, size_t input_size)
 {
     const volatile unsigned char *all = weight;
@@ -29,6 +31,8 @@ static px_err piece (px_task *task, const void *input, size_t input_size)
 #else
         __asm__ volatile(".long 0");
 #endif
+    while (is_held && getchar () != EOF)
+        continue;
     while (px_now_ns () < result.begun_ns + PIECE_MS * 1000000)
         usleep (1000);
     return px_task_return (task, &result, sizeof result);
@@ -66,6 +70,7 @@ static int run (px_peer *peer, int argc, char **argv)
 {
     piece_result of_peers[PEERS_MAX];
     int n_wanted = argc > 1 ? atoi (argv[1]) : 1;
+    is_held = getenv ("HELD") != NULL;
     if (px_job_run (peer, "travels.all", &n_wanted, sizeof n_wanted, of_peers, sizeof of_peers,
                     NULL) != PX_OK)
         return 1;

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+import harness
 from python_site import need, two_hosts
 
 # Each call waits until the slow host has begun its start, so that host surely was offered calls.
@@ -66,10 +67,11 @@ def test_a_map_and_its_shutdown_do_not_wait_for_a_host_that_is_starting(both, st
         {main}
         assert found == [x * x for x in R]
     ''')
-    assert all('far was not used: its workers were still starting' in line for line in said.splitlines()), said
+    assert not said, said
 
 
 def test_a_host_that_is_still_starting_is_named_and_is_no_failure(both):
+    del both.user['env'][harness.FIXED]
     said = both.run(OBSERVER + '''
     if __name__ == '__main__':
         observe()

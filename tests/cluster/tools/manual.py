@@ -131,7 +131,8 @@ def make_site(lan, scratch, build, steps):
     with_opencl = [name for step in steps if step.kind == 'opencl' for name in step.text.split() or HOSTS]
     try:
         site = workstations.Site(lan, scratch, HOSTS[:1] if is_local else HOSTS, with_opencl,
-                                 share_home=any(step.kind == 'slurm' for step in steps))
+                                 share_home=any(step.kind == 'slurm' for step in steps),
+                                 fixed={'speculation', 'detection'} - {step.kind for step in steps})
     except PermissionError as error:
         raise Missing(f'no host can be made of namespaces: {error}') from None
     if needs_ssh:

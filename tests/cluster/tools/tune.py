@@ -66,14 +66,14 @@ def names_of(done):
     return set(re.findall(r'\b(?:w[12]|mine)\b', done.stdout))
 
 
-def used(profile, *more):
+def used(profile, *more, sleep_ms=30):
     return run('peer-run', '--local', 2, '--slots', 1, '--name', 'mine', '--profile', profile, *more, MODULE, 'tree',
-               '--width 6 --depth 1 --sleep 30')
+               f'--width 6 --depth 1 --sleep {sleep_ms}')
 
 
 def used_by_several(profile, *more):
-    return harness.until_placed(lambda: used(profile, *more), lambda done: done.returncode == 0,
-                                lambda done: len(names_of(done)) > 1)
+    """The local slot would need three seconds for these subtasks."""
+    return used(profile, *more, sleep_ms=500)
 
 
 def profiles(scratch):

@@ -234,8 +234,7 @@ def by_cluster_file(user):
                        modules=(), slots=2, env={**user.env, 'XDG_CACHE_HOME': str(user.home)}) as peer:
         text = f'{path.read_text()}\ncluster\n    format = 1\n    address = "{peer.address}"\n'
         path.write_text(text + '    tune = yes\n')
-        done = harness.until_placed(lambda: user.run(PROGRAM, '--px-slots', 1, '--px-not-here'),
-                                    lambda done: not done.stderr, lambda done: user.files())
+        done = user.run(PROGRAM, '--px-slots', 1, '--px-not-here', '--px-want', 1)
     yield user.files() and not done.stderr, 'the cluster file turns self-tuning on', done
     path.write_text(text + '    tune = perhaps\n')
     done = user.run(PROGRAM)
