@@ -10,8 +10,7 @@ HOSTS = 'host-a', 'host-b', 'host-c'
 PROMPT = re.compile(rf'({"|".join(HOSTS)})?\$ (.*)')
 FENCE = re.compile(r'( *)(`{3,}|~{3,}) *([\w+-]*)[^`]*')
 LIST_ITEM = re.compile(r'( *)(?:[-*+]|\d+\.) ')
-MARKER = re.compile(r'(file|not run|setup|needs|cluster|opencl|slurm|speculation|varies|unordered|eventually)'
-                    r'(?::\s*(.*))?', re.S)
+MARKER = re.compile(r'(file|not run|setup|needs|cluster|opencl|slurm|varies|unordered|eventually)(?::\s*(.*))?', re.S)
 REPOSITORY_FILE = re.compile(r'[\w-]+(?:/[\w.-]+)+')
 OF_BLOCKS = 'file', 'not run', 'varies', 'unordered', 'eventually'  # the other markers are steps by themselves
 WITH_TEXT = 'file', 'not run', 'setup', 'needs'

@@ -26,6 +26,7 @@ VERBOSE = '--verbose' in sys.argv
 N_SLOTS = 2
 COMMAND_S = 3 * harness.TIMEOUT_S  # other tests compete for the CPU
 CLUSTER_FILE = '.config/peerexec/cluster.conf'
+SHOWS_FAULT = re.compile(r'kill -(STOP|KILL)')
 USES_SSH = re.compile(r'ssh|scp|rsync|peer-up| -S')
 IS_INSTALLED = '''command -v "$1" || pkg-config --exists "$1" ||
 python3 -c 'import importlib.util, sys; sys.exit(not importlib.util.find_spec(sys.argv[1]))' "$1"'''
@@ -132,7 +133,7 @@ def make_site(lan, scratch, build, steps):
     try:
         site = workstations.Site(lan, scratch, HOSTS[:1] if is_local else HOSTS, with_opencl,
                                  share_home=any(step.kind == 'slurm' for step in steps),
-                                 fixed={'speculation', 'detection'} - {step.kind for step in steps})
+                                 fixed=() if SHOWS_FAULT.search(code) else ('speculation', 'detection'))
     except PermissionError as error:
         raise Missing(f'no host can be made of namespaces: {error}') from None
     if needs_ssh:
