@@ -34,15 +34,13 @@ static void read_table (px_task *task, char *text, size_t size)
         pclose (file);
 }
 
-static int is_held; /* in the submitter's process, tasks wait for the end of standard input */
-
 static px_err piece (px_task *task, const void *input, size_t input_size)
 {
     uint64_t until_ns = px_now_ns () + PIECE_MS * UINT64_C (1000000);
     finding found = {.helped = helps ()};
     snprintf (found.peer, sizeof found.peer, "%s", px_task_peer_name (task));
     read_table (task, found.text, sizeof found.text);
-    while (is_held && getchar () != EOF)
+    while (getenv ("HELD") && getchar () != EOF) /* only the submitter has this variable */
         continue;
     while (px_now_ns () < until_ns)
         usleep (1000);
@@ -79,7 +77,6 @@ static int run (px_peer *peer, int argc, char **argv)
 {
     char text[TEXT_SIZE];
     size_t size = argc > 1 ? strlen (argv[1]) : 0;
-    is_held = getenv ("HELD") != NULL;
     if (px_job_run (peer, "carries.all", argc > 1 ? argv[1] : NULL, size, text, sizeof text,
                     NULL) != PX_OK)
         return 1;

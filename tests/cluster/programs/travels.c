@@ -18,8 +18,6 @@ typedef struct piece_result {
     char name[PX_NAME_SIZE_MAX + 1];
 } piece_result;
 
-static int is_held; /* in the submitter's process, tasks wait for the end of standard input */
-
 static px_err piece (px_task *task, const void *input, size_t input_size)
 {
     const volatile unsigned char *all = weight;
@@ -31,7 +29,7 @@ static px_err piece (px_task *task, const void *input, size_t input_size)
 #else
         __asm__ volatile(".long 0");
 #endif
-    while (is_held && getchar () != EOF)
+    while (getenv ("HELD") && getchar () != EOF) /* only the submitter has this variable */
         continue;
     while (px_now_ns () < result.begun_ns + PIECE_MS * 1000000)
         usleep (1000);
@@ -70,7 +68,6 @@ static int run (px_peer *peer, int argc, char **argv)
 {
     piece_result of_peers[PEERS_MAX];
     int n_wanted = argc > 1 ? atoi (argv[1]) : 1;
-    is_held = getenv ("HELD") != NULL;
     if (px_job_run (peer, "travels.all", &n_wanted, sizeof n_wanted, of_peers, sizeof of_peers,
                     NULL) != PX_OK)
         return 1;
