@@ -57,8 +57,8 @@ px_job *cluster_run_with (px_peer *peer, const char *task, const void *input, si
 /* Submit a job, and return it at once. */
 px_job *cluster_submit (px_peer *peer, const char *task, const void *input, size_t input_size,
                         const px_job_options *options);
-/* Return options with which all subtasks leave `peer`. They are valid until the next call. A test of the scheduler's own
- * choice instead has a job for which the submitter alone needs two seconds, which outlasts a pause of the others. */
+/* Return options with which all subtasks leave `peer`. They are valid until the next call. Other tests that need remote
+ * work have a job for which the submitter alone needs two seconds, which outlasts a pause of the others. */
 px_job_options *cluster_away_from (const px_peer *peer);
 /* cluster_run () for a result of 8 bytes; the job is freed. */
 uint64_t cluster_number (px_peer *peer, const char *task, const void *input, size_t input_size);

@@ -390,12 +390,11 @@ Test (executors, that_were_killed_leave_the_shared_input_to_others)
     test_cluster cluster;
     px_outcome outcome;
     uint64_t sum = 0, bytes = 0;
-    work_sums what = {60, 1 << 20, 0, MILLISECONDS (5)};
+    work_sums what = {60, 1 << 20, 0, MILLISECONDS (40)};
     cluster_begin (&cluster, 3, APART);
     for (uint64_t i = 0; i < what.size; i++)
         bytes += work_shared_byte (i);
-    px_job *job = cluster_submit (cluster.peers[0], "work.sums", &what, sizeof what,
-                                  cluster_away_from (cluster.peers[0]));
+    px_job *job = cluster_submit (cluster.peers[0], "work.sums", &what, sizeof what, NULL);
     CLUSTER_UNTIL (CLUSTER_SUM (&cluster, shared_received) > 0);
     cr_assert_geq (cluster_kill_children (), 2);
     cr_assert_eq (px_job_wait (job, px_deadline_ns (SECONDS (60)), &outcome), PX_OK);

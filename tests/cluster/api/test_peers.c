@@ -831,7 +831,7 @@ static size_t memory_in_use (void)
     return info.uordblks + info.hblkhd;
 }
 
-enum { WARM_UP_JOBS = 2000, JOBS = 6000, BYTES_OF_A_JOB = 16 };
+enum { WARM_UP_JOBS = 2000, JOBS = 6000, ROUNDS_MAX = 3, BYTES_OF_A_JOB = 16 };
 
 /* Return the least memory that is in use until the deadline, or as soon as it is at most `enough`. */
 static size_t least_memory (uint64_t deadline_ns, size_t enough)
@@ -873,7 +873,8 @@ static void run_jobs (px_peer *peer, int n_jobs)
 }
 
 /* A worker keeps each result for 1.7 s, in case it is lost. So memory is compared only between idle peers: that of
- * busy ones depends on the speed of the machine. */
+ * busy ones depends on the speed of the machine. Buffers also grow to their largest load. What each job leaves adds
+ * up instead, and exceeds the bound after every round. */
 Test (peers, do_not_grow_with_the_number_of_jobs)
 {
     for (int n_peers = 1; n_peers <= 2; n_peers++) {
@@ -881,9 +882,12 @@ Test (peers, do_not_grow_with_the_number_of_jobs)
         cluster_begin (&cluster, n_peers, IN_PROCESS);
         run_jobs (cluster.peers[0], WARM_UP_JOBS);
         const size_t before = least_memory (px_deadline_ns (SECONDS (3)), 0);
-        const size_t allowed = JOBS * BYTES_OF_A_JOB;
-        run_jobs (cluster.peers[0], JOBS);
-        const size_t after = least_memory (px_deadline_ns (SECONDS (30)), before + allowed);
+        size_t allowed = 0, after = SIZE_MAX;
+        for (int round = 0; round < ROUNDS_MAX && after > before + allowed; round++) {
+            run_jobs (cluster.peers[0], JOBS);
+            allowed += (size_t)JOBS * BYTES_OF_A_JOB;
+            after = least_memory (px_deadline_ns (SECONDS (5)), before + allowed);
+        }
         cr_expect (after <= before + allowed, "%d peers: %zu, then %zu bytes", n_peers, before,
                    after);
         cluster_end (&cluster);
