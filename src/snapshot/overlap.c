@@ -62,8 +62,8 @@ pxi_overlap pxi_overlap_of (const px_loop *def)
 const char *pxi_overlap_explain_objects (const px_loop *def)
 {
     return pxi_loop_declares (def, PX_MEMORY_OBJECTS)
-               ? "its outputs are PX_MEMORY_OBJECTS, which cannot be sent. Compile the program "
-                 "again"
+               ? "its outputs are PX_MEMORY_OBJECTS, which cannot be sent. Compile a C++ program "
+                 "again, or declare them as PX_MEMORY_OWNERS"
                : "two of its outputs contain the same objects, which own memory. Declare each "
                  "object only once";
 }
