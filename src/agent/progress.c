@@ -10,7 +10,6 @@
 #include "agent/failover/failover.h"
 #include "agent/jobs.h"
 #include "agent/loop.h"
-#include "agent/monitor/facts.h"
 #include "agent/monitor/monitor.h"
 #include "agent/mail.h"
 #include "agent/process/executors.h"
@@ -78,10 +77,8 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
     const char *there =
         nearest ? pxi_reasons_find (agent, nearest, pxi_need_key (root->need)) : NULL;
     pxi_need_explain (root->need, agent->facts ? agent->facts : "", here, sizeof here);
-    const char *added = strstr (root->need, " " PXI_FACT_VALUES); /* not by the user */
-    int n_typed = (int)(added ? (size_t)(added - root->need) : strlen (root->need));
-    size_t length = (size_t)snprintf (text, size, "--need '%.*s' matches no host: this host has %s",
-                                      n_typed, root->need, here);
+    size_t length = (size_t)snprintf (text, size, "--need '%s' matches no host: this host has %s",
+                                      root->need, here);
     if (there && length < size)
         snprintf (text + length, size - length, ", and the closest match, %s, has %s",
                   pxi_mail_name (agent, nearest), there);

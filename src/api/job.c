@@ -55,16 +55,14 @@ static px_err add_need (pxi_root *root, const char *fact, const char *for_what, 
     return PX_OK;
 }
 
-/* Have the program's variables travel, to peers that set them. */
+/* Send the program's PX_GLOBAL () variables with the job. */
 static px_err add_values (pxi_root *root, char *why)
 {
     uint8_t values[PX_GLOBALS_SIZE_MAX];
     if (!root->module->values_size)
         return PX_OK;
     pxi_values_get (root->module, values);
-    px_err err = add_need (root, PXI_FACT_VALUES, "PX_GLOBAL () variables", why);
-    return err != PX_OK ? err
-                        : pxi_spec_set_values (&root->spec, values, root->module->values_size, why);
+    return pxi_spec_set_values (&root->spec, values, root->module->values_size, why);
 }
 
 /* Keep subtasks from peers that would run them in threads. This peer is one of those. */
@@ -79,11 +77,11 @@ static px_err add_absence (pxi_root *root, const char *name, char *why)
 {
     char fact[PX_NAME_SIZE_MAX + sizeof "name!="];
     snprintf (fact, sizeof fact, "name!=%s", name);
-    root->is_only_absent = !root->need[0] || strcmp (root->need, PXI_FACT_VALUES) == 0;
+    root->is_only_absent = !root->need[0];
     return strstr (root->need, fact) ? PX_OK : add_need (root, fact, "--px-not-here", why);
 }
 
-/* Occurrences start at whole seconds. Only peers that can repeat the job may become its heirs. */
+/* Occurrences start at whole seconds. */
 static px_err add_schedule (pxi_root *root, const px_job_options *options)
 {
     const uint64_t first_ns = pxi_max (options->start_ns, pxi_clock_unix_ns ());
@@ -95,8 +93,7 @@ static px_err add_schedule (pxi_root *root, const px_job_options *options)
     schedule.limit_ns = options->timeout_ns;
     root->is_periodic = true;
     root->start_ns = first_s * PXI_SECOND;
-    px_err err = add_need (root, PXI_FACT_PERIODIC, "periodic jobs", options->why);
-    return err != PX_OK ? err : pxi_spec_set_schedule (&root->spec, &schedule, options->why);
+    return pxi_spec_set_schedule (&root->spec, &schedule, options->why);
 }
 
 static bool has_kernels (const pxi_module *module)

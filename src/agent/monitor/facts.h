@@ -10,7 +10,7 @@
 #define PXI_FACT_VALUES "px-global=1"
 /* Peers that can give each slot a process of its own have this fact. */
 #define PXI_FACT_PROCESSES "px-processes=1"
-/* The fact of peers that repeat periodic jobs. */
+/* Periodic jobs in journals may need this fact. Every peer has it. */
 #define PXI_FACT_PERIODIC "px-every=1"
 
 /* Measure the host, and add the attributes of the configuration. Return the text, for the caller to free (); NULL = out
