@@ -2,8 +2,7 @@
  *
  * Schedules are sent to peers and stored in journals. Version 1 of their encoding, little-endian:
  *     u64 limit_ns | u32 first_s | u32 period_s | for each change: u32 at_s | i32 shift_s
- * The version is stored beside these bytes (agent/spec.h). Release 0.4.0 writes 1 there but does not check it, so a
- * later version must be kept from its peers by a constraint of the job. */
+ * The version is stored beside these bytes (agent/spec.h). */
 #ifndef PXI_BASE_SCHEDULE_H
 #define PXI_BASE_SCHEDULE_H
 

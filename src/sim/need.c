@@ -1,6 +1,6 @@
 /* Needs of virtual jobs. Checked after each step of a peer:
  *
- *   need      only the root runs at a peer that does not fit; no peer of release 0.1.0, which knows no needs, is asked
+ *   need      only the root runs at a peer that does not fit
  *   guest     a guest runs only the jobs that were submitted to it
  *   stranded  a subtask that has crashed is not given back to an executor that may not run it: real executors never
  *             hand it over again */

@@ -6,8 +6,7 @@
  *               travel too
  *   piled       no more inputs are on their way to a peer than it has slots, beside those that are sent early
  *
- * In sim/check also `fetched` and `held`. These invariants do not apply to worlds with peers of release 0.1.0, whose
- * large messages block those behind them. */
+ * In sim/check also `fetched` and `held`. */
 
 #include "sim/state.h"
 

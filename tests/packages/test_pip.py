@@ -123,7 +123,6 @@ def test_missing_build_dependencies_are_named(sdist, scratch):
 
 @pytest.mark.parametrize('kind', ['sdist', 'directory', 'subdirectory'])
 def test_without_a_compiler_the_installed_tools_are_used(kind, sdist, url, build, scratch):
-    """As in releases 0.3.0 and 0.4.0."""
     source = {'sdist': sdist, 'directory': ROOT / 'packaging/python',
               'subdirectory': f'{url}#subdirectory=packaging/python'}[kind]
     path = only(scratch / 'bin', 'git', build / 'tools/peer-run')

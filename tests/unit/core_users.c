@@ -15,7 +15,7 @@ static struct rig guest_rig (uint64_t id)
     return rig;
 }
 
-/* A master of an earlier release asks any guest, and dispatches to it. */
+/* A guest does not rely on masters to leave it out. */
 Test (guests, run_only_the_jobs_of_their_process)
 {
     const struct {

@@ -95,8 +95,7 @@ static void cancel_everywhere (pxi_agent *agent, pxi_job_id id, uint64_t secret)
         has_ended (agent, id);
 }
 
-/* The occurrence that was found for a series may have ended since, so the series is named, too. Released peers know
- * only the ids of occurrences. */
+/* The occurrence that was found for a series may have ended since, so the series is named, too. */
 void pxi_cancel_elsewhere (pxi_agent *agent, pxi_root *root)
 {
     root->is_cancelled = true;

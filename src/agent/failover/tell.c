@@ -1,5 +1,5 @@
 /* Messages that go beside the protocol: to one peer, to all in reach, or back along the link of another message.
- * They may be lost. Peers of earlier releases get none. */
+ * They may be lost. */
 #include <stdlib.h>
 
 #include "agent/failover/failover.h"

@@ -6,8 +6,7 @@
  *
  * Every queue on the way is bounded. A task waits only while its pipe is full. Text that finds no room is counted,
  * and the count stands in its place. If the root runs here and no application waits for the job here, the last text
- * is kept and told with the outcome. Text goes to the log if a master of release 0.1.0 does not understand it, or no
- * application wants it.
+ * is kept and told with the outcome. Text goes to the log if its master is unknown, or no application wants it.
  *
  * A program of px_main () wants each line once. In its jobs, text names its attempt, and the master passes it on when
  * it uses that attempt's result (process/unsettled.c). Tasks of such a job wait while their text cannot leave. */

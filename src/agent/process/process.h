@@ -42,8 +42,8 @@ typedef struct pxi_process {
     pxi_notify_fn *notify; /* of the job */
     void *notify_context;
     bool starved; /* it ends because there was no memory, in it or here */
-    bool ready;   /* it has loaded the module, */
-    /* and told its tasks (module/told.h). */
+    bool ready;   /* it has loaded the module */
+    /* The table of its tasks (module/told.h). */
     pxi_bytes *table;
     /* Text that the program printed before it called px_main (); NULL = none. */
     pxi_bytes *printed_first;

@@ -328,7 +328,7 @@ def test_a_damaged_upload_is_replaced(hosts, home):
         start_far()
         assert path.read_bytes() == right
     os.link(upload / 'bin/peer-up', home / 'link')
-    (upload / 'sums').unlink()  # as release 0.5.0 leaves it
+    (upload / 'sums').unlink()  # as after a power cut
     start_far()
     assert (home / 'link').samefile(upload / 'bin/peer-up') and (upload / 'sums').exists()
 

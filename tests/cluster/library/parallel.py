@@ -32,7 +32,7 @@ def types():
         done = run(ARRAYS, case)
         yield done.returncode == 1 and error in done.stderr, f'a {case} cannot be read as another type', done
     done = run(ARRAYS, 'alias')
-    yield done.returncode == 0 and 'same type name' in done.stderr, 'a typedef of released calls is a warning', done
+    yield done.returncode == 0 and 'same type name' in done.stderr, 'a typedef in plain typed tasks is a warning', done
 
 
 def messages():
