@@ -2,8 +2,7 @@
  * a lock cannot be lost, and can be read while its peer is stopped. Unlike a file, it needs no common directory, and
  * disappears with its peer. Nobody ever waits for a lock.
  *
- * Peers number their GPUs differently, so each GPU has a region of its own, by name. Commands of releases up to 0.4.0
- * take write locks there and in the region of memory, so they and our tasks exclude each other, too. */
+ * Peers number their GPUs differently, so each GPU has a region of its own, by name. */
 #include "agent/reservations.h"
 
 #include <fcntl.h>
@@ -46,10 +45,10 @@ struct pxi_reservations {
     int fd;
     uint64_t host; /* names the locks of this host */
     pxi_resources capacity;
-    int64_t begin, row, memory, gpus[PXI_GPUS_MAX]; /* offsets */
-    uint32_t own[N_COLUMNS];                        /* as published */
-    uint32_t rows[PXI_SEATS_MAX][N_COLUMNS];        /* of the other peers, as last read */
-    uint32_t pids[PXI_SEATS_MAX];                   /* for which is_ancestor is known */
+    int64_t begin, row, gpus[PXI_GPUS_MAX];  /* offsets */
+    uint32_t own[N_COLUMNS];                 /* as published */
+    uint32_t rows[PXI_SEATS_MAX][N_COLUMNS]; /* of the other peers, as last read */
+    uint32_t pids[PXI_SEATS_MAX];            /* for which is_ancestor is known */
     bool is_ancestor[PXI_SEATS_MAX];
 };
 
@@ -62,13 +61,13 @@ static bool set (const pxi_reservations *table, bool is_locked, int64_t begin, i
     return begin == end || fcntl (table->fd, F_OFD_SETLK, &range) == 0;
 }
 
-/* Return the first foreign lock in a range that conflicts with `type`; l_len 0 = none. The kernel names any lock, not
+/* Return the first foreign lock in a range; l_len 0 = none. The kernel names any lock, not
  * the first. A program that has locked the whole file hides all others. */
-static struct flock find (const pxi_reservations *table, short type, int64_t begin, int64_t end)
+static struct flock find (const pxi_reservations *table, int64_t begin, int64_t end)
 {
     struct flock first = {0};
     for (; begin < end; end = first.l_start) {
-        struct flock range = {.l_type = type, .l_start = begin, .l_len = end - begin};
+        struct flock range = {.l_type = F_WRLCK, .l_start = begin, .l_len = end - begin};
         if (fcntl (table->fd, F_OFD_GETLK, &range) != 0 || range.l_type == F_UNLCK ||
             !range.l_len || range.l_len >= CELL_SIZE)
             break;
@@ -108,29 +107,13 @@ static void read_rows (pxi_reservations *table)
 {
     memset (table->rows, 0, sizeof table->rows);
     for (int64_t at = table->begin;;) {
-        const struct flock found = find (table, F_WRLCK, at, table->begin + TABLE_SIZE);
+        const struct flock found = find (table, at, table->begin + TABLE_SIZE);
         if (!found.l_len || found.l_start < at)
             return;
         const int64_t cell = (found.l_start - table->begin) / CELL_SIZE;
         table->rows[cell / N_COLUMNS][cell % N_COLUMNS] = (uint32_t)found.l_len;
         at = table->begin + (cell + 1) * CELL_SIZE;
     }
-}
-
-/* Return the MiB that commands of released versions hold, from the bottom of the region. Keep them from its top. */
-static uint64_t exchange_released (const pxi_reservations *table, uint64_t used_mib)
-{
-    const int64_t end = table->memory + table->capacity.memory_mib;
-    int64_t at = table->memory, held_mib = 0;
-    for (struct flock found; (found = find (table, F_RDLCK, at, end)).l_len;) {
-        held_mib += found.l_len;
-        at = found.l_start + found.l_len;
-    }
-    at = at > end - (int64_t)used_mib ? at : end - (int64_t)used_mib;
-    set (table, false, table->memory, at);
-    if (at < end)
-        set (table, true, at, end);
-    return (uint64_t)held_mib;
 }
 
 /* Return how much of `used` falls on this peer's capacity. A larger peer has more besides, which counts first. */
@@ -162,11 +145,9 @@ static pxi_host_use sum_rows (const pxi_reservations *table, uint64_t now_ns)
             oldest = row;
         }
     }
-    const uint64_t released_mib =
-        exchange_released (table, table->own[MEMORY] ? table->own[MEMORY] + mib : 0);
     sum.cpus = overlap (cpus, own_cpus, most_cpus);
-    sum.memory_mib = overlap (mib + released_mib, own_mib, most_mib);
-    sum.busy_memory_mib = overlap (pxi_min (busy_mib, mib) + released_mib, own_mib, most_mib);
+    sum.memory_mib = overlap (mib, own_mib, most_mib);
+    sum.busy_memory_mib = overlap (pxi_min (busy_mib, mib), own_mib, most_mib);
     sum.drain = (pxi_resources){.memory_mib = pxi_min (oldest[DRAIN_MEMORY], own_mib),
                                 .cpus = (uint16_t)pxi_min (oldest[DRAIN_CPUS], own_cpus),
                                 .gpus = (uint8_t)oldest[DRAIN_GPUS],
@@ -204,9 +185,7 @@ static void exchange_gpus (const pxi_reservations *table, const pxi_host_use *ow
         for (int i = 0; i < N_GPU_BYTES; i++) {
             const int64_t at = table->gpus[gpu] + i;
             set (table, mine[i] >> gpu & 1, at, at + 1);
-            const struct flock found = find (table, F_WRLCK, at, at + 1);
-            theirs[i] |= (uint64_t)(found.l_len != 0) << gpu;
-            theirs[GPU_BUSY] |= (uint64_t)(found.l_len && found.l_type == F_WRLCK) << gpu;
+            theirs[i] |= (uint64_t)(find (table, at, at + 1).l_len != 0) << gpu;
         }
     }
     sum->gpus = theirs[GPU_HELD] | theirs[GPU_BUSY];
@@ -262,7 +241,6 @@ pxi_reservations *pxi_reservations_new (uint32_t seat, uint64_t allocation, pxi_
     pxi_reservations_set_capacity (table, capacity);
     table->begin = first + (int64_t)(mix_affinity (host) % (uint64_t)n_tables) * TABLE_SIZE;
     table->row = table->begin + CELL_SIZE * N_COLUMNS * seat;
-    table->memory = pxi_capacity_region (host, PXI_LOCK_MEMORY, "");
     table->fd = pxi_standard_avoid (open ("/dev/null", O_RDONLY | O_CLOEXEC));
     if (table->fd < 0)
         pxi_reservations_free (&table);

@@ -25,13 +25,8 @@ void pxi_capacity_gpus (pxi_gpus *gpus);
 /* Return the id of the Slurm job that this process belongs to; 0 = none. */
 uint64_t pxi_capacity_allocation (void);
 
-/* Released commands use these values. A byte stands for a slot number, a slot, a MiB or a GPU. */
-typedef enum pxi_lock_kind {
-    PXI_LOCK_NUMBERS,
-    PXI_LOCK_SLOTS,
-    PXI_LOCK_MEMORY,
-    PXI_LOCK_GPU
-} pxi_lock_kind;
+/* The values never change, because different releases can share a host. */
+typedef enum pxi_lock_kind { PXI_LOCK_NUMBERS = 0, PXI_LOCK_GPU = 3 } pxi_lock_kind;
 
 /* Return the offset of the 2^32 bytes for one resource of a host, which is below 2^62. `name` is a GPU's, or "". */
 int64_t pxi_capacity_region (uint64_t host, pxi_lock_kind kind, const char *name);

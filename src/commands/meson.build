@@ -35,7 +35,7 @@ commands_desk_src = files('files/desk.c', 'files/desk/answer.c', 'files/desk/dec
   'files/desk/results.c', 'files/inbox.c')
 commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1.c', 'client/copies.c',
   'client/backups.c', 'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
-  'client/driver.c', 'client/fetches.c', 'client/released.c', 'client/replay.c', 'client/send.c', 'client/state.c',
+  'client/driver.c', 'client/fetches.c', 'client/replay.c', 'client/send.c', 'client/state.c',
   'client/identity.c', 'client/learning.c', 'client/losses.c', 'client/numbers.c', 'client/wakeup.c',
   'client/live.c', 'client/loop.c', 'client/payoff.c', 'client/printer.c', 'client/queue.c', 'client/report.c', 'client/run.c',
   'client/advice.c', 'client/idle.c', 'client/misplaced.c',

@@ -81,14 +81,14 @@ static void take_bystanders (dispatcher *by, client *call)
 }
 
 /* Return the result of a job with both outputs, if it is whole. The caller frees it. */
-static command_result *result_of (dispatcher *by, px_job *job, const px_outcome *outcome)
+static command_result *result_of (dispatcher *by, const px_outcome *outcome)
 {
     command_result head;
     const char *at = outcome->bytes;
     return outcome->code == PX_OK && at && outputs_next (at, at + outcome->bytes_size, &head) &&
                    (!head.err || (head.flags & RESULT_HOST_PAUSES)) &&
                    !(head.flags & RESULT_IS_RECEIPT)
-               ? desk_receive (by->maker.desk, job, &head, at + sizeof head)
+               ? desk_receive (by->maker.desk, &head, at + sizeof head)
                : NULL;
 }
 
@@ -137,7 +137,7 @@ static bool commit (dispatcher *by, client *call, const command_result *result)
     desk_verdict verdict;
     const char *log = (const char *)(result + 1) + result->output_size + result->error_size;
     desk_commit (by->maker.desk, call->sent.serial, log, result->files_size,
-                 result->flags & RESULT_LARGE_FILES, call->job, &verdict);
+                 result->flags & RESULT_LARGE_FILES, &verdict);
     if (verdict.answer == COMMIT_DONE)
         return true;
     char why[2 * REASON_SIZE];
@@ -212,7 +212,7 @@ void away_stage (dispatcher *by, const client *call, const px_outcome *outcome)
 
 void away_take_job (dispatcher *by, client *call, const px_outcome *outcome)
 {
-    command_result *result = call->away_ns ? result_of (by, call->job, outcome) : NULL;
+    command_result *result = call->away_ns ? result_of (by, outcome) : NULL;
     take_bystanders (by, call);
     if (result)
         take_result (by, call, result);

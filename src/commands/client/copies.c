@@ -21,10 +21,10 @@ static bool open_common (struct run *in, px_peer *peer, char why[PX_WHY_SIZE])
     if (!to->common_policy)
         to->common_policy = exports_for_command (in->sharing.exports, &names);
     if (to->common_policy)
-        to->common = snapshot_new (
-            &(snapshot_plan){to->common_policy, names.words, peer, .earlier = in->sharing.earlier,
-                             .is_observed = to->is_observed, .is_wide = to->cannot_ask},
-            why);
+        to->common = snapshot_new (&(snapshot_plan){to->common_policy, names.words, peer,
+                                                    .earlier = in->sharing.earlier,
+                                                    .is_observed = to->is_observed},
+                                   why);
     return to->common != NULL;
 }
 
@@ -73,9 +73,8 @@ bool copies_attach (struct run *in, struct command *sent, fleet_command *to)
         list_spooled (in->settings.spool_path, to->inputs, plan->head.is_driven, &sent->extra);
     if (is_server && !sent->extra.size)
         return true;
-    const bool has_names = !is_server || in->copies.cannot_ask;
-    exports *own = has_names ? exports_for_command (job, &to->names) : NULL;
-    if (own || !has_names)
+    exports *own = is_server ? NULL : exports_for_command (job, &to->names);
+    if (own || is_server)
         sent->snapshot = snapshot_new (&(snapshot_plan){own ? own : job, to->names.words, peer,
                                                         in->copies.common, .extra = &sent->extra,
                                                         .is_observed = in->copies.is_observed,
@@ -153,7 +152,6 @@ bool copies_notice (struct run *in, const fleet_end *ended)
     of->is_wanted = true;
     of->has_told_blind |= !is_observed;
     of->is_observed |= is_observed;
-    of->cannot_ask |= (result->flags & RESULT_CANNOT_ASK) != 0;
     const char *at = ended->note,
                *end = at + (is_observed && !result->fault ? result->note_size : 0);
     while ((at += strlen (at) + 1) < end) {
@@ -161,22 +159,6 @@ bool copies_notice (struct run *in, const fleet_end *ended)
             tell_warning (in, result->peer, at);
     }
     return asks;
-}
-
-void copies_add_missed (struct command *to, fleet_end *ended, const void *log, size_t size)
-{
-    struct stat status;
-    record_reader from = records_of (log, size);
-    if (ended->verdict.answer != COMMIT_CONFLICT || !(ended->result->flags & RESULT_CANNOT_ASK))
-        return;
-    for (record seen; record_next (&from, &seen) && seen.kind <= RECORD_ABORT;) {
-        const file_state now =
-            lstat (seen.path, &status) == 0 ? file_state_of (&status) : (file_state){0};
-        if (seen.kind != RECORD_SAW || !file_state_holds (&seen.state, &now))
-            text_push (&to->extra, seen.path);
-    }
-    if (!to->is_kept)
-        reason_word (&ended->verdict.why, REASON_NOT_SENT_WITH_COMMAND, ended->result->peer);
 }
 
 void copies_close (copies *of)

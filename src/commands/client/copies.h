@@ -16,8 +16,7 @@ typedef struct copies {
     bool has_told_withheld; /* that copy mode leaves out a file */
     bool is_wanted;         /* a host has asked for copy mode, and the user was warned */
     bool has_told_blind;    /* that a host cannot observe its commands */
-    bool is_observed;       /* a host observes its commands, */
-    bool cannot_ask;        /* and has only their snapshots */
+    bool is_observed;       /* a host observes its commands */
     table warnings;         /* that were printed, as in the note of a result */
 } copies;
 
@@ -25,8 +24,6 @@ typedef struct copies {
 bool copies_attach (struct run *in, struct command *sent, fleet_command *to);
 /* Take note of a result that asks for copy mode, or was made in it. Return true if it only asks. */
 bool copies_notice (struct run *in, const fleet_end *ended);
-/* After a conflict of a command that had only snapshots, add the files that it lacked to its next one. */
-void copies_add_missed (struct command *to, fleet_end *ended, const void *log, size_t size);
 /* Call this after the snapshots of all commands are freed, and before the fleet is closed. */
 void copies_close (copies *of);
 

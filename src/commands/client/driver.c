@@ -478,15 +478,13 @@ queue_answer driver_next (struct run *in, struct command *next)
 
 bool driver_open (struct run *in)
 {
-    const struct settings *settings = &in->settings;
-    int fd = (int)(settings->driver ? settings->driver : settings->control);
+    const int fd = (int)in->settings.driver;
     pxi_list_init (&in->driver.pending);
     in->driver.kill_ns = PX_FOREVER;
     if (!fd || fcntl (fd, F_SETFD, FD_CLOEXEC) != 0 || !wakeup_watch (fd))
         return !fd;
-    in->driver.channel = settings->driver ? channel_open (fd) : (channel){.fd = fd};
-    if (settings->driver)
-        output_divert (warn, in);
+    in->driver.channel = channel_open (fd);
+    output_divert (warn, in);
     return true;
 }
 

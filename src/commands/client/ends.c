@@ -703,8 +703,7 @@ void ends_take_next (struct run *in, const fleet_end *ended)
         free (next.memory);
         return;
     }
-    if (in->settings.fleet.head.is_driven && in->settings.driver && next.result &&
-        next.verdict.answer == COMMIT_DONE &&
+    if (in->settings.fleet.head.is_driven && next.result && next.verdict.answer == COMMIT_DONE &&
         driven_is_declined (next.output, next.result->output_size)) {
         take_declined (in, command, &next);
         return;

@@ -238,16 +238,11 @@ static bool open_submitter (fleet *of, const fleet_plan *plan, const char *modul
     options.log = take_log;
     options.log_context = of;
     options.log_level = PX_LOG_INFO;
-    /* A host gives back a command for which it has no room. As the result of a repeat, that would end the first run. */
-    const command_plan *head = &plan->head;
-    options.speculation = !fleet_is_alone (plan) && head->cpus < 2 && !head->memory &&
-                          !head->needs_gpu && !head->limits.memory && !head->limits.load &&
-                          !head->limits.load_percent && !has_live_files (plan) &&
-                          !plan->has_numbers;
-    /* A released peer cannot hand in its result as a question, so it could overtake a run in place. */
-    if ((modes_of (plan, false) & MODES_COPY) && *plan->place->home &&
-        (!plan->not_here || has_stand_ins (plan)))
-        options.speculation = 0;
+    /* A host gives back a command while it is over a limit. As the result of a speculative attempt, that would end the
+     * first one. */
+    const command_limits *limits = &plan->head.limits;
+    options.speculation = !fleet_is_alone (plan) && !limits->memory && !limits->load &&
+                          !limits->load_percent && !has_live_files (plan) && !plan->has_numbers;
     options.busy_file = "/"; /* always there: commands of others would keep the root waiting */
     of->submitter = open_peer (&options, plan, module);
     return of->submitter != NULL;
@@ -719,15 +714,14 @@ fleet_end fleet_end_of (command_result *memory)
 }
 
 /* The requests of a persistent worker's piece share one log, which comes with the last result. */
-static desk_verdict commit_piece (fleet *by, px_job *job, uint64_t serial, const char *at,
-                                  const char *end)
+static desk_verdict commit_piece (fleet *by, uint64_t serial, const char *at, const char *end)
 {
     desk_verdict found = {.answer = COMMIT_DONE};
     for (command_result told; outputs_next (at, end, &told); at += command_result_size (&told)) {
         desk_stage (by->desk, serial, &told, at + sizeof told);
         if (told.files_size)
             desk_commit (by->desk, serial, at + sizeof told + told.output_size + told.error_size,
-                         told.files_size, told.flags & RESULT_LARGE_FILES, job, &found);
+                         told.files_size, told.flags & RESULT_LARGE_FILES, &found);
     }
     return found;
 }
@@ -764,12 +758,11 @@ static void add_results (const lane *from, const char *at, const char *end,
         if (to->desk && to->plan.head.server)
             desk_remove (to->desk, told.serial);
         for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
-            command_result *result = desk_receive (to->desk, from->job, &told, at + sizeof told);
+            command_result *result = desk_receive (to->desk, &told, at + sizeof told);
             if (!result)
                 fail ("output");
             fleet_end added = to->plan.head.is_driven ? end_with_accesses (result, accesses)
                                                       : fleet_end_of (result);
-            added.job = from->job;
             added.is_decided = verdict != NULL;
             if (verdict)
                 added.verdict = *verdict;
@@ -787,7 +780,7 @@ static bool take_finished (void *context, uint64_t serial, const void *results, 
     const char *at = results, *end = at + size;
     desk_verdict verdict = {.answer = COMMIT_DONE};
     if (of->plan.head.server)
-        verdict = commit_piece (of, from->job, serial, at, end);
+        verdict = commit_piece (of, serial, at, end);
     const desk_accesses accesses = of->plan.head.is_driven && verdict.answer == COMMIT_DONE
                                        ? desk_take_accesses (of->desk, serial)
                                        : (desk_accesses){.summary.failed = true};
@@ -866,7 +859,7 @@ void fleet_commit (fleet *of, fleet_end *ended)
     const command_result *result = ended->result;
     if (!ended->is_decided && result->files_size && of && of->desk)
         desk_commit (of->desk, ended->serial, ended->files, result->files_size,
-                     result->flags & RESULT_LARGE_FILES, ended->job, &ended->verdict);
+                     result->flags & RESULT_LARGE_FILES, &ended->verdict);
     ended->is_decided = true;
 }
 
@@ -875,7 +868,7 @@ void fleet_validate (fleet *of, fleet_end *ended)
     const command_result *result = ended->result;
     if (!ended->is_decided && result->files_size && of && of->desk)
         desk_validate (of->desk, ended->serial, ended->files, result->files_size,
-                       result->flags & RESULT_LARGE_FILES, ended->job, &ended->verdict);
+                       result->flags & RESULT_LARGE_FILES, &ended->verdict);
     ended->is_decided |= ended->verdict.answer != COMMIT_DONE;
 }
 
@@ -903,13 +896,10 @@ static void *hear_all (void *context)
         const char *end = (const char *)bytes + size;
         const bool is_whole =
             of->desk && outputs_next (bytes, end, &first) && !(first.flags & RESULT_IS_RECEIPT);
-        const bool is_answer = is_whole && of->plan.head.server;
-        const bool is_direct = is_answer ? first.slot : is_whole && (first.flags & RESULT_HAD_ROOT);
+        const bool is_direct =
+            is_whole && (of->plan.head.server ? first.slot : first.flags & RESULT_HAD_ROOT);
         const uint64_t serial = first.serial | (uint64_t)(own - of->lanes) << COMMAND_LANE_SHIFT;
-        /* A persistent worker on a peer before 0.4.0 cannot hand in its log as a question. */
-        if (is_answer && first.files_size)
-            take_finished (of, serial, bytes, size);
-        else if (!is_direct || desk_accept (of->desk, serial))
+        if (!is_direct || desk_accept (of->desk, serial))
             add_results (own, bytes, end, NULL, &(desk_accesses){.is_own = !of->desk});
     }
     own->is_over = true;
@@ -1234,7 +1224,7 @@ static bool begin (fleet *made)
                                .claims_max = made->local_peer ? local_slots (plan) : 0,
                                .is_ordered = plan->is_ordered,
                                .is_persistent = plan->head.server != COMMAND_ENDS,
-                               .has_driver = plan->head.is_driven && plan->head.has_driver,
+                               .has_driver = plan->head.is_driven,
                                .wake = wakeup_ring,
                                .note_resumed = has_live_files (plan) ? tell_resumed : NULL,
                                .note_heartbeat = add_heartbeat,

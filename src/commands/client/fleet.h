@@ -93,7 +93,6 @@ typedef struct fleet_end {
     const char *accesses; /* for the driver (files/accesses.h); NULL = it needs none */
     size_t accesses_size;
     bool is_own;          /* with accesses: it ran on this host */
-    px_job *job;          /* which has its large files */
     void *memory;         /* of all these: the caller frees it */
     bool is_decided;      /* about its files, */
     desk_verdict verdict; /* with this outcome */

@@ -217,8 +217,6 @@ static void wait_for_end (struct run *in, uint64_t until_ns)
         live_print (in);
     if (in->settings.driver)
         driver_serve (in, is_readable);
-    else if (in->settings.control)
-        released_serve (in, is_readable);
 }
 
 /* ---- the loop --------------------------------------------------------------------------------- */

@@ -79,8 +79,6 @@ void replay_commit (struct run *in, struct command *command, fleet_end *ended)
 {
     const command_result *result = ended->result;
     bool is_large = result->flags & RESULT_LARGE_FILES;
-    if (ended->is_decided && !is_large)
-        copies_add_missed (command, ended, ended->files, result->files_size);
     if (ended->is_decided || !result->files_size || !in->sharing.exports ||
         !(in->kept || had_snapshot (command, ended)))
         return;
@@ -88,7 +86,7 @@ void replay_commit (struct run *in, struct command *command, fleet_end *ended)
     ended->verdict = (desk_verdict){.answer = COMMIT_FAILED};
     reason_word (&ended->verdict.why, REASON_DAMAGED, "");
     upload *log = is_large ? desk_take_log (fleet_desk (in->fleet), ended->serial, ended->files,
-                                            ended->job, &ended->verdict)
+                                            &ended->verdict)
                            : NULL;
     if (!is_large || log)
         commit (in, command, ended,
@@ -97,9 +95,6 @@ void replay_commit (struct run *in, struct command *command, fleet_end *ended)
                               .is_ordered = in->sharing.is_ordered,
                               .is_consumed = is_large},
                 &ended->verdict);
-    if (!is_large || log)
-        copies_add_missed (command, ended, log ? log->bytes : ended->files,
-                           log ? log->size : result->files_size);
     upload_free (&log);
     commit_answer answer = ended->verdict.answer;
     if (command->is_kept && !in->copies.has_told &&

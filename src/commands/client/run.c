@@ -390,9 +390,7 @@ static bool prepare (struct run *in)
     plan->head.server = settings->from.packets ? COMMAND_PACKETS
                         : settings->from.lines ? COMMAND_LINES
                                                : COMMAND_ENDS;
-    plan->head.is_driven =
-        settings->from.packets && (settings->control || (settings->driver && settings->spool));
-    plan->head.is_unobserved = settings->control != 0;
+    plan->head.is_driven = settings->from.packets && settings->driver && settings->spool;
     plan->head.has_driver = settings->driver != 0;
     if (!in->kept)
         plan->join = settings->join.n ? settings->join.items : NULL;

@@ -37,12 +37,11 @@ void send_resize (struct run *in)
     uint32_t used = keeps ? pxi_max (in->local.slots / cpus, 1) : fleet_slots (in->fleet, cpus);
     bool are_alone = !may_wait || settings->fleet.head.once || settings->load || settings->memory;
     /* A driver has batches and a window of its own. */
-    bool is_driven = settings->driver || settings->fleet.head.is_driven;
-    fleet_batch (in->fleet, are_alone || is_driven || in->copies.cannot_ask || in->numbers.may_limit
-                                ? 1
-                                : window_batch (&in->window));
+    const bool has_driver = settings->driver != 0;
+    fleet_batch (in->fleet,
+                 are_alone || has_driver || in->numbers.may_limit ? 1 : window_batch (&in->window));
     uint32_t allowed = !may_wait ? used
-                       : is_driven && !keeps
+                       : has_driver && !keeps
                            ? RUNNING_MAX
                            : window_size (&in->window, used, RUNNING_MAX) + count_waiting (in);
     control_allow (in->control, allowed);
@@ -94,21 +93,16 @@ static void add_notes (struct run *in, const struct command *sent, text *to)
     variables_free (&named);
 }
 
-/* A released host gives back a command for which it has no room. As the result of a speculative attempt, that would end
- * the first one, so such a task is anchored. */
-static void add_resources (const struct run *in, const px_resources *of, fleet_command *to)
+static void add_resources (const px_resources *of, text *notes)
 {
     char note[64];
     if (!of->cpus && !of->gpus && !of->memory)
         return;
     pxi_format (note, sizeof note, "%u %u %" PRIu64, of->cpus, of->gpus, of->memory);
-    add_note (to->notes, NOTE_RESOURCES, note);
+    add_note (notes, NOTE_RESOURCES, note);
     pxi_format (note, sizeof note, "OMP_NUM_THREADS=%u", of->cpus);
     if (of->cpus && !getenv ("OMP_NUM_THREADS"))
-        add_note (to->notes, NOTE_VARIABLE, note);
-    if (in->settings.fleet.head.is_driven &&
-        to->inputs->block_size >= COMMAND_PACKET_HEAD + sizeof to->driven)
-        to->driven.flags |= DRIVEN_IS_ANCHORED;
+        add_note (notes, NOTE_VARIABLE, note);
 }
 
 /* A command whose files cannot be sent never starts, and the run ends. */
@@ -232,7 +226,7 @@ void send_command (struct run *in, struct command *sent)
     command.lane = sent->lane ? sent->lane : sent->home;
     if (fleet_terms_of (in->fleet, command.lane)->is_shared && *sent->before.verdict.why.path)
         command.aborted_at = sent->before.verdict.why.path;
-    add_resources (in, &sent->resources, &command);
+    add_resources (&sent->resources, &notes);
     if (in->settings.fleet.head.learns && !sent->has_started)
         sent->size_bytes = size_of_inputs (in, &command, true);
     learning_expect (in, sent, &command);

@@ -133,9 +133,6 @@ static const option_entry ENTRIES[] = {
     {NUMBER ("driver", AT (driver), "FD", 3, INT_MAX,
              "take tasks from another program, such as the Python package, which sends them over "
              "the socket FD in peer-run's driver protocol")},
-    {NUMBER ("control", AT (control), "FD", 3, INT_MAX,
-             "with --persistent: an internal option, kept only for release 0.4.0 of the Python "
-             "package")},
     {TEXT ("shared", AT (shared), "DIR",
            "DIR is a shared file system that contains the current directory: run commands in "
            "place, and copy no files")},
@@ -261,7 +258,7 @@ const option_table commands_options = {
             {"Progress and logs", "bar eta progress json joblog resume resume-failed"},
             {"Failures", "retries once timeout termseq halt halt-on-error"},
             {"Detached and scheduled jobs", "detach job-name priority at every"},
-            {"Persistent workers", "persistent server packets spool driver control"},
+            {"Persistent workers", "persistent server packets spool driver"},
             {"Compatibility with GNU parallel", "will-cite no-notice gnu citation"},
             {NULL, NULL}},
     .main_options = "jobs keep-order bar memory retries joblog dry-run tag",
@@ -377,7 +374,7 @@ static bool read_host (struct settings *settings)
 static bool read_reserved (struct settings *settings)
 {
     fleet_plan *plan = &settings->fleet;
-    if (!settings->control && !settings->driver && (settings->reserved || plan->head.cpus) &&
+    if (!settings->driver && (settings->reserved || plan->head.cpus) &&
         settings->from.lines)
         return output_complain (
             "--persistent",
@@ -476,11 +473,10 @@ static bool check_driver (const struct settings *of)
 {
     if (!of->driver)
         return true;
-    if (of->control || of->fleet.head.is_detached || of->pipe || of->take != 1 || of->separator ||
-        of->csv || of->header || of->results || of->resume || of->resume_failed || of->dry_run)
-        return output_complain ("--driver",
-                                "does not work with --control, --detach, --dry-run, --results, "
-                                "--resume, or options that split or group inputs");
+    if (of->fleet.head.is_detached || of->pipe || of->take != 1 || of->separator || of->csv ||
+        of->header || of->results || of->resume || of->resume_failed || of->dry_run)
+        return output_complain ("--driver", "does not work with --detach, --dry-run, --results, "
+                                            "--resume, or options that split or group inputs");
     return isfdtype ((int)of->driver, S_IFSOCK) == 1 ||
            output_complain ("--driver", "this descriptor is not an open socket");
 }
@@ -539,10 +535,6 @@ static bool is_right (struct settings *settings, control_limits *limits)
     if (settings->spool && (!settings->from.packets || settings->fleet.head.is_detached))
         return output_complain (
             "--spool", "needs --persistent and --packets, and cannot be combined with --detach");
-    if (settings->control && (!settings->from.lines || settings->fleet.head.is_detached))
-        return output_complain ("--control", "needs --persistent, and does not work with --detach");
-    if (settings->control && isfdtype ((int)settings->control, S_IFSOCK) != 1)
-        return output_complain ("--control", "this descriptor is not an open socket");
     if (settings->spool && !realpath (settings->spool, settings->spool_path))
         return output_complain (settings->spool, strerror (errno));
     if (login_options_are_given (&settings->logins) &&
@@ -602,10 +594,6 @@ options_end settings_read (int argc, char **argv, struct settings *read, control
         puts ("peer-run has no citation notice.");
         return OPTIONS_SHOWN;
     }
-    /* The Python executor of release 0.3.0, which starts workers with this text, needs a private directory. */
-    if (read->spool && !read->shared &&
-        strstr (argv[argc - 1], "peerexecutor.Worker(sys.path.pop(0))"))
-        read->fleet.copies = true;
     read->repeats_unasked = read->take != TAKE_DEFAULT && read->take > 1 &&
                             read->lines == TAKE_DEFAULT && !read->fills && !read->splits &&
                             !read->pipe;

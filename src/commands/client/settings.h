@@ -25,7 +25,7 @@ struct settings {
     const char *spool, *workdir, *profile;
     const char *saved_kind; /* --save-export */
     bool lists_exports;
-    uint64_t driver, control;   /* descriptors; 0 = none */
+    uint64_t driver;            /* a descriptor; 0 = none */
     char spool_path[PATH_MAX];  /* absolute; "" = none */
     char need[PXI_NEED_SIZE];   /* with that of --memory */
     bool has_tries, is_counted; /* --retries and -n were given */

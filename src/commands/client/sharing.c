@@ -131,7 +131,7 @@ bool sharing_open (sharing *made, const struct settings *settings, const char *w
                                      .served = serves ? served : NULL,
                                      .spool = settings->spool_path,
                                      .reads = settings->reads.items,
-                                     .has_options = !settings->driver && !settings->control,
+                                     .has_options = !settings->driver,
                                      .may_lend = !settings->uses_hosts_software});
     made->earlier = recall_open (home, plan->words, !settings->driver);
     return (made->exports && made->earlier &&

@@ -322,14 +322,13 @@ void numbers_finish (struct run *in);
 /* Record the run, after the fleet has closed. */
 void numbers_close (struct run *in);
 
-/* ---- driver.c, released.c --------------------------------------------------------------------- */
+/* ---- driver.c --------------------------------------------------------------------------------- */
 
-/* Watch the socket of --driver or --control, if there is one. The fleet is open. False: errno says why. */
+/* Watch the socket of --driver, if there is one. The fleet is open. False: errno says why. */
 bool driver_open (struct run *in);
 void driver_close (struct run *in);
 /* Handle the messages that have arrived, and send the notices that are due. */
 void driver_serve (struct run *in, bool is_readable);
-void released_serve (struct run *in, bool is_readable);
 /* Fill a free command with the next request that can start. */
 queue_answer driver_next (struct run *in, struct command *next);
 void driver_notify (struct run *in, driver_kind kind, uint64_t id, const void *bytes, size_t size);

@@ -174,7 +174,7 @@ static bool list_pending (const struct run *in)
     return expects;
 }
 
-/* The count of the peer includes results that are still on their way, and the files of peers before 0.4.0. */
+/* The count of the peer includes results that are still on their way. */
 static bool is_receiving (struct run *in, uint64_t now_ns)
 {
     px_stats stats = {.size = sizeof stats};

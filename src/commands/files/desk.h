@@ -107,20 +107,19 @@ void desk_set_excess (desk *of, uint64_t excess_ns);
 desk_progress desk_progress_of (desk *of, uint64_t serial);
 /* Return a result in a block of its own, followed by both outputs, its files and its note, which are at `more`. A large
  * log stays a px_file. `by` may be NULL. NULL: errno says why. */
-command_result *desk_receive (desk *by, px_job *job, const command_result *told, const char *more);
+command_result *desk_receive (desk *by, const command_result *told, const char *more);
 /* Take the large log whose px_file is at `files`. NULL: `found` says why. */
-upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *job,
-                       desk_verdict *found);
+upload *desk_take_log (desk *from, uint64_t serial, const void *files, desk_verdict *found);
 /* Prepare the commit of a result that is about to be committed, so that a batch shares its syncs. `more` is as for
  * desk_receive (). `by` may be NULL. */
 void desk_stage (desk *by, uint64_t serial, const command_result *told, const char *more);
-/* Commit the log in the files of a result of `job`: its bytes, or with `is_large` a px_file. */
+/* Commit the log in the files of a result: its bytes, or with `is_large` a px_file. */
 void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
-                  px_job *job, desk_verdict *found);
+                  desk_verdict *found);
 /* Return what a driver is told of a finished attempt. The caller frees the summary's bytes. */
 desk_accesses desk_take_accesses (desk *from, uint64_t serial);
 /* Like desk_commit (), without changing anything. The log can be committed later. */
 void desk_validate (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
-                    px_job *job, desk_verdict *found);
+                    desk_verdict *found);
 
 #endif

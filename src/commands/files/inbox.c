@@ -8,7 +8,6 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/number.h"
-#include "base/print.h"
 #include "commands/files/unnamed.h"
 #include "commands/protocol/outputs.h"
 
@@ -171,33 +170,13 @@ uint64_t inbox_add (inbox *to, const exports *command, uint64_t attempt, const c
     return in->received;
 }
 
-/* The file has a name only until it is open. */
-static upload *take_delivered (px_job *job, const px_file *file)
-{
-    char path[PATH_MAX];
-    pxi_format (path, sizeof path, "%s/peer-run-XXXXXX", temporary_directory ());
-    int made = mkostemp (path, O_CLOEXEC);
-    if (made < 0)
-        return NULL;
-    close (made);
-    px_err err = px_job_take_file (job, file, path, NULL);
-    errno = err == PX_ESYSTEM ? ENOSPC : ESTALE;
-    int fd = err == PX_OK ? open (path, O_RDONLY | O_CLOEXEC) : -1;
-    upload *taken = fd >= 0 ? upload_new (file->size, PROT_NONE) : NULL;
-    if (taken && !taken->error && !map_file (taken->bytes, file->size, fd, 0))
-        lose (taken);
-    int error = errno;
-    unlink (path);
-    pxi_descriptor_close (fd);
-    errno = error;
-    return taken;
-}
-
-upload *inbox_take (inbox *from, uint64_t which, const px_file *file, px_job *job)
+upload *inbox_take (inbox *from, uint64_t which, const px_file *file)
 {
     upload **at = find (from, file->peer, which), *taken = *at;
-    if (!taken || taken->received < taken->size || taken->size != file->size)
-        return job ? take_delivered (job, file) : (errno = ESTALE, NULL);
+    if (!taken || taken->received < taken->size || taken->size != file->size) {
+        errno = ESTALE;
+        return NULL;
+    }
     *at = taken->next;
     return taken;
 }

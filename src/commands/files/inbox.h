@@ -34,9 +34,8 @@ typedef struct inbox {
  * `command` may be NULL. */
 uint64_t inbox_add (inbox *to, const exports *command, uint64_t attempt, const chunk_head *head,
                     const record *chunk);
-/* Take the output that `file` stands for in a result: a complete upload, or else a file that was delivered to `job`,
- * which may be NULL. NULL: errno says why. */
-upload *inbox_take (inbox *from, uint64_t which, const px_file *file, px_job *job);
+/* Take the complete upload that `file` stands for in a result. NULL: errno says why. */
+upload *inbox_take (inbox *from, uint64_t which, const px_file *file);
 void inbox_clear (inbox *of);
 
 /* Copy the bytes, and free the memory of each part as soon as it is copied. */

@@ -535,11 +535,6 @@ snapshot *snapshot_new (const snapshot_plan *plan, char why[PX_WHY_SIZE])
     for (size_t at = 0; plan->extra && at < plan->extra->size;
          at += strlen (plan->extra->bytes + at) + 1)
         take_extra (made, plan->extra->bytes + at);
-    if (plan->is_wide) {
-        commit_prepare ();
-        take_likely (made);
-        take_listed (made);
-    }
     if (!plan->peer)
         take_detached (made);
     else if (plan->common)

@@ -21,8 +21,6 @@ typedef struct snapshot_plan {
     bool takes_lists;  /* only for snapshot_add_lists () */
     bool
         is_observed; /* a host observes its commands, and needs to know which directories are complete */
-    bool
-        is_wide; /* such a host cannot ask for files, so the common snapshot has those of a detached job */
     bool repeats; /* later commands probably need the same files, so hosts should cache them */
 } snapshot_plan;
 

@@ -1,6 +1,6 @@
 /* The outputs of a command, on their way to the submitter: standard output, standard error and the log of its files. A
  * large one is sent ahead in chunks (protocol/questions.h), and a px_file takes its place in the result, with the
- * attempt as its `peer`. Peers before 0.4.0 cannot ask questions, and deliver it as a file (peerexec/file.h). */
+ * attempt as its `peer`. */
 #ifndef PXI_COMMANDS_PROTOCOL_OUTPUTS_H
 #define PXI_COMMANDS_PROTOCOL_OUTPUTS_H
 

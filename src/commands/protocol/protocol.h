@@ -84,7 +84,6 @@ typedef struct command_plan {
     bool isolates;       /* --isolate: no command runs in place, not even on the host of peer-run */
     bool ignores_mounts; /* --no-shared */
     bool has_need;       /* constraints may keep an aborted command from the submitter */
-    bool is_unobserved;  /* the Python package of 0.4.0 uses absolute paths, even in copy mode */
     bool learns; /* hosts measure commands and pace their starts: see commands/worker/gate.h */
     bool fixes_local_slots,
         fixes_remote_slots; /* -j: so many commands start there without pacing */
@@ -180,7 +179,7 @@ enum {
     RESULT_IS_UNSHARED =
         1 << 9, /* it has not started in place, since one of its paths is not shared */
     RESULT_IS_OBSERVED = 1 << 24,  /* its host observes commands in copy mode, */
-    RESULT_CANNOT_ASK = 1 << 25,   /* but cannot fetch files on demand */
+    RESULT_CANNOT_ASK = 1 << 25,   /* but this detached one cannot fetch files on demand */
     RESULT_HOST_PAUSES = 1 << 12,  /* its fault is transient: see protocol/outage.h */
     RESULT_HAS_BORROWED = 1 << 13, /* the command had the submitter's system software */
     RESULT_HAS_USAGE = 1 << 20,    /* cpu_ms and peak_kib are set; stored results may lack them */

@@ -35,10 +35,6 @@ static const char *const WORDS[REASON_CODES][2] = {
     [REASON_INPUT] = {"it reads standard input"},
     [REASON_UNNAMED_OPERATION] = {"it uses a file operation that only works locally"},
     [REASON_NOT_SENT_WITH_JOB] = {"it uses @, which has changed or was not sent with the job"},
-    [REASON_NOT_SENT_WITH_COMMAND] =
-        {"it uses @, which has changed or was not sent with the command",
-         "# cannot fetch files on demand, so name the files with --with, or upgrade "
-         "peerd on that host"},
     [REASON_UNSHARED] = {"it uses @, which is not on a file system shared with #, and that host "
                          "cannot mount your files with FUSE"},
     [REASON_DAMAGED] = {"its files cannot be read: they are damaged, or memory ran out"},

@@ -49,8 +49,7 @@ typedef enum record_kind {
     RECORD_SAW, /* `state` must still hold. flags: SAW_ */
     /* `offset` is listing_sum_for (). flags: SAW_STRICT, SAW_ONLY_DIRECTORIES. bytes: names that do not count, each
      * with a NUL byte. If `state.size` is not 0, only names with this listing_number () count. If the last string
-     * begins with a slash, only names count that match one of its patterns, each of which stands between slashes.
-     * Release 0.6.0 takes that string for a name, and so finds a conflict unless the patterns match all names. */
+     * begins with a slash, only names count that match one of its patterns, each of which stands between slashes. */
     RECORD_SAW_LISTING,
     /* The virtual root cannot present this path. flags: an abort_cause. `offset` is the errno with which the file
      * could not be written to a shared file system, or 0. */

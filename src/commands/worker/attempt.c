@@ -19,8 +19,6 @@
 #include "commands/worker/setup.h"
 #include "commands/worker/wait.h"
 
-#pragma weak px_task_ask /* releases up to 0.3.0 lack it */
-
 /* The attempts of this process that have asked for a claim, and have not ended. */
 static pxi_list claims = {&claims, &claims};
 static pxi_list claimants = {&claimants, &claimants}; /* tasks that wait for one of them to end */
@@ -79,10 +77,6 @@ reply_kind attempt_ask (work *of, question_kind kind, const void *bytes, size_t 
 vroot_support attempt_probe_root (const command_plan *plan, const command_place *place,
                                   char why[PX_WHY_SIZE])
 {
-    if (!px_task_ask && !plan->is_detached) {
-        pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "upgrade peerd to 0.4.0");
-        return VROOT_UNSUPPORTED;
-    }
     if (!vroot_is_installed (why))
         return causes_read (why, NULL) == CAUSE_LACKS_ROOT ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
     return plan->is_call ? VROOT_SUPPORTED : vroot_probe (place, why);
@@ -94,8 +88,8 @@ bool attempt_find_mounts (work *of)
     const command_plan *plan = of->plan;
     file_state seen[MOUNT_PLACES];
     record_reader reply;
-    if (!px_task_ask || !plan->has_desk || plan->is_call || plan->ignores_mounts ||
-        plan->modes == MODES_COPY || plan->isolates ||
+    if (!plan->has_desk || plan->is_call || plan->ignores_mounts || plan->modes == MODES_COPY ||
+        plan->isolates ||
         (!(plan->modes & MODES_SHARED) && geteuid () != of->place.from.host.user) ||
         !mounts_look (&of->place, seen))
         return true;
@@ -108,7 +102,7 @@ bool attempt_find_mounts (work *of)
 bool attempt_agree_on_mode (work *of, file_mode *mode)
 {
     record_reader reply = {0};
-    if (!px_task_ask || !of->plan->has_desk || of->plan->is_call)
+    if (!of->plan->has_desk || of->plan->is_call)
         return true;
     if (attempt_ask (of, QUESTION_MODE, &(uint8_t){(uint8_t)*mode}, 1, &reply) != REPLY_GO ||
         reply.at == reply.end)
@@ -119,8 +113,7 @@ bool attempt_agree_on_mode (work *of, file_mode *mode)
 
 bool attempt_has_twin (work *of)
 {
-    return px_task_ask && of->plan->has_desk &&
-           attempt_ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
+    return of->plan->has_desk && attempt_ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
 }
 
 void attempt_tell_waiting (work *of, px_idle_cause cause, uint32_t n)
@@ -275,12 +268,12 @@ reply_kind attempt_open_root (work *of)
 
 bool attempt_can_ask (const work *of)
 {
-    return px_task_ask && of->plan->has_desk && !of->plan->is_detached;
+    return of->plan->has_desk && !of->plan->is_detached;
 }
 
 bool attempt_is_observed (const work *of)
 {
-    return of->plan->modes != MODES_COPY && !of->plan->is_unobserved && copy_can_observe ();
+    return of->plan->modes != MODES_COPY && copy_can_observe ();
 }
 
 bool attempt_open_copy (work *of)
@@ -311,7 +304,7 @@ bool attempt_open_copy (work *of)
 
 bool attempt_has_heartbeats (const work *of)
 {
-    return of->plan->has_desk && px_task_ask && !of->err;
+    return of->plan->has_desk && !of->err;
 }
 
 void attempt_send_heartbeats (work *by, const text *beats, record_reader *conflicts)
@@ -321,7 +314,7 @@ void attempt_send_heartbeats (work *by, const text *beats, record_reader *confli
 
 void attempt_announce_end (work *of)
 {
-    if (of->plan->has_desk && !of->plan->is_call && px_task_ask && !of->err)
+    if (of->plan->has_desk && !of->plan->is_call && !of->err)
         attempt_ask (of, QUESTION_ENDED, NULL, 0, NULL);
 }
 
@@ -383,7 +376,7 @@ static bool is_direct (const work *of, size_t size)
 px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply,
                        record_reader *written)
 {
-    bool asks = of->plan->has_desk && !of->plan->is_call && px_task_ask && !is_direct (of, size);
+    bool asks = of->plan->has_desk && !of->plan->is_call && !is_direct (of, size);
     reply_kind found = asks ? attempt_ask (of, QUESTION_FINISH, results, size, written) : REPLY_GO;
     if (reply)
         *reply = found;

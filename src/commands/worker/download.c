@@ -24,8 +24,7 @@ typedef struct exchange {
 void download_want (text *to, const char *path, const file_state *file, uint64_t offset,
                     uint32_t flags)
 {
-    flags |= WANT_GRANT;
-    record_add (to, &(record){RECORD_WANT_BLOCK, flags, offset, *file, path, NULL, 0});
+    record_add (to, &(record){RECORD_WANT_BLOCK, flags | WANT_GRANT, offset, *file, path, NULL, 0});
 }
 
 static void take_reply (exchange *of, const record *told)

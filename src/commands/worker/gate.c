@@ -51,7 +51,7 @@ static void wake_first (void)
 {
     const work *first = PXI_LIST_FIRST (work, gate.in_queue, &queue);
     if (first)
-        wait_wake (first->task);
+        px_task_wake (first->task);
 }
 
 /* ---- the sampling thread ---------------------------------------------------------------------- */

@@ -62,10 +62,6 @@ static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
     return px_branch_open (task, "command.all", &options, branch);
 }
 
-#pragma weak px_task_request /* releases up to 0.4.0 lack it: see reserve.c */
-
-#pragma weak px_task_expect /* releases up to 0.5.0 lack it */
-
 enum {
     LAPSE_S = 10 /* beyond twice its run time, a command loses the reservation of an estimate */
 };
@@ -79,7 +75,7 @@ static px_err request (px_task *task, const command_plan *plan, const void *piec
     memcpy (&first, piece, pxi_min (size, sizeof first));
     work_read_estimate ((const char *)piece + pxi_min (size, sizeof first),
                         pxi_min (first.notes_size, pxi_above (size, sizeof first)), &expected);
-    if ((expected.flags & ESTIMATE_RESERVES) && px_task_expect) {
+    if (expected.flags & ESTIMATE_RESERVES) {
         const px_resources each = {.cpus = expected.cpus + !expected.cpus,
                                    .memory = (uint64_t)expected.usual_mib * PX_MIB};
         return px_task_expect (task, &each, expected.run_ms / 500 + LAPSE_S);
@@ -87,16 +83,14 @@ static px_err request (px_task *task, const command_plan *plan, const void *piec
     const px_resources needs = work_read_needs (plan, piece, size);
     if (plan->is_driven && needs.gpus)
         work_read_driven (piece, size, &head);
-    return px_task_request
-               ? px_task_request (task, &needs, head.worker.slot ? head.worker.gpu - 1 : -1)
-               : PX_OK;
+    return px_task_request (task, &needs, head.worker.slot ? head.worker.gpu - 1 : -1);
 }
 
 /* The root counts failed commands for peer-top and the page: a worker forgets a job when it has nothing of it. */
 static void count_failure (px_task *task, const px_outcome *outcome)
 {
     command_result result;
-    if (outcome->code != PX_OK || outcome->bytes_size < sizeof result || !px_task_show_failure)
+    if (outcome->code != PX_OK || outcome->bytes_size < sizeof result)
         return;
     memcpy (&result, outcome->bytes, sizeof result);
     if (command_has_failed (&result))
@@ -228,8 +222,6 @@ PX_TASK (call)
  * had nothing but failures, and another one a success, its commands run again without it. Whatever has no result in the
  * end, or is in doubt, runs at --attach. */
 
-#pragma weak px_task_report /* releases up to 0.4.0 lack it */
-
 enum { TIMES_MAX = 1024, TIMES_MIN = 3 };
 #define PATIENCE_NS UINT64_C (30000000000) /* while hosts only refuse */
 
@@ -283,8 +275,7 @@ static void report (root *in, entry *of, const command_result *result)
     told.failed = in->n_failed = in->n_failed - of->has_failed + (told.error != NULL);
     of->is_done = result != NULL;
     of->has_failed = told.error != NULL;
-    if (px_task_report)
-        px_task_report (in->task, &told);
+    px_task_report (in->task, &told);
 }
 
 /* A root that runs again finds the results of subtasks that it asks for in the same way. So the serial number counts

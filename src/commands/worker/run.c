@@ -46,7 +46,6 @@ enum {
     UINT64_C (2000000000)          /* for processes that a command leaves in its virtual root */
 #define FLUSH_NS (500 * PXI_MS)    /* for processes that keep its output open */
 #define LOOK_OVER_NS (50 * PXI_MS) /* between two looks at the host, by any command */
-#define LOOK_RESERVED_NS (2 * PXI_MS)
 
 PX_MODULE ("command", "1")
 
@@ -341,8 +340,7 @@ static void show_failure (const work *of, char *const *words)
     char message[200], line[176];
     pxi_printer to = {line, sizeof line, 0};
     const command_result *result = &of->result;
-    if (!px_task_show_failure || !command_has_failed (result) || px_task_cancelled (of->task) ||
-        work_is_aborted (of))
+    if (!command_has_failed (result) || px_task_cancelled (of->task) || work_is_aborted (of))
         return;
     if (result->exit_code < 0)
         pxi_print (&to, "timed out:");
@@ -511,7 +509,7 @@ static bool wait_for_host (work *of, char *why)
     static atomic_uint n_waiting;
     if (limits_are_met (&of->plan->limits, why))
         return true;
-    const uint32_t place = ++n_waiting, n_slots = slots_of_peer (of);
+    const uint32_t place = ++n_waiting, n_slots = px_task_peer_slots (of->task);
     const bool parks = place <= PARKED_EACH * n_slots;
     const uint64_t until_ns = pxi_clock_ns () + (parks && place > n_slots ? RESERVED_NS : TURN_NS);
     bool are_met = false;
@@ -540,30 +538,20 @@ static bool wait_for_turn (const work *of)
     }
 }
 
-/* Count the command as running. It has to wait only with released peers, or after commands were killed for
- * --job-memory. Another host may have room sooner, so the wait is short. */
-static bool wait_for_room (work *of, reservation *reserved, char *why)
+/* Count the command as running. It has to wait only after commands were killed for --job-memory. Another host may
+ * have room sooner, so the wait is short. */
+static bool wait_for_room (work *of)
 {
     setup *in = of->setup;
-    *why = '\0';
     for (uint64_t until_ns = pxi_clock_ns () + RESERVED_NS; !is_unwanted (of);) {
         const uint64_t n_seen = slots_count_releases ();
-        uint32_t n = ++in->n_running, most = in->running_max;
-        if ((!most || n <= most) && reserve_needs (reserved, of))
+        const uint32_t n = ++in->n_running, most = in->running_max;
+        if (!most || n <= most)
             return true;
-        if (--in->n_running == 0)
-            strcpy (why,
-                    "other jobs are using the resources that --cpus, --memory or --gpu requests");
-        else
-            *why = '\0';
+        in->n_running--;
         if (pxi_clock_ns () >= until_ns)
             return false;
-        if (!reserve_is_needed (of))
-            slots_await_release (of, n_seen, until_ns);
-        else if (of->needs.gpus) /* other jobs can use the slot meanwhile */
-            px_task_sleep (of->task, LOOK_RESERVED_NS);
-        else
-            slots_await_release (of, n_seen, pxi_clock_ns () + LOOK_RESERVED_NS);
+        slots_await_release (of, n_seen, until_ns);
     }
     return false;
 }
@@ -590,9 +578,7 @@ static px_err run_in_turn (work *of, reservation *reserved)
         return answer == SETUP_UNSHARED ? return_unshared (of) : attempt_leave (of);
     if (is_back_too_soon (of))
         return refuse (of, "its load is above --load, or its free memory is below --memfree");
-    const char *lack = reserve_begin (of);
-    if (lack)
-        return refuse (of, lack);
+    reserve_note_grant (of);
     if (of->is_copied && !of->request->files_size && !of->plan->is_detached)
         return ask_for_copies (of, why);
     const bool is_limited = !wait_for_host (of, why);
@@ -603,9 +589,7 @@ static px_err run_in_turn (work *of, reservation *reserved)
         return slots_take (of) ? server_decline (of) : PX_ECANCELLED;
     if (!gate_enter (of))
         return px_task_cancelled (of->task) ? PX_ECANCELLED : return_unstarted (of, "");
-    const bool awaits_gpu =
-        of->plan->server && of->needs.gpus && !of->gpus; /* which chooses the worker */
-    if (!awaits_gpu && !slots_take (of))
+    if (!slots_take (of))
         return PX_ECANCELLED;
     reply_kind claimed = *of->place.folder ? attempt_claim (of) : REPLY_GO;
     if (claimed != REPLY_GO)
@@ -615,9 +599,9 @@ static px_err run_in_turn (work *of, reservation *reserved)
     uint32_t number = of->plan->server ? 0 : reserve_number (reserved, of);
     of->result.slot = number ? number : of->result.slot;
     of->store = store_open (of);
-    if (!wait_for_room (of, reserved, why))
-        return return_unstarted (of, why);
-    bool starts = (!awaits_gpu || slots_take (of)) && wait_for_turn (of);
+    if (!wait_for_room (of))
+        return return_unstarted (of, "");
+    const bool starts = wait_for_turn (of);
     px_err err = !starts                                                 ? return_unstarted (of, "")
                  : reserve_name_gpus (of) && setup_list_environment (of) ? run_command (of)
                                                                          : PX_ENOMEM;
@@ -630,7 +614,7 @@ static px_err run_in_turn (work *of, reservation *reserved)
 px_err run (px_task *task, const void *input, size_t input_size)
 {
     work of;
-    reservation reserved = {.fd = -1, .needs_fd = -1};
+    reservation reserved = {.fd = -1};
     px_err err;
     if (!work_open (&of, task, input, input_size)) {
         err = px_task_fail (task, "malformed request: expected a command_plan with a place, and a "

@@ -50,10 +50,6 @@
 #include "commands/worker/watch.h"
 #include "wire/text.h"
 
-/* Releases up to 0.6.0 lack these. */
-#pragma weak px_task_discount
-#pragma weak px_task_yield
-
 enum {
     NAME_MAX_SHOWN = 200,
     LINES_MAX_SHOWN = 200,
@@ -391,7 +387,7 @@ static uint64_t spared_until_ns (const exchange *of, uint64_t now_ns)
  * such calls run, so that they are declined. Return when to do so again. */
 static uint64_t yield_to_calls (exchange *of, uint64_t now_ns)
 {
-    if (!of->place->is_preparing || of->work->setup->is_own || !px_task_yield)
+    if (!of->place->is_preparing || of->work->setup->is_own)
         return UINT64_MAX;
     if (now_ns >= of->yielded_ns + YIELD_NS) {
         of->yielded_ns = now_ns;
@@ -678,8 +674,7 @@ static void publish (const exchange *of, px_data *value)
 
 static void sign_answer (const work *by, driven_answer *head)
 {
-    if (px_task_discount &&
-        ((head->flags & DRIVEN_IS_DECLINED) || (by->driven.flags & DRIVEN_PREPARES)))
+    if ((head->flags & DRIVEN_IS_DECLINED) || (by->driven.flags & DRIVEN_PREPARES))
         px_task_discount (by->task);
     head->worker = (driven_worker){px_task_peer_id (by->task), (uint16_t)by->result.slot,
                                    (uint8_t)(by->result.serial >> COMMAND_LANE_SHIFT),
@@ -866,9 +861,7 @@ static void discard (work *from, place *in)
 static px_err add_log (work *from, text *results, size_t last)
 {
     command_result result, sizes = {0};
-    /* A peer that cannot ask would send a large log through the submitter's cache. */
-    const uint64_t inside_max =
-        attempt_can_ask (from) || from->root ? ROOM_KEPT : COMMAND_RESULT_MAX / 4;
+    const uint64_t inside_max = from->plan->is_detached ? UINT64_MAX : ROOM_KEPT;
     outputs_set files = {.fds = {-1, -1, attempt_write_log (from)}};
     px_err err = files.fds[2] >= 0 ? upload_outputs (&files, from, inside_max, &sizes) : PX_EFULL;
     char *log = err == PX_OK ? malloc (sizes.files_size + 1) : NULL;
@@ -909,9 +902,8 @@ static bool needs_no_verdict (const work *from, const text *results, const remai
 {
     const bool is_alone = from->root ? from->driven.flags & DRIVEN_IS_UNCLAIMED
                                      : from->setup->is_own && *from->place.folder;
-    return is_alone && from->plan->is_driven && from->plan->has_driver && !from->copy &&
-           !from->err && !left->values.size && !left->values.failed && !left->is_suspended &&
-           results->size <= DIRECT_MAX;
+    return is_alone && from->plan->is_driven && !from->copy && !from->err && !left->values.size &&
+           !left->values.failed && !left->is_suspended && results->size <= DIRECT_MAX;
 }
 
 static px_err finish (work *from, place *in, text *results, size_t last, const remains *left)
@@ -1111,7 +1103,7 @@ px_err server_decline (work *of)
     const uint32_t length = htobe32 (sizeof (driven_answer));
     driven_answer head = {.flags = DRIVEN_IS_DECLINED};
     /* The task has the CPU of a start, so no further worker is to start. */
-    for (uint32_t i = 0; of->slot > slots_of_peer (of) && i < of->slot; i++)
+    for (uint32_t i = 0; of->slot > px_task_peer_slots (of->task) && i < of->slot; i++)
         of->result.slot = places[i].is_preparing ? i + 1 : of->result.slot;
     sign_answer (of, &head);
     of->result.output_size = sizeof length + sizeof head;

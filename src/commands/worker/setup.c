@@ -13,16 +13,12 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include <peerexec/ask.h>
-
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/print.h"
 #include "commands/cc/call.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/in_place.h"
-
-#pragma weak px_task_ask /* releases up to 0.3.0 lack it, and cannot claim a command */
 
 #define NO_ANSWER "peer-run did not answer that host's requests; check the network between them"
 
@@ -221,11 +217,9 @@ static void limit_system (setup *made, const work *of)
         return;
     if (plan->system == SYSTEM_BORROWED && is_foreign (plan))
         strcpy (made->refusal, COMMAND_LACKS "the CPU architecture for --software mine");
-    made->system = !px_task_ask ? SYSTEM_UNOBSERVED
-                   : plan->system != SYSTEM_RESTARTS || !is_foreign (plan)
-                       ? (system_use)plan->system
-                   : plan->is_call ? SYSTEM_ABORTS
-                                   : SYSTEM_WARNS;
+    made->system = plan->system != SYSTEM_RESTARTS || !is_foreign (plan) ? (system_use)plan->system
+                   : plan->is_call                                       ? SYSTEM_ABORTS
+                                                                         : SYSTEM_WARNS;
 }
 
 static setup *setup_new (const work *of)
@@ -284,8 +278,7 @@ bool setup_take (work *of)
     if (!of->setup)
         return false;
     of->result.is_like_here = of->setup->is_like_here;
-    const mode_host host = {.is_like_here =
-                                of->setup->is_like_here && (of->setup->is_own || px_task_ask)};
+    const mode_host host = {.is_like_here = of->setup->is_like_here};
     if (*of->place.home && modes_choose (0, of->plan->isolates, host) == FILE_MODE_IN_PLACE)
         of->place.folder = of->place.home;
     return true;

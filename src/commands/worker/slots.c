@@ -3,12 +3,9 @@
 #include <stdatomic.h>
 #include <sys/resource.h>
 
-#include "base/cgroup.h"
 #include "base/clock.h"
 #include "commands/worker/wait.h"
 #include "core/limits.h"
-
-#pragma weak px_task_peer_slots /* release 0.2.0 lacks it */
 
 enum {
     FILES_EACH = 24, /* descriptors that this process may need for a command */
@@ -30,11 +27,6 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pxi_list waiting = {&waiting, &waiting};
 static slot slots[RUN_SLOTS_MAX];
 static _Atomic uint64_t n_releases;
-
-uint32_t slots_of_peer (const work *of)
-{
-    return px_task_peer_slots ? px_task_peer_slots (of->task) : pxi_processors ();
-}
 
 /* Raise the soft limit of open files, if `n` commands at once need more here. */
 static void make_room (uint32_t n)
@@ -58,7 +50,7 @@ static bool suits (const slot *one, const work *of)
 static slot *find_free (const work *of)
 {
     const uint64_t gpus = of->plan->server ? of->gpus : 0;
-    const uint32_t n_at_once = gpus ? 1 : slots_of_peer (of);
+    const uint32_t n_at_once = gpus ? 1 : px_task_peer_slots (of->task);
     slot *second = NULL;
     uint32_t n_spared = 0;
     bool is_awaited = false;

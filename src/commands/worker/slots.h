@@ -5,8 +5,6 @@
 
 #include "commands/worker/work.h"
 
-/* Return the number of slots of the peer. */
-uint32_t slots_of_peer (const work *of);
 /* Set of->slot to the number that the piece names, or else to the lowest free one whose worker has the same CPUs and
  * GPUs. False: the task is cancelled. */
 bool slots_take (work *of);

@@ -37,7 +37,7 @@ static void wake_running (void)
     if (!shared ()->n_tasks)
         return;
     PXI_LIST_EACH_OF (const work, one, suspension.in_running, &running)
-        wait_wake (one->task);
+        px_task_wake (one->task);
 }
 
 void suspend_watch (work *of, pid_t pid)

@@ -11,10 +11,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/number.h"
-#include "base/print.h"
 #include "commands/worker/attempt.h"
-
-#pragma weak px_task_ask /* releases up to 0.3.0 lack it */
 
 /* A position in a log. */
 typedef struct scan {
@@ -121,9 +118,9 @@ static px_err send_chunks (sender *of)
     size_t size;
     of->in_log = (scan){records_of (of->log, of->log ? of->head.size : 0), "/"};
     of->sent = of->missing = 0;
-    while (!of->sent && next_chunk (of, &bytes, &size)) {
+    if (next_chunk (of, &bytes, &size)) {
         PX_TRY (px_task_ask (of->by->task, bytes, size, &answer, &size));
-        of->begun_ns = of->missing ? of->begun_ns : pxi_clock_ns ();
+        of->begun_ns = pxi_clock_ns ();
         take_reply (of, answer, size);
     }
     PX_TRY (px_task_ask_pipelined (of->by->task, CHUNKS_AHEAD, next_chunk, take_reply, of));
@@ -132,11 +129,6 @@ static px_err send_chunks (sender *of)
 
 static px_err send_output (work *by, int fd, const chunk_head *head, px_file *sent)
 {
-    if (!px_task_ask) {
-        char path[32];
-        pxi_format (path, sizeof path, "/proc/self/fd/%d", fd);
-        return px_task_deliver (by->task, path, sent);
-    }
     char *log =
         head->which == OUTPUT_LOG ? mmap (NULL, head->size, PROT_READ, MAP_PRIVATE, fd, 0) : NULL;
     if (log == MAP_FAILED)

@@ -1,11 +1,10 @@
-/* The waits of peerexec/wait.h for this module, which executors up to 0.4.0 also load. There, every wait returns
- * spuriously after a short time. Deadlines are times of pxi_clock_ns (); UINT64_MAX = none. */
+/* The waits of peerexec/wait.h with deadlines and queues. Deadlines are times of pxi_clock_ns (); UINT64_MAX = none. */
 #ifndef PXI_COMMANDS_WORKER_WAIT_H
 #define PXI_COMMANDS_WORKER_WAIT_H
 
 #include <pthread.h>
 
-#include <peerexec/task.h>
+#include <peerexec/wait.h>
 
 #include "base/list.h"
 #include "base/wait.h"
@@ -13,7 +12,6 @@
 
 /* Returns as px_task_poll () does. */
 px_err wait_poll (px_task *task, struct pollfd *fds, size_t n, uint64_t until_ns);
-void wait_wake (px_task *task);
 
 /* Wait as on a condition variable; `held` protects `queue`. False: the task is cancelled. */
 bool wait_on (pxi_list *queue, pthread_mutex_t *held, px_task *task, uint64_t until_ns);

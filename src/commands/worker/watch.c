@@ -56,7 +56,7 @@ static void sample_output (work *of)
     of->watch.output_size = size;
     of->watch.printed_ns = of->watch.tick_ns;
     of->watch.has_output = true;
-    wait_wake (of->task);
+    px_task_wake (of->task);
 }
 
 /* Now and then the submitter validates the read set, so that a command sees changes, or stops early if it is bound to
@@ -95,7 +95,7 @@ static void beat (work *by, uint64_t now_ns)
         work *one = PXI_LIST_FIND (work, at, watch.in_waiting, &waiting,
                                    at->attempt == check.offset && at->root);
         if (one && vroot_take_check (one->root, &check))
-            wait_wake (one->task);
+            px_task_wake (one->task);
     }
 }
 
@@ -127,7 +127,7 @@ static void resign (const work *of)
             leader = one;
     }
     if (leader)
-        wait_wake (leader->task);
+        px_task_wake (leader->task);
 }
 
 /* Join the list, and return when this attempt's own timer expires. A cancelled task can neither ask nor be woken. */

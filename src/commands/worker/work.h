@@ -16,8 +16,6 @@
 #include "commands/worker/drain.h"
 #include "commands/worker/root/root.h"
 
-#pragma weak px_task_show_failure /* release 0.2.0 lacks it */
-
 enum { RUN_SLOTS_MAX = 4096 /* of one host */ };
 
 typedef struct setup setup;

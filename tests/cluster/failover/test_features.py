@@ -3,6 +3,8 @@
 import json
 import signal
 
+import pytest
+
 import harness
 import loop_hosts
 
@@ -58,14 +60,57 @@ def test_a_loop_does_not_wait_for_a_frozen_host(build, scratch, lan):
         assert (output, code) == ('64 remote\n', 0), warnings
 
 
-def test_a_command_does_not_wait_for_a_frozen_host(cluster):
-    first = cluster.add_worker(*NEVER_DEAD)
-    job = cluster.start('peer-run', '--not-here', '--', 'attend {} && hostname', ':::', 1)
+@pytest.mark.parametrize('options', ['--not-here', '--need far=yes'])
+def test_a_command_does_not_wait_for_a_frozen_host(cluster, options):
+    worker = '--attribute', 'far=yes', *NEVER_DEAD
+    first = cluster.add_worker(*worker)
+    job = cluster.start('peer-run', *options.split(), '--', 'attend {} && hostname', ':::', 1)
     cluster.held(on=first)
-    second = cluster.add_worker(*NEVER_DEAD)
+    second = cluster.add_worker(*worker)
     first.freeze()
     cluster.release(*cluster.held(on=second))
     assert (cluster.finish(job).code, job.output) == (0, 'far2\n'), job.errors
+
+
+WITH_RESOURCES = {
+    'commands': ['peer-run', '--not-here', '--cpus', 2, '--memory', '10M', '--', 'attend {}; hostname', ':::', 1, 2],
+    'calls': ['python3', '-uc', '''import subprocess, peerexecutor
+with peerexecutor.PeerExecutor('--not-here') as executor:
+    print(*executor.with_options(cpus=2).map(subprocess.getoutput, ['attend 1; hostname', 'attend 2; hostname']))'''],
+}
+
+
+@pytest.mark.parametrize('kind', WITH_RESOURCES)
+def test_a_task_with_resources_does_not_wait_for_a_frozen_host(cluster, kind):
+    first, second = (cluster.add_worker('--slots', 2, *NEVER_DEAD) for _ in range(2))
+    job = cluster.start(*WITH_RESOURCES[kind])
+    cluster.held(2)
+    first.freeze()
+    cluster.release(*cluster.held(on=second))
+    cluster.release(*cluster.held(on=second))
+    cluster.wait_for(lambda: job.output.split() == ['far2'] * 2)
+    first.thaw()  # an executor shuts down with all its workers
+    cluster.release_all()
+    assert cluster.finish(job).code == 0, job.errors
+
+
+def test_an_attempt_in_copy_mode_does_not_overtake_one_in_place(cluster):
+    """The peerd of the local host runs the command in place, and stops responding."""
+    cluster.add_worker()
+    fitting = '--attribute', 'fits=yes', *NEVER_DEAD
+    local = cluster.start('peerd', *fitting)
+    cluster.wait_for(lambda: len(json.loads(cluster.run('peer-top', '--once', '--json').output)) == 2)
+    job = cluster.start('peer-run', '--copy', '--need', 'fits=yes', '--',
+                        'echo begun >> log; attend {}; hostname >> log', ':::', 1)
+    in_place, = cluster.held(on=cluster.near)
+    remote = cluster.add_worker(*fitting)
+    local.signal(signal.SIGSTOP)
+    cluster.release(*cluster.held(on=remote))
+    cluster.wait_for(lambda: 'sh' not in remote.processes().values())
+    local.signal(signal.SIGCONT)
+    cluster.release(in_place)
+    assert cluster.finish(job).code == 0, job.errors
+    assert (cluster.project / 'log').read_text() == 'begun\nnear\n'
 
 
 def test_detached_commands_survive_the_host_of_their_root(cluster):

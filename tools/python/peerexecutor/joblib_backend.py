@@ -20,7 +20,7 @@ from .pool import Pool
 from .trust import Trust, is_inert
 
 
-# Scripts for release 0.4.0 expect a TypeError, and those for loky a PicklingError.
+# Scripts catch the TypeError of pickle, or the PicklingError of loky.
 UnpicklableType = type('TypeError', (TypeError, pickle.PicklingError), {})
 
 

@@ -26,7 +26,7 @@ def warn(text: str) -> None:
 
 
 def notify(text: str) -> None:
-    """Report a notice of the executor itself. A script that has configured `logging` gets a record, as released."""
+    """Report a notice of the executor itself. A script that has configured `logging` gets a record."""
     if log.hasHandlers():
         log.warning('peerexecutor: %s', text)
     elif log.isEnabledFor(logging.WARNING) and log.filter(logging.makeLogRecord(

@@ -96,9 +96,9 @@ reply_kind live_publish (desk *in, ticket *of, const question_head *asked, const
     pthread_mutex_lock (&of->receiving);
     reply_kind reply = REPLY_GO;
     if (of->published[0] != attempt || of->published[1] < head.sequence) {
-        upload *large =
-            head.is_large ? inbox_take (&of->outputs, OUTPUT_LOG, memcpy (&file, bytes, size), NULL)
-                          : NULL;
+        upload *large = head.is_large
+                            ? inbox_take (&of->outputs, OUTPUT_LOG, memcpy (&file, bytes, size))
+                            : NULL;
         reply = head.is_large && (!large || large->error)
                     ? REPLY_BACK
                     : commit_live (in, of, policy, attempt, large, bytes, size, to);

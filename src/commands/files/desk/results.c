@@ -14,21 +14,21 @@
 /* ---- large outputs ---------------------------------------------------------------------------- */
 
 /* `of` may be NULL. The log is taken last, and what other attempts have sent is dropped then. NULL: errno says why. */
-static upload *take_output (ticket *of, uint64_t which, const void *reference, px_job *job)
+static upload *take_output (ticket *of, uint64_t which, const void *reference)
 {
     px_file file;
     memcpy (&file, reference, sizeof file);
     if (!of)
-        return inbox_take (&(inbox){0}, which, &file, job);
+        return inbox_take (&(inbox){0}, which, &file);
     pthread_mutex_lock (&of->receiving);
-    upload *taken = inbox_take (&of->outputs, which, &file, job);
+    upload *taken = inbox_take (&of->outputs, which, &file);
     if (taken && which == OUTPUT_LOG)
         inbox_clear (&of->outputs);
     pthread_mutex_unlock (&of->receiving);
     return taken;
 }
 
-command_result *desk_receive (desk *by, px_job *job, const command_result *told, const char *more)
+command_result *desk_receive (desk *by, const command_result *told, const char *more)
 {
     const uint64_t sizes[OUTPUTS] = {told->output_size, told->error_size,
                                      told->files_size + told->note_size};
@@ -39,7 +39,7 @@ command_result *desk_receive (desk *by, px_job *job, const command_result *told,
         if (!(told->flags & (uint32_t)RESULT_LARGE_OUTPUT << i))
             continue;
         ticket *of = by ? ticket_find (by, told->serial) : NULL;
-        large[i] = take_output (of, i, more + i * sizes[0], job);
+        large[i] = take_output (of, i, more + i * sizes[0]);
         error = large[i] ? large[i]->error : errno;
         *(i ? &head.error_size : &head.output_size) = large[i] ? large[i]->size : 0;
         if (of)
@@ -67,11 +67,10 @@ static void fail_receiving (desk_verdict *found, const char *path, int error)
     reason_word (&found->why, REASON_UNRECEIVED, strerror (error));
 }
 
-upload *desk_take_log (desk *from, uint64_t serial, const void *files, px_job *job,
-                       desk_verdict *found)
+upload *desk_take_log (desk *from, uint64_t serial, const void *files, desk_verdict *found)
 {
     ticket *of = ticket_find (from, serial);
-    upload *log = of && of->log ? of->log : take_output (of, OUTPUT_LOG, files, job);
+    upload *log = of && of->log ? of->log : take_output (of, OUTPUT_LOG, files);
     if (of)
         of->log = NULL;
     if (!log || log->error) {
@@ -167,7 +166,7 @@ static bool lacks_space (const desk_verdict *of)
 
 /* No commit may fail for the space that later ones hold. A large log is used up by its first attempt. */
 static void take_log (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
-                      px_job *job, bool replays, desk_verdict *found)
+                      bool replays, desk_verdict *found)
 {
     ticket *of = ticket_find (by, serial);
     fail_receiving (found, "", ENOMEM);
@@ -175,7 +174,7 @@ static void take_log (desk *by, uint64_t serial, const void *files, size_t size,
         return;
     if (is_large) {
         drop_batch (by);
-        of->log = desk_take_log (by, serial, files, job, found);
+        of->log = desk_take_log (by, serial, files, found);
     }
     if (of->log)
         commit (by, of, of->log->bytes, of->log->size, replays, found);
@@ -212,9 +211,9 @@ void desk_stage (desk *by, uint64_t serial, const command_result *told, const ch
 }
 
 void desk_commit (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
-                  px_job *job, desk_verdict *found)
+                  desk_verdict *found)
 {
-    take_log (by, serial, files, size, is_large, job, true, found);
+    take_log (by, serial, files, size, is_large, true, found);
 }
 
 desk_accesses desk_take_accesses (desk *from, uint64_t serial)
@@ -234,7 +233,7 @@ desk_accesses desk_take_accesses (desk *from, uint64_t serial)
 }
 
 void desk_validate (desk *by, uint64_t serial, const void *files, size_t size, bool is_large,
-                    px_job *job, desk_verdict *found)
+                    desk_verdict *found)
 {
-    take_log (by, serial, files, size, is_large, job, false, found);
+    take_log (by, serial, files, size, is_large, false, found);
 }

@@ -4,7 +4,7 @@
  * A command may be observed (docs/design/commands.md). It then gets each file when it first uses it, and is aborted if
  * it uses a path outside that directory in a way that could change its result.
  *
- * Peers of release 0.2.0 run this code, so it calls only library functions that they have. One thread at a time. */
+ * One thread at a time. */
 #ifndef PXI_COMMANDS_WORKER_COPY_COPY_H
 #define PXI_COMMANDS_WORKER_COPY_COPY_H
 

@@ -4,8 +4,8 @@
  * Every name is looked up before the command can create, remove or move it, and a directory is completed before it is
  * removed or moved. So a name that is new here was never touched by the command.
  *
- * A peer before 0.4.0 and a detached job cannot ask, and have only snapshots. They take other names for missing. The
- * commit checks each such guess, and the next attempt gets the file. */
+ * A detached command cannot ask, and has only snapshots. It takes other names for missing. The commit checks each such
+ * guess, and the next attempt gets the file. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
