@@ -46,7 +46,8 @@ tree = static_library('pxtree', 'common/tree.c', include_directories: [src_inc, 
 tree_dep = declare_dependency(link_with: tree, include_directories: include_directories('.'))
 
 # ---- commands: programs with many inputs ----
-px_command = shared_module('px_command', px_command_src, command_interface, '../src/cli/scratch.c', name_prefix: '',
+px_command = shared_module('px_command', px_command_src, commands_migration_src, command_interface,
+  '../src/cli/scratch.c', name_prefix: '',
   include_directories: commands_inc, link_with: commands_shared, dependencies: [store_dep, thread_dep, nettle_dep, fuse_dep, dl_dep],
   link_args: '-Wl,-z,nodelete', # its sampling thread may outlive the job
   gnu_symbol_visibility: 'hidden', install: true, install_dir: libexecdir)

@@ -5,7 +5,8 @@ sodium_dep = dependency('libsodium', version: '>=1.0.18')
 # 3.3.0 accepts a file system that is already mounted (/dev/fd/N).
 fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').partial_dependency(compile_args: true)
 commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
-  'protocol/causes.c', 'protocol/describe.c', 'protocol/locks.c', 'protocol/pacing.c', 'protocol/permissions.c',
+  'protocol/causes.c', 'protocol/describe.c', 'protocol/detached.c', 'protocol/locks.c', 'protocol/pacing.c',
+  'protocol/permissions.c',
   'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/rerun.c',
   'protocol/fallback.c', 'protocol/fingerprint.c', 'protocol/system.c', 'protocol/shell.c', 'protocol/table.c',
   'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
@@ -58,11 +59,13 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
   'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c',
   'worker/root/caller.c', 'worker/root/listings.c', 'worker/root/overlay.c', 'worker/misses.c',
   'worker/copy/listings.c', 'worker/patterns.c', 'worker/transaction.c')
+commands_migration_src = files('migration/archives.c', 'migration/migrate.c', 'migration/plans.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
 command_interface = custom_target('command-interface', output: 'command_interface.c',
   input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/request.h', 'worker/copy/restarts.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
-    'worker/transaction.h', 'protocol/describe.c', 'protocol/detached.h', 'protocol/driven.h', 'protocol/estimate.h', 'protocol/outage.h',
+    'worker/transaction.h', 'protocol/describe.c', 'protocol/detached.c', 'protocol/detached.h', 'protocol/driven.h',
+    'protocol/estimate.h', 'protocol/outage.h',
     'protocol/pacing.c', 'protocol/pacing.h', 'protocol/rerun.c', 'protocol/rerun.h', 'protocol/modes.h',
     'protocol/system.c', 'protocol/system.h', 'protocol/fingerprint.c', 'protocol/fingerprint.h',
     'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',

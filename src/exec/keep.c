@@ -12,6 +12,8 @@
  * (exec/reuse.c) are known by other means.
  *
  * The names are made by the root's task only; the rest may happen on any thread of the pool. */
+#include "exec/keep.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -51,6 +53,20 @@ void pxi_keeper_free (pxi_keeper *keeper)
 }
 
 /* ---- names ----------------------------------------------------------------------------------- */
+
+pxi_request_name pxi_keep_name_branch (const void *shared, size_t size, const char *task)
+{
+    const pxi_request_name name = pxi_reuse_name (&(pxi_request_name){{0}}, shared, size);
+    return pxi_reuse_name (&name, task, strlen (task));
+}
+
+pxi_request_name pxi_keep_name_first (const pxi_request_name *branch, const void *input,
+                                      size_t size)
+{
+    pxi_request_name name = pxi_reuse_name (branch, input, size);
+    name.digest[1] ^= pxi_mix64 (0);
+    return name;
+}
 
 void pxi_keep_name_task (pxi_open_branch *branch)
 {

@@ -585,6 +585,8 @@ test('compat-stored', pytest, args: files('../compat/test_stored.py'), protocol:
   depends: [cluster_fixture_needs, cluster_work, peer_cache, peer_tune, example_modules['bogosity']])
 test('compat-releases', pytest, args: files('../compat/test_releases.py'), protocol: 'tap', suite: 'compat', timeout: 600,
   depends: [cluster_fixture_needs, peer_cache, peer_tune])
+test('compat-migration', pytest, args: files('../compat/test_migration.py'), protocol: 'tap', suite: 'compat',
+  timeout: 600, depends: cluster_fixture_needs)
 test('compat-manual', python, protocol: 'tap', suite: 'compat', timeout: 1800,
   args: [files('../compat/manual_examples.py'), meson.project_build_root()],
   depends: manual_all_needs)

@@ -35,7 +35,7 @@ RESULTS = {
 
 
 def restore(cluster, archive):
-    """Give the user the files of the sample, and start today's peerd with its journal and its cluster file."""
+    """Give the user the files of the sample, with its cluster file. Return the worker, which runs no peerd."""
     worker, = cluster.workers or [cluster.add_worker()]
     worker.kill()
     for host in cluster.hosts:
@@ -45,6 +45,10 @@ def restore(cluster, archive):
                     host.name, check=True)
     for name in 'tools', 'src':  # the commands of the sample have searched these directories
         (cluster.near.root / 'srv' / name).mkdir(exist_ok=True)
+    return worker
+
+
+def continue_jobs(worker):
     worker.start_peerd(('--slots', 32, '--journal', f'{freeze.HOME}/journal'), worker.user)
 
 
@@ -147,7 +151,7 @@ def test_what_a_release_has_stored_opens(cluster, build, scratch, version):
         freeze.freeze(cluster, namespaces.ROOT, build, version, archive)
     elif platform.machine() != 'x86_64':
         pytest.skip('the journals of the samples contain programs for x86-64')
-    restore(cluster, archive)
+    continue_jobs(restore(cluster, archive))
     checks = {'cancelled': check_cancelled, 'inputs': check_inputs, 'later': check_later, 'periodic': check_periodic}
     for job in freeze.jobs_of(version):
         checks.get(job, check_result)(cluster, job)

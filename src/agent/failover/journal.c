@@ -18,6 +18,7 @@
 
 #include "agent/blob.h"
 #include "agent/failover/failover.h"
+#include "agent/failover/migration.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
 #include "agent/spec.h"
@@ -435,7 +436,7 @@ px_err pxi_recorder_restore (pxi_agent *agent, char *why)
     pxi_recorder *recorder = agent->recorder;
     if (!recorder)
         return PX_OK;
-    pxi_journal_each (recorder->journal, restore, agent);
+    pxi_migration_each (agent, recorder->journal, &recorder->programs, restore);
     pxi_outcome_files_sweep (agent->config.journal, names_file, recorder->journal);
     pxi_cache_remove (&recorder->programs, is_needed, recorder->journal);
     int result = pxi_background_start (&recorder->thread, run, recorder);

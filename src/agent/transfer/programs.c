@@ -296,6 +296,19 @@ static bool is_known (pxi_agent *agent, uint64_t key)
     return can_run || comes;
 }
 
+/* Return true if the program is this installation's px_command.so, which then need not be fetched. */
+static bool begin_installed (pxi_agent *agent, uint64_t key)
+{
+    const pxi_kept *file = &agent->program.commands;
+    pxi_digest *digest = &agent->travel->programs.installed;
+    if (!file->path || file->fd < 0 || pxi_kept_is_replaced (file) ||
+        (!pxi_digest_key (digest) && pxi_digest_file (file->path, digest) != PX_OK) ||
+        pxi_digest_key (digest) != key)
+        return false;
+    begin_executor (agent, file->path, digest);
+    return true;
+}
+
 bool pxi_programs_restore (pxi_agent *agent, const pxi_cache *copies, uint64_t key)
 {
     char path[PATH_MAX];
@@ -303,7 +316,7 @@ bool pxi_programs_restore (pxi_agent *agent, const pxi_cache *copies, uint64_t k
     if (pxi_programs_find (agent, key) || is_known (agent, key))
         return true;
     if (!pxi_cache_find (copies, key, path, &digest))
-        return false;
+        return agent->config.programs == PX_PROGRAMS_ANY && begin_installed (agent, key);
     begin (agent, path, &digest);
     return true;
 }
@@ -318,19 +331,6 @@ static pxi_coming **place_of (pxi_programs *programs, uint64_t key)
         place = programs->coming[i] ? place : &programs->coming[i];
     }
     return place;
-}
-
-/* Return true if the program is this installation's px_command.so, which then need not be fetched. */
-static bool begin_installed (pxi_agent *agent, uint64_t key)
-{
-    const pxi_kept *file = &agent->program.commands;
-    pxi_digest *digest = &agent->travel->programs.installed;
-    if (!file->path || file->fd < 0 || pxi_kept_is_replaced (file) ||
-        (!pxi_digest_key (digest) && pxi_digest_file (file->path, digest) != PX_OK) ||
-        pxi_digest_key (digest) != key)
-        return false;
-    begin_executor (agent, file->path, digest);
-    return true;
 }
 
 /* Begin the file before looking for a complete one, which another peer may have made just before. */

@@ -39,8 +39,8 @@ const pxi_module *pxi_programs_next (const pxi_agent *agent, const pxi_module *a
 /* A BRING is about to leave. True: it need not, since the program lies on the disk, or another peer of this host gets
  * it. The core is told which. */
 bool pxi_programs_near (pxi_agent *agent, const pxi_message *bring);
-/* Find the program of a root from the journal, here or among the journal's copies. Return false if it is gone. If an
- * executor has to tell its tasks first, the core hears whether it can be run. */
+/* Find the program of a root from the journal, here, among the journal's copies or in this installation. Return false
+ * if it is gone. If an executor has to tell its tasks first, the core hears whether it can be run. */
 bool pxi_programs_restore (pxi_agent *agent, const pxi_cache *copies, uint64_t key);
 /* Add a module of this peer's own, with its tasks, and take it; NULL inside = this peer has the module of this key. */
 void pxi_programs_add (pxi_agent *agent, uint64_t key, pxi_module **module_p);

@@ -6,6 +6,7 @@
  *                then for each command: memo_command, inputs, standard input
  *
  * Version 1 has a manifest of two blocks after the names, and another after each command (commands/files/version1.h).
+ * Its results have archives in place of logs, unless the commands ran after a migration (commands/migration/).
  *
  * A list in the cache has the commands whose files are in place: a second --attach must not add them again. */
 #include <errno.h>
@@ -207,7 +208,7 @@ static bool read_command (reader *from, struct kept *to)
     if (!all || !read_struct (from, &head, sizeof head) ||
         head.number <= (to->n ? all[to->n - 1].item.number : 0))
         return false;
-    to->submitted_ns = head.submitted_ns;
+    to->submitted_ns = to->is_version1 ? 0 : head.submitted_ns; /* 0.3.0 has a digest there */
     kept_command *read = &all[to->n++];
     *read = (kept_command){.item = {.number = head.number}};
     inputs *with = &read->item.inputs;
@@ -414,7 +415,10 @@ bool kept_take (struct kept *of, struct command *command, fleet_end *ended)
     of->has_told |= !result;
     if (!result)
         return false;
-    *ended = fleet_end_of (memcpy (result, found->result, found->result_size));
+    memcpy (result, found->result, found->result_size);
+    if (of->is_version1) /* its release had only copy mode, which thus needs no warning */
+        result->flags &= ~(uint32_t)RESULT_WAS_COPIED;
+    *ended = fleet_end_of (result);
     command->was_attached = found->was_attached;
     return true;
 }
@@ -426,25 +430,30 @@ static record_reader files_of (const kept_command *of)
                        head.files_size);
 }
 
+static bool has_archive (const struct kept *in, const kept_command *of)
+{
+    return in->is_version1 && !(result_of (of).flags & RESULT_WAS_COPIED);
+}
+
 bool kept_convert (const struct kept *of, uint64_t number, text *log, text *named)
 {
     const kept_command *found = find (of, number);
     const command_result head = result_of (found);
     const version1_command old = {
         ".", found->files, of->shared, files_of (found).at, head.files_size, head.start_ns};
-    if (of->is_version1)
+    if (has_archive (of, found))
         log->failed = !version1_convert (&old, log, named);
     else if (*of->moved_to)
         snapshot_move_log (of->directory.items[0], of->moved_to,
                            records_of (old.archive, old.archive_size), log);
-    return of->is_version1 || *of->moved_to;
+    return has_archive (of, found) || *of->moved_to;
 }
 
 bool kept_back_up (struct kept *of)
 {
     bool is_safe = true;
     for (const kept_command *at = of->commands; at < of->commands + of->n; at++) {
-        if (at->was_attached && at->result && !of->is_version1)
+        if (at->was_attached && at->result && !has_archive (of, at))
             backups_note_committed (of->backups, files_of (at));
     }
     for (const kept_command *at = of->commands; is_safe && at < of->commands + of->n; at++) {

@@ -670,7 +670,7 @@ bool fleet_detach (fleet *of, const control_limits *limits, const text *memo, bo
     of->input.size = 0;
     make_input (of); /* the place has the common snapshot by now */
     text input = {.failed = memo->failed || of->collected.failed || of->input.failed};
-    const detached_head head = {*limits, of->lanes[0].n_sent};
+    const detached_head head = detached_head_of (limits, of->lanes[0].n_sent, DETACHED_MAGIC);
     px_job_options options = PX_JOB_OPTIONS_INIT;
     options.total = of->n_begun;
     options.copies = COPIES;

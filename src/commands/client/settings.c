@@ -374,8 +374,7 @@ static bool read_host (struct settings *settings)
 static bool read_reserved (struct settings *settings)
 {
     fleet_plan *plan = &settings->fleet;
-    if (!settings->driver && (settings->reserved || plan->head.cpus) &&
-        settings->from.lines)
+    if (!settings->driver && (settings->reserved || plan->head.cpus) && settings->from.lines)
         return output_complain (
             "--persistent",
             "cannot be combined with --cpus or --memory: use -j to limit the number of workers");

@@ -123,16 +123,15 @@ bool sharing_open (sharing *made, const struct settings *settings, const char *w
         return false;
     const char *served[] = {SYSTEM_LOADER_CACHE, NULL};
     bool serves = !settings->uses_hosts_software && has_own_libraries ();
-    made->exports =
-        exports_new (&(exports_plan){.directory = home,
-                                     .environment = environ,
-                                     .words = plan->words,
-                                     .secrets = secrets,
-                                     .served = serves ? served : NULL,
-                                     .spool = settings->spool_path,
-                                     .reads = settings->reads.items,
-                                     .has_options = !settings->driver,
-                                     .may_lend = !settings->uses_hosts_software});
+    made->exports = exports_new (&(exports_plan){.directory = home,
+                                                 .environment = environ,
+                                                 .words = plan->words,
+                                                 .secrets = secrets,
+                                                 .served = serves ? served : NULL,
+                                                 .spool = settings->spool_path,
+                                                 .reads = settings->reads.items,
+                                                 .has_options = !settings->driver,
+                                                 .may_lend = !settings->uses_hosts_software});
     made->earlier = recall_open (home, plan->words, !settings->driver);
     return (made->exports && made->earlier &&
             (!settings->uses_hosts_software || leave_software (made, from))) ||

@@ -4,35 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/digest.h"
 #include "base/print.h"
 #include "commands/protocol/table.h"
-
-/* The stored layouts, which never change. */
-enum {
-    USE_READS,
-    USE_APPENDS,
-    USE_REPLACES
-}; /* the last two: it stood behind >> or >, and was not sent */
-typedef struct stored_item {
-    const char *unused;
-    uint8_t is_directory, is_named, is_whole, is_link, is_recent;
-    uint32_t use;
-    uint64_t device, inode, size;
-    int64_t mtime_ns, ctime_ns;
-    uint64_t taken_size; /* of the content that the command got */
-    pxi_digest digest;   /* of that content */
-    uint64_t offered[6];
-} stored_item;
-
-enum { KIND_FILE, KIND_LARGE, KIND_DIRECTORY, KIND_LINK, KIND_REMOVED };
-enum { RECREATED = 1, REWRITTEN = 2 };
-/* The path with a NUL byte follows, then the bytes. */
-typedef struct stored_head {
-    uint64_t size, path_size;
-    int64_t mtime_ns;
-    uint32_t kind, mode, is_shared, changes;
-} stored_head;
 
 /* A file that was written anew does not begin with so many old bytes by chance. */
 enum { PREFIX_SURE = 64 };
@@ -167,22 +140,15 @@ static bool convert (const version1_command *in, const entry *of, text *to, text
     return true;
 }
 
-/* Read the next entry. Detached commands never returned files of KIND_LARGE. */
 static bool read_entry (const version1_command *in, const table *got, const char **at, entry *to)
 {
     struct stat status;
-    size_t left = (size_t)(in->archive + in->archive_size - *at);
-    if (left < sizeof to->head)
-        return false;
-    const stored_head *head = memcpy (&to->head, *at, sizeof to->head);
-    const char *path = *at + sizeof *head;
-    left -= sizeof *head;
-    if (!head->path_size || head->path_size > left || head->size > left - head->path_size ||
-        path[head->path_size - 1] || head->kind > KIND_REMOVED || head->kind == KIND_LARGE)
+    const stored_head *head = &to->head;
+    const char *path = version1_next_entry (at, in->archive + in->archive_size, &to->head);
+    if (!path)
         return false;
     to->bytes = path + head->path_size;
     to->got = table_find (got, path);
-    *at = to->bytes + head->size;
     bool follows =
         to->got && !to->got->is_link && head->kind != KIND_REMOVED && !(head->changes & RECREATED);
     if (!resolve (in->directory, path, follows, to->path))

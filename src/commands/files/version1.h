@@ -4,7 +4,53 @@
 #ifndef PXI_COMMANDS_FILES_VERSION1_H
 #define PXI_COMMANDS_FILES_VERSION1_H
 
+#include <string.h>
+
+#include "base/digest.h"
 #include "commands/protocol/records.h"
+
+/* The stored layouts, which never change. */
+enum {
+    USE_READS,
+    USE_APPENDS,
+    USE_REPLACES
+}; /* the last two: it stood behind >> or >, and was not sent */
+typedef struct stored_item {
+    const char *unused;
+    uint8_t is_directory, is_named, is_whole, is_link, is_recent;
+    uint32_t use;
+    uint64_t device, inode, size;
+    int64_t mtime_ns, ctime_ns;
+    uint64_t taken_size; /* of the content that the command got */
+    pxi_digest digest;   /* of that content */
+    uint64_t offered[6];
+} stored_item;
+
+enum { KIND_FILE, KIND_LARGE, KIND_DIRECTORY, KIND_LINK, KIND_REMOVED };
+enum { RECREATED = 1, REWRITTEN = 2 };
+/* The path with a NUL byte follows, then the bytes. */
+typedef struct stored_head {
+    uint64_t size, path_size;
+    int64_t mtime_ns;
+    uint32_t kind, mode, is_shared, changes;
+} stored_head;
+
+/* Return the path of the archive's entry at *at, and go to the next one. NULL: it is malformed. Detached commands never
+ * had files of KIND_LARGE. */
+static inline const char *version1_next_entry (const char **at, const char *end, stored_head *head)
+{
+    size_t left = (size_t)(end - *at);
+    if (left < sizeof *head)
+        return NULL;
+    memcpy (head, *at, sizeof *head);
+    const char *path = *at + sizeof *head;
+    left -= sizeof *head;
+    if (!head->path_size || head->path_size > left || head->size > left - head->path_size ||
+        path[head->path_size - 1] || head->kind > KIND_REMOVED || head->kind == KIND_LARGE)
+        return NULL;
+    *at = path + head->path_size + head->size;
+    return path;
+}
 
 /* Two blocks of the memo. */
 typedef struct version1_manifest {

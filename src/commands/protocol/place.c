@@ -34,6 +34,7 @@ typedef struct place_head {
     place_process from;
     uint64_t n[N_LISTS], files_size;
 } place_head;
+_Static_assert(sizeof (place_head) == 384 && N_TEXTS == 12, "journals store this: see detached.h");
 
 void place_add (text *to, const command_place *added)
 {
@@ -52,19 +53,27 @@ void place_add (text *to, const command_place *added)
 
 bool place_read (const char *bytes, size_t size, command_place *read)
 {
+    return place_read_as (bytes, size, &(place_layout){sizeof read->from, N_TEXTS, N_LISTS}, read);
+}
+
+bool place_read_as (const char *bytes, size_t size, const place_layout *layout, command_place *read)
+{
     place_head head;
-    const char *at = bytes + sizeof head, *end = bytes + size;
+    const size_t counts_size = layout->n_lists * sizeof *head.n,
+                 head_size = layout->process_size + counts_size + sizeof head.files_size;
     *read = (command_place){0};
-    if (size < sizeof head)
+    if (size < head_size)
         return false;
-    memcpy (&head, bytes, sizeof head);
-    read->from = head.from;
-    const char **strings = text_strings (&at, end, N_TEXTS);
+    const char *at = bytes + head_size, *end = bytes + size;
+    memcpy (&read->from, bytes, layout->process_size);
+    memcpy (head.n, bytes + layout->process_size, counts_size);
+    memcpy (&head.files_size, at - sizeof head.files_size, sizeof head.files_size);
+    const char **strings = text_strings (&at, end, layout->n_texts);
     bool is_whole = strings != NULL;
-    for (size_t i = 0; is_whole && i < N_TEXTS; i++)
+    for (size_t i = 0; is_whole && i < layout->n_texts; i++)
         TEXT_OF (read, i) = strings[i];
     free (strings);
-    for (size_t i = 0; is_whole && i < N_LISTS; i++)
+    for (size_t i = 0; is_whole && i < layout->n_lists; i++)
         is_whole = (LIST_OF (read, i) = text_strings (&at, end, head.n[i])) != NULL;
     read->files = at;
     read->files_size = head.files_size;

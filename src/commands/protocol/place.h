@@ -67,6 +67,13 @@ typedef struct command_place {
 void place_add (struct text *to, const command_place *added);
 /* Read it again. Its texts are those of `bytes`. False: something is missing, or there is no memory. */
 bool place_read (const char *bytes, size_t size, command_place *read);
+/* The parts of a place that a release has written. Later releases have only added parts at the end of each. */
+typedef struct place_layout {
+    size_t process_size, n_texts, n_lists;
+} place_layout;
+/* Like place_read (), for a stored place. The parts that it lacks are zeros and NULL. */
+bool place_read_as (const char *bytes, size_t size, const place_layout *layout,
+                    command_place *read);
 void place_free (command_place *of);
 
 void place_host_read (place_host *read);

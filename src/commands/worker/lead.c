@@ -236,6 +236,7 @@ typedef struct entry {
 typedef struct root {
     px_task *task;
     const command_plan *plan;
+    const char *magic; /* of the result */
     control_limits limits;
     px_branch branch;
     entry *entries;
@@ -278,42 +279,26 @@ static void report (root *in, entry *of, const command_result *result)
     px_task_report (in->task, &told);
 }
 
-/* A root that runs again finds the results of subtasks that it asks for in the same way. So the serial number counts
- * the starts of this command only. */
 static px_err add (root *in, entry *command)
 {
     text piece = {0};
-    command_head head;
-    memcpy (&head, command->piece, sizeof head);
-    size_t front = sizeof head + head.notes_size;
-    command_request asked;
-    memcpy (&asked, command->piece + front, sizeof asked);
-    text_add (&piece, command->piece, sizeof head);
-    describe_label (&piece, (uint64_t)(command - in->entries) + 1,
-                    command->piece + front + sizeof asked,
-                    pxi_above (command->size - front - sizeof asked, asked.files_size));
-    text_add (&piece, command->piece + sizeof head, head.notes_size);
+    const uint64_t index = (uint64_t)(command - in->entries);
+    detached_start start = {.label = index + 1, .serial = command->n_starts++};
     for (size_t i = 0; i < in->policy.n; i++) {
         if (!rerun_has_given_up (&in->policy.hosts[i]))
             continue;
-        text_add (&piece, &(char){NOTE_BARRED}, 1);
-        text_push (&piece, in->policy.hosts[i].name);
+        text_add (&start.barred, &(char){NOTE_BARRED}, 1);
+        text_push (&start.barred, in->policy.hosts[i].name);
     }
-    text_add (&piece, "\0\0\0\0\0\0\0", -piece.size % 8);
-    head.notes_size = (uint32_t)(piece.size - sizeof head);
-    uint64_t serial = command->n_starts++, index = (uint64_t)(command - in->entries);
-    text_add (&piece, (const char *)&serial, sizeof serial);
-    text_add (&piece, command->piece + front + sizeof serial,
-              command->size - front - sizeof serial);
+    detached_write_start (&piece, command->piece, command->size, &start);
     text_add (&in->started, (const char *)&index, sizeof index);
     px_err err = piece.failed || in->started.failed
                      ? PX_ENOMEM
                      : request (in->task, in->plan, command->piece, command->size);
-    if (err == PX_OK) {
-        memcpy (piece.bytes, &head, sizeof head);
+    if (err == PX_OK)
         err = px_branch_add (in->branch, run, piece.bytes, piece.size);
-    }
     free (piece.bytes);
+    free (start.barred.bytes);
     return err;
 }
 
@@ -477,7 +462,7 @@ static uint64_t start_doubtful (root *in, px_err *err)
 static px_err return_results (const root *in, const char *memo, uint64_t memo_size)
 {
     text all = {0};
-    text_put (&all, DETACHED_MAGIC);
+    text_add (&all, in->magic, DETACHED_MAGIC_SIZE);
     block_add (&all, memo, memo_size);
     for (uint64_t i = 0; i < in->n_entries; i++) {
         if (!in->entries[i].result)
@@ -502,14 +487,11 @@ static px_err run_entries (root *in, const char *at, const char *end)
             "malformed request: expected a memo and a command_plan; please report this as a bug");
     report (in, in->entries, NULL);
     in->plan = plan;
-    in->size = strlen (DETACHED_MAGIC) + memo_size + 2 * sizeof memo_size;
+    in->size = DETACHED_MAGIC_SIZE + memo_size + 2 * sizeof memo_size;
     px_err err = open_branch (in->task, plan, plan_size, NULL, NULL, &in->branch);
     for (uint64_t i = 0; i < in->n_entries && err == PX_OK; i++) {
         entry *next = &in->entries[i];
-        next->piece = block_next (&at, end, &next->size);
-        size_t least = sizeof (command_head) + sizeof (command_request);
-        if (!next->piece || next->size < least ||
-            ((const command_head *)(const void *)next->piece)->notes_size > next->size - least)
+        if (!(next->piece = detached_next_piece (&at, end, &next->size)))
             return px_task_fail (in->task, "malformed request: expected a piece for each command; "
                                            "please report this as a bug");
         err = start (in, next);
@@ -531,6 +513,7 @@ static px_err all (px_task *task, const void *input, size_t input_size)
     px_err err = PX_ENOMEM;
     if (in && entries) {
         in->task = task;
+        in->magic = head->result_magic;
         in->limits = head->limits;
         in->entries = entries;
         in->n_entries = head->n_commands;
