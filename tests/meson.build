@@ -24,6 +24,8 @@ cluster_fixture_needs = [attend, peerexec_shared, peerd, peer_cc, peer_jobs, pee
   px_exec, px_program]
 test('cluster-fixture', pytest, args: files('lib/test_cluster_fixture.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: cluster_fixture_needs)
+test('cluster-upgrades', pytest, args: files('cluster/failover/test_upgrades.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 600, depends: [cluster_fixture_needs, peer_up])
 test('cluster-slow-hosts', pytest, args: files('cluster/network/test_slow_hosts.py'), protocol: 'tap', suite: 'cluster',
   timeout: 400, depends: cluster_fixture_needs)
 test('cluster-ignored-lines', pytest, args: files('cluster/network/test_ignored_lines.py'), protocol: 'tap',

@@ -206,7 +206,8 @@ typedef enum px_bystander_cause {
     PX_BYSTANDER_UNMET = 9,
     /* The peer's host does not match px_job_options.need. `why` says what the host has instead. */
     PX_BYSTANDER_UNFIT = 10,
-    /* The host speaks another protocol version. */
+    /* The host speaks another protocol version, older or newer. `why` names both hosts and their releases. Up to
+     * release 0.7.0, such a host has the id 0, and its address as its name. */
     PX_BYSTANDER_OLDER = 11
 } px_bystander_cause;
 
@@ -219,8 +220,8 @@ typedef struct px_bystander {
     char why[PX_BYSTANDER_WHY_SIZE]; /* message from the peer's executor; "" = none */
 } px_bystander;
 
-/** List the known peers that a finished job did not use, each with the reason. The list is empty if the job needed no
- *  other peers, which means that its subtasks waited less than 0.1 s in total for a free slot.
+/** List the known peers that a finished job did not use, each with the reason. If the job needed no other peers,
+ *  because its subtasks waited less than 0.1 s in total for a free slot, only hosts of another version are listed.
  *  Units:     Returns the number of such peers, or 0 until the job has ended. At most `n_max` of them are stored.
  *  Threads:   Call it from any thread.
  *  Since:     0.2 */

@@ -141,7 +141,8 @@ static void finish_root (pxi_agent *agent, pxi_root *root, pxi_outcome *outcome,
     pxi_root_finish (root, outcome, agent->name, message);
     if (is_first)
         pxi_sampler_end_root (agent, root);
-    if (is_news && pxi_root_print_bystanders (root, text, sizeof text))
+    if (is_news && pxi_root_print_bystanders (root, text, sizeof text) &&
+        pxi_bystanders_are_news (agent, root))
         pxi_log (&agent->log, PX_LOG_WARNING, "help", "%s", text);
     if (is_news)
         pxi_why_tell (agent, root);

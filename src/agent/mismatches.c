@@ -123,6 +123,19 @@ static pxi_refuser describe_self (const pxi_agent *agent)
     return self;
 }
 
+void pxi_mismatches_explain (const pxi_agent *agent, const pxi_refuser *host, char *text,
+                             size_t size)
+{
+    pxi_refuser_explain (host, describe_self (agent).name, text, size);
+}
+
+bool pxi_mismatches_take_news (pxi_agent *agent)
+{
+    const bool has_news = agent->mismatches->has_news;
+    agent->mismatches->has_news = false;
+    return has_news;
+}
+
 static void note_refusal (pxi_agent *agent, pxi_link link, const pxi_refuser *host, const char *why)
 {
     pxi_mismatch *entry = find (agent, host);
@@ -130,8 +143,10 @@ static void note_refusal (pxi_agent *agent, pxi_link link, const pxi_refuser *ho
         return;
     /* A run fails with this text, or lists the host as unused. */
     const bool reports_it = agent->config.guest && !agent->config.keep_joining;
-    if (strcmp (entry->host.release.text, host->release.text) != 0)
+    if (strcmp (entry->host.release.text, host->release.text) != 0) {
         pxi_log (&agent->log, reports_it ? PX_LOG_INFO : PX_LOG_WARNING, "view", "%s", why);
+        agent->mismatches->has_news |= reports_it;
+    }
     const pxi_address known = entry->host.address;
     const bool keeps_address =
         known.port && (!host->address.port || is_recent (agent, entry->refused_ns));
@@ -146,7 +161,7 @@ static void note_refusal (pxi_agent *agent, pxi_link link, const pxi_refuser *ho
 static void take_refusal (pxi_agent *agent, pxi_link link, const pxi_refuser *host)
 {
     char why[PX_WHY_SIZE];
-    pxi_refuser_explain (host, describe_self (agent).name, why);
+    pxi_mismatches_explain (agent, host, why, sizeof why);
     note_refusal (agent, link, host, why);
     if (host->is_guest)
         return;

@@ -19,6 +19,7 @@ typedef struct pxi_mismatch {
 typedef struct pxi_mismatches {
     pxi_mismatch all[PXI_MISMATCHES_MAX];
     uint32_t n;
+    bool has_news; /* the log has no warning about one of them yet */
     pxi_agent_alarm alarm;
 } pxi_mismatches;
 
@@ -32,5 +33,10 @@ bool pxi_mismatches_hear (pxi_agent *agent, pxi_link link, uint64_t from, uint64
 
 /* Return the next host that refuses this version now; NULL = no further one. *at begins as 0. */
 const pxi_refuser *pxi_mismatches_next (const pxi_agent *agent, uint32_t *at);
+/* Write the sentence that names such a host, this one, and their releases. */
+void pxi_mismatches_explain (const pxi_agent *agent, const pxi_refuser *host, char *text,
+                             size_t size);
+/* Return whether a host has refused since the last call, and the log has no warning about it. */
+bool pxi_mismatches_take_news (pxi_agent *agent);
 
 #endif

@@ -117,7 +117,8 @@ void pxi_agent_expect_hosts (pxi_agent *agent, bool are_starting, bool are_elast
     pxi_agent_call (agent, expect, &(expectation){are_starting, are_elastic, why_not});
 }
 
-/* Hosts on demand are alike: if one has refused the job, more of them are no use. */
+/* Hosts on demand are alike: if one has refused the job, more of them are no use. A host of another
+ * version is none of them. */
 static bool awaits_hosts (pxi_agent *agent, const pxi_agent_job *job)
 {
     uint32_t n = 0, n_there;
@@ -126,7 +127,8 @@ static bool awaits_hosts (pxi_agent *agent, const pxi_agent_job *job)
     for (uint32_t i = 0; all && i < n; i++) {
         const px_bystander_cause cause = all[i].cause;
         awaits &= cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE ||
-                  cause == PX_BYSTANDER_SILENT || cause == PX_BYSTANDER_UNMET;
+                  cause == PX_BYSTANDER_SILENT || cause == PX_BYSTANDER_UNMET ||
+                  cause == PX_BYSTANDER_OLDER;
     }
     free (all);
     return awaits || agent->has_starting_hosts;

@@ -2,6 +2,7 @@
 #include "net/refuser.h"
 
 #include <arpa/inet.h>
+#include <string.h>
 
 #include "base/print.h"
 
@@ -52,15 +53,27 @@ void pxi_refuser_print_address (const pxi_refuser *refuser, char text[64])
         pxi_format (text, 64, "an unknown address");
 }
 
-void pxi_refuser_explain (const pxi_refuser *refuser, const char *own_name, char text[PX_WHY_SIZE])
+void pxi_refuser_print_name (const pxi_refuser *refuser, char text[64])
 {
+    if (refuser->name[0])
+        pxi_format (text, 64, "%s", refuser->name);
+    else
+        pxi_refuser_print_address (refuser, text);
+}
+
+void pxi_refuser_explain (const pxi_refuser *refuser, const char *own_name, char *text, size_t size)
+{
+    static const char advice[] = ": install the same release on both hosts";
     char address[64];
     pxi_refuser_print_address (refuser, address);
-    pxi_format (text, PX_WHY_SIZE,
+    pxi_format (text, size,
                 "%s%s at %s runs peerexec %s (protocol version %u), but %s runs %s (protocol "
-                "version %u): install the same release on both hosts",
+                "version %u)",
                 refuser->is_guest ? "a program on " : "",
                 refuser->name[0] ? refuser->name : "the peer", address, refuser->release.text,
                 refuser->release.protocol, own_name, pxi_own_release.text,
                 pxi_own_release.protocol);
+    const size_t length = strlen (text);
+    if (length + sizeof advice <= size)
+        memcpy (text + length, advice, sizeof advice);
 }

@@ -2,8 +2,6 @@
 #ifndef PXI_NET_REFUSER_H
 #define PXI_NET_REFUSER_H
 
-#include <peerexec/peer.h>
-
 #include "net/transport.h"
 #include "wire/version.h"
 
@@ -16,7 +14,10 @@ bool pxi_refuser_read (const pxi_transport *transport, pxi_link link, const pxi_
 
 /* Write the refuser's address, without a port if that is not known. */
 void pxi_refuser_print_address (const pxi_refuser *refuser, char text[64]);
-/* Write a sentence with both hosts and both releases, and what to do. */
-void pxi_refuser_explain (const pxi_refuser *refuser, const char *own_name, char text[PX_WHY_SIZE]);
+/* Write the refuser's name, or its address if it has not said its name. */
+void pxi_refuser_print_name (const pxi_refuser *refuser, char text[64]);
+/* Write a sentence with both hosts and both releases. What to do follows, if there is room. */
+void pxi_refuser_explain (const pxi_refuser *refuser, const char *own_name, char *text,
+                          size_t size);
 
 #endif

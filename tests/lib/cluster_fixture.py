@@ -3,7 +3,9 @@
 alice submits jobs on the host `near`. The workers far1, far2, ... exist once the test has added them."""
 
 import contextlib
+import functools
 import itertools
+import re
 import shutil
 import signal
 import sys
@@ -15,6 +17,7 @@ from witness import Witness
 
 USER, PORT, ROOM_BYTES = 'alice', 7000, 1 << 30
 PROJECT = f'/home/{USER}/my study'
+NEXT_RELEASE = '9.9.9'
 
 
 class Host(namespaces.Host):
@@ -84,6 +87,22 @@ class Host(namespaces.Host):
     def free_disks(self):
         self.set_room(ROOM_BYTES)
 
+    def upgrade(self):
+        """Install NEXT_RELEASE: the same programs with the next protocol version. Running programs stay as they are."""
+        def raised(found):
+            return NEXT_RELEASE.encode().ljust(30, b'\0') + bytes([found[1][0] + 1, 0])
+
+        prefix = self.root / 'usr/local'
+        known = re.escape(self.site.release_text.encode().ljust(30, b'\0')) + rb'([^\0])\0'  # src/wire/release.c
+        for path in *prefix.glob('bin/*'), *prefix.glob('lib*/**/libpeerexec.so.*.*'):
+            new, n_found = re.subn(known, raised, path.read_bytes())
+            assert n_found <= 1, f'{path} has {n_found} objects that look like pxi_own_release'
+            if n_found:
+                (copy := self.root / 'run' / path.name).write_bytes(new)
+                copy.chmod(0o755)
+                harness.run('nsenter', '-t', self.init, '-m', '-p', 'mount', '-n', '--bind', f'/run/{path.name}',
+                            f'/{path.relative_to(self.root)}', check=True)
+
 
 class Worker(Host):
     """A host with a peerd, whose Process is `daemon`. The peer has the name of the host."""
@@ -99,6 +118,13 @@ class Worker(Host):
     def restart(self):
         """Kill all processes of the host, and start peerd again with the same options."""
         self.kill()
+        self.start_peerd(self.options, self.user)
+
+    def upgrade(self):
+        """Install NEXT_RELEASE, and restart peerd as systemd would."""
+        super().upgrade()
+        self.daemon.signal(signal.SIGTERM)
+        self.site.finish(self.daemon)
         self.start_peerd(self.options, self.user)
 
 
@@ -122,6 +148,11 @@ class Cluster(namespaces.Site):
         self.write_cluster_files()
 
     hosts = property(lambda self: [self.near, *self.workers])
+
+    @functools.cached_property
+    def release_text(self):
+        """The release of the build, such as '0.8.0'."""
+        return self.near.run(USER, 'peerd', '--version').output.split()[1]
 
     def fix(self, *decisions):
         """Fix further decisions of the programs that start afterwards: see harness.fixed ()."""

@@ -8,6 +8,7 @@
 
 #include "agent/description.h"
 #include "agent/failover/listing.h"
+#include "agent/json.h"
 #include "agent/users.h"
 #include "cli/cluster.h"
 #include "common/files.h"
@@ -223,6 +224,13 @@ static size_t print_json (const pxi_listing *listing, const struct settings *set
     return n_shown;
 }
 
+static void tell_mismatches (json_t *all)
+{
+    for (void *at = json_object_iter (all); at; at = json_object_iter_next (all, at))
+        output_tell ("peer-jobs: the list is not complete: %s\n",
+                     text_of (json_object_iter_value (at), "why"));
+}
+
 int main (int argc, char **argv)
 {
     static struct settings settings;
@@ -232,6 +240,7 @@ int main (int argc, char **argv)
     if (!asked_read (&TABLE, argc, argv, &settings, &settings.asked, &code))
         return code;
     files_raise_limit ();
+    json_t *mismatches = json_object ();
     const pxi_status_question finished = {
         .about = PXI_STATUS_FINISHED, .answer = pxi_listing_take_finished, .context = &listing};
     const pxi_status_question question = {.next = settings.show || settings.all ? &finished : NULL,
@@ -246,6 +255,7 @@ int main (int argc, char **argv)
                                           .about = PXI_STATUS_JOBS,
                                           .timeout_ns = ASK_NS,
                                           .note_slow = cluster_note_slow,
+                                          .mismatches = mismatches,
                                           .answer = pxi_listing_take,
                                           .context = &listing};
     px_err err = pxi_status_collect (&question, NULL, NULL, why);
@@ -256,6 +266,9 @@ int main (int argc, char **argv)
         err = pxi_status_collect (&question, NULL, NULL, why);
         pxi_listing_join (&listing);
     }
+    if (err == PX_OK)
+        tell_mismatches (mismatches);
+    json_decref (mismatches);
     if (err != PX_OK) {
         output_tell ("peer-jobs: %s\n", *why ? why : px_err_text (err));
         return err == PX_EADDRESS || err == PX_ECONFIG ? EXIT_USAGE : EXIT_NOBODY;

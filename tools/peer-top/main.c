@@ -133,10 +133,12 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
                                           .transport = settings->asked.transport,
                                           .timeout_ns = ASK_NS,
                                           .note_slow = note_slow_of (top),
+                                          .mismatches = top->mismatches,
                                           .answer = collect,
                                           .context = top->answers};
     top->has_key = question.key != NULL;
     json_array_clear (top->answers);
+    json_object_clear (top->mismatches);
     json_object_clear (top->activity);
     json_object_clear (top->details);
     px_err err = pxi_status_collect (&question, NULL, NULL, why);
@@ -323,16 +325,19 @@ static int monitor (int argc, char **argv, struct settings *settings)
     top.filter = settings->filter;
     top.reaches = !settings->only;
     top.answers = json_array ();
+    top.mismatches = json_object ();
     top.activity = json_object ();
     top.details = json_object ();
     top.shows_errors = settings->errors;
-    if (!top.details || !top.answers || !top.activity || !cluster_init (&top.cluster)) {
+    if (!top.details || !top.answers || !top.mismatches || !top.activity ||
+        !cluster_init (&top.cluster)) {
         output_tell ("peer-top: %s\n", px_err_text (PX_ENOMEM));
         return EXIT_NOBODY;
     }
     files_raise_limit ();
     code = run (settings, &top);
     json_decref (top.answers);
+    json_decref (top.mismatches);
     json_decref (top.activity);
     json_decref (top.details);
     json_decref (top.jobs);

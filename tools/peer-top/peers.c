@@ -1,5 +1,7 @@
-/* A row for each peer that answers, and one for each that others know and that does not. */
+/* A row for each peer that answers, for each that others know and that does not, and for each of another version. */
 #include <float.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "peer-top/top.h"
 
@@ -85,6 +87,40 @@ static json_t *find_silent (const struct top *top)
     return silent;
 }
 
+/* Return whether a silent peer is back with another version. */
+static bool differs (const struct top *top, const json_t *peer)
+{
+    json_t *all = top->mismatches;
+    for (void *at = json_object_iter (all); at; at = json_object_iter_next (all, at)) {
+        if (cluster_is_same_peer (json_object_iter_value (at), peer))
+            return true;
+    }
+    return false;
+}
+
+/* A peer that has not told its name may be known to one peer by its IP address alone, and to another with its port. */
+static bool is_repeated (json_t *all, const char *name)
+{
+    char ipv4[80], ipv6[80];
+    snprintf (ipv4, sizeof ipv4, "//%s:", name);
+    snprintf (ipv6, sizeof ipv6, "[%s]", name);
+    for (void *at = json_object_iter (all); at; at = json_object_iter_next (all, at)) {
+        if (strstr (json_object_iter_key (at), ipv4) || strstr (json_object_iter_key (at), ipv6))
+            return true;
+    }
+    return false;
+}
+
+static void write_mismatches (const struct top *top, struct text *text)
+{
+    json_t *all = top->mismatches;
+    for (void *at = json_object_iter (all); at; at = json_object_iter_next (all, at)) {
+        const json_t *host = json_object_iter_value (at);
+        if (top_wants (top, text_of (host, "name")) && !is_repeated (all, text_of (host, "name")))
+            text_row (text, "%s\v?\f%s", text_of (host, "name"), text_of (host, "why"));
+    }
+}
+
 /* With --only, other peers were not asked. */
 static void write_silent (const struct top *top, struct text *text)
 {
@@ -96,7 +132,7 @@ static void write_silent (const struct top *top, struct text *text)
         bool is_lost = is_set (peer, "unresponsive");
         snprintf (why, sizeof why, "unresponsive, last seen %s ago",
                   top_age (number_of (peer, "heard_ms_ago"), age));
-        if ((is_lost || (top->reaches && !is_set (peer, "leaving"))) &&
+        if ((is_lost || (top->reaches && !is_set (peer, "leaving"))) && !differs (top, peer) &&
             top_wants (top, text_of (peer, "name")))
             text_row (text, "%s\v?\f%s%s%s", text_of (peer, "name"),
                       is_lost ? why : cluster_why_unreached (peer),
@@ -134,6 +170,7 @@ void peers_write (const struct top *top, struct text *text)
         }
     }
     write_silent (top, text);
+    write_mismatches (top, text);
     json_decref (hosts);
     json_decref (slow);
 }

@@ -11,6 +11,7 @@ enum top_order { ORDER_NAME, ORDER_BUSY, ORDER_MEMORY, ORDER_AGE, ORDER_DONE, OR
 
 struct top {
     json_t *answers;         /* of all peers, about everything */
+    json_t *mismatches;      /* hosts of another version, by name */
     json_t *activity;        /* their answers about that, by id */
     struct cluster cluster;  /* joined from what they tell of their activity */
     json_t *jobs, *finished; /* joined from `cluster` */

@@ -123,6 +123,7 @@ static void look_free (void *dropped)
         pxi_sheet_release (look->sheets[i].sheet);
     json_decref (look->descriptions);
     json_decref (look->finished);
+    json_decref (look->mismatches);
     free (look->peers);
     free (look);
 }
@@ -169,6 +170,7 @@ bool pxi_activity_asked (pxi_agent *agent, pxi_link link, uint64_t sequence,
         look->n_peers = 0;
     else
         look->n_gone = pxi_members_gone (agent, look->gone, PXI_ACTIVITY_GONE_MAX);
+    look->mismatches = is_alone ? NULL : pxi_report_mismatches (agent);
     read_jobs (agent, look);
     read_descriptions (agent, look);
     read_sheets (agent, look);

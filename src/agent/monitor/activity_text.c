@@ -348,12 +348,27 @@ static json_t *write_names (const pxi_history *history)
     return list;
 }
 
+static size_t room_in (const json_t *answer)
+{
+    return pxi_above (PXI_ACTIVITY_SIZE_MAX - 1, json_dumpb (answer, NULL, 0, JSON_COMPACT));
+}
+
+/* The list is usually empty, so it has no share of its own. It leaves room for the keys that follow. */
+static void write_mismatches (const pxi_activity_look *look, json_t *answer)
+{
+    json_t *list = json_array (), *item;
+    size_t left = json_array_size (look->mismatches) ? room_in (answer) / 2 : 0;
+    for (size_t i = 0; (item = json_array_get (look->mismatches, i)); i++)
+        append (list, json_incref (item), &left);
+    json_object_set_new (answer, "mismatches", list);
+}
+
 /* Descriptions get the bytes that the other lists have left, those of running jobs first. */
 static void write_descriptions (const pxi_activity_look *look, json_t *answer)
 {
     PXI_SET (answer, {"descriptions", json_object ()},
              {"finished", look->finished ? json_array () : NULL});
-    size_t left = pxi_above (PXI_ACTIVITY_SIZE_MAX - 1, json_dumpb (answer, NULL, 0, JSON_COMPACT));
+    size_t left = room_in (answer);
     json_t *item;
     for (void *at = json_object_iter (look->descriptions); at;
          at = json_object_iter_next (look->descriptions, at)) {
@@ -399,6 +414,7 @@ pxi_bytes *pxi_activity_write (const pxi_activity_look *look)
     json_object_set_new (answer, "gone", write_gone (look));
     write_usage (&to, answer);
     json_object_set_new (answer, "kinds", write_names (to.history));
+    write_mismatches (look, answer);
     write_descriptions (look, answer);
     return pxi_report_pack (answer, PXI_ACTIVITY_SIZE_MAX);
 }

@@ -9,6 +9,7 @@
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/state.h"
 #include "agent/mail.h"
+#include "agent/mismatches.h"
 #include "agent/root.h"
 #include "agent/state.h"
 #include "base/clock.h"
@@ -58,7 +59,7 @@ const char *pxi_reasons_find (const pxi_agent *agent, uint64_t peer, uint64_t mo
 /* ---- who they are ---------------------------------------------------------------------------- */
 
 /* Name the private libraries of the job if they may be why the peer is not used. A peer that takes no programs may have
- * the same module with other libraries, and an earlier release refuses a bundle with preloaded ones. */
+ * the same module with other libraries. */
 static void name_libraries (const pxi_module *module, px_bystander *bystander)
 {
     px_bystander_cause cause = bystander->cause;
@@ -67,12 +68,7 @@ static void name_libraries (const pxi_module *module, px_bystander *bystander)
         bystander->cause = PX_BYSTANDER_UNABLE;
         pxi_format (bystander->why, sizeof bystander->why, "%s cannot be shipped: %s",
                     module->libraries, module->withheld);
-    } else if (cause == PX_BYSTANDER_UNABLE && strstr (bystander->why, "from a newer release")) {
-        pxi_format (bystander->why, sizeof bystander->why,
-                    "its peerexec release is too old to preload the submitter's %s",
-                    module->libraries);
-    } else if (cause == PX_BYSTANDER_REFUSES || cause == PX_BYSTANDER_RELEASE ||
-               cause == PX_BYSTANDER_NO_KEY) {
+    } else if (cause == PX_BYSTANDER_REFUSES || cause == PX_BYSTANDER_NO_KEY) {
         pxi_format (bystander->why, sizeof bystander->why, "the job needs the submitter's %s",
                     module->libraries);
     }
@@ -94,25 +90,19 @@ static void fill (pxi_agent *agent, const pxi_bystander_look *look, const pxi_ro
                    : look->cause == PX_BYSTANDER_UNFIT ? pxi_need_key (root->need)
                                                        : 0;
     const char *why = key ? pxi_reasons_find (agent, look->peer, key) : NULL;
-    bool lacks_values =
-        look->cause == PX_BYSTANDER_UNFIT && strcmp (root->need, PXI_FACT_VALUES) == 0;
     bystander->peer_id = look->peer;
-    bystander->cause = lacks_values ? PX_BYSTANDER_OLDER : (px_bystander_cause)look->cause;
+    bystander->cause = (px_bystander_cause)look->cause;
     snprintf (bystander->peer_name, sizeof bystander->peer_name, "%s",
               pxi_mail_name (agent, look->peer));
-    snprintf (bystander->why, sizeof bystander->why, "%s", why && !lacks_values ? why : "");
+    snprintf (bystander->why, sizeof bystander->why, "%s", why ? why : "");
     const pxi_agent_job *job = pxi_jobs_find (agent, root->id);
     if (job && job->has_resources && look->cause == PX_BYSTANDER_UNFIT && !why) {
         bystander->cause = PX_BYSTANDER_UNABLE;
         strcpy (bystander->why, "the program " TOO_SMALL);
-    } else if (job && job->has_resources && look->cause == PX_BYSTANDER_OLDER) {
-        strcpy (bystander->why,
-                "tasks that request CPUs, memory or GPUs need peerexec 0.5 or later");
     } else if (job && job->has_broadcast && look->cause == PX_BYSTANDER_TOO_LARGE) {
-        pxi_format (
-            bystander->why, sizeof bystander->why,
-            "large broadcast data (input shared by all subtasks) needs peerexec 0.5 or later, a "
-            "cluster key, and an --input-mib at least as large as the submitter's");
+        pxi_format (bystander->why, sizeof bystander->why,
+                    "large broadcast data (input shared by all subtasks) needs a "
+                    "cluster key, and an --input-mib at least as large as the submitter's");
     }
     if (look->cause == PX_BYSTANDER_BUSY)
         name_pause (agent, root, bystander);
@@ -128,8 +118,8 @@ static bool is_only_slow (const px_bystander *bystander)
 }
 
 /* Allocate the results: the loop may run on the stack of a task, which has no room for arrays. */
-px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
-                                   uint32_t *n_there)
+static px_bystander *look_at_members (pxi_agent *agent, const pxi_root *root, uint32_t *n,
+                                      uint32_t *n_there)
 {
     uint64_t now_ns = pxi_clock_ns ();
     *n = 0;
@@ -152,6 +142,46 @@ px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint3
     return bystanders;
 }
 
+/* The core may still know a host that was upgraded, and takes it for silent. */
+static uint32_t place_of_host (const px_bystander *all, uint32_t n, const pxi_refuser *host)
+{
+    uint32_t at = 0;
+    while (at < n && !(host->id && all[at].peer_id == host->id))
+        at++;
+    return at;
+}
+
+/* A host of another version is listed even if the job has needed no help: it stays unused until somebody acts. */
+px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
+                                   uint32_t *n_there)
+{
+    px_bystander *all = look_at_members (agent, root, n, n_there);
+    uint32_t next = 0;
+    for (const pxi_refuser *host; (host = pxi_mismatches_next (agent, &next));) {
+        char name[64];
+        px_bystander *larger = realloc (all, (*n + 1) * sizeof *all);
+        if (!larger)
+            break;
+        all = larger;
+        const uint32_t at = place_of_host (all, *n, host);
+        *n_there += at == *n;
+        *n += at == *n;
+        all[at] = (px_bystander){.peer_id = host->id, .cause = PX_BYSTANDER_OLDER};
+        pxi_refuser_print_name (host, name);
+        pxi_format (all[at].peer_name, sizeof all[at].peer_name, "%s", name);
+        pxi_mismatches_explain (agent, host, all[at].why, sizeof all[at].why);
+    }
+    return all;
+}
+
+bool pxi_bystanders_are_news (pxi_agent *agent, const pxi_root *root)
+{
+    bool are_news = pxi_mismatches_take_news (agent);
+    for (uint32_t i = 0; i < root->n_bystanders; i++)
+        are_news |= root->bystanders[i].cause != PX_BYSTANDER_OLDER;
+    return are_news;
+}
+
 /* ---- one line -------------------------------------------------------------------------------- */
 
 static const char *const words[][2] = {
@@ -159,8 +189,6 @@ static const char *const words[][2] = {
     [PX_BYSTANDER_UNABLE] = {"cannot run the program", "cannot run the program"},
     [PX_BYSTANDER_REFUSES] = {"does not accept programs (see peerd --programs)",
                               "do not accept programs (see peerd --programs)"},
-    [PX_BYSTANDER_RELEASE] = {"runs a release that is too old to accept programs",
-                              "run a release that is too old to accept programs"},
     [PX_BYSTANDER_NO_KEY] = {"accepts programs from other hosts and users only with a key",
                              "accept programs from other hosts and users only with a key"},
     [PX_BYSTANDER_TOO_LARGE] = {"does not accept inputs or results of this size",
@@ -170,10 +198,7 @@ static const char *const words[][2] = {
     [PX_BYSTANDER_SILENT] = {"did not respond", "did not respond"},
     [PX_BYSTANDER_UNMET] = {"had not connected yet", "had not connected yet"},
     [PX_BYSTANDER_UNFIT] = {"does not match --need", "do not match --need"},
-    [PX_BYSTANDER_OLDER] = {"runs an older release, without --need or another feature that the job "
-                            "uses: upgrade peerexec there",
-                            "run an older release, without --need or another feature that the job "
-                            "uses: upgrade peerexec there"},
+    [PX_BYSTANDER_OLDER] = {"runs another release", "run another release"},
 };
 
 /* Return whether two peers have the same cause. Hosts that do not fit a need differ in what they have, but count as one
@@ -241,21 +266,25 @@ void pxi_bystanders_name (pxi_agent *agent, const pxi_agent_job *job, bool only_
     text[0] = '\0';
     const pxi_root root = {.id = job->id, .module = job->module};
     /* The core forgets a job that has ended, but its root keeps the bystanders. */
-    px_bystander *looked = job->module ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
-    const bool is_kept = job->root && !looked;
+    const bool is_kept = job->root && job->root->n_bystanders;
+    px_bystander *looked =
+        job->module && !is_kept ? pxi_bystanders_look (agent, &root, &n, &n_there) : NULL;
     const px_bystander *all = is_kept ? job->root->bystanders : looked;
     n = is_kept ? job->root->n_bystanders : n;
     for (uint32_t i = 0; all && i < n; i++) {
         const size_t used = strlen (text);
         if (is_spared (&all[i]))
             continue;
+        /* The list of all is for the job's line in the logs, which have named the releases before. */
+        const bool is_told = !only_unable && all[i].cause == PX_BYSTANDER_OLDER;
+        const char *why = is_told ? "" : all[i].why;
         if (strcmp (all[i].why, "the program " TOO_SMALL) == 0)
             pxi_format (text + used, size - used, "%s%s " TOO_SMALL, used ? "; " : "",
                         all[i].peer_name);
         else if (!only_unable || all[i].cause < PX_BYSTANDER_BUSY ||
                  all[i].cause == PX_BYSTANDER_OLDER)
             pxi_format (text + used, size - used, "%s%s %s%s%s", used ? "; " : "", all[i].peer_name,
-                        words[all[i].cause][0], all[i].why[0] ? ": " : "", all[i].why);
+                        words[all[i].cause][0], why[0] ? ": " : "", why);
     }
     free (looked);
 }

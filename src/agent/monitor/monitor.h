@@ -103,6 +103,8 @@ const char *pxi_reasons_find (const pxi_agent *agent, uint64_t peer, uint64_t mo
 /* Return the bystanders of a job, for the caller to free (). It may be NULL. *n_there: all peers in reach. */
 px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
                                    uint32_t *n_there);
+/* Return whether the log should name the bystanders of a finished job. It names a host of another version once. */
+bool pxi_bystanders_are_news (pxi_agent *agent, const pxi_root *root);
 /* Write the bystanders of a job in one line; "" = all peers help, the job needs no help, or `root` is NULL. */
 void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, size_t size);
 /* Name the bystanders of a root that runs here with their reasons, or only those that cannot run its program. */

@@ -24,6 +24,7 @@
 #include "agent/monitor/state.h"
 #include "agent/monitor/status.h"
 #include "agent/mail.h"
+#include "agent/mismatches.h"
 #include "agent/open.h"
 #include "agent/process/executors.h"
 #include "agent/process/processes.h"
@@ -158,6 +159,18 @@ static json_t *make_peers (pxi_agent *agent)
             json_array_append_new (array, pxi_report_peer (&looks[i]));
     }
     free (looks);
+    return array;
+}
+
+json_t *pxi_report_mismatches (const pxi_agent *agent)
+{
+    json_t *array = json_array ();
+    uint32_t at = 0;
+    for (const pxi_refuser *host; (host = pxi_mismatches_next (agent, &at));) {
+        char why[PX_WHY_SIZE];
+        pxi_mismatches_explain (agent, host, why, sizeof why);
+        json_array_append_new (array, pxi_status_mismatch (host, why));
+    }
     return array;
 }
 
@@ -464,7 +477,8 @@ static json_t *make (pxi_agent *agent, bool is_alone)
         pxi_report_begin (&head), {"facts", make_facts (agent)}, {"sizes", make_sizes (agent)},
         {"modules", make_modules (agent)}, {"devices", make_devices (agent)},
         {"devices_why", json_string (agent->devices ? agent->devices->why : "")},
-        {"peers", is_alone ? json_array () : make_peers (agent)}, {"jobs", make_jobs (agent)},
+        {"peers", is_alone ? json_array () : make_peers (agent)},
+        {"mismatches", pxi_report_mismatches (agent)}, {"jobs", make_jobs (agent)},
         {"runs", make_runs (agent)}, {"away", make_away (agent)}, {"costs", make_costs (agent)});
 }
 
@@ -490,6 +504,7 @@ static json_t *make_roster (pxi_agent *agent, bool is_alone, bool is_trusted)
     return PXI_SET (json_object (), {"name", json_string (agent->name)},
                     {"id", id_text (agent->id)}, {"anchor", number (pxi_agent_anchor (agent))},
                     {"peers", is_alone ? json_array () : pxi_report_addresses (agent)},
+                    {"mismatches", pxi_report_mismatches (agent)},
                     {"users", make_users (users, pxi_users_read (agent, users, PXI_USERS_TOLD))},
                     {"roster", roster}, {"roster_left_out", number (n_left_out)});
 }

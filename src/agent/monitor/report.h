@@ -57,6 +57,8 @@ struct json_t *pxi_report_peer (const pxi_peer_look *look);
 struct json_t *pxi_report_address (const pxi_peer_look *look);
 /* Return that of all peers. */
 struct json_t *pxi_report_addresses (pxi_agent *agent);
+/* Return the list `mismatches`. Loop thread only. */
+struct json_t *pxi_report_mismatches (const pxi_agent *agent);
 /* The body of an answer to a status question with this body; NULL = out of memory. */
 pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is_alone,
                             bool is_trusted);

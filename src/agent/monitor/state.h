@@ -172,6 +172,7 @@ typedef struct pxi_activity_look {
     pxi_sheet_look sheets[PXI_ACTIVITY_SHEETS_MAX];
     uint32_t n_failures;
     pxi_failure_note failures[PXI_FAILURES_KEPT]; /* the newest first */
+    struct json_t *mismatches;
     uint32_t n_gone;
     pxi_member gone[PXI_ACTIVITY_GONE_MAX];
     uint32_t n_executors;

@@ -35,6 +35,7 @@ enum { FILES_MIN = 16 };          /* for a transport that does not listen, and a
 typedef struct status_target {
     pxi_address address;
     bool answered;
+    bool refuses;       /* this version of the protocol, so no answer will come */
     bool is_expected;   /* others say that the peer is there */
     bool is_listed;     /* the caller has named the address, so the peer is asked for its view */
     uint32_t group;     /* of alternatives, of which one has to answer; 0 = none */
@@ -176,6 +177,23 @@ static bool is_repeated (pxi_status_watch *watch, status_target *target, const j
     return has_answered;
 }
 
+json_t *pxi_status_mismatch (const pxi_refuser *host, const char *why)
+{
+    char name[64], address[64];
+    pxi_refuser_print_name (host, name);
+    pxi_refuser_print_address (host, address);
+    return json_pack ("{s:s, s:s, s:i, s:s}", "name", name, "address", address, "protocol",
+                      host->release.protocol, "why", why);
+}
+
+/* A host may be known under several addresses. Its first entry stays. */
+static void add_mismatch (const pxi_status_watch *watch, json_t *host)
+{
+    const char *name = json_string_value (json_object_get (host, "name"));
+    if (name && !json_object_get (watch->question.mismatches, name))
+        json_object_set (watch->question.mismatches, name, host);
+}
+
 static void take_answer (pxi_status_watch *watch, uint32_t index, const pxi_bytes *body)
 {
     size_t size = pxi_bytes_size (body);
@@ -197,6 +215,10 @@ static void take_answer (pxi_status_watch *watch, uint32_t index, const pxi_byte
         watch->heard_ns = pxi_clock_ns ();
         if (watch->question.reach)
             add_named (watch, answer);
+        const json_t *others =
+            watch->question.reach ? json_object_get (answer, "mismatches") : NULL;
+        for (size_t i = 0; i < json_array_size (others); i++)
+            add_mismatch (watch, json_array_get (others, i));
     }
     json_decref (answer);
 }
@@ -208,7 +230,13 @@ static void take_other_version (pxi_status_watch *watch, pxi_link link, const px
     if (pxi_refuser_answer (watch->transport, link, envelope, &self) ||
         !pxi_refuser_read (watch->transport, link, envelope, &refuser))
         return;
-    pxi_refuser_explain (&refuser, self.name, watch->mismatch);
+    pxi_refuser_explain (&refuser, self.name, watch->mismatch, sizeof watch->mismatch);
+    json_t *host = pxi_status_mismatch (&refuser, watch->mismatch);
+    add_mismatch (watch, host);
+    json_decref (host);
+    status_target *target = find_target (watch, &refuser.address);
+    if (target)
+        target->refuses = true;
 }
 
 static void received (void *context, pxi_link link, pxi_bytes **frames, uint32_t n_frames)
@@ -239,7 +267,7 @@ static bool is_complete (const pxi_status_watch *watch, uint64_t now_ns)
 {
     for (uint32_t i = 0; i < watch->n_targets; i++) {
         const status_target *target = &watch->targets[i];
-        if (!target->answered && (target->is_expected || target->group))
+        if (!target->answered && !target->refuses && (target->is_expected || target->group))
             return false;
     }
     if (watch->search && !watch->n_answers)
@@ -286,7 +314,7 @@ static uint64_t patience_ns (const pxi_status_watch *watch, const status_target 
 static const status_target *find_slow (const pxi_status_watch *watch)
 {
     for (const status_target *at = watch->targets; at < watch->targets + watch->n_targets; at++) {
-        if (!at->answered && watch->waited_ns < patience_ns (watch, at) &&
+        if (!at->answered && !at->refuses && watch->waited_ns < patience_ns (watch, at) &&
             pxi_diagnose (watch->transport, &at->address) == PXI_DIAGNOSIS_ACCEPTED)
             return at;
     }
@@ -447,7 +475,7 @@ void pxi_status_watch_ask (pxi_status_watch *watch)
     watch->n_answers = 0;
     for (uint32_t i = 0; i < watch->n_targets; i++) {
         watch->targets[i].is_expected = watch->targets[i].answered;
-        watch->targets[i].answered = false;
+        watch->targets[i].answered = watch->targets[i].refuses = false;
         watch->targets[i].group = 0;
         ask (watch, i);
     }

@@ -61,6 +61,8 @@ enum {
  *                of those here; 0 = not known), heard_ms_ago, unresponsive, leaving, master,
  *                detect_ms (its detection time; 0 = not known),
  *                worker}]
+ *   mismatches [{name (or its address), address, protocol, why (with both hosts and releases)}]: hosts that refuse this
+ *                peer's protocol version. Answers about jobs and activity have the list, too.
  *   jobs       [{origin, number, module, task, name, mine, age_ms, slots, active, executor_pid (0 =
  *                in this process), runs, surplus, bystanders (of a job submitted there: which peers do not help)}]
  *   runs       [{run, task, job_origin, job_number, master (0 = own), attempt, age_ms}]
@@ -130,6 +132,9 @@ typedef struct pxi_status_question {
     /* If this is not NULL, pxi_status_collect () waits beyond timeout_ns for peers that accept connections: for the
      * first answer, and for peers with a raised detection time. The function gets a notice for the user. */
     pxi_status_note_fn *note_slow;
+    /* An object that gets the hosts of another version by their names: those that refuse the question, and with
+     * `reach` the `mismatches` of the answers. May be NULL. */
+    struct json_t *mismatches;
     pxi_status_fn *answer;
     void *context;
 } pxi_status_question;
@@ -154,6 +159,10 @@ void pxi_status_watch_ask (pxi_status_watch *watch);
 bool pxi_status_watch_wait (pxi_status_watch *watch, uint64_t deadline_ns);
 /* May block for 200 ms. NULL inside is fine. */
 void pxi_status_watch_free (pxi_status_watch **watch);
+
+/* Return an entry of `mismatches`. */
+struct pxi_refuser;
+struct json_t *pxi_status_mismatch (const struct pxi_refuser *host, const char *why);
 
 /* One address, no reach: *json is the caller's to free (). Errors as above. */
 px_err pxi_status_ask (const char *address, const char *key, uint64_t timeout_ns, char **json,

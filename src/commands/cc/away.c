@@ -57,7 +57,8 @@ void away_send (dispatcher *by, client *call)
         give_up (by, call);
 }
 
-/* A host that lacks a program of one recipe still gets the others. */
+/* A host that lacks a program of one recipe still gets the others, and one of another version gets all once it is
+ * upgraded. */
 static void take_bystanders (dispatcher *by, client *call)
 {
     static px_bystander all[HOSTS_MAX];
@@ -65,9 +66,10 @@ static void take_bystanders (dispatcher *by, client *call)
     for (size_t i = 0; i < n && i < HOSTS_MAX; i++) {
         char line[PX_WHY_SIZE];
         const char *why = causes_explain (&all[i]);
-        if (call->kind && why && causes_read (why, NULL) == CAUSE_LACKS) {
-            causes_print (line, sizeof line, all[i].peer_name, "is not used for some commands",
-                          why);
+        const bool differs = all[i].cause == PX_BYSTANDER_OLDER;
+        if (differs || (call->kind && why && causes_read (why, NULL) == CAUSE_LACKS)) {
+            causes_print (line, sizeof line, all[i].peer_name,
+                          differs ? "is not used" : "is not used for some commands", why);
             if (answers_is_news (by, why))
                 text_push (&by->lines, line);
         } else if (all[i].cause != PX_BYSTANDER_SILENT) {

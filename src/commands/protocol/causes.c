@@ -22,18 +22,14 @@ const char *causes_explain (const px_bystander *peer)
     static const char *const causes[] = {
         [PX_BYSTANDER_UNABLE] = "it cannot run the commands; see the log of its peerd",
         [PX_BYSTANDER_REFUSES] = "it does not accept programs (see peerd --programs)",
-        [PX_BYSTANDER_RELEASE] =
-            "its release is too old to accept programs; upgrade peerd on that host",
         [PX_BYSTANDER_NO_KEY] =
             "it accepts commands from other hosts and users only with a key (see --key)",
         [PX_BYSTANDER_TOO_LARGE] = "it does not accept inputs or results of this size (see peerd "
                                    "--input-mib and --result-mib)",
-        [PX_BYSTANDER_SILENT] = "it did not respond",
-        [PX_BYSTANDER_OLDER] =
-            "its release of peerexec is too old to run commands; upgrade peerd on that host"};
+        [PX_BYSTANDER_SILENT] = "it did not respond"};
     if (causes_read (peer->why, NULL) == CAUSE_SAME_HOST)
         return NULL;
-    if (peer->cause == PX_BYSTANDER_UNABLE && peer->why[0])
+    if ((peer->cause == PX_BYSTANDER_UNABLE || peer->cause == PX_BYSTANDER_OLDER) && peer->why[0])
         return peer->why;
     return peer->cause < sizeof causes / sizeof *causes ? causes[peer->cause] : NULL;
 }

@@ -86,6 +86,8 @@ json_t *cluster_slow (const struct cluster *cluster);
 json_t *cluster_users (const struct cluster *cluster, uint64_t now_ms);
 /* Return why a peer does not answer, by its entry in the `peers` of another one. */
 const char *cluster_why_unreached (const json_t *peer);
+/* Return whether two entries have the same `name` or the same `address`. */
+bool cluster_is_same_peer (const json_t *one, const json_t *other);
 
 /* lanes.c */
 void lanes_take (struct host *host, const json_t *answer, uint64_t now_ms);

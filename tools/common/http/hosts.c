@@ -18,7 +18,8 @@ static const char *const kept[] = {"name",        "id",           "version",
                                    "guest",       "host",         "host_id",
                                    "user",        "shares_host",  "slow",
                                    "users",       "descriptions", "finished",
-                                   "resources",   "roots_cut",    "full_disk"};
+                                   "resources",   "roots_cut",    "full_disk",
+                                   "mismatches"};
 
 bool cluster_init (struct cluster *cluster)
 {
@@ -179,6 +180,12 @@ const char *cluster_why_unreached (const json_t *peer)
                "has connected to";
     return "no answer at its address, although other peers are in contact with it: open its port "
            "in the firewall, or give its peerd a reachable address with --announce";
+}
+
+bool cluster_is_same_peer (const json_t *one, const json_t *other)
+{
+    return json_equal (json_object_get (one, "name"), json_object_get (other, "name")) ||
+           json_equal (json_object_get (one, "address"), json_object_get (other, "address"));
 }
 
 /* The own peer still knows a frozen one, but forgets those that have said that they leave. */

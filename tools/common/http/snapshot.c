@@ -104,15 +104,26 @@ static bool has_answered (const struct cluster *cluster, const json_t *peer)
     return is_there (cluster, text_of (peer, "name"));
 }
 
-/* List the peers that the own one knows, and that have never answered. A first answer may still be on its way. */
+static bool is_listed (const json_t *list, const json_t *peer)
+{
+    size_t i = 0;
+    while (i < json_array_size (list) && !cluster_is_same_peer (json_array_get (list, i), peer))
+        i++;
+    return i < json_array_size (list);
+}
+
+/* List the hosts of another version, and the peers that the own one knows and that have never answered. A first answer
+ * may still be on its way. */
 static json_t *make_unreached (const struct cluster *cluster, uint64_t now_ms)
 {
     const json_t *peer, *own = cluster->n_hosts ? cluster->hosts[0]->told : NULL;
     json_t *list = json_array ();
+    json_t *mismatches = json_object_get (own, "mismatches");
+    json_array_extend (list, mismatches);
     bool is_due = now_ms - cluster->began_ms > silent_after_ms (cluster);
     for (size_t i = 0; is_due && (peer = json_array_get (json_object_get (own, "peers"), i)); i++) {
         if (json_array_size (list) < GONE_MAX && !is_set (peer, "leaving") &&
-            !has_answered (cluster, peer))
+            !has_answered (cluster, peer) && !is_listed (mismatches, peer))
             json_array_append_new (
                 list, json_pack ("{s:s, s:s, s:s}", "name", text_of (peer, "name"), "address",
                                  text_of (peer, "address"), "why", cluster_why_unreached (peer)));

@@ -30,7 +30,7 @@ function stateOf (host, isSilent, silentMs)
     const words = {paused: 'paused by its owner', leaving: 'leaving', 'short of files': 'has no free file descriptors',
                    'disk full': 'has a full disk'};
     if (host.state === 'unreached')
-        return 'no answer';
+        return host.protocol ? 'runs another release' : 'no answer';
     return isSilent ? `no answer for ${duration (silentMs)}` : (!host.guest && words[host.state]) || host.slow || '';
 }
 
@@ -74,7 +74,8 @@ function drawGone (data)
 export function drawHosts (data, clock)
 {
     const unreached = data.unreached.map ((peer) => ({...peer, state: 'unreached'}));
-    const peers = [...data.hosts.toSorted (byHost), ...unreached];
+    const answering = data.hosts.filter ((host) => !unreached.some ((peer) => peer.protocol && peer.address === host.address));
+    const peers = [...answering.toSorted (byHost), ...unreached];
     peers.forEach ((peer, i) => { peer.follows = Boolean (peer.machine) && peer.machine === peers[i - 1]?.machine; });
     keep (byId ('hosts'), peers, (peer) => `${peer.name} ${peer.address}`, createHost, (item, peer) => updateHost (item, peer, data, clock));
     showCut ('hosts-cut', data.hosts_cut, 'peers are');
