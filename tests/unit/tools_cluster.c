@@ -88,20 +88,19 @@ Test (cluster, shows_no_running_tasks_on_a_host_that_does_not_answer)
     json_decref (top.activity);
 }
 
-Test (cluster, a_finished_job_keeps_its_loops_beside_daemons_that_drop_them)
+Test (cluster, lists_the_loops_of_a_finished_job_once)
 {
-    static const char *const names[] = {"old", "new", "older"};
+    static const char *const names[] = {"one", "new", "other"};
     struct text text = {.n = 0};
     cr_assert (cluster_init (&top.cluster));
     for (int i = 0; i < 3; i++) {
-        json_t *loops = i != 1 ? NULL
-                               : json_pack ("[{s:s}, {s:s, s:i, s:[{s:s, s:i, s:i}]}]", "point",
-                                            "outer", "point", "inner", "depth", 1, "hosts", "peer",
-                                            "new", "items", 40, "calls", 2);
+        json_t *loops =
+            json_pack ("[{s:s}, {s:s, s:i, s:[{s:s, s:i, s:i}]}]", "point", "outer", "point",
+                       "inner", "depth", 1, "hosts", "peer", "new", "items", 40, "calls", 2);
         json_t *answer =
-            json_pack ("{s:s, s:s, s:i, s:[{s:s, s:i, s:{s:i, s:s, s:o*}}]}", "id", names[i],
-                       "name", names[i], "clock_ms", NOW_MS, "finished", "id", "1", "ended_ms",
-                       NOW_MS, "description", "version", 1, "name", "sweep", "loops", loops);
+            json_pack ("{s:s, s:s, s:i, s:[{s:s, s:i, s:{s:i, s:s, s:o}}]}", "id", names[i], "name",
+                       names[i], "clock_ms", NOW_MS, "finished", "id", "1", "ended_ms", NOW_MS,
+                       "description", "version", 1, "name", "sweep", "loops", loops);
         cluster_take (&top.cluster, names[i], answer, NOW_MS);
         json_decref (answer);
     }

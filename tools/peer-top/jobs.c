@@ -28,7 +28,7 @@ static const char *measured (uint64_t ms, char text[16])
     return !ms ? "" : ms < 100000 ? text : top_age (ms, text);
 }
 
-/* Write "33/1000", or "33/?" if the total is not known. A job of an earlier release counts only its subtasks. */
+/* Write "33/1000", or "33/?" if the total is not known. A job without a description counts only its subtasks. */
 static const char *progress (const json_t *job, char text[48])
 {
     char total[24];

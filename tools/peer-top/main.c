@@ -92,8 +92,7 @@ static void take_activity (void *context, const char *address, const json_t *ans
 {
     struct top *top = context;
     cluster_take (&top->cluster, address, answer, pxi_clock_ns () / PXI_MS);
-    if (json_object_get (answer, "clock_ms")) /* an older peer has answered with everything */
-        json_object_set (top->activity, text_of (answer, "id"), (json_t *)answer);
+    json_object_set (top->activity, text_of (answer, "id"), (json_t *)answer);
 }
 
 static void ignore_slow (const char *notice)

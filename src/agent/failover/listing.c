@@ -136,27 +136,6 @@ static void take_roster (pxi_listing *listing, const json_t *roster)
     }
 }
 
-json_t *pxi_listing_older (const json_t *answer)
-{
-    const json_t *job;
-    size_t i;
-    json_t *jobs = json_array ();
-    json_array_foreach (json_object_get (answer, "jobs"), i, job) {
-        bool runs = json_is_true (json_object_get (job, "mine"));
-        const pxi_job_id job_id = {.origin = strtoull (text_of (job, "origin"), NULL, 10),
-                                   .number = strtoull (text_of (job, "number"), NULL, 10)};
-        char id[PXI_ID_SIZE];
-        pxi_id_print (job_id, 0, id);
-        json_array_append_new (jobs, json_pack ("{s:s, s:s, s:s, s:s, s:I, s:s}", "id", id, "name",
-                                                text_of (job, runs ? "task" : "module"),
-                                                "submitter", runs ? text_of (answer, "name") : "",
-                                                "has", runs ? "runs" : "works", "age_ms",
-                                                (json_int_t)number_of (job, "age_ms"), "bystanders",
-                                                text_of (job, "bystanders")));
-    }
-    return jobs;
-}
-
 void pxi_listing_add_users (json_t **sums, const json_t *answer)
 {
     static const char *const summed[] = {"running", "suspended", "slot_ms"};
@@ -196,12 +175,9 @@ static bool is_first (pxi_listing *listing, uint64_t peer)
 void pxi_listing_take (void *context, const char *address, const json_t *answer)
 {
     pxi_listing *listing = context;
-    json_t *roster = json_object_get (answer, "roster");
     if (!is_first (listing, strtoull (text_of (answer, "id"), NULL, 10)))
         return;
-    roster = roster ? json_incref (roster) : pxi_listing_older (answer);
-    take_roster (listing, roster);
-    json_decref (roster);
+    take_roster (listing, json_object_get (answer, "roster"));
     pxi_listing_add_users (&listing->users, answer);
     listing->n_left_out += number_of (answer, "roster_left_out");
 }

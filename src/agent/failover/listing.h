@@ -27,8 +27,6 @@ void pxi_listing_take (void *listing, const char *address, const struct json_t *
 void pxi_listing_take_finished (void *listing, const char *address, const struct json_t *answer);
 /* Make one entry of what was told of each job, the oldest job first. */
 void pxi_listing_join (pxi_listing *listing);
-/* Return the jobs of an older peer's answer, which tells everything that the peer does, as newer peers tell them. */
-struct json_t *pxi_listing_older (const struct json_t *answer);
 /* After joining; i < n. */
 const px_job_info *pxi_listing_at (const pxi_listing *listing, uint32_t i);
 /* Return its description (agent/description.h), which the listing owns; NULL = no peer has one. */

@@ -21,18 +21,17 @@
 
 enum { ANSWERS_MAX = 16 }; /* that wait: further questions are dropped, and asked again */
 
-/* Read "activity", "activity 123", or "activity 123 alone". Return false for other questions. */
-static bool read_question (const pxi_bytes *question, uint64_t *since_ms, bool *is_alone)
+/* Read "activity" or "activity 123". Return false for other questions. */
+static bool read_question (const pxi_bytes *question, uint64_t *since_ms)
 {
     static const char name[] = PXI_STATUS_ACTIVITY;
-    char text[sizeof name + 24 + sizeof PXI_STATUS_ALONE];
+    char text[sizeof name + 24];
     size_t size = pxi_bytes_size (question), name_size = sizeof name - 1;
     if (size < name_size || size >= sizeof text ||
         memcmp (pxi_bytes_data (question), name, name_size) != 0)
         return false;
     memcpy (text, pxi_bytes_data (question), size);
     text[size] = 0;
-    *is_alone |= strstr (text, " " PXI_STATUS_ALONE) != NULL;
     *since_ms = text[name_size] == ' ' ? strtoull (text + name_size + 1, NULL, 10) : 0;
     return text[name_size] == ' ' || !text[name_size];
 }
@@ -146,7 +145,7 @@ bool pxi_activity_asked (pxi_agent *agent, pxi_link link, uint64_t sequence,
                          const pxi_bytes *question, bool is_alone)
 {
     uint64_t since_ms;
-    if (!read_question (question, &since_ms, &is_alone))
+    if (!read_question (question, &since_ms))
         return false;
     pxi_errand *errand =
         agent->look->n_answers < ANSWERS_MAX ? pxi_errand_new (write_answer, send_answer) : NULL;

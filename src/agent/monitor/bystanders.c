@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "agent/jobs.h"
-#include "agent/monitor/facts.h"
 #include "agent/monitor/monitor.h"
 #include "agent/monitor/state.h"
 #include "agent/mail.h"

@@ -5,8 +5,7 @@
 #include <stdint.h>
 #include "agent/agent.h"
 
-/* All peers that set the variables which travel with a job have this fact, and such a job needs it. So peers of release
- * 0.2.0 do not help. */
+/* Jobs with PX_GLOBAL () variables need this fact, also those in journals. Every peer has it. */
 #define PXI_FACT_VALUES "px-global=1"
 /* Peers that can give each slot a process of its own have this fact. */
 #define PXI_FACT_PROCESSES "px-processes=1"

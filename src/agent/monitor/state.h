@@ -32,7 +32,7 @@ enum {
     PXI_OWNERS_MAX = 8, /* of a sheet; older bars have no known job */
 };
 
-/* Sequence numbers of PXI_STATUS between agents, which releases up to 0.4.0 ignore. The values are on the wire. */
+/* Sequence numbers of PXI_STATUS between agents. The values are on the wire. */
 enum { PXI_MONITOR_SUMMARY = 1, PXI_MONITOR_BACKLOG_ASK = 2, PXI_MONITOR_BACKLOG = 3 };
 
 /* ---- summaries.c, backlog.c ------------------------------------------------------------------ */

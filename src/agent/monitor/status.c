@@ -61,12 +61,13 @@ static void ask (pxi_status_watch *watch, uint32_t index)
 {
     char about[64] = "";
     const status_target *target = &watch->targets[index];
-    /* the first peer names all others, so members hear of each other */
     if (watch->question.about && target->clock_ms)
-        snprintf (about, sizeof about, "%s %" PRIu64 "%s", watch->question.about, target->clock_ms,
-                  index ? " " PXI_STATUS_ALONE : "");
+        snprintf (about, sizeof about, "%s %" PRIu64, watch->question.about, target->clock_ms);
     const char *body = about[0] || !watch->question.about ? about : watch->question.about;
-    const bool is_alone = index >= VIEWS_MAX && !target->is_listed && !watch->question.wants_views;
+    /* In later rounds only the first peer names the others, so members hear of each other. */
+    const bool is_alone =
+        (index && target->clock_ms) ||
+        (index >= VIEWS_MAX && !target->is_listed && !watch->question.wants_views);
     pxi_bytes *frames[] = {
         pxi_codec_encode_status (PXI_STATUS_ASK, watch->from, watch->first + index),
         pxi_bytes_copy (body, strlen (body)),

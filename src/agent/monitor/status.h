@@ -8,17 +8,15 @@
 
 #include <peerexec/peer.h>
 
-/* The body of a question about jobs only. A peer that does not know it answers with everything. */
+/* The body of a question about jobs only. */
 #define PXI_STATUS_JOBS "jobs"
 /* The body of a question about what the peer has done over the last minutes. A blank and the `clock_ms` of an earlier
- * answer may follow: then the lists have only what is newer. A peer that does not know it answers with everything. */
+ * answer may follow: then the lists have only what is newer. */
 #define PXI_STATUS_ACTIVITY "activity"
-/* As a further frame of any question, which released peers skip: the answer need not name other peers, neither in
- * `peers` nor in `gone`. Release 0.2.0 knows it behind the `clock_ms`, after another blank. */
+/* As a further frame of any question: the answer need not name other peers, neither in `peers` nor in `gone`. */
 #define PXI_STATUS_ALONE "alone"
 /* Behind it stand a blank and the id of a job, which the peer cancels: see agent/failover/cancel.c. It answers {name,
- * version, cancel ("cancelled", "told" the submitter's peer, "refused", "unknown": the job does not run there), why}. A
- * peer that does not know the word answers with everything, and cancels nothing. */
+ * version, cancel ("cancelled", "told" the submitter's peer, "refused", "unknown": the job does not run there), why}. */
 #define PXI_STATUS_CANCEL "cancel"
 /* The body of a question about errors. A blank and the id of a job may follow. The answer has id, peers, and
  * descriptions {job id: description} of running and finished jobs with errors. Only a trusted link gets details. */

@@ -153,8 +153,8 @@ static void ask_all (struct cancel *cancel, const struct search *search)
                                           .context = cancel};
     snprintf (about, sizeof about, PXI_STATUS_CANCEL " %s", cancel->id);
     note (cancel, 404,
-          "cannot send the request to the job's peer, which may run an earlier release: cancel the "
-          "job on the host where it was started");
+          "cannot send the request to the job's peer: cancel the job on the host where it was "
+          "started");
     pxi_status_collect (&question, NULL, NULL, NULL);
 }
 

@@ -91,13 +91,8 @@ bool cluster_is_same_peer (const json_t *one, const json_t *other);
 
 /* lanes.c */
 void lanes_take (struct host *host, const json_t *answer, uint64_t now_ms);
-/* Put a bar behind those of the lane. */
-void lane_add (struct lane *lane, const struct bar *added);
 bool lanes_resize (struct host *host, uint32_t n);
 void lanes_forget (struct host *host, uint64_t now_ms);
-
-/* older.c: a peer that does not know the question tells what it runs at this moment. */
-void older_take (struct cluster *cluster, struct host *host, const json_t *answer, uint64_t now_ms);
 
 /* errors.c: a pxi_status_fn for PXI_STATUS_ERRORS. Keep the best description of each job in the object `by_id`. */
 void errors_take (void *by_id, const char *address, const json_t *answer);

@@ -5,31 +5,24 @@
 
 #include "base/clock.h"
 #include "common/http/cluster.h"
-#include "wire/text.h"
 
 enum { FAILURES_MAX = 50, KEPT_MS = 3600000 };
 
 static json_t *make (const struct host *host, const json_t *told, uint64_t at_ms)
 {
     json_int_t kind = json_integer_value (json_object_get (told, "kind"));
-    json_int_t job = json_integer_value (json_object_get (told, "job"));
-    const json_t *jobs = json_object_get (host->told, "jobs");
-    const char *id = text_of (told, "job_id"); /* releases up to 0.4.0 have only the index */
-    if (!*id && job >= 0)
-        id = text_of (json_array_get (jobs, (size_t)job), "id");
     return json_pack ("{s:i, s:s, s:I, s:s, s:I, s:s, s:O*}", "kind",
                       kind >= 0 && kind < (json_int_t)host->n_kinds ? host->kinds[kind] : -1,
                       "peer", text_of (told, "peer"), "attempts",
                       (json_int_t)number_of (told, "attempts"), "message",
-                      text_of (told, "message"), "at_ms", (json_int_t)at_ms, "job", id, "shown",
-                      json_object_get (told, "shown"));
+                      text_of (told, "message"), "at_ms", (json_int_t)at_ms, "job",
+                      text_of (told, "job_id"), "shown", json_object_get (told, "shown"));
 }
 
-/* A task that fails at each attempt, or for many inputs, is one failure: its last one counts. When the job has ended, a
- * peer does not name it. */
+/* A task that fails at each attempt, or for many inputs, is one failure: its last one counts. */
 static bool is_same (const json_t *a, const json_t *b)
 {
-    return (!*text_of (b, "job") || strcmp (text_of (a, "job"), text_of (b, "job")) == 0) &&
+    return json_equal (json_object_get (a, "job"), json_object_get (b, "job")) &&
            json_equal (json_object_get (a, "kind"), json_object_get (b, "kind")) &&
            json_equal (json_object_get (a, "message"), json_object_get (b, "message"));
 }
@@ -54,12 +47,9 @@ static void add (json_t *failures, json_t *added)
 void failures_take (struct cluster *cluster, const struct host *host, const json_t *answer)
 {
     const json_t *told;
-    for (size_t i = 0; (told = json_array_get (json_object_get (answer, "failures"), i)); i++) {
-        /* Releases up to 0.6.0 report declined tasks. */
-        if (strcmp (text_of (told, "message"), PXI_TEXT_SAME_HOST) != 0)
-            add (cluster->failures,
-                 make (host, told, number_of (told, "at_ms") + (uint64_t)host->offset_ms));
-    }
+    for (size_t i = 0; (told = json_array_get (json_object_get (answer, "failures"), i)); i++)
+        add (cluster->failures,
+             make (host, told, number_of (told, "at_ms") + (uint64_t)host->offset_ms));
     while (json_array_size (cluster->failures) > FAILURES_MAX) {
         uint64_t at_ms = number_of (json_array_get (cluster->failures, FAILURES_MAX), "at_ms");
         json_array_remove (cluster->failures, FAILURES_MAX);
@@ -90,13 +80,8 @@ static json_t *find_reported (const json_t *failures, const json_t *job, const j
         snprintf (end, sizeof end, " (#%" PRIu64 ")", number_of (error, "number"));
     for (size_t i = 0; (failure = json_array_get (failures, i)); i++) {
         const char *message = text_of (failure, "message");
-        /* A worker of release 0.4.0 no longer names a job that has ended. */
-        const bool may_match =
-            *text_of (failure, "job")
-                ? strcmp (text_of (failure, "job"), text_of (job, "id")) == 0
-                : *end && strcmp (text_of (failure, "peer"), text_of (error, "peer")) == 0 &&
-                      strstr (message, text_of (error, "summary"));
-        if (may_match && strlen (message) >= strlen (end) &&
+        if (strcmp (text_of (failure, "job"), text_of (job, "id")) == 0 &&
+            strlen (message) >= strlen (end) &&
             strcmp (message + strlen (message) - strlen (end), end) == 0)
             return failure;
     }
@@ -109,7 +94,6 @@ static void add_error (json_t *failures, const json_t *job, const json_t *error,
                    age_ms = unix_ms > at_ms ? unix_ms - at_ms : 0,
                    number = number_of (error, "number");
     json_t *known = find_reported (failures, job, error);
-    json_object_set (known, "job", json_object_get (job, "id"));
     if (!known)
         insert_by_time (
             failures,

@@ -102,16 +102,12 @@ void cluster_take (struct cluster *cluster, const char *address, const json_t *a
         json_object_set (told, "peers", json_object_get (answer, "peers"));
     json_decref (from->told);
     from->told = told;
-    if (json_object_get (answer, "clock_ms")) {
-        read_kinds (cluster, from, answer);
-        int64_t offset_ms = (int64_t)(now_ms - number_of (answer, "clock_ms"));
-        if (!from->heard_ms || llabs (offset_ms - from->offset_ms) > CLOCK_JITTER_MS)
-            from->offset_ms = offset_ms;
-        lanes_take (from, answer, now_ms);
-        failures_take (cluster, from, answer);
-    } else {
-        older_take (cluster, from, answer, now_ms);
-    }
+    read_kinds (cluster, from, answer);
+    int64_t offset_ms = (int64_t)(now_ms - number_of (answer, "clock_ms"));
+    if (!from->heard_ms || llabs (offset_ms - from->offset_ms) > CLOCK_JITTER_MS)
+        from->offset_ms = offset_ms;
+    lanes_take (from, answer, now_ms);
+    failures_take (cluster, from, answer);
     from->heard_ms = now_ms;
 }
 

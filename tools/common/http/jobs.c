@@ -109,11 +109,8 @@ static void join (json_t *job, const struct host *host, const json_t *told)
             json_object_set (job, reasons[i], json_object_get (told, reasons[i]));
         json_object_set (job, "host", json_object_get (host->told, "name"));
     }
-    if (!strcmp (text_of (told, "submitter"), text_of (host->told, "name"))) {
-        if (!says (job, "user")) /* its release names none */
-            json_object_set (job, "user", json_object_get (host->told, "user"));
+    if (!strcmp (text_of (told, "submitter"), text_of (host->told, "name")))
         json_object_set (job, "from", json_object_get (host->told, "host"));
-    }
     add_number (job, "peers",
                 !strcmp (text_of (told, "has"), "works") ||
                     !strcmp (text_of (told, "has"), "runs"));
@@ -133,7 +130,7 @@ static struct progress *find_progress (struct cluster *cluster, uint64_t key)
 }
 
 /* Estimate the time left from the recent rate, or at first from the rate since the start. A job without counts of its
- * own gets the released estimate, for its known subtasks. The monitors show an estimate only with a total. */
+ * own gets an estimate for its known subtasks. The monitors show an estimate only with a total. */
 static void expect_end (struct cluster *cluster, json_t *job, uint64_t now_ms)
 {
     const json_t *description = json_object_get (job, "description");
@@ -338,14 +335,6 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
     return list;
 }
 
-/* Release 0.5.0 drops the loops from its copy of a description, so prefer a copy that has them. */
-static void restore_loops (json_t *listed, const json_t *told)
-{
-    json_t *description = json_object_get (told, "description");
-    if (json_is_object (listed) && json_object_get (description, "loops"))
-        json_object_set (listed, "description", description);
-}
-
 json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uint64_t now_ms)
 {
     json_t *list = json_array (), *seen = json_object (), *told;
@@ -357,12 +346,11 @@ json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uin
              k++) {
             const int64_t ended_ms =
                 (int64_t)(number_of (told, "ended_ms") + (uint64_t)host->offset_ms);
-            json_t *listed = json_object_get (seen, text_of (told, "id"));
-            restore_loops (listed, told);
-            if (listed || ended_ms < (int64_t)now_ms - PXI_FINISHED_KEPT_MS)
+            if (json_object_get (seen, text_of (told, "id")) ||
+                ended_ms < (int64_t)now_ms - PXI_FINISHED_KEPT_MS)
                 continue;
             json_t *job = json_copy (told);
-            json_object_set (seen, text_of (told, "id"), job);
+            json_object_set (seen, text_of (told, "id"), json_true ());
             json_object_set_new (job, "ended_ms", json_integer (ended_ms));
             insert_by_time (list, job, "ended_ms");
             json_array_remove (list, FINISHED_MAX);

@@ -6,7 +6,7 @@
 
 enum { FIRST_ROOM = 16 };
 
-void lane_add (struct lane *lane, const struct bar *added)
+static void lane_add (struct lane *lane, const struct bar *added)
 {
     if (lane->n == lane->n_max) {
         uint32_t n_max = lane->n_max ? 2 * lane->n_max : FIRST_ROOM;

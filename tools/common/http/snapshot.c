@@ -56,11 +56,10 @@ static json_t *make_host (const struct host *host, bool is_silent, const json_t 
         "age_ms",   "why",     "memory",      "distribution_permille",
         "host",     "user",    "shares_host", "resources",
         "full_disk"};
-    json_t *made =
-        json_pack ("{s:s, s:s, s:I, s:o, s:b, s:b}", "address", host->address, "state",
-                   state_of (host, is_silent), "heard_ms", (json_int_t)host->heard_ms, "runs",
-                   count_runs (host, is_silent), "older", !json_object_get (host->told, "clock_ms"),
-                   "guest", is_set (host->told, "guest"));
+    json_t *made = json_pack ("{s:s, s:s, s:I, s:o, s:b, s:b}", "address", host->address, "state",
+                              state_of (host, is_silent), "heard_ms", (json_int_t)host->heard_ms,
+                              "runs", count_runs (host, is_silent), "older", false, "guest",
+                              is_set (host->told, "guest"));
     for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
         json_object_set (made, copied[i], json_object_get (host->told, copied[i]));
     if (is_silent)

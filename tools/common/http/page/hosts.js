@@ -52,7 +52,7 @@ function updateHost (item, host, data, clock)
     setText (who.children[0], host.name);
     setText (who.children[1], stateOf (host, isSilent, silentMs));
     setText (who.children[2], [host.address.replace ('tcp://', ''), host.guest && `submits a job${host.user ? ` as ${host.user}` : ''}`,
-                                host.older && `release ${host.version} reports fewer details`, note].filter (Boolean).join (' · '));
+                                note].filter (Boolean).join (' · '));
     setMeter (slots, host.slots && !(host.guest && host.state === 'paused') ? `${count (host.slots_used)} of ${count (host.slots)}` : '', host.slots_used / host.slots);
     setMeter (memory, total && !host.follows ? `${bytes (total - free)} of ${bytes (total)}` : '', (total - free) / total);
     memory.title = jobs ? `jobs use ${bytes (jobs)}` : '';

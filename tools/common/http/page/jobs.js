@@ -9,7 +9,7 @@ const JOBS_WHOLE_MAX = 12; /* more jobs are shown without reasons */
 const whose = (job) => job.user ? [job.user, job.from].filter (Boolean).join (' on ') : job.submitter;
 const hasEnded = (job) => 'ended_ms' in job;
 
-/* A job of an earlier release has no description, and so no total. */
+/* A job has no description until the peer of its root task has reported. */
 function updateProgress (row, job)
 {
     const [meter, numbers] = row.children, {done = job.done, total, running, queued, failed} = job.description ?? {};

@@ -46,7 +46,7 @@ export function keep (parent, items, keyOf, create, update)
 
 const collator = new Intl.Collator ('en', {numeric: true}); /* host-9 comes before host-10 */
 
-/* A peer of an older release does not tell the name of its host. */
+/* A peer that has never answered has no known host. */
 export const hostOf = (peer) => peer.host || peer.machine || '?';
 
 /* Compare two peers so that those of one host stand together, with its guests last. */
