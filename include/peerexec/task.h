@@ -76,7 +76,7 @@ PX_API px_err px_task_cannot (px_task *task, const char *format, ...) PX_PRINTF 
 
 /** Make monitoring show the task as failed, although the task succeeds. Use this function, for example, when the task
  *  has run an external program that failed. peer-top and the dashboard count the task as failed, and list `message`
- *  unless it is NULL. The task's outcome does not change.
+ *  unless it is NULL. The dashboard shows the message only with its token. The task's outcome does not change.
  *  Threads:   Call it only from the task itself.
  *  Since:     0.3 */
 PX_API void px_task_show_failure (px_task *task, const char *message);

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "peer-top/top.h"
@@ -26,11 +27,42 @@ static void take (int i)
     cluster_take (&top.cluster, address, answer, NOW_MS);
 }
 
+static json_t *read_state (uint64_t now_ms, bool has_token)
+{
+    struct snapshot texts = snapshot_write (&top.cluster, now_ms);
+    json_t *state = json_loads (has_token ? texts.whole : texts.redacted, 0, NULL);
+    free (texts.whole);
+    free (texts.redacted);
+    return state;
+}
+
+Test (cluster, a_text_needs_the_token_unless_it_is_listed)
+{
+    json_t *state = json_loads (
+        "{\"new\": \"secret\", \"news\": [[\"secret\"], {\"name\": \"secret\"}], \"kinds\": "
+        "[\"a.b\"], "
+        "\"jobs\": [{\"name\": \"a.b\", \"done\": 7, \"new\": \"secret\", \"bystanders\": \"\", "
+        "\"description\": {\"errors\": [{\"detail\": \"secret\"}], \"longest\": [{\"input\": "
+        "\"secret\"}]}}]}",
+        0, NULL);
+    json_t *redacted = redact_state (state);
+    char *text = json_dumps (redacted, 0);
+    const json_t *job = json_array_get (json_object_get (redacted, "jobs"), 0);
+    cr_expect_null (strstr (text, "secret"), "%s", text);
+    cr_expect (json_equal (json_object_get (state, "kinds"), json_object_get (redacted, "kinds")));
+    cr_expect_str_eq (text_of (job, "name"), "a.b");
+    cr_expect_str_eq (text_of (job, "bystanders"), "");
+    cr_expect_eq (number_of (job, "done"), 7);
+    cr_expect_str_eq (text_of (state, "new"), "secret");
+    free (text);
+    json_decref (redacted);
+    json_decref (state);
+}
+
 Test (cluster, shows_a_thousand_peers)
 {
     uint64_t began_ns = pxi_clock_ns (), slots, used;
     struct text text = {.n = 0};
-    size_t size;
     top.answers = json_array ();
     top.activity = json_object ();
     cr_assert (cluster_init (&top.cluster));
@@ -41,10 +73,9 @@ Test (cluster, shows_a_thousand_peers)
     jobs_write (&top, &text);
     peers_write (&top, &text);
     details_write (&top, &text);
-    char *snapshot = snapshot_write (&top.cluster, NOW_MS, &size);
+    json_t *page = read_state (NOW_MS, false);
     fprintf (stderr, "%d answers joined and written: %.0f ms\n", PEERS,
              (double)(pxi_clock_ns () - began_ns) / 1e6);
-    json_t *page = json_loadb (snapshot, size, 0, NULL);
     cr_expect_eq (json_array_size (json_object_get (page, "hosts")), PEERS);
     cr_expect_eq (number_of (page, "hosts_cut"), 0);
     uint32_t n_rows = 0;
@@ -52,7 +83,6 @@ Test (cluster, shows_a_thousand_peers)
         n_rows += text.sections[i].n == PEERS;
     cr_expect_geq (n_rows, 1, "a table has a row for each peer");
     json_decref (page);
-    free (snapshot);
     text_free (&text);
     cluster_fini (&top.cluster);
     json_decref (top.answers);
@@ -62,9 +92,7 @@ Test (cluster, shows_a_thousand_peers)
 /* Expect that the snapshot shows `n` running tasks on the first host, and that its bar ends at `end_ms`. */
 static void expect_running (uint64_t now_ms, size_t n, json_int_t end_ms)
 {
-    size_t size;
-    char *snapshot = snapshot_write (&top.cluster, now_ms, &size);
-    json_t *page = json_loadb (snapshot, size, 0, NULL);
+    json_t *page = read_state (now_ms, true);
     const json_t *host = json_array_get (json_object_get (page, "hosts"), 0),
                  *lane = json_array_get (json_object_get (page, "lanes"), 0),
                  *bar = json_array_get (json_object_get (lane, "bars"), 0);
@@ -72,7 +100,6 @@ static void expect_running (uint64_t now_ms, size_t n, json_int_t end_ms)
     cr_expect_eq (number_of (host, "slots_used"), n);
     cr_expect_eq (json_integer_value (json_array_get (bar, 3)), end_ms);
     json_decref (page);
-    free (snapshot);
 }
 
 Test (cluster, shows_no_running_tasks_on_a_host_that_does_not_answer)

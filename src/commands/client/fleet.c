@@ -182,10 +182,8 @@ static void take_log (void *context, px_log_level level, const char *scope, cons
 /* People find a run among others by the name of its program. */
 static void name_submitter (const fleet_plan *plan, char name[PX_NAME_SIZE_MAX + 1])
 {
-    const char *word = plan->head.n_words ? plan->words[0] : "",
-               *end = word + strcspn (word, " \t\n=");
-    const char *slash = memrchr (word, '/', (size_t)(end - word)),
-               *program = slash ? slash + 1 : word;
+    char program[PX_JOB_NAME_SIZE];
+    describe_name (program, (char *const *)(uintptr_t)plan->words, plan->head.n_words);
     int size = 0;
     while (isascii (program[size]) && (isalnum (program[size]) || program[size] == '_'))
         size++;

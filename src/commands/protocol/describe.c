@@ -1,9 +1,12 @@
 #include "commands/protocol/describe.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/names.h"
 #include "base/print.h"
+#include "commands/protocol/programs.h"
 #include "wire/description.h"
 
 /* Return the size of the shell word at `at`, with all its quotes and substitutions. */
@@ -27,34 +30,56 @@ bool describe_is_launcher (const char *name)
     return pxi_names_find (all, stem) >= 0;
 }
 
-/* Take a word as the name if it is a plain path. Return whether a later word may be a better name. */
-static bool take_word (char name[PX_JOB_NAME_SIZE], const char *word, size_t size)
+/* Return whether a path surely is a launcher. The operand of `./node` or of `node2vec` is an ordinary argument. */
+static bool is_sure_launcher (const char *path, const char *base)
 {
+    const char *version = base + strcspn (base, "0123456789");
+    const bool is_installed =
+        base == path || (base - path >= 4 && memcmp (base - 4, "bin/", 4) == 0);
+    return is_installed && describe_is_launcher (base) && !version[strspn (version, "0123456789.")];
+}
+
+static bool is_script_or_program (const char *word)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    if (stat (word, &status) == 0 && S_ISREG (status.st_mode))
+        return true;
+    return !strchr (word, '/') && program_find (&(program_search){environ, ""}, word, path);
+}
+
+/* Take a word as the name if it is a plain path. After the first word, it must also exist: a stray blank, as in
+ * `PASSWORD= secret sim`, puts a value in the place of the program. Return whether a later word may be better. */
+static bool take_word (char name[PX_JOB_NAME_SIZE], const char *word, size_t size, bool is_first)
+{
+    char path[PATH_MAX];
     const size_t variable = strspn (word, SHELL_NAME);
     if (variable && variable < size && word[variable] == '=')
         return true;
-    if (strcspn (word, "=(`") < size)
+    if (size >= sizeof path || strcspn (word, "=(`") < size)
         return false;
-    const char *slash = memrchr (word, '/', size), *base = slash ? slash + 1 : word;
-    size -= (size_t)(base - word);
-    if (!size || strchr ("-#", *word) || strcspn (base, "{}()$`'\"\\=") < size)
+    pxi_format (path, sizeof path, "%.*s", (int)size, word);
+    const char *slash = strrchr (path, '/'), *base = slash ? slash + 1 : path;
+    if (!*base || strchr ("-#", *path) || strpbrk (base, "{}()$`'\"\\=") ||
+        (!is_first && !is_script_or_program (path)))
         return false;
-    pxi_format (name, PX_JOB_NAME_SIZE, "%.*s", (int)size, base);
-    return describe_is_launcher (name);
+    pxi_format (name, PX_JOB_NAME_SIZE, "%s", base);
+    return is_sure_launcher (path, base);
 }
 
 /* Only the first word can be shell text. */
 void describe_name (char name[PX_JOB_NAME_SIZE], char *const *words, size_t n)
 {
-    bool goes_on = true;
+    bool goes_on = true, is_first = true;
     strcpy (name, "commands");
     for (const char *at = n ? words[0] : ""; goes_on && *(at += strspn (at, " \t\n;"));) {
         const size_t size = word_size (at);
-        goes_on = take_word (name, at, size);
+        goes_on = take_word (name, at, size, is_first);
+        is_first = false;
         at += size;
     }
     for (size_t i = 1; goes_on && i < n; i++)
-        goes_on = take_word (name, words[i], strlen (words[i]));
+        goes_on = take_word (name, words[i], strlen (words[i]), false);
 }
 
 void describe_result (px_report *to, const command_result *result, char error[DESCRIBE_ERROR_SIZE])

@@ -334,7 +334,7 @@ static px_err lose (work *of)
 
 /* ---- the command ------------------------------------------------------------------------------ */
 
-/* All who see the page see this, as all users of a host see its list of processes. Outputs stay private. */
+/* Without its token, the dashboard shows only the start and the number of this message (common/http/failures.c). */
 static void show_failure (const work *of, char *const *words)
 {
     char message[200], line[176];

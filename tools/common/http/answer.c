@@ -371,7 +371,9 @@ enum MHD_Result answer_take (void *context, struct MHD_Connection *connection, c
         text = metrics_write (answerer->peer, &text_size);
         return send_bytes (connection, MHD_HTTP_OK, METRICS_TYPE, text, text_size);
     case PLACE_CLUSTER:
-        return watch_answer (answerer->watch, connection, after ? strtoull (after, NULL, 10) : 0);
+        return watch_answer (
+            answerer->watch, connection, after ? strtoull (after, NULL, 10) : 0,
+            guard_has_token (&answerer->guard, header (connection, MHD_HTTP_HEADER_AUTHORIZATION)));
     case PLACE_CANCEL:
     case PLACE_ERRORS:
         return ask_about_job (answerer, request, url, place == PLACE_CANCEL);

@@ -57,6 +57,7 @@ struct cluster {
     uint32_t n_hosts;
     json_t *failures; /* as docs/reference/http-api.md has them */
     uint32_t n_failures_cut;
+    uint64_t n_failures_seen;
     uint64_t failure_cut_ms;              /* when the newest of those was */
     json_t *kinds, *kind_numbers;         /* names, and their places */
     uint64_t number, began_ms, period_ms; /* of the snapshot; of the links; between questions */
@@ -116,8 +117,16 @@ const char *job_title (const json_t *job);
 /* Return a number for the id of a job; 0 = it is empty. */
 uint64_t job_key (const char *id);
 
-/* snapshot.c: return everything as JSON, at most some hundred KB, to free (); NULL = out of memory. */
-char *snapshot_write (struct cluster *cluster, uint64_t now_ms, size_t *size);
+/* redact.c: return a new copy of the state in docs/reference/http-api.md, with only the texts that need no token. */
+json_t *redact_state (json_t *state);
+
+/* Everything as JSON, at most some hundred KB. The caller frees both texts; NULL = out of memory. */
+struct snapshot {
+    char *whole, *redacted;
+};
+
+/* snapshot.c */
+struct snapshot snapshot_write (struct cluster *cluster, uint64_t now_ms);
 
 static inline uint64_t silent_after_ms (const struct cluster *cluster)
 {

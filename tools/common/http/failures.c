@@ -6,16 +6,40 @@
 #include "base/clock.h"
 #include "common/http/cluster.h"
 
+#define DIGITS "0123456789"
+#define NO_SUMMARY "failed"
+
 enum { FAILURES_MAX = 50, KEPT_MS = 3600000 };
 
-static json_t *make (const struct host *host, const json_t *told, uint64_t at_ms)
+/* Return the part of a message that needs no token. That of a command is like "exit code 3: COMMAND (#17)". Nothing is
+ * known about the messages of other tasks. */
+static json_t *summarize (const char *message)
 {
-    json_int_t kind = json_integer_value (json_object_get (told, "kind"));
-    return json_pack ("{s:i, s:s, s:I, s:s, s:I, s:s, s:O*}", "kind",
-                      kind >= 0 && kind < (json_int_t)host->n_kinds ? host->kinds[kind] : -1,
-                      "peer", text_of (told, "peer"), "attempts",
-                      (json_int_t)number_of (told, "attempts"), "message",
-                      text_of (told, "message"), "at_ms", (json_int_t)at_ms, "job",
+    static const char *const ends[] = {"exit code ", "signal ", "timed out"};
+    const char *number = strrchr (message, '#');
+    for (size_t i = 0; number && i < sizeof ends / sizeof *ends; i++) {
+        const size_t size = strlen (ends[i]);
+        if (strncmp (message, ends[i], size) == 0)
+            return json_sprintf ("%s%.*s (#%.*s)", ends[i], (int)strspn (message + size, DIGITS),
+                                 message + size, (int)strspn (number + 1, DIGITS), number + 1);
+    }
+    return json_string (NO_SUMMARY);
+}
+
+static json_t *make (struct cluster *cluster, const struct host *host, const json_t *told)
+{
+    const json_int_t told_kind = json_integer_value (json_object_get (told, "kind"));
+    const int32_t kind =
+        told_kind >= 0 && told_kind < (json_int_t)host->n_kinds ? host->kinds[told_kind] : -1;
+    const char *name = json_string_value (json_array_get (cluster->kinds, (size_t)kind)),
+               *message = text_of (told, "message");
+    const bool is_command = name && strcmp (name, "command.run") == 0 && is_set (told, "shown");
+    return json_pack ("{s:I, s:i, s:s, s:I, s:s, s:o, s:I, s:s, s:O*}", "id",
+                      (json_int_t)++cluster->n_failures_seen, "kind", kind, "peer",
+                      text_of (told, "peer"), "attempts", (json_int_t)number_of (told, "attempts"),
+                      "message", message, "summary",
+                      is_command ? summarize (message) : json_string (NO_SUMMARY), "at_ms",
+                      (json_int_t)(number_of (told, "at_ms") + (uint64_t)host->offset_ms), "job",
                       text_of (told, "job_id"), "shown", json_object_get (told, "shown"));
 }
 
@@ -38,6 +62,7 @@ static void add (json_t *failures, json_t *added)
             json_decref (added);
             return;
         }
+        json_object_set (added, "id", json_object_get (known, "id"));
         json_array_remove (failures, i);
         break;
     }
@@ -48,8 +73,7 @@ void failures_take (struct cluster *cluster, const struct host *host, const json
 {
     const json_t *told;
     for (size_t i = 0; (told = json_array_get (json_object_get (answer, "failures"), i)); i++)
-        add (cluster->failures,
-             make (host, told, number_of (told, "at_ms") + (uint64_t)host->offset_ms));
+        add (cluster->failures, make (cluster, host, told));
     while (json_array_size (cluster->failures) > FAILURES_MAX) {
         uint64_t at_ms = number_of (json_array_get (cluster->failures, FAILURES_MAX), "at_ms");
         json_array_remove (cluster->failures, FAILURES_MAX);
@@ -94,17 +118,19 @@ static void add_error (json_t *failures, const json_t *job, const json_t *error,
                    age_ms = unix_ms > at_ms ? unix_ms - at_ms : 0,
                    number = number_of (error, "number");
     json_t *known = find_reported (failures, job, error);
-    if (!known)
-        insert_by_time (
-            failures,
-            json_pack ("{s:i, s:s, s:i, s:o, s:I, s:s, s:I}", "kind", -1, "peer",
-                       text_of (error, "peer"), "attempts", 1, "message",
-                       json_sprintf ("%s (#%" PRIu64 ")", text_of (error, "summary"), number),
-                       "at_ms", (json_int_t)(now_ms > age_ms ? now_ms - age_ms : 0), "job",
-                       text_of (job, "id"), "number", (json_int_t)number),
-            "at_ms");
-    else if (is_set (json_object_get (job, "description"), "reported"))
-        json_object_set (known, "number", json_object_get (error, "number"));
+    if (known) {
+        if (is_set (json_object_get (job, "description"), "reported"))
+            json_object_set (known, "number", json_object_get (error, "number"));
+        return;
+    }
+    json_t *summary = json_sprintf ("%s (#%" PRIu64 ")", text_of (error, "summary"), number);
+    insert_by_time (failures,
+                    json_pack ("{s:i, s:s, s:i, s:O, s:o, s:I, s:s, s:I}", "kind", -1, "peer",
+                               text_of (error, "peer"), "attempts", 1, "message", summary,
+                               "summary", summary, "at_ms",
+                               (json_int_t)(now_ms > age_ms ? now_ms - age_ms : 0), "job",
+                               text_of (job, "id"), "number", (json_int_t)number),
+                    "at_ms");
 }
 
 static void add_errors (json_t *failures, const json_t *jobs, uint64_t now_ms)

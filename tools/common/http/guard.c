@@ -62,7 +62,7 @@ static bool is_foreign_site (const guard_request *request)
 }
 
 /* Compare in a time that says nothing of the token but its length. */
-static bool has_token (const struct guard *guard, const char *authorization)
+bool guard_has_token (const struct guard *guard, const char *authorization)
 {
     static const char scheme[] = "Bearer ";
     const size_t size = sizeof scheme - 1, length = strlen (guard->token->text);
@@ -74,7 +74,7 @@ static bool has_token (const struct guard *guard, const char *authorization)
 unsigned guard_check (const struct guard *guard, const guard_request *request, const char **why)
 {
     /* No page of another site knows the token. Behind a proxy, Origin has the proxy's name and Host has ours. */
-    bool is_trusted = has_token (guard, request->authorization);
+    bool is_trusted = guard_has_token (guard, request->authorization);
     bool is_own_page = request->site && strcmp (request->site, "same-origin") == 0;
     if (!is_trusted && !is_ours (guard, request->host)) {
         *why = "the request's Host header names another site: use http://localhost:PORT/ or the "

@@ -15,7 +15,8 @@
 
 enum { TOKEN_SIZE = 129 };
 
-/* The administrator's token allows to cancel jobs, to read the output of failed tasks, and to read from other hosts. */
+/* The administrator's token allows to cancel jobs, to read the inputs and messages of tasks, and to read from other
+ * hosts. */
 struct token {
     char path[PATH_MAX];
     char text[TOKEN_SIZE];
@@ -41,6 +42,8 @@ typedef struct guard_request {
     bool needs_token; /* even on loopback: it changes something, or reads the output of tasks */
 } guard_request;
 
+/* Return whether the header Authorization, which may be NULL, has the token. */
+bool guard_has_token (const struct guard *guard, const char *authorization);
 /* Return 0 if the request may go on; otherwise the status to refuse it with, and why. */
 unsigned guard_check (const struct guard *guard, const guard_request *request, const char **why);
 

@@ -9,7 +9,8 @@ if microhttpd_dep.found()
     'page/page.css', 'page/page.js', 'page/tools.js', 'page/users.js')
   page_embedded = custom_target('page', input: page_files, output: 'page_files.c',
     command: [import('python').find_installation(), files('embed.py'), '@OUTPUT@', '@INPUT@'])
-  http_src = [cluster_src, files('answer.c', 'guard.c', 'metrics.c', 'server.c', 'snapshot.c', 'watch.c'), page_embedded]
+  http_src = [cluster_src, files('answer.c', 'guard.c', 'metrics.c', 'redact.c', 'server.c', 'snapshot.c', 'watch.c'),
+    page_embedded]
 else
   http_src = files('absent.c')
 endif

@@ -209,6 +209,26 @@ static uint32_t write_lanes (FILE *to, const struct cluster *cluster, const stru
     return n_all - n_shown;
 }
 
+/* Return the members `lanes` and `lanes_cut`, to free (); NULL = out of memory. They have only numbers, which need no
+ * token. */
+static char *print_lanes (const struct cluster *cluster, const struct job_keys *jobs,
+                          uint64_t now_ms)
+{
+    char *text = NULL;
+    size_t size;
+    FILE *to = open_memstream (&text, &size);
+    if (!to)
+        return NULL;
+    fputs ("\"lanes\":[", to);
+    const uint32_t n_cut = write_lanes (to, cluster, jobs, now_ms);
+    fprintf (to, "],\"lanes_cut\":%u", n_cut);
+    const bool written = !ferror (to);
+    if (fclose (to) == 0 && written)
+        return text;
+    free (text);
+    return NULL;
+}
+
 static uint32_t add_hosts (json_t *to, const struct cluster *cluster, uint64_t now_ms)
 {
     json_t *hosts = json_array (), *slow = cluster_slow (cluster);
@@ -229,15 +249,24 @@ static uint32_t add_hosts (json_t *to, const struct cluster *cluster, uint64_t n
     return cluster->n_hosts > SHOWN_HOSTS_MAX ? cluster->n_hosts - SHOWN_HOSTS_MAX : 0;
 }
 
-char *snapshot_write (struct cluster *cluster, uint64_t now_ms, size_t *size)
+/* Return the text of an object with the members in `lanes`, and those of `rest`, which it takes. */
+static char *join_members (const char *lanes, json_t *rest)
 {
-    char *text = NULL;
+    char *text = NULL, *members = json_dumps (rest, JSON_COMPACT | JSON_EMBED);
+    if (!lanes || !members || asprintf (&text, "{%s,%s}", lanes, members) < 0)
+        text = NULL;
+    free (members);
+    json_decref (rest);
+    return text;
+}
+
+struct snapshot snapshot_write (struct cluster *cluster, uint64_t now_ms)
+{
     uint32_t n_jobs_cut;
     struct job_keys keys = {.n = 0};
-    FILE *to = open_memstream (&text, size);
-    json_t *jobs = to ? jobs_join (cluster, now_ms, &n_jobs_cut) : NULL;
+    json_t *jobs = jobs_join (cluster, now_ms, &n_jobs_cut);
     if (!jobs)
-        return NULL;
+        return (struct snapshot){0};
     json_t *finished = jobs_finished (cluster, jobs, now_ms),
            *failures = failures_join (cluster, jobs, finished, now_ms);
     add_keys (&keys, jobs);
@@ -252,15 +281,10 @@ char *snapshot_write (struct cluster *cluster, uint64_t now_ms, size_t *size)
     json_object_set_new (rest, "failures", failures);
     json_object_set_new (rest, "finished", finished);
     json_object_set_new (rest, "hosts_cut", json_integer (add_hosts (rest, cluster, now_ms)));
-    fputs ("{\"lanes\":[", to);
-    uint32_t n_lanes_cut = write_lanes (to, cluster, &keys, now_ms);
-    fprintf (to, "],\"lanes_cut\":%u,", n_lanes_cut);
-    json_dumpf (rest, to, JSON_COMPACT | JSON_EMBED);
-    fputc ('}', to);
-    json_decref (rest);
-    bool written = !ferror (to);
-    if (fclose (to) == 0 && written)
-        return text;
-    free (text);
-    return NULL;
+    json_object_set_new (rest, "redacted", json_false ());
+    char *lanes = print_lanes (cluster, &keys, now_ms);
+    struct snapshot made = {.redacted = join_members (lanes, redact_state (rest))};
+    made.whole = join_members (lanes, rest);
+    free (lanes);
+    return made;
 }

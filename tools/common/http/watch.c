@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -29,7 +30,7 @@ struct watch {
     pthread_cond_t changed;
     bool runs, ends;
     uint64_t wanted_ms, made_ms, number;
-    struct MHD_Response *last;
+    struct MHD_Response *whole, *redacted; /* both or neither */
     struct MHD_Connection *waiting[WATCH_CONNECTIONS_MAX];
     uint32_t n_waiting;
 };
@@ -62,19 +63,39 @@ static void resume_all (struct watch *watch)
     watch->n_waiting = 0;
 }
 
+/* Takes the text. NULL = out of memory. */
+static struct MHD_Response *make_response (char *text)
+{
+    struct MHD_Response *response =
+        text ? MHD_create_response_from_buffer (strlen (text), text, MHD_RESPMEM_MUST_FREE) : NULL;
+    if (response)
+        headers_add (response, "application/json");
+    else
+        free (text);
+    return response;
+}
+
+static void drop_responses (struct MHD_Response *whole, struct MHD_Response *redacted)
+{
+    if (whole)
+        MHD_destroy_response (whole);
+    if (redacted)
+        MHD_destroy_response (redacted);
+}
+
 static void publish (struct watch *watch, struct cluster *cluster)
 {
-    size_t size;
-    char *text = snapshot_write (cluster, now_ms (), &size);
-    struct MHD_Response *response =
-        text ? MHD_create_response_from_buffer (size, text, MHD_RESPMEM_MUST_FREE) : NULL;
-    if (!response)
+    const struct snapshot texts = snapshot_write (cluster, now_ms ());
+    struct MHD_Response *whole = make_response (texts.whole),
+                        *redacted = make_response (texts.redacted);
+    if (!whole || !redacted) {
+        drop_responses (whole, redacted);
         return;
-    headers_add (response, "application/json");
+    }
     pthread_mutex_lock (&watch->lock);
-    if (watch->last)
-        MHD_destroy_response (watch->last);
-    watch->last = response;
+    drop_responses (watch->whole, watch->redacted);
+    watch->whole = whole;
+    watch->redacted = redacted;
     watch->made_ms = now_ms ();
     watch->number = cluster->number;
     resume_all (watch);
@@ -174,14 +195,15 @@ struct watch *watch_new (const char *address, const char *key, const char *trans
 }
 
 static enum MHD_Result answer (struct watch *watch, struct MHD_Connection *connection,
-                               uint64_t after)
+                               uint64_t after, bool has_token)
 {
     uint64_t at_ms = now_ms ();
-    bool is_fresh = watch->last && at_ms - watch->made_ms < IDLE_MS / 2;
+    struct MHD_Response *last = has_token ? watch->whole : watch->redacted;
+    bool is_fresh = last && at_ms - watch->made_ms < IDLE_MS / 2;
     watch->wanted_ms = at_ms;
     pthread_cond_signal (&watch->changed);
     if ((is_fresh && watch->number != after) || watch->ends)
-        return watch->last ? MHD_queue_response (connection, MHD_HTTP_OK, watch->last) : MHD_NO;
+        return last ? MHD_queue_response (connection, MHD_HTTP_OK, last) : MHD_NO;
     if (!watch->runs)
         watch->runs = pthread_create (&watch->thread, NULL, run, watch) == 0;
     if (!watch->runs || watch->n_waiting == WATCH_CONNECTIONS_MAX)
@@ -192,10 +214,10 @@ static enum MHD_Result answer (struct watch *watch, struct MHD_Connection *conne
 }
 
 enum MHD_Result watch_answer (struct watch *watch, struct MHD_Connection *connection,
-                              uint64_t after)
+                              uint64_t after, bool has_token)
 {
     pthread_mutex_lock (&watch->lock);
-    enum MHD_Result result = answer (watch, connection, after);
+    enum MHD_Result result = answer (watch, connection, after, has_token);
     pthread_mutex_unlock (&watch->lock);
     return result;
 }
@@ -212,8 +234,7 @@ void watch_free (struct watch **watch_p)
     pthread_mutex_unlock (&watch->lock);
     if (watch->runs)
         pthread_join (watch->thread, NULL);
-    if (watch->last)
-        MHD_destroy_response (watch->last);
+    drop_responses (watch->whole, watch->redacted);
     pthread_cond_destroy (&watch->changed);
     pthread_mutex_destroy (&watch->lock);
     free (watch);

@@ -2,13 +2,26 @@
 import { askToOpen, withToken } from './ask.js';
 import { byId, count, duration, keep, kindName, make, makeLabel, setLabel, setText, showCut } from './tools.js';
 
-const keyOf = (failure) => `${failure.job} ${failure.kind} ${failure.message}`;
+const keyOf = (failure) => `${failure.job} ${failure.id ?? failure.message}`;
 const ONLY_LAST = 'Only the output of the last few failures of a job is kept.';
+
+/* Replace a redacted failure by the whole one. Return false if the token is missing or wrong. */
+async function reveal (item)
+{
+    const state = await fetch ('/api/v1/cluster', {headers: withToken ()}).then ((answer) => answer.json ()).catch (() => ({}));
+    item.failure = state.failures?.find ((one) => keyOf (one) === keyOf (item.failure)) ?? item.failure;
+    return !state.redacted;
+}
 
 /* Show the output. Return why the token was refused, or ''. */
 async function load (item)
 {
-    const {job, kind, number, message} = item.failure, output = item.querySelector ('pre');
+    const output = item.querySelector ('pre');
+    if (item.isRedacted && !await reveal (item)) {
+        setText (output, 'The output needs the token.');
+        return 'That is not the token.';
+    }
+    const {job, kind, number, message} = item.failure;
     const show = (text) => setText (output, [(kind >= 0 || !number) && message, text].filter (Boolean).join ('\n\n'));
     show (number ? 'Loading …' : item.hasOutput && ONLY_LAST);
     if (!number)
@@ -46,6 +59,7 @@ function updateFailure (item, failure, data, clock)
     const [name, what, when] = item.querySelector ('summary').children, kind = kindName (data, failure.kind);
     const tries = failure.attempts > 1 ? `${count (failure.attempts)} attempts, ` : '';
     item.failure = failure;
+    item.isRedacted = data.redacted;
     item.hasOutput = !kind;
     setLabel (name, {id: failure.job}, kind || failure.job_name || 'commands');
     setText (what, failure.message.split ('\n', 1)[0]);

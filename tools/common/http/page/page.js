@@ -1,6 +1,6 @@
 /* The page asks its peer for the state of the cluster, which answers as soon as there is a newer one. Between two answers
  * the page's own clock goes on, so a host that has fallen silent turns grey in time. */
-import { askToRead, takeTokenOfLink, withToken } from './ask.js';
+import { askToOpen, askToRead, takeTokenOfLink, withToken } from './ask.js';
 import { drawFailures } from './failures.js';
 import { drawHosts } from './hosts.js';
 import { drawJobs } from './jobs.js';
@@ -46,6 +46,7 @@ function draw ()
     /* If the peer itself does not answer, nothing is known of the others: their clock stops. */
     const clock = data.now_ms + Math.min (lateMs, data.silent_ms - 1000);
     setText (byId ('summary'), summarize ());
+    byId ('reveal').hidden = !data.redacted;
     drawFailures (data, clock);
     drawLanes (data, clock);
     drawJobs (data);
@@ -92,6 +93,8 @@ takeTokenOfLink ();
 document.addEventListener ('visibilitychange', draw);
 addEventListener ('resize', draw);
 byId ('find').addEventListener ('input', draw);
+byId ('reveal').addEventListener ('click', () => askToOpen (
+    async () => await look ().catch (() => false) && !data.redacted ? '' : 'That is not the token.', 'full text'));
 byId ('explain').addEventListener ('click', () => byId ('words').showModal ());
 addEventListener ('keydown', (event) => {
     if (event.key === '?' && !event.target.closest ('input, dialog'))
