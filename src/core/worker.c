@@ -834,7 +834,7 @@ void pxi_worker_decline (pxi_core *core, pxi_peer *from, const pxi_message *mess
         pxi_claims_update (core, lease, message);
         pxi_lease_end (core, lease);
     }
-    if (message->device)
+    if (message->for_device)
         pxi_device_declined (core, from, message);
     for (uint32_t i = 0; i < core->n_ring && message->probe; i++) {
         if (core->ring[i].peer == from->record.id && core->ring[i].probe == message->probe) {

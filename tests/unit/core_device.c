@@ -589,22 +589,6 @@ Test (device, a_master_that_finds_a_task_wrong_has_only_that_barred)
     rig_free (&rig);
 }
 
-Test (device, an_older_master_that_finds_it_wrong_takes_it_from_no_other)
-{
-    struct rig rig = rig_new (1);
-    meet (&rig, 11);
-    meet (&rig, 12);
-    tell_devices (&rig, &gpu, 1);
-    pxi_message decline = from (11, PXI_DECLINE);
-    decline.device = 1;
-    hear (&rig, decline);
-    hear (&rig, ask_for_device (11, 7));
-    cr_assert_not_null (sent (&rig, PXI_CANNOT));
-    hear (&rig, ask_for_device (12, 8));
-    cr_assert (sent (&rig, PXI_OFFER) && sent (&rig, PXI_OFFER)->device == 1);
-    rig_free (&rig);
-}
-
 /* ---- asking --------------------------------------------------------------------------------- */
 
 static void meet_with_devices (struct rig *rig, uint64_t id)

@@ -41,7 +41,7 @@ static bool read_number (const char *text, uint64_t max, uint64_t *number)
     return true;
 }
 
-enum { DEVICE, CACHE, THREADS, MEMORY, USER, VALUES };
+enum { DEVICE, CACHE, THREADS, USER, VALUES };
 
 static bool read_arguments (int argc, char **argv, px_device_settings *to)
 {
@@ -51,7 +51,6 @@ static bool read_arguments (int argc, char **argv, px_device_settings *to)
         {"list", no_argument, &to->list, 1},          {"confine", no_argument, &to->is_confined, 1},
         {"idle", no_argument, &to->is_idle, 1},       {"device", required_argument, NULL, DEVICE},
         {"cache", required_argument, NULL, CACHE},    {"threads", required_argument, NULL, THREADS},
-        {"memory", required_argument, NULL, MEMORY}, /* ignored: peers of 0.6.0 pass it */
         {"task-user", required_argument, NULL, USER}, {0}};
     opterr = 0;
     for (int option; (option = getopt_long (argc, argv, "", known, NULL)) != -1;) {

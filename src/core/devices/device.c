@@ -598,14 +598,9 @@ void pxi_device_wrong (pxi_core *core, const pxi_event *event)
         pxi_ask_wrong (core, event);
 }
 
-/* Masters of releases up to 0.3.0 name no task, and decline every further offer of the device. */
 void pxi_device_declined (pxi_core *core, const pxi_peer *from, const pxi_message *decline)
 {
-    pxi_device *device = find (core, decline->device);
-    if (decline->for_device)
-        ban_wrong (core, decline->device, decline->module, decline->task, from->record.id);
-    else if (device)
-        pxi_refusals_add (&device->declined, from->record.id, core->now_ns + BANNED_NS);
+    ban_wrong (core, decline->device, decline->module, decline->task, from->record.id);
 }
 
 /* ---- serving -------------------------------------------------------------------------------- */
@@ -674,8 +669,7 @@ static void answer (pxi_core *core, pxi_peer *from, const pxi_message *probe)
     choose (core, NULL, key, probe->n_items, probe->needs_device, use);
     for (uint32_t i = 1; i <= core->devices->n; i++) {
         const pxi_device *device = find (core, i);
-        if (use[i] == PXI_RANK_NO ||
-            pxi_refusals_hold (&device->declined, from->record.id, core->now_ns))
+        if (use[i] == PXI_RANK_NO)
             continue;
         if (n_useful (device, key, use[i]) && comes_first (device, find (core, best)))
             best = i;

@@ -41,7 +41,6 @@ typedef struct pxi_device {
     uint64_t ended_ns;                   /* time when a chunk on it last ended */
     uint64_t busy_until_ns;              /* estimated end of the chunks that it has */
     pxi_refusals failed;                 /* tasks that pause after a failure */
-    pxi_refusals declined;               /* masters that use it for no task, by their ids */
 } pxi_device;
 
 /* All devices of this peer. Allocated when the driver reports the first. */
