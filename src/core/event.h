@@ -10,7 +10,6 @@ enum {
     PXI_RANGE_LAUNCH = 1,       /* it is the launch of a kernel (peerexec/kernel.h) */
     PXI_RANGE_NEEDS_DEVICE = 2, /* no slot can compute it */
     PXI_RANGE_LOCAL = 4,        /* its branch number is 0 */
-    PXI_RANGE_EXTENDED = 8,     /* only peers with PXI_FEATURE_KERNELS can compute it */
 };
 /* The verify_ppm of a chunk of a launch that its device has to check. */
 enum { PXI_CHUNK_VERIFIED = 1000000 };

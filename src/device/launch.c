@@ -171,11 +171,6 @@ static size_t head_size (const pxi_launch *launch)
     return offsetof (pxi_launch, args) + launch->n_args * sizeof *launch->args;
 }
 
-static size_t extension_size (const pxi_launch *launch)
-{
-    return launch->extension.mark ? sizeof launch->extension : 0;
-}
-
 bool pxi_launch_is_in_input (const pxi_launch *launch, uint32_t index)
 {
     const pxi_launch_extension *extension = &launch->extension;
@@ -183,22 +178,20 @@ bool pxi_launch_is_in_input (const pxi_launch *launch, uint32_t index)
     if (kind == PXI_LAUNCH_SCALAR || extension->is_resident)
         return kind == PXI_LAUNCH_SCALAR;
     if (kind == PXI_LAUNCH_WHOLE)
-        return extension->mark && !(extension->named >> index & 1);
+        return !(extension->named >> index & 1);
     return kind == PXI_LAUNCH_IN || kind == PXI_LAUNCH_INOUT;
 }
 
 void pxi_launch_lay_out (const pxi_launch *launch, uint64_t begin, uint64_t end,
                          pxi_launch_layout *layout)
 {
-    *layout = (pxi_launch_layout){.input_size = extension_size (launch) + head_size (launch),
+    *layout = (pxi_launch_layout){.input_size = sizeof launch->extension + head_size (launch),
                                   .result_size = sizeof (pxi_launch_marks)};
     for (uint32_t i = 0; i < launch->n_args; i++) {
         const pxi_launch_arg *arg = &launch->args[i];
         const uint64_t planes = pxi_launch_planes (launch, i);
         layout->own[i] = own_of (launch, arg, begin, end);
         layout->window[i] = window_of (arg, layout->own[i]);
-        if (arg->kind == PXI_LAUNCH_WHOLE && !launch->extension.mark)
-            layout->in_at[i] = append (&layout->shared_size, arg->size);
         if (pxi_launch_is_in_input (launch, i))
             layout->in_at[i] = append (&layout->input_size, planes * layout->window[i].size);
         if (pxi_launch_is_written (arg))
@@ -214,7 +207,7 @@ void pxi_launch_put_input (const pxi_launch *launch, uint64_t begin, uint64_t en
     pxi_launch_layout layout;
     char *to = input;
     const uint64_t rows[] = {begin, end};
-    uint64_t filled = extension_size (launch);
+    uint64_t filled = sizeof launch->extension;
     pxi_launch_lay_out (launch, begin, end, &layout);
     memcpy (to, &launch->extension, filled);
     memcpy (to + filled, launch, head_size (launch));
@@ -244,14 +237,13 @@ static bool has_whole_groups (const pxi_launch *launch)
 bool pxi_launch_parse (const void *input, size_t size, pxi_launch *launch,
                        pxi_launch_layout *layout, char *why)
 {
-    const uint64_t mark = PXI_LAUNCH_EXTENDED;
+    const size_t at = sizeof launch->extension;
     memset (launch, 0, sizeof *launch);
-    if (size >= sizeof launch->extension && memcmp (input, &mark, sizeof mark) == 0)
-        memcpy (&launch->extension, input, sizeof launch->extension);
-    const size_t at = extension_size (launch);
-    if (size - at >= head_size (launch))
+    if (size >= at + head_size (launch)) {
+        memcpy (&launch->extension, input, at);
         memcpy (launch, (const char *)input + at, head_size (launch));
-    if (launch->n_args <= PX_KERNEL_ARGS_MAX && size - at >= head_size (launch)) {
+    }
+    if (launch->n_args <= PX_KERNEL_ARGS_MAX && size >= at + head_size (launch)) {
         memcpy (launch, (const char *)input + at, head_size (launch));
         if (pxi_launch_is_valid (launch, NULL) && has_whole_groups (launch)) {
             pxi_launch_lay_out (launch, launch->begin, launch->end, layout);

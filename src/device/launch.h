@@ -1,17 +1,12 @@
 /* A launch of a kernel (peerexec/kernel.h) as bytes: which part of each buffer a chunk needs, and where it lies in the
  * chunk's input and result. Any thread.
  *
- *     shared input: the whole inputs; there is none if no argument is one
- *     input:        pxi_launch with its arguments | scalars, and the windows of the other buffers that are read
- *     result:       pxi_launch_marks              | the own parts of the buffers that are written
+ *     input:  data references | pxi_launch_extension | pxi_launch with its arguments | scalars, whole inputs that have
+ *             no reference, and the windows of the other buffers that are read
+ *     result: pxi_launch_marks | the own parts of the buffers that are written | the text that the kernel has printed
  *
  * A chunk is a number of rows: indices of the split dimension, counted from the start of the range. Its own part of a
  * buffer is what these rows may write. Its window is the own part with the halo. Parts start at multiples of 16.
- *
- * That is the format of release 0.5.0. Later peers get an extended one, which has no shared input:
- *
- *     input:        data references | pxi_launch_extension | as above, with the whole inputs that have no reference
- *     result:       as above | the text that the kernel has printed
  *
  * The first reference names the kernel's source (device/source.h), or is empty. The others name whole inputs. A buffer
  * may consist of planes. Spans then refer to one plane, and a part has the bytes of all planes, one after the other. */
@@ -23,8 +18,6 @@
 #include <peerexec/kernel.h>
 
 #define PXI_LAUNCH_SIZE_MAX (UINT64_C (1) << 40) /* of a buffer in bytes, and of a dimension */
-
-#define PXI_LAUNCH_EXTENDED UINT64_C (0xff32646e65747865) /* larger than any row */
 
 typedef enum pxi_launch_kind {
     PXI_LAUNCH_SCALAR,
@@ -45,7 +38,6 @@ typedef struct pxi_launch_arg {
 } pxi_launch_arg;
 
 typedef struct pxi_launch_extension {
-    uint64_t mark;  /* PXI_LAUNCH_EXTENDED; 0 = the launch has the format of 0.5.0 */
     uint32_t named; /* a bit for each whole input that has a reference */
     uint32_t
         is_resident; /* all buffers are on the device (device/step.h), so the input has only scalars */
@@ -74,9 +66,9 @@ typedef struct pxi_span {
 
 typedef struct pxi_launch_layout {
     pxi_span own[PX_KERNEL_ARGS_MAX], window[PX_KERNEL_ARGS_MAX];
-    uint64_t in_at[PX_KERNEL_ARGS_MAX];  /* in the input, or in the shared input */
+    uint64_t in_at[PX_KERNEL_ARGS_MAX];  /* in the input */
     uint64_t out_at[PX_KERNEL_ARGS_MAX]; /* in the result */
-    uint64_t shared_size, input_size, result_size;
+    uint64_t input_size, result_size;
 } pxi_launch_layout;
 
 static inline bool pxi_launch_is_sliced (const pxi_launch_arg *arg)

@@ -574,7 +574,7 @@ void pxi_away_take (pxi_pool *pool, const pxi_cmd_take *command)
         if (others < most)
             chunks = pxi_chunks_take (pool, command, most - others);
         pthread_mutex_unlock (&pool->lock);
-        pxi_chunks_fill (chunks, command);
+        pxi_chunks_fill (chunks);
     }
     pthread_mutex_lock (&pool->lock);
     pxi_item *left = take (pool, command, chunks);

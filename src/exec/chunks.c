@@ -70,8 +70,6 @@ bool pxi_range_may_leave (const pxi_pool *pool, const pxi_range *range, const px
         return false;
     if (take->who.device && !own && !range->id && pool->config.module->has_new_sources)
         return false;
-    if (take->is_released && (take->who.device ? range->needs_new_devices : range->needs_new_slots))
-        return false;
     return take->who.device ? range->def->source && range->task == take->task
                             : range->def->run && !atomic_load (&pool->has_stale_values);
 }
@@ -114,8 +112,7 @@ uint32_t pxi_range_flags (const pxi_range *range)
     if (!pxi_range_def_is_kernel (range->def))
         return 0;
     return PXI_RANGE_LAUNCH | (range->def->run ? 0 : PXI_RANGE_NEEDS_DEVICE) |
-           (range->branch->number > 0 ? 0 : PXI_RANGE_LOCAL) |
-           (range->needs_new_devices ? PXI_RANGE_EXTENDED : 0);
+           (range->branch->number > 0 ? 0 : PXI_RANGE_LOCAL);
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -439,14 +436,14 @@ pxi_item *pxi_chunks_take (pxi_pool *pool, const pxi_cmd_take *take, uint32_t co
 }
 
 /* Without the lock. Without memory the input stays where it is: such a chunk is not handed over. */
-void pxi_chunks_fill (pxi_item *chunks, const pxi_cmd_take *take)
+void pxi_chunks_fill (pxi_item *chunks)
 {
     for (pxi_item *item = chunks; item; item = item->next) {
         uint64_t ends[2];
         const pxi_range *range = item->branch->range;
         memcpy (ends, item->inline_input, sizeof ends);
         uint32_t n_names = 0;
-        item->input_bytes = range->ops->input (range, take, ends[0], ends[1], &n_names);
+        item->input_bytes = range->ops->input (range, ends[0], ends[1], &n_names);
         if (!item->input_bytes)
             continue;
         item->input = (const px_data *)pxi_bytes_data (item->input_bytes) + n_names;

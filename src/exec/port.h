@@ -104,7 +104,6 @@ typedef struct pxi_cmd_take {
     uint32_t task;  /* a device takes chunks of this task only */
     pxi_who who;
     uint64_t fixed_ns, item_cost, wave, queue_ns, memory_bytes;
-    bool is_released; /* its peer lacks PXI_FEATURE_KERNELS */
 } pxi_cmd_take;
 
 /* The subtask may be taken again: by its branch's joiner, by any thread of the pool, or by a later TAKE, in each case

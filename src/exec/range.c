@@ -457,7 +457,7 @@ static px_err make_common (const range_run *run, void **common, size_t *size)
 }
 
 /* Between its parts zeros go, too. */
-static pxi_bytes *make_input (const pxi_range *range, const pxi_cmd_take *take, uint64_t begin,
+static pxi_bytes *make_input (const pxi_range *range, uint64_t begin,
                               uint64_t end, uint32_t *n_names)
 {
     const range_run *run = (const range_run *)range;

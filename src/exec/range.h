@@ -16,7 +16,7 @@ typedef struct pxi_range_ops {
     px_task_fn *here; /* runs a chunk in place; its input is the chunk's begin and end */
     /* Returns the input of a chunk that leaves, after *n_names data references; NULL = out of memory. Any thread,
      * without the lock. */
-    pxi_bytes *(*input) (const pxi_range *range, const pxi_cmd_take *take, uint64_t begin,
+    pxi_bytes *(*input) (const pxi_range *range, uint64_t begin,
                          uint64_t end, uint32_t *n_names);
     /* Returns the indices that a chunk may have, so that its bytes fit a message and the taker. */
     uint64_t (*most) (const pxi_range *range, const pxi_cmd_take *take);
@@ -34,7 +34,6 @@ struct pxi_range {
     pxi_open_branch *branch;
     uint32_t task;
     bool is_variant;                         /* a wrong result is no reason to ban its task */
-    bool needs_new_slots, needs_new_devices; /* of peers with PXI_FEATURE_KERNELS */
     uint64_t most_here; /* indices that a chunk in a slot here may have, however slow they are */
     uint64_t part;      /* most indices of such a chunk otherwise, however fast they are */
     struct {
@@ -79,7 +78,7 @@ void pxi_range_name_peer (pxi_pool *pool, const pxi_pool_run *run, uint64_t peer
 void pxi_range_tell_wrong (pxi_range *range, const pxi_who *who, const char *why);
 /* Serve a TAKE, in two steps: the second copies the inputs, without the lock. */
 pxi_item *pxi_chunks_take (pxi_pool *pool, const pxi_cmd_take *take, uint32_t count);
-void pxi_chunks_fill (pxi_item *chunks, const pxi_cmd_take *take);
+void pxi_chunks_fill (pxi_item *chunks);
 /* With the lock. */
 void pxi_chunk_ended (pxi_pool *pool, pxi_item *item, const pxi_who *who);
 void pxi_chunk_back (pxi_pool *pool, pxi_item *item);

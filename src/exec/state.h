@@ -480,7 +480,6 @@ struct pxi_pool {
     _Atomic bool
         has_stale_values; /* PX_GLOBAL () variables have changed since the job shipped them */
     _Atomic uint64_t values_sum;  /* their checksum at the last call from outside of tasks */
-    _Atomic bool has_old_devices; /* only peers of 0.5.0 have some */
     pxi_bytes **sources;    /* by task: kernels with their headers (kernel/code.c); NULL = none */
     pxi_map wrong_variants; /* kernel/staged.c */
     pxi_list published;     /* kernel/published.c */

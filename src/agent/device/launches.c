@@ -28,23 +28,14 @@ static px_err fetch (pxi_agent *agent, pxi_agent_run *run)
 }
 
 static px_err add_wholes (pxi_agent *agent, pxi_agent_run *run, const pxi_launch *launch,
-                          const pxi_launch_layout *layout, uint64_t now_ns,
-                          pxi_device_run_spec *spec)
+                          uint64_t now_ns, pxi_device_run_spec *spec)
 {
-    const pxi_bytes *shared = pxi_blobs_get (&agent->blobs, run->attempt.shared_blob).second;
     uint32_t n_names = 1;
-    if (layout->shared_size != pxi_bytes_size (shared))
-        return PX_EMALFORMED;
     for (uint32_t i = 0; i < launch->n_args; i++) {
-        const pxi_span part = {layout->in_at[i], launch->args[i].size};
+        const pxi_span part = {0, launch->args[i].size};
         pxi_device_arg *arg = &spec->args[spec->n_args++];
         if (launch->args[i].kind != PXI_LAUNCH_WHOLE || pxi_launch_is_in_input (launch, i))
             continue;
-        if (!launch->extension.mark) {
-            PX_TRY (pxi_device_add_kept (run, run->attempt.shared, pxi_bytes_data (shared), part,
-                                         now_ns, arg));
-            continue;
-        }
         const px_data data = pxi_device_name (agent, run, n_names);
         if (data.size != part.size)
             return PX_EMALFORMED;
@@ -69,7 +60,7 @@ static px_err prepare (pxi_agent *agent, pxi_agent_run *run, uint64_t now_ns,
                          "output for each work item");
     PX_TRY (pxi_device_run_parts (run, input.size, layout.result_size, spec, why));
     memcpy (run->slot_data, input.bytes, input.size);
-    PX_TRY (add_wholes (agent, run, &launch, &layout, now_ns, spec));
+    PX_TRY (add_wholes (agent, run, &launch, now_ns, spec));
     return pxi_device_run_program (run, &launch, pxi_device_fetched (run, 0), spec, why);
 }
 

@@ -70,7 +70,6 @@ static const frame_layout commands[] = {
                        {CMD (take.fixed_ns, fixed_ns)},
                        {CMD (take.item_cost, item_cost)},
                        {CMD (take.wave, n_items)},
-                       {CMD (take.is_released, flag)},
                        {CMD (take.queue_ns, queue_ns)},
                        {CMD (take.memory_bytes, memory_bytes)}},
                       {{0}}},

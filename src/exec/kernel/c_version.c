@@ -130,17 +130,13 @@ static px_err find_wholes (px_task *task, const px_range_def *kernel, const pxi_
                            const void **wholes)
 {
     const pxi_launch *launch = stage->launch;
-    size_t shared_size, n_names, next = 1;
-    const char *shared = px_task_shared (task, &shared_size);
+    size_t n_names, next = 1;
     const px_data *names = px_task_data_given (task, &n_names);
-    if (stage->layout->shared_size != shared_size)
-        return refuse_chunk (task, kernel, stage->layout->input_size);
     for (uint32_t i = 0; i < launch->n_args; i++) {
         if (launch->args[i].kind != PXI_LAUNCH_WHOLE || !launch->args[i].size)
             continue;
         if (!(launch->extension.named >> i & 1)) {
-            wholes[i] = (launch->extension.mark ? (const char *)stage->input : shared) +
-                        stage->layout->in_at[i];
+            wholes[i] = (const char *)stage->input + stage->layout->in_at[i];
             continue;
         }
         if (next >= n_names || names[next].size != launch->args[i].size)

@@ -1,6 +1,6 @@
 /* A launch over the program's own arrays: a range whose chunks are whole rows of work groups. The indices of its cut
  * are work items, so that measured speeds carry over to launches of other widths. exec/chunks.c decides who gets a
- * chunk, and device/launch.h what its bytes are. Peers of 0.5.0 get their own format, if it can express the launch.
+ * chunk, and device/launch.h what its bytes are.
  *
  * Chunks are computed in any order, and some twice. So a buffer that is read while results arrive in its memory is
  * copied first, and all chunks read the copy. */
@@ -33,9 +33,9 @@ typedef struct launch_run {
     uint64_t row_items, most_items;
     void *copies[PX_KERNEL_ARGS_MAX];
     const px_data *names[NAMES_MAX]; /* the source or NULL, and whole inputs */
-    uint32_t n_names;                /* 0 = all chunks have the format of 0.5.0 */
+    uint32_t n_names;                /* 0 = the inputs are not published yet */
     uint32_t named;                  /* as in pxi_launch_extension */
-    bool names_later;                /* when the first chunk leaves */
+    _Atomic bool must_stay;          /* they could not be published, so the slots here compute all chunks */
     bool has_written;
     uint64_t variant; /* checksum of its source, if it is one */
 } launch_run;
@@ -51,28 +51,7 @@ static px_err run_here (px_task *task, const void *input, size_t input_size)
 
 /* ---- inputs and results ---------------------------------------------------------------------- */
 
-/* Give the branch its whole inputs as a shared input, for the first chunk that needs them so. False: out of memory. */
-static bool share_wholes (const launch_run *run, const pxi_launch_layout *layout)
-{
-    pxi_open_branch *branch = run->range.branch;
-    pxi_pool *pool = run->call.task->fiber->pool;
-    pthread_mutex_lock (&pool->lock);
-    if (!branch->shared) {
-        branch->shared = pxi_bytes_new (layout->shared_size);
-        char *to = branch->shared ? memset (pxi_bytes_data (branch->shared), 0, layout->shared_size)
-                                  : NULL;
-        for (uint32_t i = 0; i < run->call.launch.n_args && to; i++) {
-            const pxi_launch_arg *arg = &run->call.launch.args[i];
-            if (arg->kind == PXI_LAUNCH_WHOLE && arg->size)
-                memcpy (to + layout->in_at[i], run->call.data[i], arg->size);
-        }
-    }
-    const bool is_shared = branch->shared != NULL;
-    pthread_mutex_unlock (&pool->lock);
-    return is_shared;
-}
-
-/* Publish the source and the large whole inputs. False: only the format of 0.5.0 is possible. */
+/* Publish the source and the large whole inputs. False: out of memory or descriptors. */
 static bool name_inputs (launch_run *run)
 {
     const pxi_kernel_call *call = &run->call;
@@ -95,23 +74,21 @@ static bool name_inputs (launch_run *run)
     return is_named;
 }
 
-static pxi_bytes *make_input (const pxi_range *range, const pxi_cmd_take *take, uint64_t begin,
-                              uint64_t end, uint32_t *n_names)
+static pxi_bytes *make_input (const pxi_range *range, uint64_t begin, uint64_t end,
+                              uint32_t *n_names)
 {
     launch_run *run = (launch_run *)range->branch->range;
-    if (run->names_later)
-        name_inputs (run);
-    run->names_later = false;
+    if (!run->n_names && (run->must_stay || !name_inputs (run))) {
+        run->must_stay = true;
+        return NULL;
+    }
     pxi_launch launch = run->call.launch;
     pxi_launch_layout layout;
     begin /= run->row_items;
     end /= run->row_items;
-    *n_names = take->is_released ? 0 : run->n_names;
-    launch.extension.mark = *n_names ? PXI_LAUNCH_EXTENDED : 0;
+    *n_names = run->n_names;
     launch.extension.named = run->named;
     pxi_launch_lay_out (&launch, begin, end, &layout);
-    if (layout.shared_size && !share_wholes (run, &layout))
-        return NULL;
     pxi_bytes *bytes = pxi_bytes_new (*n_names * sizeof (px_data) + layout.input_size);
     px_data *names = pxi_bytes_data (bytes);
     if (!names)
@@ -190,10 +167,10 @@ static uint64_t most_items (const pxi_range *range, const pxi_cmd_take *take)
 {
     const launch_run *run = (const launch_run *)range;
     const pxi_map *wrong = &run->call.task->fiber->pool->wrong_variants;
-    return take->who.device && (run->call.avoids_devices ||
-                                pxi_map_get (wrong, variant_key (run, take->who), NULL))
-               ? 0
-               : run->most_items;
+    const bool is_barred =
+        take->who.device &&
+        (run->call.avoids_devices || pxi_map_get (wrong, variant_key (run, take->who), NULL));
+    return is_barred || run->must_stay ? 0 : run->most_items;
 }
 
 static bool is_same (const pxi_range *a, const pxi_range *b)
@@ -280,12 +257,18 @@ static uint64_t least_groups (const pxi_launch *launch)
     return least;
 }
 
+/* Return whether the slots here can compute the launch if no chunk can leave. */
+static bool may_stay (const launch_run *run)
+{
+    return run->range.def->run && !run->call.task->fiber->pool->elsewhere;
+}
+
 static px_err plan_chunks (launch_run *run, char *why)
 {
     const pxi_launch *launch = &run->call.launch;
     uint64_t local = launch->local[launch->split], n_groups = launch->global[launch->split] / local;
     uint64_t each = local * run->row_items, most = most_groups (run, n_groups);
-    if (!most && (!run->range.def->run || run->call.task->fiber->pool->elsewhere))
+    if (!most && !may_stay (run))
         return pxi_fail (
             PX_ETOOBIG, why,
             "the data of %s exceeds the size limit of a message. For inputs, " PXI_INPUT_RAISED
@@ -311,28 +294,16 @@ static bool must_leave (const launch_run *run)
            !run->call.task->fiber->pool->config.devices;
 }
 
-static px_err choose_format (launch_run *run, char *why)
+/* A launch that may stay publishes its inputs only when its first chunk leaves. */
+static px_err name_inputs_early (launch_run *run, char *why)
 {
-    const pxi_kernel_call *call = &run->call;
-    const pxi_executor_config *config = &call->task->fiber->pool->config;
-    pxi_range *range = &run->range;
-    pxi_launch_layout layout;
-    pxi_launch_lay_out (&call->launch, 0, 0, &layout);
-    range->needs_new_slots = layout.shared_size > config->input_size_max;
-    for (uint32_t i = 0; i < call->launch.n_args; i++)
-        range->needs_new_slots |=
-            pxi_launch_planes (&call->launch, i) > 1 || call->launch.extension.aliases[i];
-    range->needs_new_devices =
-        range->needs_new_slots || call->is_variant ||
-        (call->source && !atomic_load (&call->task->fiber->pool->has_old_devices));
-    run->names_later = call->def->run && !range->needs_new_devices;
-    if (run->names_later || name_inputs (run) || !range->needs_new_devices)
+    if (may_stay (run) || name_inputs (run))
         return PX_OK;
-    return px_task_cancelled (call->task)
-               ? PX_ECANCELLED
-               : pxi_fail (PX_ENOMEM, why,
-                           "cannot copy its source or its whole inputs: out of memory or file "
-                           "descriptors");
+    if (px_task_cancelled (run->call.task))
+        return PX_ECANCELLED;
+    return pxi_fail (PX_ENOMEM, why,
+                     "cannot copy its source or its whole inputs: out of memory or file "
+                     "descriptors. Free some memory, or raise 'ulimit -n'");
 }
 
 static px_err run_launch (launch_run *run, char *why)
@@ -349,28 +320,11 @@ static px_err run_launch (launch_run *run, char *why)
                        : 0;
     PX_TRY (plan_chunks (run, why));
     PX_TRY (copy_changing (run));
-    PX_TRY (choose_format (run, why));
+    PX_TRY (name_inputs_early (run, why));
     PX_TRY (pxi_range_open (range, call->task, call->point, call->number, NULL, 0));
     if (must_leave (run))
         range->branch->number = 1;
     return pxi_branch_run_range (range->branch, range);
-}
-
-/* If only peers of 0.5.0 have devices, they compile a registered kernel with their own headers. */
-static px_err do_without_device (launch_run *run, const pxi_kernel_call *call)
-{
-    _Atomic bool *has_old_devices = &call->task->fiber->pool->has_old_devices;
-    if (!run->range.needs_new_devices || call->is_variant || run->range.needs_new_slots ||
-        run->range.n_cut || run->range.refusal[0])
-        return pxi_kernel_lacks_device (call, run->range.refusal, run->range.n_cut != 0);
-    atomic_store (has_old_devices, true);
-    const px_err err = pxi_kernel_stage (call, &run->has_written);
-    atomic_store (has_old_devices, err == PX_OK);
-    PX_TRY (err);
-    pxi_kernel_note (call->task, call->def, NULL, PX_EVERSION,
-                     PXI_NOTE_WARNS "only peers of release 0.5 have devices, and they read their "
-                                    "own copies of the kernel's headers: upgrade them");
-    return PX_OK;
 }
 
 px_err pxi_kernel_stage (const pxi_kernel_call *call, bool *has_written)
@@ -388,7 +342,7 @@ px_err pxi_kernel_stage (const pxi_kernel_call *call, bool *has_written)
                          "version runs only on this host: pass the value as an argument");
     px_err err = run_launch (run, why);
     if (run->range.lacks_device)
-        err = do_without_device (run, call);
+        err = pxi_kernel_lacks_device (call, run->range.refusal, run->range.n_cut != 0);
     if (err == PX_OK && !call->def->run)
         atomic_store (&pool->had_device, true);
     if (why[0])

@@ -74,7 +74,6 @@ static void describe_chunk (const pxi_step_spec *spec, pxi_step *head, pxi_launc
     const pxi_kernel_call *call = spec->launch->call;
     pxi_launch_layout layout;
     *chunk = call->launch;
-    chunk->extension.mark = PXI_LAUNCH_EXTENDED;
     chunk->extension.is_resident = true;
     pxi_launch_lay_out (chunk, 0, 0, &layout);
     head->launch_size = (uint32_t)layout.input_size;
