@@ -212,9 +212,14 @@ void pxi_history_add_data (pxi_check *check, const void *bytes, size_t size)
     check->sum = pxi_mix64 (check->sum + pxi_checksum (bytes, size)) | 1;
 }
 
+bool pxi_history_has_passed (const pxi_check *check)
+{
+    return check->sum && *ENTRY (check->passed->sums, check->sum / 2) == check->sum;
+}
+
 bool pxi_history_recalls (pxi_check *check, uint64_t now_ns)
 {
-    const bool recalls = check->sum && *ENTRY (check->passed->sums, check->sum / 2) == check->sum;
+    const bool recalls = pxi_history_has_passed (check);
     if (recalls)
         record (check, now_ns);
     return recalls;
@@ -225,7 +230,7 @@ bool pxi_history_passed (pxi_check *check, uint64_t now_ns)
     if (tries_again (check, now_ns))
         return true;
     record (check, now_ns);
-    if (check->sum) {
+    if (check->sum && !check->only_times) {
         *ENTRY (check->passed->sums, check->sum / 2) = check->sum;
         check->passed->has_news = true;
     }

@@ -32,6 +32,7 @@ typedef struct pxi_check {
     uint64_t kernel, job;
     pxi_passed_checks *passed; /* needed if data is added */
     bool has_written;          /* the checked row has changed an output */
+    bool only_times;           /* it has passed before, so its rows run once, for their duration */
     /* Set by pxi_history_plan (). */
     uint64_t row;  /* first of one row of work groups */
     bool is_whole; /* the guards cover the whole buffers */
@@ -48,7 +49,9 @@ void pxi_history_add_parameter (pxi_check *check, uint32_t index, const void *va
 bool pxi_history_plan (pxi_check *check, uint64_t now_ns);
 /* Add data that a planned check over whole buffers depends on. */
 void pxi_history_add_data (pxi_check *check, const void *bytes, size_t size);
-/* Return whether that check has passed before with the same data. If so, it counts as passed now. */
+/* Return whether that check has passed before with the same data. */
+bool pxi_history_has_passed (const pxi_check *check);
+/* The same, but then the check counts as passed now. */
 bool pxi_history_recalls (pxi_check *check, uint64_t now_ns);
 /* Record a check that has passed. True: check again, with the fields as they are now. */
 bool pxi_history_passed (pxi_check *check, uint64_t now_ns);

@@ -560,7 +560,9 @@ px_err pxi_stage_sample (const pxi_stage *stage, pxi_check *check, char *why)
     px_err err = begin_pass (&pass, stage, why);
     pass.is_sample = true;
     pass.is_narrow = !check->is_wide;
-    if (err == PX_OK)
+    if (err == PX_OK && check->only_times)
+        err = check_rows (&pass, check->row, end, NARROW, 1);
+    else if (err == PX_OK)
         err = check_rows (&pass, check->row, end, check->is_whole ? WHOLE : WIDE,
                           N_PATTERNS - !check->suspects_planes);
     check->has_written = pass.has_written;

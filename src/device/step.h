@@ -38,8 +38,7 @@ typedef struct pxi_step {
     uint32_t kind, n_writes, n_reads;
     uint32_t launch_size;  /* 0 = it runs no kernel */
     uint64_t storage_size; /* OPEN. QUEUE: the largest limit_s of its launches */
-    uint64_t
-        key; /* OPEN: of the task. WORK: of the kernel, for queues. 0 = none */
+    uint64_t key;          /* OPEN: of the task. WORK: of the kernel, for queues. 0 = none */
     uint64_t storages[PX_KERNEL_ARGS_MAX]; /* by argument; 0 = none */
 } pxi_step;
 

@@ -457,8 +457,8 @@ static px_err make_common (const range_run *run, void **common, size_t *size)
 }
 
 /* Between its parts zeros go, too. */
-static pxi_bytes *make_input (const pxi_range *range, uint64_t begin,
-                              uint64_t end, uint32_t *n_names)
+static pxi_bytes *make_input (const pxi_range *range, uint64_t begin, uint64_t end,
+                              uint32_t *n_names)
 {
     const range_run *run = (const range_run *)range;
     pxi_range_view view;

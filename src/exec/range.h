@@ -16,8 +16,7 @@ typedef struct pxi_range_ops {
     px_task_fn *here; /* runs a chunk in place; its input is the chunk's begin and end */
     /* Returns the input of a chunk that leaves, after *n_names data references; NULL = out of memory. Any thread,
      * without the lock. */
-    pxi_bytes *(*input) (const pxi_range *range, uint64_t begin,
-                         uint64_t end, uint32_t *n_names);
+    pxi_bytes *(*input) (const pxi_range *range, uint64_t begin, uint64_t end, uint32_t *n_names);
     /* Returns the indices that a chunk may have, so that its bytes fit a message and the taker. */
     uint64_t (*most) (const pxi_range *range, const pxi_cmd_take *take);
     /* Takes over the results of a chunk. On the owner's stack, without the lock. */
@@ -33,7 +32,7 @@ struct pxi_range {
     const px_range_def *def;
     pxi_open_branch *branch;
     uint32_t task;
-    bool is_variant;                         /* a wrong result is no reason to ban its task */
+    bool is_variant;    /* a wrong result is no reason to ban its task */
     uint64_t most_here; /* indices that a chunk in a slot here may have, however slow they are */
     uint64_t part;      /* most indices of such a chunk otherwise, however fast they are */
     struct {

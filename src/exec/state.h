@@ -479,7 +479,7 @@ struct pxi_pool {
     _Atomic bool had_device;        /* a launch without a C version has succeeded */
     _Atomic bool
         has_stale_values; /* PX_GLOBAL () variables have changed since the job shipped them */
-    _Atomic uint64_t values_sum;  /* their checksum at the last call from outside of tasks */
+    _Atomic uint64_t values_sum; /* their checksum at the last call from outside of tasks */
     pxi_bytes **sources;    /* by task: kernels with their headers (kernel/code.c); NULL = none */
     pxi_map wrong_variants; /* kernel/staged.c */
     pxi_list published;     /* kernel/published.c */

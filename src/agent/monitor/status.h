@@ -16,7 +16,8 @@
 /* As a further frame of any question: the answer need not name other peers, neither in `peers` nor in `gone`. */
 #define PXI_STATUS_ALONE "alone"
 /* Behind it stand a blank and the id of a job, which the peer cancels: see agent/failover/cancel.c. It answers {name,
- * version, cancel ("cancelled", "told" the submitter's peer, "refused", "unknown": the job does not run there), why}. */
+ * version, cancel ("cancelled", "told" the submitter's peer, "refused", "unknown": the job does not run there),
+ * why}. */
 #define PXI_STATUS_CANCEL "cancel"
 /* The body of a question about errors. A blank and the id of a job may follow. The answer has id, peers, and
  * descriptions {job id: description} of running and finished jobs with errors. Only a trusted link gets details. */

@@ -193,17 +193,27 @@ static px_err sample_copy (staged_copy *copy, void *check)
     return pxi_stage_sample (&copy->stage, check, copy->run.why);
 }
 
+/* The chunk may be the whole launch. The last run of its kernel tells how long it may take. */
+static void extend_limit (const pxi_helper_chunk *run)
+{
+    const uint64_t n_items =
+        (run->launch.end - run->launch.begin) * pxi_launch_row_items (&run->launch);
+    pxi_helper_renew_limit (run, LIMIT_FACTOR * run->program->item_ns * (double)n_items);
+}
+
 /* The work groups of a launch that is not split may wait for each other, so they run only all together. */
 static px_err sample (pxi_helper_chunk *run, pxi_check *check)
 {
-    check->has_written = run->is_checked = true;
-    const px_err err =
-        !pxi_launch_is_splittable (&run->launch)
-            ? verify (run)
-            : excuse (run,
-                      with_copy (run, check->row, check->row + run->launch.local[run->launch.split],
-                                 sample_copy, check));
+    const uint64_t end = check->row + run->launch.local[run->launch.split];
+    px_err err = PX_OK;
+    check->has_written = true;
+    run->is_checked = !check->only_times;
+    if (pxi_launch_is_splittable (&run->launch))
+        err = excuse (run, with_copy (run, check->row, end, sample_copy, check));
+    else if (!check->only_times)
+        err = verify (run);
     check->sum = run->skipped[0] ? 0 : check->sum;
+    extend_limit (run); /* for each row, because one at an edge may have no work */
     return err;
 }
 
@@ -235,7 +245,8 @@ static px_err add_data (pxi_helper_chunk *run, pxi_check *check)
     return err;
 }
 
-/* A trial has only middle rows, so its check does not count for the chunks after it. */
+/* A trial has only middle rows, so its check does not count for the chunks after it. The rows of a check that has
+ * passed in an earlier job still run, because the chunk's time limit comes from their duration. */
 static px_err check_if_due (pxi_helper_chunk *run, bool is_trial)
 {
     pxi_check check = {.history = &run->program->checked,
@@ -259,9 +270,10 @@ static px_err check_if_due (pxi_helper_chunk *run, bool is_trial)
     if (!pxi_history_plan (&check, pxi_clock_ns ()))
         return PX_OK;
     PX_TRY (check.is_whole ? add_data (run, &check) : PX_OK);
-    for (bool is_due = !pxi_history_recalls (&check, pxi_clock_ns ()); is_due;
-         is_due = pxi_history_passed (&check, pxi_clock_ns ()))
+    check.only_times = pxi_history_has_passed (&check);
+    do
         PX_TRY (sample (run, &check));
+    while (pxi_history_passed (&check, pxi_clock_ns ()));
     return PX_OK;
 }
 
@@ -352,10 +364,7 @@ px_err pxi_helper_run_resident (pxi_helper_chunk *run, bool is_trial)
 {
     PX_TRY (pxi_helper_admit (run));
     PX_TRY (check_if_due (run, is_trial));
-    /* The chunk may be the whole launch. The sample of a check, or the last chunk, tells how long it may take. */
-    const uint64_t n_items =
-        (run->launch.end - run->launch.begin) * pxi_launch_row_items (&run->launch);
-    pxi_helper_renew_limit (run, LIMIT_FACTOR * run->program->item_ns * (double)n_items);
+    extend_limit (run);
     return is_trial
                ? with_copy (run, run->launch.begin, run->launch.end, time_copy, &run->kernel_ns)
                : run_in_place (run);

@@ -35,7 +35,7 @@ typedef struct launch_run {
     const px_data *names[NAMES_MAX]; /* the source or NULL, and whole inputs */
     uint32_t n_names;                /* 0 = the inputs are not published yet */
     uint32_t named;                  /* as in pxi_launch_extension */
-    _Atomic bool must_stay;          /* they could not be published, so the slots here compute all chunks */
+    _Atomic bool must_stay; /* they could not be published, so the slots here compute all chunks */
     bool has_written;
     uint64_t variant; /* checksum of its source, if it is one */
 } launch_run;

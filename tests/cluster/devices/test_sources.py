@@ -186,8 +186,22 @@ def test_stray_accesses_that_seldom_show(project):
 
 
 @pytest.mark.parametrize('project', ['resident'], indirect=True)
-def test_a_chunk_of_many_waves_may_exceed_the_time_limit(project):
-    assert not project.run('iterates', iterating('b[i]++')).returncode  # compiles it
-    with project.rig.gpu('slow', 2, 512, 60000) as project.worker:
-        done = project.run('iterates', iterating('b[i]++'), 'limited')
-    assert (done.returncode, done.stderr) == (0, '')
+def test_a_chunk_of_many_waves_may_exceed_the_time_limit_in_each_run(project):
+    project.rig.environment['XDG_CACHE_HOME'] = str(project.rig.scratch / 'cache')
+    with project.rig.daemon('fast') as project.worker:
+        assert not project.run('iterates', iterating('b[i]++')).returncode  # compiles it
+    for name in 'checks', 'recalls':  # a new daemon knows no duration, and finds the check in the cache
+        with project.rig.gpu(name, 2, 512, 60000) as project.worker:
+            done = project.run('iterates', iterating('b[i]++'), 'limited')
+        assert (done.returncode, done.stderr) == (0, ''), name
+
+
+@pytest.mark.parametrize('project', ['staged'], indirect=True)
+def test_a_launch_that_cannot_publish_its_inputs_stays_here_or_fails(project):
+    def run(*words):
+        return project.rig.run(*words, '--px-slots', 1, peers=[project.worker])
+
+    done = run('staged', 'cramped', '-DONE=1.000002f')
+    assert done.stdout == '1.000000\n', done.stderr
+    done = run('staged', 'cramped', '-DONE=1.000002f', '--px-not-here')
+    assert done.returncode and 'cannot copy its source or its whole inputs' in done.stderr, done.stderr

@@ -140,9 +140,10 @@ def test_a_recipe_of_make(cluster, dashboard):
                                              ('show', '"message": "exit code 3 for'),
                                              ('cannot', '"(bystanders|unused)": "[^"]*no account')],
                          ids=['fails', 'shows', 'cannot'])
-def test_a_task_in_c(cluster, dashboard, action, pattern):
+def test_a_task_in_c(cluster, cluster_prefix, dashboard, action, pattern):
     cluster.put('tasks.c', TASKS)
     built = cluster.run('cc', '-o', 'tasks', 'tasks.c', '-lpeerexec')
     assert built.code == 0, built.errors
-    cluster.start('./tasks', '--px-not-here', action, SECRET, LD_LIBRARY_PATH='/usr/local/lib')
+    libdir = next(cluster_prefix.rglob('libpeerexec.so')).parent.relative_to(cluster_prefix)
+    cluster.start('./tasks', '--px-not-here', action, SECRET, LD_LIBRARY_PATH=f'/usr/local/{libdir}')
     dashboard.shows_only_with_the_token(f'{pattern}[^"]*{SECRET}')

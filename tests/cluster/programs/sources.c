@@ -6,10 +6,12 @@
 #include <inttypes.h>
 #include <peerexec/peerexec.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 enum { N = 4096, TABLE = 1 << 20, THREADS = 4 };
 
@@ -153,6 +155,13 @@ static px_err vectors (char **words)
         most = a[i].w > most ? a[i].w : most;
     printf ("%.6f\n", (double)most);
     return PX_OK;
+}
+
+/* OPTIONS. The same, but no file can grow, not even one in memory. */
+static px_err cramped (char **words)
+{
+    signal (SIGXFSZ, SIG_IGN);
+    return setrlimit (RLIMIT_FSIZE, &(struct rlimit){0}) == 0 ? vectors (words) : PX_ESYSTEM;
 }
 
 /* device|c|global. Ten launches, before the sixth of which the table changes. Prints the sum, and the tables sent. */
@@ -342,7 +351,7 @@ int main (int argc, char **argv)
                  {"iterates", iterates}, {"crowds", crowds},
                  {"mistakes", mistakes}, {"regenerates", regenerates},
                  {"retries", retries},   {"replays", replays},
-                 {"edges", edges}};
+                 {"edges", edges},       {"cramped", cramped}};
     px_start (&argc, &argv);
     is_resident = argc > 2 && strcmp (argv[1], "resident") == 0;
     for (size_t i = 0; argc > 2 && i < sizeof cases / sizeof *cases; i++) {
