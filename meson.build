@@ -2,10 +2,7 @@ project('peerexec', 'c',
   version: '0.8.0',
   license: 'MPL-2.0',
   meson_version: '>=1.0.0',
-  default_options: [
-    'c_std=gnu11', 'cpp_std=gnu++17', 'warning_level=3',
-    'buildtype=debugoptimized', 'b_ndebug=false',
-  ])
+  default_options: ['warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=false'])
 has_cpp = add_languages('cpp', required: false, native: false)
 
 if import('fs').is_samepath(get_option('prefix'), meson.project_source_root())
@@ -13,17 +10,20 @@ if import('fs').is_samepath(get_option('prefix'), meson.project_source_root())
 endif
 
 cc = meson.get_compiler('c')
+foreach compiler : has_cpp ? [cc, meson.get_compiler('cpp')] : [cc]
+  if not compiler.version().version_compare(compiler.get_id() == 'gcc' ? '>=16' : '>=22')
+    error('peerexec needs GCC 16 or clang 22, but "@0@" is @1@ @2@.'.format(' '.join(compiler.cmd_array()),
+      compiler.get_id(), compiler.version()), 'Name newer compilers with CC and CXX, in a new build directory.',
+      'docs/reference/building.md says how to get them.')
+  endif
+endforeach
+# The options c_std and cpp_std of meson 1.0 do not know these standards.
+add_project_arguments('-std=gnu++23', language: 'cpp')
 add_project_arguments(
-  '-D_GNU_SOURCE',
-  cc.get_supported_arguments(
-    '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wpointer-arith',
-    '-Wundef', '-Wvla', '-Wwrite-strings', '-Wno-unused-parameter',
-    '-Wno-gnu-zero-variadic-macro-arguments', '-Wno-variadic-macros', '-fno-common'),
+  '-std=gnu23', '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wpointer-arith',
+  '-Wundef', '-Wvla', '-Wwrite-strings', '-Wno-unused-parameter',
+  cc.get_id() == 'clang' ? '-Wno-gnu-zero-variadic-macro-arguments' : [],
   language: 'c')
-# These compilers warn of a designated initializer that contains a compound literal.
-if cc.get_id() == 'gcc' and cc.version().version_compare('<12')
-  add_project_arguments('-Wno-missing-field-initializers', language: 'c')
-endif
 # A sanitizer's finding must end the test: meson's b_sanitize does not say so.
 if get_option('b_sanitize') != 'none'
   add_project_arguments('-fno-sanitize-recover=all', '-fno-omit-frame-pointer', language: ['c', 'cpp'])

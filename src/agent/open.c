@@ -185,7 +185,7 @@ static px_err open_transport (pxi_agent *agent, char *why)
         .message_size_max = frame_max,
         .excess_ns = pxi_above (config->detect_ns, PXI_DETECT_NS),
         .events = {.received = pxi_mail_received,
-                   .unreachable = pxi_mail_unreachable,
+                   .on_unreachable = pxi_mail_unreachable,
                    .rekeyed = pxi_recorder_rekey,
                    .notice = pxi_mail_notice,
                    .absent = pxi_mail_absent,

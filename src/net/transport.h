@@ -37,7 +37,7 @@ typedef struct pxi_transport_events {
     /* A whole message: frame 0 is the envelope. The receiver takes the references. */
     void (*received) (void *context, pxi_link link, pxi_bytes **frames, uint32_t n_frames);
     /* The connection of `link` to `address` went, or something that waited for it was dropped. A hint. */
-    void (*unreachable) (void *context, const pxi_address *address, pxi_link link);
+    void (*on_unreachable) (void *context, const pxi_address *address, pxi_link link);
     /* A line for people, e.g. a peer that breaks off while shaking hands (another protocol, version). */
     void (*notice) (void *context, int level, const char *text);
     /* Such a line about an address where nobody was found. NULL = notice () gets it. */

@@ -467,9 +467,9 @@ static void tell_reports (pxi_transport *transport)
     uint32_t n = transport->n_reports;
     memcpy (reports, transport->reports, n * sizeof *reports);
     transport->n_reports = 0;
-    for (uint32_t i = 0; i < n && transport->config.events.unreachable; i++)
-        transport->config.events.unreachable (transport->config.context, &reports[i].address,
-                                              reports[i].link);
+    for (uint32_t i = 0; i < n && transport->config.events.on_unreachable; i++)
+        transport->config.events.on_unreachable (transport->config.context, &reports[i].address,
+                                                 reports[i].link);
 }
 
 bool pxi_transport_step (pxi_transport *transport, uint32_t budget)

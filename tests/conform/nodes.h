@@ -65,7 +65,7 @@ static inline void received (void *context, pxi_link link, pxi_bytes **frames, u
         pxi_bytes_release (frames[i]);
 }
 
-static inline void unreachable (void *context, const pxi_address *address, pxi_link link)
+static inline void on_unreachable (void *context, const pxi_address *address, pxi_link link)
 {
     struct node *node = context;
     node->n_unreachable++;
@@ -91,7 +91,7 @@ static inline px_err node_open (struct node *node, const char *listen, uint32_t 
         .name = transport_name,
         .key = key,
         .links_max = links_max,
-        .events = {.received = received, .unreachable = unreachable, .notice = notice},
+        .events = {.received = received, .on_unreachable = on_unreachable, .notice = notice},
         .context = node};
     char why[PX_WHY_SIZE] = "";
     memset (node, 0, sizeof *node);

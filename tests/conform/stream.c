@@ -63,7 +63,7 @@ static void arriving (void *context, pxi_link link)
     ((struct node *)context)->n_arriving++;
 }
 
-static void unreachable (void *context, const pxi_address *address, pxi_link link)
+static void on_unreachable (void *context, const pxi_address *address, pxi_link link)
 {
     ((struct node *)context)->n_unreachable++;
 }
@@ -82,7 +82,7 @@ static void node_open (struct node *node, const char *listen)
                                          .tcp_only = true,
                                          .key = key,
                                          .events = {.received = received,
-                                                    .unreachable = unreachable,
+                                                    .on_unreachable = on_unreachable,
                                                     .notice = notice,
                                                     .arriving = arriving},
                                          .context = node};

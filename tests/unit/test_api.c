@@ -159,7 +159,7 @@ Test (strangers, cost_a_counter, .timeout = 30)
     const pxi_transport_config config = {.listen = "",
                                          .message_size_max = 4096,
                                          .events = {.received = count_refusals,
-                                                    .unreachable = ignore_unreachable,
+                                                    .on_unreachable = ignore_unreachable,
                                                     .notice = ignore_notice},
                                          .context = &n_refusals};
     pxi_transport *transport = NULL;
@@ -260,7 +260,7 @@ static void begin_master (master *self, px_peer *peer)
     const pxi_transport_config config = {.listen = "",
                                          .message_size_max = 4096,
                                          .events = {.received = hear_worker,
-                                                    .unreachable = ignore_unreachable,
+                                                    .on_unreachable = ignore_unreachable,
                                                     .notice = ignore_notice},
                                          .context = self};
     const pxi_peer_record own = {.id = 9, .incarnation = 1};
@@ -389,7 +389,7 @@ static void begin_older (older *peer)
     const pxi_transport_config config = {.listen = "tcp://127.0.0.1:*",
                                          .message_size_max = 4096,
                                          .events = {.received = refuse_all,
-                                                    .unreachable = ignore_unreachable,
+                                                    .on_unreachable = ignore_unreachable,
                                                     .notice = ignore_notice},
                                          .context = peer};
     cr_assert_eq (pxi_transport_new (&config, &peer->transport, NULL), PX_OK);

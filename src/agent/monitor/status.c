@@ -255,7 +255,7 @@ static void received (void *context, pxi_link link, pxi_bytes **frames, uint32_t
         pxi_bytes_release (frames[i]);
 }
 
-static void unreachable (void *context, const pxi_address *address, pxi_link link)
+static void on_unreachable (void *context, const pxi_address *address, pxi_link link)
 {
     /* peers that do not answer are not counted */
 }
@@ -438,7 +438,7 @@ px_err pxi_status_watch_new (const pxi_status_question *question, pxi_status_wat
         .message_size_max = PXI_STATUS_SIZE_MAX,
         .key = question->key,
         .name = question->transport,
-        .events = {.received = received, .unreachable = unreachable, .notice = notice},
+        .events = {.received = received, .on_unreachable = on_unreachable, .notice = notice},
         .context = watch};
     if (watch)
         watch->targets = calloc (PXI_STATUS_PEERS_MAX, sizeof *watch->targets);

@@ -56,7 +56,7 @@ static void received (void *context, pxi_link link, pxi_bytes **frames, uint32_t
     pxi_bytes_release_all (frames, n_frames);
 }
 
-static void unreachable (void *context, const pxi_address *address, pxi_link link)
+static void on_unreachable (void *context, const pxi_address *address, pxi_link link)
 {
     require (((node *)context)->listens, "the receiver is unreachable");
 }
@@ -111,7 +111,7 @@ int main (int argc, char **argv)
                                          .tcp_only = true,
                                          .key = argv[1],
                                          .events = {.received = received,
-                                                    .unreachable = unreachable,
+                                                    .on_unreachable = on_unreachable,
                                                     .notice = notice,
                                                     .arriving = arriving},
                                          .context = &self};
