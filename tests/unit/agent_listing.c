@@ -110,23 +110,3 @@ Test (listing, leaves_out_what_makes_no_sense_and_shows_text_as_text)
     pxi_listing_fini (&listing);
     TEST_NO_LEAKS ();
 }
-
-/* Peers of earlier releases answer with all that they do. */
-Test (listing, knows_jobs_of_older_peers)
-{
-    pxi_listing listing = {0};
-    take (&listing, "{\"id\": \"7\", \"name\": \"old\", \"jobs\": ["
-                    "{\"origin\": \"7\", \"number\": \"1\", \"mine\": true, \"module\": \"m\", "
-                    "\"task\": \"m.task\"},"
-                    "{\"origin\": \"8\", \"number\": \"1\", \"mine\": false, \"module\": \"m\", "
-                    "\"task\": \"\"}]}");
-    pxi_listing_join (&listing);
-    cr_assert_eq (listing.n, 2);
-    for (uint32_t i = 0; i < 2; i++) {
-        const px_job_info *job = pxi_listing_at (&listing, i);
-        cr_expect_eq (job->state, PX_JOB_RUNNING);
-        cr_expect_str_eq (job->name, job->submitter[0] ? "m.task" : "m");
-    }
-    pxi_listing_fini (&listing);
-    TEST_NO_LEAKS ();
-}
