@@ -96,11 +96,11 @@ static void note_sender (pxi_agent *agent, const pxi_message *message, pxi_link 
     else if (link != seen->link)
         seen->former = seen->link;
     seen->link = link;
-    seen->has_spoken =
-        message->n_records > 0; /* with its own record, which may name another address */
+    /* with its own record, which may name another address */
+    seen->has_spoken = pxi_message_is_gossip (message);
     seen->incarnation = message->from_incarnation;
-    if (message->n_records)
-        memcpy (seen->name, message->records[0].name, sizeof seen->name);
+    if (seen->has_spoken)
+        memcpy (seen->name, message->gossip.records[0].name, sizeof seen->name);
 }
 
 void pxi_mail_fini (pxi_agent *agent)
@@ -292,11 +292,12 @@ static void refuse_undecoded (pxi_agent *agent, px_err err, const char *why)
 static bool attempts_are_valid (const pxi_agent *agent, const pxi_message *message,
                                 pxi_bytes *const *payloads, pxi_spec *spec)
 {
-    for (uint32_t i = 0; i < message->n_attempts; i++) {
+    const pxi_attempt_list attempts = pxi_message_attempts (message);
+    for (uint32_t i = 0; i < attempts.n; i++) {
         const pxi_bytes *head = payloads[2 * i], *input = payloads[2 * i + 1];
         bool as_before = i && pxi_bytes_size (head) == 0;
         if ((!as_before && !pxi_spec_decode (pxi_bytes_data (head), pxi_bytes_size (head), spec)) ||
-            pxi_bytes_size (input) != message->attempts[i].size_bytes ||
+            pxi_bytes_size (input) != attempts.items[i].size_bytes ||
             pxi_bytes_size (input) > agent->config.input_size_max)
             return false;
     }
@@ -306,9 +307,10 @@ static bool attempts_are_valid (const pxi_agent *agent, const pxi_message *messa
 static bool results_are_valid (const pxi_agent *agent, const pxi_message *message,
                                pxi_bytes *const *payloads)
 {
-    for (uint32_t i = 0; i < message->n_results; i++) {
+    const pxi_result_list results = pxi_message_results (message);
+    for (uint32_t i = 0; i < results.n; i++) {
         uint64_t size = pxi_bytes_size (payloads[2 * i]);
-        if (size != message->results[i].size_bytes || size > agent->config.result_size_max ||
+        if (size != results.items[i].size_bytes || size > agent->config.result_size_max ||
             pxi_bytes_size (payloads[2 * i + 1]) > PXI_CHAIN_SIZE_MAX)
             return false;
     }
@@ -318,11 +320,10 @@ static bool results_are_valid (const pxi_agent *agent, const pxi_message *messag
 /* Return whether the core does not wait for this payload: then it is dropped as if it had been lost. */
 static bool is_idle_gift (const pxi_agent *agent, const pxi_message *message)
 {
-    if (!pxi_message_has_file (message) || pxi_message_of_requests (message) ||
-        message->kind == PXI_VERIFIED || message->kind == PXI_DATA)
-        return false;
-    return message->kind == PXI_SHARED ? !pxi_core_awaits (agent->core, &message->shared)
-                                       : !pxi_core_awaits_part (agent->core, message);
+    if (message->has_bytes && message->kind == PXI_SHARED)
+        return !pxi_core_awaits (agent->core, &message->shared.name);
+    return message->has_bytes && message->kind == PXI_PROGRAM &&
+           !pxi_core_awaits_part (agent->core, &message->part);
 }
 
 /* The bytes of a part are checked with the whole file. */
@@ -330,31 +331,30 @@ static bool file_is_valid (const pxi_agent *agent, const pxi_message *message,
                            const pxi_bytes *bytes)
 {
     size_t size = pxi_bytes_size (bytes);
-    uint64_t left = message->file_bytes - message->offset;
     if (message->kind == PXI_VERIFIED)
         return size <= PXI_DIFFERENCE_SIZE_MAX;
     if (message->kind == PXI_DATA)
-        return size == message->data.size && size <= agent->config.result_size_max;
+        return size == message->data.ref.size && size <= agent->config.result_size_max;
     if (message->kind == PXI_SHARED) { /* the message names its size and its digest */
-        if (size != message->shared.size_bytes || size > agent->config.input_size_max)
+        if (size != message->shared.name.size_bytes || size > agent->config.input_size_max)
             return false;
         const pxi_shared_name name = pxi_blob_shared_name (bytes);
-        return pxi_same_shared (&name, &message->shared);
+        return pxi_same_shared (&name, &message->shared.name);
     }
-    if (!pxi_message_of_requests (message))
-        return size == (left < PXI_PART_BYTES ? left : PXI_PART_BYTES);
-    size_t more = pxi_is_outcome (&message->requests[0].name) ? PXI_OUTCOME_MORE_MAX : 0;
-    return size == message->file_bytes && size <= agent->config.result_size_max + more;
+    if (message->kind == PXI_PROGRAM)
+        return size == pxi_min (message->part.file_bytes - message->part.offset, PXI_PART_BYTES);
+    size_t more = pxi_is_outcome (&message->request.notes[0].name) ? PXI_OUTCOME_MORE_MAX : 0;
+    return size == message->request.result_bytes && size <= agent->config.result_size_max + more;
 }
 
 static bool payloads_are_valid (const pxi_agent *agent, const pxi_message *message,
                                 pxi_bytes *const *payloads)
 {
-    if (message->n_results)
+    if (pxi_message_results (message).n)
         return results_are_valid (agent, message, payloads);
-    if (pxi_message_has_file (message))
+    if (message->has_bytes)
         return file_is_valid (agent, message, payloads[0]);
-    if (!message->n_attempts)
+    if (!pxi_message_attempts (message).n)
         return true;
     pxi_spec *spec = malloc (sizeof *spec);
     bool valid = spec && attempts_are_valid (agent, message, payloads, spec);
@@ -374,8 +374,8 @@ static uint64_t make_blob (pxi_agent *agent, pxi_bytes **pair, uint32_t code)
 static bool take_inputs (pxi_agent *agent, const pxi_message *message, pxi_bytes **payloads)
 {
     /* The array lies in the memory of the decoded message, which is ours. */
-    pxi_attempt *attempts = (pxi_attempt *)message->attempts;
-    for (uint32_t i = 0; i < message->n_attempts; i++) {
+    pxi_attempt *attempts = (pxi_attempt *)pxi_message_attempts (message).items;
+    for (uint32_t i = 0; i < pxi_message_attempts (message).n; i++) {
         if (i && pxi_bytes_size (payloads[2 * i]) == 0) {
             pxi_bytes_release (payloads[2 * i]);
             payloads[2 * i] =
@@ -396,8 +396,8 @@ static bool take_inputs (pxi_agent *agent, const pxi_message *message, pxi_bytes
 /* Make blobs of values and chains. Errors as above. */
 static bool take_results (pxi_agent *agent, const pxi_message *message, pxi_bytes **payloads)
 {
-    pxi_returned *results = (pxi_returned *)message->results;
-    for (uint32_t i = 0; i < message->n_results; i++) {
+    pxi_returned *results = (pxi_returned *)pxi_message_results (message).items;
+    for (uint32_t i = 0; i < pxi_message_results (message).n; i++) {
         uint32_t code = pxi_apply_code (results[i].result, payloads[2 * i + 1]);
         results[i].err = code;
         bool stays = message->kind == PXI_RESULT && code == PX_OK && !results[i].stayed.sum &&
@@ -418,7 +418,7 @@ static bool take_results (pxi_agent *agent, const pxi_message *message, pxi_byte
 
 static bool take_file (pxi_agent *agent, pxi_message *message, pxi_bytes **payloads)
 {
-    if (!pxi_message_has_file (message))
+    if (!message->has_bytes)
         return true;
     bool is_value = pxi_message_of_requests (message) || message->kind == PXI_VERIFIED;
     pxi_bytes *bytes = message->kind == PXI_SHARED || is_value ? pxi_bytes_aligned (payloads[0])
@@ -426,8 +426,8 @@ static bool take_file (pxi_agent *agent, pxi_message *message, pxi_bytes **paylo
     pxi_blob blob = {.second = bytes};
     if (is_value || message->kind == PXI_DATA)
         blob = (pxi_blob){.first = bytes};
-    if (is_value && bytes)
-        pxi_recall_hear (agent, message, bytes);
+    if (pxi_message_of_requests (message) && bytes)
+        pxi_recall_hear (agent, &message->request, bytes);
     message->blob = bytes ? pxi_blobs_put (&agent->blobs, blob) : 0;
     return message->blob != 0;
 }
@@ -450,7 +450,8 @@ bool pxi_link_is_trusted (const pxi_agent *agent, pxi_link link)
 
 void pxi_mail_deliver (pxi_agent *agent, pxi_link link, pxi_message *message, pxi_bytes **payloads)
 {
-    message->accepted |= message->kind == PXI_BRING && pxi_offers_has (agent, message->module);
+    if (message->kind == PXI_BRING)
+        message->part.is_offered = pxi_offers_has (agent, message->part.module);
     message->is_trusted = pxi_link_is_trusted (agent, link);
     if (!pxi_message_is_allowed (message)) {
         refuse (agent,
@@ -468,33 +469,33 @@ void pxi_mail_deliver (pxi_agent *agent, pxi_link link, pxi_message *message, px
     }
     note_sender (agent, message, link);
     pxi_borders_tell (agent, link, message);
-    pxi_relayed_receive (agent, message, pxi_message_has_file (message) ? payloads[0] : NULL);
-    if (pxi_message_has_file (message) && pxi_files_take (agent, message, payloads[0]))
+    pxi_relayed_receive (agent, message, message->has_bytes ? payloads[0] : NULL);
+    if (message->has_bytes && pxi_files_take (agent, message, payloads[0]))
         return;
     if (!take_inputs (agent, message, payloads) || !take_results (agent, message, payloads) ||
         !take_file (agent, message, payloads))
         return;
     pxi_tracing_hears (agent, message);
-    for (uint32_t i = 0; message->kind == PXI_REQUEST && i < message->n_requests; i++) {
-        if (pxi_says_replaced (&message->requests[i]))
-            pxi_recall_outdate (agent, &message->requests[i]);
+    for (uint32_t i = 0; message->kind == PXI_REQUEST && i < message->request.n_notes; i++) {
+        if (pxi_says_replaced (&message->request.notes[i]))
+            pxi_recall_outdate (agent, &message->request.notes[i]);
     }
     if (message->kind == PXI_CANCEL)
-        pxi_transfers_cancel (agent, message->from, true, message);
-    if (message->kind == PXI_INHERIT && message->n_attempts)
-        pxi_roster_note (agent, message->job, &message->attempts[0]);
+        pxi_transfers_cancel (agent, message->from, true, &message->cancel);
+    if (message->kind == PXI_INHERIT && message->inherit.root)
+        pxi_roster_note (agent, message->inherit.job, message->inherit.root);
     pxi_event event = {.kind = PXI_EV_MESSAGE,
                        .message = message,
                        .sending_ns = sending_ns (agent, message->from, link)};
-    if (message->n_records)
+    if (pxi_message_is_gossip (message))
         pxi_transport_link_address (agent->transport, link, &event.address);
     pxi_agent_step (agent, &event);
-    if (message->kind == PXI_PROBE && message->for_device)
-        pxi_bans_send (agent, message->from, message->module, message->task);
+    if (message->kind == PXI_PROBE && message->probe.for_device)
+        pxi_bans_send (agent, message->from, message->probe.module, message->probe.task);
     if (message->kind == PXI_HELLO || message->kind == PXI_GOSSIP)
         pxi_mismatches_share (agent, link);
     if (message->kind == PXI_HEIR)
-        pxi_progress_tell_heirs (agent, message->job);
+        pxi_progress_tell_heirs (agent, message->heir.job);
     pxi_best_hear (agent, message); /* a job that begins with this message is there now */
 }
 
@@ -716,7 +717,8 @@ static void send_frames (pxi_agent *agent, const pxi_action *action, pxi_bytes *
     const pxi_address *address =
         pxi_core_leaves (agent->core, message->to) ? NULL : &action->address;
     pxi_transport_send (agent->transport, address, same ? seen->link : 0, frames, n);
-    if (same && address && address->kind && message->kind == PXI_GOSSIP_REPLY && message->linked)
+    if (same && address && address->kind && message->kind == PXI_GOSSIP_REPLY &&
+        message->gossip.linked)
         pxi_transport_try (agent->transport, address, seen->link);
 }
 
@@ -727,15 +729,15 @@ static void send_program (pxi_agent *agent, const pxi_action *action)
     pxi_action sent = *action;
     if (pxi_offers_give (agent, action))
         return;
-    pxi_bytes *part = sent.message.accepted ? pxi_programs_give (agent, &sent.message) : NULL;
-    if (!sent.message.file_bytes || sent.message.offset < sent.message.file_bytes)
+    pxi_bytes *part = sent.message.has_bytes ? pxi_programs_give (agent, &sent.message.part) : NULL;
+    if (!sent.message.part.file_bytes || sent.message.part.offset < sent.message.part.file_bytes)
         pxi_mail_send_part (agent, &sent, part);
 }
 
 void pxi_mail_send_part (pxi_agent *agent, const pxi_action *action, pxi_bytes *part)
 {
     pxi_message message = action->message;
-    message.accepted = part != NULL;
+    message.has_bytes = part != NULL;
     pxi_relayed_send (agent, &message, part);
     pxi_bytes *frames[] = {pxi_codec_encode (&message), part};
     if (frames[0])
@@ -751,16 +753,17 @@ static void send_reason (pxi_agent *agent, const pxi_action *action)
     char lacks[PX_BYSTANDER_WHY_SIZE];
     const pxi_message *message = &action->message;
     const bool is_paused = message->kind == PXI_BUSY;
-    uint64_t key = is_paused       ? PXI_REASON_PAUSED
-                   : message->need ? pxi_need_key (message->need)
-                                   : message->module;
-    const char *text = is_paused       ? agent->host->why
-                       : message->need ? lacks
-                                       : pxi_reasons_find (agent, agent->id, key);
+    const char *need = is_paused ? NULL : message->cannot.need;
+    uint64_t key = is_paused ? PXI_REASON_PAUSED
+                   : need    ? pxi_need_key (need)
+                             : message->cannot.module;
+    const char *text = is_paused ? agent->host->why
+                       : need    ? lacks
+                                 : pxi_reasons_find (agent, agent->id, key);
     if (!text)
         return;
-    if (message->need)
-        pxi_need_explain (message->need, agent->facts ? agent->facts : "", lacks, sizeof lacks);
+    if (need)
+        pxi_need_explain (need, agent->facts ? agent->facts : "", lacks, sizeof lacks);
     pxi_bytes *frames[2] = {pxi_codec_encode_status (PXI_REASON, agent->id, key),
                             pxi_bytes_copy (text, strlen (text))};
     if (frames[0] && frames[1]) {
@@ -774,18 +777,21 @@ static void send_reason (pxi_agent *agent, const pxi_action *action)
 void pxi_mail_send (pxi_agent *agent, const pxi_action *action)
 {
     const pxi_message *message = &action->message;
-    if ((message->kind == PXI_CANNOT && (message->module || message->need)) ||
+    const pxi_attempt_list attempts = pxi_message_attempts (message);
+    const pxi_result_list results = pxi_message_results (message);
+    if ((message->kind == PXI_CANNOT && (message->cannot.module || message->cannot.need)) ||
         (message->kind == PXI_BUSY && agent->host->why && !agent->config.guest))
         send_reason (agent, action);
-    if (message->kind == PXI_BRING && !pxi_files_want (agent, message->module) &&
-        pxi_programs_near (agent, message))
+    if (message->kind == PXI_BRING && !pxi_files_want (agent, message->part.module) &&
+        pxi_programs_near (agent, &message->part))
         return;
     if (message->kind == PXI_PROGRAM) {
         send_program (agent, action);
         return;
     }
-    if (message->kind == PXI_DATA && message->accepted) {
-        pxi_bytes *part = pxi_data_part (agent, message->blob, message->offset, message->data.size);
+    if (message->kind == PXI_DATA && message->has_bytes) {
+        pxi_bytes *part =
+            pxi_data_part (agent, message->blob, message->data.offset, message->data.ref.size);
         if (part) /* else the reader asks again */
             pxi_mail_send_part (agent, action, part);
         return;
@@ -800,20 +806,20 @@ void pxi_mail_send (pxi_agent *agent, const pxi_action *action)
     if (!frames[0])
         return; /* out of memory: as good as lost on the way */
     uint32_t n = 1;
-    PXI_ASSERT (1 + 2 * (message->n_attempts + message->n_results) <= PXI_FRAMES_MAX);
-    for (uint32_t i = 0; i < message->n_attempts; i++)
-        n += add_pair (agent, message->attempts[i].blob, i ? message->attempts[i - 1].blob : 0,
+    PXI_ASSERT (1 + 2 * (attempts.n + results.n) <= PXI_FRAMES_MAX);
+    for (uint32_t i = 0; i < attempts.n; i++)
+        n += add_pair (agent, attempts.items[i].blob, i ? attempts.items[i - 1].blob : 0,
                        frames + n);
-    for (uint32_t i = 0; i < message->n_results; i++)
-        n += add_pair (agent, message->results[i].blob, 0, frames + n);
-    if (message->kind == PXI_SHARED && message->accepted) {
+    for (uint32_t i = 0; i < results.n; i++)
+        n += add_pair (agent, results.items[i].blob, 0, frames + n);
+    if (message->kind == PXI_SHARED && message->has_bytes) {
         frames[n] = frame_of (agent, pxi_blobs_get (&agent->blobs, message->blob).second);
         pxi_relayed_send (agent, message, frames[n++]);
     }
-    if ((pxi_message_of_requests (message) || message->kind == PXI_VERIFIED) && message->accepted)
+    if ((pxi_message_of_requests (message) || message->kind == PXI_VERIFIED) && message->has_bytes)
         frames[n++] = frame_of (agent, pxi_blobs_get (&agent->blobs, message->blob).first);
     send_frames (agent, action, frames, n);
     pxi_transfers_note (agent, message);
     if (message->kind == PXI_CANCEL)
-        pxi_transfers_cancel (agent, message->to, false, message);
+        pxi_transfers_cancel (agent, message->to, false, &message->cancel);
 }

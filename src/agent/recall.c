@@ -176,8 +176,8 @@ bool pxi_recall_holds (pxi_agent *agent, pxi_link link, pxi_bytes *const *frames
     held->link = link;
     held->n_reads = 0;
     held->n_frames = n_frames;
-    for (uint32_t i = 0; i < message->n_requests; i++) {
-        const pxi_request_note *note = &message->requests[i];
+    for (uint32_t i = 0; i < message->request.n_notes; i++) {
+        const pxi_request_note *note = &message->request.notes[i];
         bool asks = note->word == PXI_REQUEST_WANTED || note->word == PXI_REQUEST_AWAITED ||
                     note->word == PXI_REQUEST_LATE;
         held->n_reads += asks && begin (agent, &note->name, 0, held);
@@ -202,15 +202,15 @@ void pxi_recall_keep (pxi_agent *agent, const pxi_request_name *name, pxi_bytes 
 }
 
 /* If the result is not the one that is known here, a job has computed it again. */
-void pxi_recall_hear (pxi_agent *agent, const pxi_message *message, pxi_bytes *value)
+void pxi_recall_hear (pxi_agent *agent, const pxi_request_message *message, pxi_bytes *value)
 {
-    if (message->n_requests != 1)
+    if (message->n_notes != 1)
         return;
-    const pxi_request_name *name = &message->requests[0].name;
+    const pxi_request_name *name = &message->notes[0].name;
     uint64_t known = pxi_core_knows (agent->core, name);
     if (known && !pxi_bytes_are_same (pxi_blobs_get (&agent->blobs, known).first, value))
-        pxi_recall_tell (agent, name, value, message->duration_ns, true);
-    pxi_recall_keep (agent, name, value, message->duration_ns);
+        pxi_recall_tell (agent, name, value, message->run_ns, true);
+    pxi_recall_keep (agent, name, value, message->run_ns);
 }
 
 static void outdate_reads (pxi_list *recalls, const pxi_request_name *name)

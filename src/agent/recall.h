@@ -36,7 +36,7 @@ void pxi_recall_tell (pxi_agent *agent, const pxi_request_name *name, pxi_bytes 
 void pxi_recall_keep (pxi_agent *agent, const pxi_request_name *name, pxi_bytes *value,
                       uint64_t run_ns);
 /* Another peer has sent a result. */
-void pxi_recall_hear (pxi_agent *agent, const pxi_message *message, pxi_bytes *value);
+void pxi_recall_hear (pxi_agent *agent, const pxi_request_message *message, pxi_bytes *value);
 /* A job has computed a request again: forget another result, in memory and on disk. */
 void pxi_recall_outdate (pxi_agent *agent, const pxi_request_note *replaced);
 

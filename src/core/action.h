@@ -7,7 +7,7 @@
 typedef enum pxi_action_kind {
     /* message to message.to at address (kind 0: by the link it came from). Payloads: attempts[].blob, results[].blob,
      * blob of a SHARED. Each stays with the driver until PXI_DO_FORGET: a lost message is sent again. Of a PROGRAM that
-     * is `accepted` the driver adds the bytes itself, or sends it without them and not accepted. A BRING need not leave
+     * has_bytes the driver adds the bytes itself, or sends it without them and clears that flag. A BRING need not leave
      * if the file is on this host: answered by PXI_EV_MODULE or PXI_EV_PROGRAM_NEAR. `flag`: the message confirms what
      * PXI_DO_RECORD has named so far, so it leaves once all that is on disk */
     PXI_DO_SEND,

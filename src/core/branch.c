@@ -297,7 +297,7 @@ static void cancel_at_peer (pxi_core *core, pxi_attempt_state *attempt)
     if (!key)
         return; /* the next handshake does not list it: the worker abandons it then */
     *key = (pxi_key){attempt->subtask->id, attempt->number};
-    SEND (core, attempt->peer, PXI_CANCEL, .keys = key, .n_keys = 1);
+    SEND (core, attempt->peer, PXI_CANCEL, .cancel = {.keys = key, .n_keys = 1});
 }
 
 /* Count the wasted time of an attempt: from its sending until its peer was last heard. */
@@ -682,7 +682,7 @@ static pxi_job *take_result (pxi_core *core, const pxi_peer *from, const pxi_ret
     return job;
 }
 
-void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_result_message *message)
 {
     pxi_job *job = NULL;
     const bool was_fed = pxi_feed_job (core, from) != NULL;
@@ -692,9 +692,9 @@ void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_message *mess
         if (message->results[i].stayed.sum)
             pxi_recipe_drop_unused (core, from, &message->results[i]);
     }
-    if (message->n_slots)
+    if (message->n_free_slots)
         pxi_place_is_free (core, from);
-    if (job && message->n_slots)
+    if (job && message->n_free_slots)
         pxi_place_free_at (core, job, from);
     pxi_feed (core, from);
     core->seek_pending |= core->data->n_queued > 0;

@@ -32,7 +32,7 @@ void pxi_branch_lost (pxi_core *core, pxi_attempt_state *attempt);
 void pxi_branch_result (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned *returned);
 /* Give up an attempt that has run for longer than its limit. Returns true if it has. */
 bool pxi_branch_limit (pxi_core *core, pxi_attempt_state *attempt, uint64_t run_ns);
-void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
+void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_result_message *message);
 void pxi_branch_closed (pxi_core *core, const pxi_event *event);
 void pxi_branch_end_job (pxi_core *core, pxi_job *job);
 bool pxi_branch_room (const pxi_core *core); /* for one more attempt or run */

@@ -116,7 +116,7 @@ void pxi_bystander_cannot (pxi_job *job, const pxi_peer *peer, uint32_t err)
 void pxi_bystander_answered (pxi_core *core, const pxi_peer *from, const pxi_probe *probe,
                              const pxi_message *message)
 {
-    pxi_job *job = pxi_job_find (core, probe ? probe->job : message->job);
+    pxi_job *job = pxi_job_find (core, probe ? probe->job : pxi_message_job (message));
     /* A peer whose task has just said that it cannot run there still offers the slot that has come free. */
     bool is_unable =
         job && from->cannot_module == job->module && core->now_ns < from->cannot_until_ns;
@@ -126,9 +126,10 @@ void pxi_bystander_answered (pxi_core *core, const pxi_peer *from, const pxi_pro
         note (job, from, OFFERED);
     else if (message->kind == PXI_BUSY && probe)
         note (job, from,
-              message->module && message->reserve ? PX_BYSTANDER_LATE : PX_BYSTANDER_BUSY);
+              message->busy.coming_module && message->busy.is_reserved ? PX_BYSTANDER_LATE
+                                                                       : PX_BYSTANDER_BUSY);
     else if (message->kind == PXI_CANNOT && probe)
-        pxi_bystander_cannot (job, from, message->err);
+        pxi_bystander_cannot (job, from, message->cannot.err);
 }
 
 /* Return why a peer without an answer cannot help; 0 = it could, or nothing is known of it. */

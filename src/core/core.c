@@ -393,43 +393,104 @@ void pxi_core_trace (pxi_core *core, pxi_trace_sink *sink, void *context)
 
 /* ---- dispatch ------------------------------------------------------------------------------- */
 
-typedef void message_handler (pxi_core *core, pxi_peer *from, const pxi_message *message);
+static void hand_on (pxi_core *core, pxi_peer *from, const pxi_message *message)
+{
+    switch (message->kind) {
+    case PXI_HELLO:
+    case PXI_WELCOME:
+    case PXI_GOSSIP:
+    case PXI_GOSSIP_REPLY:
+    case PXI_LEAVE:
+    case PXI_REFUSED:
+        pxi_view_message (core, from, message);
+        break;
+    case PXI_PROBE:
+        pxi_worker_probe (core, from, &message->probe);
+        break;
+    case PXI_OFFER:
+    case PXI_BUSY:
+    case PXI_CANNOT:
+        pxi_place_message (core, from, message);
+        break;
+    case PXI_DISPATCH:
+        pxi_worker_dispatch (core, from, &message->dispatch);
+        break;
+    case PXI_DECLINE:
+        pxi_worker_decline (core, from, &message->decline);
+        break;
+    case PXI_RESULT:
+        pxi_branch_message (core, from, &message->result);
+        break;
+    case PXI_CANCEL:
+        pxi_worker_cancel (core, from, &message->cancel);
+        break;
+    case PXI_HANDSHAKE:
+        pxi_handshake_came (core, from, &message->handshake);
+        break;
+    case PXI_HANDSHAKE_ACK:
+        pxi_handshake_answered (core, from, &message->ack);
+        break;
+    case PXI_FETCH:
+        pxi_shared_fetch (core, from, &message->shared);
+        break;
+    case PXI_SHARED:
+        pxi_shared_came (core, from, message);
+        break;
+    case PXI_BRING:
+        pxi_spread_message (core, from, &message->part);
+        break;
+    case PXI_PROGRAM:
+        pxi_bring_program (core, from, message);
+        break;
+    case PXI_REQUEST:
+        pxi_home_message (core, from, message);
+        break;
+    case PXI_ANSWER:
+        pxi_request_receive (core, from, message);
+        break;
+    case PXI_VERIFIED:
+        pxi_verify_message (core, from, message);
+        break;
+    case PXI_CHASE:
+        pxi_chase_receive (core, from, &message->chase);
+        break;
+    case PXI_INHERIT:
+        pxi_inherit_receive (core, from, &message->inherit);
+        break;
+    case PXI_HEIR:
+        pxi_heir_receive (core, from, &message->heir);
+        break;
+    case PXI_DATA:
+        pxi_data_receive (core, from, message);
+        break;
+    }
+}
 
-static message_handler *const message_handlers[PXI_MESSAGE_LAST + 1] = {
-    [PXI_HELLO] = pxi_view_message,       [PXI_WELCOME] = pxi_view_message,
-    [PXI_GOSSIP] = pxi_view_message,      [PXI_GOSSIP_REPLY] = pxi_view_message,
-    [PXI_LEAVE] = pxi_view_message,       [PXI_REFUSED] = pxi_view_message,
-    [PXI_PROBE] = pxi_worker_probe,       [PXI_OFFER] = pxi_place_message,
-    [PXI_BUSY] = pxi_place_message,       [PXI_CANNOT] = pxi_place_message,
-    [PXI_DISPATCH] = pxi_worker_dispatch, [PXI_DECLINE] = pxi_worker_decline,
-    [PXI_RESULT] = pxi_branch_message,    [PXI_CANCEL] = pxi_worker_cancel,
-    [PXI_HANDSHAKE] = pxi_handshake_came, [PXI_HANDSHAKE_ACK] = pxi_handshake_answered,
-    [PXI_FETCH] = pxi_shared_fetch,       [PXI_SHARED] = pxi_shared_came,
-    [PXI_BRING] = pxi_spread_message,     [PXI_PROGRAM] = pxi_bring_program,
-    [PXI_REQUEST] = pxi_home_message,     [PXI_ANSWER] = pxi_request_message,
-    [PXI_VERIFIED] = pxi_verify_message,  [PXI_CHASE] = pxi_chase_message,
-    [PXI_INHERIT] = pxi_inherit_message,  [PXI_HEIR] = pxi_heir_message,
-    [PXI_DATA] = pxi_data_message,
-};
+static void forget_payloads (pxi_core *core, const pxi_message *message)
+{
+    const pxi_result_list results = pxi_message_results (message);
+    const pxi_attempt_list attempts = pxi_message_attempts (message);
+    pxi_core_forget (core, message->blob);
+    for (uint32_t i = 0; i < results.n; i++) {
+        pxi_core_forget (core, results.items[i].blob);
+        pxi_core_forget (core, results.items[i].stayed.blob);
+    }
+    for (uint32_t i = 0; i < attempts.n; i++)
+        pxi_core_forget (core, attempts.items[i].blob);
+}
 
 static void dispatch_message (pxi_core *core, const pxi_message *message)
 {
     pxi_peer *from = pxi_view_sender (core, message);
     if (!from) {
-        pxi_core_forget (core, message->blob);
-        for (uint32_t i = 0; i < message->n_results; i++) {
-            pxi_core_forget (core, message->results[i].blob);
-            pxi_core_forget (core, message->results[i].stayed.blob);
-        }
-        for (uint32_t i = 0; i < message->n_attempts; i++)
-            pxi_core_forget (core, message->attempts[i].blob);
+        forget_payloads (core, message);
         return;
     }
     from->pins++;
     pxi_view_heard (core, from);
     pxi_detection_learn (core, from, message->detect_ms);
     pxi_view_set_trust (core, from, message->is_trusted || PXI_MUTANT (BRING_UNTRUSTED));
-    message_handlers[message->kind](core, from, message);
+    hand_on (core, from, message);
     pxi_view_unpin (core, from);
 }
 

@@ -101,7 +101,7 @@ bool pxi_core_uses_shared (const pxi_core *core, const pxi_shared_name *name);
 bool pxi_core_awaits (const pxi_core *core, const pxi_shared_name *name);
 
 /* Return whether the core waits for this part of a program. If not, the driver need not look at its bytes. */
-bool pxi_core_awaits_part (const pxi_core *core, const pxi_message *program);
+bool pxi_core_awaits_part (const pxi_core *core, const pxi_part_message *program);
 
 /* Return whether the result of this subtask stays. If its bytes come, the driver then makes a receipt of them. */
 bool pxi_core_stays (const pxi_core *core, uint64_t subtask);

@@ -69,19 +69,22 @@ const char *pxi_fit_need (const pxi_job *job)
     return job->need ? job->need->text : NULL;
 }
 
-bool pxi_fit_here (const pxi_core *core, const pxi_message *message)
+bool pxi_fit_here (const pxi_core *core, const char *need)
 {
-    return !message->need || !pxi_need_distance (message->need, facts_of (core));
+    return !need || !pxi_need_distance (need, facts_of (core));
 }
 
-void pxi_fit_refuse (pxi_core *core, pxi_peer *to, const pxi_message *probe)
+void pxi_fit_refuse (pxi_core *core, pxi_peer *to, const pxi_probe_message *probe)
 {
     to->needs_more = true;
     size_t size = strlen (probe->need) + 1;
     char *need = pxi_core_scratch (core, size);
-    SEND (core, to, PXI_CANNOT, .probe = probe->probe, .err = PX_ENOBODY,
-          .sequence = pxi_need_distance (probe->need, facts_of (core)), .duration_ns = UNFIT_NS,
-          .need = need ? memcpy (need, probe->need, size) : NULL);
+    SEND (core, to, PXI_CANNOT,
+          .cannot = {.probe = probe->id,
+                     .err = PX_ENOBODY,
+                     .distance = pxi_need_distance (probe->need, facts_of (core)),
+                     .pause_ns = UNFIT_NS,
+                     .need = need ? memcpy (need, probe->need, size) : NULL});
     SAY (core, "probe from %s, which needs %s -> cannot", pxi_core_name (to), probe->need);
 }
 
@@ -91,16 +94,16 @@ void pxi_fit_answered (const pxi_core *core, const pxi_peer *from, const pxi_pro
     const pxi_job *job = probe ? pxi_job_find ((pxi_core *)core, probe->job) : NULL;
     pxi_need *need = job ? job->need : NULL;
     /* A peer that has no suitable device answers with the same code, but without a distance. */
-    bool is_unfit = need && message->kind == PXI_CANNOT && message->err == PX_ENOBODY &&
-                    (!probe->device_key || message->sequence);
+    bool is_unfit = need && message->kind == PXI_CANNOT && message->cannot.err == PX_ENOBODY &&
+                    (!probe->device_key || message->cannot.distance);
     if (!need || (message->kind == PXI_CANNOT && !is_unfit))
         return;
     /* Out of memory, or full: the peer is asked again. */
     pxi_map_put (&need->answers, from->record.id, is_unfit ? core->now_ns + UNFIT_NS : FITS);
     need->fitted_ns = is_unfit ? need->fitted_ns : core->now_ns;
-    if (is_unfit && (!need->nearest || message->sequence < need->distance)) {
+    if (is_unfit && (!need->nearest || message->cannot.distance < need->distance)) {
         need->nearest = from->record.id;
-        need->distance = message->sequence;
+        need->distance = message->cannot.distance;
     }
 }
 

@@ -33,8 +33,8 @@ void pxi_fit_clear (pxi_core *core); /* frees the needs of jobs that ended in th
 /* Return the need as probes and dispatches of the job tell it; NULL = none. */
 const char *pxi_fit_need (const pxi_job *job);
 /* True if this host fits what a probe or a dispatch says. */
-bool pxi_fit_here (const pxi_core *core, const pxi_message *message);
-void pxi_fit_refuse (pxi_core *core, pxi_peer *to, const pxi_message *probe);
+bool pxi_fit_here (const pxi_core *core, const char *need);
+void pxi_fit_refuse (pxi_core *core, pxi_peer *to, const pxi_probe_message *probe);
 /* Note what an answer to a question says. */
 void pxi_fit_answered (const pxi_core *core, const pxi_peer *from, const pxi_probe *probe,
                        const pxi_message *message);

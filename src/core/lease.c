@@ -74,9 +74,13 @@ void pxi_lease_assign (pxi_lease *lease, pxi_account *account)
 void pxi_lease_offer (pxi_core *core, const pxi_lease *lease, uint64_t probe, pxi_job_id job)
 {
     pxi_worker_flush (core); /* what made the slot free comes first */
-    SEND (core, lease->master, PXI_OFFER, .probe = probe, .job = job, .lease = lease->id,
-          .n_slots = lease->n_slots, .resources = lease->resources,
-          .duration_ns = pxi_lease_ttl_ns (lease->master));
+    SEND (core, lease->master, PXI_OFFER,
+          .offer = {.probe = probe,
+                    .job = job,
+                    .lease = lease->id,
+                    .n_slots = lease->n_slots,
+                    .resources = lease->resources,
+                    .lease_ns = pxi_lease_ttl_ns (lease->master)});
 }
 
 /* The timer of a lease that is found may be due: the slots are held until it runs, so the lease is as good as any. */
@@ -196,11 +200,11 @@ void pxi_lease_lapse (pxi_core *core)
 }
 
 pxi_reservation pxi_lease_reservation (pxi_core *core, const pxi_peer *master,
-                                       const pxi_message *probe)
+                                       const pxi_probe_message *probe)
 {
     return (pxi_reservation){
         .peer = master->record.id,
-        .probe = probe->probe,
+        .probe = probe->id,
         .until_ns = PXI_MUTANT (RESERVATION_FOREVER) ? INT64_MAX : core->now_ns + RESERVATION_NS,
         .job = probe->job,
         .owner = probe->owner,
@@ -224,13 +228,13 @@ bool pxi_lease_keep (pxi_core *core, pxi_peer *master, const pxi_reservation *re
 }
 
 /* False: the ring is full. A second probe of the same job of the same master renews its place. */
-bool pxi_lease_reserve (pxi_core *core, pxi_peer *master, const pxi_message *probe)
+bool pxi_lease_reserve (pxi_core *core, pxi_peer *master, const pxi_probe_message *probe)
 {
     pxi_lease_lapse (core);
     for (uint32_t i = 0; i < core->n_ring; i++) {
         pxi_reservation *held = &core->ring[i];
         if (held->peer == master->record.id && pxi_same_job (held->job, probe->job)) {
-            held->probe = probe->probe;
+            held->probe = probe->id;
             held->is_extended = false;
             held->until_ns = core->now_ns + RESERVATION_NS;
             return true;

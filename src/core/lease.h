@@ -41,10 +41,10 @@ pxi_lease *pxi_lease_other (const pxi_core *core, const pxi_peer *master);
 void pxi_lease_end (pxi_core *core, pxi_lease *lease);
 /* True if the master let a lease lapse and has been silent since: it would let the next one lapse too. */
 bool pxi_lease_is_wasted (const pxi_peer *master);
-bool pxi_lease_reserve (pxi_core *core, pxi_peer *master, const pxi_message *probe);
+bool pxi_lease_reserve (pxi_core *core, pxi_peer *master, const pxi_probe_message *probe);
 /* Return the reservation that a probe asks for, with its end. */
 pxi_reservation pxi_lease_reservation (pxi_core *core, const pxi_peer *master,
-                                       const pxi_message *probe);
+                                       const pxi_probe_message *probe);
 /* Keep a reservation that was made elsewhere. False: the ring is full. */
 bool pxi_lease_keep (pxi_core *core, pxi_peer *master, const pxi_reservation *reservation);
 void pxi_lease_unreserve (pxi_core *core, uint32_t at);

@@ -195,15 +195,13 @@ typedef enum pxi_request_word {
     /* to its home: subtasks of the sender that compute it wait for the next request, */
     PXI_REQUEST_NEEDS = 11,
     PXI_REQUEST_NEEDED = 12, /* which is this one */
-    /* of a CHASE: it has come around, and gathers the names of the requests */
-    PXI_REQUEST_NAMED = 13,
     /* to its home: COMPUTED, of the root of a job, which runs at one peer */
-    PXI_REQUEST_ROOT = 14,
+    PXI_REQUEST_ROOT = 13,
     /* from its home: another peer has taken over the root. Stop it, and wait */
-    PXI_REQUEST_YIELD = 15,
+    PXI_REQUEST_YIELD = 14,
     /* to all peers: a job has computed it again. Forget a result with another checksum */
-    PXI_REQUEST_REPLACED = 16,
-    PXI_REQUEST_SPREAD = 17, /* to one of them: the same, and tell all peers that you know */
+    PXI_REQUEST_REPLACED = 15,
+    PXI_REQUEST_SPREAD = 16, /* to one of them: the same, and tell all peers that you know */
     PXI_REQUEST_WORD_LAST = PXI_REQUEST_SPREAD,
 } pxi_request_word;
 
@@ -320,19 +318,19 @@ typedef struct pxi_stayed {
 
 /* Words of a DATA message. Their values are on the wire. */
 typedef enum pxi_data_word {
-    /* send these bytes. To a master it has the key of its attempt, and data.holder has not delivered */
+    /* send these bytes. To a master it has the key of its attempt, and ref.holder has not delivered */
     PXI_DATA_READ = 1,
     PXI_DATA_PART = 2,      /* to a READ: the bytes */
     PXI_DATA_NONE = 3,      /* to a READ without a key: they are not here */
-    PXI_DATA_ELSEWHERE = 4, /* from their owner: data.holder has them */
+    PXI_DATA_ELSEWHERE = 4, /* from their owner: ref.holder has them */
     PXI_DATA_WAIT = 5,      /* they are being computed again */
     PXI_DATA_GONE = 6,      /* they will not come: err says why */
     PXI_DATA_HOLD = 7,      /* to an owner: the sender holds the results of these attempts */
     PXI_DATA_DROP = 8,      /* to a holder: drop these; the answer to each HOLD */
-    /* About the piece that data.id and data.sum name. */
-    /* to its source: which peer sends it? data.holder has not, and sequence is the pxi_relay_fault */
+    /* About the piece that ref.id and ref.sum name. */
+    /* to its source: which peer sends it? ref.holder has not, and `fault` says why */
     PXI_DATA_WANT = 9,
-    PXI_DATA_FROM = 10, /* to a WANT: data.holder sends it, 0 = wait. sequence is its checksum */
+    PXI_DATA_FROM = 10, /* to a WANT: ref.holder sends it, 0 = wait. With its checksum */
     PXI_DATA_GOT = 11,  /* to its source: the sender has it. With a size of 0, it has given up */
     PXI_DATA_WORD_LAST = PXI_DATA_GOT,
 } pxi_data_word;
@@ -383,6 +381,221 @@ typedef enum pxi_telling {
     PXI_TELLS_VIEW,   /* it is a part of the whole view */
 } pxi_telling;
 
+/* ---- bodies ---------------------------------------------------------------------------------- */
+
+typedef struct pxi_gossip_message {
+    uint32_t n_records;
+    const pxi_peer_record *records; /* the sender's own first */
+    uint64_t checksum;              /* of the sender's view; 0 = none */
+    uint64_t join;                  /* number of a HELLO, which its WELCOME repeats */
+    bool linked;                    /* the receiver is a partner of the sender */
+    bool wants_view;                /* of a GOSSIP */
+    pxi_telling telling;            /* of a GOSSIP_REPLY */
+} pxi_gossip_message;
+
+typedef struct pxi_refused_message {
+    uint32_t err; /* px_err */
+} pxi_refused_message;
+
+/* A job's subtasks with resources that wait for the receiver, the oldest first. */
+typedef struct pxi_demand_list {
+    const pxi_demand *items;
+    uint32_t n;
+} pxi_demand_list;
+
+typedef struct pxi_probe_message {
+    uint64_t id;
+    pxi_job_id job;
+    uint64_t module;
+    pxi_job_owner owner;
+    const char *need; /* of the job: see core/need.h; NULL = none */
+    uint32_t n_slots; /* wanted */
+    bool reserve;     /* a busy peer is to keep a reservation */
+    bool quiet;       /* a peer that keeps it need not answer */
+    bool early;       /* the attempts are for slots that the job has there */
+    uint32_t n_attempts;
+    const pxi_attempt *attempts; /* that ride along */
+    uint64_t each_ns;            /* what each of them takes, about; 0 = not known */
+    pxi_demand_list demands;
+    /* A probe for a device has neither attempts nor `reserve`. */
+    bool for_device;
+    bool needs_device; /* no slot can do it */
+    uint32_t task;
+    uint64_t n_items; /* that wait to be cut */
+} pxi_probe_message;
+
+typedef struct pxi_offer_message {
+    uint64_t probe; /* 0 = unasked */
+    pxi_job_id job;
+    uint64_t lease; /* 0 if n_slots is 0 */
+    uint64_t lease_ns;
+    uint32_t n_slots;
+    bool has_started;        /* the attempts that rode along were taken */
+    pxi_resources resources; /* the demand that the lease is for */
+    uint32_t device;         /* 0 = the offer is of slots, and the rest is 0 */
+    uint32_t device_class;
+    uint64_t memory_bytes;
+    uint64_t fixed_ns, item_cost, wave; /* as in pxi_speed; item_cost 0 = not known */
+    uint64_t queue_ns;                  /* until it has done what it has, as estimated */
+} pxi_offer_message;
+
+typedef struct pxi_busy_message {
+    uint64_t probe;
+    bool is_reserved;       /* a reservation was kept */
+    uint64_t retry_ns;      /* do not ask sooner */
+    uint64_t coming_module; /* it is being brought there; 0 = slots are busy */
+    pxi_resources capacity; /* to a probe with demands: all that the sender has */
+} pxi_busy_message;
+
+typedef struct pxi_cannot_message {
+    uint64_t probe;
+    uint32_t err;      /* px_err */
+    uint64_t pause_ns; /* do not ask sooner */
+    uint64_t distance; /* PX_ENOBODY: how far the sender is from what the job needs */
+    /* Not on the wire: the driver explains them in a message of its own. */
+    uint64_t module;
+    const char *need;
+} pxi_cannot_message;
+
+typedef struct pxi_dispatch_message {
+    uint64_t lease;
+    uint32_t n_attempts;
+    const pxi_attempt *attempts;
+    const char *need; /* as in a probe */
+    pxi_demand_list demands;
+} pxi_dispatch_message;
+
+typedef struct pxi_decline_message {
+    pxi_job_id job;
+    uint64_t lease; /* that is given back; 0 = none */
+    uint64_t probe; /* whose reservation is given back; 0 = none */
+    pxi_demand_list demands;
+    /* This device of the receiver computes the task differently from C. 0 = none */
+    uint32_t device;
+    uint32_t task;
+    uint64_t module;
+} pxi_decline_message;
+
+typedef struct pxi_result_message {
+    uint32_t n_results;
+    const pxi_returned *results;
+    uint32_t n_free_slots; /* a hint */
+} pxi_result_message;
+
+typedef struct pxi_cancel_message {
+    uint32_t n_keys;
+    const pxi_key *keys;
+} pxi_cancel_message;
+
+typedef struct pxi_handshake_message {
+    uint64_t number;
+    uint32_t n_keys;
+    const pxi_key *keys;
+    uint64_t patience_ns; /* of the sender, in a network pause */
+    bool is_only_choice;  /* it has no other worker for the attempts */
+} pxi_handshake_message;
+
+typedef struct pxi_ack_message {
+    uint64_t number; /* of the handshake; 0 = unasked: these attempts have come */
+    uint32_t n_reports;
+    const pxi_report *reports;
+} pxi_ack_message;
+
+typedef struct pxi_shared_message {
+    pxi_shared_name name;
+} pxi_shared_message;
+
+/* About a part of a program or of a file. No answer comes from behind the end. */
+typedef struct pxi_part_message {
+    uint64_t module, offset;
+    uint64_t file_bytes; /* of the whole; the sender's driver puts it into a PROGRAM */
+    /* These belong to a BRING, and are not on the wire. */
+    bool alone;      /* ask for it even if another peer of this host is getting it */
+    bool is_offered; /* by the receiver's driver: it offers a file of that name */
+} pxi_part_message;
+
+/* With bytes, it has one note, which is KNOWN, and the bytes are that result. */
+typedef struct pxi_request_message {
+    uint32_t n_notes;
+    const pxi_request_note *notes;
+    uint32_t result_bytes;
+    uint64_t run_ns;  /* what it took to compute */
+    uint64_t kept_ns; /* of the outcome of a job instead: how long it is still kept */
+} pxi_request_message;
+
+/* The bytes of the message say what differs, in the driver's words. */
+typedef struct pxi_verified_message {
+    pxi_job_id job;
+    uint64_t number; /* grows when the sender gets the job anew */
+    pxi_verified counts;
+} pxi_verified_message;
+
+/* It goes from the home of a request to a peer whose subtasks wait for the next one, and from there to the home of that
+ * one (core/requests/chase.c). */
+typedef struct pxi_chase_message {
+    uint64_t id;
+    pxi_request_name at, kept;
+    bool is_home;      /* the receiver is the home of `at` */
+    bool names;        /* it has come around, and gathers the names of the requests */
+    uint64_t n;        /* how far it has come */
+    uint64_t every_ns; /* until another one follows: those that it passes need not look meanwhile */
+    const char *steps; /* the names so far; NULL = none */
+} pxi_chase_message;
+
+/* It has the root or results, or neither. */
+typedef struct pxi_inherit_message {
+    pxi_job_id job;
+    uint64_t run; /* number of the root's run */
+    uint64_t
+        home; /* peer that the root's peer asks as the home of the outcome; 0 = not chosen yet */
+    uint32_t n_heirs;
+    uint64_t
+        heirs[1 +
+              PXI_COPIES_MAX]; /* the peer that runs the root, then its heirs; 0 = to be chosen */
+    bool is_waiting;           /* the root has not begun: it waits for the start time of its job */
+    const pxi_attempt *root;   /* NULL = it does not come with this message */
+    const char *need;          /* with the root, as in a probe */
+    uint64_t limit_ns;         /* with the root: time that is left for the job; 0 = any */
+    uint32_t n_results;
+    const pxi_returned *results; /* with their names; their keys count them */
+} pxi_inherit_message;
+
+/* Words of a HEIR message. Their values are on the wire. */
+typedef enum pxi_heir_word {
+    PXI_HEIR_HAS = 1,       /* to an INHERIT: has_root and last_result say what has come */
+    PXI_HEIR_REFUSES = 2,   /* to an INHERIT: err says why the sender cannot be an heir */
+    PXI_HEIR_OUTRUN = 3,    /* to an INHERIT: `runner` has taken over the root, as its run `run` */
+    PXI_HEIR_ASKS = 4,      /* does the root run there? With has_root */
+    PXI_HEIR_CHECKS = 5,    /* is there a tombstone of the job (core/failover/cancelled.c)? */
+    PXI_HEIR_CANCELLED = 6, /* here is its tombstone */
+    PXI_HEIR_WORD_LAST = PXI_HEIR_CANCELLED,
+} pxi_heir_word;
+
+typedef struct pxi_heir_message {
+    pxi_heir_word word;
+    pxi_job_id job;
+    bool has_root;
+    bool is_journal_failing; /* set by the sender's driver */
+    uint64_t last_result;    /* number of the last result in the INHERIT; 0 = it had none */
+    uint32_t err;            /* px_err */
+    uint64_t runner, run;
+} pxi_heir_message;
+
+typedef struct pxi_data_message {
+    pxi_data_word word;
+    px_data ref;
+    uint64_t read; /* number of the read; 0 = it is of a piece */
+    uint32_t n_keys;
+    const pxi_key *keys;
+    uint32_t err;   /* of GONE: px_err */
+    uint32_t fault; /* of WANT: pxi_relay_fault */
+    /* of a piece: as its source tells it in FROM, or as the receiver's driver finds it for a PART */
+    uint64_t checksum;
+    uint64_t offset; /* not on the wire: where the bytes begin in the sender's blob */
+} pxi_data_message;
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
 #define PXI_MESSAGES(X)                                                                            \
     X (HELLO, 1)   /* to an address: here I am; answered by WELCOME or REFUSED */                  \
     X (WELCOME, 2) /* own record first, then a sample of the view */                               \
@@ -390,12 +603,12 @@ typedef enum pxi_telling {
     X (GOSSIP_REPLY, 4)                                                                            \
     X (LEAVE, 5)      /* to view and relations: no new work; goes away when it has finished */     \
     X (REFUSED, 6)    /* you cannot be here: err says why */                                       \
-    X (PROBE, 7)      /* busy or free? May carry one attempt inline */                             \
+    X (PROBE, 7)      /* busy or free? Attempts may ride along */                                  \
     X (OFFER, 8)      /* free: a lease for n_slots. To a probe, to a reservation, or unasked */    \
-    X (BUSY, 9)       /* to a probe; flag reserved says that a reservation was kept */             \
+    X (BUSY, 9)       /* to a probe */                                                             \
     X (CANNOT, 10)    /* to a probe: module missing, or leaving */                                 \
     X (DISPATCH, 11)  /* attempts under a lease */                                                 \
-    X (DECLINE, 12)   /* gives back a lease (lease != 0) or a reservation (probe != 0) */          \
+    X (DECLINE, 12)   /* gives back a lease or a reservation */                                    \
     X (RESULT, 13)    /* of attempts */                                                            \
     X (CANCEL, 14)    /* attempts no longer wanted */                                              \
     X (HANDSHAKE, 15) /* master: what I believe you have of mine */                                \
@@ -409,7 +622,7 @@ typedef enum pxi_telling {
     X (VERIFIED, 23)      /* to the peer of a job's root: which results the sender has compared */ \
     X (CHASE, 24)         /* from home to home: looks for requests that wait for each other */     \
     X (INHERIT, 25)       /* to an heir: the root of a job, or results of its subtasks */          \
-    X (HEIR, 26)          /* to an INHERIT: what has come */                                       \
+    X (HEIR, 26)          /* to an INHERIT, and other words about a kept root */                   \
     X (DATA, 27)          /* about results that stay */
 
 typedef enum pxi_message_kind {
@@ -420,119 +633,128 @@ typedef enum pxi_message_kind {
 
 #define PXI_MESSAGE_LAST PXI_DATA
 
-/* Which fields each kind uses:
- *   HELLO, WELCOME        records (own first), checksum, sequence: a WELCOME repeats that of the HELLO that it answers
- *   GOSSIP, GOSSIP_REPLY  records (own first), checksum (of the sender's view; 0 = none), linked (the receiver is a
- *                         partner of the sender); GOSSIP also wants_view, GOSSIP_REPLY telling
- *   LEAVE                 -
- *   REFUSED               err
- *   PROBE                 probe, job, module, n_slots (wanted), reserve, quiet (a peer that keeps a reservation need
- *                         not answer), has_inline and then attempts, early (they are for slots that the job has there),
- *                         duration_ns (what each of them takes, about; 0 = not known), need
- *                         for a device instead: for_device, needs_device (no slot can do it), task,
- *                         n_items (that wait to be cut), and neither
- *                         reserve nor attempts
- *   OFFER                 probe (0 = unasked), lease (0 when n_slots = 0), n_slots, duration_ns (lease),
- *                         accepted (the attempts that rode along were taken), job;
- *                         of a device: device, speed (told, where known), queue_ns, device_class,
- *                         memory_bytes
- *   BUSY                  probe, reserve (a reservation was kept), duration_ns (retry after), module (it is being
- *                         brought there; 0 = slots are busy)
- *   CANNOT                probe, err, duration_ns (do not ask sooner), sequence (PX_ENOBODY: how far its sender is
- *                         from what the job needs); for the driver also module and need, which do not travel: its
- *                         words go in a message of their own
- *   DISPATCH              lease, attempts, need
- *   DECLINE               lease, probe, job; or device: of the receiver, computes what C does not; with for_device,
- *                         module and task
- *   RESULT                results, n_slots (free there now; a hint)
- *   CANCEL, HANDSHAKE     keys; HANDSHAKE also sequence, duration_ns (the sender's patience in a network pause),
- *                         reserve (it has no other worker for the attempts)
- *   HANDSHAKE_ACK         reports, sequence (0 = unasked: these attempts have come)
- *   FETCH                 shared
- *   SHARED                shared, accepted (its bytes come with it: blob)
- *   BRING                 module, offset (of the part); for the driver also `alone`, which does not travel. From the
- *                         driver `accepted`, which does not travel either: this peer offers a file of that name
- *   PROGRAM               module, offset, accepted (its bytes come with it: blob), file_bytes (by the driver). No
- *                         answer comes from behind the end of the file
- *   CHASE                 requests (two), sequence (how far it has come), steps (requests that it has passed, as text)
- *   REQUEST, ANSWER       requests; or one that is KNOWN, accepted (the result comes with it: blob), file_bytes (its
- *                         size), duration_ns (what it took to compute)
- *   VERIFIED              job, sequence (grows when the sender gets the job anew), verified, accepted (what differs
- *                         comes with it, in the driver's words: blob)
- *   INHERIT               job, sequence (number of its run), home, heirs; attempts (one: the root), need and
- *                         duration_ns (left for the job; 0 = any), or results with their names, whose keys count them;
- *                         reserve (the root has not begun: it waits for the start time of its job)
- *   HEIR                  job, accepted (the sender has the root), sequence (number of the last result in the INHERIT),
- *                         err (the sender cannot be an heir; PX_ESTALE: the peer `home` has taken over the root, and
- *                         sequence is the number of its run). With sequence UINT64_MAX: does the root run there?
- *                         Without err, `home` is not 0 if the sender's journal fails. Tombstones: failover/cancelled.c
- *   DATA                  word; keys, or data and sequence (number of the read); err; accepted (bytes come with it:
- *                         blob). For the sender's driver also offset, at which the bytes begin in the blob. A read with
- *                         sequence 0 is of a piece, and the receiver's driver adds the checksum of its bytes */
 typedef struct pxi_message {
     pxi_message_kind kind;
     uint64_t from, from_incarnation; /* sender */
     uint64_t to, to_incarnation;     /* 0 = the peer at the address, unknown yet (HELLO) */
     uint32_t to_anchor;              /* that the sender expects of the receiver; 0 = any */
-
-    uint64_t probe;
-    uint64_t lease;
-    pxi_job_id job;
-    uint64_t module;
-    uint64_t duration_ns;
-    uint64_t sequence;
-    uint32_t n_slots;
+    uint32_t detect_ms;              /* as in the sender's record */
     /* set by the receiver's driver: it came over a link that may carry programs and files (pxi_peer.is_trusted) */
     bool is_trusted;
-    uint32_t detect_ms; /* as in the sender's record; in messages of all kinds */
-    uint32_t err;       /* px_err */
-    bool reserve, quiet, early, has_inline, accepted, for_device, needs_device;
-    bool linked, wants_view;
-    uint32_t telling; /* pxi_telling */
-    uint64_t checksum;
-    uint32_t task, device, device_class;
-    uint64_t n_items, memory_bytes;
-    uint64_t fixed_ns, item_cost, wave; /* as in pxi_speed; item_cost 0 = not known */
-    uint64_t queue_ns;                  /* until it has done what it has, as estimated */
 
-    pxi_verified verified;
-    uint64_t offset, file_bytes; /* of a part of a program, and of the whole */
-    bool alone;                  /* ask for it even if another peer of this host is getting it */
-    uint64_t blob;               /* local handle of the shared input, or of the part */
-    pxi_shared_name shared;
-    uint32_t word; /* pxi_data_word */
-    px_data data;
-
-    uint32_t n_heirs; /* the peer that runs the root, then its heirs; 0 = to be chosen */
-    uint64_t heirs[1 + PXI_COPIES_MAX];
-    /* peer that its root's peer asks as the home of the outcome; 0 = not chosen yet */
-    uint64_t home;
-    /* of the job: see core/need.h; NULL = none */
-    const char *need;
-    pxi_job_owner owner; /* of the job of a PROBE */
-
-    /* OFFER: the demand that the lease is for. BUSY, to a probe with demands: all that the sender has */
-    pxi_resources resources;
-    /* PROBE, DISPATCH, DECLINE: the job's subtasks with resources that wait for the receiver, the oldest first */
-    uint32_t n_demands;
-    const pxi_demand *demands;
-
-    const char *steps; /* NULL = none */
-
-    uint32_t n_records, n_attempts, n_keys, n_reports, n_results, n_requests;
-    const pxi_peer_record *records;
-    const pxi_attempt *attempts;
-    const pxi_key *keys;
-    const pxi_report *reports;
-    const pxi_returned *results;
-    const pxi_request_note *requests;
+    /* A shared input, a part of a program, a known result, a difference or data comes as its only payload frame. */
+    bool has_bytes;
+    uint64_t blob; /* local handle of those bytes */
 
     /* Best values that tasks of one job have found (base/best.h). The driver adds them to messages of any kind; the
-     * core neither sets nor reads them. */
+     * core may name the job, if the body does not. */
     pxi_job_id best_job;
     uint32_t n_bests;
     const struct pxi_best *bests;
+
+    union {                        /* only the member of its kind is valid; a LEAVE has none */
+        pxi_gossip_message gossip; /* HELLO, WELCOME, GOSSIP, GOSSIP_REPLY */
+        pxi_refused_message refused;
+        pxi_probe_message probe;
+        pxi_offer_message offer;
+        pxi_busy_message busy;
+        pxi_cannot_message cannot;
+        pxi_dispatch_message dispatch;
+        pxi_decline_message decline;
+        pxi_result_message result;
+        pxi_cancel_message cancel;
+        pxi_handshake_message handshake;
+        pxi_ack_message ack;         /* HANDSHAKE_ACK */
+        pxi_shared_message shared;   /* FETCH, SHARED */
+        pxi_part_message part;       /* BRING, PROGRAM */
+        pxi_request_message request; /* REQUEST, ANSWER */
+        pxi_verified_message verified;
+        pxi_chase_message chase;
+        pxi_inherit_message inherit;
+        pxi_heir_message heir;
+        pxi_data_message data;
+    };
 } pxi_message;
+
+/* ---- what several kinds have ----------------------------------------------------------------- */
+
+typedef struct pxi_attempt_list {
+    const pxi_attempt *items;
+    uint32_t n;
+} pxi_attempt_list;
+
+typedef struct pxi_result_list {
+    const pxi_returned *items;
+    uint32_t n;
+} pxi_result_list;
+
+static inline pxi_attempt_list pxi_message_attempts (const pxi_message *message)
+{
+    switch (message->kind) {
+    case PXI_PROBE:
+        return (pxi_attempt_list){message->probe.attempts, message->probe.n_attempts};
+    case PXI_DISPATCH:
+        return (pxi_attempt_list){message->dispatch.attempts, message->dispatch.n_attempts};
+    case PXI_INHERIT:
+        return (pxi_attempt_list){message->inherit.root, message->inherit.root != NULL};
+    default:
+        return (pxi_attempt_list){0};
+    }
+}
+
+static inline pxi_result_list pxi_message_results (const pxi_message *message)
+{
+    switch (message->kind) {
+    case PXI_RESULT:
+        return (pxi_result_list){message->result.results, message->result.n_results};
+    case PXI_INHERIT:
+        return (pxi_result_list){message->inherit.results, message->inherit.n_results};
+    default:
+        return (pxi_result_list){0};
+    }
+}
+
+/* Return the job that the message names; all 0 = none. */
+static inline pxi_job_id pxi_message_job (const pxi_message *message)
+{
+    switch (message->kind) {
+    case PXI_PROBE:
+        return message->probe.job;
+    case PXI_OFFER:
+        return message->offer.job;
+    case PXI_DISPATCH:
+        return message->dispatch.attempts[0].job;
+    case PXI_DECLINE:
+        return message->decline.job;
+    case PXI_VERIFIED:
+        return message->verified.job;
+    case PXI_INHERIT:
+        return message->inherit.job;
+    case PXI_HEIR:
+        return message->heir.job;
+    default:
+        return (pxi_job_id){0};
+    }
+}
+
+/* Return the id of the probe that the message answers; 0 = none. */
+static inline uint64_t pxi_message_answers (const pxi_message *message)
+{
+    return message->kind == PXI_OFFER    ? message->offer.probe
+           : message->kind == PXI_BUSY   ? message->busy.probe
+           : message->kind == PXI_CANNOT ? message->cannot.probe
+                                         : 0;
+}
+
+static inline bool pxi_message_is_gossip (const pxi_message *message)
+{
+    return message->kind >= PXI_HELLO && message->kind <= PXI_GOSSIP_REPLY;
+}
+
+static inline bool pxi_message_of_requests (const pxi_message *message)
+{
+    return message->kind == PXI_REQUEST || message->kind == PXI_ANSWER;
+}
 
 /* Return whether a received message may be handed to the core: only trusted peers exchange programs and files. */
 static inline bool pxi_message_is_allowed (const pxi_message *message)
@@ -540,33 +762,17 @@ static inline bool pxi_message_is_allowed (const pxi_message *message)
     return message->is_trusted || (message->kind != PXI_BRING && message->kind != PXI_PROGRAM);
 }
 
-/* Return whether the message is about requests. */
-static inline bool pxi_message_of_requests (const pxi_message *message)
-{
-    return message->kind == PXI_REQUEST || message->kind == PXI_ANSWER;
-}
-
-/* Return whether the message brings a shared input, a part of a program, a known result, a difference or data, as its
- * only payload frame. */
-static inline bool pxi_message_has_file (const pxi_message *message)
-{
-    return (message->kind == PXI_SHARED || message->kind == PXI_PROGRAM ||
-            message->kind == PXI_VERIFIED || message->kind == PXI_DATA ||
-            pxi_message_of_requests (message)) &&
-           message->accepted;
-}
-
 /* Return whether the message is between the reader of a piece and its holder. */
 static inline bool pxi_message_is_relayed (const pxi_message *message)
 {
-    return message->kind == PXI_DATA && message->word <= PXI_DATA_NONE && !message->sequence;
+    return message->kind == PXI_DATA && message->data.word <= PXI_DATA_NONE && !message->data.read;
 }
 
 /* Return whether the message answers a request for bytes, with them or without. */
 static inline bool pxi_message_is_reply (const pxi_message *message)
 {
     return message->kind == PXI_SHARED || message->kind == PXI_PROGRAM ||
-           (message->kind == PXI_DATA && message->word != PXI_DATA_READ);
+           (message->kind == PXI_DATA && message->data.word != PXI_DATA_READ);
 }
 
 const char *pxi_message_name (pxi_message_kind kind);

@@ -65,7 +65,7 @@ void pxi_place_forget_peer (pxi_core *core, pxi_peer *peer)
 void pxi_place_decline (pxi_core *core, const pxi_peer *to, pxi_job_id job, uint64_t lease,
                         uint64_t probe)
 {
-    SEND (core, to, PXI_DECLINE, .job = job, .lease = lease, .probe = probe);
+    SEND (core, to, PXI_DECLINE, .decline = {.job = job, .lease = lease, .probe = probe});
 }
 
 /* ---- pauses ---------------------------------------------------------------------------------- */
@@ -276,12 +276,17 @@ pxi_probe *pxi_place_question (pxi_core *core, const pxi_job *job, pxi_peer *pee
     return probe;
 }
 
-pxi_message *pxi_place_probe (pxi_core *core, const pxi_job *job, const pxi_probe *probe)
+pxi_probe_message *pxi_place_probe (pxi_core *core, const pxi_job *job, const pxi_probe *probe)
 {
-    return SEND (core, probe->peer, PXI_PROBE, .probe = probe->id, .job = job->id,
-                 .module = job->module, .n_slots = slots_wanted (core, job),
-                 .reserve = probe->reserve, .need = pxi_fit_need (job),
-                 .owner = pxi_owner_of (job));
+    return &SEND (core, probe->peer, PXI_PROBE,
+                  .probe = {.id = probe->id,
+                            .job = job->id,
+                            .module = job->module,
+                            .n_slots = slots_wanted (core, job),
+                            .reserve = probe->reserve,
+                            .need = pxi_fit_need (job),
+                            .owner = pxi_owner_of (job)})
+                ->probe;
 }
 
 bool pxi_place_ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n_slots)
@@ -310,7 +315,7 @@ static void send_probe (pxi_core *core, pxi_job *job, pxi_peer *peer,
         question_begin (job, peer);
     probe->early = ahead;
     probe->reserve = !ahead && may_reserve (core, job, peer);
-    pxi_message *message = pxi_place_probe (core, job, probe);
+    pxi_probe_message *message = pxi_place_probe (core, job, probe);
     pxi_attempt *specs = n_inlined ? pxi_core_scratch (core, n_inlined * sizeof *specs) : NULL;
     if (specs) {
         job->place.n_carried += !ahead;
@@ -321,13 +326,12 @@ static void send_probe (pxi_core *core, pxi_job *job, pxi_peer *peer,
             inlined[i]->carried = true;
         }
         probe->n_inlined = n_inlined;
-        message->has_inline = true;
         message->attempts = specs;
         message->n_attempts = n_inlined;
         message->early = ahead;
-        message->duration_ns = ahead        ? inlined[0]->expected_ns
-                               : job->nests ? 0
-                                            : pxi_straggler_alike_ns (job);
+        message->each_ns = ahead        ? inlined[0]->expected_ns
+                           : job->nests ? 0
+                                        : pxi_straggler_alike_ns (job);
     }
     SAY (core, "%s -> probe p%llu to %s%s", ahead ? "slot free soon" : "surplus",
          SAY_ID (probe->id), pxi_core_name (peer),
@@ -606,8 +610,10 @@ static void dispatch_taken (pxi_core *core, pxi_job *job, const pxi_take *take,
         pxi_place_decline (core, take->peer, job->id, take->lease, 0);
         return;
     }
-    SEND (core, take->peer, PXI_DISPATCH, .lease = take->lease, .attempts = specs, .n_attempts = n,
-          .need = pxi_fit_need (job));
+    SEND (
+        core, take->peer, PXI_DISPATCH,
+        .dispatch = {
+            .lease = take->lease, .attempts = specs, .n_attempts = n, .need = pxi_fit_need (job)});
     ask_on (core, job, take->peer);
 }
 
@@ -728,7 +734,7 @@ static pxi_job *job_with_straggler (pxi_core *core, const pxi_peer *peer)
     return NULL;
 }
 
-static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer)
+static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_offer_message *offer)
 {
     if (pxi_demand_offered (core, job, from, offer))
         return;
@@ -765,13 +771,13 @@ static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_m
     uint64_t n = (uint64_t)offer->n_slots * pxi_min (batch_for (core, job, from), PXI_BATCH_MAX);
     uint32_t pays =
         job->place.surplus ? pxi_estimate_leaves (core, job, from, NULL, job->place.surplus) : 1;
-    uint32_t most = pxi_estimate_batch (core, job, from, 0, offer->duration_ns);
+    uint32_t most = pxi_estimate_batch (core, job, from, 0, offer->lease_ns);
     n = n < pays ? n : pays ? pays : 1;
     n = n < most ? n : most ? most : 1;
     pxi_take *take = take_begin (core, job, from, offer->lease, pxi_min (n, PXI_DISPATCH_MAX));
     uint64_t trip_ns = pxi_view_trip_ns (from);
-    if (take && offer->duration_ns > trip_ns)
-        take->until_ns = core->now_ns + offer->duration_ns - trip_ns;
+    if (take && offer->lease_ns > trip_ns)
+        take->until_ns = core->now_ns + offer->lease_ns - trip_ns;
 }
 
 /* Update the share of busy answers: a moving average over about 32 of them. */
@@ -818,7 +824,7 @@ static void inline_lost (pxi_core *core, const pxi_probe *probe)
     }
     if (!n_keys)
         return;
-    SEND (core, probe->peer, PXI_CANCEL, .keys = keys, .n_keys = n_keys);
+    SEND (core, probe->peer, PXI_CANCEL, .cancel = {.keys = keys, .n_keys = n_keys});
 }
 
 void pxi_place_question_free (pxi_core *core, pxi_probe *probe)
@@ -861,7 +867,8 @@ static void wait_on (pxi_core *core, pxi_probe *probe)
                    core->now_ns + pxi_view_patience_ns (core, probe->peer));
 }
 
-static void on_offer (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi_message *message)
+static void on_offer (pxi_core *core, pxi_peer *from, pxi_probe *probe,
+                      const pxi_offer_message *message)
 {
     pxi_job *job = pxi_job_find (core, probe ? probe->job : message->job);
     if (job) {
@@ -881,24 +888,25 @@ static void on_offer (pxi_core *core, pxi_peer *from, pxi_probe *probe, const px
         if (!probe->early)
             pxi_place_is_free (core, from);
         pxi_forecast_received (core, from, probe->sent_ns, probe->bytes);
-        inline_answered (core, probe, message->accepted, PX_OK);
+        inline_answered (core, probe, message->has_started, PX_OK);
         probe_free (core, probe);
     }
     if (message->lease)
         use_lease (core, job, from, message);
-    if (message->accepted)
+    if (message->has_started)
         pxi_feed (core, from);
     core->seek_pending = true;
 }
 
-static void on_busy (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi_message *message)
+static void on_busy (pxi_core *core, pxi_peer *from, pxi_probe *probe,
+                     const pxi_busy_message *message)
 {
-    from->busy_until_ns = core->now_ns + message->duration_ns;
+    from->busy_until_ns = core->now_ns + message->retry_ns;
     from->free_ns = 0;
     from->feed.refused |= probe && probe->early;
     if (!probe) {
         pxi_job *waiting =
-            message->reserve ? NULL : pxi_reserve_refused (core, from, message->probe);
+            message->is_reserved ? NULL : pxi_reserve_refused (core, from, message->probe);
         if (waiting)
             back_off (core, waiting, from);
         core->seek_pending |= waiting != NULL;
@@ -910,14 +918,14 @@ static void on_busy (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi
     if (!may_well_be)
         heard_busy (core, true);
     SAY (core, "%s busy%s -> subtask takeable again", pxi_core_name (from),
-         message->reserve ? ", keeps a reservation" : "");
+         message->is_reserved ? ", keeps a reservation" : "");
     inline_answered (core, probe, false, PX_OK);
     pxi_job *job = pxi_job_find (core, probe->job);
     if (job && !may_well_be) {
         job->place.refused = true;
         job->place.n_busy += probe->reserve;
     }
-    if (job && message->reserve)
+    if (job && message->is_reserved)
         pxi_reserve_begin (core, job, from->record.id, probe->id);
     else if (job && (probe->reserve || !core->config.reservations))
         back_off (core, job, from);
@@ -925,7 +933,8 @@ static void on_busy (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi
     core->seek_pending = true;
 }
 
-static void on_cannot (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi_message *message)
+static void on_cannot (pxi_core *core, pxi_peer *from, pxi_probe *probe,
+                       const pxi_cannot_message *message)
 {
     SAY (core, "%s cannot -> not asked again soon", pxi_core_name (from));
     pxi_job *job =
@@ -933,7 +942,7 @@ static void on_cannot (pxi_core *core, pxi_peer *from, pxi_probe *probe, const p
     core->seek_pending |= job != NULL;
     if (job && message->err != PX_ENOBODY) { /* else another job may use it */
         from->cannot_module = job->module;
-        from->cannot_until_ns = core->now_ns + pxi_max (message->duration_ns, CANNOT_MIN_NS);
+        from->cannot_until_ns = core->now_ns + pxi_max (message->pause_ns, CANNOT_MIN_NS);
     }
     if (!probe)
         return;
@@ -945,12 +954,14 @@ static void on_cannot (pxi_core *core, pxi_peer *from, pxi_probe *probe, const p
 
 void pxi_place_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    pxi_probe *probe = message->probe ? pxi_map_pointer (&core->probes, message->probe) : NULL;
+    const uint64_t id = pxi_message_answers (message);
+    pxi_probe *probe = id ? pxi_map_pointer (&core->probes, id) : NULL;
     if (probe && probe->peer != from)
         probe = NULL;
     if (probe && probe->bytes < PXI_BULK_BYTES)
         pxi_view_rtt (core, from, core->now_ns - probe->sent_ns);
-    bool of_device = message->device || (probe && probe->device_key);
+    bool of_device =
+        (message->kind == PXI_OFFER && message->offer.device) || (probe && probe->device_key);
     pxi_fit_answered (core, from, probe, message);
     if (!of_device)
         pxi_bystander_answered (core, from, probe, message);
@@ -962,11 +973,11 @@ void pxi_place_message (pxi_core *core, pxi_peer *from, const pxi_message *messa
              (probe && probe->claims && message->kind == PXI_BUSY))
         probe_free (core, probe);
     else if (message->kind == PXI_OFFER)
-        on_offer (core, from, probe, message);
+        on_offer (core, from, probe, &message->offer);
     else if (message->kind == PXI_BUSY)
-        on_busy (core, from, probe, message);
+        on_busy (core, from, probe, &message->busy);
     else
-        on_cannot (core, from, probe, message);
+        on_cannot (core, from, probe, &message->cannot);
 }
 
 /* True if an attempt of the probe is neither confirmed nor given up. Handshakes find out what has become of it. */

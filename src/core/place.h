@@ -26,7 +26,7 @@ void pxi_place_forget_peer (pxi_core *core, pxi_peer *peer);
 /* Create a probe and start its timer. The caller sends the message. NULL = out of memory. */
 pxi_probe *pxi_place_question (pxi_core *core, const pxi_job *job, pxi_peer *peer);
 /* Send it, still without subtasks. */
-pxi_message *pxi_place_probe (pxi_core *core, const pxi_job *job, const pxi_probe *probe);
+pxi_probe_message *pxi_place_probe (pxi_core *core, const pxi_job *job, const pxi_probe *probe);
 void pxi_place_question_free (pxi_core *core, pxi_probe *probe);
 /* Ask the job's executor for subtasks, for slots or a device of `what->peer` (NULL = a device of this peer). NULL = out
  * of memory. */

@@ -49,9 +49,15 @@ void pxi_reserve_ask (pxi_core *core, pxi_job *job, uint32_t n_wanted)
             !pxi_estimate_leaves (core, job, peer, NULL, job->place.surplus))
             return;
         uint64_t probe = pxi_core_new_id (core);
-        SEND (core, peer, PXI_PROBE, .probe = probe, .job = job->id, .module = job->module,
-              .n_slots = 1, .reserve = true, .quiet = true, .need = pxi_fit_need (job),
-              .owner = pxi_owner_of (job));
+        SEND (core, peer, PXI_PROBE,
+              .probe = {.id = probe,
+                        .job = job->id,
+                        .module = job->module,
+                        .n_slots = 1,
+                        .reserve = true,
+                        .quiet = true,
+                        .need = pxi_fit_need (job),
+                        .owner = pxi_owner_of (job)});
         core->stats.probes_sent++;
         pxi_reserve_begin (core, job, peer->record.id, probe);
         SAY (core, "surplus -> quiet probe p%llu to %s", SAY_ID (probe), pxi_core_name (peer));

@@ -23,8 +23,9 @@ pxi_shared *pxi_shared_own (pxi_core *core, const pxi_attempt *spec);
 /* Register the shared input of a run, which waits if the input is not here. False = out of memory. */
 bool pxi_shared_need (pxi_core *core, pxi_run *run);
 void pxi_shared_leave (pxi_core *core, pxi_shared *shared);
-bool pxi_shared_fits (const pxi_core *core, const pxi_message *message); /* of all attempts in it */
-void pxi_shared_fetch (pxi_core *core, pxi_peer *worker, const pxi_message *fetch);
+bool pxi_shared_fits (const pxi_core *core,
+                      const pxi_probe_message *message); /* of all attempts in it */
+void pxi_shared_fetch (pxi_core *core, pxi_peer *worker, const pxi_shared_message *fetch);
 void pxi_shared_came (pxi_core *core, pxi_peer *from, const pxi_message *message);
 void pxi_shared_forget_peer (pxi_core *core, const pxi_peer *peer);
 

@@ -125,10 +125,10 @@ uint32_t pxi_slots_free (const pxi_core *core)
 /* Attempts of a job may come while earlier ones still run, so that its slots are not idle for a round trip after each.
  * Not if another job wants the slots. And if no attempt of the job has come or ended for a while, its attempts are not
  * as short as the master thinks. Only the master knows when long attempts are due (core/feed.c). */
-bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
+bool pxi_slots_take_early (pxi_core *core, const pxi_probe_message *probe)
 {
     const pxi_job *job = pxi_job_find (core, probe->job);
-    if (!job || !probe->has_inline || !probe->duration_ns || !n_open (core) ||
+    if (!job || !probe->n_attempts || !probe->each_ns || !n_open (core) ||
         pxi_admission_is_active (core) ||
         core->n_ring > (probe->early ? job->account->n_claims : 0) ||
         job->runs.n >= PXI_EARLY_MAX + (uint32_t)core->self.slots)
@@ -139,9 +139,9 @@ bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe)
     }
     uint64_t still_ns = core->now_ns - pxi_max (job->runs.came_ns, job->runs.ended_ns);
     if (probe->early)
-        return still_ns < EARLY_STILL_NS + 2 * probe->duration_ns;
+        return still_ns < EARLY_STILL_NS + 2 * probe->each_ns;
     return still_ns < PXI_EARLY_NS &&
-           job->runs.n * probe->duration_ns < PXI_EARLY_NS * core->self.slots;
+           job->runs.n * probe->each_ns < PXI_EARLY_NS * core->self.slots;
 }
 
 uint32_t pxi_slots_free_soon (const pxi_core *core, const pxi_job *job)
@@ -269,7 +269,7 @@ static bool defers (const pxi_core *core, const pxi_account *account)
     return account->user->n_suspended || (account->defers && pxi_admission_is_active (core));
 }
 
-bool pxi_slots_defers (const pxi_core *core, const pxi_message *probe)
+bool pxi_slots_defers (const pxi_core *core, const pxi_probe_message *probe)
 {
     return pxi_admission_is_active (core) &&
            PXI_LIST_FIND (

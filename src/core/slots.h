@@ -14,7 +14,7 @@ uint32_t pxi_slots_free (const pxi_core *core);
 /* Return whether the job may use a slot here that is free, and has nothing else for it. */
 bool pxi_slots_idle (const pxi_core *core, const pxi_job *job);
 /* True if the short subtasks in this probe may come before a slot is free for them. */
-bool pxi_slots_take_early (pxi_core *core, const pxi_message *probe);
+bool pxi_slots_take_early (pxi_core *core, const pxi_probe_message *probe);
 /* Return the slots that no job waits for, and that of a run of `job` that ends now. */
 uint32_t pxi_slots_free_soon (const pxi_core *core, const pxi_job *job);
 /* Return the number of slots without a thread and without a lease. */
@@ -28,7 +28,7 @@ uint32_t pxi_slots_claimants (pxi_core *core, pxi_claimant *all, uint32_t *n_slo
 /* Set the number of the job's tasks that are suspended. */
 void pxi_slots_suspend (pxi_core *core, pxi_job *job, uint32_t n);
 /* Return whether the job of this probe must wait for an earlier task of its user, even if a slot is free. */
-bool pxi_slots_defers (const pxi_core *core, const pxi_message *probe);
+bool pxi_slots_defers (const pxi_core *core, const pxi_probe_message *probe);
 /* Return whether any job must wait for an earlier task of its user. */
 bool pxi_slots_defers_any (const pxi_core *core);
 /* The driver holds back a run of the job that it was given. */

@@ -473,7 +473,7 @@ void *pxi_core_alloc_in (pxi_core *core, pxi_map *map, uint64_t key, size_t size
 /* Add an action with these fields: ACT (core, PXI_DO_STOP, .run = run->id). */
 #define ACT(core, ...) pxi_core_act (core, &(pxi_action){.kind = __VA_ARGS__})
 pxi_action *pxi_core_act (pxi_core *core, const pxi_action *what);
-/* Add an action that sends such a message to a known peer: SEND (core, peer, PXI_BUSY, .probe = id). */
+/* Add an action that sends such a message to a known peer: SEND (core, peer, PXI_BUSY, .busy = {.probe = id}). */
 #define SEND(core, to, ...) pxi_core_send (core, to, &(pxi_message){.kind = __VA_ARGS__})
 pxi_message *pxi_core_send (pxi_core *core, const pxi_peer *to, const pxi_message *what);
 /* Allocate an array that lives until the next step. NULL = out of memory. */

@@ -99,8 +99,9 @@ static void tell (pxi_core *core, pxi_job *job, uint64_t blob)
     }
     const pxi_peer *origin = pxi_view_find (core, job->id.origin);
     if (origin)
-        SEND (core, origin, PXI_VERIFIED, .job = job->id, .verified = job->verify->here,
-              .sequence = job->verify->number, .accepted = blob != 0, .blob = blob);
+        SEND (core, origin, PXI_VERIFIED, .has_bytes = blob != 0, .blob = blob,
+              .verified = {
+                  .job = job->id, .counts = job->verify->here, .number = job->verify->number});
     pxi_core_forget (core, blob);
 }
 
@@ -409,7 +410,7 @@ static pxi_job *job_for (const pxi_core *core, const pxi_peer *peer)
     return NULL;
 }
 
-bool pxi_verify_dispatch (pxi_core *core, pxi_peer *to, const pxi_message *offer)
+bool pxi_verify_dispatch (pxi_core *core, pxi_peer *to, const pxi_offer_message *offer)
 {
     pxi_job *job = core->n_repeats ? job_for (core, to) : NULL;
     uint32_t n_most = pxi_min (offer->n_slots, PXI_DISPATCH_MAX), n = 0;
@@ -426,8 +427,10 @@ bool pxi_verify_dispatch (pxi_core *core, pxi_peer *to, const pxi_message *offer
     }
     if (!n)
         return false;
-    SEND (core, to, PXI_DISPATCH, .lease = offer->lease, .attempts = specs, .n_attempts = n,
-          .need = pxi_fit_need (job));
+    SEND (
+        core, to, PXI_DISPATCH,
+        .dispatch = {
+            .lease = offer->lease, .attempts = specs, .n_attempts = n, .need = pxi_fit_need (job)});
     return true;
 }
 
@@ -572,8 +575,8 @@ static uint32_t n_different (const pxi_verified *verified)
  * whether the peer has found a further difference. */
 static bool take (pxi_verifier *verifier, const pxi_message *message)
 {
-    const pxi_verified *said = &message->verified;
-    uint64_t incarnation = message->from_incarnation, number = message->sequence;
+    const pxi_verified *said = &message->verified.counts;
+    uint64_t incarnation = message->from_incarnation, number = message->verified.number;
     if (incarnation < verifier->incarnation ||
         (incarnation == verifier->incarnation && number < verifier->number))
         return false;
@@ -595,7 +598,7 @@ static bool take (pxi_verifier *verifier, const pxi_message *message)
 
 void pxi_verify_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    pxi_job *job = pxi_job_find (core, message->job);
+    pxi_job *job = pxi_job_find (core, message->verified.job);
     pxi_verifier *verifier =
         job && is_here (core, job) ? verifier_of (core, job, from->record.id) : NULL;
     bool differs = verifier && take (verifier, message);

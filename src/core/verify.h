@@ -64,7 +64,7 @@ void pxi_verify_forget (pxi_core *core, pxi_subtask *subtask);
 void pxi_verify_compared (pxi_core *core, const pxi_event *event);
 void pxi_verify_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
 /* Use slots that a peer has offered for repeats. Returns false if there is none for this peer. */
-bool pxi_verify_dispatch (pxi_core *core, pxi_peer *to, const pxi_message *offer);
+bool pxi_verify_dispatch (pxi_core *core, pxi_peer *to, const pxi_offer_message *offer);
 /* Keep the outcome of a root until the repeats have ended. Returns false if it need not wait. */
 bool pxi_verify_holds (pxi_core *core, pxi_job *job, const pxi_action *outcome);
 void pxi_verify_cancel (pxi_core *core, pxi_job *job);

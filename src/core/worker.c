@@ -334,7 +334,8 @@ static void send_results (pxi_core *core, const pxi_peer *master, const pxi_retu
     if (!copy)
         return;
     memcpy (copy, results, n_results * sizeof *copy);
-    SEND (core, master, PXI_RESULT, .results = copy, .n_results = n_results, .n_slots = n_slots);
+    SEND (core, master, PXI_RESULT,
+          .result = {.results = copy, .n_results = n_results, .n_free_slots = n_slots});
 }
 
 static pxi_sent_result *sent_find (pxi_core *core, const pxi_peer *master, pxi_key key)
@@ -591,19 +592,21 @@ void pxi_worker_cancel_job (pxi_core *core, const pxi_event *event)
 
 /* ---- messages ------------------------------------------------------------------------------- */
 
-void pxi_worker_busy (pxi_core *core, const pxi_peer *to, const pxi_message *probe, bool reserved,
-                      uint64_t retry_ns)
+void pxi_worker_busy (pxi_core *core, const pxi_peer *to, const pxi_probe_message *probe,
+                      bool reserved, uint64_t retry_ns)
 {
-    SEND (core, to, PXI_BUSY, .probe = probe->probe, .reserve = reserved, .duration_ns = retry_ns);
+    SEND (core, to, PXI_BUSY,
+          .busy = {.probe = probe->id, .is_reserved = reserved, .retry_ns = retry_ns});
     SAY (core, "probe from %s, no slot free -> busy%s", pxi_core_name (to),
          reserved ? ", reserved" : "");
 }
 
-void pxi_worker_cannot (pxi_core *core, const pxi_peer *to, const pxi_message *probe, uint32_t err,
-                        uint64_t pause_ns)
+void pxi_worker_cannot (pxi_core *core, const pxi_peer *to, const pxi_probe_message *probe,
+                        uint32_t err, uint64_t pause_ns)
 {
-    SEND (core, to, PXI_CANNOT, .probe = probe->probe, .err = err, .module = probe->module,
-          .duration_ns = pause_ns);
+    SEND (
+        core, to, PXI_CANNOT,
+        .cannot = {.probe = probe->id, .err = err, .module = probe->module, .pause_ns = pause_ns});
     SAY (core, "probe from %s -> cannot: %s", pxi_core_name (to), px_err_text ((px_err)err));
 }
 
@@ -614,7 +617,7 @@ static bool serves (const pxi_core *core, pxi_job_id job)
     return pxi_peer_serves (&core->self, job.origin) || PXI_MUTANT (USERS_GUEST_SERVES_ALL);
 }
 
-static void drop_payloads (pxi_core *core, const pxi_message *message)
+static void drop_payloads (pxi_core *core, const pxi_probe_message *message)
 {
     for (uint32_t i = 0; i < message->n_attempts; i++)
         pxi_core_forget (core, message->attempts[i].blob);
@@ -647,34 +650,45 @@ static void return_stale (pxi_core *core, void *unused)
     }
 }
 
-static bool start (pxi_core *core, pxi_peer *master, const pxi_message *message, uint32_t at,
-                   const pxi_lease *lease)
+static pxi_run *start (pxi_core *core, pxi_peer *master, const pxi_attempt *spec, const char *need,
+                       const pxi_lease *lease)
 {
-    const pxi_attempt *spec = &message->attempts[at];
-    pxi_job *job = pxi_job_open (core, spec, message->need);
+    pxi_job *job = pxi_job_open (core, spec, need);
     pxi_run *run = job ? run_if_room (core, job, master, spec, lease) : NULL;
     core->close_pending |= job && !job->runs.n; /* no room: nobody may come to use it */
+    return run;
+}
+
+static bool start_carried (pxi_core *core, pxi_peer *master, const pxi_probe_message *probe,
+                           uint32_t at)
+{
+    const pxi_attempt *spec = &probe->attempts[at];
+    pxi_run *run = start (core, master, spec, probe->need, NULL);
     if (!run)
         return false;
-    run->is_stock = message->early && message->duration_ns <= 2 * PXI_STOCK_NS && !spec->once &&
+    run->is_stock = probe->early && probe->each_ns <= 2 * PXI_STOCK_NS && !spec->once &&
                     spec->size_bytes <= PXI_INLINE_SIZE_MAX;
     if (run->is_stock && !pxi_timer_is_set (&core->stock_timer))
         pxi_timer_set (core, &core->stock_timer, return_stale, core, core->now_ns + STALE_NS);
     return true;
 }
 
-static void answer_free (pxi_core *core, pxi_peer *from, const pxi_message *probe, bool accepted)
+static void answer_free (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe,
+                         bool accepted)
 {
     uint32_t free_slots = core->n_ring ? 0 : pxi_slots_free (core);
     uint32_t useful = pxi_above (probe->n_slots, accepted);
     uint32_t n_slots = pxi_min (useful, free_slots);
     pxi_lease *lease = n_slots ? pxi_lease_give (core, from, n_slots, 0, 0) : NULL;
-    pxi_message *message =
-        SEND (core, from, PXI_OFFER, .probe = probe->probe, .job = probe->job, .accepted = accepted,
-              .lease = lease ? lease->id : 0, .n_slots = lease ? lease->n_slots : 0,
-              .duration_ns = pxi_lease_ttl_ns (from));
+    pxi_message *message = SEND (core, from, PXI_OFFER,
+                                 .offer = {.probe = probe->id,
+                                           .job = probe->job,
+                                           .has_started = accepted,
+                                           .lease = lease ? lease->id : 0,
+                                           .n_slots = lease ? lease->n_slots : 0,
+                                           .lease_ns = pxi_lease_ttl_ns (from)});
     SAY (core, "probe from %s, slots free -> %s, %u leased", pxi_core_name (from),
-         accepted ? "its subtask runs" : "free", message->n_slots);
+         accepted ? "its subtask runs" : "free", message->offer.n_slots);
 }
 
 static void hand_back (pxi_core *core, const pxi_peer *master, const pxi_attempt *spec,
@@ -693,26 +707,26 @@ static bool has_come (pxi_core *core, const pxi_peer *from, pxi_key key)
 
 /* Start the first subtask of a probe. The others wait for its slot; those without room go back. A subtask that is here
  * already is not started again: the same probe may come twice, when the first subtask has ended. */
-static bool start_all (pxi_core *core, pxi_peer *from, const pxi_message *probe)
+static bool start_all (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe)
 {
-    if (!probe->has_inline || !start (core, from, probe, 0, NULL))
+    if (!probe->n_attempts || !start_carried (core, from, probe, 0))
         return false;
     for (uint32_t i = 1; i < probe->n_attempts && !PXI_MUTANT (BATCH_BY_ITS_FIRST); i++) {
         const pxi_attempt *spec = &probe->attempts[i];
         if (has_come (core, from, spec->key))
             pxi_core_forget (core, spec->blob);
-        else if (!start (core, from, probe, i, NULL))
+        else if (!start_carried (core, from, probe, i))
             hand_back (core, from, spec, PXI_RESULT_RETURNED);
     }
     return true;
 }
 
-void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_probe_message *message)
 {
     core->stats.probes_received++;
     from->missing_module = 0;
     from->needs_more = false;
-    if (message->has_inline && !PXI_MUTANT (PROBE_TWICE) &&
+    if (message->n_attempts && !PXI_MUTANT (PROBE_TWICE) &&
         has_come (core, from, message->attempts[0].key)) {
         drop_payloads (core, message);
         return;
@@ -726,7 +740,7 @@ void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_message *messag
         pxi_worker_cannot (core, from, message, PX_ESTATE, CANNOT_NS);
     } else if (!serves (core, message->job)) {
         pxi_worker_cannot (core, from, message, PX_ESTATE, FOREIGN_NS);
-    } else if (!pxi_fit_here (core, message) && !PXI_MUTANT (NEED_IGNORED)) {
+    } else if (!pxi_fit_here (core, message->need) && !PXI_MUTANT (NEED_IGNORED)) {
         pxi_fit_refuse (core, from, message);
     } else if (!pxi_worker_can (core, message->module)) {
         if (!pxi_bring_asked (core, from, message))
@@ -737,7 +751,7 @@ void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_message *messag
         pxi_worker_cannot (core, from, message, PX_ETOOBIG, CANNOT_NS);
     } else if (message->for_device) {
         pxi_device_asked (core, from, message);
-    } else if (message->n_demands) {
+    } else if (message->demands.n) {
         pxi_claims_probe (core, from, message);
     } else if (core->host_busy) {
         pxi_worker_busy (core, from, message, false, HOST_BUSY_RETRY_NS);
@@ -761,7 +775,7 @@ void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_message *messag
 
 /* True if a large input may wait here for a slot, one for each. If all of them went back, masters that share a worker
  * could send theirs again and again. */
-static bool may_wait (const pxi_core *core, const pxi_message *dispatch)
+static bool may_wait (const pxi_core *core, const pxi_dispatch_message *dispatch)
 {
     uint32_t n_large = 0;
     PXI_LIST_EACH_OF (const pxi_run, run, in_core, &core->all_runs)
@@ -772,7 +786,8 @@ static bool may_wait (const pxi_core *core, const pxi_message *dispatch)
 
 /* The lease has lapsed while the input arrived. Use another lease of the master, or free slots, or the slot that is
  * free next: over a slow link the same would happen again. */
-static uint32_t slots_without_lease (pxi_core *core, pxi_peer *master, const pxi_message *dispatch)
+static uint32_t slots_without_lease (pxi_core *core, pxi_peer *master,
+                                     const pxi_dispatch_message *dispatch)
 {
     pxi_lease *other = pxi_lease_other (core, master);
     if (other) {
@@ -787,7 +802,7 @@ static uint32_t slots_without_lease (pxi_core *core, pxi_peer *master, const pxi
 }
 
 /* Subtasks beyond the leased slots wait for these: the master knows that they are short. */
-void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_dispatch_message *message)
 {
     const bool is_sized = message->n_attempts == 1 && message->attempts[0].resources.cpus;
     pxi_lease *sized =
@@ -801,7 +816,7 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *mes
     uint32_t n_most = device ? n_slots : n_slots * PXI_BATCH_MAX;
     if (lease && !sized)
         pxi_lease_end (core, lease);
-    if (!pxi_fit_here (core, message) && !PXI_MUTANT (NEED_IGNORED))
+    if (!pxi_fit_here (core, message->need) && !PXI_MUTANT (NEED_IGNORED))
         n_most = 0; /* this peer was started again, with other facts */
     pxi_handshake_receipt (core, from, message);
     for (uint32_t i = 0; i < message->n_attempts; i++) {
@@ -817,24 +832,24 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *mes
         else if (spec->shared.size_bytes > core->config.shared_size_max)
             hand_back (core, from, spec, PXI_RESULT_CANNOT);
         else if ((i >= n_most && !PXI_MUTANT (LEASE_LAPSED)) || spec->device != device ||
-                 !start (core, from, message, i, sized))
+                 !start (core, from, spec, message->need, sized))
             hand_back (core, from, spec, PXI_RESULT_RETURNED);
     }
     if (sized) {
-        pxi_claims_update (core, sized, message);
+        pxi_claims_update (core, sized, message->demands);
         pxi_lease_end (core, sized);
     }
     core->slots_pending = true;
 }
 
-void pxi_worker_decline (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_worker_decline (pxi_core *core, pxi_peer *from, const pxi_decline_message *message)
 {
     pxi_lease *lease = message->lease ? pxi_lease_find (core, from, message->lease) : NULL;
     if (lease) {
-        pxi_claims_update (core, lease, message);
+        pxi_claims_update (core, lease, message->demands);
         pxi_lease_end (core, lease);
     }
-    if (message->for_device)
+    if (message->device)
         pxi_device_declined (core, from, message);
     for (uint32_t i = 0; i < core->n_ring && message->probe; i++) {
         if (core->ring[i].peer == from->record.id && core->ring[i].probe == message->probe) {
@@ -850,7 +865,7 @@ void pxi_worker_decline (pxi_core *core, pxi_peer *from, const pxi_message *mess
     pxi_worker_volunteer_soon (core, 0);
 }
 
-void pxi_worker_cancel (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_worker_cancel (pxi_core *core, pxi_peer *from, const pxi_cancel_message *message)
 {
     for (uint32_t k = 0; k < message->n_keys; k++) {
         PXI_LIST_EACH_OF_SAFE (pxi_run, run, at_master, &from->runs) {

@@ -34,10 +34,10 @@ void pxi_worker_progress (pxi_core *core, const pxi_event *event);
 void pxi_worker_stop (pxi_core *core, pxi_run *run);
 void pxi_worker_begin (pxi_core *core, pxi_run *run); /* its shared input is here */
 void pxi_worker_lose (pxi_core *core, pxi_run *run);  /* its shared input does not come */
-void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_message *message);
-void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_message *message);
-void pxi_worker_decline (pxi_core *core, pxi_peer *from, const pxi_message *message);
-void pxi_worker_cancel (pxi_core *core, pxi_peer *from, const pxi_message *message);
+void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_probe_message *message);
+void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_dispatch_message *message);
+void pxi_worker_decline (pxi_core *core, pxi_peer *from, const pxi_decline_message *message);
+void pxi_worker_cancel (pxi_core *core, pxi_peer *from, const pxi_cancel_message *message);
 void pxi_worker_cancel_job (pxi_core *core, const pxi_event *event);
 /* Offer idle slots soon, and at least `tries` times before new evidence of work is needed. */
 void pxi_worker_volunteer_soon (pxi_core *core, uint32_t tries);
@@ -50,9 +50,9 @@ void pxi_worker_vacate (pxi_core *core);
 void pxi_worker_flush (pxi_core *core);
 bool pxi_worker_resend (pxi_core *core, pxi_peer *master, pxi_key key);
 bool pxi_worker_can (const pxi_core *core, uint64_t module);
-void pxi_worker_busy (pxi_core *core, const pxi_peer *to, const pxi_message *probe, bool reserved,
-                      uint64_t retry_ns);
-void pxi_worker_cannot (pxi_core *core, const pxi_peer *to, const pxi_message *probe, uint32_t err,
-                        uint64_t pause_ns);
+void pxi_worker_busy (pxi_core *core, const pxi_peer *to, const pxi_probe_message *probe,
+                      bool reserved, uint64_t retry_ns);
+void pxi_worker_cannot (pxi_core *core, const pxi_peer *to, const pxi_probe_message *probe,
+                        uint32_t err, uint64_t pause_ns);
 
 #endif

@@ -258,7 +258,7 @@ static void check_former (pxi_sim_peer *peer, const pxi_event *event,
 /* One for each job of a master, by its latest probe: an earlier one may have gone unseen. */
 static bool is_of (const pxi_sim_reserved *reserved, const pxi_message *probe)
 {
-    return reserved->master == probe->from && pxi_same_job (reserved->job, probe->job);
+    return reserved->master == probe->from && pxi_same_job (reserved->job, probe->probe.job);
 }
 
 static void see_reserved (pxi_sim_peer *peer, const pxi_message *probe)
@@ -273,20 +273,20 @@ static void see_reserved (pxi_sim_peer *peer, const pxi_message *probe)
             place = one;
     }
     peer->reserved_unsure |= !is_of (place, probe) && place->until_ns > now_ns;
-    *place = (pxi_sim_reserved){probe->from, probe->probe,
+    *place = (pxi_sim_reserved){probe->from, probe->probe.id,
                                 now_ns + RESERVED_FOR_NS + peer->world->config.core.preempt_ns,
-                                probe->job};
+                                probe->probe.job};
 }
 
 /* An offer for a probe that this step did not bring comes of a reservation. */
 static void check_reserved (pxi_sim_peer *peer, const pxi_event *event, const pxi_message *offer)
 {
     if (event->kind == PXI_EV_MESSAGE && event->message->kind == PXI_PROBE &&
-        event->message->probe == offer->probe && event->message->from == offer->to)
+        event->message->probe.id == offer->offer.probe && event->message->from == offer->to)
         return;
     for (uint32_t i = 0; peer->reserved && i < SIM_RESERVED_MAX; i++) {
         pxi_sim_reserved *one = &peer->reserved[i];
-        if (one->master != offer->to || one->probe != offer->probe ||
+        if (one->master != offer->to || one->probe != offer->offer.probe ||
             one->until_ns < pxi_sim_peer_now_ns (peer))
             continue;
         one->until_ns = 0;
@@ -295,26 +295,24 @@ static void check_reserved (pxi_sim_peer *peer, const pxi_event *event, const px
     if (peer->reserved_unsure)
         return;
     pxi_check_broken (peer, "reserved: an offer to w%llu for p%llu, long lapsed", (ull)offer->to,
-                      (ull)offer->probe);
+                      (ull)offer->offer.probe);
 }
 
 static void see_answers (pxi_sim_peer *peer, const pxi_event *event, bool stale,
                          const pxi_actions *actions)
 {
     bool keeps_quietly = event->kind == PXI_EV_MESSAGE && !stale &&
-                         event->message->kind == PXI_PROBE && event->message->quiet;
+                         event->message->kind == PXI_PROBE && event->message->probe.quiet;
     for (uint32_t i = 0; i < actions->n; i++) {
         const pxi_message *message = &actions->items[i].message;
         if (actions->items[i].kind != PXI_DO_SEND)
             continue;
-        /* with a number of its own, which may be the same */
-        bool asks = message->kind == PXI_PROBE;
-        if (keeps_quietly && !asks && message->to == event->message->from &&
-            message->probe == event->message->probe)
+        if (keeps_quietly && message->to == event->message->from &&
+            pxi_message_answers (message) == event->message->probe.id)
             keeps_quietly = false;
-        if (message->kind == PXI_BUSY && message->reserve)
+        if (message->kind == PXI_BUSY && message->busy.is_reserved)
             see_reserved (peer, event->message);
-        else if (message->kind == PXI_OFFER && message->probe)
+        else if (message->kind == PXI_OFFER && message->offer.probe)
             check_reserved (peer, event, message);
     }
     if (keeps_quietly)
@@ -325,15 +323,16 @@ static void see_offers (pxi_sim_peer *peer, const pxi_actions *actions)
 {
     for (uint32_t i = 0; i < actions->n; i++) {
         const pxi_message *message = &actions->items[i].message;
-        if (actions->items[i].kind != PXI_DO_SEND || message->kind != PXI_OFFER || !message->lease)
+        if (actions->items[i].kind != PXI_DO_SEND || message->kind != PXI_OFFER ||
+            !message->offer.lease)
             continue;
         pxi_sim_lease *lease = pxi_sim_zeroed (1, sizeof *lease);
-        lease->lease = message->lease;
-        lease->n_slots = message->n_slots;
+        lease->lease = message->offer.lease;
+        lease->n_slots = message->offer.n_slots;
         lease->master = message->to;
-        lease->device = message->device;
+        lease->device = message->offer.device;
         lease->given_ns = pxi_sim_peer_now_ns (peer);
-        lease->until_ns = lease->given_ns + message->duration_ns;
+        lease->until_ns = lease->given_ns + message->offer.lease_ns;
         pxi_list_add_last (&peer->leases, &lease->in_peer);
     }
 }
@@ -359,13 +358,13 @@ static void check_lease (pxi_sim_peer *peer, const pxi_message *message,
                          const pxi_check_before *before, const pxi_actions *actions)
 {
     uint32_t n_runs = count_actions (actions, PXI_DO_RUN);
-    uint64_t n_slots = lease_used (peer, message->from, message->lease);
+    uint64_t n_slots = lease_used (peer, message->from, message->dispatch.lease);
     if (!n_slots) {
         /* at most: leases may lapse in the step itself */
         uint64_t n_free = pxi_above (peer->config->slots, before->sizes.slots_used);
         n_slots = pxi_max (lease_used (peer, message->from, 0), n_free);
-        if (!n_slots && message->n_attempts)
-            n_slots = message->attempts[0].size_bytes > PXI_INLINE_SIZE_MAX;
+        if (!n_slots && message->dispatch.n_attempts)
+            n_slots = message->dispatch.attempts[0].size_bytes > PXI_INLINE_SIZE_MAX;
     }
     if (n_runs > n_slots * PXI_BATCH_MAX)
         pxi_check_broken (peer, "lease: %u runs start under a lease for %u", n_runs,
@@ -401,8 +400,8 @@ static void check_lapsed (pxi_sim_peer *peer, const pxi_event *event, const pxi_
     if (!pxi_thrift_applies (peer->world))
         return;
     if (event->kind == PXI_EV_MESSAGE && event->message->kind == PXI_DECLINE &&
-        event->message->lease)
-        lease_used (peer, event->message->from, event->message->lease);
+        event->message->decline.lease)
+        lease_used (peer, event->message->from, event->message->decline.lease);
     for (uint32_t n = after->leases; event->kind == PXI_EV_TICK && n < before->leases; n++) {
         if (!may_lapse (peer))
             pxi_check_broken (peer, "held: a lease lapses while its input arrives");
@@ -412,7 +411,8 @@ static void check_lapsed (pxi_sim_peer *peer, const pxi_event *event, const pxi_
 static bool sends_attempts (const pxi_actions *actions)
 {
     for (uint32_t i = 0; i < actions->n; i++) {
-        if (actions->items[i].kind == PXI_DO_SEND && actions->items[i].message.n_attempts)
+        if (actions->items[i].kind == PXI_DO_SEND &&
+            pxi_message_attempts (&actions->items[i].message).n)
             return true;
     }
     return false;
@@ -584,7 +584,7 @@ static bool forgets (const pxi_actions *actions, uint64_t blob)
 static void see_shared_come (pxi_sim_peer *peer, const pxi_event *event, const pxi_actions *actions)
 {
     const pxi_message *message = event->message;
-    uint64_t digest = message->shared.digest[0];
+    uint64_t digest = message->shared.name.digest[0];
     bool again = pxi_map_get (&peer->came, digest, NULL);
     if (again && (pxi_check_is_undisturbed (peer->world) || pxi_thrift_applies (peer->world)))
         pxi_check_broken (peer, "fetched: a shared input comes twice");
@@ -605,7 +605,7 @@ static void check_fetched (pxi_sim_peer *peer, const pxi_event *event, const pxi
             pxi_map_get (&peer->came, payload->shared.digest[0], &blob) && blob == action->blob)
             pxi_map_remove (&peer->came, payload->shared.digest[0], NULL);
         if (action->kind == PXI_DO_SEND && action->message.kind == PXI_FETCH &&
-            pxi_map_get (&peer->came, action->message.shared.digest[0], NULL))
+            pxi_map_get (&peer->came, action->message.shared.name.digest[0], NULL))
             pxi_check_broken (peer, "fetched: asks w%llu for what is here",
                               (ull)action->message.to);
     }

@@ -60,8 +60,8 @@ static bool is_cancelled (const pxi_actions *actions, uint64_t peer, pxi_key key
         if (actions->items[i].kind != PXI_DO_SEND || message->kind != PXI_CANCEL ||
             message->to != peer)
             continue;
-        for (uint32_t k = 0; k < message->n_keys; k++) {
-            if (pxi_same_key (message->keys[k], key))
+        for (uint32_t k = 0; k < message->cancel.n_keys; k++) {
+            if (pxi_same_key (message->cancel.keys[k], key))
                 return true;
         }
     }
@@ -89,8 +89,8 @@ static void check_cancelled (pxi_sim_peer *peer, const pxi_event *event, const p
 /* One of its results is of an attempt that its sender holds of this subtask. */
 static bool held_one_of (const pxi_custody *custody, const pxi_message *message, uint64_t subtask)
 {
-    for (uint32_t i = 0; i < message->n_results; i++) {
-        pxi_key key = message->results[i].key;
+    for (uint32_t i = 0; i < message->result.n_results; i++) {
+        pxi_key key = message->result.results[i].key;
         if (key.subtask == subtask &&
             holds (custody->before, custody->n_before, message->from, key))
             return true;
@@ -165,8 +165,8 @@ static void check_said (pxi_sim_peer *peer, const pxi_message *message)
     pxi_run_look *looks = peer->world->custody.runs;
     uint32_t n = pxi_core_runs (peer->core, looks, SIM_LOOKS_MAX);
     for (uint32_t i = 0; i < n && i < SIM_LOOKS_MAX; i++) {
-        for (uint32_t k = 0; k < message->n_results && looks[i].master == message->to; k++) {
-            const pxi_returned *said = &message->results[k];
+        for (uint32_t k = 0; k < message->result.n_results && looks[i].master == message->to; k++) {
+            const pxi_returned *said = &message->result.results[k];
             if (pxi_same_key (looks[i].key, said->key))
                 pxi_check_broken (peer, "said: s%llu.%u of w%llu runs here after its result (%d)",
                                   (ull)said->key.subtask, said->key.attempt, (ull)message->to,
@@ -185,9 +185,9 @@ void pxi_custody_after_step (pxi_sim_peer *peer, const pxi_event *event, const p
         if (!peer->world->config.short_of_memory)
             check_cancelled (peer, event, actions);
         /* those of a former self are lost in this step */
-        uint32_t n = is_result (event) && !custody->new_self ? event->message->n_results : 0;
+        uint32_t n = is_result (event) && !custody->new_self ? event->message->result.n_results : 0;
         for (uint32_t i = 0; i < n; i++)
-            check_result (peer, event->message, &event->message->results[i], actions);
+            check_result (peer, event->message, &event->message->result.results[i], actions);
     }
     for (uint32_t i = 0; i < actions->n; i++) {
         const pxi_action *action = &actions->items[i];

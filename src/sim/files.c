@@ -108,7 +108,7 @@ bool pxi_sim_file_take (pxi_sim_peer *peer, const pxi_action *action, const pxi_
         wish = wish_of (world, KEY + wish->index + 1);
     if (!wish)
         return false;
-    const pxi_message sent = {.module = action->module, .offset = action->offset};
+    const pxi_part_message sent = {.module = action->module, .offset = action->offset};
     if (part && part->hash != pxi_sim_program_part (world, &sent).hash)
         pxi_check_broken (peer, "file: a part has wrong bytes");
     wish->kept_bytes += part ? part->size_bytes : 0;

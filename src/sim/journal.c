@@ -53,7 +53,7 @@ bool pxi_sim_journal_holds (pxi_sim_peer *peer, const pxi_action *send)
 {
     if (send->message.kind != PXI_HEIR || !peer->journal.n_fresh)
         return false;
-    if (!send->flag && send->message.accepted)
+    if (!send->flag && send->message.heir.has_root)
         pxi_check_broken (peer, "confirmed: %u entries of its journal are not on disk",
                           (uint32_t)peer->journal.n_fresh);
     if (!send->flag)

@@ -19,11 +19,12 @@ static void always_free (pxi_sim_peer *from, const pxi_sim_peer *to, const pxi_m
     pxi_message offer = *message;
     if (message->kind == PXI_BUSY) {
         offer.kind = PXI_OFFER;
-        offer.reserve = false;
-        offer.accepted = true;
-        offer.lease = pxi_prng_next (&from->prng) | UINT64_C (1) << 40;
-        offer.n_slots = 4;
-        offer.duration_ns = PXI_SECOND;
+        offer.offer = (pxi_offer_message){.probe = message->busy.probe,
+                                          .has_started = true,
+                                          .lease = pxi_prng_next (&from->prng) | UINT64_C (1) << 40,
+                                          .lease_ns = PXI_SECOND,
+                                          .n_slots = 4,
+                                          .resources = message->busy.capacity};
     }
     post (from, to, &offer);
 }
@@ -76,15 +77,12 @@ static void forge (pxi_sim_peer *from, const pxi_sim_peer *to, const pxi_message
     if (victim == from || !victim->up || !pxi_prng_chance (&from->prng, OFTEN_PPM))
         return;
     const pxi_returned returned = {.key = guess (from, victim), .result = PXI_RESULT_OK};
-    pxi_message result = {
-        .kind = PXI_RESULT,
-        .from = from->id,
-        .from_incarnation = from->incarnation,
-        .to = victim->id,
-        .to_incarnation = victim->incarnation,
-        .results = &returned,
-        .n_results = 1,
-    };
+    pxi_message result = {.kind = PXI_RESULT,
+                          .from = from->id,
+                          .from_incarnation = from->incarnation,
+                          .to = victim->id,
+                          .to_incarnation = victim->incarnation,
+                          .result = {.results = &returned, .n_results = 1}};
     post (from, victim, &result);
 }
 

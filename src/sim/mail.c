@@ -21,13 +21,94 @@ static size_t padded (size_t size)
     return (size + 15) & ~(size_t)15;
 }
 
-static void *place (char **at, const void *array, size_t size)
+enum { ARRAYS_MAX = 3 }; /* of one message */
+
+/* An array or a text that a message points to. */
+typedef struct array {
+    void *pointer; /* where the message has its address */
+    size_t size;
+    uint64_t wire_bytes; /* about */
+} array;
+
+typedef struct arrays {
+    array items[ARRAYS_MAX];
+} arrays;
+
+#define ARRAY(items, n, each_bytes)                                                                \
+    {                                                                                              \
+        &(items), (n) * sizeof *(items), (uint64_t)(n) * (each_bytes)                              \
+    }
+#define TEXT(text) ARRAY (text, (text) ? strlen (text) + 1 : 0, 0)
+
+static arrays arrays_of (pxi_message *of)
 {
-    void *placed = *at;
-    if (size)
-        memcpy (placed, array, size);
-    *at += padded (size);
-    return placed;
+    enum { RECORD = 100, ATTEMPT = 60, KEY = 16, REPORT = 24, RESULT = 24, NOTE = 17 };
+    if (pxi_message_is_gossip (of))
+        return (arrays){{ARRAY (of->gossip.records, of->gossip.n_records, RECORD)}};
+    switch (of->kind) {
+    case PXI_PROBE:
+        return (arrays){{ARRAY (of->probe.attempts, of->probe.n_attempts, ATTEMPT),
+                         ARRAY (of->probe.demands.items, of->probe.demands.n, 0),
+                         TEXT (of->probe.need)}};
+    case PXI_CANNOT:
+        return (arrays){{TEXT (of->cannot.need)}};
+    case PXI_DISPATCH:
+        return (arrays){{ARRAY (of->dispatch.attempts, of->dispatch.n_attempts, ATTEMPT),
+                         ARRAY (of->dispatch.demands.items, of->dispatch.demands.n, 0),
+                         TEXT (of->dispatch.need)}};
+    case PXI_DECLINE:
+        return (arrays){{ARRAY (of->decline.demands.items, of->decline.demands.n, 0)}};
+    case PXI_RESULT:
+        return (arrays){{ARRAY (of->result.results, of->result.n_results, RESULT)}};
+    case PXI_CANCEL:
+        return (arrays){{ARRAY (of->cancel.keys, of->cancel.n_keys, KEY)}};
+    case PXI_HANDSHAKE:
+        return (arrays){{ARRAY (of->handshake.keys, of->handshake.n_keys, KEY)}};
+    case PXI_HANDSHAKE_ACK:
+        return (arrays){{ARRAY (of->ack.reports, of->ack.n_reports, REPORT)}};
+    case PXI_REQUEST:
+    case PXI_ANSWER:
+        return (arrays){{ARRAY (of->request.notes, of->request.n_notes, NOTE)}};
+    case PXI_CHASE:
+        return (arrays){{TEXT (of->chase.steps), {.wire_bytes = 2 * NOTE}}};
+    case PXI_INHERIT:
+        return (arrays){{ARRAY (of->inherit.root, of->inherit.root != NULL, ATTEMPT),
+                         ARRAY (of->inherit.results, of->inherit.n_results, RESULT),
+                         TEXT (of->inherit.need)}};
+    case PXI_DATA:
+        return (arrays){{ARRAY (of->data.keys, of->data.n_keys, KEY)}};
+    default:
+        return (arrays){0};
+    }
+}
+
+/* Return a parcel with a copy of the message and of all that it points to, and with empty payloads. */
+static pxi_parcel *parcel_new (const pxi_parcel *model)
+{
+    pxi_message message = model->message;
+    const arrays all = arrays_of (&message);
+    size_t size = padded (sizeof *model) + model->n_payloads * sizeof (pxi_payload);
+    for (size_t i = 0; i < ARRAYS_MAX; i++)
+        size += padded (all.items[i].size);
+    pxi_parcel *parcel = pxi_sim_zeroed (1, size);
+    char *at = (char *)parcel + padded (sizeof *parcel);
+    for (size_t i = 0; i < ARRAYS_MAX; i++) {
+        const void *items;
+        if (!all.items[i].size)
+            continue;
+        memcpy (&items, all.items[i].pointer, sizeof items);
+        memcpy (at, items, all.items[i].size);
+        memcpy (all.items[i].pointer, &at, sizeof at);
+        at += padded (all.items[i].size);
+    }
+    *parcel = *model;
+    parcel->alarm = (pxi_alarm){.frees_owner = true};
+    parcel->message = message;
+    parcel->attempts = (pxi_attempt *)pxi_message_attempts (&message).items;
+    parcel->results = (pxi_returned *)pxi_message_results (&message).items;
+    parcel->payloads = (pxi_payload *)at;
+    PXI_LISTS_INIT (&parcel->in_transfers, &parcel->in_sender);
+    return parcel;
 }
 
 static pxi_payload payload_of (pxi_sim_peer *from, uint64_t blob, const char *what)
@@ -42,18 +123,14 @@ static pxi_payload payload_of (pxi_sim_peer *from, uint64_t blob, const char *wh
 
 static uint32_t n_payloads_of (const pxi_message *message)
 {
-    if (message->kind == PXI_PROGRAM || message->kind == PXI_VERIFIED ||
-        message->kind == PXI_DATA || pxi_message_of_requests (message))
-        return message->accepted;
-    return message->kind == PXI_SHARED ? message->blob != 0
-                                       : message->n_attempts + message->n_results;
+    return message->has_bytes + pxi_message_attempts (message).n + pxi_message_results (message).n;
 }
 
 static uint64_t blob_of (const pxi_message *message, uint32_t i)
 {
-    return message->n_attempts  ? message->attempts[i].blob
-           : message->n_results ? message->results[i].blob
-                                : message->blob;
+    const pxi_attempt_list attempts = pxi_message_attempts (message);
+    const pxi_result_list results = pxi_message_results (message);
+    return attempts.n ? attempts.items[i].blob : results.n ? results.items[i].blob : message->blob;
 }
 
 /* Payloads are found by the blobs of `sent`, which is the same message before its way. One that was damaged
@@ -63,94 +140,42 @@ pxi_parcel *pxi_mail_parcel (pxi_sim_peer *from, uint32_t to, const pxi_message 
 {
     uint32_t n_sent = n_payloads_of (sent);
     uint32_t n_payloads = (uint32_t)pxi_max (n_payloads_of (message), n_sent);
-    size_t records = message->n_records * sizeof *message->records;
-    size_t attempts = message->n_attempts * sizeof *message->attempts;
-    size_t keys = message->n_keys * sizeof *message->keys;
-    size_t reports = message->n_reports * sizeof *message->reports;
-    size_t results = message->n_results * sizeof *message->results;
-    size_t requests = message->n_requests * sizeof *message->requests;
-    size_t demands = message->n_demands * sizeof *message->demands;
-    size_t need = message->need ? strlen (message->need) + 1 : 0;
-    size_t steps = message->steps ? strlen (message->steps) + 1 : 0;
-    size_t size = padded (sizeof (pxi_parcel)) + padded (records) + padded (attempts) +
-                  padded (keys) + padded (reports) + padded (results) + padded (requests) +
-                  padded (demands) + padded (need) + padded (steps) +
-                  n_payloads * sizeof (pxi_payload);
-    pxi_parcel *parcel = pxi_sim_zeroed (1, size);
-    *parcel = (pxi_parcel){.alarm = {.frees_owner = true},
-                           .world = from->world,
-                           .from = from->index,
-                           .to = to,
-                           .message = *message,
-                           .size = size};
-    PXI_LISTS_INIT (&parcel->in_transfers, &parcel->in_sender);
-    char *at = (char *)parcel + padded (sizeof *parcel);
-    parcel->message.records = place (&at, message->records, records);
-    parcel->attempts = place (&at, message->attempts, attempts);
-    parcel->message.attempts = parcel->attempts;
-    parcel->message.keys = place (&at, message->keys, keys);
-    parcel->message.reports = place (&at, message->reports, reports);
-    parcel->results = place (&at, message->results, results);
-    parcel->message.results = parcel->results;
-    parcel->message.requests = place (&at, message->requests, requests);
-    parcel->message.demands = place (&at, message->demands, demands);
-    parcel->message.need = need ? place (&at, message->need, need) : NULL;
-    parcel->message.steps = steps ? place (&at, message->steps, steps) : NULL;
-    parcel->payloads = (pxi_payload *)at;
-    parcel->n_payloads = n_payloads;
+    pxi_parcel *parcel = parcel_new (&(pxi_parcel){.world = from->world,
+                                                   .from = from->index,
+                                                   .to = to,
+                                                   .message = *message,
+                                                   .n_payloads = n_payloads});
     parcel->message.blob = 0;
     pxi_sim_best_tell (from, parcel);
     for (uint32_t i = 0; i < n_payloads; i++) {
         uint64_t blob = i < n_sent ? blob_of (sent, i) : 0;
-        parcel->payloads[i] = (pxi_payload){0};
         if (blob)
             parcel->payloads[i] = payload_of (from, blob, pxi_message_name (sent->kind));
         else if (sent->kind == PXI_PROGRAM)
-            parcel->payloads[i] = pxi_sim_program_part (from->world, sent);
+            parcel->payloads[i] = pxi_sim_program_part (from->world, &sent->part);
         if (blob && sent->kind == PXI_DATA)
             parcel->payloads[i] =
-                pxi_sim_data_part (&parcel->payloads[i], sent->offset, sent->data.size);
-        if (i < message->n_results)
+                pxi_sim_data_part (&parcel->payloads[i], sent->data.offset, sent->data.ref.size);
+        if (i < pxi_message_results (message).n)
             parcel->results[i].blob = blob != 0;
     }
     return parcel;
 }
 
-static void *moved (const pxi_parcel *parcel, pxi_parcel *copy, const void *array)
-{
-    return (char *)copy + ((const char *)array - (const char *)parcel);
-}
-
 pxi_parcel *pxi_mail_copy (const pxi_parcel *parcel)
 {
-    pxi_parcel *copy = pxi_sim_zeroed (1, parcel->size);
-    memcpy (copy, parcel, parcel->size);
-    copy->alarm = (pxi_alarm){.frees_owner = true};
-    PXI_LISTS_INIT (&copy->in_transfers, &copy->in_sender);
-    copy->attempts = moved (parcel, copy, parcel->attempts);
-    copy->payloads = moved (parcel, copy, parcel->payloads);
-    copy->message.attempts = copy->attempts;
-    copy->message.records = moved (parcel, copy, parcel->message.records);
-    copy->message.keys = moved (parcel, copy, parcel->message.keys);
-    copy->message.reports = moved (parcel, copy, parcel->message.reports);
-    copy->results = moved (parcel, copy, parcel->results);
-    copy->message.results = copy->results;
-    copy->message.requests = moved (parcel, copy, parcel->message.requests);
-    copy->message.demands = moved (parcel, copy, parcel->message.demands);
-    if (parcel->message.need)
-        copy->message.need = moved (parcel, copy, parcel->message.need);
-    if (parcel->message.steps)
-        copy->message.steps = moved (parcel, copy, parcel->message.steps);
+    pxi_parcel *copy = parcel_new (parcel);
+    memcpy (copy->payloads, parcel->payloads, parcel->n_payloads * sizeof *parcel->payloads);
     return copy;
 }
 
 /* About what it takes on a wire. */
-static uint64_t size_of (const pxi_parcel *parcel)
+static uint64_t size_of (pxi_parcel *parcel)
 {
-    const pxi_message *message = &parcel->message;
-    uint64_t size_bytes = 64 + 100 * message->n_records + 60 * message->n_attempts +
-                          16 * message->n_keys + 24 * message->n_reports + 24 * message->n_results +
-                          17 * message->n_requests;
+    const arrays all = arrays_of (&parcel->message);
+    uint64_t size_bytes = 64;
+    for (size_t i = 0; i < ARRAYS_MAX; i++)
+        size_bytes += all.items[i].wire_bytes;
     for (uint32_t i = 0; i < parcel->n_payloads; i++)
         size_bytes += parcel->payloads[i].size_bytes;
     return size_bytes;
@@ -213,7 +238,7 @@ void pxi_mail_post (pxi_world *world, pxi_parcel *parcel)
     }
     uint64_t size_bytes = size_of (parcel);
     if (parcel->message.kind == PXI_CANCEL)
-        pxi_transfer_cancel (world, parcel->from, parcel->to, &parcel->message, false);
+        pxi_transfer_cancel (world, parcel->from, parcel->to, &parcel->message.cancel, false);
     if (pxi_transfer_is_one (world, size_bytes)) {
         pxi_transfer_begin (world, parcel, size_bytes);
         return;
@@ -241,13 +266,13 @@ void pxi_world_send (pxi_world *world, pxi_sim_peer *from, const pxi_action *act
     const pxi_message *message = &action->message;
     pxi_sim_peer *to = peer_at (world, action);
     pxi_message part;
-    if (message->kind == PXI_PROGRAM && message->accepted) {
+    if (message->kind == PXI_PROGRAM && message->has_bytes) {
         part = *message;
-        part.file_bytes = pxi_sim_file_bytes (world, message->module);
-        if (!part.file_bytes)
-            part.file_bytes = pxi_sim_program_bytes (world, message->module);
+        part.part.file_bytes = pxi_sim_file_bytes (world, message->part.module);
+        if (!part.part.file_bytes)
+            part.part.file_bytes = pxi_sim_program_bytes (world, message->part.module);
         message = &part;
-        if (part.offset >= part.file_bytes)
+        if (part.part.offset >= part.part.file_bytes)
             return;
     }
     world->report.n_messages[message->kind]++;

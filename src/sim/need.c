@@ -34,13 +34,12 @@ void pxi_sim_need_given_back (const pxi_sim_peer *peer, const pxi_sim_job *job,
 
 void pxi_sim_need_sent (const pxi_sim_peer *from, const pxi_message *message)
 {
-    const pxi_sim_job *job =
-        message->kind == PXI_PROBE || message->n_attempts
-            ? pxi_world_job_find (from->world,
-                                  message->n_attempts ? message->attempts[0].job : message->job)
-            : NULL;
-    if (!job || !job->config->need)
+    if (message->kind != PXI_PROBE && !pxi_message_attempts (message).n)
         return;
-    if (!message->need)
+    const pxi_sim_job *job = pxi_world_job_find (from->world, pxi_message_job (message));
+    const char *need = message->kind == PXI_PROBE      ? message->probe.need
+                       : message->kind == PXI_DISPATCH ? message->dispatch.need
+                                                       : message->inherit.need;
+    if (job && job->config->need && !need)
         pxi_check_broken (from, "need: %s without it", pxi_message_name (message->kind));
 }

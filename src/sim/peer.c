@@ -710,16 +710,16 @@ static bool is_refused (const pxi_sim_peer *peer, const pxi_parcel *parcel)
     const pxi_message *message = &parcel->message;
     if (peer->n_upgrades != peer->world->peers[parcel->from].n_upgrades)
         return true;
-    if (!pxi_message_has_file (message))
+    if (!message->has_bytes)
         return false;
     if (pxi_message_of_requests (message) || message->kind == PXI_VERIFIED ||
         message->kind == PXI_DATA)
         return !parcel->n_payloads;
-    bool same =
-        parcel->n_payloads &&
-        (message->kind == PXI_SHARED ? pxi_same_shared (&message->shared, &parcel->payloads->shared)
-                                     : parcel->payloads->size_bytes ==
-                                           pxi_sim_program_part (peer->world, message).size_bytes);
+    bool same = parcel->n_payloads &&
+                (message->kind == PXI_SHARED
+                     ? pxi_same_shared (&message->shared.name, &parcel->payloads->shared)
+                     : parcel->payloads->size_bytes ==
+                           pxi_sim_program_part (peer->world, &message->part).size_bytes);
     return !same;
 }
 
@@ -727,20 +727,20 @@ static bool is_refused (const pxi_sim_peer *peer, const pxi_parcel *parcel)
 static void unpack (pxi_sim_peer *peer, pxi_parcel *parcel)
 {
     pxi_message *message = &parcel->message;
-    for (uint32_t i = 0; i < message->n_attempts; i++) {
+    for (uint32_t i = 0; i < pxi_message_attempts (message).n; i++) {
         parcel->attempts[i].blob = pxi_sim_peer_blob (peer, &parcel->payloads[i]);
         parcel->attempts[i].digest = pxi_virtual_digest (&parcel->payloads[i].node);
         const pxi_sim_job *job = pxi_world_job_find (peer->world, parcel->attempts[i].job);
         parcel->attempts[i].owner = job ? job->config->owner : (pxi_job_owner){0};
     }
-    for (uint32_t i = 0; i < message->n_results; i++) {
+    for (uint32_t i = 0; i < pxi_message_results (message).n; i++) {
         pxi_returned *returned = &parcel->results[i];
         if (message->kind == PXI_RESULT && returned->result == PXI_RESULT_OK && returned->blob &&
             !returned->stayed.sum && pxi_core_stays (peer->core, returned->key.subtask))
             returned->stayed = pxi_sim_data_keep (peer, &parcel->payloads[i]);
         returned->blob = returned->blob ? pxi_sim_peer_blob (peer, &parcel->payloads[i]) : 0;
     }
-    if (pxi_message_has_file (message) && parcel->n_payloads)
+    if (message->has_bytes && parcel->n_payloads)
         message->blob = pxi_sim_peer_blob (peer, parcel->payloads);
 }
 
@@ -764,10 +764,12 @@ void pxi_sim_peer_deliver (void *owner)
     if (peer->up && pxi_message_is_allowed (&parcel->message) && !is_refused (peer, parcel)) {
         unpack (peer, parcel);
         pxi_sim_relay_receive (peer, parcel);
-        parcel->message.accepted |= parcel->message.kind == PXI_BRING &&
-                                    pxi_sim_file_is_offered (peer, parcel->message.module);
+        if (parcel->message.kind == PXI_BRING)
+            parcel->message.part.is_offered =
+                pxi_sim_file_is_offered (peer, parcel->message.part.module);
         if (parcel->message.kind == PXI_CANCEL)
-            pxi_transfer_cancel (peer->world, peer->index, parcel->from, &parcel->message, true);
+            pxi_transfer_cancel (peer->world, peer->index, parcel->from, &parcel->message.cancel,
+                                 true);
         pxi_event event = {.kind = PXI_EV_MESSAGE,
                            .message = &parcel->message,
                            .sending_ns =
@@ -893,8 +895,7 @@ static void tell_known (pxi_sim_peer *peer)
                              .from_incarnation = records[0].incarnation,
                              .to = peer->id,
                              .to_incarnation = peer->incarnation,
-                             .n_records = n,
-                             .records = records};
+                             .gossip = {.n_records = n, .records = records}};
         pxi_event event = {.kind = PXI_EV_MESSAGE, .message = &reply};
         pxi_sim_peer_event (peer, &event);
     }

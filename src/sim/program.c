@@ -87,7 +87,7 @@ uint64_t pxi_sim_program_bytes (const pxi_world *world, uint64_t module)
     return size;
 }
 
-pxi_payload pxi_sim_program_part (const pxi_world *world, const pxi_message *message)
+pxi_payload pxi_sim_program_part (const pxi_world *world, const pxi_part_message *message)
 {
     uint64_t rest = pxi_above (message->file_bytes, message->offset);
     return (pxi_payload){.hash = pxi_mix64 (message->module) + message->offset,
@@ -183,7 +183,7 @@ static void check_given (const pxi_sim_peer *peer, const pxi_message *message)
     /* else it may learn that while it takes them */
     bool sure = knows_all (world) && !world->config.notice_ns;
     if (honest && sure && pxi_sim_program_knows (peer, to) &&
-        !has (to, message->attempts[0].module))
+        !has (to, pxi_message_attempts (message).items[0].module))
         pxi_check_broken (peer, "given: subtasks to w%llu, which lacks their program",
                           (ull)message->to);
 }
@@ -192,19 +192,19 @@ void pxi_sim_program_check (pxi_sim_peer *peer, const pxi_event *event, const px
                             bool undisturbed)
 {
     if (event->kind == PXI_EV_MESSAGE && event->message->kind == PXI_PROGRAM &&
-        event->message->blob && !pxi_sim_file_bytes (peer->world, event->message->module)) {
-        struct pxi_sim_file *file = file_of (peer, event->message->module);
-        file->came_bytes += pxi_sim_program_part (peer->world, event->message).size_bytes;
+        event->message->blob && !pxi_sim_file_bytes (peer->world, event->message->part.module)) {
+        struct pxi_sim_file *file = file_of (peer, event->message->part.module);
+        file->came_bytes += pxi_sim_program_part (peer->world, &event->message->part).size_bytes;
         if (undisturbed && knows_all (peer->world) &&
-            file->came_bytes > pxi_sim_program_bytes (peer->world, event->message->module))
+            file->came_bytes > pxi_sim_program_bytes (peer->world, event->message->part.module))
             pxi_check_broken (peer, "brought: a part of a program comes twice");
     }
     for (uint32_t i = 0; i < actions->n; i++) {
         const pxi_message *message = &actions->items[i].message;
-        if (actions->items[i].kind == PXI_DO_SEND && message->n_attempts)
+        if (actions->items[i].kind == PXI_DO_SEND && pxi_message_attempts (message).n)
             check_given (peer, message);
         if (actions->items[i].kind == PXI_DO_SEND && message->kind == PXI_BRING &&
-            ((peer->programs | peer->on_trial) & pxi_sim_program_bit (message->module)))
+            ((peer->programs | peer->on_trial) & pxi_sim_program_bit (message->part.module)))
             pxi_check_broken (peer, "brought: asks w%llu for a program that is here",
                               (ull)message->to);
     }

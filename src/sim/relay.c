@@ -11,7 +11,7 @@ static uint64_t checksum_of (const pxi_payload *bytes)
 void pxi_sim_relay_send (pxi_sim_peer *from, pxi_parcel *parcel, const pxi_message *sent)
 {
     pxi_piece_name name;
-    if (!parcel || !parcel->n_payloads || !pxi_message_has_file (sent))
+    if (!parcel || !parcel->n_payloads || !sent->has_bytes)
         return;
     if (pxi_message_is_relayed (sent))
         parcel->payloads->hash ^= from->config->corrupts;
@@ -26,11 +26,10 @@ void pxi_sim_relay_send (pxi_sim_peer *from, pxi_parcel *parcel, const pxi_messa
 void pxi_sim_relay_receive (pxi_sim_peer *peer, pxi_parcel *parcel)
 {
     pxi_message *message = &parcel->message;
-    const pxi_payload *bytes =
-        pxi_message_has_file (message) && parcel->n_payloads ? parcel->payloads : NULL;
+    const pxi_payload *bytes = message->has_bytes && parcel->n_payloads ? parcel->payloads : NULL;
     pxi_event came = {.kind = PXI_EV_PIECE_CAME, .size_bytes = bytes ? bytes->size_bytes : 0};
     if (pxi_message_is_relayed (message) && bytes) {
-        message->checksum = checksum_of (bytes);
+        message->data.checksum = checksum_of (bytes);
     } else if (pxi_message_is_reply (message) &&
                pxi_core_name_piece (message->from, message, &came.piece) &&
                pxi_core_wants_piece (peer->core, came.piece)) {

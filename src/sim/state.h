@@ -169,7 +169,6 @@ typedef struct pxi_parcel { /* a message on its way, with its payloads */
     pxi_world *world;
     pxi_list in_held;
     uint32_t from, to;
-    size_t size; /* of this piece of memory */
     pxi_message message;
     uint32_t n_payloads;
     pxi_payload *payloads; /* of attempts, or of results */
@@ -275,8 +274,8 @@ void pxi_transfer_begin (pxi_world *world, pxi_parcel *parcel, uint64_t size_byt
 /* Return when the oldest transfer that is still on its way began, by the sender's clock; 0 = there is none. */
 uint64_t pxi_transfer_since_ns (const pxi_world *world, uint32_t from, uint32_t to);
 /* End the transfers of what a CANCEL names: of results, or of inputs. */
-void pxi_transfer_cancel (pxi_world *world, uint32_t from, uint32_t to, const pxi_message *cancel,
-                          bool result);
+void pxi_transfer_cancel (pxi_world *world, uint32_t from, uint32_t to,
+                          const pxi_cancel_message *cancel, bool result);
 
 /* ---- liar.c ----------------------------------------------------------------------------------- */
 
@@ -332,7 +331,7 @@ void pxi_sim_program_start (pxi_sim_peer *peer); /* a new incarnation */
 void pxi_sim_program_record (const pxi_sim_peer *peer, pxi_peer_record *record);
 uint64_t pxi_sim_program_bytes (const pxi_world *world, uint64_t module);
 /* The bytes of the part that a PROGRAM names. */
-pxi_payload pxi_sim_program_part (const pxi_world *world, const pxi_message *message);
+pxi_payload pxi_sim_program_part (const pxi_world *world, const pxi_part_message *message);
 /* files.c: large files. */
 void pxi_sim_relay_send (pxi_sim_peer *from, pxi_parcel *parcel, const pxi_message *sent);
 void pxi_sim_relay_receive (pxi_sim_peer *peer, pxi_parcel *parcel);

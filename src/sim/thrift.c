@@ -57,12 +57,12 @@ void pxi_thrift_extra (pxi_sim_peer *peer, const pxi_away_look *looks, uint32_t 
         return;
     PXI_LIST_EACH_OF (pxi_parcel, parcel, in_transfers, &world->transfers) {
         bool moves = parcel->reported_ns && now_ns - parcel->reported_ns <= MOVES_NS;
-        if (parcel->to != peer->index || parcel->message.n_results != 1 || !moves ||
+        if (parcel->to != peer->index || pxi_message_results (&parcel->message).n != 1 || !moves ||
             now_ns - parcel->begun_ns < said_ns ||
             (double)parcel->left_bytes * (double)(now_ns - parcel->begun_ns) >
                 (double)pays_ns * (double)(parcel->size_bytes - parcel->left_bytes))
             continue;
-        uint64_t subtask = parcel->message.results[0].key.subtask;
+        uint64_t subtask = pxi_message_results (&parcel->message).items[0].key.subtask;
         if (began_now (peer, looks, n, subtask))
             pxi_check_broken (peer, "repeated: s%llu, whose result arrives from w%u", (ull)subtask,
                               parcel->from + 1);
@@ -72,11 +72,13 @@ void pxi_thrift_extra (pxi_sim_peer *peer, const pxi_away_look *looks, uint32_t 
 void pxi_thrift_input (pxi_world *world, const pxi_parcel *parcel)
 {
     uint32_t n = 0, slots = world->config.peers[parcel->to].slots;
-    if (!parcel->message.n_attempts || world->config.notice_ns || !pxi_thrift_applies (world))
+    if (!pxi_message_attempts (&parcel->message).n || world->config.notice_ns ||
+        !pxi_thrift_applies (world))
         return;
     PXI_LIST_EACH_OF (pxi_parcel, other, in_transfers, &world->transfers) {
-        n += other->from == parcel->from && other->to == parcel->to && other->message.n_attempts &&
-             !other->message.early;
+        n += other->from == parcel->from && other->to == parcel->to &&
+             pxi_message_attempts (&other->message).n &&
+             !(other->message.kind == PXI_PROBE && other->message.probe.early);
     }
     if (n > slots)
         pxi_check_broken (&world->peers[parcel->from],

@@ -133,12 +133,14 @@ uint64_t pxi_transfer_since_ns (const pxi_world *world, uint32_t from, uint32_t 
     return oldest ? oldest->sent_ns : 0;
 }
 
-static bool names (const pxi_message *cancel, const pxi_parcel *parcel, bool result)
+static bool names (const pxi_cancel_message *cancel, const pxi_parcel *parcel, bool result)
 {
     const pxi_message *message = &parcel->message;
-    if ((result ? message->n_results : message->n_attempts) != 1)
+    const pxi_attempt_list attempts = pxi_message_attempts (message);
+    const pxi_result_list results = pxi_message_results (message);
+    if ((result ? results.n : attempts.n) != 1)
         return false;
-    pxi_key key = result ? message->results[0].key : message->attempts[0].key;
+    pxi_key key = result ? results.items[0].key : attempts.items[0].key;
     for (uint32_t i = 0; i < cancel->n_keys; i++) {
         if (pxi_same_key (cancel->keys[i], key))
             return true;
@@ -146,8 +148,8 @@ static bool names (const pxi_message *cancel, const pxi_parcel *parcel, bool res
     return false;
 }
 
-void pxi_transfer_cancel (pxi_world *world, uint32_t from, uint32_t to, const pxi_message *cancel,
-                          bool result)
+void pxi_transfer_cancel (pxi_world *world, uint32_t from, uint32_t to,
+                          const pxi_cancel_message *cancel, bool result)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_parcel, parcel, in_transfers, &world->transfers) {
         if (parcel->from == from && parcel->to == to && parcel->left_bytes &&

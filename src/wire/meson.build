@@ -9,7 +9,8 @@ wire_pb_lib = static_library('pxwirepb', wire_pb,
 
 wire_text_src = files('text.c') # also of peer-run
 wire_id_src = files('id.c') # the same
-wire_src = files('batch.c', 'chain.c', 'codec.c', 'description.c', 'difference.c', 'fields.c', 'release.c', 'version.c') + wire_text_src + wire_id_src
+wire_src = files('batch.c', 'bodies.c', 'chain.c', 'codec.c', 'description.c', 'difference.c', 'fields.c', 'lists.c',
+  'release.c', 'version.c') + wire_text_src + wire_id_src
 wire_lib = static_library('pxwire', wire_src, wire_pb[1],
   objects: wire_pb_lib.extract_all_objects(recursive: false),
   include_directories: layer_inc, c_args: layer_args, dependencies: [protobuf_c_dep], pic: true)

@@ -27,7 +27,7 @@ static void check (const pxi_message *message, uint32_t n_payloads)
     pxi_codec_fini (&again);
     pxi_bytes_release (bytes);
 #ifdef PXT_CANARY
-    FUZZ_ASSERT (message->kind != PXI_CANNOT || message->err == PX_ENOMODULE, "the canary");
+    FUZZ_ASSERT (message->kind != PXI_CANNOT || message->cannot.err == PX_ENOMODULE, "the canary");
 #endif
 }
 

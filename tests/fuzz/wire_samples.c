@@ -24,28 +24,23 @@ static bool resources_same (const pxi_resources *a, const pxi_resources *b)
            a->pinned_gpu == b->pinned_gpu && a->flags == b->flags;
 }
 
-static bool demands_same (const pxi_message *a, const pxi_message *b)
+static bool demands_same (pxi_demand_list a, pxi_demand_list b)
 {
-    bool same = a->n_demands == b->n_demands && resources_same (&a->resources, &b->resources);
-    for (uint32_t i = 0; same && i < a->n_demands; i++) {
-        const pxi_demand *x = &a->demands[i], *y = &b->demands[i];
+    bool same = a.n == b.n;
+    for (uint32_t i = 0; same && i < a.n; i++) {
+        const pxi_demand *x = &a.items[i], *y = &b.items[i];
         same = resources_same (&x->each, &y->each) && x->count == y->count &&
                x->may_drain == y->may_drain && x->is_overdue == y->is_overdue;
     }
     return same;
 }
 
-static void add_demands (pxi_message *message)
+static pxi_demand_list all_demands (void)
 {
     static pxi_demand demands[PXI_DEMANDS_MAX];
-    if (message->kind == PXI_OFFER || message->kind == PXI_BUSY)
-        message->resources = LARGEST;
-    if (message->kind != PXI_PROBE && message->kind != PXI_DISPATCH && message->kind != PXI_DECLINE)
-        return;
     for (uint32_t i = 0; i < PXI_DEMANDS_MAX; i++)
         demands[i] = (pxi_demand){LARGEST, (uint16_t)(UINT16_MAX - i), i % 2, i % 3};
-    message->demands = demands;
-    message->n_demands = PXI_DEMANDS_MAX;
+    return (pxi_demand_list){demands, PXI_DEMANDS_MAX};
 }
 
 static void fill_records (void)
@@ -154,7 +149,7 @@ static const struct {
     {PXI_ANSWER, 1, 1},
     {PXI_VERIFIED, 0, 0},
     {PXI_VERIFIED, 0, 1},
-    {PXI_CHASE, 2, 0},
+    {PXI_CHASE, 0, 0},
     {PXI_INHERIT, 0, 0},
     {PXI_INHERIT, 1, 2},
     {PXI_INHERIT, PXI_RESULTS_MAX, 2 * PXI_RESULTS_MAX},
@@ -169,162 +164,166 @@ uint32_t wire_sample_count (void)
     return sizeof samples / sizeof samples[0];
 }
 
-static void add_array (pxi_message *message, uint32_t n)
+#define MOST UINT64_MAX
+#define HOUR_NS (3600 * PXI_SECOND)
+#define YEAR_NS (366 * 24 * HOUR_NS)
+
+static const pxi_job_id JOB = {MOST, MOST - 1};
+static const uint64_t PROBE = 0x1122334455667788;
+
+/* The longest text that fits `size` bytes. */
+static const char *longest (size_t size)
 {
-    switch (message->kind) {
-    case PXI_HELLO:
-    case PXI_WELCOME:
-    case PXI_GOSSIP:
-    case PXI_GOSSIP_REPLY:
-        message->n_records = n;
-        message->records = records;
-        break;
-    case PXI_PROBE:
-    case PXI_DISPATCH:
-        message->n_attempts = n;
-        message->attempts = n ? attempts : NULL;
-        message->has_inline = message->kind == PXI_PROBE && n > 0;
-        break;
-    case PXI_CANCEL:
-    case PXI_HANDSHAKE:
-    case PXI_DATA:
-        message->n_keys = n;
-        message->keys = n ? keys : NULL;
-        break;
-    case PXI_HANDSHAKE_ACK:
-        message->n_reports = n;
-        message->reports = n ? reports : NULL;
-        break;
-    case PXI_RESULT:
-        message->n_results = n;
-        message->results = results;
-        break;
-    case PXI_INHERIT: /* one: the root */
-        message->n_attempts = n == 1;
-        message->attempts = n == 1 ? attempts : NULL;
-        message->n_results = n > 1 ? n : 0;
-        message->results = n > 1 ? results : NULL;
-        for (uint32_t i = 0; i < PXI_RESULTS_MAX; i++)
-            results[i].name = (pxi_request_name){{UINT64_MAX - i, i}};
-        break;
-    case PXI_REQUEST:
-    case PXI_ANSWER:
-    case PXI_CHASE:
-        message->n_requests = n;
-        message->requests = n ? requests : NULL;
-        break;
-    default:
-        break;
-    }
+    static char text[PXI_NEED_SIZE + PXI_STEPS_SIZE];
+    memset (text, 'n', sizeof text - 1);
+    return text + sizeof text - size;
 }
 
-static void add_plain (pxi_message *message)
+/* `n`: elements of its array. */
+static void add_body_of_work (pxi_message *message, uint32_t n)
 {
-    pxi_message_kind kind = message->kind;
-    if (kind == PXI_PROBE || kind == PXI_OFFER || kind == PXI_BUSY || kind == PXI_CANNOT ||
-        kind == PXI_DECLINE)
-        message->probe = 0x1122334455667788;
-    if (kind == PXI_OFFER || kind == PXI_DISPATCH || kind == PXI_DECLINE)
-        message->lease = UINT64_MAX;
-    if (kind == PXI_PROBE || kind == PXI_OFFER || kind == PXI_DECLINE || kind == PXI_VERIFIED ||
-        kind == PXI_INHERIT || kind == PXI_HEIR)
-        message->job = (pxi_job_id){UINT64_MAX, UINT64_MAX};
-    if (kind == PXI_PROBE || kind == PXI_BUSY || kind == PXI_BRING || kind == PXI_PROGRAM)
-        message->module = 77;
-    if (kind == PXI_DECLINE) {
-        message->for_device = true;
-        message->module = 77;
-        message->task = UINT32_MAX;
-    }
-    if (kind == PXI_PROBE || kind == PXI_DISPATCH || kind == PXI_INHERIT) {
-        static char need[PXI_NEED_SIZE];
-        memset (need, 'n', sizeof need - 1);
-        message->need = need;
-    }
-    if (kind == PXI_CHASE) {
-        static char steps[PXI_STEPS_SIZE];
-        memset (steps, 's', sizeof steps - 1);
-        message->steps = steps;
-    }
-    if (kind == PXI_INHERIT || kind == PXI_HEIR)
-        message->home = UINT64_MAX;
-    if (kind == PXI_INHERIT) {
-        message->reserve = true;
-        message->duration_ns = 366 * 24 * 3600 * PXI_SECOND;
-    }
-    if (kind == PXI_INHERIT) {
-        message->n_heirs = 1 + PXI_COPIES_MAX;
-        message->heirs[0] = message->heirs[PXI_COPIES_MAX] = UINT64_MAX;
-    }
-    if (kind == PXI_PROBE || kind == PXI_OFFER)
-        message->n_slots = PXI_SLOTS_MAX;
-    if (kind == PXI_OFFER || kind == PXI_BUSY || kind == PXI_CANNOT || kind == PXI_PROBE)
-        message->duration_ns = 3600 * PXI_SECOND;
-    if (kind == PXI_REFUSED || kind == PXI_CANNOT || kind == PXI_HEIR)
-        message->err = PX_ENOMODULE;
-    message->reserve = kind == PXI_PROBE || kind == PXI_BUSY;
-    message->accepted =
-        kind == PXI_HEIR || kind == PXI_OFFER || kind == PXI_SHARED || kind == PXI_PROGRAM;
-    message->offset = kind == PXI_BRING || kind == PXI_PROGRAM ? UINT64_MAX - 1 : 0;
-    message->file_bytes = kind == PXI_PROGRAM ? UINT64_MAX : 0;
-    if (kind == PXI_FETCH || kind == PXI_SHARED)
-        message->shared = (pxi_shared_name){{UINT64_MAX, 1}, UINT32_MAX};
-    if (kind == PXI_HANDSHAKE || kind == PXI_HANDSHAKE_ACK || kind == PXI_HELLO ||
-        kind == PXI_WELCOME || kind == PXI_CANNOT || kind == PXI_VERIFIED || kind == PXI_CHASE ||
-        kind == PXI_INHERIT || kind == PXI_HEIR)
-        message->sequence = UINT64_MAX;
+    const pxi_message_kind kind = message->kind;
+    const char *need = longest (PXI_NEED_SIZE);
+    if (kind == PXI_PROBE)
+        message->probe = (pxi_probe_message){.id = PROBE,
+                                             .job = JOB,
+                                             .module = 77,
+                                             .owner = {UINT32_MAX, INT32_MIN},
+                                             .need = need,
+                                             .n_slots = PXI_SLOTS_MAX,
+                                             .reserve = true,
+                                             .quiet = n == 1,
+                                             .early = n > 1,
+                                             .n_attempts = n,
+                                             .attempts = attempts,
+                                             .each_ns = HOUR_NS,
+                                             .demands = all_demands ()};
+    else if (kind == PXI_OFFER)
+        message->offer = (pxi_offer_message){.probe = PROBE,
+                                             .job = JOB,
+                                             .lease = MOST,
+                                             .lease_ns = HOUR_NS,
+                                             .n_slots = PXI_SLOTS_MAX,
+                                             .has_started = true,
+                                             .resources = LARGEST};
+    else if (kind == PXI_BUSY)
+        message->busy = (pxi_busy_message){PROBE, true, HOUR_NS, 77, LARGEST};
+    else if (kind == PXI_CANNOT)
+        message->cannot = (pxi_cannot_message){
+            .probe = PROBE, .err = PX_ENOMODULE, .pause_ns = HOUR_NS, .distance = MOST};
+    else if (kind == PXI_DISPATCH)
+        message->dispatch = (pxi_dispatch_message){MOST, n, attempts, need, all_demands ()};
+    else if (kind == PXI_DECLINE)
+        message->decline = (pxi_decline_message){
+            .job = JOB, .lease = MOST, .probe = PROBE, .demands = all_demands ()};
+    else if (kind == PXI_RESULT)
+        message->result = (pxi_result_message){n, results, PXI_SLOTS_MAX};
+    else if (kind == PXI_CANCEL)
+        message->cancel = (pxi_cancel_message){n, keys};
+    else if (kind == PXI_HANDSHAKE)
+        message->handshake = (pxi_handshake_message){MOST, n, keys, HOUR_NS, true};
+    else if (kind == PXI_HANDSHAKE_ACK)
+        message->ack = (pxi_ack_message){MOST, n, reports};
 }
 
-static void add_counts (pxi_message *message, bool differs)
+/* One element is the root, several are results. */
+static pxi_inherit_message inherit_of (uint32_t n)
 {
-    message->verified.n_chosen = differs ? UINT32_MAX : 0;
-    message->verified.n[PXI_COMPARED_ALIKE] = message->verified.n[PXI_COMPARED_LATE] = UINT32_MAX;
-    message->verified.n[PXI_COMPARED_IMPURE] = differs;
-    message->accepted = differs;
+    for (uint32_t i = 0; i < PXI_RESULTS_MAX; i++)
+        results[i].name = (pxi_request_name){{MOST - i, i}};
+    return (pxi_inherit_message){.job = JOB,
+                                 .run = MOST,
+                                 .home = MOST - 2,
+                                 .n_heirs = 1 + PXI_COPIES_MAX,
+                                 .heirs = {[0] = MOST, [PXI_COPIES_MAX] = MOST},
+                                 .is_waiting = true,
+                                 .root = n == 1 ? attempts : NULL,
+                                 .need = longest (PXI_NEED_SIZE),
+                                 .limit_ns = YEAR_NS,
+                                 .n_results = n > 1 ? n : 0,
+                                 .results = results};
 }
 
-/* The first of them is known. */
-static void add_result (pxi_message *message)
+static pxi_data_message data_of (uint32_t n, bool has_bytes)
 {
-    message->accepted = true;
-    message->file_bytes = UINT32_MAX;
-    message->duration_ns = 3600 * PXI_SECOND;
+    return (pxi_data_message){.word = has_bytes ? PXI_DATA_PART
+                                      : n == 1  ? PXI_DATA_READ
+                                                : PXI_DATA_DROP,
+                              .ref = {.size = INT64_MAX,
+                                      .offset = INT64_MAX,
+                                      .id = MOST,
+                                      .result_size = MOST,
+                                      .sum = MOST - 1,
+                                      .holder = MOST - 2},
+                              .read = MOST,
+                              .n_keys = n,
+                              .keys = keys,
+                              .fault = UINT32_MAX,
+                              .checksum = MOST - 3};
 }
 
-static void add_data (pxi_message *message, bool has_bytes)
+static void add_body (pxi_message *message, uint32_t n)
 {
-    message->word = has_bytes              ? PXI_DATA_PART
-                    : message->n_keys == 1 ? PXI_DATA_READ
-                                           : PXI_DATA_DROP;
-    message->accepted = has_bytes;
-    message->sequence = UINT64_MAX;
-    message->data = (px_data){.size = INT64_MAX,
-                              .offset = INT64_MAX,
-                              .id = UINT64_MAX,
-                              .result_size = UINT64_MAX,
-                              .sum = UINT64_MAX,
-                              .holder = UINT64_MAX};
+    const pxi_message_kind kind = message->kind;
+    const bool has_bytes = message->has_bytes;
+    if (pxi_message_is_gossip (message))
+        message->gossip =
+            (pxi_gossip_message){n, records, MOST, MOST - 1, n > 1, n == 2, PXI_TELLS_VIEW};
+    else if (kind == PXI_REFUSED)
+        message->refused.err = PX_ENOMODULE;
+    else if (kind == PXI_FETCH || kind == PXI_SHARED)
+        message->shared.name = (pxi_shared_name){{MOST, 1}, UINT32_MAX};
+    else if (kind == PXI_BRING || kind == PXI_PROGRAM)
+        message->part = (pxi_part_message){
+            .module = 77, .offset = MOST - 1, .file_bytes = has_bytes ? MOST : 0};
+    else if (pxi_message_of_requests (message)) /* the first note is KNOWN */
+        message->request = (pxi_request_message){n, requests, has_bytes ? UINT32_MAX : 0,
+                                                 has_bytes * HOUR_NS, has_bytes * YEAR_NS};
+    else if (kind == PXI_VERIFIED)
+        message->verified = (pxi_verified_message){JOB,
+                                                   MOST,
+                                                   {has_bytes ? UINT32_MAX : 0,
+                                                    {[PXI_COMPARED_ALIKE] = UINT32_MAX,
+                                                     [PXI_COMPARED_IMPURE] = has_bytes,
+                                                     [PXI_COMPARED_LATE] = UINT32_MAX}}};
+    else if (kind == PXI_CHASE)
+        message->chase = (pxi_chase_message){MOST, {{1, 2}}, {{3, 4}}, true,
+                                             true, MOST - 1, MOST - 2, longest (PXI_STEPS_SIZE)};
+    else if (kind == PXI_INHERIT)
+        message->inherit = inherit_of (n);
+    else if (kind == PXI_HEIR)
+        message->heir = (pxi_heir_message){PXI_HEIR_WORD_LAST, JOB,      true,    true, MOST,
+                                           PX_ENOMODULE,       MOST - 1, MOST - 2};
+    else if (kind == PXI_DATA)
+        message->data = data_of (n, has_bytes);
+    else
+        add_body_of_work (message, n);
 }
 
 static void make_for_device (pxi_message *message)
 {
-    message->reserve = message->accepted = false;
-    message->device =
-        message->kind == PXI_OFFER || message->kind == PXI_DECLINE ? PXI_DEVICES_MAX : 0;
-    message->for_device = message->kind == PXI_PROBE;
-    message->needs_device = message->for_device;
-    message->task = message->for_device ? UINT32_MAX : 0;
-    message->n_items = message->for_device ? UINT64_MAX : 0;
-    if (message->kind == PXI_OFFER) {
-        message->n_slots = PXI_DEVICE_SLOTS_MAX;
-        message->device_class = 2;
-        message->memory_bytes = message->item_cost = message->wave = UINT64_MAX;
-        message->fixed_ns = message->queue_ns = 3600 * PXI_SECOND;
+    if (message->kind == PXI_PROBE) {
+        message->probe.reserve = false;
+        message->probe.for_device = message->probe.needs_device = true;
+        message->probe.task = UINT32_MAX;
+        message->probe.n_items = MOST;
+    } else if (message->kind == PXI_OFFER) {
+        pxi_offer_message *offer = &message->offer;
+        offer->has_started = false;
+        offer->device = PXI_DEVICES_MAX;
+        offer->n_slots = PXI_DEVICE_SLOTS_MAX;
+        offer->device_class = 2;
+        offer->memory_bytes = offer->item_cost = offer->wave = MOST;
+        offer->fixed_ns = offer->queue_ns = HOUR_NS;
+    } else if (message->kind == PXI_DECLINE) {
+        message->decline.device = PXI_DEVICES_MAX;
+        message->decline.task = UINT32_MAX;
+        message->decline.module = 77;
     }
-    for (uint32_t i = 0; i < message->n_attempts; i++) {
+    for (uint32_t i = 0; i < pxi_message_attempts (message).n; i++) {
         attempts[i].resources = (pxi_resources){0};
         attempts[i].device = 1 + i % PXI_DEVICES_MAX;
-        attempts[i].n_items = UINT64_MAX - i;
+        attempts[i].n_items = MOST - i;
     }
 }
 
@@ -341,22 +340,16 @@ void wire_sample (uint32_t index, pxi_message *message, uint32_t *n_payloads)
 {
     fill_arrays ();
     *message = (pxi_message){.kind = samples[index].kind};
-    add_demands (message);
     message->from = 11;
     message->from_incarnation = 22;
     message->detect_ms = 30000;
     message->to = message->kind == PXI_HELLO ? 0 : 33;
     message->to_incarnation = message->kind == PXI_HELLO ? 0 : 44;
-    add_plain (message);
-    add_array (message, samples[index].n);
+    message->to_anchor = UINT32_MAX;
+    message->has_bytes = samples[index].n_payloads == 1;
+    add_body (message, samples[index].n);
     if (index < OF_DEVICES)
         make_for_device (message);
-    if (pxi_message_of_requests (message) && samples[index].n_payloads)
-        add_result (message);
-    if (message->kind == PXI_VERIFIED)
-        add_counts (message, samples[index].n_payloads);
-    if (message->kind == PXI_DATA)
-        add_data (message, samples[index].n_payloads);
     add_bests (message, index % (PXI_BESTS_MAX + 1));
     *n_payloads = samples[index].n_payloads;
 }
@@ -383,56 +376,160 @@ static const char *record_fault (const pxi_peer_record *record)
     return NULL;
 }
 
-static const char *arrays_fault (const pxi_message *message)
+/* What several kinds have, side by side. */
+typedef struct common {
+    uint32_t n_records, n_keys, n_reports, n_notes, n_slots, err, device;
+    const pxi_peer_record *records;
+    const pxi_key *keys;
+    const pxi_report *reports;
+    const pxi_request_note *notes;
+    pxi_demand_list demands;
+    pxi_resources resources;
+    uint64_t duration_ns, lasting_ns;
+    const char *need, *steps;
+} common;
+
+static common common_of (const pxi_message *of)
 {
-    if (message->n_records > PXI_RECORDS_MAX || message->n_attempts > PXI_CARRIED_MAX ||
-        message->n_keys > PXI_KEYS_MAX || message->n_reports > PXI_KEYS_MAX ||
-        message->n_results > PXI_RESULTS_MAX || message->n_requests > PXI_REQUESTS_MAX)
+    if (pxi_message_is_gossip (of))
+        return (common){.n_records = of->gossip.n_records, .records = of->gossip.records};
+    switch (of->kind) {
+    case PXI_REFUSED:
+        return (common){.err = of->refused.err};
+    case PXI_PROBE:
+        return (common){.n_slots = of->probe.n_slots,
+                        .demands = of->probe.demands,
+                        .duration_ns = of->probe.each_ns,
+                        .need = of->probe.need};
+    case PXI_OFFER:
+        return (common){.n_slots = of->offer.n_slots,
+                        .device = of->offer.device,
+                        .resources = of->offer.resources,
+                        .duration_ns = of->offer.lease_ns};
+    case PXI_BUSY:
+        return (common){.resources = of->busy.capacity, .duration_ns = of->busy.retry_ns};
+    case PXI_CANNOT:
+        return (common){.err = of->cannot.err, .duration_ns = of->cannot.pause_ns};
+    case PXI_DISPATCH:
+        return (common){.demands = of->dispatch.demands, .need = of->dispatch.need};
+    case PXI_DECLINE:
+        return (common){.device = of->decline.device, .demands = of->decline.demands};
+    case PXI_RESULT:
+        return (common){.n_slots = of->result.n_free_slots};
+    case PXI_CANCEL:
+        return (common){.n_keys = of->cancel.n_keys, .keys = of->cancel.keys};
+    case PXI_HANDSHAKE:
+        return (common){.n_keys = of->handshake.n_keys,
+                        .keys = of->handshake.keys,
+                        .duration_ns = of->handshake.patience_ns};
+    case PXI_HANDSHAKE_ACK:
+        return (common){.n_reports = of->ack.n_reports, .reports = of->ack.reports};
+    case PXI_REQUEST:
+    case PXI_ANSWER:
+        return (common){.n_notes = of->request.n_notes,
+                        .notes = of->request.notes,
+                        .lasting_ns = of->request.kept_ns};
+    case PXI_CHASE:
+        return (common){.steps = of->chase.steps};
+    case PXI_INHERIT:
+        return (common){.lasting_ns = of->inherit.limit_ns, .need = of->inherit.need};
+    case PXI_HEIR:
+        return (common){.err = of->heir.err};
+    case PXI_DATA:
+        return (common){.n_keys = of->data.n_keys, .keys = of->data.keys, .err = of->data.err};
+    default:
+        return (common){0};
+    }
+}
+
+static const char *payloads_fault (const pxi_message *message)
+{
+    const pxi_attempt_list all = pxi_message_attempts (message);
+    const pxi_result_list ended = pxi_message_results (message);
+    if (all.n > PXI_CARRIED_MAX || ended.n > PXI_RESULTS_MAX)
         return "a count";
-    for (uint32_t i = 0; i < message->n_records; i++)
-        if (record_fault (&message->records[i]))
-            return record_fault (&message->records[i]);
-    for (uint32_t i = 0; i < message->n_attempts; i++)
-        if (message->attempts[i].key.subtask == 0 || message->attempts[i].key.attempt == 0 ||
-            message->attempts[i].job.origin == 0 || message->attempts[i].blob != 0 ||
-            message->attempts[i].shared_blob != 0 ||
-            message->attempts[i].device > PXI_DEVICES_MAX ||
-            message->attempts[i].verify_ppm > 1000000 ||
-            (message->attempts[i].device && !message->attempts[i].n_items))
+    for (uint32_t i = 0; i < all.n; i++) {
+        const pxi_attempt *one = &all.items[i];
+        if (one->key.subtask == 0 || one->key.attempt == 0 || one->job.origin == 0 ||
+            one->blob != 0 || one->shared_blob != 0 || one->device > PXI_DEVICES_MAX ||
+            one->verify_ppm > 1000000 || (one->device && !one->n_items))
             return "an attempt";
-    for (uint32_t i = 0; i < message->n_keys; i++)
-        if (message->keys[i].subtask == 0 || message->keys[i].attempt == 0)
-            return "a key";
-    for (uint32_t i = 0; i < message->n_reports; i++)
-        if (message->reports[i].key.subtask == 0 || message->reports[i].key.attempt == 0)
-            return "a report";
-    for (uint32_t i = 0; i < message->n_results; i++)
-        if (message->results[i].key.subtask == 0 || message->results[i].key.attempt == 0 ||
-            message->results[i].result > PXI_RESULT_CANNOT || message->results[i].blob != 0 ||
-            message->results[i].device > PXI_DEVICES_MAX)
+        if (one->device && message->kind == PXI_PROBE)
+            return "a chunk of a device in a probe";
+    }
+    for (uint32_t i = 0; i < ended.n; i++) {
+        const pxi_returned *one = &ended.items[i];
+        if (one->key.subtask == 0 || one->key.attempt == 0 || one->result > PXI_RESULT_CANNOT ||
+            one->blob != 0 || one->device > PXI_DEVICES_MAX)
             return "a result";
-    for (uint32_t i = 0; i < message->n_requests; i++)
-        if (message->requests[i].word < PXI_REQUEST_WANTED ||
-            message->requests[i].word > PXI_REQUEST_WORD_LAST)
-            return "a word of a request";
+    }
     return NULL;
 }
 
-static const char *device_fault (const pxi_message *message)
+static const char *common_fault (common of)
 {
-    if (message->device > PXI_DEVICES_MAX || message->fixed_ns > 3600 * PXI_SECOND)
-        return "a device";
-    if (message->for_device && message->kind != PXI_DECLINE &&
-        (message->kind != PXI_PROBE || message->has_inline || message->reserve ||
-         !message->n_items))
-        return "a probe for a device";
-    if (message->kind == PXI_OFFER && message->device &&
-        (!message->lease || message->n_slots > PXI_DEVICE_SLOTS_MAX || message->accepted))
-        return "an offer of a device";
-    for (uint32_t i = 0; message->kind == PXI_PROBE && i < message->n_attempts; i++)
-        if (message->attempts[i].device)
-            return "a chunk of a device in a probe";
+    if (of.n_records > PXI_RECORDS_MAX || of.n_keys > PXI_KEYS_MAX || of.n_reports > PXI_KEYS_MAX ||
+        of.n_notes > PXI_REQUESTS_MAX)
+        return "a count";
+    for (uint32_t i = 0; i < of.n_records; i++)
+        if (record_fault (&of.records[i]))
+            return record_fault (&of.records[i]);
+    for (uint32_t i = 0; i < of.n_keys; i++)
+        if (of.keys[i].subtask == 0 || of.keys[i].attempt == 0)
+            return "a key";
+    for (uint32_t i = 0; i < of.n_reports; i++)
+        if (of.reports[i].key.subtask == 0 || of.reports[i].key.attempt == 0)
+            return "a report";
+    for (uint32_t i = 0; i < of.n_notes; i++)
+        if (of.notes[i].word < PXI_REQUEST_WANTED || of.notes[i].word > PXI_REQUEST_WORD_LAST)
+            return "a word of a request";
+    if (of.n_slots > PXI_SLOTS_MAX || of.device > PXI_DEVICES_MAX)
+        return "slots, or a device";
+    if (of.duration_ns > HOUR_NS || of.lasting_ns > YEAR_NS)
+        return "a duration";
+    if (of.err > PX_ECYCLE)
+        return "err";
+    if (of.need && (!of.need[0] || strlen (of.need) >= PXI_NEED_SIZE))
+        return "need";
+    if (of.steps && (!of.steps[0] || strlen (of.steps) >= PXI_STEPS_SIZE))
+        return "steps";
     return NULL;
+}
+
+static bool body_is_valid (const pxi_message *of)
+{
+    const bool has_result = pxi_message_of_requests (of) && of->has_bytes;
+    if (has_result)
+        return of->request.n_notes == 1 && of->request.notes[0].word == PXI_REQUEST_KNOWN;
+    switch (of->kind) {
+    case PXI_PROBE:
+        return !of->probe.for_device ||
+               (!of->probe.n_attempts && !of->probe.reserve && of->probe.n_items);
+    case PXI_OFFER:
+        return of->offer.fixed_ns <= HOUR_NS &&
+               (!of->offer.device ||
+                (of->offer.lease && of->offer.n_slots <= PXI_DEVICE_SLOTS_MAX &&
+                 !of->offer.has_started));
+    case PXI_DISPATCH:
+        return of->dispatch.n_attempts && of->dispatch.lease;
+    case PXI_RESULT:
+        return of->result.n_results;
+    case PXI_FETCH:
+    case PXI_SHARED:
+        return of->shared.name.size_bytes;
+    case PXI_BRING:
+    case PXI_PROGRAM:
+        return of->part.module && (!of->has_bytes || of->part.offset < of->part.file_bytes);
+    case PXI_REQUEST:
+        return of->request.n_notes;
+    case PXI_INHERIT:
+        return of->inherit.n_heirs <= 1 + PXI_COPIES_MAX &&
+               !(of->inherit.root && of->inherit.n_results);
+    case PXI_HEIR:
+        return of->heir.word >= PXI_HEIR_HAS && of->heir.word <= PXI_HEIR_WORD_LAST;
+    default:
+        return !pxi_message_is_gossip (of) || of->gossip.n_records;
+    }
 }
 
 const char *wire_message_fault (const pxi_message *message)
@@ -443,45 +540,11 @@ const char *wire_message_fault (const pxi_message *message)
         return "sender";
     if (message->to == 0 && message->kind != PXI_HELLO)
         return "receiver";
-    if (message->n_slots > PXI_SLOTS_MAX)
-        return "n_slots";
-    bool lasts = message->kind == PXI_INHERIT || pxi_message_of_requests (message);
-    if (message->duration_ns > (lasts ? 366 * 24 : 1) * 3600 * PXI_SECOND)
-        return "duration_ns";
-    if (message->err > PX_ECYCLE)
-        return "err";
-    if (message->kind == PXI_RESULT && message->n_results == 0)
-        return "no results";
-    if (message->kind == PXI_PROBE &&
-        ((message->n_attempts > 0) != message->has_inline || message->n_attempts > PXI_CARRIED_MAX))
-        return "inline attempts";
-    if (message->kind == PXI_DISPATCH && (message->n_attempts == 0 || message->lease == 0))
-        return "dispatch";
-    if ((message->kind == PXI_FETCH || message->kind == PXI_SHARED) &&
-        message->shared.size_bytes == 0)
-        return "no shared input";
-    if ((message->kind == PXI_BRING || message->kind == PXI_PROGRAM) && message->module == 0)
-        return "no program";
-    if (message->kind == PXI_REQUEST && !message->n_requests)
-        return "no requests";
-    if (pxi_message_of_requests (message) && message->accepted &&
-        (message->n_requests != 1 || message->requests[0].word != PXI_REQUEST_KNOWN ||
-         message->file_bytes > UINT32_MAX))
-        return "a result of no request";
-    if (message->kind == PXI_PROGRAM && message->accepted && message->offset >= message->file_bytes)
-        return "no part of a program";
     if (message->n_bests > PXI_BESTS_MAX)
         return "best values";
-    if (message->kind <= PXI_GOSSIP_REPLY && message->n_records == 0)
-        return "no records";
-    if (message->n_heirs > 1 + PXI_COPIES_MAX ||
-        (message->kind == PXI_INHERIT && message->n_attempts > 1))
-        return "heirs";
-    if (message->need && (!message->need[0] || strlen (message->need) >= PXI_NEED_SIZE))
-        return "need";
-    if (message->steps && (!message->steps[0] || strlen (message->steps) >= PXI_STEPS_SIZE))
-        return "steps";
-    return device_fault (message) ? device_fault (message) : arrays_fault (message);
+    if (!body_is_valid (message))
+        return "a rule of its kind";
+    return payloads_fault (message) ? payloads_fault (message) : common_fault (common_of (message));
 }
 
 static bool records_same (const pxi_peer_record *a, const pxi_peer_record *b)
@@ -511,66 +574,120 @@ static bool attempts_same (const pxi_attempt *a, const pxi_attempt *b)
            a->once == b->once && resources_same (&a->resources, &b->resources);
 }
 
-static bool arrays_same (const pxi_message *a, const pxi_message *b)
+static bool results_same (const pxi_returned *a, const pxi_returned *b)
 {
-    if (a->n_records != b->n_records || a->n_attempts != b->n_attempts || a->n_keys != b->n_keys ||
-        a->n_reports != b->n_reports || a->n_results != b->n_results ||
-        a->n_requests != b->n_requests || a->n_bests != b->n_bests)
-        return false;
-    bool same = pxi_same_job (a->best_job, b->best_job);
-    for (uint32_t i = 0; i < a->n_bests; i++)
-        same = same && strcmp (a->bests[i].name, b->bests[i].name) == 0 &&
-               !(a->bests[i].value < b->bests[i].value || a->bests[i].value > b->bests[i].value);
-    for (uint32_t i = 0; i < a->n_records; i++)
-        same = same && records_same (&a->records[i], &b->records[i]);
-    for (uint32_t i = 0; i < a->n_attempts; i++)
-        same = same && attempts_same (&a->attempts[i], &b->attempts[i]);
-    for (uint32_t i = 0; i < a->n_keys; i++)
-        same = same && keys_same (a->keys[i], b->keys[i]);
-    for (uint32_t i = 0; i < a->n_reports; i++)
-        same = same && keys_same (a->reports[i].key, b->reports[i].key) &&
-               a->reports[i].run_ns == b->reports[i].run_ns &&
-               a->reports[i].progress == b->reports[i].progress;
-    for (uint32_t i = 0; i < a->n_results; i++)
-        same = same && keys_same (a->results[i].key, b->results[i].key) &&
-               a->results[i].result == b->results[i].result &&
-               a->results[i].size_bytes == b->results[i].size_bytes &&
-               a->results[i].run_ns == b->results[i].run_ns &&
-               a->results[i].device == b->results[i].device &&
-               a->results[i].first == b->results[i].first &&
-               pxi_same_request (&a->results[i].name, &b->results[i].name);
-    for (uint32_t i = 0; i < a->n_requests; i++)
-        same = same && pxi_same_request (&a->requests[i].name, &b->requests[i].name) &&
-               a->requests[i].word == b->requests[i].word &&
-               a->requests[i].peer == b->requests[i].peer;
+    return keys_same (a->key, b->key) && a->result == b->result && a->size_bytes == b->size_bytes &&
+           a->run_ns == b->run_ns && a->device == b->device && a->first == b->first &&
+           pxi_same_request (&a->name, &b->name);
+}
+
+static bool payloads_same (const pxi_message *a, const pxi_message *b)
+{
+    const pxi_attempt_list all[] = {pxi_message_attempts (a), pxi_message_attempts (b)};
+    const pxi_result_list ended[] = {pxi_message_results (a), pxi_message_results (b)};
+    bool same = all[0].n == all[1].n && ended[0].n == ended[1].n;
+    for (uint32_t i = 0; same && i < all[0].n; i++)
+        same = attempts_same (&all[0].items[i], &all[1].items[i]);
+    for (uint32_t i = 0; same && i < ended[0].n; i++)
+        same = results_same (&ended[0].items[i], &ended[1].items[i]);
     return same;
 }
 
-static bool needs_same (const char *a, const char *b)
+static bool texts_same (const char *a, const char *b)
 {
     return a && b ? strcmp (a, b) == 0 : a == b;
 }
 
+/* For members without padding. */
+#define SAME(member) (memcmp (&a->member, &b->member, sizeof a->member) == 0)
+
+static bool common_same (const common *a, const common *b)
+{
+    bool same = SAME (n_records) && SAME (n_keys) && SAME (n_reports) && SAME (n_notes) &&
+                SAME (n_slots) && SAME (err) && SAME (device) && SAME (duration_ns) &&
+                SAME (lasting_ns) && texts_same (a->need, b->need) &&
+                texts_same (a->steps, b->steps) && demands_same (a->demands, b->demands) &&
+                resources_same (&a->resources, &b->resources);
+    for (uint32_t i = 0; same && i < a->n_records; i++)
+        same = records_same (&a->records[i], &b->records[i]);
+    for (uint32_t i = 0; same && i < a->n_keys; i++)
+        same = keys_same (a->keys[i], b->keys[i]);
+    for (uint32_t i = 0; same && i < a->n_reports; i++)
+        same = keys_same (a->reports[i].key, b->reports[i].key) && SAME (reports[i].run_ns) &&
+               SAME (reports[i].progress);
+    for (uint32_t i = 0; same && i < a->n_notes; i++)
+        same = SAME (notes[i].name) && SAME (notes[i].word) && SAME (notes[i].peer);
+    return same;
+}
+
+/* Compare the members that are neither common nor payloads. */
+static bool rest_same (const pxi_message *a, const pxi_message *b)
+{
+    switch (a->kind) {
+    case PXI_PROBE:
+        return SAME (probe.id) && SAME (probe.job) && SAME (probe.module) && SAME (probe.owner) &&
+               SAME (probe.reserve) && SAME (probe.quiet) && SAME (probe.early) &&
+               SAME (probe.for_device) && SAME (probe.needs_device) && SAME (probe.task) &&
+               SAME (probe.n_items);
+    case PXI_OFFER:
+        return SAME (offer.probe) && SAME (offer.job) && SAME (offer.lease) &&
+               SAME (offer.has_started) && SAME (offer.device_class) && SAME (offer.memory_bytes) &&
+               SAME (offer.fixed_ns) && SAME (offer.item_cost) && SAME (offer.wave) &&
+               SAME (offer.queue_ns);
+    case PXI_BUSY:
+        return SAME (busy.probe) && SAME (busy.is_reserved) && SAME (busy.coming_module);
+    case PXI_CANNOT:
+        return SAME (cannot.probe) && SAME (cannot.distance);
+    case PXI_DISPATCH:
+        return SAME (dispatch.lease);
+    case PXI_DECLINE:
+        return SAME (decline.job) && SAME (decline.lease) && SAME (decline.probe) &&
+               SAME (decline.task) && SAME (decline.module);
+    case PXI_HANDSHAKE:
+        return SAME (handshake.number) && SAME (handshake.is_only_choice);
+    case PXI_HANDSHAKE_ACK:
+        return SAME (ack.number);
+    case PXI_FETCH:
+    case PXI_SHARED:
+        return SAME (shared.name.digest) && SAME (shared.name.size_bytes);
+    case PXI_BRING:
+    case PXI_PROGRAM:
+        return SAME (part.module) && SAME (part.offset) && SAME (part.file_bytes);
+    case PXI_REQUEST:
+    case PXI_ANSWER:
+        return SAME (request.result_bytes) && SAME (request.run_ns);
+    case PXI_VERIFIED:
+        return SAME (verified.job) && SAME (verified.number) && SAME (verified.counts);
+    case PXI_CHASE:
+        return SAME (chase.id) && SAME (chase.at) && SAME (chase.kept) && SAME (chase.is_home) &&
+               SAME (chase.names) && SAME (chase.n) && SAME (chase.every_ns);
+    case PXI_INHERIT:
+        return SAME (inherit.job) && SAME (inherit.run) && SAME (inherit.home) &&
+               SAME (inherit.n_heirs) && SAME (inherit.heirs) && SAME (inherit.is_waiting);
+    case PXI_HEIR:
+        return SAME (heir.word) && SAME (heir.job) && SAME (heir.has_root) &&
+               SAME (heir.is_journal_failing) && SAME (heir.last_result) && SAME (heir.runner) &&
+               SAME (heir.run);
+    case PXI_DATA:
+        return SAME (data.word) && SAME (data.ref) && SAME (data.read) && SAME (data.fault) &&
+               SAME (data.checksum);
+    default:
+        return !pxi_message_is_gossip (a) ||
+               (SAME (gossip.checksum) && SAME (gossip.join) && SAME (gossip.linked) &&
+                SAME (gossip.wants_view) && SAME (gossip.telling));
+    }
+}
+
 bool wire_message_same (const pxi_message *a, const pxi_message *b)
 {
-    return needs_same (a->need, b->need) && needs_same (a->steps, b->steps) && a->kind == b->kind &&
-           a->from == b->from && a->from_incarnation == b->from_incarnation && a->to == b->to &&
-           a->to_incarnation == b->to_incarnation && a->probe == b->probe && a->lease == b->lease &&
-           a->job.origin == b->job.origin && a->job.number == b->job.number &&
-           a->module == b->module && a->duration_ns == b->duration_ns &&
-           a->sequence == b->sequence && a->n_slots == b->n_slots && a->detect_ms == b->detect_ms &&
-           a->err == b->err && a->reserve == b->reserve && a->has_inline == b->has_inline &&
-           a->accepted == b->accepted && a->for_device == b->for_device &&
-           a->needs_device == b->needs_device && a->task == b->task && a->device == b->device &&
-           a->device_class == b->device_class && a->n_items == b->n_items &&
-           a->memory_bytes == b->memory_bytes && a->fixed_ns == b->fixed_ns &&
-           a->item_cost == b->item_cost && a->queue_ns == b->queue_ns && a->wave == b->wave &&
-           a->offset == b->offset && a->file_bytes == b->file_bytes && a->home == b->home &&
-           a->n_heirs == b->n_heirs &&
-           memcmp (a->heirs, b->heirs, a->n_heirs * sizeof *a->heirs) == 0 &&
-           pxi_same_shared (&a->shared, &b->shared) &&
-           memcmp (&a->verified, &b->verified, sizeof a->verified) == 0 && arrays_same (a, b) &&
-           demands_same (a, b);
+    const common of[] = {common_of (a), common_of (b)};
+    bool same = SAME (kind) && SAME (from) && SAME (from_incarnation) && SAME (to) &&
+                SAME (to_incarnation) && SAME (to_anchor) && SAME (detect_ms) && SAME (has_bytes) &&
+                SAME (best_job) && SAME (n_bests);
+    for (uint32_t i = 0; same && i < a->n_bests; i++)
+        same = strcmp (a->bests[i].name, b->bests[i].name) == 0 &&
+               !(a->bests[i].value < b->bests[i].value || a->bests[i].value > b->bests[i].value);
+    return same && common_same (&of[0], &of[1]) && payloads_same (a, b) && rest_same (a, b);
 }
 
 /* ---- chains ---------------------------------------------------------------------------------- */

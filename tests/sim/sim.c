@@ -579,11 +579,11 @@ static const pxi_message *lose_results (void *context, const pxi_message *messag
     if (message->kind != PXI_RESULT)
         return message;
     nothing = *message;
-    for (uint32_t i = 0; i < message->n_results; i++) {
-        unknown[i] = message->results[i];
+    for (uint32_t i = 0; i < message->result.n_results; i++) {
+        unknown[i] = message->result.results[i];
         unknown[i].key.attempt += 1000; /* of an attempt that nobody knows */
     }
-    nothing.results = unknown;
+    nothing.result.results = unknown;
     return &nothing;
 }
 
@@ -634,7 +634,7 @@ static const pxi_message *miss_lease (void *context, const pxi_message *message,
     if (message->kind != PXI_DISPATCH)
         return message;
     short_lease = *message;
-    short_lease.lease += 1; /* under a lease that does not exist */
+    short_lease.dispatch.lease += 1; /* under a lease that does not exist */
     return &short_lease;
 }
 

@@ -180,17 +180,19 @@ static bool is_let_in (carried what, uint32_t size)
 {
     const pxi_attempt attempt = {.key = {1, 1}, .job = theirs, .size_bytes = size};
     const pxi_returned returned = {.key = {1, 1}, .size_bytes = size};
-    pxi_message message = {.kind = PXI_DISPATCH, .lease = 1, .attempts = &attempt, .n_attempts = 1};
+    pxi_message message = {.kind = PXI_DISPATCH,
+                           .dispatch = {.lease = 1, .attempts = &attempt, .n_attempts = 1}};
     pxi_bytes *payload = bytes_of (size);
     rig.n_heard = 0;
     if (what == AN_INPUT) {
         receive (&message, pxi_bytes_acquire (rig.spec), payload);
     } else if (what == A_RESULT) {
-        message = (pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1};
+        message =
+            (pxi_message){.kind = PXI_RESULT, .result = {.results = &returned, .n_results = 1}};
         receive (&message, payload, pxi_bytes_new (0));
     } else {
-        message = (pxi_message){.kind = PXI_SHARED, .accepted = true};
-        message.shared = pxi_blob_shared_name (payload);
+        message = (pxi_message){.kind = PXI_SHARED, .has_bytes = true};
+        message.shared.name = pxi_blob_shared_name (payload);
         receive (&message, payload, NULL);
     }
     const heard *event = hears (PXI_EV_MESSAGE);
@@ -446,8 +448,7 @@ static void send_result (uint64_t to_incarnation, const pxi_returned *returned)
                                  .from_incarnation = INCARNATION,
                                  .to = THEM,
                                  .to_incarnation = to_incarnation,
-                                 .results = returned,
-                                 .n_results = 1};
+                                 .result = {.results = returned, .n_results = 1}};
     does (send);
 }
 
@@ -472,8 +473,7 @@ static void cancel_attempt (bool is_theirs, pxi_key key)
                            .from_incarnation = is_theirs ? 1 : INCARNATION,
                            .to = is_theirs ? ME : THEM,
                            .to_incarnation = is_theirs ? INCARNATION : 1,
-                           .keys = &key,
-                           .n_keys = 1};
+                           .cancel = {.keys = &key, .n_keys = 1}};
     if (is_theirs) {
         pxi_bytes *frame = pxi_codec_encode (&message);
         pxi_mail_received (rig.agent, LINK, &frame, 1);

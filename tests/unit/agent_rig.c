@@ -121,10 +121,10 @@ static void keep_payloads (const pxi_event *event)
         keep (event->taken[i].attempt.blob);
         keep (event->taken[i].attempt.shared_blob);
     }
-    for (uint32_t i = 0; message && i < message->n_attempts; i++)
-        keep (message->attempts[i].blob);
-    for (uint32_t i = 0; message && i < message->n_results; i++)
-        keep (message->results[i].blob);
+    for (uint32_t i = 0; message && i < pxi_message_attempts (message).n; i++)
+        keep (pxi_message_attempts (message).items[i].blob);
+    for (uint32_t i = 0; message && i < pxi_message_results (message).n; i++)
+        keep (pxi_message_results (message).items[i].blob);
     keep (message ? message->blob : 0);
 }
 
@@ -144,10 +144,10 @@ void __wrap_pxi_core_step (pxi_core *core, const pxi_event *event, pxi_actions *
     *actions = (pxi_actions){0};
     if (event->n_taken)
         memcpy (next->taken, event->taken, event->n_taken * sizeof *event->taken);
-    if (event->message && event->message->n_attempts)
-        next->attempt = event->message->attempts[0];
-    if (event->message && event->message->n_results)
-        next->returned = event->message->results[0];
+    if (event->message && pxi_message_attempts (event->message).n)
+        next->attempt = pxi_message_attempts (event->message).items[0];
+    if (event->message && pxi_message_results (event->message).n)
+        next->returned = pxi_message_results (event->message).items[0];
     if (event->message)
         next->event.blob = event->message->blob;
     tell_event (event);

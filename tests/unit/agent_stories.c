@@ -562,23 +562,24 @@ static void receive_inputs (size_t first_head, size_t second_head, uint32_t said
     size_t sizes[2] = {first_head, second_head};
     for (int i = 0; i < 2; i++)
         heads[i] = sizes[i] ? pxi_bytes_acquire (rig.spec) : pxi_bytes_new (0);
-    receive ((pxi_message){.kind = PXI_DISPATCH, .lease = 1, .attempts = attempts, .n_attempts = 2},
+    receive ((pxi_message){.kind = PXI_DISPATCH,
+                           .dispatch = {.lease = 1, .attempts = attempts, .n_attempts = 2}},
              (pxi_bytes *[]){heads[0], bytes_of (5), heads[1], bytes_of (size)}, 4);
 }
 
 static void receive_result (uint32_t said, size_t size, pxi_bytes *chain, pxi_result result)
 {
     const pxi_returned returned = {.key = {1, 1}, .size_bytes = said, .result = result};
-    receive ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1},
+    receive ((pxi_message){.kind = PXI_RESULT, .result = {.results = &returned, .n_results = 1}},
              (pxi_bytes *[]){bytes_of (size), chain}, 2);
 }
 
 static void receive_shared (uint64_t wrong, bool accepted)
 {
     pxi_bytes *bytes = bytes_of (20);
-    pxi_message message = {.kind = PXI_SHARED, .accepted = accepted};
-    message.shared = pxi_blob_shared_name (bytes);
-    message.shared.digest[1] += wrong;
+    pxi_message message = {.kind = PXI_SHARED, .has_bytes = accepted};
+    message.shared.name = pxi_blob_shared_name (bytes);
+    message.shared.name.digest[1] += wrong;
     receive (message, &bytes, accepted);
     if (!accepted)
         pxi_bytes_release (bytes);
@@ -588,7 +589,7 @@ static void receive_program (size_t size, bool accepted)
 {
     pxi_bytes *bytes = bytes_of (size);
     pxi_message message = {
-        .kind = PXI_PROGRAM, .accepted = accepted, .module = 1, .file_bytes = 20};
+        .kind = PXI_PROGRAM, .has_bytes = accepted, .part = {.module = 1, .file_bytes = 20}};
     receive (message, &bytes, accepted);
     if (!accepted)
         pxi_bytes_release (bytes);
@@ -666,41 +667,42 @@ static void sent (void)
     for (uint32_t i = 0; i < 3; i++)
         attempts[i] =
             (pxi_attempt){.key = {i + 1, 1}, .job = theirs, .size_bytes = 6 + i, .blob = blobs[i]};
-    send ((pxi_message){.kind = PXI_DISPATCH, .lease = 1, .attempts = attempts, .n_attempts = 3},
+    send ((pxi_message){.kind = PXI_DISPATCH,
+                        .dispatch = {.lease = 1, .attempts = attempts, .n_attempts = 3}},
           1);
     tell_step ("Results go with value and chain.");
     const pxi_returned returned[2] = {{.key = {1, 1}, .size_bytes = 3, .blob = results[0]},
                                       {.key = {2, 1}, .result = 1, .blob = results[1]}};
-    send ((pxi_message){.kind = PXI_RESULT, .results = returned, .n_results = 2}, 1);
+    send ((pxi_message){.kind = PXI_RESULT, .result = {.results = returned, .n_results = 2}}, 1);
     tell_step ("A shared input goes where there is one.");
     for (int accepted = 0; accepted <= 1; accepted++)
-        send (
-            (pxi_message){
-                .kind = PXI_SHARED, .accepted = accepted, .blob = blobs[0], .shared = {{1, 2}, 6}},
-            1);
+        send ((pxi_message){.kind = PXI_SHARED,
+                            .has_bytes = accepted,
+                            .blob = blobs[0],
+                            .shared.name = {{1, 2}, 6}},
+              1);
     tell_step ("The file of a program goes where it is wanted.");
     pxi_kept *file = &((pxi_module *)rig.module)->file, former = *file;
     file->fd = memfd_create ("program", MFD_CLOEXEC);
     cr_assert (file->fd >= 0 && ftruncate (file->fd, PXI_PART_BYTES + 6) == 0);
     for (int accepted = 0; accepted <= 1; accepted++)
         send ((pxi_message){.kind = PXI_PROGRAM,
-                            .accepted = accepted,
-                            .module = rig.module->key,
-                            .offset = PXI_PART_BYTES},
+                            .has_bytes = accepted,
+                            .part = {.module = rig.module->key, .offset = PXI_PART_BYTES}},
               1);
     close (file->fd);
     *file = former;
     tell_step ("Large ones are not sent on when they are cancelled.");
     for (uint32_t i = 0; i < 3; i++) {
         rig.large = 70 + i;
-        send (
-            (pxi_message){
-                .kind = PXI_DISPATCH, .lease = 1, .attempts = &attempts[i], .n_attempts = 1},
-            1);
+        send ((pxi_message){.kind = PXI_DISPATCH,
+                            .dispatch = {.lease = 1, .attempts = &attempts[i], .n_attempts = 1}},
+              1);
     }
     rig.large = 0;
     for (uint32_t i = 0; i < 3; i++)
-        send ((pxi_message){.kind = PXI_CANCEL, .keys = &attempts[i].key, .n_keys = 1}, 1);
+        send ((pxi_message){.kind = PXI_CANCEL, .cancel = {.keys = &attempts[i].key, .n_keys = 1}},
+              1);
     for (uint32_t i = 0; i < 3; i++)
         forget (blobs[i]);
     forget (results[0]);
@@ -789,12 +791,11 @@ static void probe (uint64_t id, uint64_t subtask)
 {
     const pxi_attempt attempt = attempt_of (subtask, 1);
     send ((pxi_message){.kind = PXI_PROBE,
-                        .probe = id,
-                        .job = theirs,
-                        .n_slots = 1,
-                        .has_inline = true,
-                        .attempts = &attempt,
-                        .n_attempts = 1},
+                        .probe = {.id = id,
+                                  .job = theirs,
+                                  .n_slots = 1,
+                                  .attempts = &attempt,
+                                  .n_attempts = 1}},
           1);
 }
 
@@ -803,7 +804,7 @@ static void flush_records (uint64_t run)
     rig.now_ns += run;
     finish (run, PXI_RESULT_OK, (pxi_outcome){0});
     const pxi_returned returned = {.key = {run, 1}};
-    send ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1}, 1);
+    send ((pxi_message){.kind = PXI_RESULT, .result = {.results = &returned, .n_results = 1}}, 1);
 }
 
 /* Records of THEM: they ran a subtask of ours, and one of theirs ran at OTHER. */
@@ -841,12 +842,11 @@ static void traced (void)
     probe (1, 31);
     probe (2, 32);
     rig.now_ns += 7;
-    receive ((pxi_message){.kind = PXI_OFFER,
-                           .probe = 2,
-                           .job = theirs,
-                           .accepted = true,
-                           .duration_ns = PXI_SECOND},
-             NULL, 0);
+    receive (
+        (pxi_message){
+            .kind = PXI_OFFER,
+            .offer = {.probe = 2, .job = theirs, .has_started = true, .lease_ns = PXI_SECOND}},
+        NULL, 0);
     pxi_tracing_settle (rig.agent, 31, 0);
     pxi_tracing_settle (rig.agent, 32, 1);
     tell_step ("One that was busy is no worker of the attempt, who is asked next is.");
@@ -858,40 +858,38 @@ static void traced (void)
     pxi_tracing_settle (rig.agent, 33, 1);
     const pxi_attempt again = attempt_of (34, 1);
     for (receiver = OTHER; receiver; receiver = receiver == OTHER ? THEM : 0)
-        send ((pxi_message){.kind = PXI_DISPATCH, .lease = 1, .attempts = &again, .n_attempts = 1},
+        send ((pxi_message){.kind = PXI_DISPATCH,
+                            .dispatch = {.lease = 1, .attempts = &again, .n_attempts = 1}},
               1);
     receiver = THEM;
     pxi_tracing_settle (rig.agent, 34, 1);
     flush_records (2);
     tell_step ("A probe times out, and is accepted late: only the attempt that ran has records.");
     const pxi_attempt late[2] = {attempt_of (51, 1), attempt_of (36, 1)};
-    send ((pxi_message){.kind = PXI_PROBE,
-                        .probe = 5,
-                        .job = theirs,
-                        .n_slots = 1,
-                        .has_inline = true,
-                        .attempts = late,
-                        .n_attempts = 2},
-          1);
+    send (
+        (pxi_message){
+            .kind = PXI_PROBE,
+            .probe = {.id = 5, .job = theirs, .n_slots = 1, .attempts = late, .n_attempts = 2}},
+        1);
     pxi_tracing_settle (rig.agent, 51, 1);
-    send ((pxi_message){.kind = PXI_CANCEL, .keys = &late[1].key, .n_keys = 1}, 1);
-    receive ((pxi_message){.kind = PXI_OFFER,
-                           .probe = 5,
-                           .job = theirs,
-                           .accepted = true,
-                           .duration_ns = PXI_SECOND},
-             NULL, 0);
+    send ((pxi_message){.kind = PXI_CANCEL, .cancel = {.keys = &late[1].key, .n_keys = 1}}, 1);
+    receive (
+        (pxi_message){
+            .kind = PXI_OFFER,
+            .offer = {.probe = 5, .job = theirs, .has_started = true, .lease_ns = PXI_SECOND}},
+        NULL, 0);
     receive_records (theirs);
     tell_step ("One is answered, one cancelled; one is still away when the job closes.");
     pxi_attempt attempts[3];
     for (uint32_t i = 0; i < 3; i++)
         attempts[i] = attempt_of (41 + i, 1);
-    send ((pxi_message){.kind = PXI_DISPATCH, .lease = 1, .attempts = attempts, .n_attempts = 3},
+    send ((pxi_message){.kind = PXI_DISPATCH,
+                        .dispatch = {.lease = 1, .attempts = attempts, .n_attempts = 3}},
           1);
     const pxi_returned returned = {.key = {41, 1}, .result = PXI_RESULT_CRASHED};
-    receive ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1},
+    receive ((pxi_message){.kind = PXI_RESULT, .result = {.results = &returned, .n_results = 1}},
              (pxi_bytes *[]){pxi_bytes_new (0), pxi_bytes_new (0)}, 2);
-    send ((pxi_message){.kind = PXI_CANCEL, .keys = &attempts[1].key, .n_keys = 1}, 1);
+    send ((pxi_message){.kind = PXI_CANCEL, .cancel = {.keys = &attempts[1].key, .n_keys = 1}}, 1);
     does ((pxi_action){.kind = PXI_DO_STOP, .run = 3});
     finish (3, PXI_RESULT_FAILED, (pxi_outcome){PX_ECANCELLED, NULL, NULL});
     close_job (theirs);
@@ -919,12 +917,13 @@ static void traced_root (void)
     run_root (1);
     pxi_attempt attempts[2] = {attempt_of (51, 1), attempt_of (52, 1)};
     attempts[0].job = attempts[1].job = id;
-    send ((pxi_message){.kind = PXI_DISPATCH, .lease = 1, .attempts = attempts, .n_attempts = 2},
+    send ((pxi_message){.kind = PXI_DISPATCH,
+                        .dispatch = {.lease = 1, .attempts = attempts, .n_attempts = 2}},
           1);
     rig.now_ns += 5000;
     receive_records (id);
     const pxi_returned returned = {.key = {51, 1}};
-    receive ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1},
+    receive ((pxi_message){.kind = PXI_RESULT, .result = {.results = &returned, .n_results = 1}},
              (pxi_bytes *[]){pxi_bytes_new (0), pxi_bytes_new (0)}, 2);
     rig.now_ns += 5000;
     finish (1, PXI_RESULT_OK, (pxi_outcome){0});
@@ -976,12 +975,12 @@ static void printed (void)
     tell_step ("It leaves before a result.");
     receive_text (theirs, "", "four\n", 0);
     finish (1, PXI_RESULT_OK, (pxi_outcome){0});
-    send ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1}, 1);
+    send ((pxi_message){.kind = PXI_RESULT, .result = {.results = &returned, .n_results = 1}}, 1);
     tell_step ("While the master reads nothing it is kept, but no result waits for it.");
     rig.n_waiting = 64;
     receive_text (theirs, "", "four and a half\n", 0);
     wait_ms (200);
-    send ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1}, 1);
+    send ((pxi_message){.kind = PXI_RESULT, .result = {.results = &returned, .n_results = 1}}, 1);
     rig.n_waiting = 0;
     tell_step ("A peer of many sends little: its share of a second, and then as time passes.");
     memset (text, 'x', sizeof text - 1);
@@ -1034,7 +1033,8 @@ static void overtaken (void)
         client->pipe.channel.n_reads++;
         finish (id, PXI_RESULT_OK, (pxi_outcome){0});
         const pxi_returned returned = {.key = {id, 1}};
-        send ((pxi_message){.kind = PXI_RESULT, .results = &returned, .n_results = 1}, 1);
+        send ((pxi_message){.kind = PXI_RESULT, .result = {.results = &returned, .n_results = 1}},
+              1);
     }
     close (output[1]);
     die (0, ONE);

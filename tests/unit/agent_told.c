@@ -101,14 +101,15 @@ static void tell_attempt (const pxi_attempt *attempt)
 
 static void tell_payloads (const pxi_message *message)
 {
-    for (uint32_t i = 0; i < message->n_attempts; i++) {
+    for (uint32_t i = 0; i < pxi_message_attempts (message).n; i++) {
         tell ("\n      attempt");
-        tell_attempt (&message->attempts[i]);
+        tell_attempt (&pxi_message_attempts (message).items[i]);
     }
-    for (uint32_t i = 0; i < message->n_results; i++) {
-        tell ("\n      result %u of %u.%u", message->results[i].result,
-              (unsigned)message->results[i].key.subtask, message->results[i].key.attempt);
-        tell_result (message->results[i].blob);
+    for (uint32_t i = 0; i < pxi_message_results (message).n; i++) {
+        tell ("\n      result %u of %u.%u", pxi_message_results (message).items[i].result,
+              (unsigned)pxi_message_results (message).items[i].key.subtask,
+              pxi_message_results (message).items[i].key.attempt);
+        tell_result (pxi_message_results (message).items[i].blob);
     }
     tell_size ("shared", pxi_blobs_get (&rig.agent->blobs, message->blob).second);
 }

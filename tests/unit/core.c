@@ -10,8 +10,8 @@ Test (core, a_free_peer_starts_what_rides_in_the_probe)
     pxi_attempt inlined = attempt_of (3, 1);
     hear (&rig, probe_from (11, 7, &inlined, 1));
     cr_assert_not_null (did (&rig, PXI_DO_RUN));
-    cr_assert (sent (&rig, PXI_OFFER)->accepted);
-    cr_assert_eq (sent (&rig, PXI_OFFER)->lease, 0);
+    cr_assert (sent (&rig, PXI_OFFER)->offer.has_started);
+    cr_assert_eq (sent (&rig, PXI_OFFER)->offer.lease, 0);
     cr_assert_eq (did (&rig, PXI_DO_SLOTS)->count, 1);
     rig_free (&rig);
 }
@@ -26,7 +26,7 @@ Test (core, a_busy_peer_keeps_a_reservation_and_offers_when_a_slot_is_free)
     uint64_t run = did (&rig, PXI_DO_RUN)->run;
     active (&rig, THEM, 1, 1, 0, 1);
     hear (&rig, probe_from (12, 8, &second, 1));
-    cr_assert (sent (&rig, PXI_BUSY)->reserve);
+    cr_assert (sent (&rig, PXI_BUSY)->busy.is_reserved);
     cr_assert_eq (did (&rig, PXI_DO_FORGET)->blob, 4, "the payload is dropped");
 
     active (&rig, THEM, 1, 0, 0, 1);
@@ -59,9 +59,11 @@ Test (core, results_that_come_together_go_in_one_message)
     finish (&rig, second, 61);
     flush (&rig);
     const pxi_message *message = sent (&rig, PXI_RESULT);
-    cr_assert_eq (message->n_results, 2);
-    cr_assert (message->results[0].key.subtask == 3 && message->results[0].blob == 60);
-    cr_assert (message->results[1].key.subtask == 4 && message->results[1].blob == 61);
+    cr_assert_eq (message->result.n_results, 2);
+    cr_assert (message->result.results[0].key.subtask == 3 &&
+               message->result.results[0].blob == 60);
+    cr_assert (message->result.results[1].key.subtask == 4 &&
+               message->result.results[1].blob == 61);
     rig_free (&rig);
 }
 
@@ -88,11 +90,11 @@ Test (core, a_handshake_finds_results_sent)
     finish (&rig, run, 60);
     const pxi_key key = {3, 1};
     pxi_message handshake = from (11, PXI_HANDSHAKE);
-    handshake.keys = &key;
-    handshake.n_keys = 1;
+    handshake.handshake.keys = &key;
+    handshake.handshake.n_keys = 1;
     hear (&rig, handshake);
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].key.subtask, 3);
-    cr_assert_eq (sent (&rig, PXI_HANDSHAKE_ACK)->n_reports, 1);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].key.subtask, 3);
+    cr_assert_eq (sent (&rig, PXI_HANDSHAKE_ACK)->ack.n_reports, 1);
     rig_free (&rig);
 }
 
@@ -106,7 +108,7 @@ Test (core, a_large_result_does_not_wait)
                             .result = PXI_RESULT_OK,
                             .blob = 60,
                             .size_bytes = 1000000});
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].size_bytes, 1000000);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].size_bytes, 1000000);
     cr_assert_not (pxi_core_gathers (rig.core));
     rig_free (&rig);
 }
@@ -114,17 +116,17 @@ Test (core, a_large_result_does_not_wait)
 static uint64_t leased_to (struct rig *rig, uint64_t master, uint64_t probe)
 {
     hear (rig, probe_from (master, probe, NULL, 1));
-    cr_assert_neq (sent (rig, PXI_OFFER)->lease, 0);
-    return sent (rig, PXI_OFFER)->lease;
+    cr_assert_neq (sent (rig, PXI_OFFER)->offer.lease, 0);
+    return sent (rig, PXI_OFFER)->offer.lease;
 }
 
 static void dispatch_under (struct rig *rig, uint64_t lease)
 {
     pxi_attempt late = attempt_of (3, 1);
     pxi_message dispatch = from (11, PXI_DISPATCH);
-    dispatch.lease = lease;
-    dispatch.attempts = &late;
-    dispatch.n_attempts = 1;
+    dispatch.dispatch.lease = lease;
+    dispatch.dispatch.attempts = &late;
+    dispatch.dispatch.n_attempts = 1;
     hear (rig, dispatch);
 }
 
@@ -165,14 +167,14 @@ Test (core, a_large_input_that_comes_under_a_lapsed_lease_waits_for_the_slot)
         pxi_attempt late = attempt_of (master, 1);
         late.size_bytes = 1000000;
         pxi_message dispatch = from (master, PXI_DISPATCH);
-        dispatch.lease = 1000;
-        dispatch.attempts = &late;
-        dispatch.n_attempts = 1;
+        dispatch.dispatch.lease = 1000;
+        dispatch.dispatch.attempts = &late;
+        dispatch.dispatch.n_attempts = 1;
         meet (&rig, master);
         hear (&rig, dispatch);
         cr_assert_eq (did (&rig, PXI_DO_RUN) != NULL, master < 13);
     }
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].result, PXI_RESULT_RETURNED);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].result, PXI_RESULT_RETURNED);
     rig_free (&rig);
 }
 
@@ -186,7 +188,7 @@ Test (core, nothing_starts_under_a_lapsed_lease_in_slots_of_another)
     leased_to (&rig, 12, 8);
     dispatch_under (&rig, lease);
     cr_assert_null (did (&rig, PXI_DO_RUN));
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].result, PXI_RESULT_RETURNED);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].result, PXI_RESULT_RETURNED);
     pxi_core_sizes sizes;
     pxi_core_sizes_read (rig.core, &sizes);
     cr_assert_eq (sizes.runs, 0);
@@ -198,9 +200,9 @@ Test (core, a_peer_without_the_module_cannot)
     struct rig rig = rig_new (1);
     meet (&rig, 11);
     pxi_message probe = probe_from (11, 7, NULL, 1);
-    probe.module = OTHER_MODULE;
+    probe.probe.module = OTHER_MODULE;
     hear (&rig, probe);
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOMODULE);
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_ENOMODULE);
     rig_free (&rig);
 }
 
@@ -243,11 +245,11 @@ static void handshake (struct rig *rig, uint64_t master, uint64_t subtask)
 {
     pxi_key key = {subtask, 1};
     pxi_message message = from (master, PXI_HANDSHAKE);
-    message.keys = &key;
-    message.n_keys = 1;
-    message.sequence = rig->now_ns + 1;
+    message.handshake.keys = &key;
+    message.handshake.n_keys = 1;
+    message.handshake.number = rig->now_ns + 1;
     hear (rig, message);
-    cr_assert_eq (sent (rig, PXI_HANDSHAKE_ACK)->n_reports, 1);
+    cr_assert_eq (sent (rig, PXI_HANDSHAKE_ACK)->ack.n_reports, 1);
 }
 
 Test (core, two_jobs_on_one_slot_take_turns)
@@ -259,15 +261,15 @@ Test (core, two_jobs_on_one_slot_take_turns)
     hear (&rig, probe_from (11, 7, &first, 1));
     active (&rig, THEM, 1, 1, 0, 1);
     hear (&rig, probe_from (12, 8, NULL, 2));
-    cr_assert (sent (&rig, PXI_BUSY)->reserve);
+    cr_assert (sent (&rig, PXI_BUSY)->busy.is_reserved);
     advance (&rig, 60 * PXI_MS);
     active (&rig, THEM, 1, 0, 1, 1); /* the first job yields at a task boundary */
     const pxi_message *offer = sent (&rig, PXI_OFFER);
     cr_assert_not_null (offer, "the second job gets its turn");
     pxi_message dispatch = from (12, PXI_DISPATCH);
-    dispatch.lease = offer->lease;
-    dispatch.attempts = &second;
-    dispatch.n_attempts = 1;
+    dispatch.dispatch.lease = offer->offer.lease;
+    dispatch.dispatch.attempts = &second;
+    dispatch.dispatch.n_attempts = 1;
     hear (&rig, dispatch);
     cr_assert_not_null (did (&rig, PXI_DO_RUN));
     active (&rig, THEM, 2, 1, 0, 1);
@@ -304,14 +306,14 @@ Test (core, a_reservation_of_a_stranger_is_kept_and_its_job_has_its_turn)
     active (&rig, THEM, 1, 1, 0, 1);
     advance (&rig, 1000 * PXI_MS);
     hear (&rig, probe_from (12, 8, NULL, 2));
-    cr_assert (sent (&rig, PXI_BUSY)->reserve);
+    cr_assert (sent (&rig, PXI_BUSY)->busy.is_reserved);
     cr_assert_null (did (&rig, PXI_DO_SLOTS), "who holds the slot keeps it half a quantum more");
     advance (&rig, 60 * PXI_MS);
     const pxi_action *slots = did (&rig, PXI_DO_SLOTS);
     cr_assert (slots && slots->count == 0, "then it yields");
     active (&rig, THEM, 1, 0, 1, 1);
     const pxi_message *offer = sent (&rig, PXI_OFFER);
-    cr_assert (offer && offer->probe == 8);
+    cr_assert (offer && offer->offer.probe == 8);
     rig_free (&rig);
 }
 
@@ -326,9 +328,9 @@ Test (core, a_run_that_has_come_goes_before_a_reservation)
     advance (&rig, 1000 * PXI_MS);
     active (&rig, THEM, 1, 0, 0, 1); /* it waits for subtasks */
     hear (&rig, probe_from (11, 8, &more, 1));
-    cr_assert (sent (&rig, PXI_OFFER)->accepted);
+    cr_assert (sent (&rig, PXI_OFFER)->offer.has_started);
     hear (&rig, probe_from (12, 9, NULL, 2));
-    cr_assert (sent (&rig, PXI_BUSY)->reserve);
+    cr_assert (sent (&rig, PXI_BUSY)->busy.is_reserved);
     cr_assert_null (sent (&rig, PXI_OFFER), "the slot is promised");
     const pxi_action *slots = did (&rig, PXI_DO_SLOTS);
     cr_assert (!slots || slots->count > 0, "to the run");
@@ -338,7 +340,7 @@ Test (core, a_run_that_has_come_goes_before_a_reservation)
     cr_assert (slots && slots->count == 0);
     active (&rig, THEM, 1, 0, 1, 2);
     const pxi_message *offer = sent (&rig, PXI_OFFER);
-    cr_assert (offer && offer->probe == 9);
+    cr_assert (offer && offer->offer.probe == 9);
     rig_free (&rig);
 }
 
@@ -349,19 +351,19 @@ static bool offered_behind_a_waiting_run (uint64_t duration_ns)
     struct rig rig = rig_new (1);
     pxi_attempt both[2] = {attempt_of (3, 1), attempt_of (4, 1)};
     pxi_message probe = probe_from (11, 7, both, 1);
-    probe.n_attempts = 2;
+    probe.probe.n_attempts = 2;
     meet (&rig, 11);
     meet (&rig, 12);
     hear (&rig, probe);
     uint64_t run = did (&rig, PXI_DO_RUN)->run;
     active (&rig, THEM, 1, 1, 0, 1);
     hear (&rig, probe_from (12, 8, NULL, 2));
-    cr_assert (sent (&rig, PXI_BUSY)->reserve);
+    cr_assert (sent (&rig, PXI_BUSY)->busy.is_reserved);
     advance (&rig, duration_ns);
     step (&rig, (pxi_event){.kind = PXI_EV_FINISHED, .run = run, .result = PXI_RESULT_OK});
     active (&rig, THEM, 1, 0, 0, 1);
     const pxi_message *offer = sent (&rig, PXI_OFFER);
-    bool offered = offer && offer->to == 12 && offer->n_slots == 1;
+    bool offered = offer && offer->to == 12 && offer->offer.n_slots == 1;
     rig_free (&rig);
     return offered;
 }
@@ -378,7 +380,7 @@ Test (core, a_host_that_says_not_now_is_busy_without_reservation)
     meet (&rig, 11);
     step (&rig, (pxi_event){.kind = PXI_EV_HOST_BUSY, .flag = true});
     hear (&rig, probe_from (11, 7, NULL, 1));
-    cr_assert (!sent (&rig, PXI_BUSY)->reserve);
+    cr_assert (!sent (&rig, PXI_BUSY)->busy.is_reserved);
     step (&rig, (pxi_event){.kind = PXI_EV_HOST_BUSY, .flag = false});
     hear (&rig, probe_from (11, 8, NULL, 1));
     cr_assert_not_null (sent (&rig, PXI_OFFER));
@@ -396,10 +398,10 @@ Test (core, a_small_subtask_rides_in_the_probe_and_its_result_is_delivered_once)
     cr_assert_not_null (take);
     hand_over (&rig, take->token, 70, 4, 100);
     const pxi_message *probe = sent (&rig, PXI_PROBE);
-    cr_assert (probe->has_inline);
+    cr_assert (probe->probe.n_attempts);
     pxi_message offer = from (11, PXI_OFFER);
-    offer.probe = probe->probe;
-    offer.accepted = true;
+    offer.offer.probe = probe->probe.id;
+    offer.offer.has_started = true;
     hear (&rig, offer);
     const pxi_returned returned = {.key = {70, 1}, .blob = 71};
     pxi_message result = result_from (11, &returned);
@@ -419,15 +421,15 @@ Test (core, a_large_input_waits_for_a_lease)
     hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 70, 4, 100000);
     cr_assert_not_null (did (&rig, PXI_DO_GIVE_BACK));
     const pxi_message *probe = sent (&rig, PXI_PROBE);
-    cr_assert (!probe->has_inline);
+    cr_assert (!probe->probe.n_attempts);
     pxi_message offer = from (11, PXI_OFFER);
-    offer.probe = probe->probe;
-    offer.lease = 33;
-    offer.n_slots = 1;
-    offer.duration_ns = PXI_SECOND;
+    offer.offer.probe = probe->probe.id;
+    offer.offer.lease = 33;
+    offer.offer.n_slots = 1;
+    offer.offer.lease_ns = PXI_SECOND;
     hear (&rig, offer);
     hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 70, 4, 100000);
-    cr_assert_eq (sent (&rig, PXI_DISPATCH)->lease, 33);
+    cr_assert_eq (sent (&rig, PXI_DISPATCH)->dispatch.lease, 33);
     rig_free (&rig);
 }
 
@@ -438,8 +440,8 @@ Test (core, a_busy_answer_frees_the_subtask_at_once)
     submit_with_surplus (&rig, 1);
     hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 70, 4, 100);
     pxi_message busy = from (11, PXI_BUSY);
-    busy.probe = sent (&rig, PXI_PROBE)->probe;
-    busy.reserve = true;
+    busy.busy.probe = sent (&rig, PXI_PROBE)->probe.id;
+    busy.busy.is_reserved = true;
     hear (&rig, busy);
     cr_assert_eq (did (&rig, PXI_DO_GIVE_BACK)->subtask, 70);
     pxi_core_sizes sizes;
@@ -483,8 +485,8 @@ Test (core, a_worker_that_falls_silent_loses_its_attempts)
     submit_with_surplus (&rig, 1);
     hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 70, 4, 100);
     pxi_message offer = from (11, PXI_OFFER);
-    offer.probe = sent (&rig, PXI_PROBE)->probe;
-    offer.accepted = true;
+    offer.offer.probe = sent (&rig, PXI_PROBE)->probe.id;
+    offer.offer.has_started = true;
     hear (&rig, offer);
     uint64_t heard_ns = rig.now_ns;
     while (!did (&rig, PXI_DO_GIVE_BACK) && rig.now_ns < heard_ns + 10 * PXI_SECOND) {
@@ -561,19 +563,19 @@ Test (core, a_subtask_that_crashes_thrice_has_that_for_its_outcome)
     submit_with_surplus (&rig, 1);
     hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 70, 4, 100);
     pxi_message asked = *sent (&rig, PXI_PROBE);
-    pxi_attempt rides = asked.attempts[0];
+    pxi_attempt rides = asked.probe.attempts[0];
     nothing_left (&rig);
     uint64_t tried[3];
     for (uint32_t crash = 0; crash < 3; crash++) {
         if (crash) {
             cr_assert_not_null (sent (&rig, PXI_PROBE), "attempt %u is sent", crash + 1);
             asked = *sent (&rig, PXI_PROBE);
-            rides = asked.attempts[0];
+            rides = asked.probe.attempts[0];
         }
         tried[crash] = asked.to;
         pxi_message offer = from (asked.to, PXI_OFFER);
-        offer.probe = asked.probe;
-        offer.accepted = true;
+        offer.offer.probe = asked.probe.id;
+        offer.offer.has_started = true;
         const pxi_returned returned = {
             .key = rides.key, .result = PXI_RESULT_CRASHED, .blob = 80 + crash};
         pxi_message result = result_from (asked.to, &returned);
@@ -656,13 +658,13 @@ Test (core, what_crashed_a_peer_thrice_is_not_started_there_again)
     pxi_action run = begun (&rig, 12, &again);
     cr_assert (run.flag);
     cr_assert_eq (run.culprit, CULPRIT);
-    cr_assert (sent (&rig, PXI_OFFER)->accepted, "its master hears of it as of any other");
+    cr_assert (sent (&rig, PXI_OFFER)->offer.has_started, "its master hears of it as of any other");
     run_ended (&rig, &run, PXI_RESULT_CRASHED, 0);
     step (&rig, (pxi_event){.kind = PXI_EV_FLUSH});
     const pxi_message *result = sent (&rig, PXI_RESULT);
     cr_assert_eq (result->to, 12);
-    cr_assert_eq (result->results[0].key.subtask, 110);
-    cr_assert_eq (result->results[0].result, PXI_RESULT_CRASHED);
+    cr_assert_eq (result->result.results[0].key.subtask, 110);
+    cr_assert_eq (result->result.results[0].result, PXI_RESULT_CRASHED);
     rig_free (&rig);
 }
 
@@ -734,9 +736,9 @@ static bool asked (const struct rig *rig, batch *asked)
     const pxi_message *probe = sent (rig, PXI_PROBE);
     if (!probe)
         return false;
-    cr_assert_leq (probe->n_attempts, PXI_CARRIED_MAX);
+    cr_assert_leq (probe->probe.n_attempts, PXI_CARRIED_MAX);
     asked->probe = *probe;
-    memcpy (asked->riding, probe->attempts, probe->n_attempts * sizeof *asked->riding);
+    memcpy (asked->riding, probe->probe.attempts, probe->probe.n_attempts * sizeof *asked->riding);
     return true;
 }
 
@@ -766,8 +768,8 @@ static void hand_over_all (struct rig *rig, uint64_t first, uint32_t n, uint32_t
 static void accepted (struct rig *rig, const batch *which)
 {
     pxi_message offer = from (which->probe.to, PXI_OFFER);
-    offer.probe = which->probe.probe;
-    offer.accepted = true;
+    offer.offer.probe = which->probe.probe.id;
+    offer.offer.has_started = true;
     hear (rig, offer);
 }
 
@@ -812,9 +814,9 @@ static void say_it_runs (struct rig *rig, const batch *which, uint64_t run_ns)
     }
     const pxi_report report = {.key = which->riding[0].key, .run_ns = run_ns};
     pxi_message ack = from (which->probe.to, PXI_HANDSHAKE_ACK);
-    ack.sequence = sent (rig, PXI_HANDSHAKE)->sequence;
-    ack.reports = &report;
-    ack.n_reports = 1;
+    ack.ack.number = sent (rig, PXI_HANDSHAKE)->handshake.number;
+    ack.ack.reports = &report;
+    ack.ack.n_reports = 1;
     hear (rig, ack);
 }
 
@@ -858,7 +860,7 @@ Test (core, short_subtasks_of_a_loop_go_together_and_are_accepted_as_a_whole)
     cr_assert_eq (rig.count, N_SHORT, "%u", rig.count);
     hand_over_all (&rig, 100, PXI_BATCH_MAX, 64, 100);
     cr_assert (asked (&rig, &all));
-    cr_assert_eq (all.probe.n_attempts, PXI_BATCH_MAX);
+    cr_assert_eq (all.probe.probe.n_attempts, PXI_BATCH_MAX);
     accepted (&rig, &all);
     cr_assert_eq (n_away (&rig), PXI_BATCH_MAX);
     for (uint32_t i = PXI_BATCH_MAX; i-- > 0;) { /* whatever comes first */
@@ -894,14 +896,14 @@ Test (core, subtasks_of_a_tree_go_one_by_one)
     accepted (&rig, &one);
     pxi_report report = {one.riding[0].key, PXI_MS, 3}; /* subtasks below it */
     pxi_message ack = from (11, PXI_HANDSHAKE_ACK);
-    ack.sequence = 1;
-    ack.reports = &report;
-    ack.n_reports = 1;
+    ack.ack.number = 1;
+    ack.ack.reports = &report;
+    ack.ack.n_reports = 1;
     while (!sent (&rig, PXI_HANDSHAKE)) {
         rig.now_ns = pxi_core_wake_ns (rig.core);
         step (&rig, (pxi_event){.kind = PXI_EV_TICK});
     }
-    ack.sequence = sent (&rig, PXI_HANDSHAKE)->sequence;
+    ack.ack.number = sent (&rig, PXI_HANDSHAKE)->handshake.number;
     hear (&rig, ack);
     ended (&rig, &one, 0, PXI_MS / 10);
     step (&rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 200});
@@ -916,13 +918,13 @@ Test (core, the_next_batch_is_under_way_while_one_is_done)
     learn (&rig, SHORT_NS);
     hand_over_all (&rig, 100, N_SHORT, 200, 2000);
     cr_assert (asked (&rig, &first));
-    cr_assert_eq (first.probe.duration_ns, PXI_MS / 10);
+    cr_assert_eq (first.probe.probe.each_ns, PXI_MS / 10);
     accepted (&rig, &first);
     cr_assert_eq (rig.count, PXI_CARRIED_MAX);
     hand_over_all (&rig, 200, PXI_CARRIED_MAX, 200, 2000);
     cr_assert (asked (&rig, &second));
     cr_assert_eq (second.probe.to, first.probe.to);
-    cr_assert_not (second.probe.reserve, "it has a batch to do");
+    cr_assert_not (second.probe.probe.reserve, "it has a batch to do");
     cr_assert_eq (n_away (&rig), N_SHORT + PXI_CARRIED_MAX);
     rig_free (&rig);
 }
@@ -938,7 +940,7 @@ Test (core, a_batch_that_came_too_early_says_nothing_of_others)
     hand_over_all (&rig, 200, PXI_CARRIED_MAX, 200, 2000);
     cr_assert (asked (&rig, &second));
     pxi_message busy = from (11, PXI_BUSY);
-    busy.probe = second.probe.probe;
+    busy.busy.probe = second.probe.probe.id;
     hear (&rig, busy);
     cr_assert_eq (n_away (&rig), N_SHORT, "the first stays");
     meet (&rig, 12);
@@ -953,10 +955,10 @@ Test (core, who_hands_back_what_it_was_free_for_is_left_alone_a_while)
     meet (&rig, 11);
     submit_with_surplus (&rig, 5);
     pxi_message offer = from (11, PXI_OFFER);
-    offer.job = (pxi_job_id){ME, 1};
-    offer.lease = 7;
-    offer.n_slots = 1;
-    offer.duration_ns = PXI_SECOND;
+    offer.offer.job = (pxi_job_id){ME, 1};
+    offer.offer.lease = 7;
+    offer.offer.n_slots = 1;
+    offer.offer.lease_ns = PXI_SECOND;
     for (uint64_t pause_ns = PXI_MS; pause_ns <= 4 * PXI_MS; pause_ns *= 2) {
         rig.now_ns += pause_ns;
         step (&rig, (pxi_event){.kind = PXI_EV_TICK});
@@ -994,7 +996,7 @@ Test (core, a_batch_that_is_refused_goes_back_in_order)
     hand_over_all (&rig, 100, PXI_BATCH_MAX, 64, 100);
     cr_assert (asked (&rig, &all));
     pxi_message busy = from (11, PXI_BUSY);
-    busy.probe = all.probe.probe;
+    busy.busy.probe = all.probe.probe.id;
     hear (&rig, busy);
     uint64_t next = 100;
     for (uint32_t i = 0; i < rig.last.n; i++) {
@@ -1022,10 +1024,10 @@ Test (core, a_batch_whose_answer_is_lost_is_cancelled_whole)
     }
     const pxi_message *cancel = sent (&rig, PXI_CANCEL);
     cr_assert_not_null (cancel);
-    cr_assert_eq (cancel->n_keys, PXI_BATCH_MAX);
-    for (uint32_t i = 0; i < cancel->n_keys; i++) {
-        cr_assert_eq (cancel->keys[i].subtask, 100 + i);
-        cr_assert_eq (cancel->keys[i].attempt, all.riding[i].key.attempt);
+    cr_assert_eq (cancel->cancel.n_keys, PXI_BATCH_MAX);
+    for (uint32_t i = 0; i < cancel->cancel.n_keys; i++) {
+        cr_assert_eq (cancel->cancel.keys[i].subtask, 100 + i);
+        cr_assert_eq (cancel->cancel.keys[i].attempt, all.riding[i].key.attempt);
     }
     cr_assert_eq (n_away (&rig), 0);
     accepted (&rig, &all); /* after all: too late */
@@ -1040,7 +1042,7 @@ Test (core, a_batch_stays_within_the_branch_number)
     learn (&rig, SHORT_NS);
     hand_over_all (&rig, 100, PXI_BATCH_MAX, 5, 100);
     cr_assert (asked (&rig, &all));
-    cr_assert_eq (all.probe.n_attempts, 5);
+    cr_assert_eq (all.probe.probe.n_attempts, 5);
     cr_assert_eq (n_away (&rig), 5);
     cr_assert (did (&rig, PXI_DO_CAP)->flag);
     uint32_t n_back = 0;
@@ -1056,16 +1058,16 @@ Test (core, a_lease_takes_a_batch_for_each_slot)
     struct rig rig = rig_new (1);
     learn (&rig, SHORT_NS);
     pxi_message offer = from (11, PXI_OFFER);
-    offer.lease = 33;
-    offer.n_slots = 1000;
-    offer.duration_ns = PXI_SECOND;
-    offer.job = (pxi_job_id){ME, 1};
+    offer.offer.lease = 33;
+    offer.offer.n_slots = 1000;
+    offer.offer.lease_ns = PXI_SECOND;
+    offer.offer.job = (pxi_job_id){ME, 1};
     hear (&rig, offer);
     cr_assert_eq (rig.count, PXI_DISPATCH_MAX);
     hand_over_all (&rig, 100, PXI_DISPATCH_MAX, 64, 100);
     const pxi_message *dispatch = sent (&rig, PXI_DISPATCH);
-    cr_assert_eq (dispatch->lease, 33);
-    cr_assert_eq (dispatch->n_attempts, PXI_DISPATCH_MAX);
+    cr_assert_eq (dispatch->dispatch.lease, 33);
+    cr_assert_eq (dispatch->dispatch.n_attempts, PXI_DISPATCH_MAX);
     rig_free (&rig);
 }
 
@@ -1094,7 +1096,7 @@ Test (core, answers_that_were_on_their_way_together_miss_an_attempt_once)
             rig.now_ns = pxi_core_wake_ns (rig.core);
             step (&rig, (pxi_event){.kind = PXI_EV_TICK});
         } while (!sent (&rig, PXI_HANDSHAKE));
-        ack.sequence = sent (&rig, PXI_HANDSHAKE)->sequence;
+        ack.ack.number = sent (&rig, PXI_HANDSHAKE)->handshake.number;
         hear (&rig, ack);
         hear (&rig, ack);
         cr_assert_eq (n_away (&rig), 1 - i);
@@ -1115,9 +1117,9 @@ static uint64_t redone_at_ns (struct rig *rig, uint64_t duration_ns, bool answer
         pxi_message ack = from (11, PXI_HANDSHAKE_ACK);
         if (!sent (rig, PXI_HANDSHAKE) || !answers)
             continue;
-        ack.sequence = sent (rig, PXI_HANDSHAKE)->sequence;
-        ack.reports = &report;
-        ack.n_reports = 1;
+        ack.ack.number = sent (rig, PXI_HANDSHAKE)->handshake.number;
+        ack.ack.reports = &report;
+        ack.ack.n_reports = 1;
         hear (rig, ack);
     }
     return 0;
@@ -1139,7 +1141,7 @@ Test (core, what_a_silent_worker_has_is_done_here_long_before_it_is_taken_for_de
     step (&rig,
           (pxi_event){.kind = PXI_EV_FINISHED, .run = run, .result = PXI_RESULT_OK, .blob = 90});
     cr_assert_eq (did (&rig, PXI_DO_COMPLETE)->blob, 90);
-    cr_assert_eq (sent (&rig, PXI_CANCEL)->keys[0].subtask, 70);
+    cr_assert_eq (sent (&rig, PXI_CANCEL)->cancel.keys[0].subtask, 70);
     const pxi_returned returned = {.key = {70, 1}, .blob = 91};
     pxi_message result = result_from (11, &returned);
     hear (&rig, result);
@@ -1187,7 +1189,7 @@ Test (core, a_master_that_is_busy_waits_for_the_detection_time)
 static pxi_message probe_of (const pxi_attempt *riding, uint32_t n)
 {
     pxi_message probe = probe_from (11, 7, riding, 1);
-    probe.n_attempts = n;
+    probe.probe.n_attempts = n;
     return probe;
 }
 
@@ -1212,7 +1214,7 @@ Test (core, a_batch_is_started_whole_once)
     pxi_attempt riding[3] = {attempt_of (3, 1), attempt_of (4, 1), attempt_of (5, 1)};
     meet (&rig, 11);
     hear (&rig, probe_of (riding, 3));
-    cr_assert (sent (&rig, PXI_OFFER)->accepted);
+    cr_assert (sent (&rig, PXI_OFFER)->offer.has_started);
     cr_assert_eq (n_did (&rig, PXI_DO_RUN), 3);
     uint64_t first = did (&rig, PXI_DO_RUN)->run;
     hear (&rig, probe_of (riding, 3));
@@ -1247,10 +1249,10 @@ Test (core, what_a_batch_has_no_room_for_goes_back)
     pxi_attempt riding[3] = {attempt_of (3, 1), attempt_of (4, 1), attempt_of (5, 1)};
     meet (&rig, 11);
     hear (&rig, probe_of (riding, 3));
-    cr_assert (sent (&rig, PXI_OFFER)->accepted);
+    cr_assert (sent (&rig, PXI_OFFER)->offer.has_started);
     cr_assert_eq (n_did (&rig, PXI_DO_RUN), 2);
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].result, PXI_RESULT_RETURNED);
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].key.subtask, 5);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].result, PXI_RESULT_RETURNED);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].key.subtask, 5);
     cr_assert_eq (did (&rig, PXI_DO_FORGET)->blob, 5);
     rig_free (&rig);
 }
@@ -1261,12 +1263,12 @@ static bool takes_early (struct rig *rig, uint64_t master, uint64_t job, uint64_
 {
     pxi_attempt two[2] = {attempt_of (first, job), attempt_of (first + 1, job)};
     pxi_message probe = probe_from (master, first, two, job);
-    probe.n_attempts = 2;
-    probe.duration_ns = duration_ns;
+    probe.probe.n_attempts = 2;
+    probe.probe.each_ns = duration_ns;
     hear (rig, probe);
     const pxi_message *offer = sent (rig, PXI_OFFER);
     cr_assert (offer || sent (rig, PXI_BUSY));
-    return offer && offer->accepted && !offer->lease;
+    return offer && offer->offer.has_started && !offer->offer.lease;
 }
 
 /* A peer of one slot, which an attempt of job 1 of peer 11 has. */
@@ -1302,7 +1304,7 @@ Test (core, nothing_comes_early_where_another_job_wants_the_slot)
 {
     struct rig rig = rig_at_work ();
     cr_assert_not (takes_early (&rig, 12, 2, 20, PXI_MS / 10), "a job that is not here");
-    cr_assert (sent (&rig, PXI_BUSY)->reserve);
+    cr_assert (sent (&rig, PXI_BUSY)->busy.is_reserved);
     cr_assert_not (takes_early (&rig, 11, 1, 30, PXI_MS / 10), "another waits for the slot");
     rig_free (&rig);
 }
@@ -1328,8 +1330,8 @@ Test (core, a_cancelled_batch_stops_whole)
     meet (&rig, 11);
     hear (&rig, probe_of (riding, 3));
     pxi_message cancel = from (11, PXI_CANCEL);
-    cancel.keys = keys;
-    cancel.n_keys = 3;
+    cancel.cancel.keys = keys;
+    cancel.cancel.n_keys = 3;
     hear (&rig, cancel);
     cr_assert_eq (n_did (&rig, PXI_DO_STOP), 3);
     rig_free (&rig);
@@ -1343,11 +1345,11 @@ Test (core, under_a_lease_start_as_many_as_may_wait_for_its_slots)
     meet (&rig, 11);
     hear (&rig, probe_from (11, 7, NULL, 1));
     pxi_message dispatch = from (11, PXI_DISPATCH);
-    dispatch.lease = sent (&rig, PXI_OFFER)->lease;
+    dispatch.dispatch.lease = sent (&rig, PXI_OFFER)->offer.lease;
     for (uint32_t i = 0; i < PXI_DISPATCH_MAX; i++)
         all[i] = attempt_of (3 + i, 1);
-    dispatch.attempts = all;
-    dispatch.n_attempts = PXI_DISPATCH_MAX;
+    dispatch.dispatch.attempts = all;
+    dispatch.dispatch.n_attempts = PXI_DISPATCH_MAX;
     hear (&rig, dispatch);
     cr_assert_eq (n_did (&rig, PXI_DO_RUN), PXI_BATCH_MAX);
     cr_assert_eq (n_did (&rig, PXI_DO_FORGET), PXI_DISPATCH_MAX - PXI_BATCH_MAX);
@@ -1382,8 +1384,8 @@ Test (core, a_restarted_worker_is_not_taken_for_its_former_self)
     record.incarnation = 10;
     pxi_message hello = from (11, PXI_HELLO);
     hello.from_incarnation = 10;
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     hear (&rig, hello);
     cr_assert_eq (did (&rig, PXI_DO_GIVE_BACK)->subtask, 70);
     const pxi_returned returned = {.key = {70, 1}}; /* of the former incarnation */
@@ -1408,10 +1410,10 @@ Test (core, a_second_peer_of_our_name_is_refused)
     struct rig rig = rig_new (1);
     pxi_peer_record record = record_of (ME);
     pxi_message hello = from (ME, PXI_HELLO);
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     hear (&rig, hello);
-    cr_assert_eq (sent (&rig, PXI_REFUSED)->err, PX_EDUPLICATE);
+    cr_assert_eq (sent (&rig, PXI_REFUSED)->refused.err, PX_EDUPLICATE);
     rig_free (&rig);
 }
 
@@ -1433,8 +1435,8 @@ Test (core, four_idle_peers_exchange_nothing_but_views)
             n_sent++;
             pxi_peer_record record = record_of (action->message.to);
             pxi_message reply = from (record.id, PXI_GOSSIP_REPLY);
-            reply.records = &record;
-            reply.n_records = 1;
+            reply.gossip.records = &record;
+            reply.gossip.n_records = 1;
             hear (&rig, reply);
             break;
         }
@@ -1482,9 +1484,9 @@ static void welcome (struct rig *rig, uint64_t id, uint64_t number)
 {
     pxi_peer_record record = record_of (id);
     pxi_message message = from (id, PXI_WELCOME);
-    message.sequence = number;
-    message.records = &record;
-    message.n_records = 1;
+    message.gossip.join = number;
+    message.gossip.records = &record;
+    message.gossip.n_records = 1;
     hear (rig, message);
 }
 
@@ -1535,7 +1537,7 @@ Test (core, a_welcome_of_somebody_else_is_no_answer)
 {
     struct rig rig = rig_new (1);
     step (&rig, (pxi_event){.kind = PXI_EV_JOIN, .address = record_of (11).address});
-    cr_assert_eq (sent (&rig, PXI_HELLO)->sequence, 1);
+    cr_assert_eq (sent (&rig, PXI_HELLO)->gossip.join, 1);
     welcome (&rig, 12, 0);
     cr_assert_null (did (&rig, PXI_DO_JOINED));
     welcome (&rig, 13, 1); /* by another address than its own */
@@ -1548,11 +1550,11 @@ Test (core, who_is_greeted_is_told_which_hello_is_answered)
     struct rig rig = rig_new (1);
     pxi_peer_record record = record_of (11);
     pxi_message hello = from (11, PXI_HELLO);
-    hello.records = &record;
-    hello.n_records = 1;
-    hello.sequence = 77;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
+    hello.gossip.join = 77;
     hear (&rig, hello);
-    cr_assert_eq (sent (&rig, PXI_WELCOME)->sequence, 77);
+    cr_assert_eq (sent (&rig, PXI_WELCOME)->gossip.join, 77);
     rig_free (&rig);
 }
 
@@ -1564,8 +1566,8 @@ Test (core, in_a_small_cluster_who_is_heard_of_is_asked_at_once_and_once)
     for (uint32_t i = 0; i < 4; i++)
         records[i] = record_of (11 + i);
     pxi_message hello = from (11, PXI_HELLO);
-    hello.records = records;
-    hello.n_records = 4;
+    hello.gossip.records = records;
+    hello.gossip.n_records = 4;
     hear (&rig, hello);
     uint32_t asked[4] = {0};
     while (pxi_core_wake_ns (rig.core) < PXI_SECOND / 4) {
@@ -1594,8 +1596,8 @@ Test (core, in_a_large_cluster_peers_meet_at_their_turns)
         for (uint32_t i = 0; i < 4; i++)
             records[i] = record_of (id + i);
         pxi_message hello = from (id, PXI_HELLO);
-        hello.records = records;
-        hello.n_records = 4;
+        hello.gossip.records = records;
+        hello.gossip.n_records = 4;
         hear (&rig, hello);
         while (pxi_core_wake_ns (rig.core) < (id - 16) * 100 * PXI_MS) {
             rig.now_ns = pxi_core_wake_ns (rig.core);
@@ -1635,8 +1637,8 @@ static pxi_message welcome_for (struct rig *rig, uint64_t id, pxi_address addres
     pxi_peer_record record = record_of (id);
     pxi_message hello = from (id, PXI_HELLO);
     record.address = address;
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     hear (rig, hello);
     cr_assert_not_null (sent (rig, PXI_WELCOME));
     return *sent (rig, PXI_WELCOME);
@@ -1650,12 +1652,13 @@ Test (core, a_loopback_address_is_told_on_this_host_only)
     config.self.address = address_of (127, 1, 1);
     struct rig rig = {.core = pxi_core_new (&config), .now_ns = PXI_MS};
     pxi_message near = welcome_for (&rig, 11, address_of (127, 1, 11));
-    cr_assert_eq (near.records[0].address.kind, 4);
+    cr_assert_eq (near.gossip.records[0].address.kind, 4);
     pxi_message other = welcome_for (&rig, 12, address_of (127, 1, 12));
-    cr_assert_eq (other.n_records, 2);
+    cr_assert_eq (other.gossip.n_records, 2);
     pxi_message far = welcome_for (&rig, 13, address_of (10, 5, 13));
-    cr_assert_eq (far.n_records, 1, "two that are on this host are none of a far one's business");
-    cr_assert_eq (far.records[0].address.kind, 0);
+    cr_assert_eq (far.gossip.n_records, 1,
+                  "two that are on this host are none of a far one's business");
+    cr_assert_eq (far.gossip.records[0].address.kind, 0);
     rig_free (&rig);
 }
 
@@ -1668,8 +1671,8 @@ Test (core, a_peer_called_on_loopback_is_known_there)
     pxi_peer_record record = record_of (11);
     record.address = (pxi_address){0};
     pxi_message told = from (11, PXI_GOSSIP);
-    told.records = &record;
-    told.n_records = 1;
+    told.gossip.records = &record;
+    told.gossip.n_records = 1;
     step (&rig, (pxi_event){.kind = PXI_EV_MESSAGE, .message = &told});
     cr_assert_eq (pxi_core_peers (rig.core, rig.now_ns, &look, 1), 0, "nobody knows where it is");
     pxi_address called = address_of (127, 1, 7000);
@@ -1686,10 +1689,10 @@ static uint64_t lease_of_probe (struct rig *rig, uint64_t probe, bool answered)
     hear (rig, probe_from (11, probe, NULL, 1));
     const pxi_message *offer = sent (rig, PXI_OFFER);
     cr_assert_not_null (offer);
-    uint64_t lasts_ns = offer->duration_ns;
+    uint64_t lasts_ns = offer->offer.lease_ns;
     pxi_message decline = from (11, PXI_DECLINE);
-    decline.lease = offer->lease;
-    decline.job = (pxi_job_id){THEM, 1};
+    decline.decline.lease = offer->offer.lease;
+    decline.decline.job = (pxi_job_id){THEM, 1};
     if (answered)
         hear (rig, decline);
     else
@@ -1742,8 +1745,8 @@ static pxi_attempt sharing (uint64_t subtask, uint64_t job)
 static void shared_comes (struct rig *rig, uint64_t from_id, uint64_t blob)
 {
     pxi_message message = from (from_id, PXI_SHARED);
-    message.shared = (pxi_shared_name){{5, 6}, 1000};
-    message.accepted = blob != 0;
+    message.shared.name = (pxi_shared_name){{5, 6}, 1000};
+    message.has_bytes = blob != 0;
     message.blob = blob;
     hear (rig, message);
 }
@@ -1780,7 +1783,7 @@ static void finish_plain (struct rig *rig, uint64_t run)
 static void probed (struct rig *rig, uint64_t master, pxi_attempt attempt)
 {
     hear (rig, probe_from (master, attempt.key.subtask, &attempt, attempt.job.number));
-    cr_assert (sent (rig, PXI_OFFER)->accepted);
+    cr_assert (sent (rig, PXI_OFFER)->offer.has_started);
 }
 
 Test (core, a_shared_input_is_asked_for_once_whoever_waits_and_kept_a_while)
@@ -1829,7 +1832,7 @@ Test (core, a_shared_input_that_nobody_gives_is_given_up)
         step (&rig, (pxi_event){.kind = PXI_EV_TICK});
         n_asked += sent (&rig, PXI_FETCH) != NULL;
         const pxi_message *result = sent (&rig, PXI_RESULT);
-        lost = result && result->results[0].result == PXI_RESULT_LOST;
+        lost = result && result->result.results[0].result == PXI_RESULT_LOST;
     }
     cr_assert (lost);
     cr_assert_eq (n_asked, PXI_FETCHES_MAX);
@@ -1848,7 +1851,7 @@ Test (core, a_shared_input_is_asked_of_another_master_where_the_first_has_it_no_
     probed (&rig, 12, sharing (4, 2));
     shared_comes (&rig, 11, 0);
     cr_assert_eq (sent (&rig, PXI_RESULT)->to, 11);
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].result, PXI_RESULT_LOST);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].result, PXI_RESULT_LOST);
     cr_assert_eq (sent (&rig, PXI_FETCH)->to, 12);
     shared_comes (&rig, 12, 70);
     began_with (&rig, 4, 70);
@@ -1862,8 +1865,8 @@ Test (core, what_is_cancelled_while_it_waits_never_begins_and_is_not_asked_for_a
     probed (&rig, 11, sharing (3, 1));
     pxi_key key = {3, 1};
     pxi_message cancel = from (11, PXI_CANCEL);
-    cancel.keys = &key;
-    cancel.n_keys = 1;
+    cancel.cancel.keys = &key;
+    cancel.cancel.n_keys = 1;
     hear (&rig, cancel);
     cr_assert_null (did (&rig, PXI_DO_STOP), "no executor has it");
     cr_assert (forgot (&rig, 3));
@@ -1881,7 +1884,7 @@ Test (core, a_shared_input_over_the_limit_cannot_come)
     pxi_attempt large = sharing (3, 1);
     large.shared.size_bytes = PXI_SHARED_SIZE_MAX + 1;
     hear (&rig, probe_from (11, 7, &large, 1));
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ETOOBIG);
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_ETOOBIG);
     cr_assert_null (sent (&rig, PXI_FETCH));
     rig_free (&rig);
 }
@@ -1906,17 +1909,17 @@ Test (core, a_shared_input_is_sent_while_something_away_may_need_it)
                             .token = rig.token,
                             .taken = &taken,
                             .n_taken = 1});
-    cr_assert_eq (sent (&rig, PXI_PROBE)->attempts[0].shared.size_bytes, 1000);
+    cr_assert_eq (sent (&rig, PXI_PROBE)->probe.attempts[0].shared.size_bytes, 1000);
     pxi_message fetch = from (11, PXI_FETCH);
-    fetch.shared = taken.attempt.shared;
+    fetch.shared.name = taken.attempt.shared;
     hear (&rig, fetch);
-    cr_assert (sent (&rig, PXI_SHARED)->accepted);
+    cr_assert (sent (&rig, PXI_SHARED)->has_bytes);
     cr_assert_eq (sent (&rig, PXI_SHARED)->blob, 600);
     const pxi_returned returned = {.key = {3, 1}, .blob = 61};
     hear (&rig, result_from (11, &returned));
     cr_assert (forgot (&rig, 600));
     hear (&rig, fetch);
-    cr_assert_not (sent (&rig, PXI_SHARED)->accepted, "its branch has nothing away any more");
+    cr_assert_not (sent (&rig, PXI_SHARED)->has_bytes, "its branch has nothing away any more");
     rig_free (&rig);
 }
 

@@ -35,26 +35,26 @@ static void meet_with (struct rig *rig, uint64_t id, uint16_t flags, bool is_tru
     record.modules[0] = module;
     pxi_message hello = from (id, PXI_HELLO);
     hello.is_trusted = is_trusted;
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     hear (rig, hello);
 }
 
 static pxi_message probe_for (uint64_t id, uint64_t probe, uint64_t module)
 {
     pxi_message message = probe_from (id, probe, NULL, id);
-    message.module = module;
+    message.probe.module = module;
     return message;
 }
 
 static pxi_message part_of (uint64_t id, uint64_t offset, uint64_t file_bytes)
 {
     pxi_message part = from (id, PXI_PROGRAM);
-    part.module = PROGRAM;
-    part.accepted = true;
+    part.part.module = PROGRAM;
+    part.has_bytes = true;
     part.blob = FILE_BLOB;
-    part.offset = offset;
-    part.file_bytes = file_bytes;
+    part.part.offset = offset;
+    part.part.file_bytes = file_bytes;
     return part;
 }
 
@@ -62,8 +62,8 @@ static pxi_message part_of (uint64_t id, uint64_t offset, uint64_t file_bytes)
 static void program_comes (struct rig *rig, uint64_t id, uint64_t module, bool accepted)
 {
     pxi_message program = part_of (id, 0, 100);
-    program.module = module;
-    program.accepted = accepted;
+    program.part.module = module;
+    program.has_bytes = accepted;
     program.blob = accepted ? FILE_BLOB : 0;
     hear (rig, program);
 }
@@ -89,25 +89,25 @@ Test (bring, asks_once_and_offers_slots_to_all_who_waited)
     meet (&rig, 11);
     meet (&rig, 12);
     hear (&rig, probe_for (11, 1, PROGRAM));
-    cr_assert_eq (sent (&rig, PXI_BUSY)->module, PROGRAM);
-    cr_assert (sent (&rig, PXI_BUSY)->reserve);
+    cr_assert_eq (sent (&rig, PXI_BUSY)->busy.coming_module, PROGRAM);
+    cr_assert (sent (&rig, PXI_BUSY)->busy.is_reserved);
     cr_assert_eq (sent (&rig, PXI_BRING)->to, 11);
     hear (&rig, probe_for (12, 2, PROGRAM));
-    cr_assert (sent (&rig, PXI_BUSY)->reserve);
+    cr_assert (sent (&rig, PXI_BUSY)->busy.is_reserved);
     cr_assert_null (sent (&rig, PXI_BRING), "it is asked for already");
     const pxi_message whole = part_of (11, 0, 100);
-    cr_assert (pxi_core_awaits_part (rig.core, &whole));
+    cr_assert (pxi_core_awaits_part (rig.core, &whole.part));
     program_comes (&rig, 11, PROGRAM, true);
     cr_assert_eq (did (&rig, PXI_DO_PROGRAM)->module, PROGRAM);
     cr_assert_eq (did (&rig, PXI_DO_PROGRAM)->blob, FILE_BLOB);
-    cr_assert_not (pxi_core_awaits_part (rig.core, &whole));
+    cr_assert_not (pxi_core_awaits_part (rig.core, &whole.part));
     program_comes (&rig, 12, PROGRAM, true);
     cr_assert_eq (did (&rig, PXI_DO_FORGET)->blob, FILE_BLOB, "one is enough");
     hear (&rig, probe_for (11, 3, PROGRAM));
     cr_assert_null (sent (&rig, PXI_BRING), "it is being tried");
     told (&rig, PROGRAM, false, PX_OK);
     cr_assert_eq (n_sent (&rig, PXI_OFFER), 2);
-    cr_assert_eq (sent (&rig, PXI_OFFER)->probe, 3, "the latest probe of the first master");
+    cr_assert_eq (sent (&rig, PXI_OFFER)->offer.probe, 3, "the latest probe of the first master");
     rig_free (&rig);
 }
 
@@ -121,12 +121,12 @@ Test (bring, tells_all_who_waited_that_it_cannot_run_it)
     program_comes (&rig, 11, PROGRAM, true);
     told (&rig, PROGRAM, true, PX_EVERSION);
     cr_assert_eq (n_sent (&rig, PXI_CANNOT), 2);
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_EVERSION);
-    cr_assert_geq (sent (&rig, PXI_CANNOT)->duration_ns, 10 * PXI_SECOND,
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_EVERSION);
+    cr_assert_geq (sent (&rig, PXI_CANNOT)->cannot.pause_ns, 10 * PXI_SECOND,
                    "the same file fails again");
     advance (&rig, PXI_SECOND);
     hear (&rig, probe_for (12, 3, PROGRAM));
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_EVERSION);
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_EVERSION);
     cr_assert_null (sent (&rig, PXI_BRING));
     told (&rig, PROGRAM, false, PX_OK);
     hear (&rig, probe_for (12, 4, PROGRAM));
@@ -154,7 +154,7 @@ Test (bring, asks_another_one_that_has_it_when_nobody_answers)
     program_comes (&rig, 11, PROGRAM, false);
     program_comes (&rig, 14, PROGRAM, false);
     const pxi_message whole = part_of (11, 0, 100);
-    cr_assert_not (pxi_core_awaits_part (rig.core, &whole), "nobody has it");
+    cr_assert_not (pxi_core_awaits_part (rig.core, &whole.part), "nobody has it");
     rig_free (&rig);
 }
 
@@ -167,11 +167,11 @@ Test (bring, gets_the_next_build_of_a_master_that_was_started_again)
     pxi_message probe = probe_for (11, 1, PROGRAM + 1);
     probe.from_incarnation++;
     hear (&rig, probe);
-    cr_assert_eq (sent (&rig, PXI_BRING)->module, PROGRAM + 1);
+    cr_assert_eq (sent (&rig, PXI_BRING)->part.module, PROGRAM + 1);
     cr_assert_eq (sent (&rig, PXI_BRING)->to_incarnation, 10);
     pxi_message program = part_of (11, 0, 100);
     program.from_incarnation++;
-    program.module = PROGRAM + 1;
+    program.part.module = PROGRAM + 1;
     hear (&rig, program);
     cr_assert_not_null (did (&rig, PXI_DO_PROGRAM));
     told (&rig, PROGRAM + 1, false, PX_OK);
@@ -190,7 +190,7 @@ static uint64_t asked_for (const struct rig *rig, uint64_t offsets[8], uint32_t 
             continue;
         cr_assert (!to || to == message->to);
         to = message->to;
-        offsets[(*n)++] = message->offset / PXI_PART_BYTES;
+        offsets[(*n)++] = message->part.offset / PXI_PART_BYTES;
     }
     return to;
 }
@@ -249,7 +249,7 @@ Test (bring, asks_another_peer_first_when_what_came_is_another_program)
     program_comes (&rig, 14, PROGRAM, true);
     step (&rig, (pxi_event){.kind = PXI_EV_PROGRAM_BAD, .module = PROGRAM});
     cr_assert_null (sent (&rig, PXI_BRING), "that will do");
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOMODULE);
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_ENOMODULE);
     rig_free (&rig);
 }
 
@@ -262,7 +262,7 @@ Test (bring, waits_while_another_peer_of_the_host_gets_it)
     rig.now_ns = PXI_MS;
     meet (&rig, 11);
     hear (&rig, probe_for (11, 1, PROGRAM));
-    for (; !sent (&rig, PXI_BRING) || !sent (&rig, PXI_BRING)->alone; n_looks++) {
+    for (; !sent (&rig, PXI_BRING) || !sent (&rig, PXI_BRING)->part.alone; n_looks++) {
         cr_assert_lt (n_looks, 1000);
         near.progress = n_looks < 100 ? n_looks : 100;
         step (&rig, near);
@@ -285,7 +285,7 @@ Test (bring, gets_a_few_at_once_and_is_asked_again_for_the_others)
     for (uint64_t i = 0; i <= PXI_BRINGS_MAX; i++) {
         hear (&rig, probe_for (11, 1 + i, PROGRAM + i));
         cr_assert_eq (sent (&rig, PXI_BRING) != NULL, i < PXI_BRINGS_MAX);
-        cr_assert_eq (sent (&rig, PXI_BUSY)->reserve, i < PXI_BRINGS_MAX);
+        cr_assert_eq (sent (&rig, PXI_BUSY)->busy.is_reserved, i < PXI_BRINGS_MAX);
     }
     rig_free (&rig);
 }
@@ -295,20 +295,20 @@ Test (bring, is_not_for_devices_nor_for_untrusted_masters_nor_for_peers_that_tak
     struct rig rig = taker_new (1, 1);
     meet (&rig, 11);
     pxi_message probe = probe_for (11, 1, PROGRAM);
-    probe.for_device = true;
-    probe.reserve = false;
-    probe.n_items = 10;
+    probe.probe.for_device = true;
+    probe.probe.reserve = false;
+    probe.probe.n_items = 10;
     hear (&rig, probe);
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOMODULE);
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_ENOMODULE);
     probe = probe_for (11, 2, PROGRAM);
     probe.is_trusted = false;
     hear (&rig, probe);
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOMODULE);
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_ENOMODULE);
     rig_free (&rig);
     rig = rig_new (1);
     meet (&rig, 11);
     hear (&rig, probe_for (11, 1, PROGRAM));
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOMODULE);
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_ENOMODULE);
     rig_free (&rig);
 }
 
@@ -341,17 +341,15 @@ static void answer (struct rig *rig, uint64_t id, pxi_message_kind kind, uint64_
                     uint64_t module)
 {
     pxi_message message = from (id, kind);
-    message.probe = probe;
-    message.module = module;
-    message.reserve = kind == PXI_BUSY;
-    message.err = kind == PXI_CANNOT ? PX_ENOMODULE : 0;
-    message.duration_ns = kind == PXI_CANNOT ? 30 * PXI_SECOND : 50 * PXI_MS;
-    if (kind == PXI_OFFER) {
-        message.job = (pxi_job_id){ME, 1};
-        message.lease = 7;
-        message.n_slots = 1;
-        message.duration_ns = PXI_SECOND;
-    }
+    if (kind == PXI_OFFER)
+        message.offer = (pxi_offer_message){
+            .probe = probe, .job = {ME, 1}, .lease = 7, .n_slots = 1, .lease_ns = PXI_SECOND};
+    else if (kind == PXI_BUSY)
+        message.busy = (pxi_busy_message){
+            .probe = probe, .coming_module = module, .is_reserved = true, .retry_ns = 50 * PXI_MS};
+    else
+        message.cannot =
+            (pxi_cannot_message){.probe = probe, .err = PX_ENOMODULE, .pause_ns = 30 * PXI_SECOND};
     hear (rig, message);
 }
 
@@ -372,21 +370,21 @@ Test (spread, asks_who_takes_programs_and_gives_work_once_slots_are_offered)
     cr_assert_eq (n_sent (&rig, PXI_PROBE), 1);
     const pxi_message probe = *sent (&rig, PXI_PROBE);
     cr_assert_eq (probe.to, 11);
-    cr_assert (probe.reserve && !probe.has_inline);
-    answer (&rig, 11, PXI_BUSY, probe.probe, MODULE);
+    cr_assert (probe.probe.reserve && !probe.probe.n_attempts);
+    answer (&rig, 11, PXI_BUSY, probe.probe.id, MODULE);
     cr_assert_null (did (&rig, PXI_DO_TAKE), "it cannot do anything yet");
     pxi_message bring = from (11, PXI_BRING);
-    bring.module = MODULE;
+    bring.part.module = MODULE;
     rig.now_ns++;
     hear (&rig, bring);
-    cr_assert (sent (&rig, PXI_PROGRAM)->accepted);
+    cr_assert (sent (&rig, PXI_PROGRAM)->has_bytes);
     const uint64_t sending_ns = rig.now_ns;
     step (&rig, (pxi_event){.kind = PXI_EV_MESSAGE, .message = &bring, .sending_ns = sending_ns});
     cr_assert_null (sent (&rig, PXI_PROGRAM), "it is on its way");
-    bring.offset = PXI_PART_BYTES;
+    bring.part.offset = PXI_PART_BYTES;
     step (&rig, (pxi_event){.kind = PXI_EV_MESSAGE, .message = &bring, .sending_ns = sending_ns});
-    cr_assert_eq (sent (&rig, PXI_PROGRAM)->offset, PXI_PART_BYTES);
-    answer (&rig, 11, PXI_OFFER, probe.probe, 0);
+    cr_assert_eq (sent (&rig, PXI_PROGRAM)->part.offset, PXI_PART_BYTES);
+    answer (&rig, 11, PXI_OFFER, probe.probe.id, 0);
     cr_assert_not_null (did (&rig, PXI_DO_TAKE));
     hand_over (&rig, rig.token, 1, 9, 8);
     cr_assert_eq (sent (&rig, PXI_DISPATCH)->to, 11);
@@ -405,14 +403,14 @@ Test (spread, asks_a_peer_as_soon_as_it_is_trusted)
 Test (spread, renews_its_reservation_while_the_program_is_on_its_way)
 {
     struct rig rig = master_new ();
-    answer (&rig, 11, PXI_BUSY, sent (&rig, PXI_PROBE)->probe, MODULE);
+    answer (&rig, 11, PXI_BUSY, sent (&rig, PXI_PROBE)->probe.id, MODULE);
     uint32_t n_asked = 0;
     for (uint32_t i = 0; i < 40; i++) {
         advance (&rig, 50 * PXI_MS);
         if (!sent (&rig, PXI_PROBE))
             continue;
         n_asked++;
-        answer (&rig, 11, PXI_BUSY, sent (&rig, PXI_PROBE)->probe, MODULE);
+        answer (&rig, 11, PXI_BUSY, sent (&rig, PXI_PROBE)->probe.id, MODULE);
     }
     cr_assert_eq (n_asked, 1, "asked %u times in 2 s", n_asked);
     rig_free (&rig);
@@ -421,7 +419,7 @@ Test (spread, renews_its_reservation_while_the_program_is_on_its_way)
 Test (spread, leaves_a_peer_alone_that_cannot_run_the_program)
 {
     struct rig rig = master_new ();
-    uint64_t probe = sent (&rig, PXI_PROBE)->probe;
+    uint64_t probe = sent (&rig, PXI_PROBE)->probe.id;
     answer (&rig, 11, PXI_BUSY, probe, MODULE);
     answer (&rig, 11, PXI_CANNOT, probe, 0);
     for (uint32_t i = 0; i < 100; i++) {
@@ -435,9 +433,9 @@ Test (spread, gives_no_program_that_it_has_not)
 {
     struct rig rig = master_new ();
     pxi_message bring = from (13, PXI_BRING);
-    bring.module = PROGRAM;
+    bring.part.module = PROGRAM;
     hear (&rig, bring);
-    cr_assert_not (sent (&rig, PXI_PROGRAM)->accepted);
+    cr_assert_not (sent (&rig, PXI_PROGRAM)->has_bytes);
     rig_free (&rig);
 }
 
@@ -459,7 +457,7 @@ static uint32_t cause_of (struct rig *rig, uint64_t peer)
 Test (bystander, is_nobody_while_subtasks_have_hardly_waited)
 {
     struct rig rig = master_new ();
-    answer (&rig, 11, PXI_BUSY, sent (&rig, PXI_PROBE)->probe, MODULE);
+    answer (&rig, 11, PXI_BUSY, sent (&rig, PXI_PROBE)->probe.id, MODULE);
     rig.now_ns += 99 * PXI_MS;
     cr_assert_eq (cause_of (&rig, 12), 0);
     rig.now_ns += PXI_MS;
@@ -488,7 +486,7 @@ Test (bystander, counts_only_the_time_when_subtasks_wait)
 Test (bystander, cannot_run_the_program_or_does_not_answer)
 {
     struct rig rig = master_new ();
-    uint64_t probe = sent (&rig, PXI_PROBE)->probe;
+    uint64_t probe = sent (&rig, PXI_PROBE)->probe.id;
     answer (&rig, 11, PXI_BUSY, probe, MODULE);
     answer (&rig, 11, PXI_CANNOT, probe, 0);
     rig.now_ns += 100 * PXI_MS;
@@ -501,7 +499,7 @@ Test (bystander, cannot_run_the_program_or_does_not_answer)
 Test (bystander, is_nobody_who_has_offered_slots)
 {
     struct rig rig = master_new ();
-    uint64_t probe = sent (&rig, PXI_PROBE)->probe;
+    uint64_t probe = sent (&rig, PXI_PROBE)->probe.id;
     answer (&rig, 11, PXI_BUSY, probe, MODULE);
     answer (&rig, 11, PXI_OFFER, probe, 0);
     rig.now_ns += 100 * PXI_MS;
@@ -515,7 +513,7 @@ Test (bystander, stays_unable_although_it_offers_the_slot_of_the_task_that_said_
     meet_with (&rig, 11, 0, TRUSTED, MODULE);
     submit_with_surplus (&rig, 5);
     hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 100, 64, 4);
-    const pxi_returned cannot = {.key = sent (&rig, PXI_PROBE)->attempts[0].key,
+    const pxi_returned cannot = {.key = sent (&rig, PXI_PROBE)->probe.attempts[0].key,
                                  .result = PXI_RESULT_CANNOT};
     hear (&rig, result_from (11, &cannot));
     answer (&rig, 11, PXI_OFFER, 0, 0);
@@ -561,7 +559,7 @@ Test (bystander, is_asked_before_subtasks_wait_if_it_is_wanted)
     meet_with (&rig, 12, 0, TRUSTED, OTHER_MODULE);
     const pxi_attempt root = {.key = {0, 1}, .job = {ME, 1}, .module = MODULE, .blob = 500};
     step (&rig, (pxi_event){.kind = PXI_EV_SUBMIT, .attempt = root, .count = 1});
-    uint64_t probe = sent (&rig, PXI_PROBE)->probe;
+    uint64_t probe = sent (&rig, PXI_PROBE)->probe.id;
     cr_assert (pxi_core_has_wanted (rig.core, rig.now_ns, root.job, &n_able), "one may be able");
     cr_assert_eq (cause_of (&rig, 12), 0);
     answer (&rig, 11, PXI_BUSY, probe, MODULE);
@@ -630,7 +628,7 @@ Test (bring, tells_why_a_file_does_not_come)
     want (&rig, 11, true);
     cr_assert_null (did (&rig, PXI_DO_PROGRAM), "the driver knows");
     cr_assert_not (
-        pxi_core_awaits_part (rig.core, &(pxi_message){.module = PROGRAM, .file_bytes = 10}));
+        pxi_core_awaits_part (rig.core, &(pxi_part_message){.module = PROGRAM, .file_bytes = 10}));
     rig_free (&rig);
 }
 

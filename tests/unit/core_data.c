@@ -115,9 +115,9 @@ static bool is_fetched (struct rig *rig, uint64_t run, const px_data *data, bool
     const pxi_message *question = sent (rig, PXI_DATA);
     if (question) {
         pxi_message part = from (data->holder, PXI_DATA);
-        part.word = PXI_DATA_PART;
-        part.sequence = question->sequence;
-        part.data = *data;
+        part.data.word = PXI_DATA_PART;
+        part.data.read = question->data.read;
+        part.data.ref = *data;
         part.blob = 100;
         hear (rig, part);
     }
@@ -152,9 +152,9 @@ static void publish (struct rig *rig, uint64_t publisher, const px_data *data, u
 static uint64_t read_from (struct rig *rig, uint64_t reader, const px_data *data)
 {
     pxi_message question = from (reader, PXI_DATA);
-    question.word = PXI_DATA_READ;
-    question.sequence = 1;
-    question.data = *data;
+    question.data.word = PXI_DATA_READ;
+    question.data.read = 1;
+    question.data.ref = *data;
     hear (rig, question);
     cr_assert_not_null (sent (rig, PXI_DATA));
     return sent (rig, PXI_DATA)->blob;

@@ -435,11 +435,11 @@ Test (device, a_stopped_run_holds_its_slot_until_it_has_ended)
 static pxi_message ask_for_device (uint64_t id, uint64_t probe)
 {
     pxi_message message = probe_from (id, probe, NULL, 1);
-    message.reserve = false;
-    message.for_device = true;
-    message.task = TASK;
-    message.n_items = 100000;
-    message.n_slots = 2;
+    message.probe.reserve = false;
+    message.probe.for_device = true;
+    message.probe.task = TASK;
+    message.probe.n_items = 100000;
+    message.probe.n_slots = 2;
     return message;
 }
 
@@ -450,9 +450,9 @@ static void dispatch_chunk (struct rig *rig, uint64_t lease, uint64_t subtask, u
     attempt.device = device;
     attempt.n_items = 50;
     pxi_message dispatch = from (11, PXI_DISPATCH);
-    dispatch.lease = lease;
-    dispatch.attempts = &attempt;
-    dispatch.n_attempts = 1;
+    dispatch.dispatch.lease = lease;
+    dispatch.dispatch.attempts = &attempt;
+    dispatch.dispatch.n_attempts = 1;
     hear (rig, dispatch);
 }
 
@@ -465,20 +465,22 @@ Test (device, is_leased_while_the_slots_are_busy)
     submit (&rig);
     hear (&rig, ask_for_device (11, 7));
     const pxi_message *offer = sent (&rig, PXI_OFFER);
-    cr_assert (offer && offer->device == 1 && offer->lease && offer->n_slots == 1);
-    cr_assert (offer->device_class == 1 && offer->memory_bytes == 1 << 30 && !offer->item_cost);
+    cr_assert (offer && offer->offer.device == 1 && offer->offer.lease &&
+               offer->offer.n_slots == 1);
+    cr_assert (offer->offer.device_class == 1 && offer->offer.memory_bytes == 1 << 30 &&
+               !offer->offer.item_cost);
     cr_assert_eq (sizes_of (&rig).device_slots_leased, 1);
     cr_assert_eq (sizes_of (&rig).slots_leased, 0);
-    dispatch_chunk (&rig, offer->lease, 30, 1);
+    dispatch_chunk (&rig, offer->offer.lease, 30, 1);
     const pxi_action *run = did (&rig, PXI_DO_RUN);
     cr_assert (run && run->attempt.device == 1);
     cr_assert_eq (sizes_of (&rig).device_slots_leased, 0);
     done_on_device (&rig, run->run, 500000);
     flush (&rig);
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].device, 1);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].device, 1);
     hear (&rig, ask_for_device (11, 8));
-    cr_assert_neq (sent (&rig, PXI_OFFER)->item_cost, 0, "its speed is known now");
-    cr_assert_eq (sent (&rig, PXI_OFFER)->n_slots, 2);
+    cr_assert_neq (sent (&rig, PXI_OFFER)->offer.item_cost, 0, "its speed is known now");
+    cr_assert_eq (sent (&rig, PXI_OFFER)->offer.n_slots, 2);
     rig_free (&rig);
 }
 
@@ -491,8 +493,8 @@ Test (device, that_has_no_slot_free_is_busy)
     hear (&rig, ask_for_device (11, 7));
     hear (&rig, ask_for_device (12, 8));
     cr_assert_not_null (sent (&rig, PXI_BUSY), "one trial at a time");
-    cr_assert_not (sent (&rig, PXI_BUSY)->reserve);
-    cr_assert_gt (sent (&rig, PXI_BUSY)->duration_ns, 0);
+    cr_assert_not (sent (&rig, PXI_BUSY)->busy.is_reserved);
+    cr_assert_gt (sent (&rig, PXI_BUSY)->busy.retry_ns, 0);
     rig_free (&rig);
 }
 
@@ -502,12 +504,12 @@ Test (device, a_lease_of_it_lapses)
     meet (&rig, 11);
     tell_devices (&rig, &gpu, 1);
     hear (&rig, ask_for_device (11, 7));
-    uint64_t lease = sent (&rig, PXI_OFFER)->lease;
+    uint64_t lease = sent (&rig, PXI_OFFER)->offer.lease;
     advance (&rig, 2 * PXI_SECOND);
     cr_assert_eq (sizes_of (&rig).device_slots_held, 0);
     dispatch_chunk (&rig, lease, 30, 1);
     cr_assert_null (did (&rig, PXI_DO_RUN));
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].result, PXI_RESULT_RETURNED);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].result, PXI_RESULT_RETURNED);
     rig_free (&rig);
 }
 
@@ -519,7 +521,7 @@ Test (device, nothing_starts_on_another_than_the_leased_one)
         meet (&rig, 11);
         tell_devices (&rig, two, 2);
         hear (&rig, ask_for_device (11, 7));
-        dispatch_chunk (&rig, sent (&rig, PXI_OFFER)->lease, 30, device);
+        dispatch_chunk (&rig, sent (&rig, PXI_OFFER)->offer.lease, 30, device);
         cr_assert_eq (did (&rig, PXI_DO_RUN) != NULL, device == 1, "%u", device);
         rig_free (&rig);
     }
@@ -530,7 +532,7 @@ Test (device, who_has_none_cannot)
     struct rig rig = rig_new (1);
     meet (&rig, 11);
     hear (&rig, ask_for_device (11, 7));
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOBODY);
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_ENOBODY);
     rig_free (&rig);
 }
 
@@ -540,14 +542,14 @@ Test (device, a_run_that_fails_for_a_master_is_returned_with_the_reason)
     meet (&rig, 11);
     tell_devices (&rig, &gpu, 1);
     hear (&rig, ask_for_device (11, 7));
-    dispatch_chunk (&rig, sent (&rig, PXI_OFFER)->lease, 30, 1);
+    dispatch_chunk (&rig, sent (&rig, PXI_OFFER)->offer.lease, 30, 1);
     fail_on_device (&rig, did (&rig, PXI_DO_RUN)->run, true);
     flush (&rig);
-    const pxi_returned *returned = &sent (&rig, PXI_RESULT)->results[0];
+    const pxi_returned *returned = &sent (&rig, PXI_RESULT)->result.results[0];
     cr_assert (returned->result == PXI_RESULT_RETURNED && returned->device == 1);
     cr_assert_eq (returned->blob, 61);
     hear (&rig, ask_for_device (11, 8));
-    cr_assert_gt (sent (&rig, PXI_CANNOT)->duration_ns, 10 * PXI_SECOND);
+    cr_assert_gt (sent (&rig, PXI_CANNOT)->cannot.pause_ns, 10 * PXI_SECOND);
     rig_free (&rig);
 }
 
@@ -557,7 +559,7 @@ Test (device, a_master_that_is_lost_frees_it)
     meet (&rig, 11);
     tell_devices (&rig, &gpu, 1);
     hear (&rig, ask_for_device (11, 7));
-    dispatch_chunk (&rig, sent (&rig, PXI_OFFER)->lease, 30, 1);
+    dispatch_chunk (&rig, sent (&rig, PXI_OFFER)->offer.lease, 30, 1);
     uint64_t run = did (&rig, PXI_DO_RUN)->run;
     advance (&rig, 5 * PXI_SECOND);
     pxi_run_look look;
@@ -574,18 +576,17 @@ Test (device, a_master_that_finds_a_task_wrong_has_only_that_barred)
     meet (&rig, 11);
     tell_devices (&rig, &gpu, 1);
     pxi_message decline = from (11, PXI_DECLINE), other = ask_for_device (11, 8);
-    decline.device = 1;
-    decline.for_device = true;
-    decline.module = MODULE;
-    decline.task = TASK;
+    decline.decline.device = 1;
+    decline.decline.module = MODULE;
+    decline.decline.task = TASK;
     hear (&rig, decline);
     const pxi_action *ban = did (&rig, PXI_DO_BAN);
     cr_assert (ban && ban->device == 1 && ban->task == TASK && ban->peer == 11);
     hear (&rig, ask_for_device (11, 7));
     cr_assert_not_null (sent (&rig, PXI_CANNOT));
-    other.task = TASK + 1;
+    other.probe.task = TASK + 1;
     hear (&rig, other);
-    cr_assert (sent (&rig, PXI_OFFER) && sent (&rig, PXI_OFFER)->device == 1);
+    cr_assert (sent (&rig, PXI_OFFER) && sent (&rig, PXI_OFFER)->offer.device == 1);
     rig_free (&rig);
 }
 
@@ -596,8 +597,8 @@ static void meet_with_devices (struct rig *rig, uint64_t id)
     pxi_peer_record record = record_of (id);
     record.flags = PXI_PEER_DEVICES;
     pxi_message hello = from (id, PXI_HELLO);
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     hear (rig, hello);
 }
 
@@ -607,7 +608,7 @@ static const pxi_message *asked (const struct rig *rig)
     for (uint32_t i = 0; i < rig->last.n; i++) {
         const pxi_action *action = &rig->last.items[i];
         if (action->kind == PXI_DO_SEND && action->message.kind == PXI_PROBE &&
-            action->message.for_device)
+            action->message.probe.for_device)
             return &action->message;
     }
     return NULL;
@@ -624,21 +625,25 @@ static void begin_asking (struct rig *rig)
 static pxi_message answer_of (uint64_t id, pxi_message_kind kind, uint64_t probe)
 {
     pxi_message answer = from (id, kind);
-    answer.probe = probe;
-    answer.job = (pxi_job_id){ME, 1};
+    if (kind == PXI_OFFER)
+        answer.offer = (pxi_offer_message){.probe = probe, .job = {ME, 1}};
+    else if (kind == PXI_BUSY)
+        answer.busy = (pxi_busy_message){.probe = probe};
+    else
+        answer.cannot = (pxi_cannot_message){.probe = probe};
     return answer;
 }
 
 static uint64_t offer_device (struct rig *rig, uint64_t probe)
 {
     pxi_message offer = answer_of (11, PXI_OFFER, probe);
-    offer.lease = 70;
-    offer.n_slots = 2;
-    offer.duration_ns = 50 * PXI_MS;
-    offer.device = 2;
-    offer.memory_bytes = 1000;
-    offer.fixed_ns = 5;
-    offer.item_cost = 6;
+    offer.offer.lease = 70;
+    offer.offer.n_slots = 2;
+    offer.offer.lease_ns = 50 * PXI_MS;
+    offer.offer.device = 2;
+    offer.offer.memory_bytes = 1000;
+    offer.offer.fixed_ns = 5;
+    offer.offer.item_cost = 6;
     hear (rig, offer);
     const pxi_action *take = take_for (rig, 2);
     cr_assert (take && take->peer == 11 && take->count == 2 && take->task == TASK);
@@ -651,13 +656,14 @@ Test (device, of_another_is_asked_for_and_gets_a_chunk_that_is_cut_for_it)
     struct rig rig = rig_new (1);
     begin_asking (&rig);
     const pxi_message *probe = asked (&rig);
-    cr_assert (probe->to == 11 && probe->task == TASK && probe->n_items == 100000);
-    cr_assert_not (probe->has_inline);
-    hand_chunk (&rig, offer_device (&rig, probe->probe), 40, 5000);
+    cr_assert (probe->to == 11 && probe->probe.task == TASK && probe->probe.n_items == 100000);
+    cr_assert_not (probe->probe.n_attempts);
+    hand_chunk (&rig, offer_device (&rig, probe->probe.id), 40, 5000);
     const pxi_message *dispatch = sent (&rig, PXI_DISPATCH);
-    cr_assert (dispatch && dispatch->lease == 70 && dispatch->attempts[0].device == 2);
-    cr_assert_eq (dispatch->attempts[0].n_items, 5000);
-    hear (&rig, answer_of (11, PXI_BUSY, asked (&rig)->probe));
+    cr_assert (dispatch && dispatch->dispatch.lease == 70 &&
+               dispatch->dispatch.attempts[0].device == 2);
+    cr_assert_eq (dispatch->dispatch.attempts[0].n_items, 5000);
+    hear (&rig, answer_of (11, PXI_BUSY, asked (&rig)->probe.id));
     tell_range (&rig, 90000);
     cr_assert_null (asked (&rig), "it is busy with what it has of us");
     pxi_returned returned = {
@@ -673,9 +679,9 @@ Test (device, who_cannot_is_not_asked_for_a_while)
 {
     struct rig rig = rig_new (1);
     begin_asking (&rig);
-    pxi_message cannot = answer_of (11, PXI_CANNOT, asked (&rig)->probe);
-    cannot.err = PX_ENOBODY;
-    cannot.duration_ns = 100 * PXI_MS;
+    pxi_message cannot = answer_of (11, PXI_CANNOT, asked (&rig)->probe.id);
+    cannot.cannot.err = PX_ENOBODY;
+    cannot.cannot.pause_ns = 100 * PXI_MS;
     hear (&rig, cannot);
     tell_range (&rig, 99000);
     cr_assert_null (asked (&rig));
@@ -692,7 +698,7 @@ Test (device, that_failed_a_chunk_is_not_asked_at_once_and_its_peer_is_not_pause
 {
     struct rig rig = rig_new (1);
     begin_asking (&rig);
-    uint64_t probe = asked (&rig)->probe;
+    uint64_t probe = asked (&rig)->probe.id;
     nothing_left (&rig);
     hand_chunk (&rig, offer_device (&rig, probe), 40, 5000);
     pxi_returned returned = {
@@ -709,18 +715,19 @@ Test (device, of_another_that_is_wrong_is_told_so_and_given_nothing)
 {
     struct rig rig = rig_new (1);
     begin_asking (&rig);
-    uint64_t probe = asked (&rig)->probe;
+    uint64_t probe = asked (&rig)->probe.id;
     tell_wrong (&rig, 11, 2);
     const pxi_message *told = sent (&rig, PXI_DECLINE);
-    cr_assert (told && told->device == 2 && told->for_device && told->module == MODULE &&
-               told->task == TASK);
+    cr_assert (told && told->decline.device == 2 && told->decline.module == MODULE &&
+               told->decline.task == TASK);
     pxi_message offer = answer_of (11, PXI_OFFER, probe);
-    offer.lease = 70;
-    offer.n_slots = 1;
-    offer.device = 2;
+    offer.offer.lease = 70;
+    offer.offer.n_slots = 1;
+    offer.offer.device = 2;
     hear (&rig, offer);
     cr_assert_null (take_for (&rig, 2));
-    cr_assert (sent (&rig, PXI_DECLINE)->lease == 70 && sent (&rig, PXI_DECLINE)->device == 2);
+    cr_assert (sent (&rig, PXI_DECLINE)->decline.lease == 70 &&
+               sent (&rig, PXI_DECLINE)->decline.device == 2);
     rig_free (&rig);
 }
 
@@ -728,12 +735,12 @@ Test (device, of_another_that_is_wrong_for_one_task_is_used_for_others)
 {
     struct rig rig = rig_new (1);
     begin_asking (&rig);
-    pxi_message offer = answer_of (11, PXI_OFFER, asked (&rig)->probe);
+    pxi_message offer = answer_of (11, PXI_OFFER, asked (&rig)->probe.id);
     tell_wrong (&rig, 11, 2);
     tell_range_of (&rig, TASK + 1, 100000);
-    offer.lease = 70;
-    offer.n_slots = 1;
-    offer.device = 2;
+    offer.offer.lease = 70;
+    offer.offer.n_slots = 1;
+    offer.offer.device = 2;
     hear (&rig, offer);
     cr_assert_not_null (take_for (&rig, 2));
     rig_free (&rig);
@@ -743,8 +750,8 @@ Test (device, where_nothing_is_left_to_cut_its_lease_is_given_back)
 {
     struct rig rig = rig_new (1);
     begin_asking (&rig);
-    hand_chunk (&rig, offer_device (&rig, asked (&rig)->probe), 40, 0);
-    cr_assert_eq (sent (&rig, PXI_DECLINE)->lease, 70);
+    hand_chunk (&rig, offer_device (&rig, asked (&rig)->probe.id), 40, 0);
+    cr_assert_eq (sent (&rig, PXI_DECLINE)->decline.lease, 70);
     cr_assert_null (asked (&rig), "until a chunk has ended");
     advance (&rig, PXI_MS);
     cr_assert_null (asked (&rig), "nothing has moved");
@@ -759,7 +766,7 @@ Test (device, of_another_that_is_offered_in_vain_is_asked_for_less_and_less_ofte
     struct rig rig = rig_new (1);
     uint32_t n_asked = 0;
     begin_asking (&rig);
-    uint64_t probe = asked (&rig)->probe, until_ns = rig.now_ns + 100 * PXI_MS;
+    uint64_t probe = asked (&rig)->probe.id, until_ns = rig.now_ns + 100 * PXI_MS;
     while (rig.now_ns < until_ns && n_asked < 1000) {
         hand_chunk (&rig, offer_device (&rig, probe), 40, 0);
         tell_range (&rig, 100000);
@@ -767,7 +774,7 @@ Test (device, of_another_that_is_offered_in_vain_is_asked_for_less_and_less_ofte
             rig.now_ns = pxi_core_wake_ns (rig.core);
             step (&rig, (pxi_event){.kind = PXI_EV_TICK});
         }
-        probe = asked (&rig)->probe;
+        probe = asked (&rig)->probe.id;
         n_asked++;
     }
     cr_assert_leq (n_asked, 8);
@@ -842,7 +849,7 @@ Test (device, of_another_is_asked_again_for_a_launch_after_it_found_nothing)
         meet_with_devices (&rig, 11);
         submit (&rig);
         tell_launch (&rig, TASK, 1);
-        uint64_t token = offer_device (&rig, asked (&rig)->probe);
+        uint64_t token = offer_device (&rig, asked (&rig)->probe.id);
         if (is_next)
             tell_launch (&rig, TASK + 1, 2);
         hand_chunk (&rig, token, 40, 0);
@@ -850,7 +857,7 @@ Test (device, of_another_is_asked_again_for_a_launch_after_it_found_nothing)
         for (; !asked (&rig) && waited_ms < 1000; waited_ms++)
             advance (&rig, PXI_MS);
         cr_assert_leq (waited_ms, is_next ? 2 : 500);
-        cr_assert (asked (&rig)->needs_device);
+        cr_assert (asked (&rig)->probe.needs_device);
         rig_free (&rig);
     }
 }

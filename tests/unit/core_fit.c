@@ -23,8 +23,8 @@ static void submit (struct rig *rig, const char *need)
 static void is_busy (struct rig *rig, uint64_t id, uint64_t probe)
 {
     pxi_message busy = from (id, PXI_BUSY);
-    busy.probe = probe;
-    busy.duration_ns = PXI_SECOND;
+    busy.busy.probe = probe;
+    busy.busy.retry_ns = PXI_SECOND;
     hear (rig, busy);
 }
 
@@ -35,7 +35,7 @@ static uint64_t probe_to (const struct rig *rig, uint64_t id)
         const pxi_message *message = &rig->last.items[i].message;
         if (rig->last.items[i].kind == PXI_DO_SEND && message->kind == PXI_PROBE &&
             message->to == id)
-            return message->probe;
+            return message->probe.id;
     }
     return 0;
 }
@@ -43,10 +43,10 @@ static uint64_t probe_to (const struct rig *rig, uint64_t id)
 static void is_unfit (struct rig *rig, uint64_t id, uint64_t probe, uint64_t distance)
 {
     pxi_message cannot = from (id, PXI_CANNOT);
-    cannot.probe = probe;
-    cannot.err = PX_ENOBODY;
-    cannot.sequence = distance;
-    cannot.duration_ns = PXI_SECOND;
+    cannot.cannot.probe = probe;
+    cannot.cannot.err = PX_ENOBODY;
+    cannot.cannot.distance = distance;
+    cannot.cannot.pause_ns = PXI_SECOND;
     hear (rig, cannot);
 }
 
@@ -69,13 +69,14 @@ Test (fit, a_peer_runs_only_what_it_fits)
     meet (&rig, 11);
     pxi_attempt inlined = attempt_of (7, 1);
     pxi_message probe = probe_from (11, 1, &inlined, 1);
-    probe.need = "gpu=h100";
+    probe.probe.need = "gpu=h100";
     hear (&rig, probe);
-    cr_assert_eq (sent (&rig, PXI_CANNOT)->err, PX_ENOBODY);
-    cr_assert_neq (sent (&rig, PXI_CANNOT)->sequence, 0);
-    cr_assert_str_eq (sent (&rig, PXI_CANNOT)->need, "gpu=h100", "for its driver, which says why");
+    cr_assert_eq (sent (&rig, PXI_CANNOT)->cannot.err, PX_ENOBODY);
+    cr_assert_neq (sent (&rig, PXI_CANNOT)->cannot.distance, 0);
+    cr_assert_str_eq (sent (&rig, PXI_CANNOT)->cannot.need, "gpu=h100",
+                      "for its driver, which says why");
     cr_assert_null (did (&rig, PXI_DO_RUN));
-    probe.need = "gpu=a100";
+    probe.probe.need = "gpu=a100";
     hear (&rig, probe);
     cr_assert_not_null (did (&rig, PXI_DO_RUN));
     cr_assert_not (did (&rig, PXI_DO_RUN)->elsewhere);
@@ -89,14 +90,14 @@ Test (fit, a_peer_that_offers_no_device_still_fits)
         pxi_peer_record record = record_of (11);
         pxi_message hello = from (11, PXI_HELLO);
         record.flags |= PXI_PEER_DEVICES;
-        hello.records = &record;
-        hello.n_records = 1;
+        hello.gossip.records = &record;
+        hello.gossip.n_records = 1;
         hear (&rig, hello);
         submit (&rig, "memory>=2000");
         is_busy (&rig, 11, probe_to (&rig, 11));
         step (&rig,
               (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .task = 3, .n_items = 1000});
-        cr_assert (sent (&rig, PXI_PROBE) && sent (&rig, PXI_PROBE)->for_device);
+        cr_assert (sent (&rig, PXI_PROBE) && sent (&rig, PXI_PROBE)->probe.for_device);
         is_unfit (&rig, 11, probe_to (&rig, 11), distance);
         cr_assert_eq (cause_of (&rig, 11) == PX_BYSTANDER_UNFIT, distance);
         rig_free (&rig);
@@ -110,13 +111,13 @@ Test (fit, a_dispatch_to_a_peer_that_does_not_fit_comes_back)
     meet (&rig, 11);
     const pxi_attempt attempt = attempt_of (7, 1);
     pxi_message dispatch = from (11, PXI_DISPATCH);
-    dispatch.lease = 3;
-    dispatch.attempts = &attempt;
-    dispatch.n_attempts = 1;
-    dispatch.need = "gpu=a100";
+    dispatch.dispatch.lease = 3;
+    dispatch.dispatch.attempts = &attempt;
+    dispatch.dispatch.n_attempts = 1;
+    dispatch.dispatch.need = "gpu=a100";
     hear (&rig, dispatch);
     cr_assert_null (did (&rig, PXI_DO_RUN));
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].result, PXI_RESULT_RETURNED);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].result, PXI_RESULT_RETURNED);
     rig_free (&rig);
 }
 
@@ -211,16 +212,16 @@ Test (fit, an_offer_that_nobody_asked_for_is_used_only_if_its_peer_fits)
     active (&rig, ME, 1, 1, 0, 1);
     step (&rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 5});
     hand_over (&rig, did (&rig, PXI_DO_TAKE)->token, 7, 9, 8);
-    uint64_t probe = sent (&rig, PXI_PROBE)->probe;
-    cr_assert_str_eq (sent (&rig, PXI_PROBE)->need, "gpu=a100");
+    uint64_t probe = sent (&rig, PXI_PROBE)->probe.id;
+    cr_assert_str_eq (sent (&rig, PXI_PROBE)->probe.need, "gpu=a100");
     pxi_message offer = from (11, PXI_OFFER);
-    offer.lease = 3;
-    offer.n_slots = 1;
-    offer.duration_ns = PXI_SECOND;
+    offer.offer.lease = 3;
+    offer.offer.n_slots = 1;
+    offer.offer.lease_ns = PXI_SECOND;
     hear (&rig, offer);
-    cr_assert_eq (sent (&rig, PXI_DECLINE)->lease, 3, "it has not answered yet");
-    offer.lease = 4;
-    offer.probe = probe;
+    cr_assert_eq (sent (&rig, PXI_DECLINE)->decline.lease, 3, "it has not answered yet");
+    offer.offer.lease = 4;
+    offer.offer.probe = probe;
     hear (&rig, offer);
     cr_assert_not_null (did (&rig, PXI_DO_TAKE));
     rig_free (&rig);
@@ -237,10 +238,10 @@ static void take_one (struct rig *rig, uint64_t subtask)
 static void takes_subtask (struct rig *rig, uint64_t id)
 {
     pxi_message offer = from (id, PXI_OFFER);
-    offer.probe = probe_to (rig, id);
-    offer.lease = 3;
-    offer.n_slots = 1;
-    offer.duration_ns = PXI_SECOND;
+    offer.offer.probe = probe_to (rig, id);
+    offer.offer.lease = 3;
+    offer.offer.n_slots = 1;
+    offer.offer.lease_ns = PXI_SECOND;
     active (rig, ME, 1, 1, 0, 1);
     step (rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 2});
     hear (rig, offer);
@@ -285,10 +286,10 @@ static void refuses_for (struct rig *rig, uint64_t id, px_err err, uint64_t dura
         const uint64_t probe = probe_to (rig, id);
         if (probe) {
             pxi_message cannot = from (id, PXI_CANNOT);
-            cannot.probe = probe;
-            cannot.err = err;
-            cannot.sequence = 5;
-            cannot.duration_ns = PXI_SECOND;
+            cannot.cannot.probe = probe;
+            cannot.cannot.err = err;
+            cannot.cannot.distance = 5;
+            cannot.cannot.pause_ns = PXI_SECOND;
             hear (rig, cannot);
         } else if (rig->token) {
             take_one (rig, subtask++);

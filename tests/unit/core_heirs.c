@@ -18,13 +18,12 @@ static const pxi_job_id job = {THEM, 3};
 static pxi_message inherit_from (uint64_t id, uint64_t number, const pxi_attempt *root)
 {
     pxi_message message = from (id, PXI_INHERIT);
-    message.job = job;
-    message.sequence = number;
-    message.n_heirs = 2;
-    message.heirs[0] = id;
-    message.heirs[1] = ME;
-    message.attempts = root;
-    message.n_attempts = root != NULL;
+    message.inherit.job = job;
+    message.inherit.run = number;
+    message.inherit.n_heirs = 2;
+    message.inherit.heirs[0] = id;
+    message.inherit.heirs[1] = ME;
+    message.inherit.root = root;
     return message;
 }
 
@@ -46,7 +45,7 @@ static void become_heir (struct rig *rig, uint64_t of)
     const pxi_attempt root = root_of (ROOT);
     hear (rig, inherit_from (of, 1, &root));
     cr_assert_not_null (sent (rig, PXI_HEIR));
-    cr_expect (sent (rig, PXI_HEIR)->accepted);
+    cr_expect (sent (rig, PXI_HEIR)->heir.has_root);
     cr_expect_eq (n_kept (rig), 1);
 }
 
@@ -83,7 +82,7 @@ Test (heir, that_is_not_listed_forgets_the_root)
     struct rig rig = rig_inheriting ();
     become_heir (&rig, 12);
     pxi_message others = inherit_from (12, 1, NULL);
-    others.heirs[1] = 13;
+    others.inherit.heirs[1] = 13;
     hear (&rig, others);
     cr_expect_eq (n_kept (&rig), 0);
     cr_assert_not_null (did (&rig, PXI_DO_FORGET));
@@ -99,9 +98,9 @@ Test (heir, tells_an_older_run_that_it_has_been_taken_over)
     hear (&rig, inherit_from (12, 1, NULL));
     const pxi_message *answer = sent (&rig, PXI_HEIR);
     cr_assert_not_null (answer);
-    cr_expect_eq (answer->err, PX_ESTALE);
-    cr_expect_eq (answer->home, 13);
-    cr_expect_eq (answer->sequence, 2);
+    cr_expect_eq (answer->heir.word, PXI_HEIR_OUTRUN);
+    cr_expect_eq (answer->heir.runner, 13);
+    cr_expect_eq (answer->heir.run, 2);
     rig_free (&rig);
 }
 
@@ -130,12 +129,12 @@ Test (heir, is_no_peer_that_runs_the_root_itself_or_does_not_inherit)
                             .attempt = {.job = job, .module = MODULE, .blob = 500}});
     cr_assert_not_null (did (&rig, PXI_DO_RUN));
     hear (&rig, inherit_from (12, 1, &root));
-    cr_expect_eq (sent (&rig, PXI_HEIR)->err, PX_ESTATE);
+    cr_expect_eq (sent (&rig, PXI_HEIR)->heir.err, PX_ESTATE);
     cr_expect_eq (did (&rig, PXI_DO_FORGET)->blob, ROOT);
     rig_free (&rig);
     rig = rig_new (1);
     hear (&rig, inherit_from (12, 1, &root));
-    cr_expect_eq (sent (&rig, PXI_HEIR)->err, PX_ESTATE);
+    cr_expect_eq (sent (&rig, PXI_HEIR)->heir.err, PX_ESTATE);
     cr_expect_eq (n_kept (&rig), 0);
     rig_free (&rig);
 }
@@ -150,10 +149,11 @@ static uint32_t n_asked_within (struct rig *rig, uint64_t ns)
         const pxi_message *inherit = sent (rig, PXI_INHERIT);
         if (!inherit)
             continue;
-        n += inherit->n_attempts;
+        n += inherit->inherit.root != NULL;
         pxi_message refusal = from (inherit->to, PXI_HEIR);
-        refusal.job = inherit->job;
-        refusal.err = PX_ESTATE;
+        refusal.heir.word = PXI_HEIR_REFUSES;
+        refusal.heir.job = inherit->inherit.job;
+        refusal.heir.err = PX_ESTATE;
         hear (rig, refusal);
     }
     return n;
@@ -178,7 +178,7 @@ Test (heir, gives_a_job_up_whose_need_no_host_fits)
     pxi_attempt root = root_of (ROOT);
     pxi_message inherit = inherit_from (12, 1, &root);
     uint32_t n_able;
-    inherit.need = "gpu=a100";
+    inherit.inherit.need = "gpu=a100";
     hear (&rig, inherit);
     cr_assert (begins_within (&rig, 10 * PXI_SECOND));
     cr_assert (did (&rig, PXI_DO_RUN)->elsewhere);
@@ -194,8 +194,8 @@ static bool is_lost_within (struct rig *rig, uint64_t ns, pxi_request_word word)
 {
     const pxi_request_note note = {pxi_outcome_name (job), word, 0};
     pxi_message answer = from (12, PXI_ANSWER);
-    answer.requests = &note;
-    answer.n_requests = 1;
+    answer.request.notes = &note;
+    answer.request.n_notes = 1;
     hear (rig, answer);
     for (uint64_t until_ns = rig->now_ns + ns; rig->now_ns < until_ns;) {
         rig->now_ns = pxi_core_wake_ns (rig->core);
@@ -238,11 +238,11 @@ static uint64_t arrives (struct rig *rig, uint64_t number, uint32_t size_bytes)
     const pxi_request_note note = {pxi_outcome_name ((pxi_job_id){THEM, number}), PXI_REQUEST_KNOWN,
                                    0};
     pxi_message answer = from (12, PXI_ANSWER);
-    answer.requests = &note;
-    answer.n_requests = 1;
-    answer.accepted = true;
+    answer.request.notes = &note;
+    answer.request.n_notes = 1;
+    answer.has_bytes = true;
     answer.blob = number;
-    answer.file_bytes = size_bytes;
+    answer.request.result_bytes = size_bytes;
     hear (rig, answer);
     const pxi_action *forget = did (rig, PXI_DO_FORGET);
     cr_assert (!forget || forget->count == PXI_OUTCOME_EVICTED);

@@ -54,18 +54,18 @@ typedef enum story_end {
 static bool attempt_sent (const struct rig *rig, pxi_message *probe, pxi_key *key)
 {
     const pxi_message *asked = sent (rig, PXI_PROBE);
-    if (!asked || !asked->n_attempts)
+    if (!asked || !asked->probe.n_attempts)
         return false;
     *probe = *asked;
-    *key = asked->attempts[0].key;
+    *key = asked->probe.attempts[0].key;
     return true;
 }
 
 static void accept_probe (struct rig *rig, ledger *held, const pxi_message *probe)
 {
     pxi_message offer = from (probe->to, PXI_OFFER);
-    offer.probe = probe->probe;
-    offer.accepted = true;
+    offer.offer.probe = probe->probe.id;
+    offer.offer.has_started = true;
     hear (rig, offer);
     settle (held, rig);
 }
@@ -226,8 +226,8 @@ static bool use_shared (struct rig *rig, pxi_shared_name name)
     bool asked = sent (rig, PXI_FETCH) != NULL;
     if (asked) {
         pxi_message shared = from (11, PXI_SHARED);
-        shared.shared = name;
-        shared.accepted = true;
+        shared.shared.name = name;
+        shared.has_bytes = true;
         shared.blob = 100000 + name.digest[0];
         hear (rig, shared);
     }
@@ -270,18 +270,18 @@ static const pxi_device_look gpu = {
 static void send_chunk_that_waits (struct rig *rig, uint64_t subtask)
 {
     pxi_message probe = probe_from (11, subtask, NULL, 1);
-    probe.reserve = false;
-    probe.for_device = true;
-    probe.n_items = 1000;
+    probe.probe.reserve = false;
+    probe.probe.for_device = true;
+    probe.probe.n_items = 1000;
     hear (rig, probe);
     pxi_attempt attempt = attempt_of (subtask, 1);
     attempt.device = 1;
     attempt.n_items = 50;
     attempt.shared = shared_of (5, 1000);
     pxi_message dispatch = from (11, PXI_DISPATCH);
-    dispatch.lease = sent (rig, PXI_OFFER)->lease;
-    dispatch.attempts = &attempt;
-    dispatch.n_attempts = 1;
+    dispatch.dispatch.lease = sent (rig, PXI_OFFER)->offer.lease;
+    dispatch.dispatch.attempts = &attempt;
+    dispatch.dispatch.n_attempts = 1;
     hear (rig, dispatch);
     cr_assert_null (did (rig, PXI_DO_RUN), "it waits");
 }
@@ -290,8 +290,8 @@ static void cancel (struct rig *rig, uint64_t subtask)
 {
     const pxi_key key = {subtask, 1};
     pxi_message message = from (11, PXI_CANCEL);
-    message.keys = &key;
-    message.n_keys = 1;
+    message.cancel.keys = &key;
+    message.cancel.n_keys = 1;
     hear (rig, message);
 }
 
@@ -316,7 +316,7 @@ Test (core_held, slots_are_counted_without_the_chunks_of_devices)
     }
     hear (&rig, probe_from (12, 8, NULL, 2));
     cr_assert_not_null (sent (&rig, PXI_OFFER), "one slot is free");
-    cr_assert_eq (sent (&rig, PXI_OFFER)->n_slots, 1);
+    cr_assert_eq (sent (&rig, PXI_OFFER)->offer.n_slots, 1);
     finish (&rig, run, 60);
     rig_free (&rig);
 }

@@ -10,8 +10,8 @@ static struct rig rig_with_worker (void)
     pxi_peer_record record = record_of (WORKER);
     pxi_message hello = from (WORKER, PXI_HELLO);
     record.slots = WORKER_SLOTS;
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     rig.now_ns = PXI_MS;
     hear (&rig, hello);
     return rig;
@@ -23,12 +23,7 @@ static void place (struct rig *rig, uint32_t number, pxi_message_kind kind)
     submit_with_surplus (rig, 9);
     hand_over (rig, rig->token, 1, number, 8);
     cr_assert_not_null (sent (rig, PXI_PROBE));
-    pxi_message answer = from (WORKER, kind);
-    answer.probe = sent (rig, PXI_PROBE)->probe;
-    answer.accepted = kind == PXI_OFFER;
-    answer.reserve = kind == PXI_BUSY;
-    answer.err = kind == PXI_CANNOT ? PX_ESYSTEM : PX_OK;
-    hear (rig, answer);
+    hear (rig, probe_answer (sent (rig, PXI_PROBE), kind, true));
 }
 
 static void expect_idle (const struct rig *rig, pxi_idle_hints hints, px_idle_cause cause,

@@ -34,8 +34,8 @@ static void serve (struct rig *rig, uint64_t master, pxi_key key, uint32_t size_
 static const pxi_message *ask (struct rig *rig, uint64_t master, pxi_key key, uint64_t sending_ns)
 {
     pxi_message handshake = from (master, PXI_HANDSHAKE);
-    handshake.keys = &key;
-    handshake.n_keys = 1;
+    handshake.handshake.keys = &key;
+    handshake.handshake.n_keys = 1;
     step (rig,
           (pxi_event){.kind = PXI_EV_MESSAGE, .message = &handshake, .sending_ns = sending_ns});
     const pxi_message *ack = sent (rig, PXI_HANDSHAKE_ACK);
@@ -54,9 +54,9 @@ Test (core, results_whose_numbers_are_those_of_their_masters_are_told_apart)
     serve (&rig, A, keys[0], 8);
     serve (&rig, B, keys[1], 8);
     advance (&rig, PXI_SECOND / 2);
-    cr_expect_eq (ask (&rig, A, keys[0], 0)->n_reports, 1);
+    cr_expect_eq (ask (&rig, A, keys[0], 0)->ack.n_reports, 1);
     cr_expect_not_null (sent (&rig, PXI_RESULT), "it was lost: it is sent again");
-    cr_expect_eq (ask (&rig, B, keys[1], 0)->n_reports, 1);
+    cr_expect_eq (ask (&rig, B, keys[1], 0)->ack.n_reports, 1);
     cr_expect_not_null (sent (&rig, PXI_RESULT));
     rig_free (&rig);
 }
@@ -72,12 +72,12 @@ static void expect_reports_of_a_large_result (uint64_t rtt_ns)
     for (uint32_t i = 0; i < 20; i++) {
         advance (&rig, PXI_SECOND / 2);
         const pxi_message *ack = ask (&rig, A, key, PXI_SECOND);
-        cr_assert_eq (ack->n_reports, 1);
-        cr_expect_eq (ack->reports[0].run_ns, 0);
+        cr_assert_eq (ack->ack.n_reports, 1);
+        cr_expect_eq (ack->ack.reports[0].run_ns, 0);
         cr_expect_null (sent (&rig, PXI_RESULT));
     }
     advance (&rig, PXI_SECOND / 2);
-    cr_expect_eq (ask (&rig, A, key, 0)->n_reports, 0, "nothing is on its way: it is lost");
+    cr_expect_eq (ask (&rig, A, key, 0)->ack.n_reports, 0, "nothing is on its way: it is lost");
     rig_free (&rig);
 }
 
@@ -119,10 +119,10 @@ Test (core, a_slot_is_held_until_the_timer_of_its_lease_has_run)
     pxi_attempt attempt = attempt_of (1, 1);
     attempt.size_bytes = 32 << 20;
     pxi_message dispatch = from (A, PXI_DISPATCH);
-    dispatch.lease = sent (&rig, PXI_OFFER)->lease;
-    dispatch.attempts = &attempt;
-    dispatch.n_attempts = 1;
-    cr_assert_neq (dispatch.lease, 0);
+    dispatch.dispatch.lease = sent (&rig, PXI_OFFER)->offer.lease;
+    dispatch.dispatch.attempts = &attempt;
+    dispatch.dispatch.n_attempts = 1;
+    cr_assert_neq (dispatch.dispatch.lease, 0);
     rig.now_ns += PXI_SECOND;
     hear (&rig, dispatch);
     cr_assert_not_null (did (&rig, PXI_DO_RUN));
@@ -140,7 +140,7 @@ Test (core, better_values_of_two_jobs_are_both_sent)
     step (&rig, (pxi_event){.kind = PXI_EV_BETTER, .job = {A, 2}});
     for (uint64_t job = 1; job <= 2; job++) {
         const pxi_message *message = sent (&rig, PXI_HANDSHAKE_ACK);
-        cr_assert (message && message->job.number == job);
+        cr_assert (message && message->best_job.number == job);
         rig.now_ns += 50 * PXI_MS;
         step (&rig, (pxi_event){.kind = PXI_EV_TICK});
     }

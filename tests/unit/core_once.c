@@ -31,8 +31,8 @@ static struct rig rig_with (uint64_t peer)
 static void is_accepted (struct rig *rig, uint64_t peer)
 {
     pxi_message offer = from (peer, PXI_OFFER);
-    offer.probe = sent (rig, PXI_PROBE)->probe;
-    offer.accepted = true;
+    offer.offer.probe = sent (rig, PXI_PROBE)->probe.id;
+    offer.offer.has_started = true;
     hear (rig, offer);
 }
 
@@ -60,7 +60,7 @@ static void expect_lost (const struct rig *rig, uint64_t peer)
 Test (once, a_lost_peer_ends_what_it_had)
 {
     struct rig rig = rig_with (11);
-    cr_assert (sent (&rig, PXI_PROBE)->attempts[0].once);
+    cr_assert (sent (&rig, PXI_PROBE)->probe.attempts[0].once);
     is_accepted (&rig, 11);
     wait (&rig, 10 * PXI_SECOND);
     expect_lost (&rig, 11);
@@ -93,7 +93,7 @@ Test (once, a_late_answer_may_still_say_that_nothing_has_started)
 {
     struct rig rig = rig_with (11);
     pxi_message busy = from (11, PXI_BUSY);
-    busy.probe = sent (&rig, PXI_PROBE)->probe;
+    busy.busy.probe = sent (&rig, PXI_PROBE)->probe.id;
     wait (&rig, 2 * PXI_SECOND);
     cr_assert_null (did (&rig, PXI_DO_COMPLETE), "the peer is not lost yet");
     hear (&rig, busy);
@@ -111,6 +111,6 @@ Test (once, a_worker_that_leaves_says_that_it_had_started)
     hear (&rig, probe_from (11, 1, &attempt, 1));
     cr_assert_not_null (did (&rig, PXI_DO_RUN));
     step (&rig, (pxi_event){.kind = PXI_EV_DRAIN, .flag = true});
-    cr_assert_eq (sent (&rig, PXI_RESULT)->results[0].result, PXI_RESULT_LOST);
+    cr_assert_eq (sent (&rig, PXI_RESULT)->result.results[0].result, PXI_RESULT_LOST);
     rig_free (&rig);
 }

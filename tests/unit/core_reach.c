@@ -15,8 +15,8 @@ static void hear_of (struct rig *rig, pxi_message_kind kind, uint64_t id,
                      const pxi_peer_record *records, uint32_t n, pxi_address called)
 {
     pxi_message message = from (id, kind);
-    message.records = records;
-    message.n_records = n;
+    message.gossip.records = records;
+    message.gossip.n_records = n;
     step (rig, (pxi_event){.kind = PXI_EV_MESSAGE, .message = &message, .address = called});
 }
 
@@ -45,9 +45,9 @@ static const pxi_action *next_to (struct rig *rig, pxi_message_kind kind, uint64
 
 static const pxi_peer_record *told_of (const pxi_message *message, uint64_t id)
 {
-    for (uint32_t i = 0; i < message->n_records; i++) {
-        if (message->records[i].id == id)
-            return &message->records[i];
+    for (uint32_t i = 0; i < message->gossip.n_records; i++) {
+        if (message->gossip.records[i].id == id)
+            return &message->gossip.records[i];
     }
     return NULL;
 }
@@ -240,8 +240,8 @@ Test (core, a_peer_whose_clock_was_set_back_is_welcome_at_once)
     gossip.from_incarnation = 100;
     gossip.to = 2;
     gossip.to_incarnation = 901;
-    gossip.records = records;
-    gossip.n_records = 2;
+    gossip.gossip.records = records;
+    gossip.gossip.n_records = 2;
     hear (&again, gossip);
     cr_assert_eq (sent (&again, PXI_GOSSIP_REPLY)->from_incarnation, 901);
     rig_free (&first);
@@ -259,9 +259,9 @@ static void follow_former_self (pxi_message_kind last_word)
     former.from_incarnation = record.incarnation = 900;
     present.from_incarnation = own.incarnation = 500;
     former.to_incarnation = present.to_incarnation = 100;
-    former.records = &record;
-    present.records = &own;
-    former.n_records = present.n_records = 1;
+    former.gossip.records = &record;
+    present.gossip.records = &own;
+    former.gossip.n_records = present.gossip.n_records = 1;
     rig.now_ns = PXI_SECOND;
     hear (&rig, former);
     former.kind = last_word;
@@ -296,15 +296,15 @@ Test (core, a_later_peer_of_the_same_name_is_refused_by_the_first)
     later.incarnation = hello.from_incarnation = 900;
     later.address.port = 7;
     hello.to = hello.to_incarnation = 0;
-    hello.records = &later;
-    hello.n_records = 1;
+    hello.gossip.records = &later;
+    hello.gossip.n_records = 1;
     hear (&rig, hello);
-    cr_assert_eq (sent (&rig, PXI_REFUSED)->err, PX_EDUPLICATE);
+    cr_assert_eq (sent (&rig, PXI_REFUSED)->refused.err, PX_EDUPLICATE);
     records[1] = later;
     gossip.to = 2;
     gossip.to_incarnation = 500;
-    gossip.records = records;
-    gossip.n_records = 2;
+    gossip.gossip.records = records;
+    gossip.gossip.n_records = 2;
     hear (&rig, gossip);
     cr_assert_eq (sent (&rig, PXI_REFUSED)->to_incarnation, 900);
     rig_free (&rig);
@@ -387,11 +387,11 @@ Test (core, guests_that_have_left_hide_no_peer_from_the_next_one)
         pxi_peer_record record = record_of (guest);
         pxi_message hello = from (guest, PXI_HELLO);
         record.flags = PXI_PEER_GUEST;
-        hello.records = &record;
-        hello.n_records = 1;
+        hello.gossip.records = &record;
+        hello.gossip.n_records = 1;
         hear (&rig, hello);
-        cr_assert_eq (sent (&rig, PXI_WELCOME)->n_records, 2);
-        cr_assert_eq (sent (&rig, PXI_WELCOME)->records[1].id, 11);
+        cr_assert_eq (sent (&rig, PXI_WELCOME)->gossip.n_records, 2);
+        cr_assert_eq (sent (&rig, PXI_WELCOME)->gossip.records[1].id, 11);
         hear (&rig, from (guest, PXI_LEAVE));
     }
     rig_free (&rig);

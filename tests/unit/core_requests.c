@@ -188,8 +188,8 @@ Test (homes, are_no_guests_if_others_are_there)
     pxi_peer_record guest = record_of (2);
     guest.flags |= PXI_PEER_GUEST;
     pxi_message hello = from (2, PXI_HELLO);
-    hello.records = &guest;
-    hello.n_records = 1;
+    hello.gossip.records = &guest;
+    hello.gossip.n_records = 1;
     hear (&rig, hello);
     for (uint64_t request = 1; request <= 100; request++) {
         const pxi_request_name name = name_of (request);
@@ -203,11 +203,11 @@ static void say (struct rig *rig, uint64_t id, pxi_request_word word, uint64_t b
 {
     const pxi_request_note note = {ours (rig), word, 0};
     pxi_message request = from (id, PXI_REQUEST);
-    request.requests = &note;
-    request.n_requests = 1;
-    request.accepted = blob != 0;
+    request.request.notes = &note;
+    request.request.n_notes = 1;
+    request.has_bytes = blob != 0;
     request.blob = blob;
-    request.file_bytes = blob ? 400 : 0;
+    request.request.result_bytes = blob ? 400 : 0;
     hear (rig, request);
 }
 
@@ -217,9 +217,9 @@ Test (asked, a_home_has_one_peer_compute_and_gives_the_result_to_others)
     meet (&rig, 11);
     meet (&rig, 12);
     say (&rig, 11, PXI_REQUEST_WANTED, 0);
-    cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_COMPUTE);
+    cr_expect_eq (sent (&rig, PXI_ANSWER)->request.notes[0].word, PXI_REQUEST_COMPUTE);
     say (&rig, 12, PXI_REQUEST_WANTED, 0);
-    cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_WAIT);
+    cr_expect_eq (sent (&rig, PXI_ANSWER)->request.notes[0].word, PXI_REQUEST_WAIT);
     say (&rig, 11, PXI_REQUEST_KNOWN, 50);
     cr_expect_eq (sent (&rig, PXI_ANSWER)->to, 12);
     cr_expect_eq (sent (&rig, PXI_ANSWER)->blob, 50);
@@ -241,7 +241,8 @@ Test (asked, a_home_hears_of_a_result_that_replaces_another)
     recall (&rig, &name, 51, true);
     const pxi_message *told = sent (&rig, PXI_REQUEST);
     cr_assert_not_null (told);
-    cr_expect (told->to == 11 && told->requests[0].word == PXI_REQUEST_KNOWN && told->blob == 51);
+    cr_expect (told->to == 11 && told->request.notes[0].word == PXI_REQUEST_KNOWN &&
+               told->blob == 51);
     rig_free (&rig);
 }
 
@@ -262,7 +263,7 @@ static pxi_request_word word_for (const struct rig *rig, uint64_t id)
         const pxi_message *message = &rig->last.items[i].message;
         if (rig->last.items[i].kind == PXI_DO_SEND && message->kind == PXI_REQUEST &&
             message->to == id)
-            return message->requests[0].word;
+            return message->request.notes[0].word;
     }
     return 0;
 }
@@ -300,7 +301,7 @@ Test (asked, a_home_has_the_next_peer_compute_if_the_first_is_lost)
     }
     cr_assert_not_null (answer);
     cr_expect_eq (answer->to, 12);
-    cr_expect_eq (answer->requests[0].word, PXI_REQUEST_COMPUTE);
+    cr_expect_eq (answer->request.notes[0].word, PXI_REQUEST_COMPUTE);
     rig_free (&rig);
 }
 
@@ -311,13 +312,13 @@ Test (asked, a_home_has_one_more_peer_compute_what_is_late)
         meet (&rig, id);
     say (&rig, 11, PXI_REQUEST_WANTED, 0);
     say (&rig, 12, PXI_REQUEST_LATE, 0);
-    cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_COMPUTE);
+    cr_expect_eq (sent (&rig, PXI_ANSWER)->request.notes[0].word, PXI_REQUEST_COMPUTE);
     say (&rig, 13, PXI_REQUEST_LATE, 0);
-    cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_WAIT,
+    cr_expect_eq (sent (&rig, PXI_ANSWER)->request.notes[0].word, PXI_REQUEST_WAIT,
                   "two compute it already");
     say (&rig, 11, PXI_REQUEST_DROPPED, 0);
     say (&rig, 13, PXI_REQUEST_WANTED, 0);
-    cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_WAIT,
+    cr_expect_eq (sent (&rig, PXI_ANSWER)->request.notes[0].word, PXI_REQUEST_WAIT,
                   "the second one goes on");
     say (&rig, 12, PXI_REQUEST_KNOWN, 50);
     cr_expect_eq (sent (&rig, PXI_ANSWER)->to, 13);
@@ -335,15 +336,15 @@ Test (asked, a_newcomer_hears_which_peer_is_the_home)
     while (pxi_request_home (rig.core, &note.name) != 12)
         note.name.digest[0]++;
     pxi_message request = from (11, PXI_REQUEST);
-    request.requests = &note;
-    request.n_requests = 1;
+    request.request.notes = &note;
+    request.request.n_notes = 1;
     hear (&rig, request);
-    cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_ELSEWHERE);
-    cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].peer, 12);
-    cr_expect_eq (sent (&rig, PXI_GOSSIP)->records[1].id, 12, "it may not know that peer");
+    cr_expect_eq (sent (&rig, PXI_ANSWER)->request.notes[0].word, PXI_REQUEST_ELSEWHERE);
+    cr_expect_eq (sent (&rig, PXI_ANSWER)->request.notes[0].peer, 12);
+    cr_expect_eq (sent (&rig, PXI_GOSSIP)->gossip.records[1].id, 12, "it may not know that peer");
     note.peer = 12;
     hear (&rig, request);
-    cr_expect_eq (sent (&rig, PXI_ANSWER)->requests[0].word, PXI_REQUEST_COMPUTE,
+    cr_expect_eq (sent (&rig, PXI_ANSWER)->request.notes[0].word, PXI_REQUEST_COMPUTE,
                   "it has not found that peer");
     rig_free (&rig);
 }

@@ -96,10 +96,10 @@ Test (core_resources, resources_stay_offered_after_a_lapsed_lease_but_not_to_a_d
     struct rig rig = rig_waiting ();
     const pxi_demand demand = {.each = ONE_GPU, .count = 1};
     pxi_message probe = probe_from (THEM, 1, NULL, 2);
-    probe.demands = &demand;
-    probe.n_demands = 1;
+    probe.probe.demands.items = &demand;
+    probe.probe.demands.n = 1;
     hear (&rig, probe);
-    cr_assert_eq (sent (&rig, PXI_BUSY)->resources.memory_mib, 1000);
+    cr_assert_eq (sent (&rig, PXI_BUSY)->busy.capacity.memory_mib, 1000);
     advance (&rig, 500 * PXI_MS);
     cr_assert_eq (pxi_core_resources (rig.core).reserved.gpus, 1);
     advance (&rig, 3 * PXI_SECOND);
@@ -182,12 +182,12 @@ Test (core_resources, a_suspended_root_resumes_when_its_subtask_takes_the_last_s
 static uint64_t offer_cpu (struct rig *rig, uint64_t lease)
 {
     pxi_message offer = from (2, PXI_OFFER);
-    offer.job = (pxi_job_id){ME, 1};
-    offer.lease = lease;
-    offer.n_slots = offer.resources.cpus = 1;
+    offer.offer.job = (pxi_job_id){ME, 1};
+    offer.offer.lease = lease;
+    offer.offer.n_slots = offer.offer.resources.cpus = 1;
     hear (rig, offer);
     const pxi_message *dispatch = sent (rig, PXI_DISPATCH);
-    return dispatch ? dispatch->attempts[0].key.subtask : 0;
+    return dispatch ? dispatch->dispatch.attempts[0].key.subtask : 0;
 }
 
 Test (core_resources, a_suspended_root_resumes_when_its_subtask_starts_elsewhere)
@@ -251,8 +251,8 @@ Test (core_resources, an_overdue_claim_is_served_late_beside_a_neighbour_that_us
         step (&rig, (pxi_event){.kind = PXI_EV_NEIGHBOURS, .count = 1});
         for (uint64_t i = 0; i < 1200 && !pxi_core_resources (rig.core).reserved.gpus; i++) {
             pxi_message probe = probe_from (THEM, 1 + i, NULL, 2);
-            probe.demands = &demand;
-            probe.n_demands = 1;
+            probe.probe.demands.items = &demand;
+            probe.probe.demands.n = 1;
             hear (&rig, probe);
             advance (&rig, 10 * PXI_MS);
         }

@@ -104,9 +104,23 @@ static inline pxi_message from (uint64_t id, pxi_message_kind kind)
 static inline pxi_message result_from (uint64_t id, const pxi_returned *returned)
 {
     pxi_message message = from (id, PXI_RESULT);
-    message.results = returned;
-    message.n_results = 1;
+    message.result.results = returned;
+    message.result.n_results = 1;
     return message;
+}
+
+/* An OFFER takes what the probe carried, and a BUSY keeps a reservation if `is_reserved`. */
+static inline pxi_message probe_answer (const pxi_message *probe, pxi_message_kind kind,
+                                     bool is_reserved)
+{
+    pxi_message answer = from (probe->to, kind);
+    if (kind == PXI_OFFER)
+        answer.offer = (pxi_offer_message){.probe = probe->probe.id, .has_started = true};
+    else if (kind == PXI_BUSY)
+        answer.busy = (pxi_busy_message){.probe = probe->probe.id, .is_reserved = is_reserved};
+    else
+        answer.cannot = (pxi_cannot_message){.probe = probe->probe.id, .err = PX_ESYSTEM};
+    return answer;
 }
 
 static inline void flush (struct rig *rig)
@@ -125,8 +139,8 @@ static inline void meet (struct rig *rig, uint64_t id)
 {
     pxi_peer_record record = record_of (id);
     pxi_message hello = from (id, PXI_HELLO);
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     hear (rig, hello);
     cr_assert_not_null (sent (rig, PXI_WELCOME));
 }
@@ -144,14 +158,13 @@ static inline pxi_message probe_from (uint64_t id, uint64_t probe, const pxi_att
                                       uint64_t job)
 {
     pxi_message message = from (id, PXI_PROBE);
-    message.probe = probe;
-    message.job = (pxi_job_id){THEM, job};
-    message.module = MODULE;
-    message.n_slots = 1;
-    message.reserve = true;
-    message.has_inline = inlined != NULL;
-    message.attempts = inlined;
-    message.n_attempts = inlined != NULL;
+    message.probe.id = probe;
+    message.probe.job = (pxi_job_id){THEM, job};
+    message.probe.module = MODULE;
+    message.probe.n_slots = 1;
+    message.probe.reserve = true;
+    message.probe.attempts = inlined;
+    message.probe.n_attempts = inlined != NULL;
     return message;
 }
 

@@ -18,8 +18,8 @@ static struct rig rig_with (uint32_t ours, uint32_t input_max, uint32_t result_m
     record.result_max = result_max;
     pxi_message hello = from (WORKER, PXI_HELLO);
     hello.to = 0;
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     hear (&rig, hello);
     return rig;
 }
@@ -29,7 +29,7 @@ static bool sends_subtask (struct rig *rig, uint32_t size)
     submit_with_surplus (rig, 1);
     hand_over (rig, rig->token, 70, 4, size);
     const pxi_message *probe = sent (rig, PXI_PROBE);
-    return probe && probe->n_attempts;
+    return probe && probe->probe.n_attempts;
 }
 
 /* After its subtasks have waited for long enough to miss the worker. */
@@ -68,8 +68,8 @@ Test (core_sizes, what_was_too_large_for_a_worker_only_is_done_elsewhere)
         struct rig rig = rig_with (table[i].ours, table[i].ours, table[i].result_max);
         cr_assert (sends_subtask (&rig, 8));
         pxi_message offer = from (WORKER, PXI_OFFER);
-        offer.probe = sent (&rig, PXI_PROBE)->probe;
-        offer.accepted = true;
+        offer.offer.probe = sent (&rig, PXI_PROBE)->probe.id;
+        offer.offer.has_started = true;
         hear (&rig, offer);
         const pxi_returned failed = {.key = {70, 1},
                                      .result = PXI_RESULT_FAILED,
@@ -97,8 +97,8 @@ Test (core_sizes, a_result_that_its_master_would_refuse_is_not_sent)
         if (pxi_core_gathers (rig.core))
             flush (&rig);
         const pxi_message *result = sent (&rig, PXI_RESULT);
-        cr_assert_eq (result->results[0].result, over ? PXI_RESULT_CANNOT : PXI_RESULT_OK);
-        cr_assert_eq (result->results[0].blob, over ? 0 : 90);
+        cr_assert_eq (result->result.results[0].result, over ? PXI_RESULT_CANNOT : PXI_RESULT_OK);
+        cr_assert_eq (result->result.results[0].blob, over ? 0 : 90);
         rig_free (&rig);
     }
 }

@@ -24,8 +24,8 @@ static struct rig rig_beside (void)
     pxi_peer_record record = record_of (THEM);
     pxi_message hello = from (THEM, PXI_HELLO);
     record.flags |= PXI_PEER_DEVICES;
-    hello.records = &record;
-    hello.n_records = 1;
+    hello.gossip.records = &record;
+    hello.gossip.n_records = 1;
     hear (&rig, hello);
     submit_with_surplus (&rig, 0);
     return rig;
@@ -49,7 +49,7 @@ Test (steps, need_no_probe_and_are_lost_with_a_silent_peer)
     const uint64_t until_ns = rig.now_ns + 2 * pxi_core_config_default ().detect_ns;
     hand_step (&rig, THEM);
     cr_assert_not_null (sent (&rig, PXI_DISPATCH));
-    cr_expect_eq (sent (&rig, PXI_DISPATCH)->attempts[0].device, DEVICE);
+    cr_expect_eq (sent (&rig, PXI_DISPATCH)->dispatch.attempts[0].device, DEVICE);
     while (!did (&rig, PXI_DO_COMPLETE)) {
         cr_assert (rig.now_ns < until_ns && !did (&rig, PXI_DO_RUN));
         rig.now_ns = pxi_core_wake_ns (rig.core);

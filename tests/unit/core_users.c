@@ -26,7 +26,10 @@ Test (guests, run_only_the_jobs_of_their_process)
         struct rig rig = guest_rig (rows[i / 2].guest);
         const pxi_attempt attempt = attempt_of (70, 1);
         pxi_message message = probe_from (11, 1, &attempt, 1);
-        message.kind = i % 2 ? PXI_DISPATCH : PXI_PROBE;
+        if (i % 2) {
+            message.kind = PXI_DISPATCH;
+            message.dispatch = (pxi_dispatch_message){.attempts = &attempt, .n_attempts = 1};
+        }
         message.to = rows[i / 2].guest;
         hear (&rig, message);
         cr_expect_eq (did (&rig, PXI_DO_RUN) != NULL, rows[i / 2].runs, "case %zu", i);
@@ -43,8 +46,8 @@ Test (guests, are_asked_only_for_the_jobs_of_their_process)
         pxi_peer_record record = record_of (pxi_guest_id (is_ours ? ME : THEM));
         pxi_message hello = from (record.id, PXI_HELLO);
         record.flags = PXI_PEER_GUEST;
-        hello.records = &record;
-        hello.n_records = 1;
+        hello.gossip.records = &record;
+        hello.gossip.n_records = 1;
         hear (&rig, hello);
         submit_with_surplus (&rig, 1);
         cr_expect_eq (did (&rig, PXI_DO_TAKE) != NULL, is_ours);
@@ -56,11 +59,7 @@ Test (guests, are_asked_only_for_the_jobs_of_their_process)
 
 static void answer (struct rig *rig, const pxi_message *probe, pxi_message_kind kind)
 {
-    pxi_message message = from (probe->to, kind);
-    message.probe = probe->probe;
-    message.accepted = kind == PXI_OFFER;
-    message.err = kind == PXI_CANNOT ? PX_ESYSTEM : PX_OK;
-    hear (rig, message);
+    hear (rig, probe_answer (probe, kind, false));
 }
 
 /* Answer the probes with which a job asks its three peers whether they fit its need. */
@@ -81,8 +80,8 @@ static void respond (struct rig *rig, pxi_message_kind kind, pxi_result result)
 {
     cr_assert_not_null (sent (rig, PXI_PROBE));
     const pxi_message probe = *sent (rig, PXI_PROBE);
-    cr_assert_eq (probe.n_attempts, 1);
-    const pxi_returned returned = {.key = probe.attempts[0].key, .result = result};
+    cr_assert_eq (probe.probe.n_attempts, 1);
+    const pxi_returned returned = {.key = probe.probe.attempts[0].key, .result = result};
     answer (rig, &probe, kind);
     if (kind == PXI_OFFER)
         hear (rig, result_from (probe.to, &returned));
@@ -114,7 +113,8 @@ Test (retries, are_placed_again_after_any_refusal)
         step (&rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 1});
         hand_over (&rig, rig.token, 70, 4, 100);
         const pxi_message first = *sent (&rig, PXI_PROBE);
-        const pxi_returned crash = {.key = first.attempts[0].key, .result = PXI_RESULT_CRASHED};
+        const pxi_returned crash = {.key = first.probe.attempts[0].key,
+                                    .result = PXI_RESULT_CRASHED};
         nothing_left (&rig);
         answer (&rig, &first, PXI_OFFER);
         hear (&rig, result_from (first.to, &crash));

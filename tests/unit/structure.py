@@ -359,7 +359,7 @@ def the_version_is_the_same_everywhere(project):
 
 
 # Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
-WIRE_VERSION, WIRE_DIGEST = 2, '5be868cb28372d9a'
+WIRE_VERSION, WIRE_DIGEST = 2, 'af5d8a87696a6bdb'
 
 
 def changed_messages_have_a_new_version(project):

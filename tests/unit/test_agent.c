@@ -894,8 +894,7 @@ static void ask_for_result (pxi_agent *agent, void *n_held)
                                  .from_incarnation = 1,
                                  .to = agent->id,
                                  .to_incarnation = agent->incarnation,
-                                 .requests = &note,
-                                 .n_requests = 1};
+                                 .request = {.notes = &note, .n_notes = 1}};
     pxi_bytes *frame = pxi_codec_encode (&message);
     pxi_mail_received (agent, 1, &frame, 1);
     *(uint32_t *)n_held = agent->recalls->n_held;

@@ -105,9 +105,7 @@ static uint32_t make_dispatch (pxi_bytes **frames, const char *spec, size_t spec
                                  .from_incarnation = 1,
                                  .to = 3,
                                  .to_incarnation = 4,
-                                 .lease = 1,
-                                 .n_attempts = 1,
-                                 .attempts = &attempt};
+                                 .dispatch = {.lease = 1, .n_attempts = 1, .attempts = &attempt}};
     frames[0] = pxi_codec_encode (&message);
     frames[1] = pxi_bytes_copy (spec, spec_size);
     frames[2] = pxi_bytes_new (size);
@@ -221,12 +219,12 @@ static void hear_worker (void *context, pxi_link link, pxi_bytes **frames, uint3
                   PX_OK);
     pxi_message_kind kind = decoded.message.kind;
     if (kind == PXI_WELCOME)
-        self->worker = decoded.message.records[0];
+        self->worker = decoded.message.gossip.records[0];
     if (kind == PXI_RESULT && pxi_bytes_size (frames[1]) == sizeof self->result)
         memcpy (self->result, pxi_bytes_data (frames[1]), sizeof self->result);
     self->heard[kind] = decoded.message;
     if (kind == PXI_RESULT)
-        self->outcome = decoded.message.results[0].result;
+        self->outcome = decoded.message.result.results[0].result;
     self->n_heard[kind]++;
     pxi_codec_fini (&decoded);
     ignore_message (NULL, link, frames, n_frames);
@@ -267,7 +265,8 @@ static void begin_master (master *self, px_peer *peer)
     memset (self, 0, sizeof *self);
     cr_assert_eq (pxi_transport_new (&config, &self->transport, NULL), PX_OK);
     cr_assert_eq (pxi_address_parse (px_peer_address (peer), &self->address, NULL), PX_OK);
-    say (self, (pxi_message){.kind = PXI_HELLO, .n_records = 1, .records = &own}, NULL, NULL);
+    say (self, (pxi_message){.kind = PXI_HELLO, .gossip = {.n_records = 1, .records = &own}}, NULL,
+         NULL);
     wait_for (self, PXI_WELCOME, 1);
 }
 
@@ -281,19 +280,18 @@ static void probe (master *self, uint64_t number, pxi_shared_name shared)
                                  .shared = shared};
     say (self,
          (pxi_message){.kind = PXI_PROBE,
-                       .probe = number,
-                       .job = {9, 1},
-                       .module = attempt.module,
-                       .n_slots = 1,
-                       .has_inline = true,
-                       .n_attempts = 1,
-                       .attempts = &attempt},
+                       .probe = {.id = number,
+                                 .job = {9, 1},
+                                 .module = attempt.module,
+                                 .n_slots = 1,
+                                 .n_attempts = 1,
+                                 .attempts = &attempt}},
          pxi_bytes_copy (spec, sizeof spec), pxi_bytes_copy ("none", 4));
 }
 
 static void answer (master *self, pxi_shared_name shared, const char *bytes, size_t size)
 {
-    say (self, (pxi_message){.kind = PXI_SHARED, .shared = shared, .accepted = true},
+    say (self, (pxi_message){.kind = PXI_SHARED, .shared.name = shared, .has_bytes = true},
          pxi_bytes_copy (bytes, size), NULL);
 }
 
@@ -329,16 +327,16 @@ Test (strangers, do_not_pass_other_bytes_for_a_shared_input, .timeout = 60)
     other.digest[0] ^= 1;
     large.size_bytes = 1001;
 
-    say (&self, (pxi_message){.kind = PXI_FETCH, .shared = name}, NULL, NULL);
+    say (&self, (pxi_message){.kind = PXI_FETCH, .shared.name = name}, NULL, NULL);
     wait_for (&self, PXI_SHARED, 1);
-    cr_assert_not (self.heard[PXI_SHARED].accepted, "it is not here");
+    cr_assert_not (self.heard[PXI_SHARED].has_bytes, "it is not here");
     probe (&self, 1, large);
     wait_for (&self, PXI_CANNOT, 1);
-    cr_assert_eq (self.heard[PXI_CANNOT].err, PX_ETOOBIG);
+    cr_assert_eq (self.heard[PXI_CANNOT].cannot.err, PX_ETOOBIG);
 
     probe (&self, 2, name);
     wait_for (&self, PXI_FETCH, 1);
-    cr_assert (pxi_same_shared (&self.heard[PXI_FETCH].shared, &name));
+    cr_assert (pxi_same_shared (&self.heard[PXI_FETCH].shared.name, &name));
     answer (&self, other, "as asked", 8); /* nobody waits for that: it is not even looked at */
     answer (&self, name, "as gives", 8);
     expect_refused (peer, &self, 1);

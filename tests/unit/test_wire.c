@@ -48,23 +48,26 @@ Test (wire, every_kind_comes_out_as_it_went_in)
     TEST_NO_LEAKS ();
 }
 
-Test (wire, fields_that_a_kind_does_not_use_do_not_travel)
+Test (wire, members_for_the_driver_are_not_sent)
 {
-    pxi_message message, back;
-    uint32_t n_payloads;
-    pxi_decoded decoded;
-    for (uint32_t i = 0; i < wire_sample_count (); i++) {
-        wire_sample (i, &message, &n_payloads);
-        back = message;
-        uint64_t probe = message.probe, sequence = message.sequence;
-        message.probe = probe ? probe : 99;
-        message.sequence = sequence ? sequence : 99;
+    const char need[] = "gpu";
+    const pxi_message messages[] = {
+        {.kind = PXI_CANNOT, .cannot = {.probe = 1, .err = PX_ENOBODY, .module = 2, .need = need}},
+        {.kind = PXI_BRING, .part = {.module = 2, .alone = true, .is_offered = true}},
+        {.kind = PXI_DATA, .data = {.word = PXI_DATA_READ, .offset = 3}}};
+    pxi_decoded back[3];
+    for (size_t i = 0; i < 3; i++) {
+        pxi_message message = messages[i];
+        message.from = message.from_incarnation = message.to = message.blob = 1;
+        message.is_trusted = true;
         pxi_bytes *bytes = pxi_codec_encode (&message);
-        cr_assert_eq (decode (bytes, n_payloads, &decoded, NULL), PX_OK);
-        cr_expect (wire_message_same (&back, &decoded.message), "sample %u", i);
-        pxi_codec_fini (&decoded);
+        cr_assert_eq (decode (bytes, 0, &back[i], NULL), PX_OK);
+        cr_expect (!back[i].message.is_trusted && !back[i].message.blob && !back[i].memory);
         pxi_bytes_release (bytes);
     }
+    cr_expect (!back[0].message.cannot.module && !back[0].message.cannot.need);
+    cr_expect (!back[1].message.part.alone && !back[1].message.part.is_offered);
+    cr_expect_eq (back[2].message.data.offset, 0);
     TEST_NO_LEAKS ();
 }
 
@@ -118,8 +121,10 @@ SPOIL (name_escape, in->records[0]->has_name = true; in->records[0]->name.len = 
        in->records[0]->name.data = (uint8_t *)"\033[2J")
 SPOIL (name_latin, in->records[0]->has_name = true; in->records[0]->name.len = 2;
        in->records[0]->name.data = (uint8_t *)"\xe4z")
-SPOIL (inline_missing, in->n_attempts = 0)
-SPOIL (inline_unsaid, in->has_inline = false)
+SPOIL (with_bytes, in->has_with_bytes = in->with_bytes = true)
+SPOIL (word_7, in->word = PXI_HEIR_WORD_LAST + 1)
+SPOIL (over_a_year, in->lasting_ns++)
+SPOIL (no_chase, in->chase = NULL)
 SPOIL (no_attempts, in->n_attempts = 0)
 SPOIL (attempt_subtask, in->attempts[0]->subtask = 0)
 SPOIL (attempt_number, in->attempts[0]->attempt = 0)
@@ -131,7 +136,7 @@ SPOIL (key_attempt_0, in->key_attempts[0] = 0)
 SPOIL (reports_uneven, in->n_report_progress--)
 SPOIL (nothing_declined, in->lease = 0; in->probe = 0; in->device = 0)
 SPOIL (shared_0, in->shared_size = 0)
-SPOIL (shared_gone, in->accepted = false)
+SPOIL (shared_gone, in->with_bytes = false)
 SPOIL (module_0, in->module = 0)
 SPOIL (part_beyond, in->offset = in->file_bytes)
 SPOIL (attempt_shared, in->attempts[1]->shared_size = 0)
@@ -167,9 +172,9 @@ SPOIL (no_requests,
 SPOIL (requests_uneven, in->n_request_low--)
 SPOIL (request_peers_uneven, in->n_request_peers--)
 SPOIL (request_word_0, in->request_words[0] = 0)
-SPOIL (request_word_18, in->request_words[0] = 18)
+SPOIL (request_word_17, in->request_words[0] = 17)
 SPOIL (result_wanted, in->request_words[0] = PXI_REQUEST_WANTED)
-SPOIL (result_unsaid, in->accepted = false)
+SPOIL (result_unsaid, in->with_bytes = false)
 SPOIL (few_counts, in->n_verified--)
 SPOIL (all_repeated,
        (in->attempts[0]->has_verify_ppm = true, in->attempts[0]->verify_ppm = 1000001))
@@ -181,8 +186,8 @@ SPOIL (long_need, memset (long_need_text, 'n', PXI_NEED_SIZE); in->need.len = PX
 SPOIL (need_of_lines, in->need.len = 3; in->need.data = (uint8_t *)"a\nb")
 
 SPOIL (long_steps, static uint8_t text[PXI_STEPS_SIZE]; memset (text, 's', sizeof text);
-       in->steps.len = sizeof text; in->steps.data = text)
-SPOIL (steps_of_lines, in->steps.len = 3; in->steps.data = (uint8_t *)"a\nb")
+       in->chase->steps.len = sizeof text; in->chase->steps.data = text)
+SPOIL (steps_of_lines, in->chase->steps.len = 3; in->chase->steps.data = (uint8_t *)"a\nb")
 
 static const wrong wrongs[] = {
     {"a need of 256 bytes", PXI_PROBE, long_need},
@@ -223,8 +228,10 @@ static const wrong wrongs[] = {
     {"printable", PXI_HELLO, name_nul},
     {"printable", PXI_HELLO, name_escape},
     {"printable", PXI_HELLO, name_latin},
-    {"inline", PXI_PROBE, inline_missing},
-    {"inline", PXI_PROBE, inline_unsaid},
+    {"cannot have bytes", PXI_PROBE, with_bytes},
+    {"operation 7", PXI_HEIR, word_7},
+    {"year", PXI_INHERIT, over_a_year},
+    {"chase is missing", PXI_CHASE, no_chase},
     {"no attempts", PXI_DISPATCH, no_attempts},
     {"subtask whose id is 0", PXI_DISPATCH, attempt_subtask},
     {"number 0", PXI_DISPATCH, attempt_number},
@@ -247,7 +254,7 @@ static const wrong wrongs[] = {
     {"512 requests, but their two checksum arrays have 512 and 511", PXI_REQUEST, requests_uneven},
     {"511 peer ids", PXI_REQUEST, request_peers_uneven},
     {"operation 0", PXI_REQUEST, request_word_0},
-    {"operation 18", PXI_ANSWER, request_word_18},
+    {"operation 17", PXI_ANSWER, request_word_17},
     {"steps of 400 bytes", PXI_CHASE, long_steps},
     {"not printable", PXI_CHASE, steps_of_lines},
     {"marked as answered", PXI_ANSWER, result_wanted},
@@ -257,7 +264,6 @@ static const wrong wrongs[] = {
     {"4294967296 bytes", PXI_ANSWER, result_of_4_gib},
     {"CPU slots has fields for an OpenCL device", PXI_OFFER, slots_of_class},
     {"for_device is not set", PXI_PROBE, task_for_slots},
-    {"for_device is not set", PXI_DECLINE, task_for_slots},
     {"device 17", PXI_DISPATCH, attempt_device},
     {"device has 0 work items", PXI_DISPATCH, attempt_no_items},
     {"a probe carries a subtask", PXI_PROBE, inline_device},
@@ -313,6 +319,11 @@ static void expect_refused (const wrong *all, size_t n, bool of_devices)
             memcpy (records, envelope->records, envelope->n_records * sizeof *records);
             records[0] = &record;
             spoiled.records = records;
+        }
+        Pxi__Wire__Chase chase;
+        if (envelope->chase) {
+            chase = *envelope->chase;
+            spoiled.chase = &chase;
         }
         all[i].spoil (&spoiled);
         size_t size = pxi__wire__envelope__pack (&spoiled, again);

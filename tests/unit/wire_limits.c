@@ -56,23 +56,23 @@ Test (wire_limits, durations_are_cut_to_an_hour)
                                      .from_incarnation = 2,
                                      .to = 3,
                                      .to_incarnation = 4,
-                                     .probe = 5,
-                                     .lease = 6,
-                                     .n_slots = 1,
-                                     .device = 1,
-                                     .duration_ns = rows[i][0],
-                                     .queue_ns = rows[i][0],
-                                     .fixed_ns = rows[i][0],
-                                     .item_cost = 1};
+                                     .offer = {.probe = 5,
+                                               .lease = 6,
+                                               .n_slots = 1,
+                                               .device = 1,
+                                               .lease_ns = rows[i][0],
+                                               .queue_ns = rows[i][0],
+                                               .fixed_ns = rows[i][0],
+                                               .item_cost = 1}};
         pxi_bytes *bytes = pxi_codec_encode (&message);
         pxi_decoded decoded;
         char why[PX_WHY_SIZE] = "";
         cr_assert_eq (
             pxi_codec_decode (pxi_bytes_data (bytes), pxi_bytes_size (bytes), 0, &decoded, why),
             PX_OK, "%s", why);
-        cr_assert_eq (decoded.message.duration_ns, rows[i][1]);
-        cr_assert_eq (decoded.message.queue_ns, rows[i][1]);
-        cr_assert_eq (decoded.message.fixed_ns, rows[i][1]);
+        cr_assert_eq (decoded.message.offer.lease_ns, rows[i][1]);
+        cr_assert_eq (decoded.message.offer.queue_ns, rows[i][1]);
+        cr_assert_eq (decoded.message.offer.fixed_ns, rows[i][1]);
         pxi_codec_fini (&decoded);
         pxi_bytes_release (bytes);
     }

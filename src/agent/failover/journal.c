@@ -294,8 +294,7 @@ void pxi_recorder_write (pxi_agent *agent, const pxi_action *action)
 
 static void send_confirmation (pxi_agent *agent, pxi_action send)
 {
-    if (agent->recorder->is_failing && !send.message.err)
-        send.message.home = agent->id;
+    send.message.heir.is_journal_failing = agent->recorder->is_failing;
     pxi_mail_send (agent, &send);
 }
 

@@ -170,7 +170,7 @@ static void note_sent (pxi_agent *agent, pxi_tracing *tracing, const pxi_message
     } else if (sent->record.worker == worker && !sent->probe) {
         return;
     }
-    sent->probe = message->probe;
+    sent->probe = message->kind == PXI_PROBE ? message->probe.id : 0;
     sent->is_given_up = false;
     sent->record = (pxi_traced){.master = agent->id,
                                 .worker = worker,
@@ -210,6 +210,7 @@ static void key_given_up (pxi_agent *agent, pxi_key key, uint32_t end)
 void pxi_tracing_sends (pxi_agent *agent, const pxi_action *action)
 {
     const pxi_message *message = &action->message;
+    const pxi_attempt_list attempts = pxi_message_attempts (message);
     if (!agent->look->n_tracing || message->kind == PXI_INHERIT)
         return;
     PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
@@ -217,22 +218,22 @@ void pxi_tracing_sends (pxi_agent *agent, const pxi_action *action)
         if (tracing && !tracing->root && tracing->master == message->to)
             pass_on (agent, tracing, &action->address);
     }
-    for (uint32_t i = 0; i < message->n_attempts; i++) {
-        pxi_agent_job *job = pxi_jobs_find (agent, message->attempts[i].job);
+    for (uint32_t i = 0; i < attempts.n; i++) {
+        pxi_agent_job *job = pxi_jobs_find (agent, attempts.items[i].job);
         if (job && job->tracing)
-            note_sent (agent, job->tracing, message, &message->attempts[i]);
+            note_sent (agent, job->tracing, message, &attempts.items[i]);
     }
-    for (uint32_t i = 0; message->kind == PXI_CANCEL && i < message->n_keys; i++)
-        key_given_up (agent, message->keys[i], PXI_TRACED_CANCELLED);
+    for (uint32_t i = 0; message->kind == PXI_CANCEL && i < message->cancel.n_keys; i++)
+        key_given_up (agent, message->cancel.keys[i], PXI_TRACED_CANCELLED);
 }
 
 /* Note that the worker has accepted or refused all attempts of a probe. */
 static void probe_answered (pxi_agent *agent, pxi_tracing *tracing, const pxi_message *answer)
 {
     PXI_LIST_EACH_OF_SAFE (tracing_sent, sent, in_job, &tracing->sent) {
-        if (sent->probe != answer->probe || sent->record.worker != answer->from)
+        if (sent->probe != pxi_message_answers (answer) || sent->record.worker != answer->from)
             continue;
-        if (answer->kind != PXI_OFFER || !answer->accepted)
+        if (answer->kind != PXI_OFFER || !answer->offer.has_started)
             sent_free (agent, sent);
         else if (!sent->is_given_up)
             sent->probe = 0;
@@ -241,18 +242,17 @@ static void probe_answered (pxi_agent *agent, pxi_tracing *tracing, const pxi_me
 
 void pxi_tracing_hears (pxi_agent *agent, const pxi_message *message)
 {
+    const pxi_result_list results = pxi_message_results (message);
     if (!agent->look->n_tracing)
         return;
-    bool is_answer =
-        message->kind == PXI_OFFER || message->kind == PXI_BUSY || message->kind == PXI_CANNOT;
     PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
-        if (is_answer && message->probe && job->tracing)
+        if (pxi_message_answers (message) && job->tracing)
             probe_answered (agent, job->tracing, message);
     }
-    for (uint32_t i = 0; i < message->n_results; i++) {
-        tracing_sent *sent = find_sent (agent, message->results[i].key);
+    for (uint32_t i = 0; i < results.n; i++) {
+        tracing_sent *sent = find_sent (agent, results.items[i].key);
         if (sent && !sent->is_given_up && sent->record.worker == message->from)
-            sent_ended (agent, sent, (uint32_t)message->results[i].result);
+            sent_ended (agent, sent, (uint32_t)results.items[i].result);
     }
 }
 

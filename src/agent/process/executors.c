@@ -417,7 +417,7 @@ static pxi_bests *table_of (pxi_agent_executor *executor)
 
 void pxi_best_tell (pxi_agent *agent, pxi_message *message, pxi_best values[PXI_BESTS_MAX])
 {
-    pxi_job_id id = message->n_attempts ? message->attempts[0].job : message->job;
+    const pxi_job_id id = message->best_job.origin ? message->best_job : pxi_message_job (message);
     if (message->kind < PXI_PROBE)
         return;
     /* Results and handshakes name no job: they follow what an executor has just said. */

@@ -415,12 +415,12 @@ bool pxi_files_want (const pxi_agent *agent, uint64_t key)
 
 bool pxi_files_take (pxi_agent *agent, const pxi_message *message, pxi_bytes *part)
 {
-    pxi_fetch *fetch = message->kind == PXI_PROGRAM && message->accepted
-                           ? find_key (agent, message->module)
+    pxi_fetch *fetch = message->kind == PXI_PROGRAM && message->has_bytes
+                           ? find_key (agent, message->part.module)
                            : NULL;
     if (!fetch)
         return false;
-    pxi_errand *errand = message->file_bytes == fetch->file.size
+    pxi_errand *errand = message->part.file_bytes == fetch->file.size
                              ? errand_new (agent, write_part, has_written)
                              : NULL;
     if (!errand)
@@ -430,13 +430,12 @@ bool pxi_files_take (pxi_agent *agent, const pxi_message *message, pxi_bytes *pa
                                            .from_incarnation = message->from_incarnation,
                                            .to = message->to,
                                            .to_incarnation = message->to_incarnation,
-                                           .module = message->module,
+
                                            .is_trusted = message->is_trusted,
-                                           .offset = message->offset,
-                                           .file_bytes = message->file_bytes,
-                                           .accepted = true};
+                                           .part = message->part,
+                                           .has_bytes = true};
     errand->bytes = pxi_bytes_acquire (part);
-    errand->offset = message->offset;
+    errand->offset = message->part.offset;
     errand->size = fetch->here_bytes;
     add_errand (agent, fetch, errand);
     return true;

@@ -153,12 +153,12 @@ static void send_part (pxi_agent *agent, pxi_errand *errand)
 bool pxi_offers_give (pxi_agent *agent, const pxi_action *action)
 {
     const pxi_message *message = &action->message;
-    const pxi_offer *offer = message->accepted ? find_key (agent, message->module) : NULL;
+    const pxi_offer *offer = message->has_bytes ? find_key (agent, message->part.module) : NULL;
     if (!offer)
         return false;
-    if (message->offset >= offer->file.size)
+    if (message->part.offset >= offer->file.size)
         return true; /* the offset is behind the end: do not answer */
-    uint64_t left = offer->file.size - message->offset;
+    uint64_t left = offer->file.size - message->part.offset;
     pxi_errand *errand = pxi_errand_new (read_part, send_part);
     int fd = errand ? fcntl (offer->fd, F_DUPFD_CLOEXEC, 3) : -1;
     if (fd < 0) {
@@ -166,9 +166,9 @@ bool pxi_offers_give (pxi_agent *agent, const pxi_action *action)
         return true; /* out of memory: the part counts as lost, and is asked for again */
     }
     errand->action = *action;
-    errand->action.message.file_bytes = offer->file.size;
+    errand->action.message.part.file_bytes = offer->file.size;
     errand->fd = fd;
-    errand->offset = message->offset;
+    errand->offset = message->part.offset;
     errand->size = left < PXI_PART_BYTES ? left : PXI_PART_BYTES;
     errand->changed_ns = offer->changed_ns;
     pxi_errands_add (agent, &agent->travel->errands, errand);

@@ -334,7 +334,7 @@ static pxi_coming **place_of (pxi_programs *programs, uint64_t key)
 }
 
 /* Begin the file before looking for a complete one, which another peer may have made just before. */
-bool pxi_programs_near (pxi_agent *agent, const pxi_message *bring)
+bool pxi_programs_near (pxi_agent *agent, const pxi_part_message *bring)
 {
     char path[PATH_MAX], why[PX_WHY_SIZE];
     pxi_digest digest;
@@ -478,7 +478,7 @@ int pxi_programs_open_file (const pxi_module *module)
 }
 
 /* Return a part of a program. After the last part nothing stays in memory. */
-static pxi_bytes *part_of (pxi_programs *programs, const pxi_message *program, int fd)
+static pxi_bytes *part_of (pxi_programs *programs, const pxi_part_message *program, int fd)
 {
     uint32_t at = program->offset / PXI_PART_BYTES % PXI_PROGRAMS_GIVEN;
     uint64_t left = program->file_bytes - program->offset;
@@ -496,7 +496,7 @@ static pxi_bytes *part_of (pxi_programs *programs, const pxi_message *program, i
     return bytes;
 }
 
-pxi_bytes *pxi_programs_give (pxi_agent *agent, pxi_message *program)
+pxi_bytes *pxi_programs_give (pxi_agent *agent, pxi_part_message *program)
 {
     const pxi_module *module = pxi_programs_find (agent, program->module);
     int fd = module ? pxi_programs_open_file (module) : -1;

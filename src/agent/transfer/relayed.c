@@ -90,7 +90,7 @@ void pxi_relayed_receive (pxi_agent *agent, pxi_message *message, pxi_bytes *byt
 {
     pxi_piece_name name;
     if (pxi_message_is_relayed (message) && bytes)
-        message->checksum = checksum_of (bytes);
+        message->data.checksum = checksum_of (bytes);
     else if (pxi_message_is_reply (message) && pxi_core_name_piece (message->from, message, &name))
         pxi_relayed_came (agent, name, bytes);
 }

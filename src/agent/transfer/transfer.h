@@ -38,7 +38,7 @@ const pxi_module *pxi_programs_find (const pxi_agent *agent, uint64_t key);
 const pxi_module *pxi_programs_next (const pxi_agent *agent, const pxi_module *at, bool own);
 /* A BRING is about to leave. True: it need not, since the program lies on the disk, or another peer of this host gets
  * it. The core is told which. */
-bool pxi_programs_near (pxi_agent *agent, const pxi_message *bring);
+bool pxi_programs_near (pxi_agent *agent, const pxi_part_message *bring);
 /* Find the program of a root from the journal, here, among the journal's copies or in this installation. Return false
  * if it is gone. If an executor has to tell its tasks first, the core hears whether it can be run. */
 bool pxi_programs_restore (pxi_agent *agent, const pxi_cache *copies, uint64_t key);
@@ -56,7 +56,7 @@ void pxi_programs_take (pxi_agent *agent, const pxi_action *action);
 void pxi_programs_ready (pxi_agent *agent, const pxi_agent_process *process);
 /* Return the part of a module's file that a PROGRAM names, for another peer, and set file_bytes there. The reference is
  * the caller's; NULL = the part cannot be read. */
-pxi_bytes *pxi_programs_give (pxi_agent *agent, pxi_message *program);
+pxi_bytes *pxi_programs_give (pxi_agent *agent, pxi_part_message *program);
 
 /* ---- files.c: large files that tasks here wait for ------------------------------------------- */
 
@@ -144,6 +144,7 @@ void pxi_relayed_apply (pxi_agent *agent, const pxi_action *action); /* PXI_DO_P
 /* After a message was sent: remember it if it is large and carries one attempt, or one result. */
 void pxi_transfers_note (pxi_agent *agent, const pxi_message *message);
 /* A CANCEL goes to `peer`, or has come from it (result): stop what it names. */
-void pxi_transfers_cancel (pxi_agent *agent, uint64_t peer, bool result, const pxi_message *cancel);
+void pxi_transfers_cancel (pxi_agent *agent, uint64_t peer, bool result,
+                           const pxi_cancel_message *cancel);
 
 #endif

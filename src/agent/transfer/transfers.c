@@ -5,18 +5,20 @@
 
 void pxi_transfers_note (pxi_agent *agent, const pxi_message *message)
 {
+    const pxi_attempt_list attempts = pxi_message_attempts (message);
+    const pxi_result_list results = pxi_message_results (message);
     pxi_large large = pxi_transport_large (agent->transport);
-    bool result = message->n_results == 1;
-    if (!large.number || message->n_results + message->n_attempts != 1)
+    bool result = results.n == 1;
+    if (!large.number || results.n + attempts.n != 1)
         return;
     agent->travel->transfers[agent->travel->next_transfer++ % PXI_TRANSFERS_MAX] =
         (pxi_transfer){.peer = message->to,
-                       .key = result ? message->results[0].key : message->attempts[0].key,
+                       .key = result ? results.items[0].key : attempts.items[0].key,
                        .result = result,
                        .large = large};
 }
 
-static bool names (const pxi_message *cancel, pxi_key key)
+static bool names (const pxi_cancel_message *cancel, pxi_key key)
 {
     for (uint32_t i = 0; i < cancel->n_keys; i++) {
         if (cancel->keys[i].subtask == key.subtask && cancel->keys[i].attempt == key.attempt)
@@ -25,7 +27,8 @@ static bool names (const pxi_message *cancel, pxi_key key)
     return false;
 }
 
-void pxi_transfers_cancel (pxi_agent *agent, uint64_t peer, bool result, const pxi_message *cancel)
+void pxi_transfers_cancel (pxi_agent *agent, uint64_t peer, bool result,
+                           const pxi_cancel_message *cancel)
 {
     for (uint32_t i = 0; i < PXI_TRANSFERS_MAX; i++) {
         pxi_transfer *transfer = &agent->travel->transfers[i];

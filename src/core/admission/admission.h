@@ -105,7 +105,8 @@ void pxi_demand_seek (pxi_core *core, pxi_job *job);
 /* Note the answer to a probe with demands; NULL = none came. */
 void pxi_demand_answered (pxi_core *core, const pxi_probe *probe, const pxi_message *answer);
 /* Use or decline an offer. Return false if it is for ordinary subtasks. */
-bool pxi_demand_offered (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer);
+bool pxi_demand_offered (pxi_core *core, pxi_job *job, pxi_peer *from,
+                         const pxi_offer_message *offer);
 void pxi_demand_result (const pxi_attempt_state *attempt, pxi_result result);
 /* Return false if the subtask is sized, and the peer is not known to be large enough. */
 bool pxi_demand_fits (const pxi_subtask *subtask, const pxi_peer *peer);
@@ -114,9 +115,9 @@ void pxi_demand_end (pxi_core *core, pxi_job *job);
 void pxi_demand_free (pxi_core *core, pxi_job *job);
 
 /* ---- claims.c ---- */
-void pxi_claims_probe (pxi_core *core, pxi_peer *from, const pxi_message *probe);
+void pxi_claims_probe (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe);
 /* Replace the demands of the claim that a lease was given for. */
-void pxi_claims_update (pxi_core *core, const pxi_lease *lease, const pxi_message *message);
+void pxi_claims_update (pxi_core *core, const pxi_lease *lease, pxi_demand_list demands);
 /* End the claim that this probe has made; 0 = all claims of the master. */
 void pxi_claims_withdraw (pxi_core *core, const pxi_peer *master, uint64_t probe);
 /* Return a lease of the master that covers the attempt, preferably `id`; NULL = none. */

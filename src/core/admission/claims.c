@@ -27,7 +27,7 @@ static void end (pxi_core *core, pxi_claim *claim)
 }
 
 /* In a full table the oldest claim makes room, and returns with its renewal. NULL = out of memory. */
-static pxi_claim *begin (pxi_core *core, pxi_peer *master, const pxi_message *probe)
+static pxi_claim *begin (pxi_core *core, pxi_peer *master, const pxi_probe_message *probe)
 {
     pxi_admission *all = core->admission;
     if (all->n_claims == CLAIMS_MAX)
@@ -44,41 +44,43 @@ static pxi_claim *begin (pxi_core *core, pxi_peer *master, const pxi_message *pr
     return claim;
 }
 
-static void set_demands (pxi_core *core, pxi_claim *claim, const pxi_message *message)
+static void set_demands (pxi_core *core, pxi_claim *claim, pxi_demand_list demands)
 {
     const pxi_resources capacity = pxi_ledger_capacity (core);
     claim->n = 0;
     claim->until_ns = core->now_ns + PXI_CLAIM_NS;
-    for (uint32_t i = 0; i < message->n_demands; i++) {
-        pxi_resources size = message->demands[i].each;
+    for (uint32_t i = 0; i < demands.n; i++) {
+        pxi_resources size = demands.items[i].each;
         size.lapse_s = 0; /* the master shrinks an estimate when it knows the capacity */
         if (pxi_size_fits (&capacity, &size))
-            claim->demands[claim->n++] = message->demands[i];
+            claim->demands[claim->n++] = demands.items[i];
     }
     if (!claim->n)
         end (core, claim);
 }
 
 /* Offers go before the answer, so that a master whose subtasks fit here asks nobody else. */
-void pxi_claims_probe (pxi_core *core, pxi_peer *from, const pxi_message *probe)
+void pxi_claims_probe (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe)
 {
     pxi_claim *claim = find (core, from, probe->job);
-    SAY (core, "probe from %s with %u sizes -> claim kept", pxi_core_name (from), probe->n_demands);
+    SAY (core, "probe from %s with %u sizes -> claim kept", pxi_core_name (from), probe->demands.n);
     if (claim || (claim = begin (core, from, probe))) {
-        claim->probe = probe->probe;
-        set_demands (core, claim, probe);
+        claim->probe = probe->id;
+        set_demands (core, claim, probe->demands);
         pxi_slots_deal (core);
     }
-    SEND (core, from, PXI_BUSY, .probe = probe->probe, .resources = pxi_ledger_capacity (core),
-          .duration_ns = core->host_busy ? PXI_CLAIM_RENEW_NS : 0);
+    SEND (core, from, PXI_BUSY,
+          .busy = {.probe = probe->id,
+                   .capacity = pxi_ledger_capacity (core),
+                   .retry_ns = core->host_busy ? PXI_CLAIM_RENEW_NS : 0});
 }
 
-void pxi_claims_update (pxi_core *core, const pxi_lease *lease, const pxi_message *message)
+void pxi_claims_update (pxi_core *core, const pxi_lease *lease, pxi_demand_list demands)
 {
     pxi_claim *claim =
         lease->resources.cpus ? find (core, lease->master, lease->account->id) : NULL;
     if (claim)
-        set_demands (core, claim, message);
+        set_demands (core, claim, demands);
 }
 
 void pxi_claims_withdraw (pxi_core *core, const pxi_peer *master, uint64_t probe)

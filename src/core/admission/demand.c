@@ -202,15 +202,15 @@ static uint32_t demands_for (pxi_core *core, pxi_job *job, const pxi_peer *peer,
 }
 
 /* Without memory the message has no demands, and the worker is asked again. */
-static void attach_demands (pxi_core *core, pxi_job *job, const pxi_peer *to, pxi_message *message)
+static pxi_demand_list list_demands (pxi_core *core, pxi_job *job, const pxi_peer *to)
 {
     pxi_asked_worker *worker = pxi_sized_worker (job, to);
     pxi_demand *demands =
         worker ? pxi_core_scratch (core, PXI_DEMANDS_MAX * sizeof *demands) : NULL;
-    message->demands = demands;
-    message->n_demands = demands ? demands_for (core, job, to, demands) : 0;
+    const uint32_t n = demands ? demands_for (core, job, to, demands) : 0;
     if (worker)
-        worker->digest = demands ? digest_of (demands, message->n_demands) : 0;
+        worker->digest = demands ? digest_of (demands, n) : 0;
+    return (pxi_demand_list){demands, n};
 }
 
 static void withdraw (pxi_core *core, const pxi_job *job, pxi_asked_worker *worker)
@@ -228,10 +228,10 @@ static void ask (pxi_core *core, pxi_job *job, pxi_peer *peer, pxi_asked_worker 
         return;
     probe->reserve = true;
     peer->n_questions++;
-    pxi_message *message = pxi_place_probe (core, job, probe);
-    attach_demands (core, job, peer, message);
+    pxi_probe_message *message = pxi_place_probe (core, job, probe);
+    message->demands = list_demands (core, job, peer);
     probe->claims = true;
-    worker->is_asked = message->n_demands > 0;
+    worker->is_asked = message->demands.n > 0;
     worker->probe = probe->id;
     worker->asked_ns = core->now_ns;
     SAY (core, "subtasks with resources -> probe p%llu to %s", SAY_ID (probe->id),
@@ -337,15 +337,15 @@ void pxi_demand_answered (pxi_core *core, const pxi_probe *probe, const pxi_mess
         worker->refuses |= answer != NULL;
         return;
     }
-    if (answer->module)
+    if (answer->kind == PXI_BUSY && answer->busy.coming_module)
         return; /* it fetches the program first */
     if (!worker->has_answered && has_estimates (job))
         worker->asked_ns = 0; /* they shrink to its capacity, which it hears at once */
     worker->refuses = false;
     worker->has_answered = true;
-    worker->capacity = answer->resources;
+    worker->capacity = answer->kind == PXI_BUSY ? answer->busy.capacity : answer->offer.resources;
     if (answer->kind == PXI_BUSY)
-        peer->busy_until_ns = core->now_ns + answer->duration_ns;
+        peer->busy_until_ns = core->now_ns + answer->busy.retry_ns;
     if (job->sized->n_queued && !fits_any (core, job, peer))
         pxi_bystander_too_small (job, peer);
 }
@@ -375,7 +375,8 @@ bool pxi_demand_fits (const pxi_subtask *subtask, const pxi_peer *peer)
 }
 
 /* Send one subtask under the lease. NULL = none was sent. */
-static pxi_message *dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_message *offer)
+static pxi_dispatch_message *dispatch (pxi_core *core, pxi_job *job, pxi_peer *to,
+                                       const pxi_offer_message *offer)
 {
     const bool may = is_usable (core, job, to) && core->now_ns >= to->returned_until_ns;
     pxi_attempt *spec = may ? pxi_core_scratch (core, sizeof *spec) : NULL;
@@ -396,18 +397,26 @@ static pxi_message *dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const 
     *spec = subtask->spec;
     spec->resources = pxi_sized_at (core, subtask, to);
     SAY (core, "%s has room -> s%llu.%u sent", pxi_core_name (to), SAY_KEY (spec->key));
-    return SEND (core, to, PXI_DISPATCH, .lease = offer->lease, .attempts = spec, .n_attempts = 1,
-                 .need = pxi_fit_need (job));
+    return &SEND (core, to, PXI_DISPATCH,
+                  .dispatch = {.lease = offer->lease,
+                               .attempts = spec,
+                               .n_attempts = 1,
+                               .need = pxi_fit_need (job)})
+                ->dispatch;
 }
 
-bool pxi_demand_offered (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer)
+bool pxi_demand_offered (pxi_core *core, pxi_job *job, pxi_peer *from,
+                         const pxi_offer_message *offer)
 {
     if (offer->resources.cpus) {
-        pxi_message *answer = job ? dispatch (core, job, from, offer) : NULL;
-        answer = answer ? answer
-                        : SEND (core, from, PXI_DECLINE, .job = offer->job, .lease = offer->lease);
+        pxi_dispatch_message *sent = job ? dispatch (core, job, from, offer) : NULL;
+        pxi_demand_list *demands =
+            sent ? &sent->demands
+                 : &SEND (core, from, PXI_DECLINE,
+                          .decline = {.job = offer->job, .lease = offer->lease})
+                        ->decline.demands;
         if (job)
-            attach_demands (core, job, from, answer);
+            *demands = list_demands (core, job, from);
         return true;
     }
     if (!job || !job->sized->n_queued)

@@ -25,17 +25,18 @@ void pxi_data_free_all (pxi_core *core)
         pxi_map_fini (maps[i]);
 }
 
-void pxi_data_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_data_receive (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    const bool is_of_piece = message->word >= PXI_DATA_WANT || pxi_message_is_relayed (message);
+    const bool is_of_piece =
+        message->data.word >= PXI_DATA_WANT || pxi_message_is_relayed (message);
     if (is_of_piece && !core->data->relay)
         pxi_core_forget (core, message->blob);
-    else if (message->word == PXI_DATA_HOLD)
-        pxi_recipe_listed (core, from, message);
-    else if (message->word == PXI_DATA_DROP)
-        pxi_hold_answered (core, from, message);
-    else if (message->word == PXI_DATA_WANT || message->word == PXI_DATA_GOT)
-        pxi_tracker_message (core, from, message);
+    else if (message->data.word == PXI_DATA_HOLD)
+        pxi_recipe_listed (core, from, &message->data);
+    else if (message->data.word == PXI_DATA_DROP)
+        pxi_hold_answered (core, from, &message->data);
+    else if (message->data.word == PXI_DATA_WANT || message->data.word == PXI_DATA_GOT)
+        pxi_tracker_message (core, from, &message->data);
     else if (is_of_piece)
         pxi_relay_message (core, from, message);
     else

@@ -55,7 +55,7 @@ typedef struct pxi_job_data {
 
 bool pxi_data_init (pxi_core *core); /* false = out of memory */
 void pxi_data_free_all (pxi_core *core);
-void pxi_data_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
+void pxi_data_receive (pxi_core *core, pxi_peer *from, const pxi_message *message);
 
 /* ---- the owner ---- */
 void pxi_recipe_handed (pxi_core *core, const pxi_event *event);
@@ -98,6 +98,6 @@ void pxi_near_start_here (pxi_core *core);
 /* Ask peers for slots. */
 void pxi_near_seek (pxi_core *core, pxi_job *job);
 /* Use slots that a peer has offered, for `job` if it is not NULL. Return false if nothing suits that peer. */
-bool pxi_near_dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_message *offer);
+bool pxi_near_dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_offer_message *offer);
 
 #endif

@@ -102,7 +102,7 @@ static void list_some (pxi_core *core, pxi_owner *owner)
         pxi_list_remove (link);
         pxi_list_add_last (&owner->held, link);
     }
-    SEND (core, owner->peer, PXI_DATA, .word = PXI_DATA_HOLD, .keys = keys, .n_keys = n);
+    SEND (core, owner->peer, PXI_DATA, .data = {.word = PXI_DATA_HOLD, .keys = keys, .n_keys = n});
 }
 
 static bool is_lost (const pxi_core *core, const pxi_owner *owner)
@@ -131,7 +131,7 @@ static void tick (pxi_core *core, void *unused)
     }
 }
 
-void pxi_hold_answered (pxi_core *core, const pxi_peer *from, const pxi_message *message)
+void pxi_hold_answered (pxi_core *core, const pxi_peer *from, const pxi_data_message *message)
 {
     pxi_owner *owner = find_owner (core, from);
     if (owner)

@@ -118,20 +118,22 @@ static void replicate (pxi_core *core, pxi_recipe *recipe)
         return;
     recipe->replica_question = pxi_core_new_id (core);
     recipe->lineage_ns = recipe->depth = 0;
-    SEND (core, recipe->holder, PXI_DATA, .word = PXI_DATA_READ,
-          .data = pxi_recipe_data (core, recipe), .sequence = recipe->replica_question);
+    SEND (core, recipe->holder, PXI_DATA,
+          .data = {.word = PXI_DATA_READ,
+                   .ref = pxi_recipe_data (core, recipe),
+                   .read = recipe->replica_question});
     SAY (core, "checkpoint -> the result of s%llu asked from %s", SAY_ID (recipe->taken.subtask),
          pxi_core_name (recipe->holder));
 }
 
 bool pxi_lineage_answered (pxi_core *core, const pxi_message *answer)
 {
-    pxi_recipe *recipe = pxi_recipe_find (core, answer->data.id);
-    if (!recipe || !recipe->replica_question || recipe->replica_question != answer->sequence)
+    pxi_recipe *recipe = pxi_recipe_find (core, answer->data.ref.id);
+    if (!recipe || !recipe->replica_question || recipe->replica_question != answer->data.read)
         return false;
     recipe->replica_question = 0;
-    const bool is_result = answer->blob && answer->data.sum == recipe->sum &&
-                           !answer->data.offset && answer->data.size == recipe->size_bytes;
+    const bool is_result = answer->blob && answer->data.ref.sum == recipe->sum &&
+                           !answer->data.ref.offset && answer->data.ref.size == recipe->size_bytes;
     const bool is_wanted =
         !is_safe (recipe) && !recipe->subtask && (!recipe->is_released || recipe->n_needs);
     const pxi_stayed bytes = {

@@ -335,7 +335,7 @@ void pxi_near_start_here (pxi_core *core)
         start_here (core, job);
 }
 
-static bool dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_message *offer)
+static bool dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_offer_message *offer)
 {
     uint32_t n = 0, n_most = pxi_min (offer->n_slots, PXI_DISPATCH_MAX);
     bool may = job->data->n_queued && pxi_place_may_send_to (core, job, to);
@@ -352,12 +352,15 @@ static bool dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_mess
         SAY (core, "%s free -> s%llu.%u sent", pxi_core_name (to), SAY_KEY (subtask->spec.key));
     }
     if (n)
-        SEND (core, to, PXI_DISPATCH, .lease = offer->lease, .attempts = specs, .n_attempts = n,
-              .need = pxi_fit_need (job));
+        SEND (core, to, PXI_DISPATCH,
+              .dispatch = {.lease = offer->lease,
+                           .attempts = specs,
+                           .n_attempts = n,
+                           .need = pxi_fit_need (job)});
     return n > 0;
 }
 
-bool pxi_near_dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_message *offer)
+bool pxi_near_dispatch (pxi_core *core, pxi_job *job, pxi_peer *to, const pxi_offer_message *offer)
 {
     if (to->leaving || pxi_pick_held_up (to))
         return false;

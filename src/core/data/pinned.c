@@ -80,8 +80,10 @@ static bool dispatch (pxi_core *core, pxi_subtask *subtask, pxi_peer *peer, uint
         return false;
     *spec = subtask->spec;
     spec->device = attempt->device = device;
-    SEND (core, peer, PXI_DISPATCH, .lease = PXI_NO_LEASE, .attempts = spec, .n_attempts = 1,
-          .need = pxi_fit_need (job));
+    SEND (
+        core, peer, PXI_DISPATCH,
+        .dispatch = {
+            .lease = PXI_NO_LEASE, .attempts = spec, .n_attempts = 1, .need = pxi_fit_need (job)});
     return true;
 }
 

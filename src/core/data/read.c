@@ -176,22 +176,31 @@ static uint64_t find_here (pxi_core *core, const px_data *data, uint64_t *offset
 
 /* ---- answers to those who want the bytes ---------------------------------------------------- */
 
-static void answer (pxi_core *core, const pxi_peer *to, uint64_t number, pxi_message what)
+/* The answer to a reader. */
+typedef struct reply {
+    pxi_data_word word;
+    uint64_t blob, offset; /* of a PART */
+    uint32_t err;          /* of GONE */
+} reply;
+
+static void answer (pxi_core *core, const pxi_peer *to, uint64_t number, const px_data *data,
+                    reply what)
 {
-    what.kind = PXI_DATA;
-    what.sequence = number;
-    what.accepted = what.blob != 0;
-    core->stats.data_sent_bytes += what.blob ? what.data.size : 0;
-    pxi_core_send (core, to, &what);
+    core->stats.data_sent_bytes += what.blob ? data->size : 0;
+    SEND (core, to, PXI_DATA, .has_bytes = what.blob != 0, .blob = what.blob,
+          .data = {.word = what.word,
+                   .ref = *data,
+                   .read = number,
+                   .err = what.err,
+                   .offset = what.offset});
 }
 
 /* Tell the task or the worker. */
-static void tell (pxi_core *core, const pxi_read *read, pxi_message what)
+static void tell (pxi_core *core, const pxi_read *read, reply what)
 {
     const pxi_peer *worker = read->worker ? pxi_view_find (core, read->worker) : NULL;
-    what.data = read->data;
     if (worker)
-        answer (core, worker, read->token, what);
+        answer (core, worker, read->token, &read->data, what);
     else if (!read->worker)
         ACT (core, PXI_DO_READ, .job = read->job, .token = read->token, .data = read->data,
              .blob = what.blob, .offset = what.offset, .err = what.err,
@@ -222,7 +231,7 @@ static void read_free (pxi_core *core, pxi_read *read)
     free_if_empty (core, of);
 }
 
-static void end (pxi_core *core, pxi_read *read, pxi_message what)
+static void end (pxi_core *core, pxi_read *read, reply what)
 {
     tell (core, read, what);
     read_free (core, read);
@@ -231,13 +240,13 @@ static void end (pxi_core *core, pxi_read *read, pxi_message what)
 static void fail (pxi_core *core, pxi_read *read, uint32_t err)
 {
     SAY (core, "data cannot be read: %s", px_err_name ((px_err)err));
-    end (core, read, (pxi_message){.word = PXI_DATA_GONE, .err = err});
+    end (core, read, (reply){.word = PXI_DATA_GONE, .err = err});
 }
 
 static void tell_wait (pxi_core *core, pxi_read *read)
 {
     if ((read->worker || !read->waits) && !PXI_MUTANT (DATA_SLOT_KEPT))
-        tell (core, read, (pxi_message){.word = PXI_DATA_WAIT});
+        tell (core, read, (reply){.word = PXI_DATA_WAIT});
     read->waits = true;
 }
 
@@ -266,12 +275,12 @@ static void ask (pxi_core *core, pxi_read *read, read_state state, const pxi_pee
     if (run && !key)
         return;
     pxi_message question = {.kind = PXI_DATA,
-                            .word = PXI_DATA_READ,
-                            .data = read->data,
-                            .sequence = read->number,
-                            .keys = key,
-                            .n_keys = key != NULL};
-    question.data.holder = run ? read->failed : 0;
+                            .data = {.word = PXI_DATA_READ,
+                                     .ref = read->data,
+                                     .read = read->number,
+                                     .keys = key,
+                                     .n_keys = key != NULL}};
+    question.data.ref.holder = run ? read->failed : 0;
     if (run)
         *key = run->spec.key;
     if (run || read->worker) /* a piece has one request, and reads for workers share nothing */
@@ -352,9 +361,9 @@ static void ask_recipe (pxi_core *core, pxi_read *read, pxi_recipe *recipe)
     if (!covers (&now, &read->data))
         fail (core, read, PX_ESTATE);
     else if (blob)
-        end (core, read, (pxi_message){.word = PXI_DATA_PART, .blob = blob, .offset = offset});
+        end (core, read, (reply){.word = PXI_DATA_PART, .blob = blob, .offset = offset});
     else if (read->worker && read->failed != now.holder)
-        end (core, read, (pxi_message){.word = PXI_DATA_ELSEWHERE});
+        end (core, read, (reply){.word = PXI_DATA_ELSEWHERE});
     else
         ask (core, read, READ_HOLDER, recipe->holder, NULL);
 }
@@ -376,7 +385,7 @@ static void advance (pxi_core *core, pxi_read *read)
     if (!pxi_data_fits (&core->self, read->data.size))
         fail (core, read, PX_ETOOBIG);
     else if (blob)
-        end (core, read, (pxi_message){.word = PXI_DATA_PART, .blob = blob, .offset = offset});
+        end (core, read, (reply){.word = PXI_DATA_PART, .blob = blob, .offset = offset});
     else if (leader && leader->waits)
         tell_wait (core, read);
     else if (leader)
@@ -469,7 +478,7 @@ void pxi_read_event (pxi_core *core, const pxi_event *event)
                            .token = event->token,
                            .is_stored = event->is_stored};
     if (pxi_map_get (&core->runs, event->run, NULL) && !begin (core, &what))
-        tell (core, &what, (pxi_message){.word = PXI_DATA_GONE, .err = PX_ENOMEM});
+        tell (core, &what, (reply){.word = PXI_DATA_GONE, .err = PX_ENOMEM});
 }
 
 void pxi_read_end_run (pxi_core *core, uint64_t run)
@@ -481,43 +490,42 @@ void pxi_read_end_run (pxi_core *core, uint64_t run)
 }
 
 /* A question with a key comes from a worker. If its attempt is not known, the worker will soon stop it. */
-static void asked_as_master (pxi_core *core, const pxi_peer *from, const pxi_message *question)
+static void asked_as_master (pxi_core *core, const pxi_peer *from, const pxi_data_message *question)
 {
     const pxi_attempt_state *attempt = pxi_branch_find (core, from, question->keys[0]);
-    wanted *of = pxi_map_pointer (&core->data->wanted, question->data.id);
+    wanted *of = pxi_map_pointer (&core->data->wanted, question->ref.id);
     pxi_read *read =
         of ? PXI_LIST_FIND (pxi_read, one, in_wanted, &of->reads,
-                            one->worker == from->record.id && one->token == question->sequence)
+                            one->worker == from->record.id && one->token == question->read)
            : NULL;
     if (read) {
         read->wanted_ns = core->now_ns;
         if (read->waits)
             tell_wait (core, read);
     } else if (attempt) {
-        pxi_read what = {.data = question->data,
+        pxi_read what = {.data = question->ref,
                          .run = attempt->subtask->run,
-                         .token = question->sequence,
+                         .token = question->read,
                          .worker = from->record.id,
                          .wanted_ns = core->now_ns,
-                         .failed = question->data.holder};
+                         .failed = question->ref.holder};
         what.data.holder = 0;
         begin (core, &what);
     }
 }
 
-static void asked (pxi_core *core, const pxi_peer *from, const pxi_message *question)
+static void asked (pxi_core *core, const pxi_peer *from, const pxi_data_message *question)
 {
-    pxi_message what = {.word = PXI_DATA_PART, .data = question->data};
-    if (!pxi_data_fits (&from->record, what.data.size) && from->record.slots) {
-        what.word = PXI_DATA_GONE;
-        what.err = PX_ETOOBIG;
-    } else if (!(what.blob = find_here (core, &what.data, &what.offset)) && question->n_keys) {
+    reply what = {.word = PXI_DATA_PART};
+    if (!pxi_data_fits (&from->record, question->ref.size) && from->record.slots) {
+        what = (reply){.word = PXI_DATA_GONE, .err = PX_ETOOBIG};
+    } else if (!(what.blob = find_here (core, &question->ref, &what.offset)) && question->n_keys) {
         asked_as_master (core, from, question);
         return;
     } else if (!what.blob) {
         what.word = PXI_DATA_NONE;
     }
-    answer (core, from, question->sequence, what);
+    answer (core, from, question->read, &question->ref, what);
 }
 
 /* ---- answers of other peers ----------------------------------------------------------------- */
@@ -534,16 +542,16 @@ static bool is_answer (const pxi_read *read, const px_data *said)
 /* Followers get the bytes now, as the copy may have no room. */
 static void came (pxi_core *core, pxi_read *read, const pxi_message *part)
 {
-    const pxi_message what = {.word = PXI_DATA_PART, .blob = part->blob};
-    read->data = part->data;
+    const reply what = {.word = PXI_DATA_PART, .blob = part->blob};
+    read->data = part->data.ref;
     PXI_LIST_EACH_OF_SAFE (pxi_read, other, in_wanted, &read->of->reads) {
-        if (other->state == READ_FOLLOWS && other != read && covers (&part->data, &other->data))
+        if (other->state == READ_FOLLOWS && other != read && covers (&part->data.ref, &other->data))
             end (core, other,
-                 (pxi_message){.word = PXI_DATA_PART,
-                               .blob = part->blob,
-                               .offset = other->data.offset - part->data.offset});
+                 (reply){.word = PXI_DATA_PART,
+                         .blob = part->blob,
+                         .offset = other->data.offset - part->data.ref.offset});
     }
-    bool is_kept = !read->is_stored && keep_copy (core, read->of, &part->data, part->blob);
+    bool is_kept = !read->is_stored && keep_copy (core, read->of, &part->data.ref, part->blob);
     end (core, read, what);
     if (!is_kept)
         pxi_core_forget (core, part->blob);
@@ -562,14 +570,14 @@ static void has_none (pxi_core *core, pxi_read *read)
 
 void pxi_read_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    if (message->word == PXI_DATA_READ) {
-        asked (core, from, message);
+    if (message->data.word == PXI_DATA_READ) {
+        asked (core, from, &message->data);
         return;
     }
     if (pxi_lineage_answered (core, message))
         return;
-    pxi_read *read = pxi_map_pointer (&core->data->reads, message->sequence);
-    if (!read || !is_answer (read, &message->data)) {
+    pxi_read *read = pxi_map_pointer (&core->data->reads, message->data.read);
+    if (!read || !is_answer (read, &message->data.ref)) {
         pxi_core_forget (core, message->blob);
         return;
     }
@@ -580,14 +588,14 @@ void pxi_read_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
         came (core, read, message);
     } else if (read->asked != from->record.id) {
         return; /* it answers an earlier question */
-    } else if (message->word == PXI_DATA_GONE) {
-        fail (core, read, message->err);
-    } else if (message->word == PXI_DATA_NONE && read->state == READ_HOLDER) {
+    } else if (message->data.word == PXI_DATA_GONE) {
+        fail (core, read, message->data.err);
+    } else if (message->data.word == PXI_DATA_NONE && read->state == READ_HOLDER) {
         has_none (core, read);
-    } else if (message->word == PXI_DATA_WAIT && read->state == READ_MASTER) {
+    } else if (message->data.word == PXI_DATA_WAIT && read->state == READ_MASTER) {
         wait (core, read);
-    } else if (message->word == PXI_DATA_ELSEWHERE && read->state == READ_MASTER) {
-        read->data = message->data;
+    } else if (message->data.word == PXI_DATA_ELSEWHERE && read->state == READ_MASTER) {
+        read->data = message->data.ref;
         advance (core, read);
     }
 }

@@ -98,7 +98,8 @@ void pxi_recipe_drop (pxi_core *core, pxi_recipe *recipe, bool keeps_own)
     pxi_key *key = recipe->holder ? pxi_core_scratch (core, sizeof *key) : NULL;
     if (key) {
         *key = key_of (recipe);
-        SEND (core, recipe->holder, PXI_DATA, .word = PXI_DATA_DROP, .keys = key, .n_keys = 1);
+        SEND (core, recipe->holder, PXI_DATA,
+              .data = {.word = PXI_DATA_DROP, .keys = key, .n_keys = 1});
     }
     if (keeps_own)
         let_holder_go (core, recipe);
@@ -150,7 +151,7 @@ static void drop_at (pxi_core *core, const staying *branch, pxi_recipe *first)
         let_go (core, recipe);
     }
     if (n)
-        SEND (core, holder, PXI_DATA, .word = PXI_DATA_DROP, .keys = keys, .n_keys = n);
+        SEND (core, holder, PXI_DATA, .data = {.word = PXI_DATA_DROP, .keys = keys, .n_keys = n});
 }
 
 /* Take the recipe out of the table, and stop computing it. It stays in its list until end_removal (). */
@@ -429,11 +430,11 @@ void pxi_recipe_drop_unused (pxi_core *core, const pxi_peer *from, const pxi_ret
     if (!key)
         return;
     *key = returned->key;
-    SEND (core, from, PXI_DATA, .word = PXI_DATA_DROP, .keys = key, .n_keys = 1);
+    SEND (core, from, PXI_DATA, .data = {.word = PXI_DATA_DROP, .keys = key, .n_keys = 1});
 }
 
 /* The result of an attempt that is still away may be on its way. */
-void pxi_recipe_listed (pxi_core *core, pxi_peer *holder, const pxi_message *message)
+void pxi_recipe_listed (pxi_core *core, pxi_peer *holder, const pxi_data_message *message)
 {
     pxi_key *keys = pxi_core_scratch (core, message->n_keys * sizeof *keys);
     uint32_t n = 0;
@@ -443,7 +444,7 @@ void pxi_recipe_listed (pxi_core *core, pxi_peer *holder, const pxi_message *mes
         if (!counts (core, holder, key) && !pxi_branch_find (core, holder, key))
             keys[n++] = key;
     }
-    SEND (core, holder, PXI_DATA, .word = PXI_DATA_DROP, .keys = keys, .n_keys = n);
+    SEND (core, holder, PXI_DATA, .data = {.word = PXI_DATA_DROP, .keys = keys, .n_keys = n});
 }
 
 /* ---- loss ----------------------------------------------------------------------------------- */

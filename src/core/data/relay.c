@@ -54,15 +54,16 @@ static pxi_piece_name make_name (pxi_piece_kind kind, uint64_t source, uint64_t 
 
 bool pxi_core_name_piece (uint64_t source, const pxi_message *message, pxi_piece_name *name)
 {
-    const px_data *data = &message->data;
-    const pxi_shared_name *shared = &message->shared;
+    const px_data *data = &message->data.ref;
+    const pxi_shared_name *shared = &message->shared.name;
     if (message->kind == PXI_BRING || message->kind == PXI_PROGRAM)
-        *name = make_name (PXI_PIECE_FILE, source, message->module, 0, message->offset, 0);
+        *name =
+            make_name (PXI_PIECE_FILE, source, message->part.module, 0, message->part.offset, 0);
     else if (message->kind == PXI_FETCH || message->kind == PXI_SHARED)
         *name = make_name (PXI_PIECE_SHARED, source, shared->digest[0], shared->digest[1], 0,
                            shared->size_bytes);
-    else if (message->kind == PXI_DATA && message->word <= PXI_DATA_NONE && message->sequence &&
-             pxi_data_is_published (data))
+    else if (message->kind == PXI_DATA && message->data.word <= PXI_DATA_NONE &&
+             message->data.read && pxi_data_is_published (data))
         *name = make_name (PXI_PIECE_DATA, source, data->id, data->sum, data->offset, data->size);
     else
         return false;
@@ -159,8 +160,8 @@ static void tell_got (pxi_core *core, const pxi_peer *source, pxi_piece_name nam
                       uint64_t size_bytes)
 {
     if (source)
-        SEND (core, source, PXI_DATA, .word = PXI_DATA_GOT,
-              .data = pxi_relay_data (name, size_bytes, 0));
+        SEND (core, source, PXI_DATA,
+              .data = {.word = PXI_DATA_GOT, .ref = pxi_relay_data (name, size_bytes, 0)});
 }
 
 static void keep (pxi_core *core, piece *one, uint64_t blob, uint64_t size_bytes)
@@ -177,8 +178,8 @@ static void send_piece (pxi_core *core, const pxi_peer *reader, const px_data *w
 {
     piece *one = find (core, pxi_relay_name (wanted));
     const bool is_here = one && one->blob && one->size_bytes == wanted->size && !wanted->offset;
-    SEND (core, reader, PXI_DATA, .word = is_here ? PXI_DATA_PART : PXI_DATA_NONE, .data = *wanted,
-          .blob = is_here ? one->blob : 0, .accepted = is_here);
+    SEND (core, reader, PXI_DATA, .blob = is_here ? one->blob : 0, .has_bytes = is_here,
+          .data = {.word = is_here ? PXI_DATA_PART : PXI_DATA_NONE, .ref = *wanted});
     if (!is_here)
         return;
     core->stats.relayed_bytes += one->size_bytes;
@@ -200,8 +201,9 @@ static void deliver (pxi_core *core, const piece *one)
     reply.kind = reply.kind == PXI_BRING   ? PXI_PROGRAM
                  : reply.kind == PXI_FETCH ? PXI_SHARED
                                            : reply.kind;
-    reply.word = reply.kind == PXI_DATA ? PXI_DATA_PART : 0;
-    reply.accepted = true;
+    if (reply.kind == PXI_DATA)
+        reply.data.word = PXI_DATA_PART;
+    reply.has_bytes = true;
     reply.from = one->source;
     reply.from_incarnation = source ? source->record.incarnation : 0;
     reply.is_trusted = source && source->is_trusted;
@@ -225,8 +227,10 @@ static void tell_want (pxi_core *core, piece *one, uint64_t holder, pxi_relay_fa
     const pxi_peer *source = pxi_view_find (core, one->source);
     one->told_ns = core->now_ns;
     if (source)
-        SEND (core, source, PXI_DATA, .word = PXI_DATA_WANT, .sequence = fault,
-              .data = pxi_relay_data (one->name, one->size_bytes, holder));
+        SEND (core, source, PXI_DATA,
+              .data = {.word = PXI_DATA_WANT,
+                       .fault = fault,
+                       .ref = pxi_relay_data (one->name, one->size_bytes, holder)});
 }
 
 static bool relays (const pxi_peer *peer)
@@ -338,10 +342,10 @@ static void fail (pxi_core *core, piece *one, pxi_relay_fault fault)
 }
 
 /* The source has answered a WANT. */
-static void follow (pxi_core *core, const pxi_peer *source, const pxi_message *message)
+static void follow (pxi_core *core, const pxi_peer *source, const pxi_data_message *message)
 {
-    const pxi_piece_name name = pxi_relay_name (&message->data);
-    const uint64_t named = message->data.holder;
+    const pxi_piece_name name = pxi_relay_name (&message->ref);
+    const uint64_t named = message->ref.holder;
     piece *one = find (core, name);
     if (!one || one->blob) {
         tell_got (core, source, name, one ? one->size_bytes : 0);
@@ -362,22 +366,22 @@ static void follow (pxi_core *core, const pxi_peer *source, const pxi_message *m
         send_request (core, source, &one->request, name);
         return;
     }
-    one->size_bytes = message->data.size;
-    one->checksum = message->sequence;
-    SEND (core, holder, PXI_DATA, .word = PXI_DATA_READ,
-          .data = pxi_relay_data (name, one->size_bytes, 0));
+    one->size_bytes = message->ref.size;
+    one->checksum = message->checksum;
+    SEND (core, holder, PXI_DATA,
+          .data = {.word = PXI_DATA_READ, .ref = pxi_relay_data (name, one->size_bytes, 0)});
 }
 
 /* A holder has answered a READ. Bytes are also welcome from one that was given up. */
 static void receive (pxi_core *core, const pxi_peer *holder, const pxi_message *message)
 {
     pxi_relay *relay = core->data->relay;
-    piece *one = find (core, pxi_relay_name (&message->data));
+    piece *one = find (core, pxi_relay_name (&message->data.ref));
     const bool is_wanted = one && !one->blob;
     const bool is_asked = is_wanted && one->holder == holder->record.id && !is_direct (one);
     relay->n_silent = 0;
-    if (!is_wanted || !message->blob || message->data.size != one->size_bytes ||
-        (message->checksum != one->checksum && !PXI_MUTANT (RELAY_UNCHECKED))) {
+    if (!is_wanted || !message->blob || message->data.ref.size != one->size_bytes ||
+        (message->data.checksum != one->checksum && !PXI_MUTANT (RELAY_UNCHECKED))) {
         pxi_core_forget (core, message->blob);
         if (is_asked)
             fail (core, one, message->blob ? PXI_RELAY_FAILED : PXI_RELAY_EVICTED);
@@ -394,10 +398,10 @@ static void receive (pxi_core *core, const pxi_peer *holder, const pxi_message *
 
 void pxi_relay_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    if (message->word == PXI_DATA_READ)
-        send_piece (core, from, &message->data);
-    else if (message->word == PXI_DATA_FROM)
-        follow (core, from, message);
+    if (message->data.word == PXI_DATA_READ)
+        send_piece (core, from, &message->data.ref);
+    else if (message->data.word == PXI_DATA_FROM)
+        follow (core, from, &message->data);
     else
         receive (core, from, message);
 }

@@ -109,6 +109,6 @@ void pxi_relay_message (pxi_core *core, pxi_peer *from, const pxi_message *messa
 void pxi_tracker_init (pxi_core *core);
 void pxi_tracker_free_all (pxi_core *core);
 void pxi_tracker_sent (pxi_core *core, const pxi_event *event);
-void pxi_tracker_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
+void pxi_tracker_message (pxi_core *core, pxi_peer *from, const pxi_data_message *message);
 
 #endif

@@ -74,7 +74,7 @@ px_data pxi_recipe_data (const pxi_core *core, const pxi_recipe *recipe);
 /* Return the px_data_anchor () that the subtask names; NULL = none. */
 const px_data *pxi_recipe_anchor (const pxi_recipe *recipe);
 /* Answer a holder's list of results. */
-void pxi_recipe_listed (pxi_core *core, pxi_peer *holder, const pxi_message *message);
+void pxi_recipe_listed (pxi_core *core, pxi_peer *holder, const pxi_data_message *message);
 /* Drop the bytes of a result; with `keeps_own`, only those at another peer. */
 void pxi_recipe_drop (pxi_core *core, pxi_recipe *recipe, bool keeps_own);
 /* Remove the recipe of a closed branch. */
@@ -103,7 +103,7 @@ const pxi_held *pxi_hold_find (const pxi_core *core, uint64_t id, uint64_t sum);
 /* Keep the result of a subtask of ours, with or without room. False = out of memory. */
 bool pxi_hold_own (pxi_core *core, pxi_key key, const pxi_stayed *bytes);
 void pxi_hold_drop (pxi_core *core, const pxi_peer_record *owner, pxi_key key);
-void pxi_hold_answered (pxi_core *core, const pxi_peer *owner, const pxi_message *message);
+void pxi_hold_answered (pxi_core *core, const pxi_peer *owner, const pxi_data_message *message);
 void pxi_hold_free_all (pxi_core *core);
 
 /* ---- read.c ---- */

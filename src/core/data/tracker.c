@@ -221,8 +221,11 @@ static void tell (pxi_core *core, const claim *one)
     const pxi_peer *reader = pxi_view_find (core, one->reader->id);
     const piece *of = one->of;
     if (reader)
-        SEND (core, reader, PXI_DATA, .word = PXI_DATA_FROM, .sequence = of->checksum,
-              .data = pxi_relay_data (of->name, of->size_bytes, one->from ? one->from->id : 0));
+        SEND (core, reader, PXI_DATA,
+              .data = {
+                  .word = PXI_DATA_FROM,
+                  .checksum = of->checksum,
+                  .ref = pxi_relay_data (of->name, of->size_bytes, one->from ? one->from->id : 0)});
 }
 
 static void assign (pxi_core *core, claim *one, pxi_tracked_peer *from)
@@ -413,22 +416,23 @@ static void note_fault (pxi_core *core, pxi_peer *from, claim *one, uint64_t fau
     serve_from (core, id);
 }
 
-static void take_want (pxi_core *core, pxi_peer *from, const pxi_message *want)
+static void take_want (pxi_core *core, pxi_peer *from, const pxi_data_message *want)
 {
     pxi_tracker *tracker = tracker_of (core);
     trim (core);
-    piece *of = renew_piece (core, &want->data);
+    piece *of = renew_piece (core, &want->ref);
     claim *one = find_claim (core, of, from->record.id);
     if (!one && (!of || !(one = claim_new (core, of, from)))) {
-        SEND (core, from, PXI_DATA, .word = PXI_DATA_FROM,
-              .data = pxi_relay_data (pxi_relay_name (&want->data), 0, core->self.id));
+        SEND (core, from, PXI_DATA,
+              .data = {.word = PXI_DATA_FROM,
+                       .ref = pxi_relay_data (pxi_relay_name (&want->ref), 0, core->self.id)});
         return;
     }
     one->heard_ns = one->reader->heard_ns = core->now_ns;
     if (holds (one)) {
         enqueue (core, one);
-    } else if (one->from && one->from != &tracker->self && one->from->id == want->data.holder) {
-        note_fault (core, from, one, want->sequence);
+    } else if (one->from && one->from != &tracker->self && one->from->id == want->ref.holder) {
+        note_fault (core, from, one, want->fault);
     } else {
         tell (core, one);
         return;
@@ -454,12 +458,12 @@ static void take_got (pxi_core *core, const pxi_peer *from, const px_data *data)
     serve_from_source (core);
 }
 
-void pxi_tracker_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_tracker_message (pxi_core *core, pxi_peer *from, const pxi_data_message *message)
 {
     if (message->word == PXI_DATA_WANT)
         take_want (core, from, message);
     else
-        take_got (core, from, &message->data);
+        take_got (core, from, &message->ref);
 }
 
 bool pxi_core_lacks_checksum (const pxi_core *core, pxi_piece_name name)

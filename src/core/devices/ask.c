@@ -79,10 +79,16 @@ static void ask (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t task, ui
     probe->device_key = pxi_device_key (job->module, task);
     known->n_questions++;
     job->range->n_asked++;
-    SEND (core, peer, PXI_PROBE, .probe = probe->id, .job = job->id, .module = job->module,
-          .n_slots = PXI_DEVICE_CHUNKS, .for_device = true,
-          .needs_device = flags & PXI_RANGE_NEEDS_DEVICE, .task = task, .n_items = n_items,
-          .need = pxi_fit_need (job));
+    SEND (core, peer, PXI_PROBE,
+          .probe = {.id = probe->id,
+                    .job = job->id,
+                    .module = job->module,
+                    .n_slots = PXI_DEVICE_CHUNKS,
+                    .for_device = true,
+                    .needs_device = flags & PXI_RANGE_NEEDS_DEVICE,
+                    .task = task,
+                    .n_items = n_items,
+                    .need = pxi_fit_need (job)});
     SAY (core, "range of t%u -> probe p%llu for a device to %s", task, SAY_ID (probe->id),
          pxi_core_name (peer));
 }
@@ -148,8 +154,8 @@ static uint64_t wrong_key (uint64_t module, uint32_t task, uint32_t device)
 static void tell_wrong (pxi_core *core, const pxi_peer *peer, uint32_t device, uint64_t module,
                         uint32_t task, uint64_t lease)
 {
-    SEND (core, peer, PXI_DECLINE, .device = device, .lease = lease, .for_device = true,
-          .module = module, .task = task);
+    SEND (core, peer, PXI_DECLINE,
+          .decline = {.device = device, .lease = lease, .module = module, .task = task});
     SAY (core, "t%u on device %u of %s computes what C does not -> told, not sent there again",
          task, device, pxi_core_name (peer));
 }
@@ -173,7 +179,7 @@ static pxi_attempt_state *attempt_at (pxi_core *core, pxi_subtask *subtask, pxi_
 
 /* Remember the offered device if it is the peer's fastest, and return it. */
 static pxi_repeater note_offer (const pxi_core *core, pxi_peer *from, uint64_t key,
-                                const pxi_message *offer)
+                                const pxi_offer_message *offer)
 {
     pxi_device_peer *known = from->devices;
     const pxi_repeater offered = {
@@ -191,7 +197,7 @@ static pxi_repeater note_offer (const pxi_core *core, pxi_peer *from, uint64_t k
 
 /* Use an offer for a chunk that is late on another device. False = there is none. */
 static bool repeat_late (pxi_core *core, pxi_job *job, pxi_peer *from, uint64_t key,
-                         const pxi_message *offer)
+                         const pxi_offer_message *offer)
 {
     const pxi_repeater offered = note_offer (core, from, key, offer);
     pxi_subtask *subtask = job && !from->leaving && !from->unresponsive
@@ -201,12 +207,14 @@ static bool repeat_late (pxi_core *core, pxi_job *job, pxi_peer *from, uint64_t 
     if (!spec || !attempt_at (core, subtask, from, offer->device, true, spec))
         return false;
     pxi_launch_tried (core, job, from, 0);
-    SEND (core, from, PXI_DISPATCH, .lease = offer->lease, .attempts = spec, .n_attempts = 1,
-          .need = pxi_fit_need (job));
+    SEND (
+        core, from, PXI_DISPATCH,
+        .dispatch = {
+            .lease = offer->lease, .attempts = spec, .n_attempts = 1, .need = pxi_fit_need (job)});
     return true;
 }
 
-static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_message *offer)
+static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_offer_message *offer)
 {
     pxi_action *action;
     if (job && from->devices &&
@@ -222,7 +230,7 @@ static void use_lease (pxi_core *core, pxi_job *job, pxi_peer *from, const pxi_m
         .peer = from,
         .n_slots = pxi_min (offer->n_slots, PXI_DISPATCH_MAX),
         .device = offer->device,
-        .until_ns = core->now_ns + offer->duration_ns - pxi_min (offer->duration_ns, trip_ns),
+        .until_ns = core->now_ns + offer->lease_ns - pxi_min (offer->lease_ns, trip_ns),
     };
     bool wanted = job && job->range->n_items && !from->leaving &&
                   pxi_map_size (&core->takes) < PXI_LEASES_MAX;
@@ -251,7 +259,7 @@ static void note_answer (pxi_core *core, pxi_job *job, pxi_peer *from, uint64_t 
     if (!job || !(job->range->flags & PXI_RANGE_NEEDS_DEVICE) || !message ||
         message->kind != PXI_CANNOT)
         return;
-    pxi_refusals_add (&from->devices->cannot, key, core->now_ns + message->duration_ns);
+    pxi_refusals_add (&from->devices->cannot, key, core->now_ns + message->cannot.pause_ns);
     pxi_launch_tried (core, job, from, 0);
 }
 
@@ -259,9 +267,10 @@ static void note_answer (pxi_core *core, pxi_job *job, pxi_peer *from, uint64_t 
  * came too late, and its lease is declined. */
 void pxi_ask_answered (pxi_core *core, pxi_peer *from, pxi_probe *probe, const pxi_message *message)
 {
+    const pxi_offer_message *offer = message && message->kind == PXI_OFFER ? &message->offer : NULL;
     if (!probe || !probe->device_key) {
-        if (message && message->lease)
-            pxi_place_decline (core, from, message->job, message->lease, 0);
+        if (offer && offer->lease)
+            pxi_place_decline (core, from, offer->job, offer->lease, 0);
         return;
     }
     uint64_t key = probe->device_key;
@@ -272,19 +281,20 @@ void pxi_ask_answered (pxi_core *core, pxi_peer *from, pxi_probe *probe, const p
     pxi_place_question_free (core, probe);
     core->seek_pending = true;
     note_answer (core, job, from, key, message);
-    if (message && message->kind == PXI_OFFER && message->device) {
-        if (!repeat_late (core, job, from, key, message))
-            use_lease (core, job, from, message);
+    if (offer && offer->device) {
+        if (!repeat_late (core, job, from, key, offer))
+            use_lease (core, job, from, offer);
         return;
     }
-    uint64_t pause_ns = message ? message->duration_ns : LOST_NS;
-    bool ours = message && message->kind == PXI_BUSY && from->devices->n_chunks;
-    if (ours) /* busy with our own chunks: ask again when one of them ends */
+    const bool is_busy = message && message->kind == PXI_BUSY;
+    const uint64_t pause_ns = !message || offer ? LOST_NS
+                              : is_busy         ? message->busy.retry_ns
+                                                : message->cannot.pause_ns;
+    if (is_busy &&
+        from->devices->n_chunks) /* with our own chunks: ask again when one of them ends */
         from->devices->room = from->devices->n_chunks;
     else
         refuse_until (core, from, key, core->now_ns + pxi_max (pause_ns, CANNOT_MIN_NS));
-    if (message && message->lease) /* of slots: the peer does not know probes for devices */
-        pxi_place_decline (core, from, message->job, message->lease, 0);
     SAY (core, "%s has no device for this now -> not asked again soon", pxi_core_name (from));
 }
 
@@ -339,8 +349,10 @@ void pxi_ask_taken (pxi_core *core, pxi_job *job, const pxi_take *take, const px
     take->peer->devices->n_wasted = 0;
     if (take->range_flags)
         pxi_launch_tried (core, job, take->peer, 0);
-    SEND (core, take->peer, PXI_DISPATCH, .lease = take->lease, .attempts = specs, .n_attempts = n,
-          .need = pxi_fit_need (job));
+    SEND (
+        core, take->peer, PXI_DISPATCH,
+        .dispatch = {
+            .lease = take->lease, .attempts = specs, .n_attempts = n, .need = pxi_fit_need (job)});
 }
 
 void pxi_ask_wrong (pxi_core *core, const pxi_event *event)

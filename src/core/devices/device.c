@@ -598,14 +598,14 @@ void pxi_device_wrong (pxi_core *core, const pxi_event *event)
         pxi_ask_wrong (core, event);
 }
 
-void pxi_device_declined (pxi_core *core, const pxi_peer *from, const pxi_message *decline)
+void pxi_device_declined (pxi_core *core, const pxi_peer *from, const pxi_decline_message *decline)
 {
     ban_wrong (core, decline->device, decline->module, decline->task, from->record.id);
 }
 
 /* ---- serving -------------------------------------------------------------------------------- */
 
-static void offer (pxi_core *core, pxi_peer *from, const pxi_message *probe, uint32_t index,
+static void offer (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe, uint32_t index,
                    uint8_t use, uint64_t key)
 {
     const pxi_device *device = find (core, index);
@@ -621,16 +621,21 @@ static void offer (pxi_core *core, pxi_peer *from, const pxi_message *probe, uin
         return;
     }
     pxi_worker_flush (core);
-    pxi_message *message =
-        SEND (core, from, PXI_OFFER, .probe = probe->probe, .job = probe->job, .lease = lease->id,
-              .n_slots = n_slots, .duration_ns = pxi_lease_ttl_ns (from), .device = index,
-              .device_class = device->look.class, .memory_bytes = device->look.memory_bytes,
-              .queue_ns = queue_ns (core, index));
+    pxi_message *message = SEND (core, from, PXI_OFFER,
+                                 .offer = {.probe = probe->id,
+                                           .job = probe->job,
+                                           .lease = lease->id,
+                                           .n_slots = n_slots,
+                                           .lease_ns = pxi_lease_ttl_ns (from),
+                                           .device = index,
+                                           .device_class = device->look.class,
+                                           .memory_bytes = device->look.memory_bytes,
+                                           .queue_ns = queue_ns (core, index)});
     const pxi_speed speed = pxi_rank_offer (&core->devices->rank, key, index, probe->n_items);
-    message->wave = speed.wave;
+    message->offer.wave = speed.wave;
     if (use == PXI_RANK_YES) { /* of a trial the master expects nothing */
-        message->fixed_ns = speed.fixed_ns;
-        message->item_cost = speed.item_cost;
+        message->offer.fixed_ns = speed.fixed_ns;
+        message->offer.item_cost = speed.item_cost;
     }
     SAY (core, "probe from %s for a device -> device %u, %u slots leased", pxi_core_name (from),
          index, n_slots);
@@ -661,7 +666,7 @@ static bool comes_first (const pxi_device *a, const pxi_device *b)
 }
 
 /* Offer a device with a free slot that suits the task. If all are busy, say for how long. */
-static void answer (pxi_core *core, pxi_peer *from, const pxi_message *probe)
+static void answer (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe)
 {
     uint64_t key = pxi_device_key (probe->module, probe->task), busy_ns = UINT64_MAX;
     uint8_t use[1 + PXI_DEVICES_MAX];
@@ -697,7 +702,7 @@ static void answer (pxi_core *core, pxi_peer *from, const pxi_message *probe)
                            : not_better_ns (core, key, probe->n_items));
 }
 
-void pxi_device_asked (pxi_core *core, pxi_peer *from, const pxi_message *probe)
+void pxi_device_asked (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe)
 {
     if (core->searches_devices && probe->needs_device)
         pxi_worker_busy (core, from, probe, false, SEARCH_NS);

@@ -88,7 +88,7 @@ enum {
 void pxi_device_all (pxi_core *core, const pxi_event *event);
 void pxi_device_wrong (pxi_core *core, const pxi_event *event);
 /* Handle a DECLINE that names a device of this peer: the sender has got wrong results from it. */
-void pxi_device_declined (pxi_core *core, const pxi_peer *from, const pxi_message *decline);
+void pxi_device_declined (pxi_core *core, const pxi_peer *from, const pxi_decline_message *decline);
 /* Note the indices of the job's range that wait to be cut; and that a chunk of it has ended. */
 void pxi_device_surplus (pxi_core *core, pxi_job *job, const pxi_event *event);
 void pxi_device_moved (pxi_core *core, pxi_job *job);
@@ -96,7 +96,7 @@ void pxi_device_slot_did (pxi_core *core, pxi_job *job, uint32_t task, uint64_t 
                           uint64_t run_ns);
 void pxi_device_seek (pxi_core *core, pxi_job *job);
 void pxi_device_taken (pxi_core *core, pxi_job *job, const pxi_take *take, const pxi_event *event);
-void pxi_device_asked (pxi_core *core, pxi_peer *from, const pxi_message *probe);
+void pxi_device_asked (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe);
 bool pxi_device_takes_steps (const pxi_core *core, uint32_t device);
 /* Hold a slot of the device for this task. False = none is free. */
 bool pxi_device_hold (pxi_core *core, uint32_t device, uint64_t key);

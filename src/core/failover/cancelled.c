@@ -14,7 +14,6 @@
 #include "core/state.h"
 #include "core/worker.h"
 
-#define QUESTION (UINT64_MAX - 1) /* sequence of a HEIR that asks for a tombstone */
 enum { N_ASKED = 3 };
 
 static pxi_job_id series_of (pxi_job_id job)
@@ -80,7 +79,7 @@ void pxi_cancelled_announce (pxi_core *core, pxi_job_id job)
     learn (core, job);
     for (uint32_t i = 0; i < core->n_view; i++) {
         if (pxi_view_responsive (core->view[i]))
-            SEND (core, core->view[i], PXI_HEIR, .job = job, .err = PX_ECANCELLED);
+            SEND (core, core->view[i], PXI_HEIR, .heir = {.word = PXI_HEIR_CANCELLED, .job = job});
     }
 }
 
@@ -94,21 +93,21 @@ void pxi_cancelled_ask (pxi_core *core, pxi_kept_root *kept)
         const pxi_peer *peer = core->view[(first + i) % core->n_view];
         if (!pxi_view_responsive (peer))
             continue;
-        SEND (core, peer, PXI_HEIR, .job = kept->job, .sequence = QUESTION);
+        SEND (core, peer, PXI_HEIR, .heir = {.word = PXI_HEIR_CHECKS, .job = kept->job});
         n++;
         if (core->now_ns >= kept->asks_from_ns)
             kept->check_ns = core->now_ns + core->config.detect_ns;
     }
 }
 
-bool pxi_cancelled_message (pxi_core *core, const pxi_peer *from, const pxi_message *heir)
+bool pxi_cancelled_message (pxi_core *core, const pxi_peer *from, const pxi_heir_message *heir)
 {
-    if (heir->err == PX_ECANCELLED)
+    if (heir->word == PXI_HEIR_CANCELLED)
         learn (core, heir->job);
-    else if (heir->sequence != QUESTION)
+    else if (heir->word != PXI_HEIR_CHECKS)
         return false;
     else if (pxi_view_responsive (from) && pxi_core_is_cancelled (core, heir->job))
-        SEND (core, from, PXI_HEIR, .job = heir->job, .err = PX_ECANCELLED);
+        SEND (core, from, PXI_HEIR, .heir = {.word = PXI_HEIR_CANCELLED, .job = heir->job});
     else
         pxi_mismatch_tell_outcome (core, from, heir->job);
     return true;

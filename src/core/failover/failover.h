@@ -130,7 +130,7 @@ uint64_t pxi_inherit_number (const pxi_core *core, uint64_t ask);
 void pxi_inherit_yield (pxi_core *core, uint64_t ask, uint64_t runner, uint64_t number);
 /* The driver wants to hear the outcome of this job. */
 void pxi_inherit_want (pxi_core *core, const pxi_event *event);
-void pxi_inherit_message (pxi_core *core, pxi_peer *from, const pxi_message *inherit);
+void pxi_inherit_receive (pxi_core *core, pxi_peer *from, const pxi_inherit_message *inherit);
 /* Look at kept roots within this time. */
 void pxi_inherit_wake_within (pxi_core *core, uint64_t ns);
 /* This peer leaves; with `at_once` it stops its roots. */
@@ -148,11 +148,11 @@ void pxi_cancelled_restore (pxi_core *core, const pxi_entry *entry);
 /* Ask other peers for a tombstone of the job, if that is due. */
 void pxi_cancelled_ask (pxi_core *core, pxi_kept_root *kept);
 /* Return false if the HEIR is neither a tombstone nor a question for one. */
-bool pxi_cancelled_message (pxi_core *core, const pxi_peer *from, const pxi_message *heir);
+bool pxi_cancelled_message (pxi_core *core, const pxi_peer *from, const pxi_heir_message *heir);
 
 /* Choose heirs for the root, replace those that are lost, and tell all of them what they lack. */
 void pxi_heir_tell_all (pxi_core *core, pxi_kept_root *kept);
-void pxi_heir_message (pxi_core *core, pxi_peer *from, const pxi_message *heir);
+void pxi_heir_receive (pxi_core *core, pxi_peer *from, const pxi_heir_message *heir);
 /* Tell the heirs at once which peer runs the root, and whether it has begun. */
 void pxi_heir_hand_on (pxi_core *core, const pxi_kept_root *kept);
 /* Home or not, this peer knows the outcome. A large one is fetched from here. */
@@ -162,7 +162,7 @@ void pxi_heir_tell_outcome (pxi_core *core, const pxi_kept_root *kept,
                             const pxi_request_name *name);
 /* Add an action that sends a HEIR to a peer. The caller fills in the message. With a journal, it leaves once all that
  * was written is on disk. */
-pxi_message *pxi_heir_confirm (pxi_core *core, const pxi_peer *to);
+void pxi_heir_confirm (pxi_core *core, const pxi_peer *to, const pxi_heir_message *what);
 /* Ask the peer that is thought to run the root whether it does. */
 void pxi_heir_ask_runner (pxi_core *core, const pxi_kept_root *kept);
 /* Return how many other peers have confirmed that they have the root, which runs here. */

@@ -13,7 +13,6 @@
 #include "core/pick.h"
 #include "core/state.h"
 
-#define UNASKED UINT64_MAX          /* the number of no result: the message answers no INHERIT */
 enum { TOGETHER_BYTES = 64 << 10 }; /* of results in one message, if it has several */
 
 static void forget (pxi_core *core, pxi_heir *heir)
@@ -158,14 +157,18 @@ static void choose_journal (pxi_core *core, pxi_kept_root *kept)
     adopt (core, kept, &kept->heirs[kept->n_copies - 1], chosen, false);
 }
 
-static pxi_message *send (pxi_core *core, const pxi_kept_root *kept, const pxi_peer *to)
+static pxi_inherit_message *send (pxi_core *core, const pxi_kept_root *kept, const pxi_peer *to)
 {
-    pxi_message *message = SEND (core, to, PXI_INHERIT, .job = kept->job, .sequence = kept->number,
-                                 .home = pxi_request_home_asked (core, kept->ask));
+    pxi_inherit_message *message =
+        &SEND (core, to, PXI_INHERIT,
+               .inherit = {.job = kept->job,
+                           .run = kept->number,
+                           .home = pxi_request_home_asked (core, kept->ask)})
+             ->inherit;
     bool runs = kept->runs && !kept->yields;
     message->n_heirs = 1 + (runs ? kept->n_copies : 0);
     message->heirs[0] = runs ? core->self.id : kept->runner;
-    message->reserve = !kept->begun;
+    message->is_waiting = !kept->begun;
     for (uint32_t i = 1; i < message->n_heirs; i++)
         message->heirs[i] = kept->heirs[i - 1].peer;
     return message;
@@ -178,11 +181,10 @@ static void send_root (pxi_core *core, const pxi_kept_root *kept, pxi_peer *to)
     if (!root)
         return;
     *root = kept->spec;
-    pxi_message *message = send (core, kept, to);
-    message->attempts = root;
-    message->n_attempts = 1;
+    pxi_inherit_message *message = send (core, kept, to);
+    message->root = root;
     message->need = kept->need;
-    message->duration_ns = pxi_start_limit_ns (core, kept);
+    message->limit_ns = pxi_start_limit_ns (core, kept);
     SAY (core, "root runs here -> %s gets it as an heir", pxi_core_name (to));
     const uint64_t home = message->home;
     if (home && home != core->self.id)
@@ -209,7 +211,7 @@ static void send_results (pxi_core *core, const pxi_kept_root *kept, pxi_heir *h
                                       .run_ns = next->run_ns};
         heir->sent = heir->sent->next;
     }
-    pxi_message *message = send (core, kept, to);
+    pxi_inherit_message *message = send (core, kept, to);
     message->results = results;
     message->n_results = n;
 }
@@ -304,7 +306,7 @@ void pxi_heir_send_outcome (pxi_core *core, const pxi_peer *to, const pxi_known 
         return;
     bool large = outcome->size_bytes > PXI_ANSWER_BYTES;
     *note = (pxi_request_note){outcome->name, PXI_REQUEST_KNOWN, large ? core->self.id : 0};
-    pxi_message *message = SEND (core, to, PXI_ANSWER, .requests = note, .n_requests = 1);
+    pxi_message *message = SEND (core, to, PXI_ANSWER, .request = {.notes = note, .n_notes = 1});
     if (!large)
         pxi_known_tell (core, message, outcome);
 }
@@ -319,23 +321,20 @@ void pxi_heir_tell_outcome (pxi_core *core, const pxi_kept_root *kept, const pxi
     }
 }
 
-pxi_message *pxi_heir_confirm (pxi_core *core, const pxi_peer *to)
+void pxi_heir_confirm (pxi_core *core, const pxi_peer *to, const pxi_heir_message *what)
 {
-    pxi_message *message = SEND (core, to, PXI_HEIR);
+    SEND (core, to, PXI_HEIR, .heir = *what);
     core->actions[core->n_actions - 1].flag =
         core->config.has_journal && !PXI_MUTANT (HEIR_UNSYNCED);
-    return message;
 }
 
 void pxi_heir_ask_runner (pxi_core *core, const pxi_kept_root *kept)
 {
     const pxi_peer *runner = pxi_view_find (core, kept->runner);
-    if (!runner)
-        return;
-    pxi_message *message = pxi_heir_confirm (core, runner);
-    message->job = kept->job;
-    message->accepted = kept->has_root;
-    message->sequence = UNASKED;
+    const pxi_heir_message question = {
+        .word = PXI_HEIR_ASKS, .job = kept->job, .has_root = kept->has_root};
+    if (runner)
+        pxi_heir_confirm (core, runner, &question);
 }
 
 /* A peer that this one has not chosen has the root: an heir of a former run. It takes the place of an heir that has not
@@ -354,42 +353,42 @@ static void answer_stranger (pxi_core *core, pxi_kept_root *kept, pxi_peer *from
         send (core, kept, from);
 }
 
-void pxi_heir_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_heir_receive (pxi_core *core, pxi_peer *from, const pxi_heir_message *message)
 {
     if (pxi_cancelled_message (core, from, message))
         return;
     pxi_kept_root *kept = pxi_kept_find (core, message->job);
     const pxi_request_name name = pxi_outcome_name (message->job);
-    const pxi_known *outcome = message->sequence == UNASKED ? pxi_known_here (core, &name) : NULL;
+    const pxi_known *outcome = message->word == PXI_HEIR_ASKS ? pxi_known_here (core, &name) : NULL;
     if (outcome)
         pxi_heir_send_outcome (core, from, outcome);
     if (outcome || !kept || kept->over || kept->handed_over)
         return;
     pxi_heir *heir = kept->runs && !kept->yields ? find (kept, from->record.id) : NULL;
     if (!heir) {
-        if (message->sequence == UNASKED)
-            answer_stranger (core, kept, from, message->accepted);
+        if (message->word == PXI_HEIR_ASKS)
+            answer_stranger (core, kept, from, message->has_root);
         return;
     }
     heir->heard_ns = core->now_ns;
-    if (message->err == PX_ESTALE) {
-        pxi_inherit_yield (core, kept->ask, message->home, message->sequence);
+    if (message->word == PXI_HEIR_OUTRUN) {
+        pxi_inherit_yield (core, kept->ask, message->runner, message->run);
         return;
     }
-    if (message->err) {
+    if (message->word == PXI_HEIR_REFUSES) {
         SAY (core, "%s cannot be an heir -> another one is chosen later", pxi_core_name (from));
         forget (core, heir);
         /* the next one may refuse, too, and gets the input */
         kept->choose_ns = core->now_ns + core->config.detect_ns;
         return;
     }
-    heir->has_root = message->accepted;
+    heir->has_root = message->has_root;
     heir->has_journal = has_journal (from);
-    heir->is_journal_failing = message->home != 0;
-    if (!message->accepted)
+    heir->is_journal_failing = message->is_journal_failing;
+    if (!message->has_root)
         heir->has = heir->sent = &kept->finished;
     else if (heir->sent != &kept->finished &&
-             message->sequence == PXI_LIST_ENTRY (heir->sent, pxi_finished, in_root)->number)
+             message->last_result == PXI_LIST_ENTRY (heir->sent, pxi_finished, in_root)->number)
         heir->has = heir->sent;
     if (heir->has_root && heir->has == heir->sent && heir->has->next != &kept->finished)
         tell (core, kept, heir, from);

@@ -380,9 +380,9 @@ static uint32_t refusal (pxi_core *core, pxi_job_id id, const pxi_attempt *root)
 }
 
 /* Takes the blob. Returns why it is not kept; PX_OK = it is. */
-static uint32_t take_root (pxi_core *core, const pxi_peer *from, const pxi_message *message)
+static uint32_t take_root (pxi_core *core, const pxi_peer *from, const pxi_inherit_message *message)
 {
-    const pxi_attempt *root = &message->attempts[0];
+    const pxi_attempt *root = message->root;
     pxi_kept_root *kept = pxi_kept_find (core, message->job);
     const pxi_request_name name = pxi_outcome_name (message->job);
     uint32_t err = refusal (core, message->job, root);
@@ -399,8 +399,8 @@ static uint32_t take_root (pxi_core *core, const pxi_peer *from, const pxi_messa
             pxi_kept_free (core, kept);
         return PX_EFULL;
     }
-    kept->begun |= !message->reserve;
-    pxi_start_set_limit (core, kept, message->duration_ns);
+    kept->begun |= !message->is_waiting;
+    pxi_start_set_limit (core, kept, message->limit_ns);
     pxi_kept_write_root (core, kept, from->record.id);
     SAY (core, "%s runs the root of a job -> heir", pxi_core_name (from));
     if (is_new)
@@ -408,7 +408,7 @@ static uint32_t take_root (pxi_core *core, const pxi_peer *from, const pxi_messa
     return PX_OK;
 }
 
-static void take_results (pxi_core *core, const pxi_message *message)
+static void take_results (pxi_core *core, const pxi_inherit_message *message)
 {
     pxi_kept_root *kept = pxi_kept_find (core, message->job);
     bool keeps = kept && kept->has_root && !kept->over && !PXI_MUTANT (HEIR_KNOWS_NOTHING);
@@ -441,21 +441,21 @@ static bool is_outrun (const pxi_core *core, const pxi_kept_root *kept, const px
 /* The root runs at another peer, and none has taken over since. All heirs ask the home that this peer has chosen: views
  * differ. Return false if the root is no longer kept here. */
 static bool follow (pxi_core *core, pxi_kept_root *kept, const pxi_peer *from,
-                    const pxi_message *message)
+                    const pxi_inherit_message *message)
 {
     uint64_t runner = message->n_heirs ? message->heirs[0] : 0;
     bool direct = runner == from->record.id, listed = false;
     if (!runner || runner == core->self.id)
         return true;
     if (kept->runs) {
-        pxi_inherit_yield (core, kept->ask, runner, message->sequence);
+        pxi_inherit_yield (core, kept->ask, runner, message->run);
         return true;
     }
-    if (direct || message->sequence > kept->number || runner != kept->runner)
+    if (direct || message->run > kept->number || runner != kept->runner)
         kept->runner_ns = core->now_ns; /* what others say of a peer counts once */
     if (direct)
         kept->refused_ns = kept->stored_version = 0;
-    kept->number = message->sequence;
+    kept->number = message->run;
     pxi_kept_set_runner (core, kept, runner);
     for (uint32_t i = 1; i < message->n_heirs; i++) {
         listed |= message->heirs[i] == core->self.id;
@@ -469,28 +469,35 @@ static bool follow (pxi_core *core, pxi_kept_root *kept, const pxi_peer *from,
     return true;
 }
 
-void pxi_inherit_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_inherit_receive (pxi_core *core, pxi_peer *from, const pxi_inherit_message *message)
 {
-    uint32_t err = message->n_attempts ? take_root (core, from, message) : PX_OK;
+    uint32_t err = message->root ? take_root (core, from, message) : PX_OK;
     pxi_kept_root *kept = pxi_kept_find (core, message->job);
-    if (kept && !message->reserve)
+    if (kept && !message->is_waiting)
         pxi_start_begun (core, kept);
     take_results (core, message);
     const pxi_request_name name = pxi_outcome_name (message->job);
-    bool is_old = kept && is_outrun (core, kept, from, message->sequence);
+    bool is_old = kept && is_outrun (core, kept, from, message->run);
     if (kept && !is_old && !follow (core, kept, from, message))
         return;
     const pxi_known *outcome = pxi_known_here (core, &name);
     if (outcome) /* the peer was cut off when the job ended */
         pxi_heir_send_outcome (core, from, outcome);
-    pxi_message *answer = pxi_heir_confirm (core, from);
-    answer->job = message->job;
-    answer->err = is_old ? PX_ESTALE : err;
-    answer->home = !is_old ? 0 : kept->runs ? core->self.id : kept->runner;
-    answer->accepted = !answer->err && ((kept && kept->has_root) || outcome);
-    answer->sequence = is_old               ? kept->number
-                       : message->n_results ? message->results[message->n_results - 1].key.subtask
-                                            : 0;
+    pxi_heir_message answer = {.job = message->job};
+    if (is_old) {
+        answer.word = PXI_HEIR_OUTRUN;
+        answer.runner = kept->runs ? core->self.id : kept->runner;
+        answer.run = kept->number;
+    } else if (err) {
+        answer.word = PXI_HEIR_REFUSES;
+        answer.err = err;
+    } else {
+        answer.word = PXI_HEIR_HAS;
+        answer.has_root = (kept && kept->has_root) || outcome;
+        answer.last_result =
+            message->n_results ? message->results[message->n_results - 1].key.subtask : 0;
+    }
+    pxi_heir_confirm (core, from, &answer);
 }
 
 /* The home of an outcome may have come after the outcome. Each peer that has heard it tells it. */

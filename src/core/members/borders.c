@@ -32,8 +32,8 @@ bool pxi_core_bars_sender (const pxi_core *core, const pxi_message *message)
 {
     if (!core->members->removals)
         return false;
-    if (message->n_records && message->records[0].id == message->from)
-        return pxi_borders_bar (core, &message->records[0]);
+    if (pxi_message_is_gossip (message) && message->gossip.records[0].id == message->from)
+        return pxi_borders_bar (core, &message->gossip.records[0]);
     const pxi_peer *known = pxi_map_pointer (&core->peers, message->from);
     return known && pxi_borders_bar (core, &known->record);
 }

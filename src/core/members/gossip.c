@@ -117,12 +117,12 @@ void pxi_gossip_unlink (pxi_core *core, pxi_peer *peer)
 
 void pxi_gossip_heard (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    if (!message->linked)
+    if (!message->gossip.linked)
         pxi_gossip_unlink (core, from);
     else if (message->kind == PXI_GOSSIP)
         pxi_gossip_link (core, from,
-                         is_guest (&from->record) || message->wants_view ? PXI_PARTNERS_ROOM
-                                                                         : PXI_PARTNERS_MAX);
+                         is_guest (&from->record) || message->gossip.wants_view ? PXI_PARTNERS_ROOM
+                                                                                : PXI_PARTNERS_MAX);
 }
 
 /* ---- watching --------------------------------------------------------------------------------- */

@@ -52,7 +52,8 @@ static void send_handshake (pxi_core *core, pxi_peer *peer, bool checks)
     pxi_key *keys = pxi_core_scratch (core, n_most * sizeof *keys);
     if (!keys)
         return;
-    pxi_message *message = SEND (core, peer, PXI_HANDSHAKE, .sequence = ++peer->sequence);
+    pxi_handshake_message *message =
+        &SEND (core, peer, PXI_HANDSHAKE, .handshake.number = ++peer->sequence)->handshake;
     PXI_LIST_EACH_OF (pxi_attempt_state, attempt, at_peer, &peer->away) {
         if (message->n_keys == n_most)
             break;
@@ -177,7 +178,7 @@ static void tell_better (pxi_core *core, void *owner)
     core->better_ns = core->now_ns;
     PXI_LIST_EACH_OF (const pxi_peer, peer, in_core, &core->all_peers) {
         if (!peer->unresponsive && (peer->n_away || peer->n_runs))
-            SEND (core, peer, PXI_HANDSHAKE_ACK, .job = core->better);
+            SEND (core, peer, PXI_HANDSHAKE_ACK, .best_job = core->better);
     }
 }
 
@@ -195,7 +196,7 @@ void pxi_handshake_better (pxi_core *core, const pxi_event *event)
                        pxi_max (core->now_ns, next_ns));
 }
 
-static bool listed (const pxi_message *message, pxi_key key)
+static bool listed (const pxi_handshake_message *message, pxi_key key)
 {
     for (uint32_t i = 0; i < message->n_keys; i++) {
         if (pxi_same_key (message->keys[i], key))
@@ -206,7 +207,8 @@ static bool listed (const pxi_message *message, pxi_key key)
 
 /* Stop runs that the master no longer lists: a CANCEL or an answer of ours was lost. Not at once, because the list may
  * be older than the attempt. */
-static void abandon_unlisted (pxi_core *core, pxi_peer *master, const pxi_message *message)
+static void abandon_unlisted (pxi_core *core, pxi_peer *master,
+                              const pxi_handshake_message *message)
 {
     if (message->n_keys == PXI_KEYS_MAX)
         return;
@@ -221,7 +223,7 @@ static void abandon_unlisted (pxi_core *core, pxi_peer *master, const pxi_messag
     }
 }
 
-void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_message *message)
+void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_handshake_message *message)
 {
     master->mastered_ns = core->now_ns;
     pxi_patience_take (master, message);
@@ -242,11 +244,12 @@ void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_message *me
         if (pxi_worker_resend (core, master, message->keys[i]))
             reports[n++] = (pxi_report){message->keys[i], 0, 0};
     }
-    SEND (core, master, PXI_HANDSHAKE_ACK, .sequence = message->sequence, .reports = reports,
-          .n_reports = n);
+    SEND (core, master, PXI_HANDSHAKE_ACK,
+          .ack = {.number = message->number, .reports = reports, .n_reports = n});
 }
 
-static const pxi_report *report_of (const pxi_message *message, const pxi_attempt_state *attempt)
+static const pxi_report *report_of (const pxi_ack_message *message,
+                                    const pxi_attempt_state *attempt)
 {
     const pxi_key key = {attempt->subtask->id, attempt->number};
     for (uint32_t i = 0; i < message->n_reports; i++) {
@@ -273,7 +276,8 @@ static void confirm (pxi_core *core, pxi_attempt_state *attempt, const pxi_repor
     }
 }
 
-void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master, const pxi_message *dispatch)
+void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master,
+                            const pxi_dispatch_message *dispatch)
 {
     uint32_t n = 0;
     pxi_report *reports = NULL;
@@ -284,10 +288,10 @@ void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master, const pxi_me
             reports[n++] = (pxi_report){.key = dispatch->attempts[i].key, .run_ns = 1};
     }
     if (n)
-        SEND (core, master, PXI_HANDSHAKE_ACK, .reports = reports, .n_reports = n);
+        SEND (core, master, PXI_HANDSHAKE_ACK, .ack = {.reports = reports, .n_reports = n});
 }
 
-static void take_receipt (pxi_core *core, pxi_peer *worker, const pxi_message *message)
+static void take_receipt (pxi_core *core, pxi_peer *worker, const pxi_ack_message *message)
 {
     uint64_t bytes = 0, sent_ns = 0;
     for (uint32_t i = 0; i < message->n_reports; i++) {
@@ -304,15 +308,15 @@ static void take_receipt (pxi_core *core, pxi_peer *worker, const pxi_message *m
     pxi_feed (core, worker);
 }
 
-void pxi_handshake_answered (pxi_core *core, pxi_peer *worker, const pxi_message *message)
+void pxi_handshake_answered (pxi_core *core, pxi_peer *worker, const pxi_ack_message *message)
 {
     worker->n_unanswered = 0;
-    if (!message->sequence) {
+    if (!message->number) {
         take_receipt (core, worker, message);
         return;
     }
     PXI_LIST_EACH_OF_SAFE (pxi_attempt_state, attempt, at_peer, &worker->away) {
-        if (!attempt->handshake || attempt->handshake > message->sequence)
+        if (!attempt->handshake || attempt->handshake > message->number)
             continue;
         const pxi_report *report = report_of (message, attempt);
         if (report) {

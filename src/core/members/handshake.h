@@ -20,10 +20,11 @@ static inline bool pxi_is_overdue (const pxi_core *core, const pxi_peer *peer, u
 }
 
 void pxi_handshake_begin (pxi_core *core, pxi_peer *peer); /* if not begun yet */
-void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_message *message);
+void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_handshake_message *message);
 /* Tell the master at once that the large inputs of this dispatch have come: so it measures the link. */
-void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master, const pxi_message *dispatch);
-void pxi_handshake_answered (pxi_core *core, pxi_peer *worker, const pxi_message *message);
+void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master,
+                            const pxi_dispatch_message *dispatch);
+void pxi_handshake_answered (pxi_core *core, pxi_peer *worker, const pxi_ack_message *message);
 /* A best value of the job should reach those who share work with this peer. */
 void pxi_handshake_better (pxi_core *core, const pxi_event *event);
 /* Send a handshake to a silent worker out of turn. For a master that has nothing to do but wait for it. */

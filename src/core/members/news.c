@@ -67,8 +67,8 @@ typedef struct letter {
 static void post (pxi_core *core, letter *open)
 {
     if (open->records)
-        SEND (core, open->to, PXI_GOSSIP_REPLY, .telling = open->telling, .records = open->records,
-              .n_records = open->n);
+        SEND (core, open->to, PXI_GOSSIP_REPLY,
+              .gossip = {.telling = open->telling, .records = open->records, .n_records = open->n});
     open->records = NULL;
 }
 
@@ -260,7 +260,7 @@ static void pull (pxi_core *core, pxi_peer *from)
     from->asked_ns = 0; /* the answer waits behind the view, and says nothing of the round trip */
     pxi_message *question = pxi_view_send (core, from, PXI_GOSSIP, 0);
     if (question)
-        question->wants_view = true;
+        question->gossip.wants_view = true;
 }
 
 /* Others may have moved, too, and their news has gone to the former address. */
@@ -279,11 +279,11 @@ void pxi_news_compare (pxi_core *core, pxi_peer *from, const pxi_message *messag
     const uint64_t own = pxi_news_checksum (core);
     const bool is_back = from->watch.is_back, differed = from->watch.differs;
     from->watch.is_back = false;
-    if (message->wants_view && message->kind == PXI_GOSSIP)
+    if (message->gossip.wants_view && message->kind == PXI_GOSSIP)
         tell_view (core, from);
-    if (!own || !message->checksum || message->kind == PXI_HELLO)
+    if (!own || !message->gossip.checksum || message->kind == PXI_HELLO)
         return;
-    from->watch.differs = own != message->checksum;
+    from->watch.differs = own != message->gossip.checksum;
     news->n_differed = from->watch.differs ? news->n_differed + 1 : 0;
     news->n_agreed = from->watch.differs ? 0 : news->n_agreed + 1;
     news->n_pulls = news->n_agreed == AGREED_CALM ? 0 : news->n_pulls;
@@ -295,7 +295,8 @@ void pxi_news_compare (pxi_core *core, pxi_peer *from, const pxi_message *messag
     bool lasts = has_moved || ((differed || news->n_differed >= DIFFERED_MIN) && is_calm);
     if (is_back && core->now_ns >= news->pull_ns)
         pxi_gossip_link (core, from, PXI_PARTNERS_ROOM);
-    if (message->kind == PXI_WELCOME ? message->sequence && message->n_records == PXI_RECORDS_MAX
-                                     : (is_back || lasts) && core->now_ns >= news->pull_ns)
+    if (message->kind == PXI_WELCOME
+            ? message->gossip.join && message->gossip.n_records == PXI_RECORDS_MAX
+            : (is_back || lasts) && core->now_ns >= news->pull_ns)
         pull (core, from);
 }

@@ -48,18 +48,19 @@ static choice find_choice (const pxi_core *core, const pxi_peer *worker, uint64_
     return found;
 }
 
-void pxi_patience_offer (const pxi_core *core, const pxi_peer *worker, pxi_message *handshake)
+void pxi_patience_offer (const pxi_core *core, const pxi_peer *worker,
+                         pxi_handshake_message *handshake)
 {
     const choice other = core->config.patience_ns ? find_choice (core, worker, 0) : CHOICE_LOCAL;
-    handshake->duration_ns = other == CHOICE_LOCAL ? 0 : core->config.patience_ns;
-    handshake->reserve = other == CHOICE_NONE;
+    handshake->patience_ns = other == CHOICE_LOCAL ? 0 : core->config.patience_ns;
+    handshake->is_only_choice = other == CHOICE_NONE;
 }
 
-void pxi_patience_take (pxi_peer *master, const pxi_message *handshake)
+void pxi_patience_take (pxi_peer *master, const pxi_handshake_message *handshake)
 {
     master->patience.offered_s =
-        (uint8_t)(pxi_min (handshake->duration_ns, PXI_PATIENCE_NS) / PXI_SECOND);
-    master->patience.is_only_choice = handshake->reserve;
+        (uint8_t)(pxi_min (handshake->patience_ns, PXI_PATIENCE_NS) / PXI_SECOND);
+    master->patience.is_only_choice = handshake->is_only_choice;
 }
 
 /* Connections back off during a pause, and so return at different times. Once the first one is back, the others get as

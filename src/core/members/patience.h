@@ -5,8 +5,9 @@
 #include "core/state.h"
 
 /* Add to a handshake how long this master would wait for the worker. */
-void pxi_patience_offer (const pxi_core *core, const pxi_peer *worker, pxi_message *handshake);
-void pxi_patience_take (pxi_peer *master, const pxi_message *handshake);
+void pxi_patience_offer (const pxi_core *core, const pxi_peer *worker,
+                         pxi_handshake_message *handshake);
+void pxi_patience_take (pxi_peer *master, const pxi_handshake_message *handshake);
 /* Return whether to keep the relation with a peer that has been silent since `since_ns`, for longer than the limit. */
 bool pxi_patience_waits (pxi_core *core, pxi_peer *peer, uint64_t since_ns);
 /* Return whether to keep the attempts of a worker that is heard, but answers no handshakes. */

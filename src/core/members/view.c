@@ -494,7 +494,7 @@ static void record_of_self (pxi_core *core, const pxi_peer_record *record, uint6
         return;
     SAY (core, "another peer has our name -> refused");
     pxi_peer other = {.record = *record};
-    SEND (core, &other, PXI_REFUSED, .err = PX_EDUPLICATE);
+    SEND (core, &other, PXI_REFUSED, .refused.err = PX_EDUPLICATE);
 }
 
 static void record_update (pxi_peer *peer, const pxi_peer_record *record)
@@ -628,8 +628,12 @@ pxi_message *pxi_view_send (pxi_core *core, const pxi_peer *receiver, pxi_messag
             !drawn->watch.is_dead && pxi_view_may_tell (core, drawn, receiver))
             records[n++] = pxi_view_record_of (drawn);
     }
-    return SEND (core, receiver, kind, .sequence = sequence, .records = records, .n_records = n,
-                 .checksum = pxi_news_checksum (core), .linked = receiver->watch.linked_ns != 0);
+    return SEND (core, receiver, kind,
+                 .gossip = {.join = sequence,
+                            .records = records,
+                            .n_records = n,
+                            .checksum = pxi_news_checksum (core),
+                            .linked = receiver->watch.linked_ns != 0});
 }
 
 static void introduce_some (pxi_core *core, pxi_peer *to, const uint64_t *others, uint32_t n_others)
@@ -646,8 +650,8 @@ static void introduce_some (pxi_core *core, pxi_peer *to, const uint64_t *others
             records[n++] = other->record;
     }
     to->asked_ns = core->now_ns;
-    SEND (core, to, PXI_GOSSIP, .records = records, .n_records = n,
-          .linked = to->watch.linked_ns != 0);
+    SEND (core, to, PXI_GOSSIP,
+          .gossip = {.records = records, .n_records = n, .linked = to->watch.linked_ns != 0});
 }
 
 void pxi_view_introduce (pxi_core *core, pxi_peer *to, const uint64_t *others, uint32_t n)
@@ -794,19 +798,19 @@ static pxi_peer_record record_of_sender (pxi_core *core, const pxi_peer_record *
 
 static void merge (pxi_core *core, const pxi_message *message)
 {
-    const bool is_flood = message->telling == PXI_TELLS_NEWS;
+    const bool is_flood = message->gossip.telling == PXI_TELLS_NEWS;
     const uint64_t joined_ns = core->members->news.joined_ns;
     merging from = {.teller = message->from,
                     .n_new = NEWCOMERS_MAX,
                     .is_news = is_flood || message->kind == PXI_HELLO || !joined_ns ||
                                core->now_ns - joined_ns >= JOINING_NS,
                     .is_flood = is_flood};
-    for (uint32_t i = 0; i < message->n_records; i++)
-        pxi_map_prefetch (&core->peers, message->records[i].id);
-    for (uint32_t i = 0; i < message->n_records; i++)
-        __builtin_prefetch (pxi_view_find (core, message->records[i].id));
-    for (uint32_t i = 0; i < message->n_records; i++) {
-        const pxi_peer_record *record = &message->records[i];
+    for (uint32_t i = 0; i < message->gossip.n_records; i++)
+        pxi_map_prefetch (&core->peers, message->gossip.records[i].id);
+    for (uint32_t i = 0; i < message->gossip.n_records; i++)
+        __builtin_prefetch (pxi_view_find (core, message->gossip.records[i].id));
+    for (uint32_t i = 0; i < message->gossip.n_records; i++) {
+        const pxi_peer_record *record = &message->gossip.records[i];
         if (record->id == core->self.id)
             record_of_self (core, record, message->from);
         else if (i == 0 && record->id == message->from) {
@@ -888,7 +892,7 @@ static void on_welcome (pxi_core *core, pxi_peer *from, const pxi_message *messa
         core->members->news.joined_ns = pxi_max (core->now_ns, 1);
     core->members->welcomed = true;
     merge (core, message);
-    if (!join_done (core, message->sequence, &address))
+    if (!join_done (core, message->gossip.join, &address))
         return;
     from->watch.has_welcomed = true;
     if (!(core->self.flags & PXI_PEER_GUEST)) /* until it has partners, it misses the news */
@@ -906,15 +910,15 @@ static void tell_of (pxi_core *core, const pxi_peer *to, const pxi_peer_record *
         return;
     records[0] = pxi_view_own_record (core, to);
     records[1] = *other;
-    SEND (core, to, PXI_GOSSIP, .records = records, .n_records = 2,
-          .linked = to->watch.linked_ns != 0);
+    SEND (core, to, PXI_GOSSIP,
+          .gossip = {.records = records, .n_records = 2, .linked = to->watch.linked_ns != 0});
 }
 
 /* Return true if the newcomer has to wait: its name belongs to a peer that may be alive. That one is asked. If it stays
  * silent, the newcomer's next HELLO is welcome. */
 static bool name_is_taken (pxi_core *core, const pxi_message *hello)
 {
-    const pxi_peer_record *record = &hello->records[0];
+    const pxi_peer_record *record = &hello->gossip.records[0];
     pxi_peer *holder = pxi_view_find (core, record->id);
     if (!holder || record->incarnation <= holder->record.incarnation)
         return false;
@@ -960,21 +964,21 @@ static void met_self (pxi_core *core, const pxi_message *message)
     if (message->kind != PXI_HELLO)
         return;
     if (message->from_incarnation != core->self.incarnation) {
-        if (message->n_records)
-            record_of_self (core, &message->records[0], message->from);
+        if (message->gossip.n_records)
+            record_of_self (core, &message->gossip.records[0], message->from);
         return;
     }
     SAY (core, "joined ourselves -> refused");
     pxi_action *refused = ACT (core, PXI_DO_REFUSED, .err = PX_ESELF);
-    join_done (core, message->sequence, &refused->address);
+    join_done (core, message->gossip.join, &refused->address);
 }
 
 /* Tell a newcomer that its name is known with a higher incarnation. */
 static void tell_known (pxi_core *core, const pxi_peer *known, const pxi_message *hello)
 {
-    if (!core->config.clocked || hello->kind != PXI_HELLO || !hello->n_records)
+    if (!core->config.clocked || hello->kind != PXI_HELLO || !hello->gossip.n_records)
         return;
-    pxi_peer newcomer = {.record = hello->records[0]};
+    pxi_peer newcomer = {.record = hello->gossip.records[0]};
     pxi_peer_record former = known->record;
     former.flags |= PXI_PEER_FORMER;
     tell_of (core, &newcomer, &former);
@@ -1003,10 +1007,10 @@ pxi_peer *pxi_view_sender (pxi_core *core, const pxi_message *message)
         if (core->now_ns - core->started_ns > (is_joining ? PXI_SLOW_ANSWER_NS : REFUSAL_COUNTS_NS))
             return NULL;
         SAY (core, "refused -> told to the user");
-        ACT (core, PXI_DO_REFUSED, .err = message->err);
+        ACT (core, PXI_DO_REFUSED, .err = message->refused.err);
         return NULL;
     }
-    if (message->kind == PXI_HELLO && message->n_records && name_is_taken (core, message))
+    if (message->kind == PXI_HELLO && message->gossip.n_records && name_is_taken (core, message))
         return NULL;
     pxi_peer *peer = pxi_view_find (core, message->from);
     if (!peer)
@@ -1072,7 +1076,7 @@ static void on_gossip (pxi_core *core, pxi_peer *from, const pxi_message *messag
 {
     merge (core, message);
     note_answered_at (core, from);
-    if (message->kind == PXI_GOSSIP_REPLY && message->telling != PXI_TELLS_SAMPLE)
+    if (message->kind == PXI_GOSSIP_REPLY && message->gossip.telling != PXI_TELLS_SAMPLE)
         return;
     from->watch.talked_ns = core->now_ns;
     if (message->kind == PXI_GOSSIP_REPLY && from->asked_ns)
@@ -1090,7 +1094,7 @@ void pxi_view_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
         from->watch.has_joined = true;
         merge (core, message);
         core->members->has_joiners = true;
-        pxi_view_send (core, from, PXI_WELCOME, message->sequence);
+        pxi_view_send (core, from, PXI_WELCOME, message->gossip.join);
         break;
     case PXI_WELCOME:
         on_welcome (core, from, message);
@@ -1106,7 +1110,7 @@ void pxi_view_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
     default:
         break;
     }
-    if (message->n_records)
+    if (pxi_message_is_gossip (message))
         note_answered_at (core, from);
     if (message->kind == PXI_WELCOME)
         pxi_news_compare (core, from, message);

@@ -185,7 +185,7 @@ static void drop_master (pxi_core *core, pxi_program *program, const pxi_peer *m
 
 /* Keep the master's reservation, or renew it. False: there is no room. */
 static bool wait_for (pxi_core *core, pxi_program *program, pxi_peer *master,
-                      const pxi_message *probe)
+                      const pxi_probe_message *probe)
 {
     uint32_t at = 0;
     drop_lapsed (core, program);
@@ -255,10 +255,10 @@ static void ask_for (pxi_core *core, const pxi_program *program, const pxi_peer 
                      uint64_t offset, bool alone)
 {
     const pxi_message request = {.kind = PXI_BRING,
-                                 .module = program->module,
-                                 .offset = offset,
-                                 .alone = alone,
-                                 .file_bytes = program->relayed_bytes};
+                                 .part = {.module = program->module,
+                                          .offset = offset,
+                                          .alone = alone,
+                                          .file_bytes = program->relayed_bytes}};
     pxi_relay_request (
         core, peer, &request,
         pxi_min (pxi_above (program->relayed_bytes, offset), core->config.part_bytes));
@@ -318,7 +318,8 @@ static void tell_cannot (pxi_core *core, const pxi_program *program, uint32_t er
 {
     for (uint32_t i = 0; i < program->n_waiting; i++) {
         const pxi_peer *master = pxi_view_find (core, program->waiting[i].peer);
-        const pxi_message probe = {.probe = program->waiting[i].probe, .module = program->module};
+        const pxi_probe_message probe = {.id = program->waiting[i].probe,
+                                         .module = program->module};
         pxi_worker_cannot (core, master, &probe, err, pause_ns);
     }
 }
@@ -349,11 +350,14 @@ static void ask_again (pxi_core *core, pxi_program *program, bool refused)
     give_up (core, program, refused ? PX_ESTALE : PX_ELOST);
 }
 
-static void answer_busy (pxi_core *core, const pxi_peer *to, const pxi_message *probe,
+static void answer_busy (pxi_core *core, const pxi_peer *to, const pxi_probe_message *probe,
                          bool reserved)
 {
-    SEND (core, to, PXI_BUSY, .probe = probe->probe, .module = probe->module, .reserve = reserved,
-          .duration_ns = core->host_busy ? HOST_BUSY_NS : AGAIN_NS);
+    SEND (core, to, PXI_BUSY,
+          .busy = {.probe = probe->id,
+                   .coming_module = probe->module,
+                   .is_reserved = reserved,
+                   .retry_ns = core->host_busy ? HOST_BUSY_NS : AGAIN_NS});
     SAY (core, "probe from %s for a program that is not here -> busy%s", pxi_core_name (to),
          reserved ? ", reserved" : "");
 }
@@ -376,7 +380,7 @@ bool pxi_bring_dispatched (pxi_core *core, pxi_peer *from, uint64_t module)
     return true;
 }
 
-bool pxi_bring_asked (pxi_core *core, pxi_peer *from, const pxi_message *probe)
+bool pxi_bring_asked (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe)
 {
     if (!may_bring (core, from) || probe->for_device)
         return false;
@@ -404,7 +408,7 @@ static bool is_awaited (const pxi_program *program)
 }
 
 /* Return the place of the part among those that are missing; n_missing = it is none of them. */
-static uint32_t place_of_part (const pxi_program *program, const pxi_message *part)
+static uint32_t place_of_part (const pxi_program *program, const pxi_part_message *part)
 {
     bool fits = !program->file_bytes || program->file_bytes == part->file_bytes;
     uint32_t at = fits ? 0 : program->n_missing;
@@ -413,7 +417,7 @@ static uint32_t place_of_part (const pxi_program *program, const pxi_message *pa
     return at;
 }
 
-bool pxi_core_awaits_part (const pxi_core *core, const pxi_message *message)
+bool pxi_core_awaits_part (const pxi_core *core, const pxi_part_message *message)
 {
     const pxi_program *program = find (core, message->module);
     return is_awaited (program) && place_of_part (program, message) < program->n_missing;
@@ -434,7 +438,7 @@ static uint64_t here_bytes (const pxi_program *program)
 }
 
 /* Note that a part has come. Parts behind the end of the file are not missing either. */
-static void miss_no_more (pxi_program *program, const pxi_message *part)
+static void miss_no_more (pxi_program *program, const pxi_part_message *part)
 {
     program->file_bytes = part->file_bytes;
     for (uint32_t i = program->n_missing; i-- > 0;) {
@@ -446,14 +450,15 @@ static void miss_no_more (pxi_program *program, const pxi_message *part)
 static void take_part (pxi_core *core, pxi_program *program, const pxi_peer *from,
                        const pxi_message *part)
 {
-    miss_no_more (program, part);
+    miss_no_more (program, &part->part);
     program->from = from->record.id;
     program->n_asked = 1 + program->n_bad;
     program->near_ns = 0;
     ask_for_more (core, program);
-    pxi_action *action = ACT (core, PXI_DO_PROGRAM, .module = part->module, .blob = part->blob,
-                              .peer = from->record.id, .offset = part->offset,
-                              .file_bytes = part->file_bytes, .here_bytes = here_bytes (program));
+    pxi_action *action =
+        ACT (core, PXI_DO_PROGRAM, .module = part->part.module, .blob = part->blob,
+             .peer = from->record.id, .offset = part->part.offset,
+             .file_bytes = part->part.file_bytes, .here_bytes = here_bytes (program));
     action->flag = action->here_bytes == program->file_bytes;
     if (!action->flag)
         return;
@@ -469,13 +474,13 @@ static void take_part (pxi_core *core, pxi_program *program, const pxi_peer *fro
 
 void pxi_bring_program (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
-    pxi_program *program = find (core, message->module);
-    if (message->accepted && message->blob && pxi_core_awaits_part (core, message)) {
+    pxi_program *program = find (core, message->part.module);
+    if (message->has_bytes && message->blob && pxi_core_awaits_part (core, &message->part)) {
         take_part (core, program, from, message);
         return;
     }
     pxi_core_forget (core, message->blob);
-    if (is_awaited (program) && !message->accepted && program->asked == from->record.id)
+    if (is_awaited (program) && !message->has_bytes && program->asked == from->record.id)
         ask_again (core, program, true);
 }
 

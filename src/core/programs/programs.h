@@ -62,7 +62,7 @@ typedef struct pxi_job_spread {
 /* True if the module is here, as far as the core knows. */
 bool pxi_bring_has (const pxi_core *core, uint64_t module);
 /* Answer a probe for a module that is not here, and get it. False: this peer or the asker does not do that. */
-bool pxi_bring_asked (pxi_core *core, pxi_peer *from, const pxi_message *probe);
+bool pxi_bring_asked (pxi_core *core, pxi_peer *from, const pxi_probe_message *probe);
 /* A subtask came whose program is not here: get it. False as above, or if it cannot be run here. */
 bool pxi_bring_dispatched (pxi_core *core, pxi_peer *from, uint64_t module);
 void pxi_bring_program (pxi_core *core, pxi_peer *from, const pxi_message *message);
@@ -93,7 +93,7 @@ bool pxi_spread_answered (pxi_core *core, pxi_peer *from, const pxi_probe *probe
 void pxi_spread_lost (pxi_core *core, const pxi_probe *probe); /* no answer came */
 void pxi_spread_forget_peer (pxi_core *core, const pxi_peer *peer);
 void pxi_spread_end (pxi_core *core, pxi_job *job);
-void pxi_spread_message (pxi_core *core, pxi_peer *from, const pxi_message *bring);
+void pxi_spread_message (pxi_core *core, pxi_peer *from, const pxi_part_message *bring);
 /* Free what is remembered of the peer's refusals. */
 void pxi_spread_forgive (pxi_core *core, pxi_peer *peer);
 /* Forget the programs that its former self had. */

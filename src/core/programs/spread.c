@@ -215,13 +215,13 @@ void pxi_spread_seek (pxi_core *core, pxi_job *job)
 }
 
 /* The peer cannot run the program after all. Its probe has long been answered by BUSY. */
-static void take_back (pxi_core *core, pxi_peer *from, const pxi_message *cannot)
+static void take_back (pxi_core *core, pxi_peer *from, const pxi_cannot_message *cannot)
 {
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
         uint32_t at = entry_of (job, from->record.id);
         if (at == job->spread->n || job->spread->to[at].probe != cannot->probe)
             continue;
-        refuse (core, from, job->module, cannot->duration_ns);
+        refuse (core, from, job->module, cannot->pause_ns);
         pxi_bystander_cannot (job, from, cannot->err);
         remove_entry (job, at);
         core->seek_pending = true;
@@ -229,19 +229,19 @@ static void take_back (pxi_core *core, pxi_peer *from, const pxi_message *cannot
 }
 
 /* Return true if the peer gets the program now: there is nothing else to do. */
-static bool heard_busy (pxi_core *core, pxi_peer *from, pxi_job *job, const pxi_message *busy)
+static bool heard_busy (pxi_core *core, pxi_peer *from, pxi_job *job, const pxi_busy_message *busy)
 {
     uint32_t at = entry_of (job, from->record.id);
-    if (!busy->module) {
+    if (!busy->coming_module) {
         note_has (from, job->module);
         remove_entry (job, at);
         return false;
     }
     core->stats.probes_busy++;
     SAY (core, "%s gets the program%s", pxi_core_name (from),
-         busy->reserve ? ", keeps a reservation" : " later");
-    if (!busy->reserve) {
-        refuse (core, from, job->module, busy->duration_ns);
+         busy->is_reserved ? ", keeps a reservation" : " later");
+    if (!busy->is_reserved) {
+        refuse (core, from, job->module, busy->retry_ns);
         remove_entry (job, at);
     }
     core->seek_pending = true;
@@ -251,18 +251,18 @@ static bool heard_busy (pxi_core *core, pxi_peer *from, pxi_job *job, const pxi_
 bool pxi_spread_answered (pxi_core *core, pxi_peer *from, const pxi_probe *probe,
                           const pxi_message *message)
 {
-    pxi_job *job = pxi_job_find (core, probe ? probe->job : message->job);
+    pxi_job *job = pxi_job_find (core, probe ? probe->job : pxi_message_job (message));
     if (message->kind == PXI_OFFER && job) {
         note_has (from, job->module);
         remove_entry (job, entry_of (job, from->record.id));
     } else if (message->kind == PXI_CANNOT && !probe) {
-        take_back (core, from, message);
+        take_back (core, from, &message->cannot);
     } else if (message->kind == PXI_CANNOT && job && probe->spreads) {
-        if (message->err != PX_ENOBODY) /* else core/fit.c keeps it */
-            refuse (core, from, job->module, message->duration_ns);
+        if (message->cannot.err != PX_ENOBODY) /* else core/fit.c keeps it */
+            refuse (core, from, job->module, message->cannot.pause_ns);
         remove_entry (job, entry_of (job, from->record.id));
     } else if (message->kind == PXI_BUSY && probe && probe->spreads) {
-        return !job || heard_busy (core, from, job, message);
+        return !job || heard_busy (core, from, job, &message->busy);
     }
     return false;
 }
@@ -277,7 +277,7 @@ void pxi_spread_lost (pxi_core *core, const pxi_probe *probe)
 enum { PARTS_SENT = (PXI_BRINGS_MAX + PXI_FILES_MAX) * PXI_PARTS_MAX };
 
 /* Return whether the peer asks again for what is on its way to it. */
-static bool is_on_its_way (const pxi_core *core, const pxi_peer *to, const pxi_message *bring)
+static bool is_on_its_way (const pxi_core *core, const pxi_peer *to, const pxi_part_message *bring)
 {
     const pxi_program_peer *programs = to->programs;
     for (uint32_t i = 0; programs && core->sending_ns && i < PARTS_SENT; i++) {
@@ -291,7 +291,7 @@ static bool is_on_its_way (const pxi_core *core, const pxi_peer *to, const pxi_m
 
 /* Without memory it is sent again if the peer asks again. Return whether it is the first part of this program that is
  * sent to the peer, as far as is known. */
-static bool note_sent (pxi_core *core, pxi_peer *to, const pxi_message *bring)
+static bool note_sent (pxi_core *core, pxi_peer *to, const pxi_part_message *bring)
 {
     pxi_program_peer *programs = programs_of (core, to);
     bool first = true;
@@ -306,15 +306,16 @@ static bool note_sent (pxi_core *core, pxi_peer *to, const pxi_message *bring)
     return first;
 }
 
-void pxi_spread_message (pxi_core *core, pxi_peer *from, const pxi_message *bring)
+void pxi_spread_message (pxi_core *core, pxi_peer *from, const pxi_part_message *bring)
 {
     if (is_on_its_way (core, from, bring))
         return;
     pxi_message *message =
-        SEND (core, from, PXI_PROGRAM, .module = bring->module, .offset = bring->offset,
-              .accepted = bring->accepted || pxi_worker_can (core, bring->module));
-    if (!message->accepted || note_sent (core, from, bring))
+        SEND (core, from, PXI_PROGRAM,
+              .has_bytes = bring->is_offered || pxi_worker_can (core, bring->module),
+              .part = {.module = bring->module, .offset = bring->offset});
+    if (!message->has_bytes || note_sent (core, from, bring))
         SAY (core, "%s asks for %s %s -> %s", pxi_core_name (from),
-             bring->offset ? "the rest of a" : "a", bring->accepted ? "file" : "program",
-             message->accepted ? "sent" : "not here");
+             bring->offset ? "the rest of a" : "a", bring->is_offered ? "file" : "program",
+             message->has_bytes ? "sent" : "not here");
 }

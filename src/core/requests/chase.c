@@ -134,8 +134,10 @@ static void tell (pxi_core *core, uint64_t home, const need *needs, uint32_t n)
         notes[2 * i + 1] = (pxi_request_note){needs[i].needed, PXI_REQUEST_NEEDED, needs[i].age_ns};
     }
     for (uint32_t from = 0; from < 2 * n; from += PXI_REQUESTS_MAX)
-        SEND (core, peer, PXI_REQUEST, .requests = notes + from,
-              .n_requests = 2 * n - from < PXI_REQUESTS_MAX ? 2 * n - from : PXI_REQUESTS_MAX);
+        SEND (core, peer, PXI_REQUEST,
+              .request = {.notes = notes + from,
+                          .n_notes =
+                              2 * n - from < PXI_REQUESTS_MAX ? 2 * n - from : PXI_REQUESTS_MAX});
 }
 
 static void tell_needs (pxi_core *core)
@@ -155,29 +157,11 @@ static void tell_needs (pxi_core *core)
 
 /* ---- from home to home ---------------------------------------------------------------------- */
 
-/* A message on its way. It goes from the home of a request to a peer whose subtasks wait for the next one, and from
- * there to the home of that one. */
-typedef struct chase {
-    bool is_home, names; /* at the home of `at`; the message gathers names */
-    pxi_request_name at, kept;
-    uint64_t n, id;
-    uint64_t every_ns; /* until another one follows: those that it passes need not look meanwhile */
-    const char *steps;
-    char *room; /* for `steps`, once this peer has added a name */
-} chase;
-
-static void send (pxi_core *core, uint64_t to, const chase *next)
+static void send (pxi_core *core, uint64_t to, const pxi_chase_message *next)
 {
     const pxi_peer *peer = pxi_view_find (core, to);
-    pxi_request_note *notes = peer ? pxi_core_scratch (core, 2 * sizeof *notes) : NULL;
-    if (!notes)
-        return; /* another one follows */
-    notes[0] = (pxi_request_note){next->at, next->is_home ? PXI_REQUEST_NEEDS : PXI_REQUEST_NEEDED,
-                                  next->id};
-    notes[1] = (pxi_request_note){next->kept, next->names ? PXI_REQUEST_NAMED : PXI_REQUEST_NEEDS,
-                                  next->every_ns};
-    SEND (core, peer, PXI_CHASE, .requests = notes, .n_requests = 2, .sequence = next->n,
-          .steps = next->steps);
+    if (peer) /* else another one follows */
+        SEND (core, peer, PXI_CHASE, .chase = *next);
 }
 
 static pxi_blocked *find (const pxi_core *core, const pxi_request_name *name)
@@ -219,7 +203,7 @@ bool pxi_chase_tell (pxi_core *core)
 }
 
 /* Return whether the same message has been here, and had come as far. */
-static bool was_here (pxi_blocked *blocked, const chase *at)
+static bool was_here (pxi_blocked *blocked, const pxi_chase_message *at)
 {
     uint64_t n = (uint64_t)at->names << 32 | (at->n + 1);
     for (uint32_t i = 0; i < PXI_CHASES_SEEN; i++) {
@@ -236,7 +220,7 @@ static bool was_here (pxi_blocked *blocked, const chase *at)
 }
 
 /* Return the peer that waits for the next request; 0 = the message ends here. */
-static uint64_t leave_home (const pxi_core *core, chase *at)
+static uint64_t leave_home (const pxi_core *core, pxi_chase_message *at)
 {
     pxi_blocked *blocked = find (core, &at->at);
     if (!blocked || was_here (blocked, at))
@@ -277,19 +261,19 @@ static void name_step (char steps[PXI_REQUEST_STEPS_SIZE], const char *before, c
     memcpy (steps + size, step, more + 1);
 }
 
-/* Return the home of the request; 0 = the message ends here. */
-static uint64_t go_home (pxi_core *core, chase *at)
+/* Return the home of the request; 0 = the message ends here. `room` holds the steps after this peer adds one. */
+static uint64_t go_home (pxi_core *core, pxi_chase_message *at, char **room)
 {
     pxi_request *request = pxi_request_find (core, &at->at);
-    if (request && at->names && !at->room)
-        at->room = pxi_core_scratch (core, PXI_REQUEST_STEPS_SIZE);
-    if (!request || (at->names && !at->room))
+    if (request && at->names && !*room)
+        *room = pxi_core_scratch (core, PXI_REQUEST_STEPS_SIZE);
+    if (!request || (at->names && !*room))
         return 0;
     at->is_home = true;
     if (!at->names)
         return pxi_request_home (core, &at->at);
-    name_step (at->room, at->steps ? at->steps : "", request->step);
-    at->steps = at->room;
+    name_step (*room, at->steps ? at->steps : "", request->step);
+    at->steps = *room;
     if (!at->n || !pxi_same_request (&at->at, &at->kept))
         return pxi_request_home (core, &at->at);
     pxi_request_fail (core, request, at->steps);
@@ -298,11 +282,12 @@ static uint64_t go_home (pxi_core *core, chase *at)
 
 /* Go on with the message as far as this peer can. The longer its first request has waited, the further it may go. So a
  * long cycle is found in the end, while a long chain costs a bounded number of steps per second. */
-static void go_on (pxi_core *core, chase at)
+static void go_on (pxi_core *core, pxi_chase_message at)
 {
     const uint64_t n_most = pxi_min (STEPS_FIRST + at.every_ns / STEP_NS, STEPS_MOST);
+    char *room = NULL;
     while (at.n < n_most) {
-        uint64_t to = at.is_home ? leave_home (core, &at) : go_home (core, &at);
+        uint64_t to = at.is_home ? leave_home (core, &at) : go_home (core, &at, &room);
         if (to && to != core->self.id)
             send (core, to, &at);
         if (to != core->self.id)
@@ -362,23 +347,15 @@ void pxi_chase_hears (pxi_core *core, uint64_t peer, const pxi_request_name *nee
     pxi_request_repeat_soon (core);
     if (pxi_request_home (core, needer) != core->self.id || !may_begin (core, blocked))
         return;
-    go_on (core, (chase){.is_home = true,
-                         .at = *needer,
-                         .kept = *needer,
-                         .id = pxi_prng_next (&core->prng) | 1,
-                         .every_ns = core->handshake_ns / 2 + (core->now_ns - blocked->since_ns)});
+    go_on (core, (pxi_chase_message){.is_home = true,
+                                     .at = *needer,
+                                     .kept = *needer,
+                                     .id = pxi_prng_next (&core->prng) | 1,
+                                     .every_ns = core->handshake_ns / 2 +
+                                                 (core->now_ns - blocked->since_ns)});
 }
 
-void pxi_chase_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_chase_receive (pxi_core *core, pxi_peer *from, const pxi_chase_message *message)
 {
-    if (message->n_requests != 2)
-        return;
-    go_on (core, (chase){.is_home = message->requests[0].word == PXI_REQUEST_NEEDS,
-                         .names = message->requests[1].word == PXI_REQUEST_NAMED,
-                         .at = message->requests[0].name,
-                         .kept = message->requests[1].name,
-                         .n = message->sequence,
-                         .id = message->requests[0].peer,
-                         .every_ns = message->requests[1].peer,
-                         .steps = message->steps});
+    go_on (core, *message);
 }

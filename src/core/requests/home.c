@@ -107,7 +107,7 @@ static void send_note (pxi_core *core, const pxi_peer *to, const pxi_request_not
     if (!copy)
         return; /* the peer asks again */
     *copy = *note;
-    pxi_message *message = SEND (core, to, PXI_ANSWER, .requests = copy, .n_requests = 1);
+    pxi_message *message = SEND (core, to, PXI_ANSWER, .request = {.notes = copy, .n_notes = 1});
     if (known && known->blob)
         pxi_known_tell (core, message, known);
 }
@@ -347,8 +347,8 @@ pxi_request_note pxi_home_hears (pxi_core *core, uint64_t peer, const pxi_reques
 /* Results stay at their peer if they are large, or if another home had them. */
 static void keep_holders (pxi_core *core, const pxi_peer *from, const pxi_message *message)
 {
-    for (uint32_t i = 0; i < message->n_requests && !message->accepted; i++) {
-        const pxi_request_note *said = &message->requests[i];
+    for (uint32_t i = 0; i < message->request.n_notes && !message->has_bytes; i++) {
+        const pxi_request_note *said = &message->request.notes[i];
         if (said->word == PXI_REQUEST_KNOWN)
             pxi_known_keep (core, &(pxi_known){.name = said->name, .holder = from->record.id});
     }
@@ -374,18 +374,18 @@ static void introduce_homes (pxi_core *core, pxi_peer *to, const pxi_request_not
 void pxi_home_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
     pxi_known_take (core, message);
-    if (message->n_requests && pxi_says_replaced (message->requests)) {
-        pxi_replaced_message (core, from, message);
+    if (message->request.n_notes && pxi_says_replaced (message->request.notes)) {
+        pxi_replaced_message (core, from, &message->request);
         return;
     }
     keep_holders (core, from, message);
-    pxi_request_note *notes = pxi_core_scratch (core, message->n_requests * sizeof *notes);
+    pxi_request_note *notes = pxi_core_scratch (core, message->request.n_notes * sizeof *notes);
     if (!notes)
         return;
     uint32_t n = 0;
-    for (uint32_t i = 0; i < message->n_requests; i++) {
-        const pxi_request_note *said = &message->requests[i];
-        if (said->word == PXI_REQUEST_NEEDS && i + 1 < message->n_requests)
+    for (uint32_t i = 0; i < message->request.n_notes; i++) {
+        const pxi_request_note *said = &message->request.notes[i];
+        if (said->word == PXI_REQUEST_NEEDS && i + 1 < message->request.n_notes)
             pxi_chase_hears (core, from->record.id, &said->name, &said[1].name, said[1].peer);
         if (said->word == PXI_REQUEST_NEEDS || said->word == PXI_REQUEST_NEEDED)
             continue;
@@ -397,7 +397,7 @@ void pxi_home_message (pxi_core *core, pxi_peer *from, const pxi_message *messag
             notes[n++] = note;
     }
     introduce_homes (core, from, notes, n);
-    SEND (core, from, PXI_ANSWER, .requests = notes, .n_requests = n);
+    SEND (core, from, PXI_ANSWER, .request = {.notes = notes, .n_notes = n});
 }
 
 void pxi_home_doubt (pxi_core *core, uint64_t peer, uint64_t ns)

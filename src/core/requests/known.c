@@ -258,29 +258,30 @@ void pxi_known_recall (pxi_core *core, const pxi_event *event)
         pxi_request_replaced (core, &event->requests[0].name);
 }
 
-/* For an outcome, the time for which it is still kept takes the place of the time that a result saves. */
 void pxi_known_tell (const pxi_core *core, pxi_message *message, const pxi_known *known)
 {
-    message->accepted = true;
+    message->has_bytes = true;
     message->blob = known->blob;
-    message->file_bytes = known->size_bytes;
-    message->duration_ns =
-        known->until_ns ? pxi_max (pxi_above (known->until_ns, core->now_ns), 1) : known->run_ns;
+    message->request.result_bytes = known->size_bytes;
+    if (known->until_ns)
+        message->request.kept_ns = pxi_max (pxi_above (known->until_ns, core->now_ns), 1);
+    else
+        message->request.run_ns = known->run_ns;
 }
 
 pxi_known *pxi_known_take (pxi_core *core, const pxi_message *message)
 {
-    if (!message->accepted || !message->blob || message->n_requests != 1) {
+    if (!message->has_bytes || !message->blob || message->request.n_notes != 1) {
         pxi_core_forget (core, message->blob);
         return NULL;
     }
-    pxi_known known = {.name = message->requests[0].name,
+    pxi_known known = {.name = message->request.notes[0].name,
                        .blob = message->blob,
-                       .size_bytes = (uint32_t)message->file_bytes};
-    uint64_t reported_ns = message->duration_ns;
+                       .size_bytes = message->request.result_bytes};
+    const uint64_t kept_ns = message->request.kept_ns;
     if (!pxi_is_outcome (&known.name))
-        known.run_ns = pxi_min (reported_ns, RUN_MAX_NS);
-    else if (reported_ns && reported_ns < core->config.outcome_ns)
-        known.until_ns = core->now_ns + reported_ns;
+        known.run_ns = pxi_min (message->request.run_ns, RUN_MAX_NS);
+    else if (kept_ns && kept_ns < core->config.outcome_ns)
+        known.until_ns = core->now_ns + kept_ns;
     return pxi_known_keep (core, &known);
 }

@@ -22,7 +22,7 @@ static void tell_view (pxi_core *core, const pxi_request_note *notes, uint32_t n
     const pxi_request_note *told = notes_with (core, notes, n, PXI_REQUEST_REPLACED);
     for (uint32_t i = 0; told && i < core->n_view; i++) {
         if (core->view[i] != except && !core->view[i]->leaving)
-            SEND (core, core->view[i], PXI_REQUEST, .requests = told, .n_requests = n);
+            SEND (core, core->view[i], PXI_REQUEST, .request = {.notes = told, .n_notes = n});
     }
 }
 
@@ -46,12 +46,12 @@ void pxi_replaced_here (pxi_core *core, const pxi_event *event)
     const pxi_peer *spreader = spread ? choose_spreader (core) : NULL;
     SAY (core, "%u requests were computed again -> all peers forget other results", n);
     if (spreader)
-        SEND (core, spreader, PXI_REQUEST, .requests = spread, .n_requests = n);
+        SEND (core, spreader, PXI_REQUEST, .request = {.notes = spread, .n_notes = n});
     tell_view (core, event->replaced, n, spreader);
 }
 
-void pxi_replaced_message (pxi_core *core, const pxi_peer *from, const pxi_message *message)
+void pxi_replaced_message (pxi_core *core, const pxi_peer *from, const pxi_request_message *message)
 {
-    if (message->requests[0].word == PXI_REQUEST_SPREAD)
-        tell_view (core, message->requests, message->n_requests, from);
+    if (message->notes[0].word == PXI_REQUEST_SPREAD)
+        tell_view (core, message->notes, message->n_notes, from);
 }

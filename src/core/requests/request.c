@@ -521,13 +521,13 @@ void pxi_request_answered (pxi_core *core, const pxi_request_note *note, const p
     }
 }
 
-void pxi_request_message (pxi_core *core, pxi_peer *from, const pxi_message *message)
+void pxi_request_receive (pxi_core *core, pxi_peer *from, const pxi_message *message)
 {
     pxi_known *known = pxi_known_take (core, message);
     if (known)
         known->home = known->from = from->record.id;
-    for (uint32_t i = 0; i < message->n_requests; i++)
-        pxi_request_answered (core, &message->requests[i], known);
+    for (uint32_t i = 0; i < message->request.n_notes; i++)
+        pxi_request_answered (core, &message->request.notes[i], known);
     if (known)
         known->from = 0;
 }
@@ -567,7 +567,8 @@ static pxi_request_note note_of (const pxi_core *core, const pxi_request *reques
 static void send_notes (pxi_core *core, const pxi_peer *home, const pxi_request_note *notes,
                         uint32_t n, const pxi_known *known)
 {
-    pxi_message *message = SEND (core, home, PXI_REQUEST, .requests = notes, .n_requests = n);
+    pxi_message *message =
+        SEND (core, home, PXI_REQUEST, .request = {.notes = notes, .n_notes = n});
     if (known)
         pxi_known_tell (core, message, known);
 }

@@ -161,7 +161,7 @@ void pxi_request_homes (const pxi_core *core, const pxi_request_name *name, uint
 void pxi_request_replaced (pxi_core *core, const pxi_request_name *name);
 /* The home of a request has answered. `known` is the result; NULL = it did not come. */
 void pxi_request_answered (pxi_core *core, const pxi_request_note *note, const pxi_known *known);
-void pxi_request_message (pxi_core *core, pxi_peer *from, const pxi_message *answer);
+void pxi_request_receive (pxi_core *core, pxi_peer *from, const pxi_message *answer);
 /* Tell homes what is new in this step. */
 void pxi_request_flush (pxi_core *core);
 /* NULL = none */
@@ -203,10 +203,11 @@ void pxi_chase_hears (pxi_core *core, uint64_t peer, const pxi_request_name *nee
                       const pxi_request_name *needed, uint64_t age_ns);
 /* a peer is lost, and maybe a message with it: look for cycles anew */
 void pxi_chase_again (pxi_core *core);
-void pxi_chase_message (pxi_core *core, pxi_peer *from, const pxi_message *message);
+void pxi_chase_receive (pxi_core *core, pxi_peer *from, const pxi_chase_message *message);
 
 void pxi_replaced_here (pxi_core *core, const pxi_event *event);
-void pxi_replaced_message (pxi_core *core, const pxi_peer *from, const pxi_message *message);
+void pxi_replaced_message (pxi_core *core, const pxi_peer *from,
+                           const pxi_request_message *message);
 
 /* Return what is known of the result of a request, which then counts as used; NULL = nothing. */
 pxi_known *pxi_known_use (pxi_core *core, const pxi_request_name *name);
