@@ -82,8 +82,7 @@ static bool is_of_kernel (const px_failure *failure)
 {
     return (failure->code == PX_EFAILED || failure->code == PX_ECRASH ||
             failure->code == PX_ETIMEOUT) &&
-           (begins_with (failure->message, PXI_RANGE_NOT_ON_DEVICE_OLD) ||
-            begins_with (failure->message, PXI_RANGE_WRONG_ON_DEVICE));
+           begins_with (failure->message, PXI_RANGE_WRONG_ON_DEVICE);
 }
 
 /* Return whether the last list was the same. Every job that uses a barred kernel has its failure. */

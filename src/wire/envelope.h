@@ -1,4 +1,4 @@
-/* What the files of the codec share: codec.c has the header of an envelope, bodies.c the body of each kind, and
+/* The private header of the codec: codec.c has the header of an envelope, bodies.c the body of each kind, and
  * lists.c the arrays in them. A function that takes something from an envelope checks it, and says in `why` what is
  * wrong. Headers do not include this one. */
 #ifndef PXI_WIRE_ENVELOPE_H

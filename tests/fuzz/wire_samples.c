@@ -376,7 +376,7 @@ static const char *record_fault (const pxi_peer_record *record)
     return NULL;
 }
 
-/* What several kinds have, side by side. */
+/* Members that several kinds have, side by side. */
 typedef struct common {
     uint32_t n_records, n_keys, n_reports, n_notes, n_slots, err, device;
     const pxi_peer_record *records;

@@ -290,7 +290,7 @@ static pxi_size_queue *choose (pxi_core *core, const pxi_job *job, const pxi_pee
     pxi_size_queue *chosen = NULL;
     PXI_LIST_EACH_OF (pxi_size_queue, queue, base.in_job, &job->sized->queues) {
         const pxi_resources size = pxi_sized_at (core, pxi_sized_first (queue), peer);
-        if ((offered && !pxi_size_covers (offered, &size)) || !may_start (core, queue, peer))
+        if (!pxi_size_covers (offered, &size) || !may_start (core, queue, peer))
             continue;
         if (queue->base.peer == (peer ? peer->record.id : core->self.id)) {
             queue->base.moved_ns = core->now_ns;

@@ -65,7 +65,7 @@ uint32_t pxi_sized_demands (pxi_core *core, pxi_job *job, const pxi_peer *peer,
                             pxi_demand demands[PXI_DEMANDS_MAX]);
 /* In each queue whose first subtask belongs to a full branch, let one of another branch go first. */
 void pxi_sized_skip_full (pxi_job *job);
-/* Take a subtask that `offered` covers (NULL = any) out of its queue; NULL = none. */
+/* Take a subtask that `offered` covers out of its queue; NULL = none. */
 pxi_subtask *pxi_sized_take (pxi_core *core, pxi_job *job, const pxi_peer *peer,
                              const pxi_resources *offered);
 
