@@ -44,6 +44,9 @@ nettle_dep = dependency('nettle', version: '>=3.4')
 zstd_dep = dependency('libzstd', version: '>=1.4.0')
 jansson_dep = dependency('jansson', version: '>=2.11')
 png_dep = dependency('libpng', required: get_option('examples'))
+# meson 1.0 does not find the OpenMP of these compilers, because it does not know the version.
+has_openmp = cc.links('#include <omp.h>\nint main () { return omp_get_thread_num (); }', args: '-fopenmp', name: 'OpenMP')
+openmp_dep = has_openmp ? declare_dependency(compile_args: '-fopenmp', link_args: '-fopenmp') : dependency('', required: false)
 # As a subproject of another build, no tests unless they are asked for.
 tested = get_option('tools') and get_option('examples') and czmq_dep.found()
 tests_option = get_option('tests').disable_auto_if(meson.is_subproject())

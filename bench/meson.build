@@ -15,9 +15,8 @@ bench_loops = executable('loops', 'loops.c', include_directories: inc, dependenc
 bench_radix = executable('radix', 'radix.c')
 
 # ---- bench/scripts/snapshots.py: parallel loops beside OpenMP ----
-openmp_cpp_dep = has_cpp ? dependency('openmp', language: 'cpp', required: false) : dependency('', required: false)
-if openmp_cpp_dep.found() and get_option('b_sanitize') == 'none'
-  bench_snapshots = executable('snapshots', 'snapshots.cpp', dependencies: [peerexec_dep, openmp_cpp_dep])
+if has_cpp and openmp_dep.found() and get_option('b_sanitize') == 'none'
+  bench_snapshots = executable('snapshots', 'snapshots.cpp', dependencies: [peerexec_dep, openmp_dep])
 endif
 
 # ---- bench/scripts/loop_trees.py: nested loops, and loops in a large process ----

@@ -45,7 +45,7 @@ install ()
     touch "$1/complete"
 }
 
-install "$work/compiler" "gcc_impl_$platform" "sysroot_$platform=2.28"
+install "$work/compiler" "gcc_impl_$platform=16" "sysroot_$platform=2.28"
 # Later builds of ZeroMQ need Kerberos, and a newer libstdc++ than old hosts have.
 install "$libraries" --platform $platform zeromq=4.3.4 gnutls nettle jansson protobuf-c libsodium libfuse3 \
     zstd libmicrohttpd opencl-headers

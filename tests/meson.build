@@ -4,12 +4,9 @@ git2 = shared_library('git2', 'git2.c', soversion: '1.5')
 # With CC_LD set, meson's probe of the option succeeds even if gold is not installed.
 use_gold = find_program('ld.gold', required: false).found() ? cc.get_supported_link_arguments('-fuse-ld=gold') : []
 
-has_fork_locks = get_option('b_sanitize').contains('address') and cc.get_id() == 'clang' and cc.version().version_compare('<18')
-
 # Test programs are compiled without optimisation: for most of them, optimising takes longer than running. The libraries
 # that they test are optimised. Gold links them in a third of the time. UBSan is for the code under test.
 criterion_dep = declare_dependency(dependencies: criterion_dep, compile_args: ['-O0', '-fno-sanitize=undefined'], link_with: git2,
-  sources: has_fork_locks ? files('sanitizers/fork_locks.c') : [],
   link_args: ['-Wl,--no-as-needed,@0@,--as-needed'.format(git2.full_path()), use_gold])
 
 # Tests share compiled kernels here. run.py removes the directory before it runs any.

@@ -15,7 +15,7 @@
 #     cluster  real peers in network namespaces; jobs, commands and networks generated from seeds
 #     install  install, move the installation, build and run C and C++ programs against it through pkg-config
 #     packages build and lint the Debian packages; install, upgrade and remove them on a fresh Debian with systemd;
-#              with micromamba, also compile for glibc 2.28 and with GCC 8, and build and run the bundle
+#              with micromamba, also compile for glibc 2.28, compile programs with GCC 8, and build and run the bundle
 #     parent   use peerexec as a meson subproject
 #     compat   scripts and stored files of earlier releases
 #     matrix   interfaces, hosts, users, options and accidents in combination; long runs

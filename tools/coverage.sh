@@ -16,9 +16,9 @@ cd "$(dirname "$0")/.."
 build=$(pwd -P)/build-check/coverage
 profile=$build/all.profdata
 export LC_ALL=C CCACHE_DISABLE=1 # objects contain the paths of their sources
-for program in clang llvm-cov llvm-profdata setfacl; do
+for program in clang-22 llvm-cov-22 llvm-profdata-22 setfacl; do
     command -v $program >/dev/null || {
-        echo "coverage.sh: $program is missing; install clang, libclang-rt-dev, llvm and acl" >&2
+        echo "coverage.sh: $program is missing; install clang-22, libclang-rt-22-dev, llvm-22 and acl" >&2
         exit 2
     }
 done
@@ -27,7 +27,7 @@ if [ "${1-}" = --add ]; then shift; else rm -f "$profile"; fi
 
 flags='-fprofile-instr-generate -fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation'
 [ -f "$build/build.ninja" ] ||
-    LLVM_PROFILE_FILE=/dev/null CC=clang CXX=clang++ meson setup "$build" -Doptimization=0 -Ddebug=false \
+    LLVM_PROFILE_FILE=/dev/null CC=clang-22 CXX=clang++-22 meson setup "$build" -Doptimization=0 -Ddebug=false \
         -Dc_args="$flags" -Dc_link_args=-fprofile-instr-generate -Dcpp_link_args=-fprofile-instr-generate
 
 # Some tests start programs as other users, who may have no access to the clone.
@@ -43,12 +43,12 @@ LLVM_PROFILE_FILE=$counters/%m%c.profraw meson test -C "$build" --timeout-multip
     exit 1
 }
 [ ! -f "$profile" ] || cp "$profile" "$counters"
-llvm-profdata merge --failure-mode=all -o "$profile" "$counters"/*
+llvm-profdata-22 merge --failure-mode=all -o "$profile" "$counters"/*
 
 # llvm-cov wants its first program without an option.
 cd "$build"
 find src tools tests -type f -perm -u+x -exec grep -l __llvm_covmap {} + | sed '2,$s/^/-object=/' |
-    xargs llvm-cov export -format=lcov -skip-functions -skip-expansions -instr-profile="$profile" >all.lcov
+    xargs llvm-cov-22 export -format=lcov -skip-functions -skip-expansions -instr-profile="$profile" >all.lcov
 : >unreached.txt
 printf '\n%-28s %7s %10s %8s %9s\n' directory lines unreached covered branches
 root=$build/../../ awk -F '[:,]' '

@@ -15,7 +15,10 @@
 #
 # packages_installed is then the list of packages that were missing.
 #
-# The names must be valid on Debian 12 and 13, so name no version of a compiler or of Python.
+# The list build also needs GCC 16, and the list check CMake 4.4. Debian 12 and 13 have neither. If the system's are
+# older, conda-forge's are installed in /usr/local, and become the system's defaults.
+#
+# The names must be valid on Debian 12 and 13, so name no version of GCC or of Python.
 # tests/packages/test_dependencies.py resolves them for Debian 13.
 
 # Without dpkg-dev, meson installs into lib64, where Debian's pkg-config and CMake do not search.
@@ -44,7 +47,7 @@ packages_loops="gfortran libeigen3-dev libjemalloc-dev libgoogle-perftools-dev l
 packages_gate="git binutils-gold pocl-opencl-icd ocl-icd-libopencl1 openssh-client openssh-server acl
     bindfs nftables gnuplot-nox python3-dask python3-joblib python3-numpy $packages_loops"
 
-packages_lint="git clang-format clang-tidy shellcheck flake8 mypy"
+packages_lint="git clang-format clang-tidy-22 shellcheck flake8 mypy"
 
 # The file systems that lose power in tests.
 packages_disks="e2fsprogs xfsprogs btrfs-progs"
@@ -52,14 +55,16 @@ packages_disks="e2fsprogs xfsprogs btrfs-progs"
 # The emulator, and the client with which tests log in to its guests. tests/machines/image.py has the guests' packages.
 packages_machines="$packages_package $packages_system $packages_disks qemu-system-x86 openssh-client"
 
-# clang with its sanitizers and fuzzer; checks of man pages and completion; two more OpenCL drivers; a rival for
+# clang 22 with its sanitizers and fuzzer; Debian's default clang, as a compiler of users' programs;
+# checks of man pages and completion; two more OpenCL drivers; a rival for
 # peer-bench; a browser for the dashboard; checks of the packages; another linker, and an editor of ELF files;
 # Slurm; programs that run as commands; libraries that use the Python executor; GNU parallel, rsync, curl and jq, for
 # the examples of the manual; a locale with a decimal comma.
 # python3-full depends on CPython's tests of its executors, whose own package has the version in its name.
-packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system clang libclang-rt-dev
-    llvm mandoc groff-base zsh oclgrind mesa-opencl-icd chromium lintian lld patchelf slurmctld slurmd slurm-client
-    munge cmake golang-go samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full
+packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system
+    clang-22 libclang-rt-22-dev llvm-22 clang libclang-rt-dev
+    mandoc groff-base zsh oclgrind mesa-opencl-icd chromium lintian lld patchelf slurmctld slurmd slurm-client
+    munge golang-go samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full
     python3-sklearn python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales
     $packages_disks"
 
@@ -107,6 +112,94 @@ without_servers ()
     done | sort -u
 }
 
+# as_root COMMAND...
+as_root ()
+{
+    if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
+}
+
+# can_install WHAT
+can_install ()
+{
+    [ "$(id -u)" = 0 ] || command -v sudo >/dev/null 2>&1 || {
+        echo "missing packages: $1; install them as root, or install sudo" >&2
+        return 1
+    }
+}
+
+install_from_debian ()
+{
+    packages=$(not_installed "$(without_servers "$1")")
+    missing=$(without_unavailable "$packages")
+    [ -n "$missing" ] || return 0
+    can_install "$missing" && as_root apt-get -qq update || return
+    packages_installed=$(without_unavailable "$packages") # a fresh system had no index before
+    echo "installing: $packages_installed"
+    # shellcheck disable=SC2086 # a list of words
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends install \
+        $packages_installed >/dev/null
+}
+
+# is_at_least VERSION COMMAND...: whether the first number that the command prints is this version or a later one.
+is_at_least ()
+{
+    dpkg --compare-versions "$(shift && "$@" 2>/dev/null | grep -Eo '[0-9][0-9.]*' | head -n 1)" ge "$1"
+}
+
+# install_from_conda ROOT NAME PROGRAMS PACKAGE...: install into ROOT/usr/local/lib/NAME, unless the caller would then
+# have to overwrite one of the programs in ROOT/usr/local/bin.
+install_from_conda ()
+(
+    local_tree=$1/usr/local name=$2 programs=$3
+    shift 3
+    for program in $programs; do
+        [ ! -e "$local_tree/bin/$program" ] || {
+            echo "peerexec needs $name or later: put it first in PATH, or remove $local_tree/bin/$program" >&2
+            return 1
+        }
+    done
+    micromamba=$(command -v micromamba) || {
+        echo "peerexec needs $name or later: put it first in PATH, or install micromamba, with which this script" \
+            "gets it from conda-forge" >&2
+        return 1
+    }
+    can_install "$name" && cache=$(mktemp -d) || return
+    trap 'as_root rm -rf "$cache"' EXIT
+    echo "installing: $name from conda-forge in $local_tree/lib/$name, as the default of that system"
+    umask 022
+    as_root "$micromamba" create --yes --quiet --root-prefix "$cache" --override-channels --channel conda-forge \
+        --prefix "$local_tree/lib/$name" "$@" >/dev/null
+)
+
+# install_gcc_16 ROOT: make GCC 16 the default of the Debian in this directory; '' = this system. The compiler uses
+# Debian's headers and libraries. Its packages come without their dependencies, which would hide those.
+install_gcc_16 ()
+(
+    home=/usr/local/lib/gcc-16 programs='cc gcc c++ g++ cpp gcov gcc-ar gcc-nm gcc-ranlib' machine=$(uname -m)
+    platform=linux-${machine#x86_}
+    install_from_conda "$1" gcc-16 "$programs" --no-deps "gcc_impl_$platform=16" "gxx_impl_$platform=16" \
+        "libgcc-devel_$platform=16" "libstdcxx-devel_$platform=16" libgcc=16 libstdcxx=16 libgomp=16 libsanitizer=16 \
+        "binutils_impl_$platform" "ld_impl_$platform" || return
+    umask 022
+    # Replace conda-forge's specs, which give every program a run path, by GCC's own with Debian's multiarch directories.
+    { cat "$1$home"/lib/gcc/*/*/builtin.specs && printf '*multilib:\n.:../lib:%s-linux-gnu ;\n\n' "$machine"; } |
+        as_root tee "$1$home"/lib/gcc/*/*/specs >/dev/null || return
+    # A run path would not do: a peer has loaded libstdc++ for ZeroMQ before it loads a C++ module.
+    echo "$home/lib" | as_root tee "$1/etc/ld.so.conf.d/00-gcc-16.conf" >/dev/null &&
+        as_root /sbin/ldconfig -r "$1/" || return
+    for program in $programs; do
+        case $program in gcov | gcc-*) sysroot= ;; *) sysroot=' --sysroot=/' ;; esac
+        printf '#!/bin/sh\nexec %s "$@"\n' "$home/bin/$machine-conda-linux-gnu-$program$sysroot" |
+            as_root tee "$1/usr/local/bin/$program" >/dev/null || return
+        as_root chmod 755 "$1/usr/local/bin/$program"
+    done
+)
+
+install_cmake ()
+{
+    install_from_conda '' cmake-4.4 cmake cmake=4.4 && as_root ln -s ../lib/cmake-4.4/bin/cmake /usr/local/bin
+}
+
 install_missing ()
 {
     packages='' packages_installed=''
@@ -128,21 +221,11 @@ install_missing ()
         echo "this system is not Debian: install the equivalents of these packages yourself:$packages" >&2
         return 0
     fi
-    packages=$(not_installed "$(without_servers "$packages")")
-    missing=$(without_unavailable "$packages")
-    [ -n "$missing" ] || return 0
-    as_root=
-    if [ "$(id -u)" != 0 ]; then
-        if ! command -v sudo >/dev/null 2>&1; then
-            echo "missing packages: $missing; install them as root, or install sudo" >&2
-            return 1
-        fi
-        as_root=sudo
-    fi
-    $as_root apt-get -qq update || return
-    packages_installed=$(without_unavailable "$packages") # a fresh system had no index before
-    echo "installing: $packages_installed"
-    # shellcheck disable=SC2086 # a list of words
-    $as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends install \
-        $packages_installed >/dev/null
+    install_from_debian "$packages" || return
+    for list in "$@"; do
+        case $list in
+        build) is_at_least 16 cc -dumpversion || install_gcc_16 '' ;;
+        check) is_at_least 4.4 cmake --version || install_cmake ;;
+        esac || return
+    done
 }

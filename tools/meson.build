@@ -166,7 +166,6 @@ contest = static_library('contest', '../bench/peer-bench/contest/contest.c', '..
   include_directories: include_directories('.', '../bench', '../examples'), link_with: contest_kernels)
 bench_rivals = []
 if get_option('b_sanitize') == 'none'
-  openmp_dep = dependency('openmp', language: 'c', required: false)
   if openmp_dep.found()
     bench_rivals += executable('rival-openmp', '../bench/peer-bench/contest/main.c', '../bench/peer-bench/contest/openmp.c', link_with: contest,
       include_directories: include_directories('.', '../bench', '../examples'), dependencies: [openmp_dep, nettle_dep, m_dep])

@@ -47,7 +47,7 @@ make_system ()
     mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io --aptopt="$network" "$suite" "$system" ||
         fail "cannot install $name in $system; the messages above give the cause"
     echo "127.0.0.1 localhost $(uname -n)" >"$system/etc/hosts"
-    # Debian has no micromamba, with which tests get older headers, compilers and Pythons from conda-forge.
+    # Debian has no micromamba, with which GCC 16, CMake, and the tests' older headers and Pythons are installed.
     if micromamba=$(command -v micromamba); then
         cp "$micromamba" "$system/usr/local/bin"
         cp "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "$system/etc/mamba-certificates.crt"

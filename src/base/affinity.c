@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/syscall.h>
 
-#if defined(__clang__) && __clang_major__ >= 14
+#ifdef __clang__
 #define UNINSTRUMENTED __attribute__ ((disable_sanitizer_instrumentation, no_sanitize ("all")))
 #else
 #define UNINSTRUMENTED __attribute__ ((no_sanitize ("address", "thread", "undefined")))

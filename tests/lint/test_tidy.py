@@ -11,8 +11,9 @@ import pytest
 
 import harness
 
-pytestmark = pytest.mark.skipif(not (shutil.which(os.environ.get('CLANG_TIDY', 'clang-tidy')) and shutil.which('git')),
-                                reason='not installed: clang-tidy or git')
+TIDY = os.environ.get('CLANG_TIDY', 'clang-tidy-22')
+pytestmark = pytest.mark.skipif(not (shutil.which(TIDY) and shutil.which('git')),
+                                reason='not installed: clang-tidy-22 or git')
 # file: the code, and a part of the finding. Each bug is on one path only, or spans two functions.
 BUGS = {
     'leak.c': ('int f (int n) { char *p = malloc (9); if (n < 0) return -1; free (p); return 0; }', 'leak of memory'),

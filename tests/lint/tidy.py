@@ -73,9 +73,9 @@ def findings(database, file, lines):
     flags = ['-w', '-Xclang', '-analyzer-config', '-Xclang', f'max-nodes={NODES_MAX}',
              *(f'-I{os.path.abspath(directory)}' for directory in INCLUDED)]
     if file.endswith('.hpp'):
-        flags.append('-std=c++17')
+        flags.append('-std=gnu++23')
     only = [f'--line-filter={json.dumps([{"name": os.path.basename(file), "lines": lines}])}'] if lines else []
-    done = subprocess.run([os.environ.get('CLANG_TIDY', 'clang-tidy'), '--quiet', f'--config-file={CONFIGURATION}',
+    done = subprocess.run([os.environ.get('CLANG_TIDY', 'clang-tidy-22'), '--quiet', f'--config-file={CONFIGURATION}',
                            '-p', database, *only, *(f'--extra-arg={flag}' for flag in flags), file],
                           check=False, capture_output=True, text=True, errors='replace')
     return done.stdout or f'{file}: error: clang-tidy failed: {done.stderr}' if done.returncode else ''

@@ -14,7 +14,7 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 import readme  # noqa: E402
 from harness import Tap, observe, run, wait_for  # noqa: E402
-from machine import Machine, make_root, need_tools  # noqa: E402
+from machine import Machine, install_gcc_16, make_root, need_tools  # noqa: E402
 
 SOURCE, BUILD = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
 OURS = ['(', '-name', '*peerexec*', '-o', '-name', 'peer-*', '-o', '-name', 'peerd*', '-o', '-name', 'px_*', '-o',
@@ -165,6 +165,8 @@ def main():
         is_whole = '--whole' in sys.argv
         lists = run('sh', '-c', '. tools/install-deps.sh; echo $packages_build $packages_package', cwd=SOURCE).stdout
         root = make_root(folder / 'root', readme.NEEDS + (lists.split() if is_whole else []), *packages)
+        if is_whole:
+            install_gcc_16(root)
         (root / 'root/packages').mkdir()
         for package in packages:
             shutil.copy(package, root / 'root/packages')

@@ -68,6 +68,12 @@ def make_root(folder, names, *packages):
     return pathlib.Path(folder)
 
 
+def install_gcc_16(root):
+    """Give the Debian in this directory the compiler that tools/install-deps.sh gives a user's."""
+    script = pathlib.Path(__file__).resolve().parents[2] / 'tools/install-deps.sh'
+    run('sh', '-c', '. "$0"; install_gcc_16 "$1"', script, root, env=os.environ, timeout_s=900, check=True)
+
+
 def unified_groups():
     """Where the control groups of version 2 are mounted."""
     for line in pathlib.Path('/proc/mounts').read_text().splitlines():

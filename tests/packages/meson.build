@@ -8,7 +8,8 @@ if get_option('b_sanitize') == 'none' and not meson.is_cross_build()
     depends: [peer_run, px_exec])
   test('packages-bundled', pytest, args: files('test_bundled.py'), protocol: 'tap', suite: ['packages', 'computing'],
     timeout: 300, depends: peer_up)
-  foreach name, tests : {'glibc': 'host', 'gcc': 'gcc-8 or gcc_8', 'bundle': 'bundle and not runs', 'bundle-runs': 'bundle and runs'}
+  foreach name, tests : {'glibc': 'not gcc-8 and not bundle', 'gcc': 'gcc-8', 'bundle': 'bundle and not runs',
+      'bundle-runs': 'bundle and runs'}
     test('packages-old-' + name, pytest, args: [files('test_old_systems.py'), '-k', tests], protocol: 'tap',
       suite: ['packages'] + (name == 'bundle-runs' ? [] : ['computing']), timeout: 1800, depends: [wire_pb, bench_build])
   endforeach
@@ -16,5 +17,5 @@ if get_option('b_sanitize') == 'none' and not meson.is_cross_build()
   run_target('first-hour',
     command: [python, files('fresh.py'), meson.project_source_root(), meson.project_build_root(), '--whole'])
 endif
-# The bundle, Debian 11, arm64 and gcc 15: ninja portable
+# The bundle, Debian 11 and arm64: ninja portable
 run_target('portable', command: [python, files('portable.py'), meson.project_build_root()])

@@ -7,7 +7,6 @@
     bullseye      the unit and trace tests on Debian 11
     loops         snapshot loops from Debian 13 on workers of Debian 11, and the other way round
     arm64         the unit and trace tests under qemu
-    gcc15         an optimised build of everything, without warnings
 
 It needs root. Systems and builds take several gigabytes in BUILD_DIRECTORY/portable, and are kept for the next run."""
 
@@ -23,6 +22,7 @@ from subprocess import PIPE, CompletedProcess
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / 'lib'))
 from harness import Tap, run, start  # noqa: E402
+from machine import install_gcc_16  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = pathlib.Path(sys.argv[1]).resolve() / 'portable'
@@ -47,10 +47,14 @@ ninja -C /loops tools/peerd tools/px_exec tools/px_program.so
 flags='-D_GNU_SOURCE -O1 -Iinclude -L/loops/src -Wl,-rpath,/loops/src -lpeerexec -pthread'
 gcc tests/worlds/loops.c -o /loops/loops $flags
 g++ -std=c++17 tests/cluster/programs/snapshots.cpp -o /loops/snapshots $flags'''
-CROSS = '''[binaries]
-c = ['aarch64-linux-gnu-gcc', '--sysroot={0}', '-B{0}/usr/lib/aarch64-linux-gnu']
-cpp = ['aarch64-linux-gnu-g++', '--sysroot={0}', '-B{0}/usr/lib/aarch64-linux-gnu']
-ar = 'aarch64-linux-gnu-ar'
+CROSS = '''[constants]
+libraries = '{0}/usr/lib/aarch64-linux-gnu'
+debian = ['--sysroot={0}', '-B' + libraries, '-idirafter', '{0}/usr/include/aarch64-linux-gnu',
+          '-Wl,-rpath-link,{0}/lib/aarch64-linux-gnu:' + libraries]
+[binaries]
+c = ['{1}-gcc'] + debian
+cpp = ['{1}-g++', '-static-libstdc++'] + debian
+ar = '{1}-ar'
 pkgconfig = 'pkg-config'
 [properties]
 sys_root = '{0}'
@@ -189,6 +193,8 @@ def debian_with_tools(name, release):
     root = debian(name, release, TOOLS + LIBRARIES)
     shutil.copytree('/usr/lib/python3/dist-packages/mesonbuild', root / 'usr/local/bin/mesonbuild', dirs_exist_ok=True)
     shutil.copy('/usr/bin/meson', root / 'usr/local/bin')
+    if not (root / 'usr/local/bin/gcc').exists():
+        install_gcc_16(root)
     return root
 
 
@@ -223,34 +229,21 @@ def loops():
 
 
 def arm64():
-    root = debian_arm64()
-    (WORK / 'arm64.ini').write_text(CROSS.format(root))
+    root, compiler = debian_arm64(), WORK / 'arm64-gcc'
+    if not (compiler / 'bin').exists():
+        run('micromamba', 'create', '--yes', '--override-channels', '--channel=conda-forge', '--prefix', compiler,
+            'gxx_impl_linux-aarch64=16', env=os.environ, timeout_s=HOUR, check=True)
+    (WORK / 'arm64.ini').write_text(CROSS.format(root, compiler / 'bin/aarch64-conda-linux-gnu'))
     done = run_emulated([root / 'usr/lib', root / 'lib'], 'sh', '-c', f'{SETUP} --cross-file "$3" && {TEST.format(20)}',
                         'sh', WORK / 'arm64-build', ROOT, WORK / 'arm64.ini')
     yield report(done, 'the unit and trace tests pass for arm64, under qemu')
 
 
-def gcc15():
-    """The compiler is conda-forge's, and the libraries are this host's. Many warnings need the optimiser."""
-    if not (WORK / 'gcc15/bin').exists():
-        done = run('micromamba', 'create', '--yes', '--override-channels', '--channel=conda-forge', '--prefix',
-                   WORK / 'gcc15', 'gcc_impl_linux-64=15', 'gxx_impl_linux-64=15', timeout_s=HOUR)
-        assert done.returncode == 0, done.stderr
-    if not (linker := WORK / 'gcc15/host-ld').exists():  # only ours finds our libraries; our assembler is too old
-        linker.symlink_to('/usr/bin/ld')
-    compiler = (f'{WORK}/gcc15/bin/x86_64-conda-linux-gnu-{{}} --sysroot=/ -B{WORK}/gcc15/host- '
-                '-B/usr/lib/x86_64-linux-gnu -idirafter /usr/include/x86_64-linux-gnu')
-    done = run('env', f'CC={compiler.format("gcc")}', f'CXX={compiler.format("g++")}', 'sh', '-c',
-               f'{SETUP} -Doptimization=2 && ninja -C "$1" -k 0 --quiet', 'sh', WORK / 'gcc15-build', ROOT,
-               timeout_s=HOUR)
-    yield report(done, 'gcc 15 builds everything without warnings')
-
-
 def main():
     emulation = ['aarch64-linux-gnu-g++', 'qemu-aarch64-static']
     parts = {'bundle': (bundle, 'micromamba'), 'bundle-arm64': (bundle_arm64, 'micromamba', *emulation),
-             'bullseye': (bullseye,), 'loops': (loops, 'pytest-3'), 'arm64': (arm64, *emulation),
-             'gcc15': (gcc15, 'micromamba')}
+             'bullseye': (bullseye, 'micromamba'), 'loops': (loops, 'micromamba', 'pytest-3'),
+             'arm64': (arm64, 'micromamba', 'qemu-aarch64-static')}
     names = sys.argv[2:] or list(parts)
     if unknown := set(names) - set(parts):
         sys.exit(f'portable.py: there is no part {min(unknown)}; choose from: {" ".join(parts)}')

@@ -1,4 +1,5 @@
-"""peerexec builds on the oldest system that the manual promises: glibc 2.28 and Linux 4.18 with GCC 8, as on RHEL 8.
+"""The oldest system that the manual promises is RHEL 8. peerexec builds for its glibc 2.28 and Linux 4.18, and programs
+that use peerexec compile with its GCC 8.
 
 The headers and compilers come from conda-forge, and are kept in the build directory."""
 
@@ -54,7 +55,7 @@ class OldCompiler:
 
     def __init__(self, program, headers):
         own = harness.run(program, '-print-file-name=include', check=True).stdout.strip()
-        self.words = [program, '-fsyntax-only', '-nostdinc', '-Werror', '-Wno-missing-field-initializers',
+        self.words = [program, '-fsyntax-only', '-nostdinc', '-Werror',
                       *(f'-isystem{path}' for path in (own, f'{own}-fixed', *headers))]
 
     def errors(self, options, files, directory):
@@ -62,13 +63,9 @@ class OldCompiler:
         return done.stderr or ('' if done.returncode == 0 else f'exit code {done.returncode}')
 
 
-def gcc_8(build, name):
-    return install(build / KEPT / 'gcc-8', GCC_8) / f'bin/{MACHINE}-conda-linux-gnu-{name}'
-
-
-@pytest.fixture(scope='module', params=['host', 'gcc-8'])
-def compiler(request, build, old_headers):
-    return OldCompiler('gcc' if request.param == 'host' else gcc_8(build, 'gcc'), old_headers)
+@pytest.fixture(scope='module')
+def compiler(old_headers):
+    return OldCompiler('gcc', old_headers)
 
 
 def sources_by_options(build):
@@ -105,13 +102,28 @@ def test_a_source_that_needs_a_newer_system_is_noticed(compiler, scratch, text):
     assert 'error' in compiler.errors(['-D_GNU_SOURCE'], ['new.c'], scratch)
 
 
-def test_the_cpp_examples_compile_with_gcc_8(build):
-    sources = [path for path in sorted((ROOT / 'examples').glob('*.cpp'))
-               if all(header.startswith('peerexec/') or '/' not in header
-                      for header in re.findall('#include <(.*)>', path.read_text()))]
+def plain_examples(suffix):
+    """Return the examples that include no other library, and no file of their own."""
+    sources = [path for path in sorted((ROOT / 'examples').glob(f'*.{suffix}'))
+               if not re.search('#include ("|<(?!peerexec/|sys/).*/)', path.read_text())]
     assert len(sources) >= 4
-    done = harness.run(gcc_8(build, 'g++'), '-std=c++17', '-fsyntax-only', '-Wall', '-Wextra', '-Wno-unused-parameter',
-                       '-Werror', f'-I{ROOT}/include', *sources, timeout_s=HOUR)
+    return sources
+
+
+@pytest.mark.parametrize('version, standard', [
+    *(('gcc-8', name) for name in ('c11', 'gnu11', 'c++11', 'c++17')),
+    *(('host', name) for name in ('c11', 'c23', 'gnu23', 'c++11', 'c++17', 'c++23'))])
+def test_programs_compile_in_each_standard(build, version, standard):
+    """The examples need the POSIX names of a GNU dialect, or C++17. The headers need neither."""
+    program = 'gcc'
+    if version == 'gcc-8':
+        program = install(build / KEPT / 'gcc-8', GCC_8) / f'bin/{MACHINE}-conda-linux-gnu-gcc'
+    language, suffix = ('c++', 'cpp') if '++' in standard else ('c', 'c')
+    sources = [ROOT / f'tests/install/app.{suffix}', *([] if standard in ('c11', 'c23', 'c++11') else
+                                                       plain_examples(suffix))]
+    headers = ''.join(f'#include <peerexec/{path.name}>\n' for path in sorted((ROOT / 'include/peerexec').glob('*.h')))
+    done = harness.run(program, f'-std={standard}', '-fsyntax-only', '-Wall', '-Wextra', '-Wno-unused-parameter',
+                       '-Werror', f'-I{ROOT}/include', f'-x{language}', *sources, '-', input=headers, timeout_s=HOUR)
     assert done.returncode == 0, done.stderr
 
 

@@ -8,7 +8,3 @@ test('sanitizers-processes', pytest, args: files('test_processes.py'), protocol:
 test('sanitizers-watch', pytest, protocol: 'tap', suite: 'cluster', timeout: 120,
   args: [files('test_watch.py'), '-k', get_option('b_sanitize') == 'thread' ? 'thread' : 'address'],
   depends: [peerd, peer_run, px_device, px_exec, shared_module('planted', 'planted.c', name_prefix: '', dependencies: peerexec_dep)])
-if has_fork_locks
-  test('sanitizers-fork', executable('test-fork', 'fork.c', dependencies: criterion_dep), protocol: 'tap', args: tap_args,
-    suite: 'cluster', timeout: 120)
-endif

@@ -95,7 +95,7 @@ __typeof__ (dlsym) __real_dlsym, __wrap_dlsym;
 __typeof__ (syscall) __real_syscall, __wrap_syscall;
 
 /* The sanitizer itself calls this before it can run instrumented code. */
-#if defined(__clang__) && __clang_major__ >= 14
+#ifdef __clang__
 __attribute__ ((disable_sanitizer_instrumentation))
 #endif
 void *

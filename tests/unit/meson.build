@@ -8,8 +8,8 @@ test_inc = [src_inc, inc, include_directories('..')]
 # ---- variables ----
 # Variables that programs set and their tasks read, in code of several kinds. A sanitizer's own code reads variables in tasks, too.
 sanitized = get_option('b_sanitize') == 'none' ? ['-DSANITIZED=0'] : ['-DSANITIZED=1']
-if cc.get_id() == 'clang' and cc.version().version_compare('>=15')
-  sanitized += '-fno-sanitize=undefined' # a known limit: with clang 19, its checks hide reads of arrays
+if cc.get_id() == 'clang'
+  sanitized += '-fno-sanitize=undefined' # a known limit: since clang 19, its checks hide reads of arrays
 endif
 # The check reads only x86-64 machine code.
 foreach name, options : host_machine.cpu_family() != 'x86_64' ? {} : {'plain': ['-O0'], 'fast': ['-O2'], 'fixed': ['-O3', '-fno-pie']}

@@ -10,7 +10,8 @@ import sys
 
 SOURCE = 'tests/unit/typed_wrong.c'
 # Errors are said to be where a macro is used, and none is left out.
-COMPILERS = [('gcc', '-std=gnu11', '-ftrack-macro-expansion=0'), ('clang', '-std=c11', '-ferror-limit=0'),
+COMPILERS = [('gcc', '-std=gnu23', '-ftrack-macro-expansion=0'),
+             ('gcc', '-std=gnu11', '-ftrack-macro-expansion=0'), ('clang', '-std=c11', '-ferror-limit=0'),
              ('g++', '-xc++', '-std=c++11', '-ftrack-macro-expansion=0'),
              ('clang++', '-xc++', '-std=c++11', '-ferror-limit=0')]
 

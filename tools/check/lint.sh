@@ -59,7 +59,7 @@ compute_lint ()
     has_version flake8 5 &&
         try "lint: flake8" "$out/lint.log" flake8 --max-line-length 120 bench docs examples packaging tests tools
     has_version mypy 1.0 && try "lint: mypy" "$out/lint.log" check_types
-    has_version clang-tidy 14 && check_new_code
+    check_new_code
 }
 
 compute_manual ()

@@ -131,7 +131,7 @@ test_packages ()
 # see more. Of debug information, only names of functions and lines are needed.
 configure_asan ()
 {
-    configure asan clang -Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Doptimization=0 -Dc_args=-g1 \
+    configure asan clang-22 -Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Doptimization=0 -Dc_args=-g1 \
         -Dcpp_args=-g1
 }
 
@@ -158,7 +158,7 @@ test_asan ()
 
 compute_tsan ()
 {
-    try "tsan: configure" "$out/tsan.log" configure tsan clang -Db_sanitize=thread -Db_lundef=false \
+    try "tsan: configure" "$out/tsan.log" configure tsan clang-22 -Db_sanitize=thread -Db_lundef=false \
         -Doptimization=0 -Dc_args=-g1 -Dcpp_args=-g1 && test_tsan
 }
 

@@ -210,7 +210,7 @@ def test_ninja_and_ctest_take_a_launcher(site):
     if not shutil.which('cmake'):
         pytest.skip('cmake is not installed')
     site.write(step=f'{WHERE} > "$1"\n', t_c=f'#include <stdlib.h>\nint main () {{ return system ("{WHERE}"); }}\n',
-               CMakeLists_txt=f'''cmake_minimum_required(VERSION 3.13)
+               CMakeLists_txt=f'''cmake_minimum_required(VERSION 4.4)
 project(p C)
 set_property(GLOBAL PROPERTY RULE_LAUNCH_CUSTOM "{site.shell} --exec")
 add_custom_command(OUTPUT where COMMAND sh ${{CMAKE_SOURCE_DIR}}/step where VERBATIM)

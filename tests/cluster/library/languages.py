@@ -81,7 +81,7 @@ def values_travel(scratch):
 
 def calls_travel(scratch):
     """The checks of parallel.py, with other compilers and standards."""
-    for compiler, *flags in ('g++', '-O2', '-std=c++20'), ('clang++', '-O1', '-std=c++17', '-fno-rtti'):
+    for compiler, *flags in ('g++', '-O2', '-std=c++23'), ('clang++', '-O1', '-std=c++17', '-fno-rtti'):
         if installed(compiler):
             check, path = program(scratch, HERE / 'parallel.cpp', compiler, *flags)
             yield check

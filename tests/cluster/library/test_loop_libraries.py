@@ -3,6 +3,7 @@
 import os
 import pathlib
 import re
+import shutil
 
 import pytest
 
@@ -211,7 +212,8 @@ def test_only_a_loaded_library_that_is_no_runtime_can_be_scratch(cached, name):
 
 
 def test_fortran_items_use_another_allocator_and_a_scratch_library(build, scratch, caches, compare):
-    library('libgfortran.so')
+    if not shutil.which('gfortran'):
+        pytest.skip('gfortran is not installed')
     done = run('gfortran', '-o', 'cached', SOURCE / 'include/peerexec/peerexec.f90', PROGRAMS / 'cached.f90', caches,
                f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec', cwd=scratch, timeout_s=240)
     assert done.returncode == 0, done.stderr
