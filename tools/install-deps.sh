@@ -16,7 +16,7 @@
 # packages_installed is then the list of packages that were missing.
 #
 # The list build also needs GCC 16, and the list check CMake 4.4. Debian 12 and 13 have neither. If the system's are
-# older, conda-forge's are installed in /usr/local, and become the system's defaults.
+# older, conda-forge's are installed in /opt, and become the system's defaults.
 #
 # The names must be valid on Debian 12 and 13, so name no version of GCC or of Python.
 # tests/packages/test_dependencies.py resolves them for Debian 13.
@@ -146,15 +146,15 @@ is_at_least ()
     dpkg --compare-versions "$(shift && "$@" 2>/dev/null | grep -Eo '[0-9][0-9.]*' | head -n 1)" ge "$1"
 }
 
-# install_from_conda ROOT NAME PROGRAMS PACKAGE...: install into ROOT/usr/local/lib/NAME, unless the caller would then
-# have to overwrite one of the programs in ROOT/usr/local/bin.
+# install_from_conda ROOT NAME PROGRAMS PACKAGE...: install into ROOT/opt/NAME, unless the caller would then have
+# to overwrite one of the programs in ROOT/usr/local/bin.
 install_from_conda ()
 (
-    local_tree=$1/usr/local name=$2 programs=$3
+    bin=$1/usr/local/bin prefix=$1/opt/$2 name=$2 programs=$3
     shift 3
     for program in $programs; do
-        [ ! -e "$local_tree/bin/$program" ] || {
-            echo "peerexec needs $name or later: put it first in PATH, or remove $local_tree/bin/$program" >&2
+        [ ! -e "$bin/$program" ] || {
+            echo "peerexec needs $name or later: put it first in PATH, or remove $bin/$program" >&2
             return 1
         }
     done
@@ -165,23 +165,23 @@ install_from_conda ()
     }
     can_install "$name" && cache=$(mktemp -d) || return
     trap 'as_root rm -rf "$cache"' EXIT
-    echo "installing: $name from conda-forge in $local_tree/lib/$name, as the default of that system"
+    echo "installing: $name from conda-forge in $prefix, as the default of that system"
     umask 022
     as_root "$micromamba" create --yes --quiet --root-prefix "$cache" --override-channels --channel conda-forge \
-        --prefix "$local_tree/lib/$name" "$@" >/dev/null
+        --prefix "$prefix" "$@" >/dev/null
 )
 
 # install_gcc_16 ROOT: make GCC 16 the default of the Debian in this directory; '' = this system. The compiler uses
 # Debian's headers and libraries. Its packages come without their dependencies, which would hide those.
 install_gcc_16 ()
 (
-    home=/usr/local/lib/gcc-16 programs='cc gcc c++ g++ cpp gcov gcc-ar gcc-nm gcc-ranlib' machine=$(uname -m)
+    home=/opt/gcc-16 programs='cc gcc c++ g++ cpp gcov gcc-ar gcc-nm gcc-ranlib' machine=$(uname -m)
     platform=linux-${machine#x86_}
     install_from_conda "$1" gcc-16 "$programs" --no-deps "gcc_impl_$platform=16" "gxx_impl_$platform=16" \
         "libgcc-devel_$platform=16" "libstdcxx-devel_$platform=16" libgcc=16 libstdcxx=16 libgomp=16 libsanitizer=16 \
         "binutils_impl_$platform" "ld_impl_$platform" || return
     umask 022
-    # Replace conda-forge's specs, which give every program a run path, by GCC's own with Debian's multiarch directories.
+    # Use GCC's own specs, with Debian's multiarch directories. conda-forge's give every program a run path.
     { cat "$1$home"/lib/gcc/*/*/builtin.specs && printf '*multilib:\n.:../lib:%s-linux-gnu ;\n\n' "$machine"; } |
         as_root tee "$1$home"/lib/gcc/*/*/specs >/dev/null || return
     # A run path would not do: a peer has loaded libstdc++ for ZeroMQ before it loads a C++ module.
@@ -197,7 +197,8 @@ install_gcc_16 ()
 
 install_cmake ()
 {
-    install_from_conda '' cmake-4.4 cmake cmake=4.4 && as_root ln -s ../lib/cmake-4.4/bin/cmake /usr/local/bin
+    install_from_conda '' cmake-4.4 'cmake ctest' cmake=4.4 &&
+        as_root ln -s /opt/cmake-4.4/bin/cmake /opt/cmake-4.4/bin/ctest /usr/local/bin
 }
 
 install_missing ()

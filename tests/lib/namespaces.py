@@ -5,8 +5,10 @@ Unlike in workstations.py, users have different ids and groups, so the test need
 privileges. The kernel kills all processes of a host when the test closes a pipe or dies."""
 
 import contextlib
+import functools
 import os
 import pathlib
+import re
 import shutil
 import signal
 from subprocess import PIPE, STDOUT
@@ -29,7 +31,7 @@ FSTAB = '''./etc/hosts /etc/hosts none bind
 ./etc/group /etc/group none bind
 ./etc/shadow /etc/shadow none bind
 ./prefix /usr/local none bind,ro
-./empty /opt none bind,ro
+./opt /opt none rbind,ro
 ./home /home none bind
 ./srv /srv none bind
 own /run tmpfs mode=1777
@@ -78,6 +80,13 @@ def install(build, prefix):
             if path.is_file():  # it may be a hard link into the build directory
                 os.replace(shutil.copy2(path, f'{path}.copy'), path)
             path.chmod(0o755 if path.stat().st_mode & 0o100 else 0o644)
+
+
+@functools.cache
+def runtime_in_opt():
+    """Return ['opt/NAME'] if this host's libstdc++ is in that directory, and otherwise []. The hosts see nothing else
+    of /opt, but the programs of the build need that library."""
+    return re.findall(r'libstdc\+\+\.so\.6 .* => /(opt/[^/]+)/', harness.run('/sbin/ldconfig', '-p').stdout)[:1]
 
 
 def read(path):
@@ -221,13 +230,13 @@ class Site:
         self.lan, self.scratch, self.stack, self.networks = lan, scratch, stack, {}
         self.environment = {**workstations.ENVIRONMENT, 'PYTHONDONTWRITEBYTECODE': '1'}
         system, accounts = scratch / 'system', {'root': 0, **USERS}.items()
-        write(system / 'fstab', FSTAB)
         write(system / 'etc/passwd', ''.join(f'{name}:x:{uid}:{uid}::/home/{name}:/bin/sh\n' for name, uid in accounts))
         write(system / 'etc/group', ''.join(f'{name}:x:{uid}:\n' for name, uid in accounts) +
               f'team:x:{TEAM}:alice,bob\n')
         write(system / 'etc/shadow', '')
-        for name in 'home', 'srv', 'empty':
+        for name in 'home', 'srv', 'opt', *runtime_in_opt():
             (system / name).mkdir()
+        write(system / 'fstab', ''.join(f'/{name} ./{name} none bind,ro\n' for name in runtime_in_opt()) + FSTAB)
         (system / 'prefix').symlink_to(prefix)
         self.server = start_holder(stack, 'unshare', '-m', 'sh', '-ec', f'{OWN_DISKS}; echo ready; read -r _',
                                    cwd=system)

@@ -115,6 +115,15 @@ def install(build, root, stage):
         harness.run(PYTHON, '-m', 'compileall', '-q', package)
 
 
+def add_toolchain(stage):
+    """`stage` hides this host's /usr/local, so give it the scripts and links there that start compilers and CMake."""
+    for path in (PREFIX / 'bin' / name for name in ('cc', 'gcc', 'c++', 'g++', 'cmake')):
+        if path.is_symlink() and not path.resolve().is_relative_to(PREFIX):
+            (stage / 'bin' / path.name).symlink_to(path.resolve())
+        elif path.is_file() and path.read_bytes().startswith(b'#!'):
+            shutil.copy(path, stage / 'bin')
+
+
 def write(path, text, mode=0o644):
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.skipif(not (shutil.which(TIDY) and shutil.which('git'))
 # file: the code, and a part of the finding. Each bug is on one path only, or spans two functions.
 BUGS = {
     'leak.c': ('int f (int n) { char *p = malloc (9); if (n < 0) return -1; free (p); return 0; }', 'leak of memory'),
-    'freed.c': ('void drop (int *p) { free (p); } int f (int *p) { drop (p); return *p; }', 'after it is freed'),
+    'freed.c': ('void drop (int *p) { free (p); } int f (int *p) { drop (p); return *p; }', 'after it is released'),
     'twice.cpp': ('void f (int n) { int *p = new int; if (n) delete p; delete p; }', 'released memory'),
     'null.h': ('static inline int f (int *p, int n) { if (!p) n++; return *p + n; }', 'null pointer'),
     'unset.hpp': ('inline int f (int n) { int x; if (n) x = 1; return x; }', 'garbage value'),

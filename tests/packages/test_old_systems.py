@@ -123,7 +123,8 @@ def test_programs_compile_in_each_standard(build, version, standard):
                                                        plain_examples(suffix))]
     headers = ''.join(f'#include <peerexec/{path.name}>\n' for path in sorted((ROOT / 'include/peerexec').glob('*.h')))
     done = harness.run(program, f'-std={standard}', '-fsyntax-only', '-Wall', '-Wextra', '-Wno-unused-parameter',
-                       '-Werror', f'-I{ROOT}/include', f'-x{language}', *sources, '-', input=headers, timeout_s=HOUR)
+                       '-Werror', f'-I{ROOT}/include', f'-x{language}', *sources, '-', input=headers, stdin=None,
+                       timeout_s=HOUR)
     assert done.returncode == 0, done.stderr
 
 

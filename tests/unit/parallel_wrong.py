@@ -53,7 +53,7 @@ def check(compiler, name):
     code, advice = MISTAKES[name]
     done = subprocess.run([compiler, '-std=c++17', '-fsyntax-only', '-Iinclude', '-xc++', '-'], cwd=sys.argv[1],
                           input=PROGRAM % code, capture_output=True, text=True)
-    errors = re.findall('error: (.*)', done.stderr)
+    errors = re.findall(r'(?m)^\S.*?error: (.*)', done.stderr)  # g++ indents the explanations of an error
     is_right = len(errors) == 1 and advice in errors[0] and '<stdin>:8:' in done.stderr if advice else not errors
     return is_right, f'{compiler}: {name}', done.stderr
 

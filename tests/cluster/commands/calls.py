@@ -81,7 +81,7 @@ class Site:
         self.user = harness.user_at(self.here, scratch / 'home')
         harness.run('sh', '-c', f'mount -t tmpfs none /usr/local/share && {SYSTEM.format(7)} && cp -r lib mine',
                     check=True)
-        self.user['env'].update(PATH='/usr/bin:/bin')
+        self.user['env'].update(PATH='/usr/local/bin:/usr/bin:/bin')
         harness.run(BUILD / 'tools/peerd', '--new-key', self.key)
         for name, text in SOURCES.items():
             (self.work / name).parent.mkdir(parents=True, exist_ok=True)
@@ -143,7 +143,7 @@ def prepared(site):
     used = site.compare(*with_settings('<none.h>', '-include', 'src/common.h', '-w'))
     yield (not made[0] and used[0] and used[1].startswith('(0'), (made, used)), 'a precompiled header'
     train = 'gcc -O2 -fprofile-generate -c src/run.c && gcc -fprofile-generate run.o && ./a.out && rm run.o'
-    harness.run('sh', '-c', train, cwd=site.work, check=True)
+    harness.run('sh', '-c', train, cwd=site.work, env=site.user['env'], check=True)
     yield site.compare('gcc', '-O2', '-fprofile-use', '-Werror=missing-profile', '-c', 'src/run.c'), 'profile data'
     site.user['env'].update(CPATH='../private:/usr/local/share/lib', DEPENDENCIES_OUTPUT='out/deps')
     for name in '<limit.h>', '<own.h>':
@@ -242,9 +242,10 @@ def unfit(site, name, says, *options, **more):
 def other_assembler(site):
     """The local slot is taken, so the call can only end on a host whose assembler writes nothing."""
     assembler = pathlib.Path(shutil.which('as', path='/usr/bin')).resolve()
-    wanted = site.end(site.start(*SAME[0]))
+    words = '/usr/bin/gcc', *SAME[0][1:]  # the default compiler may have an assembler of its own
+    wanted = site.end(site.start(*words))
     with site.worker('other', script=f'mount --bind /bin/true {assembler}'), site.busy():
-        code, output, errors, made = site.end(site.call(*SAME[0]))
+        code, output, errors, made = site.end(site.call(*words))
     is_told = "other lacks this version of as, so it uses this host's" in errors
     own = ''.join(line for line in errors.splitlines(True) if not line.startswith('peer-cc: '))
     return is_told and (code, output, own, made) == wanted, (code, output, errors, list(made))

@@ -29,7 +29,8 @@ def write(path, text, mode=0o755):
 
 def compile_c(text, path, *options):
     path.parent.mkdir(parents=True, exist_ok=True)
-    done = harness.run('cc', '-x', 'c', '-', '-o', path, *options, input=text, stdin=None)
+    # The default compiler may be in /opt, which this test hides.
+    done = harness.run('/usr/bin/cc', '-x', 'c', '-', '-o', path, *options, input=text, stdin=None)
     assert done.returncode == 0, done
 
 

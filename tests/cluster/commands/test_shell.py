@@ -20,8 +20,9 @@ class Site:
     def __init__(self, build, scratch, host, *options):
         self.scratch, self.shell, self.work = scratch, scratch / 'far-sh', scratch / 'home/a project'
         self.user = harness.user_at(host, scratch / 'home')
-        self.user['env'] = {'PATH': os.defpath, **{name: value for name, value in self.user['env'].items()
-                                                   if name in ('HOME', harness.MARK) or 'SAN_' in name},
+        self.user['env'] = {'PATH': f'/usr/local/bin:{os.defpath}',
+                            **{name: value for name, value in self.user['env'].items()
+                               if name in ('HOME', harness.MARK) or 'SAN_' in name},
                             **harness.fixed('detection')}
         self.work.mkdir()
         self.shell.write_text(f'#!/bin/sh\nexec {build}/tools/peer-sh {" ".join(map(str, options))} -j 1 "$@"\n')

@@ -129,6 +129,7 @@ def make_site(lan, scratch, build, steps):
     if needs_ssh and not (os.path.exists(workstations.SSHD) and shutil.which('ssh')):
         raise Missing('openssh-server or openssh-client is not installed')
     workstations.install(build, ROOT, scratch / 'prefix')
+    workstations.add_toolchain(scratch / 'prefix')
     with_opencl = [name for step in steps if step.kind == 'opencl' for name in step.text.split() or HOSTS]
     try:
         site = workstations.Site(lan, scratch, HOSTS[:1] if is_local else HOSTS, with_opencl,
