@@ -450,7 +450,7 @@ static px_err wait_for_any (pxi_agent *agent, const px_peer_options *options,
 /* The first peer of a cluster may start last, or be busy with many newcomers. So silence is no error, and says nothing
  * of keys. If it lasts, agent/contacts.c logs that. Neither is it an error that the only address is this peer's own:
  * all hosts may have the same configuration. Peers of another version may be upgraded next: agent/mismatches.c logs
- * them. */
+ * them. A removed peer has got an answer, which agent/borders.c logs. */
 static px_err keep_joining (pxi_agent *agent, const px_peer_options *options,
                             const struct joins *joins, char *why)
 {
@@ -460,7 +460,7 @@ static px_err keep_joining (pxi_agent *agent, const px_peer_options *options,
     if (err != PX_OK)
         return err;
     err = wait_for_any (agent, options, joins, reason);
-    if (err == PX_OK || err == PX_ESELF || err == PX_EVERSION)
+    if (err == PX_OK || err == PX_ESELF || err == PX_EVERSION || pxi_agent_is_removed (agent))
         return PX_OK;
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);

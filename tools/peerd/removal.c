@@ -106,6 +106,24 @@ static void find_addresses (struct change *change)
     }
 }
 
+/* Return whether the host stands only for loopback addresses that no daemon uses. Debian resolves a host's own name to
+ * 127.0.1.1, and removing that address would keep nobody out. */
+static bool is_unused_loopback (const struct change *change)
+{
+    const char *address;
+    json_t *daemon;
+    json_object_foreach (change->daemons, address, daemon) {
+        const pxi_removal entry = entry_of (daemon);
+        if (pxi_address_is_loopback (&entry.address))
+            return false;
+    }
+    for (uint32_t i = 0; i < change->wanted.n; i++) {
+        if (!pxi_address_is_loopback (&change->wanted.all[i].address))
+            return false;
+    }
+    return change->wanted.n != 0;
+}
+
 /* Clocks differ, so the stamp has to be above all known ones. */
 static uint64_t next_stamp (const pxi_removals *list)
 {
@@ -127,6 +145,14 @@ static bool remove_host (struct change *change)
         find_host (change);
     if (!change->wanted.n)
         find_addresses (change);
+    if (is_unused_loopback (change)) {
+        output_tell (
+            "peerd: --remove-host: '%s' stands for a loopback address on this host, but the "
+            "daemons use other addresses: give the IP address or the peer's name that "
+            "peer-top shows\n",
+            change->host);
+        return false;
+    }
     for (pxi_removal *one = change->wanted.all; one < change->wanted.all + change->wanted.n;
          one++) {
         one->stamp = stamp;

@@ -64,6 +64,7 @@ def assert_is_refused(cluster, host):
     host.kill()
     done = cluster.run('peerd', '--name', host.name, *host.options, on=host)
     assert done.code == 2 and 'this host was removed from the cluster' in done.errors
+    assert 'continues alone' not in done.errors
 
 
 def write_file(cluster, name, *hosts):
@@ -232,6 +233,7 @@ def test_wrong_requests_change_nothing(cluster):
     only = add(cluster)
     for words, code, text in [(('--remove-host', 'no such host'), 1, 'is neither a peer'),
                               (('--remove-host', 'far1'), 1, 'no daemon that stays'),
+                              (('--remove-host', 'localhost'), 1, 'stands for a loopback address'),
                               (('--remove-host', ''), 2, 'needs a name or an address'),
                               (('--add-host', 'far1'), 1, 'has not been removed'),
                               (('--remove-host', 'a', '--add-host', 'b'), 2, 'cannot be combined')]:
