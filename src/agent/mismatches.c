@@ -136,6 +136,28 @@ bool pxi_mismatches_take_news (pxi_agent *agent)
     return has_news;
 }
 
+/* Hearsay is enough, because a cancellation can be over before the host itself has refused. */
+static void warn_out_of_reach (pxi_agent *agent)
+{
+    pxi_mismatches *table = agent->mismatches;
+    if (!table->has_attached || table->has_warned)
+        return;
+    table->has_warned = true;
+    pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
+             "some hosts have another protocol version, so jobs on them cannot be awaited or "
+             "cancelled from this host: see peer-top");
+}
+
+void pxi_mismatches_note_attached (pxi_agent *agent)
+{
+    pxi_mismatches *table = agent->mismatches;
+    table->has_attached = true;
+    for (const pxi_mismatch *entry = table->all; entry < table->all + table->n; entry++) {
+        if (entry->n_asks_left)
+            warn_out_of_reach (agent);
+    }
+}
+
 static void note_refusal (pxi_agent *agent, pxi_link link, const pxi_refuser *host, const char *why)
 {
     pxi_mismatch *entry = find (agent, host);
@@ -165,6 +187,7 @@ static void take_refusal (pxi_agent *agent, pxi_link link, const pxi_refuser *ho
     note_refusal (agent, link, host, why);
     if (host->is_guest)
         return;
+    warn_out_of_reach (agent);
     pxi_joins_differ (agent, &host->address, why);
     pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_MISMATCH,
                                         .peer = host->id,
@@ -236,6 +259,7 @@ static void note_hearsay (pxi_agent *agent, const pxi_address *address)
     const bool is_watched = entry->host.address.port && entry->n_asks_left;
     entry->host.address = *address;
     entry->n_asks_left = N_ASKS;
+    warn_out_of_reach (agent);
     if (!is_watched)
         ask (agent, entry);
     ask_later (agent);

@@ -19,7 +19,9 @@ typedef struct pxi_mismatch {
 typedef struct pxi_mismatches {
     pxi_mismatch all[PXI_MISMATCHES_MAX];
     uint32_t n;
-    bool has_news; /* the log has no warning about one of them yet */
+    bool has_news;     /* the log has no warning about one of them yet */
+    bool has_attached; /* this peer has attached to a job, which may run on one of them */
+    bool has_warned;   /* that such a job is out of reach */
     pxi_agent_alarm alarm;
 } pxi_mismatches;
 
@@ -38,5 +40,7 @@ void pxi_mismatches_explain (const pxi_agent *agent, const pxi_refuser *host, ch
                              size_t size);
 /* Return whether a host has refused since the last call, and the log has no warning about it. */
 bool pxi_mismatches_take_news (pxi_agent *agent);
+/* Warn once, now or when a refusing host is found, that the job to which this peer attaches may be out of reach. */
+void pxi_mismatches_note_attached (pxi_agent *agent);
 
 #endif

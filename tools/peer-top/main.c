@@ -18,7 +18,7 @@
 #include "peer-top/top.h"
 
 enum { EXIT_DONE = 0, EXIT_NOBODY = 1, EXIT_USAGE = 2, EXIT_FEWER = 3 };
-enum { EXIT_FULL = 4 }; /* only on its way to NAGIOS_WARNING */
+enum { EXIT_WARNING = 4 }; /* only on its way to NAGIOS_WARNING */
 enum { NAGIOS_WARNING = 1, NAGIOS_CRITICAL = 2, NAGIOS_UNKNOWN = 3 };
 enum { PERIOD_MS = 1000 };
 #define ASK_NS UINT64_C (1000000000)
@@ -42,8 +42,8 @@ static const option_entry ENTRIES[] = {
     {NUMBER ("expect", AT (expect), "N", 1, PXI_STATUS_PEERS_MAX,
              "health check: print one line, and exit with 3 if fewer than N peers respond")},
     {FLAG ("nagios", AT (nagios),
-           "health check with the exit codes of a Nagios plugin: 0 OK, 1 WARNING (a disk is full), "
-           "2 CRITICAL (fewer peers "
+           "health check with the exit codes of a Nagios plugin: 0 OK, 1 WARNING (a disk is full, "
+           "or a host has another protocol version), 2 CRITICAL (fewer peers "
            "than --expect, which is 1 by default), 3 UNKNOWN (the check could not run)")},
     {FLAG ("errors", AT (errors),
            "print the last error output (or traceback) of each recent failure, and exit")},
@@ -206,20 +206,26 @@ static int report_expected (const struct top *top, const struct settings *settin
     const uint64_t expected = settings->expect;
     const json_t *peer;
     uint64_t n = 0;
-    char full[256] = "";
-    pxi_printer names = {full, sizeof full, 0};
+    char warnings[1024] = "";
+    pxi_printer to = {warnings, sizeof warnings, 0};
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++) {
         n += !is_set (peer, "guest");
         if (*text_of (peer, "full_disk"))
-            pxi_print (&names, "%s%s", *full ? ", " : "; disk full on ", text_of (peer, "name"));
+            pxi_print (&to, "%s%s", *warnings ? ", " : "; disk full on ", text_of (peer, "name"));
     }
+    const size_t n_others = json_object_size (top->mismatches);
+    peer = json_object_iter_value (json_object_iter (top->mismatches));
+    if (n_others)
+        pxi_print (&to, "; %s", text_of (peer, "why"));
+    if (n_others > 1)
+        pxi_print (&to, "; peer-top --once lists all such hosts");
     printf ("PEEREXEC %s - %" PRIu64 " of %" PRIu64 " peers answer%s | peers=%" PRIu64 ";;%" PRIu64
             ":;0\n",
             n < expected ? "CRITICAL"
-            : *full      ? "WARNING"
+            : *warnings  ? "WARNING"
                          : "OK",
-            n, expected, full, n, expected);
-    return n < expected ? EXIT_FEWER : *full && settings->nagios ? EXIT_FULL : EXIT_DONE;
+            n, expected, warnings, n, expected);
+    return n < expected ? EXIT_FEWER : *warnings && settings->nagios ? EXIT_WARNING : EXIT_DONE;
 }
 
 static int show_once (const struct settings *settings, struct top *top)
@@ -353,7 +359,7 @@ int main (int argc, char **argv)
     const int code = monitor (argc, argv, &settings);
     if (code == EXIT_DONE || !(settings.nagios || names_nagios))
         return code;
-    if (code == EXIT_FEWER || code == EXIT_FULL)
+    if (code == EXIT_FEWER || code == EXIT_WARNING)
         return code == EXIT_FEWER ? NAGIOS_CRITICAL : NAGIOS_WARNING;
     output_check_at_end (NAGIOS_UNKNOWN);
     puts ("PEEREXEC UNKNOWN - the check could not run; the reason is on standard error");

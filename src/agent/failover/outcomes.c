@@ -11,6 +11,7 @@
 #include "agent/failover/failover.h"
 #include "agent/failover/state.h"
 #include "agent/loop.h"
+#include "agent/mismatches.h"
 #include "agent/monitor/monitor.h"
 #include "agent/process/executors.h"
 #include "agent/process/printing.h"
@@ -121,6 +122,8 @@ static void observer_free (pxi_agent *agent, observer *gone)
 void pxi_outcomes_await (pxi_agent *agent, void *awaited)
 {
     pxi_root *root = awaited;
+    if (root->is_attached)
+        pxi_mismatches_note_attached (agent);
     if (root->names_series && pxi_core_is_cancelled (agent->core, root->id)) {
         pxi_root_finish (root, &(pxi_outcome){.code = PX_ECANCELLED}, agent->name,
                          "the periodic job was cancelled");

@@ -96,6 +96,10 @@ def test_a_host_of_another_version_is_named_everywhere(cluster):
 
     assert named(cluster.run('peer-top', '--once').output, r'\w+') == 1
     assert named(cluster.run('peer-jobs').errors, r'\w+') == 1
+    for options, code, state in ((['--nagios'], 1, 'WARNING'), (['--expect', 1], 0, 'WARNING'),
+                                 (['--nagios', '--expect', 2], 2, 'CRITICAL')):
+        check = cluster.run('peer-top', *options)
+        assert (check.code, check.output.split()[1], named(check.output, r'\w+')) == (code, state, 1)
     host, = json.loads(cluster.run('python3', '-c', DASHBOARD, on=first).output)['unreached']
     assert (host['name'], host['address'], named(host['why'], 'far1')) == ('far2', second.address, 1)
 
@@ -121,6 +125,17 @@ def test_a_host_of_another_version_is_named_everywhere(cluster):
     run = cluster.run('peer-run', '--', 'true', ':::', '1')
     assert run.code == 255
     assert sum(count_sentences(run.errors, host, NEXT_RELEASE, 'near', release) for host in cluster.workers) == 1
+
+
+def test_attaching_warns_that_a_job_may_be_out_of_reach(cluster):
+    old, new = cluster.add_worker(), cluster.add_worker()
+    new.upgrade()
+    await_sides(cluster, [old], [new])
+    job = cluster.run('peer-run', '--detach', '--', 'attend {}', ':::', '1').output.strip()
+    cluster.held(on=old)
+    cluster.near.upgrade()
+    run = cluster.run('peer-run', '--attach', job)
+    assert run.code != 0 and run.errors.count('some hosts have another protocol version') == 1
 
 
 def test_the_build_of_an_ssh_host_has_the_protocol_version(cluster):
