@@ -107,7 +107,8 @@ static const option_entry ENTRIES[] = {
            "use only hosts whose programs in /usr are identical to the local ones")},
     {TEXT ("software", AT (software), "host|mine",
            "'host' uses the programs and environments installed on each remote host instead of "
-           "your own; 'mine' always uses this host's /usr and /etc")},
+           "your own; 'mine' always uses this host's /usr and /etc. A size is accepted, and has no "
+           "effect")},
     {FLAG (
         "detach", AT (fleet.head.is_detached),
         "print the job's id and exit; 'peer-run --attach ID' later fetches the output and files")},
@@ -357,7 +358,8 @@ static bool read_host (struct settings *settings)
     if (settings->memory &&
         !units_read_size (settings->memory, &settings->fleet.head.limits.memory))
         return output_complain ("--memfree", UNITS_SIZE_WANTED);
-    const char *software = settings->software ? settings->software : "";
+    uint64_t ignored;
+    const char *software = settings->software ? settings->software : "0";
     settings->uses_hosts_software = !strcmp (software, "host");
     fleet_plan *plan = &settings->fleet;
     plan->lends = !strcmp (software, "mine");
@@ -366,7 +368,7 @@ static bool read_host (struct settings *settings)
         return output_complain ("--software mine",
                                 "cannot be combined with --detach, --copy, --shared or "
                                 "--same-programs, whose commands use the software of their hosts");
-    return settings->uses_hosts_software || plan->lends || !settings->software ||
+    return settings->uses_hosts_software || plan->lends || units_read_size (software, &ignored) ||
            output_complain ("--software", "expected the word 'host' or 'mine'");
 }
 
