@@ -64,3 +64,27 @@ def test_two_replicas_migrate_a_job_alike(cluster):
     cluster.wait_for(lambda: {text[:-5] for text in new_results(first, second)} >= {b'commands 3', b'commands 4'})
     done = cluster.run('peer-run', '--attach', id_of(cluster, 'commands'))
     assert (done.code, done.output.replace('far2', 'far1')) == RESULTS['commands'][:2], done.errors
+
+
+def test_commands_of_release_0_3_keep_their_scripts_and_files(cluster):
+    """The jobs are `./script {}`, `bin/tool {} data/link ../tasks/greeting`, and one that writes to an absolute path.
+    The unpacked originals are new files, so --attach would run the first two again."""
+    worker = restore(cluster, freeze.HERE / 'stored/detached-files-0.3.0.tar.xz')
+    continue_jobs(worker)
+    for result in 'script 3 far1', 'script 4 far1', 'tree 3 far1\ninput\nhello\n':
+        cluster.wait_for(lambda: freeze.is_in_journal(worker, result))
+    assert not any(freeze.is_in_journal(worker, f'script {number} far1') for number in (1, 2))
+    done = cluster.run('peer-run', '--attach', id_of(cluster, 'absolute'))
+    assert 'no result for command 1' in done.errors and done.output.startswith('absolute 3 '), done.errors
+    assert (freeze.home_of(cluster.near) / 'tasks/out3').read_text() == done.output
+
+
+def test_a_migration_on_a_full_disk_loses_no_result(cluster):
+    worker = restore(cluster, SAMPLES['0.7.0'])
+    worker.fill_disks()
+    continue_jobs(worker)
+    assert f'job {id_of(cluster, "commands")[:26]} is migrated' in worker.daemon.errors
+    worker.kill()
+    worker.free_disks()
+    continue_jobs(worker)
+    check_result(cluster, 'commands')
