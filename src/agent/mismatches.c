@@ -180,19 +180,27 @@ static void note_refusal (pxi_agent *agent, pxi_link link, const pxi_refuser *ho
     ask_later (agent);
 }
 
+/* A removed host of another version cannot hear of its removal. It must not hold up jobs for as long as it runs. */
 static void take_refusal (pxi_agent *agent, pxi_link link, const pxi_refuser *host)
 {
-    char why[PX_WHY_SIZE];
+    char why[PX_WHY_SIZE], address[64];
     pxi_mismatches_explain (agent, host, why, sizeof why);
-    note_refusal (agent, link, host, why);
+    const bool is_removed =
+        !host->is_guest && pxi_borders_is_barred (agent, host->name, &host->address);
+    if (!is_removed)
+        note_refusal (agent, link, host, why);
     if (host->is_guest)
         return;
     warn_out_of_reach (agent);
     pxi_joins_differ (agent, &host->address, why);
+    if (is_removed)
+        return;
     pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_MISMATCH,
                                         .peer = host->id,
                                         .address = host->address,
                                         .count = host->release.protocol});
+    pxi_refuser_print_address (host, address);
+    pxi_roster_log_waits (agent, address);
 }
 
 bool pxi_mismatches_receive (pxi_agent *agent, pxi_link link, const pxi_bytes *envelope)

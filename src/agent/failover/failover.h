@@ -169,6 +169,8 @@ void pxi_roster_note_outcome (pxi_agent *agent, pxi_job_id job);
 void pxi_roster_closes (pxi_agent *agent, const pxi_agent_job *job);
 /* Peers have gone: jobs that this one did for them may be lost. */
 void pxi_roster_look (pxi_agent *agent);
+/* `host` has refused this peer's version. Log each job that is not taken over for such a reason, once. */
+void pxi_roster_log_waits (pxi_agent *agent, const char *host);
 /* Fill in at most `n_max` entries, first of jobs that are worked on here. Return how many there are. */
 uint32_t pxi_roster_read (pxi_agent *agent, pxi_roster_entry *entries, uint32_t n_max);
 /* Return the same of one job that is worked on here. */

@@ -49,6 +49,7 @@ typedef struct record {
     /* the peer that this one worked for, until it is gone; and when the work ended */
     uint64_t master, closed_ns;
     uint64_t lost_ns; /* time when the master went silent; 0 = it has not */
+    bool is_wait_logged;
 } record;
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -176,6 +177,22 @@ void pxi_roster_look (pxi_agent *agent)
         }
     }
     free (looks);
+}
+
+void pxi_roster_log_waits (pxi_agent *agent, const char *host)
+{
+    PXI_LIST_EACH_OF (record, at, in_agent, &agent->lasting->records) {
+        char id[PXI_ID_SIZE];
+        if (at->is_wait_logged || !pxi_core_root (agent->core, at->job).is_postponed)
+            continue;
+        at->is_wait_logged = true;
+        pxi_id_print (at->job, 0, id);
+        pxi_log (
+            &agent->log, PX_LOG_WARNING, "jobs",
+            "this peer does not continue job %s while a host of another release, such as %s, "
+            "may be running it: upgrade or stop the daemon there, or use 'peerd --remove-host'",
+            id, host);
+    }
 }
 
 bool pxi_lasting_init (pxi_agent *agent)

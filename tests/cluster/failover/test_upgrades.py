@@ -233,3 +233,22 @@ def test_a_periodic_job_stays_on_the_old_hosts_until_the_last_is_upgraded(cluste
     for _ in range(2):
         cluster.release(*cluster.held())
     assert not twins
+
+
+def test_a_job_stops_waiting_for_a_host_of_another_version_that_is_removed(cluster):
+    """The forgotten host has nothing of the job, but the upgraded one cannot know that."""
+    upgraded, forgotten = cluster.add_worker('--journal', 'journal', '--drain-ms', '100'), cluster.add_worker()
+    job = cluster.run('peer-run', '--detach', '--need', 'name=far1', '--', 'attend {} && hostname', ':::', 1)
+    cluster.held(on=upgraded)
+    upgraded.upgrade()
+    cluster.near.upgrade()
+    await_sides(cluster, [upgraded])
+    attach = cluster.start('peer-run', '--attach', job.output.strip())
+    stay_idle(cluster, [upgraded])
+    assert upgraded.daemon.errors.count(f'does not continue job {job.output[:26]} ') == 1
+
+    removal = cluster.run('peerd', '--remove-host', forgotten.network.address)
+    assert removal.code == 0, removal.errors
+    cluster.release(*cluster.held(on=upgraded))
+    assert not status(cluster, upgraded)['mismatches']
+    assert (cluster.finish(attach).code, attach.output) == (0, 'far1\n'), attach.errors
