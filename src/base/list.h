@@ -101,7 +101,7 @@ static inline void pxi_list_remove (pxi_list *link)
 /* NULL when empty. */
 static inline pxi_list *pxi_list_first (const pxi_list *list)
 {
-    return list->next != list ? list->next : NULL;
+    return list->next != list ? list->next : NULL; /* NOLINT(*.Malloc): a freed item has left */
 }
 
 static inline pxi_list *pxi_list_last (const pxi_list *list)

@@ -130,6 +130,7 @@ static px_err decode (pxi_text *raw, pxi_text *text, char *why)
 
 static px_err check_text (const pxi_text *text, char *why)
 {
+    /* NOLINTNEXTLINE(*.NonNullParamChecker): a text that was read has a buffer */
     const char *zero = memchr (text->bytes, 0, text->size);
     if (!zero)
         return PX_OK;

@@ -492,8 +492,9 @@ void pxi_place_free_at (pxi_core *core, pxi_job *job, pxi_peer *peer)
 
 void pxi_place_send_early (pxi_core *core, pxi_job *job, pxi_peer *peer, uint32_t n)
 {
-    pxi_adapt_widen (core,
-                     PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away)->subtask->branch, n);
+    const pxi_attempt_state *oldest = PXI_LIST_FIRST (pxi_attempt_state, at_peer, &peer->away);
+    PXI_ASSERT (oldest);
+    pxi_adapt_widen (core, oldest->subtask->branch, n);
     uint32_t share = 1 + job->place.surplus / (2 * (core->n_responsive + 1));
     n = pxi_min (pxi_min (n, share), pxi_min (PXI_CARRIED_MAX, room_of (job)));
     bool may = !pxi_pick_held_up (peer) && may_send (core, job, peer);
@@ -846,6 +847,7 @@ static void uncount (pxi_core *core, const pxi_probe *probe)
 
 static void probe_free (pxi_core *core, pxi_probe *probe)
 {
+    PXI_ASSERT (probe);
     if (probe->early)
         probe->peer->feed.n_probes--;
     else if (probe->spreads || probe->repeats || probe->claims || probe->overdue)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/number.h"
 #include "base/print.h"
 
@@ -514,6 +515,7 @@ static void draw_hidden (pxi_swarm *swarm, uint64_t seed)
  * that take parts, four times that time for all peers. */
 static uint64_t program_size (const pxi_world_config *config, pxi_prng *prng)
 {
+    PXI_ASSERT (config->n_peers > 0);
     uint64_t size_bytes = 100 * magnitude (prng, 5);
     uint64_t most_ns = config->network.parts ? 4 * config->core.detect_ns / config->n_peers
                                              : config->core.detect_ns / 8;

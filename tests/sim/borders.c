@@ -211,8 +211,8 @@ Test (borders, a_full_list_drops_its_oldest_entry)
 {
     pxi_removals list = {0};
     pxi_removal entry = {.address.kind = 4};
-    for (entry.address.port = 1; entry.address.port <= PXI_REMOVALS_MAX + 1; entry.address.port++) {
-        entry.stamp = entry.address.port;
+    for (int port = 1; port <= PXI_REMOVALS_MAX + 1; port++) {
+        entry.stamp = entry.address.port = (uint16_t)port;
         cr_assert (pxi_removals_add (&list, &entry));
     }
     cr_expect_not (pxi_removals_bar (&list, "", &(pxi_address){.kind = 4, .port = 1}));

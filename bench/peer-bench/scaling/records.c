@@ -202,6 +202,7 @@ records records_read (const char *text, size_t size, uint64_t began_ns, uint64_t
     }
     advance (&by, ended_ns);
     free (by.sources);
+    /* NOLINTNEXTLINE(*.StackAddressEscape): only `by` points to `read` */
     return read;
 }
 
