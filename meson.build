@@ -22,8 +22,11 @@ add_project_arguments('-std=gnu++23', language: 'cpp')
 add_project_arguments(
   '-std=gnu23', '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wpointer-arith',
   '-Wundef', '-Wvla', '-Wwrite-strings', '-Wno-unused-parameter',
-  cc.get_id() == 'clang' ? '-Wno-gnu-zero-variadic-macro-arguments' : [],
   language: 'c')
+# The public macros use __COUNTER__, and variadic arguments in ways that older standards lack.
+if cc.get_id() == 'clang'
+  add_project_arguments('-Wno-c2y-extensions', '-Wno-gnu-zero-variadic-macro-arguments', language: ['c', 'cpp'])
+endif
 # A sanitizer's finding must end the test: meson's b_sanitize does not say so.
 if get_option('b_sanitize') != 'none'
   add_project_arguments('-fno-sanitize-recover=all', '-fno-omit-frame-pointer', language: ['c', 'cpp'])

@@ -79,7 +79,8 @@ static void add_directory (text *to, table *added, const char *path, uint32_t mo
     path_parent (path, parent);
     add_directory (to, added, parent, 0755);
     to->failed |= !table_get (added, path, 1);
-    record_add (to, &(record){RECORD_FILE, ALL_RIGHTS, .state = {S_IFDIR | mode, 1}, .path = path});
+    record_add (to, &(record){RECORD_FILE, ALL_RIGHTS,
+                              .state = {.mode = S_IFDIR | mode, .n_links = 1}, .path = path});
 }
 
 static void add_file (text *to, const char *path, const stored_head *head, const stored_item *item,
