@@ -111,7 +111,7 @@ static inline pxi_message result_from (uint64_t id, const pxi_returned *returned
 
 /* An OFFER takes what the probe carried, and a BUSY keeps a reservation if `is_reserved`. */
 static inline pxi_message probe_answer (const pxi_message *probe, pxi_message_kind kind,
-                                     bool is_reserved)
+                                        bool is_reserved)
 {
     pxi_message answer = from (probe->to, kind);
     if (kind == PXI_OFFER)
