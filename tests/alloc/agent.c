@@ -113,9 +113,8 @@ static void list_jobs (void)
     pxi_listing listing = {0};
     take_jobs (&listing, "{\"id\": \"7\", \"roster\": [{\"id\": \"00000000000000000000000007\", "
                          "\"has\": \"runs\"}]}");
-    take_jobs (
-        &listing,
-        "{\"id\": \"8\", \"jobs\": [{\"origin\": \"8\", \"number\": \"7\", \"mine\": true}]}");
+    take_jobs (&listing, "{\"id\": \"8\", \"roster\": [{\"id\": \"00000000000000000000000001\", "
+                         "\"has\": \"runs\"}]}");
     pxi_listing_join (&listing);
     cr_assert (listing.n == 2 || listing.is_out_of_memory);
     pxi_listing_fini (&listing);

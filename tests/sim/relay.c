@@ -124,11 +124,11 @@ Test (relay, peers_that_cannot_reach_each_other_lose_little_time)
     expect (&config, (outcome){4.5, 4.2, 4});
 }
 
-Test (relay, peers_without_the_feature_get_their_own_copy)
+Test (relay, an_untrusted_peer_gets_no_file_and_delays_nobody)
 {
     const pxi_world_config config = prepare (8);
     peers[3].is_untrusted = true;
-    expect (&config, (outcome){3, 2.6, 8});
+    expect (&config, (outcome){3, 1.6, 7});
 }
 
 Test (relay, holders_free_the_pieces_of_a_source_that_leaves)
