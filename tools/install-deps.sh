@@ -99,11 +99,17 @@ without_unavailable ()
     done | xargs
 }
 
+# Return whether the system forbids packages to start services, as containers do.
+is_container ()
+{
+    ! { /usr/sbin/policy-rc.d ssh start >/dev/null 2>&1 || [ $? != 101 ]; }
+}
+
 # Print the packages once each, without those that would start a service here.
 without_servers ()
 {
     left_out=$servers
-    /usr/sbin/policy-rc.d ssh start >/dev/null 2>&1 || [ $? != 101 ] || left_out=
+    ! is_container || left_out=
     for package in $1; do
         case " $left_out " in
         *" $package "*) ;;
@@ -163,6 +169,17 @@ install_from_conda ()
             "gets it from conda-forge" >&2
         return 1
     }
+    if [ "$bin" = /usr/local/bin ] && [ -t 0 ] && ! is_container; then
+        printf 'peerexec needs %s. Install it in %s as the default of this system? [y/N] ' "$name" "$prefix" >&2
+        read -r answer
+        case $answer in
+        [yY]*) ;;
+        *)
+            echo "$name was not installed; docs/reference/building.md has other ways to build" >&2
+            return 1
+            ;;
+        esac
+    fi
     can_install "$name" && cache=$(mktemp -d) || return
     trap 'as_root rm -rf "$cache"' EXIT
     echo "installing: $name from conda-forge in $prefix, as the default of that system"
