@@ -113,7 +113,7 @@ def plain_examples(suffix):
 @pytest.mark.parametrize('version, standard', [
     *(('gcc-8', name) for name in ('c11', 'gnu11', 'c++11', 'c++17')),
     *(('host', name) for name in ('c11', 'c23', 'gnu23', 'c++11', 'c++17', 'c++23'))])
-def test_programs_compile_in_each_standard(build, version, standard):
+def test_programs_compile_in_each_standard(build, tmp_path, version, standard):
     """The examples need the POSIX names of a GNU dialect, or C++17. The headers need neither."""
     program = 'gcc'
     if version == 'gcc-8':
@@ -121,10 +121,11 @@ def test_programs_compile_in_each_standard(build, version, standard):
     language, suffix = ('c++', 'cpp') if '++' in standard else ('c', 'c')
     sources = [ROOT / f'tests/install/app.{suffix}', *([] if standard in ('c11', 'c23', 'c++11') else
                                                        plain_examples(suffix))]
-    headers = ''.join(f'#include <peerexec/{path.name}>\n' for path in sorted((ROOT / 'include/peerexec').glob('*.h')))
+    headers = tmp_path / f'headers.{suffix}'
+    headers.write_text(''.join(f'#include <peerexec/{path.name}>\n'
+                               for path in sorted((ROOT / 'include/peerexec').glob('*.h'))))
     done = harness.run(program, f'-std={standard}', '-fsyntax-only', '-Wall', '-Wextra', '-Wno-unused-parameter',
-                       '-Werror', f'-I{ROOT}/include', f'-x{language}', *sources, '-', input=headers, stdin=None,
-                       timeout_s=HOUR)
+                       '-Werror', f'-I{ROOT}/include', f'-x{language}', *sources, headers, timeout_s=HOUR)
     assert done.returncode == 0, done.stderr
 
 
