@@ -380,6 +380,7 @@ static bool may_lapse (pxi_sim_peer *peer)
     }
     PXI_LIST_EACH_OF (pxi_sim_lease, lease, in_peer, &peer->leases) {
         uint64_t arrived_ns = 0;
+        /* NOLINTNEXTLINE(*.Malloc): a freed lease has left the list */
         pxi_map_get (&peer->arrived, lease->master, &arrived_ns);
         /* The core may have forgotten what came before the lease, if the master was in no view. */
         uint64_t until_ns =
