@@ -15,6 +15,7 @@
 #include "agent/agent.h"
 #include "agent/discovery.h"
 #include "agent/joins.h"
+#include "agent/mismatches.h"
 #include "agent/monitor/monitor.h"
 #include "agent/loop.h"
 #include "agent/state.h"
@@ -172,6 +173,16 @@ static bool peer_answers (pxi_agent *agent, uint64_t peer)
     return answers;
 }
 
+static bool has_other_version (const pxi_agent *agent, const pxi_address *address)
+{
+    uint32_t at = 0;
+    for (const pxi_refuser *host; (host = pxi_mismatches_next (agent, &at));) {
+        if (pxi_address_same (&host->address, address))
+            return true;
+    }
+    return false;
+}
+
 static void doubt (pxi_contact *contact)
 {
     pxi_agent *agent = contact->agent;
@@ -182,7 +193,8 @@ static void doubt (pxi_contact *contact)
     char cause[PX_WHY_SIZE];
     pxi_diagnosis best = PXI_DIAGNOSIS_NONE;
     for (uint32_t i = 0; i < contact->n; i++) {
-        if (pxi_borders_is_barred (agent, "", &contact->addresses[i]))
+        if (pxi_borders_is_barred (agent, "", &contact->addresses[i]) ||
+            has_other_version (agent, &contact->addresses[i]))
             return;
         const pxi_diagnosis found = pxi_diagnose (agent->transport, &contact->addresses[i]);
         best = found > best ? found : best;
