@@ -120,11 +120,12 @@ class Worker(Host):
         self.kill()
         self.start_peerd(self.options, self.user)
 
-    def upgrade(self):
-        """Install NEXT_RELEASE, and restart peerd as systemd would."""
+    def upgrade(self, meanwhile=lambda: None):
+        """Install NEXT_RELEASE, and restart peerd as systemd would. Call `meanwhile` while it is stopped."""
         super().upgrade()
         self.daemon.signal(signal.SIGTERM)
         self.site.finish(self.daemon)
+        meanwhile()
         self.start_peerd(self.options, self.user)
 
 

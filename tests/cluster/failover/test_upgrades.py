@@ -164,7 +164,13 @@ def detach(cluster, *words):
 
 
 def runs_root(cluster, worker):
-    return any(job['has'] == 'runs' for job in status(cluster, worker)['activity']['jobs'])
+    own = status(cluster, worker)
+    return own and any(job['has'] == 'runs' for job in own['activity']['jobs'])
+
+
+def upgrade_after_takeover(cluster, worker, old):
+    """Restart the worker once an old host has the root. If it refused before that, the job would wait for all."""
+    worker.upgrade(meanwhile=lambda: cluster.wait_for(lambda: any(runs_root(cluster, host) for host in old)))
 
 
 def watch_twins(cluster):
@@ -196,7 +202,7 @@ def test_three_hosts_are_upgraded_under_a_detached_job(cluster, root_is_first):
     hosts.sort(key=lambda host: (host is root) != root_is_first)
 
     for n in 1, 2:
-        hosts[n - 1].upgrade()
+        upgrade_after_takeover(cluster, hosts[n - 1], hosts[n:])
         await_sides(cluster, hosts[:n], hosts[n:])
         stay_idle(cluster, hosts[:n])
         done = cluster.held(on=hosts[2])[0]  # the old side goes on
@@ -214,6 +220,7 @@ def test_three_hosts_are_upgraded_under_a_detached_job(cluster, root_is_first):
     assert (run.code, run.output) == (0, ''.join(f'{n}\n' for n in numbers)), run.errors
     assert [(cluster.project / f'out{n}').read_text() for n in numbers] == [f'{n}\n' for n in numbers]
     assert not twins
+    assert not [host.name for host in hosts if 'still no answer' in host.daemon.errors]
     assert len(finished) == 2
     assert sorted(task.number for task in cluster.witness.attempts if task.is_released) == list(numbers)
 
@@ -223,7 +230,7 @@ def test_a_periodic_job_stays_on_the_old_hosts_until_the_last_is_upgraded(cluste
     detach(cluster, '--every', '2s', '--', 'attend {}', ':::', '1')
 
     for n in 1, 2:
-        hosts[n - 1].upgrade()
+        upgrade_after_takeover(cluster, hosts[n - 1], hosts[n:])
         await_sides(cluster, hosts[:n], hosts[n:])
         cluster.release(*cluster.held())
         stay_idle(cluster, hosts[:n])
