@@ -62,7 +62,7 @@ packages_machines="$packages_package $packages_system $packages_disks qemu-syste
 # the examples of the manual; a locale with a decimal comma.
 # python3-full depends on CPython's tests of its executors, whose own package has the version in its name.
 packages_check="$packages_gate $packages_lint $packages_manual $packages_package $packages_system
-    clang-22 libclang-rt-22-dev llvm-22 clang libclang-rt-dev
+    clang-22 libclang-rt-22-dev llvm-22 clang libclang-rt-dev llvm
     mandoc groff-base zsh oclgrind mesa-opencl-icd chromium lintian lld patchelf slurmctld slurmd slurm-client
     munge golang-go samtools ffmpeg texlive-latex-base default-jdk-headless r-base-core python3-full
     python3-sklearn python3-pandas python3-ipykernel python3-jupyter-client python3-tqdm parallel rsync curl jq locales
