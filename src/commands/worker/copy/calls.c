@@ -403,7 +403,8 @@ static void use_address (request *of, const struct call *call)
 }
 
 /* A thread can have only one tracer. LeakSanitizer attaches to each thread when a program exits, and may have it.
- * Debuggers trace a program from its start, which would then be unprotected. */
+ * Before that, it tests the call with the id 0, which no thread has. Debuggers trace a program from its start, which
+ * would then be unprotected. */
 static void use_tracer (request *of, const struct call *call)
 {
     const uint64_t *arguments = of->asked.arguments;
@@ -411,7 +412,7 @@ static void use_tracer (request *of, const struct call *call)
     const bool is_safe = call->kind == HANDLES
                              ? tracer_allows_handler (own, (pid_t)of->asked.pid, arguments[0])
                          : arguments[0] == PTRACE_ATTACH
-                             ? tracer_release (own, (pid_t)arguments[1])
+                             ? !arguments[1] || tracer_release (own, (pid_t)arguments[1])
                              : arguments[0] != PTRACE_TRACEME && arguments[0] != PTRACE_SEIZE;
     if (!is_safe)
         copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
