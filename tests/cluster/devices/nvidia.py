@@ -15,7 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 from harness import ENVIRONMENT, Peerd, Tap, run, wait_for  # noqa: E402
 
-BUILD = pathlib.Path(sys.argv[1]).resolve()
+BUILD = harness.public_build(sys.argv[1])
 UNIT = pathlib.Path(__file__).resolve().parents[3] / 'packaging/systemd/peerd.service'
 CAUSE = r"/dev/nvidia-uvm is missing, and NoNewPrivileges .* Run 'nvidia-modprobe -u -c 0' as root"
 DRIVER = ('for i in 0 2; do mkdir -p /proc/driver/nvidia/gpus/$i; '
