@@ -10,7 +10,10 @@ import pytest
 import harness
 from test_conflicts import ADDRESS, Site
 
-NAMESPACE = 'stat -L -c "%i %z" /proc/self/ns/mnt'  # numbers alone are used again
+LINUX = tuple(map(int, os.uname().release.split('-')[0].split('.')[:2]))
+# Inode numbers of namespaces are used again. Newer kernels renew their times at each open, but have NS_GET_MNTNS_ID.
+NAMESPACE = ('stat -L -c "%i %z" /proc/self/ns/mnt' if LINUX < (6, 11) else
+             "python3 -S -c 'import fcntl; print(fcntl.ioctl(0, 0x8008b705, bytes(8)).hex())' </proc/self/ns/mnt")
 MOUNT = 'import ctypes; ctypes.CDLL(None).mount(b"none", b"/usr/share", b"tmpfs", 0, None)'
 
 
@@ -40,7 +43,7 @@ def ask(site):
     assert run.wait(harness.TIMEOUT_S) == 0
 
 
-@pytest.mark.skipif(tuple(map(int, os.uname().release.split('-')[0].split('.')[:2])) < (5, 8), reason='Linux 5.8')
+@pytest.mark.skipif(LINUX < (5, 8), reason='Linux 5.8')
 @pytest.mark.parametrize('script', ['true', 'cat data > out$1; mkdir directory$1'])
 def test_commands_share_few_mounts(site, script):
     (site / 'data').write_text('data')
