@@ -430,7 +430,6 @@ bool pxi_files_take (pxi_agent *agent, const pxi_message *message, pxi_bytes *pa
                                            .from_incarnation = message->from_incarnation,
                                            .to = message->to,
                                            .to_incarnation = message->to_incarnation,
-
                                            .is_trusted = message->is_trusted,
                                            .part = message->part,
                                            .has_bytes = true};
