@@ -141,3 +141,31 @@ def test_each_command_finds_the_users_entry_and_cannot_change_it(site):
     site.words = 'unshare', '--map-user=1', '--map-group=1', *site.words
     run = site.start('head -n 1 /etc/passwd | cut -d : -f 3; id -u; ! test -w /etc/passwd', inputs=range(3))
     assert site.finish(run).split() == ['1'] * 6
+
+
+def test_commands_share_mounts_that_show_the_submitters_loader_cache(cluster):
+    """Commands get that file if it lists a library outside the system's directories. The loader ignores its end."""
+    def as_root(*words):
+        harness.run('nsenter', '-t', cluster.near.init, '-m', '-p', *words, check=True)
+
+    own, texts = cluster.near.root / 'run/own', [*(f'text {n}' for n in range(9)), 'a longer text', 'short']
+    as_root('gcc', '-shared', '-Wl,-soname,libown.so.1', '-o', '/srv/libown.so.1', '-x', 'c', '/dev/null')
+    as_root('mount', '-n', '-t', 'tmpfs', 'none', '/var/cache/ldconfig')
+    as_root('/sbin/ldconfig', '-X', '-C', '/run/own', '/srv')
+    as_root('mount', '-n', '--bind', '/run/own', '/etc/ld.so.cache')
+    cache = own.read_bytes()
+    cluster.add_worker('--slots', 1)
+    os.mkfifo(inputs := cluster.near.root / 'run/inputs')
+    job = cluster.start('sh', '-c', 'exec "$@" </run/inputs', 'sh', 'peer-run', '--not-here', '--',
+                        f'echo "$(tail -n 1 /etc/ld.so.cache):$({NAMESPACE})"; : {{}}')
+    with inputs.open('w') as lines:
+        for n, text in enumerate(texts):
+            with own.open('r+b') as file:  # running programs have mapped it
+                file.write(cache + f'\n{text}\n'.encode())
+                file.truncate()
+            print(n, file=lines, flush=True)
+            cluster.wait_for(lambda: job.output.count('\n') > n)
+    assert cluster.finish(job).code == 0, job.errors
+    read, namespaces = zip(*(line.split(':', 1) for line in job.output.splitlines()))
+    assert list(read) == texts
+    assert len(set(namespaces)) < len(texts)

@@ -16,6 +16,7 @@
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
 
+#include "base/assert.h"
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/delay.h"
@@ -147,6 +148,13 @@ void fuse_invalidate (vroot *in, const node *of)
 {
     if (in->session)
         fuse.lowlevel_notify_inval_inode (in->session, reuse_id (of), -1, 0);
+}
+
+void fuse_invalidate_all (vroot *in, const node *of)
+{
+    PXI_ASSERT (!of->n_open);
+    if (in->session)
+        fuse.lowlevel_notify_inval_inode (in->session, reuse_id (of), 0, 0);
 }
 
 static struct stat status_of (const vroot *in, const node *of)

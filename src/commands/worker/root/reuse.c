@@ -5,8 +5,9 @@
  * - the kernel has dropped its caches, and has confirmed that by forgetting every node except the fixed ones;
  * - the host's paths are the same, and the lookups that made the mount give the same results in the new tree.
  *
- * The fixed nodes are the results of those lookups: mount points, the host's symbolic links, and the directories above
- * the mount points and above the start directory. The kernel knows them by small ids, which outlive a tree.
+ * The fixed nodes are the results of those lookups: mount points, the host's symbolic links, the submitter's read-only
+ * files that cover the host's, and the directories above the mount points and above the start directory. The kernel
+ * knows them by small ids, which outlive a tree.
  *
  * Each reused mount has a thread. It starts the command with vfork (), which the task's thread cannot do while it
  * serves the file system, and it drops the mount when no command has wanted it for a second. */
@@ -33,13 +34,20 @@ enum {
         4096, /* a command with more nodes hardly gains, and its nodes take long to forget */
 };
 
+/* What the kernel keeps of a node, even if it has dropped the node's attributes and pages. */
+typedef struct shape {
+    mode_t type; /* 0 = missing */
+    bool is_of_host;
+    uint64_t
+        size; /* of a file of the submitter: execve () maps a program without asking for its size */
+} shape;
+
 /* A lookup that was needed to make the mount. Its id is its index plus TOP_ID + 1. */
 typedef struct fixed {
     uint64_t parent; /* an id */
     node *node;      /* in the present tree; NULL = missing */
     uint64_t n_kernel;
-    mode_t type; /* 0 = missing */
-    bool is_of_host;
+    shape shape;
     char leaf[NAME_MAX + 1];
 } fixed;
 
@@ -89,21 +97,38 @@ node *reuse_node (const vroot *in, uint64_t id)
                : (node *)(uintptr_t)id;
 }
 
-/* A file or a symbolic link of the submitter would keep its pages in the kernel. */
+static shape shape_of (const node *of)
+{
+    if (!of)
+        return (shape){};
+    const bool has_pages = !of->is_of_host && S_ISREG (of->state.mode);
+    return (shape){of->state.mode & S_IFMT, of->is_of_host, has_pages ? of->state.size : 0};
+}
+
+static bool has_shape (const node *of, shape wanted)
+{
+    const shape own = shape_of (of);
+    return own.type == wanted.type && own.is_of_host == wanted.is_of_host &&
+           own.size == wanted.size;
+}
+
+/* The kernel would keep the target of a symbolic link, and the size that a command has given to a file. */
+static bool can_be_fixed (const node *of)
+{
+    return !of || of->is_of_host || S_ISDIR (of->state.mode) ||
+           (S_ISREG (of->state.mode) && !(of->flags & FILE_IS_CHANGEABLE));
+}
+
 void reuse_note_lookup (vroot *in, uint64_t parent, const char *leaf, int error, node *found)
 {
     reuse *of = in->reuse;
     if (!of || !of->is_recording || (!error && found && found->fixed_id))
         return;
     const size_t n = of->fixed.size / sizeof (fixed);
-    of->is_unfit |= error || n == FIXED_MAX || parent > TOP_ID + FIXED_MAX ||
-                    (found && !found->is_of_host && !S_ISDIR (found->state.mode));
+    of->is_unfit |= error || n == FIXED_MAX || parent > TOP_ID + FIXED_MAX || !can_be_fixed (found);
     if (of->is_unfit)
         return;
-    fixed made = {.parent = parent,
-                  .node = found,
-                  .type = found ? found->state.mode & S_IFMT : 0,
-                  .is_of_host = found && found->is_of_host};
+    fixed made = {.parent = parent, .node = found, .shape = shape_of (found)};
     strcpy (made.leaf, leaf);
     text_add (&of->fixed, (const char *)&made, sizeof made);
     of->is_unfit = of->fixed.failed;
@@ -121,15 +146,14 @@ static bool replay (vroot *in)
         bool is_final;
         id++;
         if (tree_lookup (in, reuse_node (in, at->parent), at->leaf, &found, &is_final) ||
-            (found ? found->state.mode & S_IFMT : 0) != at->type ||
-            (found && found->is_of_host) != at->is_of_host)
+            !can_be_fixed (found) || !has_shape (found, at->shape))
             return false;
         if (!(at->node = found))
             continue;
         found->fixed_id = id;
         found->n_kernel = at->n_kernel;
-        if (!at->is_of_host)
-            fuse_invalidate (in, found);
+        if (!found->is_of_host)
+            fuse_invalidate_all (in, found);
     }
     return true;
 }

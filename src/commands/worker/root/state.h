@@ -767,6 +767,8 @@ void fuse_answer_lock (const lock_call *call, int error);
 uint64_t fuse_inode (const vroot *in, const node *of);
 /* Have the kernel drop the attributes that it has cached. */
 void fuse_invalidate (vroot *in, const node *of);
+/* The same, and the pages. The node must not be open: the kernel would wait for the answers to its reads. */
+void fuse_invalidate_all (vroot *in, const node *of);
 
 /* ---- reuse.c ---------------------------------------------------------------------------------- */
 
