@@ -188,6 +188,12 @@ static const functions *real (void)
     return &found;
 }
 
+/* dlsym () frees the text of dlerror (), so it must not wait for the first print, which may show that text. */
+__attribute__ ((constructor)) static void find_early (void)
+{
+    real ();
+}
+
 int vfprintf (FILE *stream, const char *format, va_list arguments)
 {
     px_executor_mark mark;

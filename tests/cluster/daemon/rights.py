@@ -239,6 +239,19 @@ def refusals(scratch):
         yield done.returncode == 1 and 'start peerd as root' in done.stderr, 'only root may change users', done.stderr
 
 
+def unreadable_library(scratch):
+    if not may_change_users():
+        return
+    for name in 'tools', 'src':
+        (scratch / 'closed' / name).mkdir(parents=True)
+    for path in BUILD / 'tools/peerd', BUILD / 'tools/px_exec', *BUILD.glob('src/libpeerexec.so.?'):
+        shutil.copy(path, scratch / 'closed' / path.relative_to(BUILD))
+    (scratch / 'closed/src').chmod(0o700)
+    done = harness.run(scratch / 'closed/tools/peerd', '--devices', 'none', '--task-user', USER, errors='replace')
+    yield done.returncode == 1 and 'tasks cannot load libpeerexec: libpeerexec.so' in done.stderr, \
+        'a library that the user cannot read is named', done.stderr
+
+
 def containers(scratch):
     for what, says in (('seccomp', 'seccomp is not available'),
                        ('asking', 'this kernel cannot filter signals by their target')):
@@ -288,8 +301,8 @@ def main():
         scratch = pathlib.Path(name)
         scratch.chmod(0o711)  # tasks of the other user have their folders in here
         tap.run(attempts(scratch), surroundings_of_tasks(scratch), own_peers(scratch), endings(scratch),
-                limits(scratch), shipped_libraries(scratch), refusals(scratch), containers(scratch),
-                uncounted(scratch))
+                limits(scratch), shipped_libraries(scratch), refusals(scratch), unreadable_library(scratch),
+                containers(scratch), uncounted(scratch))
     return tap.end()
 
 
