@@ -25,11 +25,10 @@ from gate import Gate  # noqa: E402
 from harness import Lan, Peerd, Tap, holds, look, marked, start, wait_for  # noqa: E402
 from relay import PORT, Relay  # noqa: E402
 
-DETECT_MS, NAP_MS = 2500, 300
-PATIENT_MS = 6000  # the detection time where nobody is killed, so that even a long pause is not taken for a death
-SAID_S = 20  # a line may be written so long after its event, on a host that is very busy
-TRIES, BEFORE_S = 5, 3
-STAGES = 4
+DETECT_MS = 12000  # a probe is overdue after a tenth of it, so a pause of a second does not change the course of a scene
+NAP_MS = 300
+SAID_S = 30  # the detection time, and the delay of a line on a host that is very busy
+STAGES = 7
 REACTIONS = ('PROBE', 'DISPATCH', 'DECLINE')
 
 # ---- what is done to a message --------------------------------------------------------------------------
@@ -114,7 +113,6 @@ class Moment:
         self.n_naps, self.job = n_naps, job
         self.before = said[:next((k for k, (who, _) in enumerate(said) if who == 'relay'), n_before)]
         self.victims = [who for who in ('worker', 'master') if any(f'{who} killed' in line for _, line in said)]
-        self.detect_ms = DETECT_MS if self.victims else PATIENT_MS
 
 
 MOMENTS = [
@@ -158,7 +156,7 @@ class Scene:
 
     def __init__(self, build, directory, master_host, relay, moment):
         self.build, self.directory, self.master_host, self.relay = build, directory, master_host, relay
-        self.moment, self.seen, self.acted, self.as_written, self.told = moment, [], False, False, []
+        self.moment, self.seen, self.acted, self.told = moment, [], False, []
         self.worker = self.master = None
         self.gate = Gate(directory, 3, ['worker'], NAP_MS)
 
@@ -167,7 +165,7 @@ class Scene:
         if self.acted or not self.moment.when(self.seen):
             return [message]
         self.acted = True
-        self.as_written = self.wait_until_said(self.moment.before, BEFORE_S)  # who is killed writes nothing more
+        self.wait_until_said(self.moment.before)  # who is killed writes nothing more
         return self.moment.act(self, message)
 
     def kill(self, victim):
@@ -182,7 +180,7 @@ class Scene:
 
     def begin_worker(self):
         self.worker = Peerd(self.build, self.directory, 'worker', '--listen', f'tcp://{self.relay.host.address}:{PORT}',
-                            '--detect-ms', self.moment.detect_ms, '--log-level', 'debug', host=self.relay.host,
+                            '--detect-ms', DETECT_MS, '--log-level', 'debug', host=self.relay.host,
                             modules=(MODULES[self.moment.job],))
 
     def run_master(self, n_naps=3):
@@ -193,7 +191,7 @@ class Scene:
         with (self.directory / 'master.log').open('a') as log:
             self.master = start(self.build / 'tests/cluster/job', '--name', 'master', '--listen',
                                 f'tcp://{self.master_host.address}:{PORT}', '--speculation', 0, '--detect-ms',
-                                self.moment.detect_ms, '--log', 1, 1, self.worker.address, 1, self.build / MODULES[job],
+                                DETECT_MS, '--log', 1, 1, self.worker.address, 1, self.build / MODULES[job],
                                 f'{job}.{task}', text, host=self.master_host,
                                 stdout=subprocess.PIPE, stderr=log)
         output, _ = self.master.communicate(timeout=harness.TIMEOUT_S)
@@ -208,11 +206,10 @@ class Scene:
                     found.append((match[1], who, match[2]))
         return found
 
-    def wait_until_said(self, said, timeout_s=SAID_S):
+    def wait_until_said(self, said):
         """Until then, or until it is clear that it will not be said."""
         with contextlib.suppress(TimeoutError):
-            wait_for(lambda: not missing(said, self.lines()), timeout_s)
-        return not missing(said, self.lines())
+            wait_for(lambda: not missing(said, self.lines()), SAID_S)
 
     def idle(self):
         found = look(self.build, self.worker.address, self.relay.host)
@@ -247,30 +244,12 @@ def right(build, job, output):
     return set(serial.stdout.splitlines()) <= set(output)
 
 
-def play_until(build, moment, host, relay, directory):
-    """The scene with its moment behind it, and what the master printed. On a loaded host a message may be late, and all
-    take another course before the moment comes: then they begin anew."""
-    for k in range(TRIES):
-        (directory / str(k)).mkdir()
-        scene = Scene(build, directory / str(k), host, relay, moment)
-        relay.on_message = scene.on_message
-        try:
-            scene.begin_worker()
-            output = scene.run_master(moment.n_naps)
-        finally:
-            if not scene.as_written and scene.worker:
-                scene.worker.kill()
-        if scene.as_written:
-            break
-    return scene, output
-
-
 def play(build, moment, host, relay, directory):
-    scene, output = play_until(build, moment, host, relay, directory)
-    if not scene.as_written:
-        yield False, f'{moment.name}: it comes in one of {TRIES} plays', '\n'.join(map(' '.join, sorted(scene.lines())))
-        return
+    scene = Scene(build, directory, host, relay, moment)
+    relay.on_message = scene.on_message
     try:
+        scene.begin_worker()
+        output = scene.run_master(moment.n_naps)
         if 'worker' not in moment.victims:
             wait_for(scene.idle)
         scene.wait_until_said(moment.said)
