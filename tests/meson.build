@@ -1,8 +1,10 @@
 # Tests get an empty libgit2. Another version of it is loaded as well, and does nothing.
 git2 = shared_library('git2', 'git2.c', soversion: '1.5')
 
-# With CC_LD set, meson's probe of the option succeeds even if gold is not installed.
-use_gold = find_program('ld.gold', required: false).found() ? cc.get_supported_link_arguments('-fuse-ld=gold') : []
+# With CC_LD set, meson's probe of the option succeeds even if gold is not installed. Gold prints hundreds of warnings
+# about the runtime of AddressSanitizer.
+has_gold = get_option('b_sanitize') == 'none' and find_program('ld.gold', required: false).found()
+use_gold = has_gold ? cc.get_supported_link_arguments('-fuse-ld=gold') : []
 
 # Test programs are compiled without optimisation: for most of them, optimising takes longer than running. The libraries
 # that they test are optimised. Gold links them in a third of the time. UBSan is for the code under test.

@@ -110,7 +110,8 @@ static void may_die_unseen (void)
     signal (SIGCHLD, SIG_IGN);
     for (int i = 0; i < 50; i++) {
         pxi_child child = start ("exit 3");
-        cr_assert_str_eq (death_of (&child).text, "an unknown cause");
+        const pxi_child_death death = death_of (&child);
+        cr_assert_str_eq (death.text, "an unknown cause");
         child = start ("exec sleep 1000");
         pxi_child_end (&child);
         cr_assert_eq (child.pid, 0);

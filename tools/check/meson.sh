@@ -13,7 +13,7 @@ configure ()
             meson setup --reconfigure "$out/$stage" -Ddelay_points=true
         return
     fi
-    linker=gold # the quicker one; the stage gcc has the one of users
+    linker=lld # the quicker one; the stage gcc has the one of users
     [ "$stage" != gcc ] || linker=bfd
     CC_LD=$linker CXX_LD=$linker CC=$compiler CXX=$(echo "$compiler" | sed 's/gcc/g++/; s/clang/clang++/') \
         meson setup "$out/$stage" -Dwerror=true -Ddelay_points=true "$@" || {
