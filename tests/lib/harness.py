@@ -7,6 +7,7 @@ that was killed."""
 
 import contextlib
 import ctypes
+import functools
 import json
 import os
 import pathlib
@@ -59,15 +60,20 @@ def read_each(paths, read):
     return found
 
 
+def pause_s(look_s, waited_s):
+    """Return how long to pause before the next look. Some conditions start a program, so looking takes at most a third
+    of the time, and a twentieth in a long wait."""
+    return max(0.005, 2 * look_s, min(waited_s / 8, 20 * look_s))
+
+
 def wait_for(condition, timeout_s=TIMEOUT_S):
-    """A file, a process: things without a descriptor to wait on. Looking takes a third of the time at most, since some
-    conditions start a program."""
+    """A file, a process: things without a descriptor to wait on."""
     began = looked = time.monotonic()
     while not (value := condition()):
         now = time.monotonic()
         if now > began + timeout_s:
             raise TimeoutError(failures.expiry(sys._getframe(1), condition, timeout_s))
-        select.select([], [], [], max(0.005, 2 * (now - looked)))
+        select.select([], [], [], pause_s(now - looked, now - began))
         looked = time.monotonic()
     return value
 
@@ -351,6 +357,7 @@ def with_devices():
     return {name: value for name, value in ENVIRONMENT.items() if name != 'OCL_ICD_VENDORS'}
 
 
+@functools.cache
 def has_virtual_root():
     """Whether this user can mount FUSE in a user namespace, as a remote command needs."""
     script = 'exec 3<>/dev/fuse && mount -i -t fuse -o fd=3,rootmode=40000,user_id=0,group_id=0 none /tmp'
@@ -431,6 +438,7 @@ def network_flags():
     return ['-n'] if run('unshare', '-n', 'true').returncode == 0 else ['-U', '-r', '-n']
 
 
+@functools.cache
 def network_obstacle():
     """Return why this user cannot have a LAN, or None."""
     if missing := [tool for tool in ('unshare', 'nsenter', 'ip') if not shutil.which(tool)]:
@@ -474,9 +482,11 @@ def own_network():
 
 
 def ip(*words, host=None):
-    done = run('ip', *' '.join(map(str, words)).split(), host=host)
+    """Run commands of ip, which are separated by semicolons, in one process."""
+    commands = ' '.join(map(str, words))
+    done = run('ip', '-batch', '-', host=host, stdin=None, input=commands.replace(';', '\n') + '\n')
     if done.returncode != 0:
-        raise RuntimeError(f'ip {words}: {done.stderr}')
+        raise RuntimeError(f'ip {commands}: {done.stderr}')
 
 
 class Host:
@@ -495,16 +505,13 @@ class Host:
             ip('link set', f'other{number}', 'up')
             ip(f'addr add 10.8.{number}.1/24 brd + dev other', host=self)
             ip('link set other up', host=self)
-        ip('link set lo up', host=self)
         if far:
             ip(f'addr add {self.address}/24 dev lan')
-            run('sh', '-c', 'printf "addr add %s/32 dev lo\n" "$@" | ip -batch -', 'sh', *lan.addresses, host=self)
+            ip('link set lo up', *(f'; addr add {address}/32 dev lo' for address in lan.addresses), host=self)
             return
-        ip('link add', self.port, 'type veth peer name eth0 netns', self.holder.pid)
+        ip(f'link add {self.port} type veth peer name eth0 netns {self.holder.pid}; link set {self.port} master lan up')
         self.interfaces.append(self.port)
-        ip('link set', self.port, 'master lan up')
-        self.move(self.address)
-        ip('link set eth0 up', host=self)
+        ip(f'link set lo up; addr add {self.address}/24 brd + dev eth0; link set eth0 up', host=self)
 
     def link(self, up):
         """Pull the cable, or plug it in."""
@@ -512,8 +519,7 @@ class Host:
 
     def move(self, address):
         """To another address."""
-        ip('addr flush dev eth0', host=self)
-        ip(f'addr add {address}/24 brd + dev eth0', host=self)
+        ip(f'addr flush dev eth0; addr add {address}/24 brd + dev eth0', host=self)
         self.address = address
 
     def close(self):
@@ -537,9 +543,7 @@ class Masked:
 class Lan:
     def __init__(self):
         self.addresses = [f'10.9.0.{number}' for number in range(1, ADDRESSES_MAX + 1)]
-        ip('link set lo up')
-        ip('link add lan type bridge')
-        ip('link set lan up')
+        ip('link set lo up; link add lan type bridge; link set lan up')
         self.hosts = []
 
     def host(self, **more):

@@ -93,16 +93,18 @@ class Witness:
         The wait ends when the hosts have been idle for `idle_s` since the last new task. Time in which one of their
         threads wants a CPU does not count, so a loaded machine does not shorten the wait."""
         seen, n_attempts, left_s = set(), 0, idle_s
-        progress_s = looked_s = time.monotonic()
+        began_s = progress_s = looked_s = now_s = time.monotonic()
         while not condition():
-            self.serve(TICK_S / 3)
+            pause_s = max(TICK_S / 3, harness.pause_s(time.monotonic() - now_s, now_s - began_s))
+            self.serve(pause_s)
             new = {(attempt.host, attempt.number) for attempt in self.attempts[n_attempts:]} - seen
             n_attempts, now_s = len(self.attempts), time.monotonic()
             if new:
                 seen |= new
                 left_s, progress_s, looked_s = idle_s, now_s, now_s
             elif now_s > looked_s + TICK_S:
-                left_s -= TICK_S * (not any(host.is_busy() for host in self.site.hosts))
+                if not any(host.is_busy() for host in self.site.hosts):
+                    left_s -= min(now_s - looked_s, max(TICK_S, pause_s))  # without the time that this process waited
                 looked_s = now_s
             if left_s <= 0 or now_s > progress_s + 2 * harness.TIMEOUT_S:  # something spins
                 return False
