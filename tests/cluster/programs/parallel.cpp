@@ -107,9 +107,10 @@ template <class T> static std::pair<T, pid_t> echo (T value)
 template <class T, class Check>
 static void echoes (const char *name, const T &value, Check is_right)
 {
+    const std::vector<T> values (6, value);
     remotely (name, [&] (bool &good) {
         bool was_remote = false;
-        for (const auto &[back, pid] : px::map (std::vector<T> (6, value), echo<T>)) {
+        for (const auto &[back, pid] : px::map (values, echo<T>)) {
             good &= is_right (back);
             was_remote |= pid != getpid ();
         }
