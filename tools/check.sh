@@ -131,6 +131,9 @@ export TMPDIR="$out/tmp" LC_ALL=C
 # Tests start python3 thousands of times: directly, not through the script of a version manager.
 python=$(python3 -c 'import os, sys; print(os.path.dirname(os.path.realpath(sys.executable)))') || exit 2
 [ "$python" = /usr/bin ] || PATH=$python:$PATH
+# Without bytecode, the Python package takes twice as long to start. Many tests forbid their programs to write any.
+unset PYTHONDONTWRITEBYTECODE PYTHONUNBUFFERED
+python3 -m compileall -q tools/python || exit 2
 # ccache shares objects between clones. The compiler tells it what a source includes: with the preprocessor instead, a
 # build that fills the cache takes a third longer.
 export PATH="/usr/lib/ccache:$PATH" CCACHE_BASEDIR="$root" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1

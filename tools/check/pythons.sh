@@ -22,6 +22,7 @@ install_python ()
 run_with_python ()
 {
     export PX_TEST_PYTHON="$out/pythons/$1/bin/python"
+    "$PX_TEST_PYTHON" -m compileall -q tools/python
     run_tests "python-$1" gcc --only "$2" --wrapper "$root/tests/lib/other_python.sh"
 }
 
