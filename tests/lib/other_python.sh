@@ -6,7 +6,7 @@
 case $1 in
 */pytest.sh)
     shift
-    PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 exec "$PX_TEST_PYTHON" -m pytest --tap --build="$PWD" "$@"
+    PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 exec "$PX_TEST_PYTHON" -m pytest --tap --build="$PWD" -m 'not twin' "$@"
     ;;
 esac
 shift

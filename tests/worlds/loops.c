@@ -281,7 +281,7 @@ static uint64_t locks (loop *of, size_t i, uint64_t x)
     *of->heap_word ^= x;
     CHECK (!pthread_mutex_unlock (&recursive) && !pthread_mutex_unlock (&mutex));
     CHECK (!pthread_rwlock_unlock (&readers));
-    n_references--;
+    CHECK (n_references-- > 0);
     return x;
 }
 

@@ -16,6 +16,6 @@ def remote(build, scratch, lan):
         yield site
 
 
-@pytest.fixture(params=['local', 'remote'])
+@pytest.fixture(params=['local', pytest.param('remote', marks=pytest.mark.twin)])
 def site(request):
     return request.getfixturevalue(request.param)

@@ -425,6 +425,7 @@ def test_dask_stores_into_a_memmap_and_an_array(site, how):
     assert said.count('dask.array.store() run in this process') == said.count('\n') == ('--not-here' in site.options)
 
 
+@pytest.mark.parametrize('site', ['local', 'remote'], indirect=True)  # no twin: only the stage pythons has xarray
 def test_xarray_writes_netcdf_and_zarr(site):
     need('dask.array', 'xarray', 'netCDF4', 'zarr')
     site.run(STORES + '''
