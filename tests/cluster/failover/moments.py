@@ -25,7 +25,7 @@ from gate import Gate  # noqa: E402
 from harness import Lan, Peerd, Tap, holds, look, marked, start, wait_for  # noqa: E402
 from relay import PORT, Relay  # noqa: E402
 
-DETECT_MS = 12000  # a probe is overdue after a tenth of it, so a pause of a second does not change the course of a scene
+DETECT_MS = 12000  # a probe is overdue after a tenth of it, so a pause of a second does not change a scene
 NAP_MS = 300
 SAID_S = 30  # the detection time, and the delay of a line on a host that is very busy
 STAGES = 7
