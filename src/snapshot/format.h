@@ -156,8 +156,9 @@ typedef struct pxi_layout {
 
 /* ---- the sandbox ------------------------------------------------------------------------------ */
 
-/* Addresses that programs do not use. The loader is at the beginning. */
-#define PXI_SANDBOX_BEGIN UINT64_C (0x2a5b00000000)
+/* Addresses that programs do not use, nor the shadow memory of ThreadSanitizer in tests/stress/snapshots.c. The loader
+ * is at the beginning. */
+#define PXI_SANDBOX_BEGIN UINT64_C (0x4a5b00000000)
 #define PXI_SANDBOX_STACK (PXI_SANDBOX_BEGIN + 0x10000000)
 #define PXI_SANDBOX_STACK_END (PXI_SANDBOX_BEGIN + 0x10800000)
 #define PXI_SANDBOX_END (PXI_SANDBOX_BEGIN + (UINT64_C (1) << 40))
