@@ -114,9 +114,20 @@ Test (module, each_failing_allocation_is_told_when_files_travel)
     unlink (path);
 }
 
-/* The only private library of this program is the empty libgit2. */
+/* This program's private libraries are the empty libgit2, and the compiler's if that is outside the system's
+ * directories. */
 Test (libraries, are_found_or_memory_is_out)
 {
+    char unused[PX_WHY_SIZE];
+    pxi_libraries all = {0};
+    cr_assert_eq (pxi_libraries_find ("/proc/self/exe", true, &all, unused), PX_OK);
+    const uint32_t n_private = all.n;
+    uint32_t n_ours = 0;
+    for (uint32_t i = 0; i < all.n; i++)
+        n_ours += strcmp (all.all[i].name, "libgit2.so.1.5") == 0;
+    cr_assert_eq (n_ours, 1);
+    pxi_libraries_fini (&all);
+
     bool met = true;
     long before = failing_n_blocks ();
     for (size_t n = 1; met; n++) {
@@ -127,7 +138,7 @@ Test (libraries, are_found_or_memory_is_out)
         met = failing_was_met ();
         failing_set (0);
         cr_assert_eq (err, met ? PX_ENOMEM : PX_OK, "allocation %zu: %s", n, why);
-        cr_assert_eq (found.n, met ? 0 : 1, "allocation %zu", n);
+        cr_assert_eq (found.n, met ? 0 : n_private, "allocation %zu", n);
         pxi_libraries_fini (&found);
         cr_assert_eq (failing_n_blocks (), before, "allocation %zu", n);
     }
