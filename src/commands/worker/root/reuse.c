@@ -34,7 +34,7 @@ enum {
         4096, /* a command with more nodes hardly gains, and its nodes take long to forget */
 };
 
-/* What the kernel keeps of a node, even if it has dropped the node's attributes and pages. */
+/* The properties that the kernel keeps of a node, even after it has dropped its attributes and pages. */
 typedef struct shape {
     mode_t type; /* 0 = missing */
     bool is_of_host;
