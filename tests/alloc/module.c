@@ -122,10 +122,13 @@ Test (libraries, are_found_or_memory_is_out)
     pxi_libraries all = {0};
     cr_assert_eq (pxi_libraries_find ("/proc/self/exe", true, &all, unused), PX_OK);
     const uint32_t n_private = all.n;
-    uint32_t n_ours = 0;
-    for (uint32_t i = 0; i < all.n; i++)
+    uint32_t n_ours = 0, n_compilers = 0;
+    for (uint32_t i = 0; i < all.n; i++) {
         n_ours += strcmp (all.all[i].name, "libgit2.so.1.5") == 0;
+        n_compilers += strcmp (all.all[i].name, "libgcc_s.so.1") == 0;
+    }
     cr_assert_eq (n_ours, 1);
+    cr_assert_eq (n_private, 1 + n_compilers);
     pxi_libraries_fini (&all);
 
     bool met = true;
