@@ -38,8 +38,8 @@ enum {
 typedef struct shape {
     mode_t type; /* 0 = missing */
     bool is_of_host;
-    uint64_t
-        size; /* of a file of the submitter: execve () maps a program without asking for its size */
+    /* The size of a file of the submitter: execve () maps a program without asking for it. */
+    uint64_t size;
 } shape;
 
 /* A lookup that was needed to make the mount. Its id is its index plus TOP_ID + 1. */
