@@ -6,11 +6,8 @@ exec_linker_src = files('libexec/linker.c') # also of its test
 exec_serve_src = files('common/signals.c', 'libexec/backtrace.c', 'libexec/begin.c', 'libexec/crash.c', 'libexec/library.c', 'libexec/print.c', '../src/cli/scratch.c',
   'libexec/serve.c') + exec_linker_src + module_executable_src
 exec_args = ['-DLIBRARY="libpeerexec.so.0"']
-# A sanitizer's runtime calls these functions while it starts, before instrumented code can run.
-used_files = static_library('used_files', 'libexec/used_files.c', include_directories: [src_inc, inc], pic: true,
-  c_args: ['-ftls-model=initial-exec', '-fno-sanitize=all'], gnu_symbol_visibility: 'hidden')
 # px_exec has it loaded into programs, where it takes the place of px_main ().
-px_program = shared_module('px_program', 'libexec/px_program.c', exec_serve_src, name_prefix: '', link_whole: used_files,
+px_program = shared_module('px_program', 'libexec/px_program.c', exec_serve_src, name_prefix: '',
   include_directories: [src_inc, inc], link_with: base_lib, dependencies: [thread_dep, dl_dep],
   c_args: exec_args + '-ftls-model=initial-exec', gnu_symbol_visibility: 'hidden', install: true,
   install_dir: libexecdir)

@@ -115,8 +115,9 @@ PX_API int px_call_is_root (px_task *task, const void *input, size_t input_size,
  *  Since:     0.5 */
 PX_API uint64_t *px_call_item (px_task *task);
 
-/** Declare that tasks will call this function through a pointer, so that px_main () checks its global variables, too.
- *  Threads:   Call it from any thread, but not from a task.
+/** Declare that tasks will call this function through a pointer, so that its global variables are checked, too. Within
+ *  a task, and while a call is packed, `peer` may be NULL.
+ *  Threads:   Call it from any thread.
  *  Since:     0.4 */
 PX_API void px_call_reaches (px_peer *peer, const void *function);
 

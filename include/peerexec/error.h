@@ -58,7 +58,8 @@ extern "C" {
     X (PX_EEND, 24, "no more results")                                                             \
     X (PX_EAGAIN, 25, "not ready yet")                                                             \
     X (PX_ECONFIG, 26, "the configuration is not valid")                                           \
-    X (PX_ECYCLE, 27, "the task depends on itself")
+    X (PX_ECYCLE, 27, "the task depends on itself")                                                \
+    X (PX_EDIFFERS, 28, "the task used something that differs from the submitter")
 
 typedef enum px_err {
 #define PX_ERRORS_ENUM(name, value, text) name = value,

@@ -55,22 +55,11 @@ enum { PX_EXECUTOR_PIECE_MAX = 4096 };
  *  Since:     0.2 */
 PX_API int px_executor_printing (px_executor_mark *mark);
 
-/* The ways in which a program can use a file. */
-typedef enum px_file_use {
-    PX_FILE_PROBED, /* as by stat () */
-    PX_FILE_READ,
-    PX_FILE_WRITTEN,
-} px_file_use;
-
-/* A file outside the system directories that a program has used, or tried to use, in an executor. */
-typedef struct px_used_file {
-    const char *path; /* valid until the process exits */
-    px_file_use use;
-    int is_before_tasks; /* 1 = the program's initialization has used it */
-} px_used_file;
-
-/* A function that stores the file number `index`, from 0, in *file. It returns 0 if there is no such file yet. */
-typedef int px_used_file_fn (uint32_t index, px_used_file *file);
+/** Let a program that has not begun to serve find the files that were shipped with it: if it opens a missing file, it
+ *  gets the one of the same name in `directory`.
+ *  Threads:   Call it before the program's own code runs.
+ *  Since:     0.8 */
+PX_API void px_executor_offer_files (const char *directory);
 
 /* The callbacks and settings of a program that acts as an executor. */
 typedef struct px_executor_host {
@@ -98,9 +87,8 @@ typedef struct px_executor_host {
     /* Size of the mapping at `page` in bytes. 0 = 4096, which leaves no room to record the recent activity of the task
      * threads. */
     size_t page_size;
-    /* Callback that lists the files that the program has used, so that the submitter can warn about them. Any thread
-     * may call it. NULL = they are not known. */
-    px_used_file_fn *used_file;
+    /* Directory for the temporary files of jobs, which tasks may use freely. NULL = none. */
+    const char *temporary;
 } px_executor_host;
 
 /** Load a module, and run its tasks for the peer at PX_EXECUTOR_FD_PIPE until the peer closes that pipe. `path` is the

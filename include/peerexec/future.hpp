@@ -158,7 +158,7 @@ __attribute__ ((always_inline)) inline future<Result> start (Given &&...given)
     std::unique_ptr<Frame, decltype (destroys)> owner (made, destroys);
     memory.release ();
     made->task = task;
-    made->parts.use ([=] (const auto &...parts) { (admit (task, parts), ...); });
+    made->parts.use ([] (const auto &...parts) { (admit (parts), ...); });
     call *const input = made;
     px_entry_v1 *const entry = task ? px_entry_next (task, sizeof input) : nullptr;
     if (__builtin_expect (entry != nullptr, 1)) {

@@ -24,6 +24,7 @@
 #include "agent/process/printing.h"
 #include "agent/process/processes.h"
 #include "agent/process/shutdown.h"
+#include "agent/process/verdict.h"
 #include "agent/requests.h"
 #include "agent/root.h"
 #include "agent/state.h"
@@ -63,7 +64,8 @@ static void copy_word (const pxi_bytes *said, char word[PXI_TEXT_MAX])
     word[0] = 0;
     if (pxi_bytes_size (said) == 0 || pxi_chain_decode (said, &chain) != PX_OK)
         return;
-    if (chain.n_failures)
+    if (chain.n_failures &&
+        chain.failures[0].code != PX_EDIFFERS) /* that is no fault of the peer */
         pxi_format (word, PXI_TEXT_MAX, "%s", chain.failures[0].message);
     pxi_chain_fini (&chain);
 }
@@ -758,12 +760,36 @@ static void let_go (pxi_agent *agent, pxi_agent_executor *executor)
     if (executor->has_published)
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_PUBLISH, .token = executor->number});
     pxi_asks_forget (agent, executor->number, 0);
+    pxi_questions_checked (agent, executor->number, &(pxi_note_ask){0});
     pxi_shutdown_release (agent, executor);
+}
+
+/* End a run whose process has died after a task was refused the use of something (exec/purity/purity.h). */
+static void hand_back (pxi_agent *agent, pxi_agent_run *run, const pxi_handback *handback)
+{
+    char why[sizeof handback->why];
+    pxi_format (why, sizeof why, "%.*s", (int)sizeof why - 1, handback->why);
+    pxi_print_plain (why);
+    const bool is_meant = !run->stopped && (handback->task == run->attempt.task ||
+                                            handback->task == PXI_HANDBACK_ALL);
+    const bool fails =
+        run->attempt.once || run->root || (run->attempt.trail.flags & PXI_TRAIL_HOMELESS);
+    pxi_outcome outcome = {.code = is_meant ? PX_EDIFFERS : PX_ELOST};
+    if (is_meant)
+        outcome.chain = pxi_notices_failure (agent, run->module, run->attempt.task,
+                                             run->attempt.key.attempt, PX_EDIFFERS, why);
+    pxi_notices_finish_run (agent, run,
+                            !is_meant ? PXI_RESULT_LOST
+                            : fails   ? PXI_RESULT_FAILED
+                                      : PXI_RESULT_CANNOT,
+                            pxi_clock_ns () - run->begun_ns, &outcome);
 }
 
 static void on_died (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_died *died)
 {
-    if (!executor->process->client->killed)
+    const pxi_handback *handback = pxi_verdict_handback (executor->process->client->page);
+    const bool hands_back = handback && handback->is_set && !executor->process->client->killed;
+    if (!executor->process->client->killed && !hands_back)
         pxi_log (&agent->log, PX_LOG_WARNING, "executor", "process %d ended%s %s",
                  (int)executor->process->client->child.pid,
                  executor->process->client->starved ? ":" : " by", died->text);
@@ -775,8 +801,13 @@ static void on_died (pxi_agent *agent, pxi_agent_executor *executor, const pxi_n
                                             .run_ns = TOO_OLD_NS});
     }
     let_go (agent, executor);
-    for (pxi_list *link; (link = pxi_list_first (&executor->runs));)
-        end_run (agent, executor, PXI_LIST_ENTRY (link, pxi_agent_run, in_executor), died);
+    for (pxi_agent_run *run;
+         (run = PXI_LIST_FIRST (pxi_agent_run, in_executor, &executor->runs));) {
+        if (hands_back)
+            hand_back (agent, run, handback);
+        else
+            end_run (agent, executor, run, died);
+    }
     pxi_executors_free (executor);
 }
 
@@ -855,6 +886,9 @@ void pxi_notices_take (pxi_agent *agent, uint64_t number, pxi_notice *notice)
         break;
     case PXI_NOTE_ASK:
         pxi_asks_take (agent, executor, &notice->ask);
+        break;
+    case PXI_NOTE_CHECKED:
+        pxi_questions_checked (agent, executor->number, &notice->ask);
         break;
     case PXI_NOTE_CLOSED:
         on_closed (agent, executor);

@@ -104,7 +104,6 @@ void pxi_root_release (pxi_root *root)
     for (uint32_t i = 0; i < root->n_task_names; i++)
         free (root->task_names[i]);
     free (root->task_names);
-    free (root->effects);
     free (root->bystanders);
     free (root->description);
     free (root->compared.differences);
@@ -249,35 +248,6 @@ bool pxi_root_print (pxi_root *root, const pxi_output *piece)
     pxi_root_changed (root);
     pthread_mutex_unlock (&root->lock);
     return true;
-}
-
-void pxi_root_add_effects (pxi_root *root, const pxi_output *report)
-{
-    enum { EFFECTS_SIZE_MAX = 4 << 20 };
-    const size_t name_size = strlen (report->peer);
-    pxi_slice rest = {report->text, report->size};
-    pthread_mutex_lock (&root->lock);
-    while (rest.size && root->effects_size < EFFECTS_SIZE_MAX) {
-        const pxi_slice line = pxi_slice_take_line (&rest);
-        const size_t room = name_size + line.size + sizeof " \n";
-        char *grown = realloc (root->effects, root->effects_size + room);
-        if (!grown)
-            break;
-        root->effects = grown;
-        root->effects_size += (size_t)snprintf (grown + root->effects_size, room, "%s %.*s\n",
-                                                report->peer, (int)line.size, line.at);
-    }
-    pthread_mutex_unlock (&root->lock);
-}
-
-char *pxi_root_take_effects (pxi_root *root)
-{
-    pthread_mutex_lock (&root->lock);
-    char *reports = root->effects;
-    root->effects = NULL;
-    root->effects_size = 0;
-    pthread_mutex_unlock (&root->lock);
-    return reports;
 }
 
 static void call_output (const pxi_root *root, const pxi_output *piece)

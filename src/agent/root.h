@@ -113,8 +113,6 @@ typedef struct pxi_root {
     pxi_compared compared;
     pxi_outputs outputs; /* for the output function */
     bool passing;        /* a thread is calling it */
-    char *effects;       /* reports of workers, as pxi_findings_judge () takes them; NULL = none */
-    size_t effects_size;
     pxi_talked talked;
     int fd; /* for px_job_fd (); -1 = nobody has asked */
     /* files of tasks that the application has not taken: agent/transfer/files.h */
@@ -162,10 +160,6 @@ void pxi_talk_begins (pxi_agent *agent, pxi_root *root, const pxi_agent_run *run
 void pxi_talk_told (pxi_agent *agent, const pxi_agent_executor *executor, pxi_note_told *told);
 /* Keep text for the output function. False: there is none, and will be none. */
 bool pxi_root_print (pxi_root *root, const pxi_output *piece);
-/* Keep a worker's report of side effects, if there is room. */
-void pxi_root_add_effects (pxi_root *root, const pxi_output *report);
-/* Return the reports so far, for the caller to free; NULL = there are none. */
-char *pxi_root_take_effects (pxi_root *root);
 /* Pass on the text that was kept for an attached root, which is done. */
 void pxi_root_printed (pxi_root *root, px_output_fn *output, void *context);
 /* The job has left the agent: nothing of it comes any more. */

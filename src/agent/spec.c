@@ -28,6 +28,7 @@ enum { N_MORE = 3 }; /* points that only jobs with copies or a start time have *
 #define FAILED "px:failed:"
 #define NAME "px:name:"
 #define PART "px:part:"
+#define VARIABLES "px:variables:"
 #define TOTAL "px:total:"
 enum { VALUES_PART = PXI_POINT_SIZE_MAX - 8 };
 
@@ -170,6 +171,13 @@ px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, 
     return add_bytes (bytes, VALUES, 1, values, size, why);
 }
 
+px_err pxi_spec_set_variables (pxi_bytes **bytes, uint64_t key, char *why)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    snprintf (name, sizeof name, VARIABLES "%016" PRIx64, key);
+    return add_point (bytes, name, 1, why);
+}
+
 px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority, char *why)
 {
     char name[PXI_POINT_SIZE_MAX + 1];
@@ -260,7 +268,8 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
     spec->trace = (header[1] & FLAG_TRACE) != 0;
     spec->fixed_numbers = (header[1] & FLAG_FIXED) != 0;
     spec->default_rises = (header[1] & FLAG_RISES) != 0;
-    spec->compute_again = spec->has_processes = spec->prints_once = spec->wants_effects = false;
+    spec->compute_again = spec->has_processes = spec->prints_once = false;
+    spec->variables_key = 0;
     spec->nests_loops = false;
     spec->rest_ms = 0;
     spec->values_size = 0;
@@ -281,11 +290,12 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
         bool prints_once = strcmp (name, PXI_SPEC_PRINTS_ONCE) == 0;
         spec->has_processes |= has_processes;
         spec->prints_once |= prints_once;
-        bool wants_effects = strcmp (name, PXI_SPEC_EFFECTS) == 0;
-        spec->wants_effects |= wants_effects;
+        const bool has_key = strncmp (name, VARIABLES, strlen (VARIABLES)) == 0;
+        if (has_key)
+            spec->variables_key = strtoull (name + strlen (VARIABLES), NULL, 16);
         bool nests_loops = strcmp (name, PXI_SPEC_NESTS) == 0;
         spec->nests_loops |= nests_loops;
-        if (has_processes || prints_once || wants_effects || nests_loops)
+        if (has_processes || prints_once || has_key || nests_loops)
             continue;
         spec->points[spec->n_points++] = name;
         spec->compute_again |= strcmp (name, AGAIN) == 0;
@@ -302,7 +312,8 @@ void pxi_spec_configure (const pxi_spec *spec, const pxi_module *module,
                          pxi_executor_config *config)
 {
     config->module = module;
-    config->effects = spec->wants_effects ? module->effects : NULL;
+    config->has_processes = spec->has_processes;
+    config->variables_key = spec->variables_key;
     config->points = spec->points;
     config->numbers = spec->numbers;
     config->n_points = spec->n_points;

@@ -42,13 +42,13 @@ enum {
 #define PXI_SPEC_REST_ALWAYS (1 << 30)    /* as its number: for as long as the submitter answers */
 #define PXI_SPEC_PROCESSES "px:processes" /* each slot is a process of its own */
 #define PXI_SPEC_PRINTS_ONCE "px:prints"  /* text comes only from attempts whose result is used */
-#define PXI_SPEC_EFFECTS "px:effects"     /* workers report side effects: module/effects.h */
 #define PXI_SPEC_NESTS "px:nests"         /* parallel loops within tasks use threads */
 #define PXI_SPEC_PRIVATE "px:private"     /* a point of jobs whose input no journal may have */
 
 typedef struct pxi_spec {
     bool trace, fixed_numbers, default_rises;
-    bool compute_again, has_processes, prints_once, wants_effects, nests_loops;
+    bool compute_again, has_processes, prints_once, nests_loops;
+    uint64_t variables_key; /* as in pxi_executor_config */
     uint32_t values_size;
     uint8_t values[PX_GLOBALS_SIZE_MAX]; /* of variables that travel: module/values.h */
     uint64_t values_key;                 /* a digest of them; 0 = there are none */
@@ -80,6 +80,9 @@ px_err pxi_spec_set (pxi_bytes **bytes, const char *point, char *why);
 px_err pxi_spec_set_start (pxi_bytes **bytes, uint64_t start_ns, char *why);
 /* Replace the specification by one with these values, at most PX_GLOBALS_SIZE_MAX bytes. Errors as above. */
 px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, char *why);
+/* Replace the specification by one with "px:variables:" and the 16 digits of pxi_executor_config.variables_key. Errors as
+ * above. */
+px_err pxi_spec_set_variables (pxi_bytes **bytes, uint64_t key, char *why);
 /* Replace the specification by one with an owner. Errors as above. */
 px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority, char *why);
 /* Return the owner of a specification that was decoded already, and write its name unless `user` is NULL. */

@@ -10,7 +10,6 @@
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/process/executors.h"
-#include "agent/process/printing.h"
 #include "agent/process/processes.h"
 #include "agent/root.h"
 #include "agent/state.h"
@@ -68,9 +67,8 @@ void pxi_talk_told (pxi_agent *agent, const pxi_agent_executor *executor, pxi_no
 {
     pxi_root *root = executor->job ? executor->job->root : NULL;
     if (!told->run && !told->n_heard) {
-        if (executor->process && pxi_effects_are_lasting (told->bytes))
+        if (executor->process)
             executor->process->changed_by = executor->job_id.origin;
-        pxi_printing_effects (agent, executor->job_id, told->bytes);
         return;
     }
     if (!told->run) {

@@ -12,6 +12,7 @@
 #include "api/job.h"
 #include "api/keep.h"
 #include "api/peer.h"
+#include "api/try.h"
 #include "api/tuning/tuning.h"
 #include "base/clock.h"
 #include "base/descriptor.h"
@@ -25,6 +26,7 @@
 #include "exec/port.h"
 #include "module/range.h"
 #include "module/values.h"
+#include "module/variables/variables.h"
 #include "snapshot/nest.h"
 #include "store/job_ids.h"
 
@@ -63,6 +65,15 @@ static px_err add_values (pxi_root *root, char *why)
         return PX_OK;
     pxi_values_get (root->module, values);
     return pxi_spec_set_values (&root->spec, values, root->module->values_size, why);
+}
+
+/* Read the tasks' code here, where it delays no event loop. A standby has to compare the variables by itself. */
+static px_err add_variables (pxi_root *root, char *why)
+{
+    pxi_variables_prepare (root->module->variables);
+    const uint64_t key =
+        root->n_copies ? pxi_variables_lenient_key (root->module->variables, root->task) : 0;
+    return key ? pxi_spec_set_variables (&root->spec, key, why) : PX_OK;
 }
 
 /* Keep subtasks from peers that would run them in threads. This peer is one of those. */
@@ -146,6 +157,8 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
     const pxi_submitter submitter = pxi_agent_submitter (agent);
     if (err == PX_OK && root->n_copies)
         err = pxi_spec_lock (&root->spec, root->secret, &submitter, options->why);
+    if (err == PX_OK && root->module->variables)
+        err = add_variables (root, options->why);
     if (err == PX_OK && options->every_ns)
         err = add_schedule (root, options);
     else if (err == PX_OK && root->start_ns)
@@ -159,8 +172,6 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
                                   options->why);
         err = err == PX_EFULL && !options->priority ? PX_OK : err;
     }
-    if (err == PX_OK && peer->findings) /* without room for it, there are no warnings */
-        pxi_spec_set (&root->spec, PXI_SPEC_EFFECTS, NULL);
     /* Without room for this, loops within remote tasks are serial. */
     if (err == PX_OK && pxi_nest_is_enabled ())
         pxi_spec_set (&root->spec, PXI_SPEC_NESTS, NULL);
@@ -193,27 +204,6 @@ static px_err submit (const px_peer *peer, pxi_root *root, const void *input, si
     return PX_OK;
 }
 
-typedef bool check_fn (pxi_globals *globals, bool has_peers, char *text, size_t size);
-
-/* Warn of forgotten global variables, or report that the check was not possible. The program goes on as it is: it may
- * know what it does. */
-static void check_globals (const px_peer *peer, check_fn *check, bool has_peers)
-{
-    char names[PX_WHY_SIZE];
-    pxi_log_sink *log = pxi_agent_log (peer->agent);
-    if (check (peer->globals, has_peers, names, sizeof names))
-        pxi_log (log, PX_LOG_WARNING, "globals", "%s this program has written to %s",
-                 has_peers ? "tasks on other hosts do not see what"
-                           : "memoized results are reused regardless of what",
-                 names);
-    const char *obstacle = pxi_globals_obstacle (peer->globals);
-    if (obstacle)
-        pxi_log (log, PX_LOG_WARNING, "unchecked",
-                 "cannot check whether tasks read global variables that the program has changed "
-                 "(other hosts see such changes only with PX_GLOBAL ()): %s",
-                 obstacle);
-}
-
 /* Count the job once, whichever thread sees its end first. */
 static void end_for_tuning (px_job *job)
 {
@@ -223,19 +213,15 @@ static void end_for_tuning (px_job *job)
     pxi_tuning_release (tuning);
 }
 
-/* End a job of px_main (). Others may have come after the job was submitted. */
+/* End a job of px_main (). */
 static void end_for_program (px_job *job, const px_outcome *outcome)
 {
     px_peer *peer = __atomic_exchange_n (&job->program, NULL, __ATOMIC_ACQ_REL);
     if (!peer)
         return;
     const bool is_of_loops = job->root->module->is_builtin;
-    if (peer->globals && !is_of_loops)
-        check_globals (peer, pxi_globals_end, px_job_shares (job, NULL, 0) > 1);
-    char *effects = pxi_root_take_effects (job->root);
-    if (effects && peer->findings)
-        pxi_findings_judge (peer->findings, effects, pxi_agent_log (peer->agent));
-    free (effects);
+    for (size_t i = 0; peer->is_tried && i < outcome->n_failures; i++)
+        pxi_try_note_failure (&outcome->failures[i]);
     pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
     pxi_console_end (peer->console, outcome);
     peer->n_unfinished -= !is_of_loops;
@@ -290,16 +276,11 @@ static px_err submit_task (px_peer *peer, const char *task, const void *input, s
         pxi_root_release (root);
         return err;
     }
-    char unused[PX_WHY_SIZE];
-    if (peer->globals)
-        check_globals (peer, pxi_globals_begin, pxi_agent_wait_peers (agent, 1, 0) == PX_OK);
     peer->n_unfinished++; /* before a task can call exit () */
     err = submit (peer, root, input, input_size, options, job_p);
     peer->n_unfinished -= err != PX_OK;
     if (err == PX_OK)
         (*job_p)->program = peer->console ? peer : NULL;
-    else if (peer->globals)
-        pxi_globals_end (peer->globals, false, unused, sizeof unused);
     pxi_root_release (root);
     return err;
 }

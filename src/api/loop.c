@@ -23,7 +23,7 @@
 #include "base/sized.h"
 #include "base/tsan.h"
 #include "exec/port.h"
-#include "snapshot/libraries.h"
+#include "module/scratch.h"
 #include "snapshot/nest.h"
 #include "snapshot/overlap.h"
 #include "snapshot/run.h"

@@ -25,6 +25,7 @@
 #include "api/plugin.h"
 #include "base/affinity.h"
 #include "core/limits.h"
+#include "exec/port.h"
 #include "snapshot/memcheck.h"
 #include "snapshot/nest.h"
 #include "store/rendezvous.h"
@@ -87,10 +88,8 @@ static void print_line (void *context, px_log_level level, const char *scope, co
     if (level <= PX_LOG_ERROR || is_noted || is_impure || strcmp (scope, "verify") == 0 ||
         strcmp (scope, "results") == 0 || is_tuning_shown (settings, level, scope) ||
         (level <= PX_LOG_WARNING &&
-         (strcmp (scope, "cluster") == 0 || strcmp (scope, "globals") == 0 ||
-          strcmp (scope, "unchecked") == 0 || strcmp (scope, "loop") == 0 ||
-          strcmp (scope, PXI_UNREAD_SCOPE) == 0 || strcmp (scope, PXI_FINDINGS_VARIABLES) == 0 ||
-          strcmp (scope, PXI_FINDINGS_FILES) == 0)))
+         (strcmp (scope, "cluster") == 0 || strcmp (scope, "loop") == 0 ||
+          strcmp (scope, PXI_UNREAD_SCOPE) == 0)))
         fprintf (stderr, "%s: %s\n", settings->rest[0], text);
 }
 
@@ -297,6 +296,7 @@ static int serve (main_settings *from, const px_module_def *module)
     sigaddset (&signals, SIGHUP);
     pthread_sigmask (SIG_BLOCK, &signals, &before);
     pxi_fault_catch (on_fault);
+    pxi_purity_own_process ();
     int fd = signalfd (-1, &signals, SFD_CLOEXEC);
     px_peer *peer = fd >= 0 ? open_peer (from, module) : NULL;
     if (!peer)
@@ -368,23 +368,6 @@ static void end_copies (pxi_child *copies, unsigned long n)
 
 /* ---- the session ----------------------------------------------------------------------------- */
 
-/* Begin the check for forgotten global variables. A faulty module is reported when the peer opens. */
-static void watch_globals (pxi_session *session)
-{
-    const main_settings *from = &session->settings;
-    if (!session->module || pxi_module_known (session->module, NULL, &session->own, NULL) != PX_OK)
-        return;
-    pxi_kept_close (&session->own->file); /* the application may close all descriptors */
-    session->globals =
-        pxi_globals_new (session->own, from->rest + (&px_program_init ? from->n_rest : 1),
-                         from->texts[KEEP_RESULTS] != NULL);
-    if (session->globals)
-        session->findings = pxi_findings_new (session->own, session->globals, from->is_tried,
-                                              from->numbers[PROCESSES] != 0);
-    if (!session->findings)
-        fprintf (stderr, "%s: cannot check global variables: out of memory\n", from->rest[0]);
-}
-
 bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_module_def *module,
                        pxi_caller caller, int *code)
 {
@@ -412,15 +395,11 @@ bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_mod
         *code = serve (settings, module);
         return false;
     }
-    watch_globals (session);
     return true;
 }
 
 void pxi_session_fini (pxi_session *session)
 {
-    pxi_findings_free (&session->findings);
-    pxi_globals_free (&session->globals);
-    pxi_module_free (&session->own);
     pxi_main_settings_fini (&session->settings);
 }
 
@@ -515,8 +494,6 @@ int pxi_session_open (pxi_session *session)
         wait_for_wanted (from, peer, (uint32_t)from->numbers[WANT]);
     peer->lent = true;
     peer->on_fault = on_fault;
-    peer->globals = session->globals;
-    peer->findings = session->findings;
     if (from->is_tried)
         pxi_trouble_begin (&running->trouble, peer, running->copies[0].pid, running->copies[1].pid);
     return 0;

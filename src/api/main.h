@@ -7,8 +7,6 @@
 #include "api/try.h"
 #include "api/up.h"
 #include "base/child.h"
-#include "module/findings.h"
-#include "module/globals.h"
 
 /* The part of a session that belongs to one process. */
 typedef struct pxi_running {
@@ -24,9 +22,6 @@ typedef struct pxi_running {
 typedef struct pxi_session {
     main_settings settings;
     const px_module_def *module; /* NULL = the program has no tasks */
-    pxi_module *own;             /* the tables of `module`; NULL = it has none, or is faulty */
-    pxi_findings *findings;
-    pxi_globals *globals;
     pxi_running running;
 } pxi_session;
 

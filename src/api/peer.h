@@ -6,8 +6,6 @@
 
 #include "agent/agent.h"
 #include "api/fault.h"
-#include "module/findings.h"
-#include "module/globals.h"
 
 struct px_peer {
     pxi_agent *agent;
@@ -22,8 +20,6 @@ struct px_peer {
     double verify;               /* the same */
     bool lent;                   /* px_main () or exit () closes it */
     atomic_uint n_unfinished;    /* jobs of a peer with a console whose outcome nobody has seen */
-    pxi_findings *findings;      /* of side effects on workers; NULL = they are not wanted */
-    pxi_globals *globals;        /* of the program of px_main (); NULL = there is none */
     pxi_fault_fn *on_fault; /* handles SIGSEGV while the application has jobs; NULL = none does */
     struct pxi_tuning *tuning;     /* NULL = no profile applies, and nothing is measured */
     struct pxi_presence *presence; /* NULL = no rendezvous directory, and no last peers */

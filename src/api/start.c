@@ -140,8 +140,11 @@ static char **copy_arguments (int argc, char *const *argv)
 }
 
 /* The results of a task with a version are stored under its module's name. Many programs are called "main". */
-static void check_versions (const pxi_module *own)
+static void check_versions (const px_module_def *def)
 {
+    pxi_module *own = NULL; /* a faulty module is reported when the peer opens */
+    if (def)
+        pxi_module_known (def, NULL, &own, NULL);
     for (uint32_t i = 0; own && own->is_implicit && i < own->n_tasks; i++) {
         if (!own->reuse_of[i] || !own->reuse_of[i]->version[0])
             continue;
@@ -153,6 +156,7 @@ static void check_versions (const pxi_module *own)
                  program_invocation_name, own->task_names[i]);
         exit (EXIT_OPEN);
     }
+    pxi_module_free (&own);
 }
 
 /* Tasks are found by their names, so a second plugin would silently run the code of the first. */
@@ -198,7 +202,7 @@ void px_start_module (int *argc, char ***argv, const px_module_def *module)
     const pxi_caller caller = {.is_start = true, .application = is_plugin ? own_words : NULL};
     if (!pxi_session_init (&started, n_words, words, tasks, caller, &code))
         exit (code);
-    check_versions (started.own);
+    check_versions (tasks);
     if (has_arguments) {
         *argc = started.settings.n_rest;
         *argv = started.settings.rest;

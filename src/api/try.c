@@ -34,7 +34,6 @@
 #include "base/log.h"
 #include "base/slice.h"
 #include "core/limits.h"
-#include "module/findings.h"
 #include "wire/text.h"
 
 #define VARIABLE "PX_TRY"
@@ -81,6 +80,17 @@ void pxi_try_note (const char *scope, const char *text)
     ssize_t written = fd >= 0 ? write (fd, line, (size_t)size + 1) : 0;
     (void)written; /* the report lacks it */
     pxi_descriptor_close (fd);
+}
+
+void pxi_try_note_failure (const px_failure *failure)
+{
+    static const char because[] = "because ";
+    char text[PXI_LOG_TEXT_MAX];
+    const char *why = failure->code == PX_EDIFFERS ? strstr (failure->message, because) : NULL;
+    if (!why)
+        return;
+    snprintf (text, sizeof text, "%s cannot run on other hosts, %s", failure->task, why);
+    pxi_try_note ("differs", text);
 }
 
 void pxi_try_watch (const char *executor)
@@ -315,11 +325,8 @@ static bool has_note (const tried_program *trial, const char *note)
 static void list_causes (tried_program *trial)
 {
     char advice[128];
-    snprintf (advice, sizeof advice,
-              ", which other hosts may lack: add %s FILE, and open it with px_task_file ()",
-              trial->with);
-    bool has_globals = list (trial, "globals", "", "");
-    has_globals |= list (trial, PXI_FINDINGS_VARIABLES, "", "");
+    snprintf (advice, sizeof advice, ", which other hosts may lack: add %s FILE", trial->with);
+    const bool has_globals = list (trial, "differs", "", "");
     list (trial, "loop", "", "");
     if (list (trial, "crash", "tasks crash on other peers: ", "") && !has_globals &&
         has_note (trial, "\tsignal 11 "))
@@ -330,8 +337,7 @@ static void list_causes (tried_program *trial)
         printf ("%s", reads_clock || draws || has_globals ? "" : unknown);
     }
     list (trial, "verify", "", "");
-    if (!list (trial, "file", "tasks read ", advice))
-        list (trial, PXI_FINDINGS_FILES, "", "");
+    list (trial, "file", "tasks read ", advice);
 }
 
 /* Report what shows only in the end of the program, if no cause was found. */

@@ -34,6 +34,8 @@ int pxi_try (const char *name, char *const *argv, const char *with);
 
 /* Note what the report needs: a line of the library's log, with its scope. */
 void pxi_try_note (const char *scope, const char *text);
+/* Note a failure or a warning of a job, if it says why a task cannot run on other hosts. */
+void pxi_try_note_failure (const px_failure *failure);
 /* Have executors that are started from now on note what tasks do. px_try.so lies beside their program. */
 void pxi_try_watch (const char *executor);
 

@@ -13,6 +13,7 @@
 #include "exec/call.h"
 #include "exec/convenience.h"
 #include "module/registry.h"
+#include "module/variables/variables.h"
 
 #define ORDER_MARK UINT64_C (0x7265646f207870ff)
 
@@ -80,8 +81,13 @@ px_err px_call_root (px_peer *peer, const char *name, const px_typed_task *typed
 
 void px_call_reaches (px_peer *peer, const void *function)
 {
-    if (peer && peer->globals && pxi_agent_is_here (peer->agent))
-        pxi_globals_reach (peer->globals, function);
+    if (pxi_call_reaches (function) || !peer || !pxi_agent_is_here (peer->agent))
+        return;
+    const pxi_registry *registry = pxi_agent_registry (peer->agent);
+    for (uint32_t i = 0; i < pxi_registry_size (registry); i++) {
+        if (pxi_registry_at (registry, i)->variables)
+            pxi_variables_reach (pxi_registry_at (registry, i)->variables, PXI_ALL_CALLS, function);
+    }
 }
 
 /* The operands of PX_RUN () or PX_MAP () of a task with arrays. */

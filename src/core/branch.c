@@ -625,7 +625,8 @@ void pxi_branch_result (pxi_core *core, pxi_attempt_state *attempt, const pxi_re
             won (core, attempt, &failed);
             return;
         }
-        if (where) {
+        /* If only the task is at fault, its executor keeps it, and the worker gets others. */
+        if (where && (returned->err != PX_EDIFFERS || subtask->recipe)) {
             where->cannot_module = subtask->spec.module;
             where->cannot_until_ns =
                 core->now_ns +

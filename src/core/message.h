@@ -220,10 +220,22 @@ static inline bool pxi_says_replaced (const pxi_request_note *note)
     return note->word == PXI_REQUEST_REPLACED || note->word == PXI_REQUEST_SPREAD;
 }
 
-/* Where a subtask stands in a chain of subtasks, each of which was asked for by the one before it. Executors compare
- * the request that is kept here with later ones (exec/cycle.c). */
+/* Bits of pxi_trail.flags. Values are on the wire. */
+enum {
+    PXI_TRAIL_BROADCASTS = 1, /* the shared input is broadcast data, which descendants inherit */
+    PXI_TRAIL_CHECKED = 2,    /* the subtask may use only what is the same at the submitter */
+    PXI_TRAIL_HOMELESS = 4,   /* with CHECKED: the submitter cannot run it */
+    PXI_TRAIL_LOCALE = 8,     /* with CHECKED: the submitter's locale is not "C" */
+};
+
+/* Where a subtask stands in a chain of subtasks, each of which was asked for by the one before it. Only executors read
+ * it. They compare the request that is kept here with later ones (exec/cycle.c), and their variables with the
+ * submitter's (exec/purity/purity.h). */
 typedef struct pxi_trail {
-    uint32_t n_hops;       /* times that the chain has gone from one peer to another */
+    uint32_t n_hops; /* times that the chain has gone from one peer to another */
+    uint32_t flags;
+    uint32_t first_task;   /* with `version`: the task of the chain that has left the submitter */
+    uint32_t version;      /* of the variables that this task uses there; 0 = it uses none */
     pxi_request_name kept; /* all 0 = none */
 } pxi_trail;
 

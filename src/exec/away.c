@@ -31,6 +31,7 @@
 #include "exec/pool.h"
 #include "exec/prepare.h"
 #include "exec/proxy.h"
+#include "exec/purity/purity.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
 #include "exec/row.h"
@@ -242,12 +243,17 @@ static bool lacks_sources (const pxi_pool *pool, const pxi_item *item)
     return pool->config.module->has_new_sources;
 }
 
+static bool is_kept (const pxi_pool *pool, const pxi_item *item)
+{
+    return pxi_purity_keeps_any (pool) && pxi_purity_keeps (pool, pxi_pool_task_of (pool, item));
+}
+
 /* Return whether other peers may take the subtask. One that crashed elsewhere comes back only if no third peer can try
  * it. It then stays here: the peer where it crashed is free again, and would take it until it has crashed too often. */
 static bool may_leave (const pxi_pool *pool, const pxi_item *item)
 {
     if (atomic_load (&pxi_item_run (item)->stopped) || atomic_load (&item->cancelled) ||
-        item->crashes || item->is_local)
+        item->crashes || item->is_local || is_kept (pool, item))
         return false;
     if (lacks_sources (pool, item)) {
         const px_failure note = {
@@ -284,6 +290,7 @@ pxi_open_branch *pxi_away_new_branch (px_task *task)
         return NULL;
     pxi_branch_reset (branch);
     branch->task = task;
+    pxi_broadcast_inherit (branch);
     return branch;
 }
 
@@ -390,14 +397,17 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
     if (is_new)
         count_nest (pool, item, branch);
     pxi_taken *taken = &batch->items[batch->n];
-    *taken = (pxi_taken){.subtask = item->subtask,
-                         .branch = atomic_load (&branch->id),
-                         .point = id_of_point (pool, item, branch),
-                         .number = lacks_sources (pool, item) ? 0 : (uint32_t)branch->number,
-                         .most = branch->rises ? PXI_NUMBER_MAX : 0,
-                         .run = pxi_item_run (item)->id,
-                         .attempts = item->attempts,
-                         .crashes = item->crashes};
+    *taken =
+        (pxi_taken){.subtask = item->subtask,
+                    .branch = atomic_load (&branch->id),
+                    .point = id_of_point (pool, item, branch),
+                    .number = lacks_sources (pool, item) || (is_kept (pool, item) && !branch->range)
+                                  ? 0
+                                  : (uint32_t)branch->number,
+                    .most = branch->rises ? PXI_NUMBER_MAX : 0,
+                    .run = pxi_item_run (item)->id,
+                    .attempts = item->attempts,
+                    .crashes = item->crashes};
     taken->attempt.key.subtask = item->subtask;
     taken->attempt.job.number = pxi_lanes_number_of (item); /* the agent reads and replaces it */
     taken->attempt.trail = pxi_item_run (item)->trail;
@@ -405,6 +415,9 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
     if (pxi_map_size (&pool->requests))
         pxi_reuse_find_parent (item, &taken->parent, &taken->run);
     taken->attempt.task = pxi_pool_task_of (pool, item);
+    pxi_purity_mark (pool, item, is_new, batch->n ? &taken[-1].attempt : NULL, &taken->attempt);
+    taken->attempt.trail.flags &= ~(uint32_t)PXI_TRAIL_BROADCASTS;
+    taken->attempt.trail.flags |= branch->broadcasts ? PXI_TRAIL_BROADCASTS : 0;
     taken->declared = pxi_task_declared (pool, item);
     taken->limit_ns = pxi_task_limit_ns (pool, item);
     taken->attempt.once = branch->once;
@@ -585,13 +598,17 @@ void pxi_away_take (pxi_pool *pool, const pxi_cmd_take *command)
 /* ---- subtasks given back, numbers in force --------------------------------------------------- */
 
 /* Keep the reason why a subtask was not done elsewhere. The job reports it at its end, even if it succeeds. */
-static void note_why (pxi_item *item, const pxi_bytes *bytes)
+static void note_why (pxi_pool *pool, pxi_item *item, const pxi_bytes *bytes)
 {
     pxi_chain chain;
     if (pxi_bytes_size (bytes) == 0 || pxi_chain_decode (bytes, &chain) != PX_OK)
         return;
-    for (size_t i = 0; i < chain.n_failures; i++)
-        pxi_run_note (pxi_item_run (item), &chain.failures[i]);
+    for (size_t i = 0; i < chain.n_failures; i++) {
+        if (chain.failures[i].code == PX_EDIFFERS)
+            pxi_purity_keep (pool, item, &chain.failures[i]);
+        else
+            pxi_run_note (pxi_item_run (item), &chain.failures[i]);
+    }
     pxi_chain_fini (&chain);
 }
 
@@ -618,7 +635,7 @@ pxi_item *pxi_away_give_back (pxi_pool *pool, const pxi_cmd_give_back *command)
     if (!item)
         return NULL;
     pxi_list_remove (&item->in_exported);
-    note_why (item, command->why);
+    note_why (pool, item, command->why);
     pxi_run_answered (pool, item, command->answer);
     if (item->request)
         pxi_reuse_begins (item);

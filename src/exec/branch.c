@@ -147,11 +147,11 @@ static px_err check_size (px_task *task, const char *what, size_t size)
 static px_err take_shared (px_task *task, const px_branch_options *options, pxi_sharing how,
                            pxi_bytes **shared)
 {
-    pxi_bytes *own = pxi_item_shared_bytes (task->item);
     const size_t size = options->shared_size;
     *shared = NULL;
     if (!size)
         return PX_OK;
+    pxi_bytes *own = pxi_task_shared_bytes (task);
     if (options->shared == pxi_bytes_data (own) && size == pxi_bytes_size (own)) {
         *shared = pxi_bytes_acquire (own);
     } else if (how != PXI_SHARE_SMALL && pxi_broadcast_is_large (task->fiber->pool, size)) {
@@ -209,6 +209,11 @@ px_err pxi_branch_open (px_task *task, const char *point, const px_branch_option
         pxi_run_tell_nests (pool, task->item);
     open->task = task;
     open->shared = shared;
+    open->broadcasts = shared && how != PXI_SHARE_SMALL;
+    if (open->broadcasts && !atomic_load_explicit (&pool->has_broadcast, memory_order_relaxed))
+        atomic_store (&pool->has_broadcast, true);
+    if (!shared && how != PXI_SHARE_SMALL)
+        pxi_broadcast_inherit (open);
     open->point = point;
     open->fixed = options.number >= 0;
     open->number = open->fixed ? options.number : pxi_away_number (pool, point, &open->rises);

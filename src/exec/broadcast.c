@@ -156,6 +156,32 @@ pxi_bytes *pxi_broadcast_hand_over (pxi_pool *pool, const pxi_open_branch *branc
     return pxi_broadcast_reference (&file);
 }
 
+/* ---- inheritance ------------------------------------------------------------------------------ */
+
+/* Ancestors wait for the item, so they exist. */
+pxi_bytes *pxi_broadcast_of (const pxi_pool *pool, const pxi_item *item)
+{
+    if (!atomic_load_explicit (&pool->has_broadcast, memory_order_relaxed))
+        return NULL;
+    while (item->typed)
+        item = item->owner->item;
+    if (!item->owner)
+        return item->run->trail.flags & PXI_TRAIL_BROADCASTS ? item->run->shared : NULL;
+    return item->branch->broadcasts ? item->branch->shared : NULL;
+}
+
+void pxi_broadcast_inherit (pxi_open_branch *branch)
+{
+    const pxi_pool *pool = branch->task->fiber->pool;
+    pxi_bytes *data = pxi_broadcast_of (pool, branch->task->item);
+    PXI_ASSERT (!branch->shared);
+    if (!data || pool->config.module->is_internal)
+        return;
+    branch->shared = pxi_bytes_acquire (data);
+    branch->broadcasts = true;
+    branch->shared_key = 1; /* calls then put their tables into their inputs */
+}
+
 /* ---- the worker's side ------------------------------------------------------------------------ */
 
 /* With the lock. Return the pool's mapping of the file; NULL = it has none. */

@@ -27,4 +27,9 @@ pxi_bytes *pxi_broadcast_hand_over (pxi_pool *pool, const pxi_open_branch *branc
 /* If the shared input of a run's root task is a reference, wait for the file, and put its mapping in that place. */
 px_err pxi_broadcast_fetch (px_task *task);
 
+/* Return the broadcast data of the item's branch, or of its nearest ancestor that has some; NULL = none. */
+pxi_bytes *pxi_broadcast_of (const pxi_pool *pool, const pxi_item *item);
+/* Give a new branch without a shared input the broadcast data of its task. */
+void pxi_broadcast_inherit (pxi_open_branch *branch);
+
 #endif

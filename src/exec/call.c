@@ -12,6 +12,7 @@
 #include "exec/broadcast.h"
 #include "exec/pool.h"
 #include "exec/run.h"
+#include "module/variables/variables.h"
 
 __thread px_call_stack *px_call_stack_of_thread;
 
@@ -62,6 +63,31 @@ void px_spawn_cancel (px_task *task, const px_subtask *subtask)
         return;
     atomic_store (&place->item.cancelled, true);
     pxi_run_cancelled (task->fiber->pool, task->fiber->run);
+}
+
+/* The call that this thread is packing. */
+static _Thread_local struct {
+    const pxi_module *module; /* NULL = none */
+    uint32_t task;
+} packed_call __attribute__ ((tls_model ("initial-exec")));
+
+bool pxi_call_reaches (const void *function)
+{
+    const pxi_thread *thread = pxi_thread_self ();
+    if (packed_call.module)
+        pxi_variables_reach (packed_call.module->variables, packed_call.task, function);
+    else if (thread && thread->pool->config.module->variables)
+        pxi_variables_reach (thread->pool->config.module->variables, PXI_ALL_CALLS, function);
+    return packed_call.module || thread;
+}
+
+static const char *pack_call (const pxi_pool *pool, const pxi_item *item, px_packing *to)
+{
+    packed_call.module = pool->config.module;
+    packed_call.task = pxi_pool_task_of (pool, item);
+    const char *why = pxi_call_of (pool, pxi_item_typed (item))->pack (pxi_item_input (item), to);
+    packed_call.module = NULL;
+    return why;
 }
 
 typedef struct packing {
@@ -147,8 +173,7 @@ bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch, boo
     if (!def || item->packed)
         return true;
     packing to = {.base = {branch->shared_key, reserve}, .pool = pool};
-    const char *why =
-        def->pack ? def->pack (pxi_item_input (item), &to.base) : pack_arrays (item, &to.base);
+    const char *why = def->pack ? pack_call (pool, item, &to.base) : pack_arrays (item, &to.base);
     *is_postponed = to.is_postponed;
     return keep_packed (pool, item, branch, &to, why);
 }
@@ -157,8 +182,7 @@ void pxi_call_pack_large (pxi_pool *pool, pxi_item *item)
 {
     packing to = {.base = {0, reserve}, .pool = pool, .may_take_long = true};
     pthread_mutex_unlock (&pool->lock);
-    const char *why =
-        pxi_call_of (pool, pxi_item_typed (item))->pack (pxi_item_input (item), &to.base);
+    const char *why = pack_call (pool, item, &to.base);
     if (!why)
         pxi_broadcast_finish (to.bytes[1], NULL, NULL); /* its file has all its memory already */
     pthread_mutex_lock (&pool->lock);

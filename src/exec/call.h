@@ -37,6 +37,9 @@ void pxi_local_root_withdraw (const pxi_module *module, pxi_local_root *root);
 /* Make a new branch one for calls of this task, which has that index in the module. */
 void pxi_call_dedicate (pxi_open_branch *branch, const px_typed_task *typed, uint32_t index);
 
+/* As px_call_reaches (). Return false if the calling thread neither packs a call nor runs a task. */
+bool pxi_call_reaches (const void *function);
+
 /* ---- array.c ---- */
 #define PXI_ARRAYS_MISPLACED "a PX_ARRAY () must come before all other members of its struct"
 

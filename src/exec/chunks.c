@@ -17,6 +17,7 @@
 #include "exec/branch.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
+#include "exec/purity/purity.h"
 #include "exec/range.h"
 #include "exec/run.h"
 #include "exec/task.h"
@@ -71,7 +72,8 @@ bool pxi_range_may_leave (const pxi_pool *pool, const pxi_range *range, const px
     if (take->who.device && !own && !range->id && pool->config.module->has_new_sources)
         return false;
     return take->who.device ? range->def->source && range->task == take->task
-                            : range->def->run && !atomic_load (&pool->has_stale_values);
+                            : range->def->run && !atomic_load (&pool->has_stale_values) &&
+                                  !pxi_purity_keeps (pool, range->task);
 }
 
 bool pxi_chunks_for_slots (const pxi_pool *pool)

@@ -33,6 +33,7 @@
 #include "exec/lanes.h"
 #include "exec/pool.h"
 #include "exec/proxy.h"
+#include "exec/purity/purity.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
 #include "exec/row.h"
@@ -428,7 +429,8 @@ void pxi_pool_make_ready (pxi_pool *pool, pxi_fiber *fiber)
 
 void pxi_pool_maybe_closed (pxi_pool *pool)
 {
-    if (!pool->close_asked || pool->closed_told || !pxi_list_is_empty (&pool->runs))
+    if (!pool->close_asked || pool->closed_told || !pxi_list_is_empty (&pool->runs) ||
+        pxi_purity_is_answering (pool))
         return;
     pool->closing = true;
     pxi_watch_wake_all (pool);
@@ -738,8 +740,6 @@ static void serve (pxi_thread *thread)
     pxi_pool *pool = thread->pool;
     if (pool->config.thread_begin)
         pool->config.thread_begin (pool->config.thread_context);
-    if (pool->config.effects)
-        pxi_effects_begin (pool->config.effects);
     pthread_mutex_lock (&pool->lock);
     pool->n_starting--;
     while (wait_for_work (pool, thread)) {
@@ -849,6 +849,9 @@ static void submit (pxi_executor *executor, pxi_command *command)
     case PXI_CMD_ANSWER:
         pxi_question_answered (pool, &command->answer);
         break;
+    case PXI_CMD_CHECK:
+        pxi_purity_answer (pool, &command->answer);
+        break;
     case PXI_CMD_CLOSE:
         ended_items = pxi_run_stop_all (pool);
         /* Tasks that still run may use every slot to come to their end. */
@@ -867,6 +870,7 @@ static void submit (pxi_executor *executor, pxi_command *command)
 
 static void pool_free (pxi_pool *pool)
 {
+    pxi_purity_fini (pool);
     if (pool->job_state)
         pool->release_job_state (pool->job_state);
     pxi_fiber_free_all (pool->fibers);
@@ -881,6 +885,7 @@ static void pool_free (pxi_pool *pool)
     pxi_published_free_all (pool);
     pxi_map_fini (&pool->wrong_variants);
     pxi_bytes_release (pool->broadcast);
+    pxi_bytes_release (pool->named);
     pthread_cond_destroy (&pool->wake);
     pthread_mutex_destroy (&pool->lock);
     free (pool->threads);
@@ -980,7 +985,8 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     pool->range_uses = calloc (config->module->n_tasks + 1, 1);
     pxi_list_init (&pool->proxies);
     pool->nests = calloc (config->module->n_tasks + 1, sizeof *pool->nests);
-    if (!pool->threads || !pool->range_uses || !pool->nests || !copy_config (pool, config)) {
+    if (!pool->threads || !pool->range_uses || !pool->nests || !copy_config (pool, config) ||
+        !pxi_purity_init (pool)) {
         pool_free (pool);
         return PX_ENOMEM;
     }

@@ -42,7 +42,7 @@ void pxi_command_release (pxi_command *command)
         release (&command->file.text);
     } else if (command->kind == PXI_CMD_READ) {
         release (&command->read.bytes);
-    } else if (command->kind == PXI_CMD_ANSWER) {
+    } else if (command->kind == PXI_CMD_ANSWER || command->kind == PXI_CMD_CHECK) {
         release (&command->answer.bytes);
     }
 }
@@ -75,7 +75,7 @@ void pxi_notice_release (pxi_notice *notice)
         release (&notice->told.bytes);
     else if (notice->kind == PXI_NOTE_FILE)
         close_file (&notice->file.fd);
-    else if (notice->kind == PXI_NOTE_ASK)
+    else if (notice->kind == PXI_NOTE_ASK || notice->kind == PXI_NOTE_CHECKED)
         release (&notice->ask.bytes);
 }
 

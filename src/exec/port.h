@@ -21,7 +21,6 @@
 #include "base/prng.h"
 #include "core/event.h"
 #include "core/limits.h"
-#include "module/effects.h"
 #include "module/load.h"
 
 /* A task's outcome as it travels: value (code PX_OK) and, encoded by wire/chain, the failures and
@@ -69,6 +68,7 @@ typedef enum pxi_command_kind {
     PXI_CMD_CLOSE,    /* last command: stop everything, then PXI_NOTE_CLOSED */
     PXI_CMD_READ,     /* the answer to a PXI_NOTE_READ */
     PXI_CMD_ANSWER,   /* the answer to a PXI_NOTE_ASK */
+    PXI_CMD_CHECK, /* a worker's question, in `answer`: PXI_NOTE_CHECKED, unless the pool has closed */
 } pxi_command_kind;
 
 /* The resources that the core has reserved for a run; all 0 = one slot. */
@@ -222,10 +222,11 @@ typedef enum pxi_notice_kind {
     PXI_NOTE_KEEP,          /* a subtask of a root has a result that other runs of the root need */
     /* a subtask waits until it is known whether an earlier run of the root has its result */
     PXI_NOTE_RECALL,
-    PXI_NOTE_TOLD, /* a root tells its application something, or has heard something */
-    PXI_NOTE_FILE, /* a task waits for a large file */
-    PXI_NOTE_READ, /* a task waits for the bytes of a data */
-    PXI_NOTE_ASK,  /* a task waits for an answer of its application */
+    PXI_NOTE_TOLD,    /* a root tells its application something, or has heard something */
+    PXI_NOTE_FILE,    /* a task waits for a large file */
+    PXI_NOTE_READ,    /* a task waits for the bytes of a data */
+    PXI_NOTE_ASK,     /* a task waits for an answer of its application */
+    PXI_NOTE_CHECKED, /* the answer to a PXI_CMD_CHECK, in `ask`; without bytes, there is none */
 } pxi_notice_kind;
 
 /* Sent when the count becomes non-zero, not for every change; ACTIVE tells that none is left. If a range is for
@@ -330,7 +331,8 @@ typedef struct pxi_note_kept {
 } pxi_note_kept;
 
 typedef struct pxi_note_told {
-    /* 0 = the bytes are a pxi_task_report of the run `n_heard`, or a report of side effects if that is 0, too. */
+    /* 0 = the bytes are a pxi_task_report of the run `n_heard`, or, if that is 0 too, the job has left state in this
+     * process. */
     uint64_t run;
     pxi_bytes *bytes; /* NULL = none */
     uint64_t n_heard; /* bytes that the task has heard since the last TOLD */
@@ -368,6 +370,9 @@ typedef struct pxi_note_read {
 
 /* No peer takes larger results, and so none takes larger questions. */
 #define PXI_QUESTION_SIZE_MAX ((uint64_t)UINT32_MAX)
+
+/* Begins a question that is for the pool of the job's root, and not for its application (exec/purity/state.h). */
+#define PXI_CHECK_MARK UINT64_C (0xf26b636568637870)
 
 typedef struct pxi_note_ask {
     uint64_t token;   /* names the question; an id as those of subtasks */
@@ -450,6 +455,17 @@ typedef struct pxi_receiver {
 #define PXI_INPUT_RAISED "raise the limit with --input-mib, --px-input-mib or input_size_max"
 #define PXI_RESULT_RAISED "raise the limit with --result-mib, --px-result-mib or result_size_max"
 
+/* Begins the message of each failure with PX_EDIFFERS. */
+#define PXI_DIFFERS "the task cannot run on another host, because "
+enum { PXI_HANDBACK_ALL = UINT32_MAX };
+
+/* Tells a peer that its executor process may die because a task lacks something of the submitter. */
+typedef struct pxi_handback {
+    uint32_t is_set;
+    uint32_t task; /* whose runs are not to blame, or PXI_HANDBACK_ALL */
+    char why[PX_WHY_SIZE];
+} pxi_handback;
+
 /* The settings of an executor, from its peer and its job. `peer_name`, `points` and `numbers` are copied. */
 typedef struct pxi_executor_config {
     const char *peer_name;
@@ -474,11 +490,16 @@ typedef struct pxi_executor_config {
     pxi_bests *bests;    /* what tasks have found; NULL = the pool has a table of its own */
     /* time so far in which tasks were suspended, which their limits do not count; NULL = none */
     const _Atomic uint64_t *suspended_ns;
-    pxi_activity *activity;     /* what its threads tell of their work; NULL = nothing */
-    uint32_t n_lanes;           /* in `activity`: the threads that have one */
-    const pxi_origin *origin;   /* of the process that runs the pool; NULL = not known */
-    pxi_effects *effects;       /* which are reported after each run; NULL = nobody wants them */
-    px_used_file_fn *used_file; /* for that report; NULL = files are not known */
+    pxi_activity *activity;   /* what its threads tell of their work; NULL = nothing */
+    uint32_t n_lanes;         /* in `activity`: the threads that have one */
+    const pxi_origin *origin; /* of the process that runs the pool; NULL = not known */
+    /* For exec/purity/purity.h. */
+    bool is_submitter;      /* its process is the one that workers compare themselves with */
+    bool is_left;           /* the submitter may leave before the job ends */
+    bool has_processes;     /* each slot is a process of its own */
+    uint64_t variables_key; /* of the root task at the submitter, for a standby; 0 = none */
+    const char *temporary;  /* directory of the job's temporary files; NULL = none */
+    pxi_handback *handback; /* NULL = the process is no executor */
     pxi_notify_fn *notify;
     void *notify_context;
     pxi_receiver receiver; /* all NULL = the threads of the pool do not run the loop */
@@ -489,6 +510,11 @@ typedef struct pxi_executor_config {
     void (*thread_end) (void *context);
     void *thread_context;
 } pxi_executor_config;
+
+/* Allow jobs to set the locale and the time zone of this process, because it only runs their tasks. */
+void pxi_purity_own_process (void);
+/* As px_executor_offer_files (). */
+void pxi_purity_offer_files (const char *directory);
 
 /* The in-process executor. */
 int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor); /* px_err */

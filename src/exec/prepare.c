@@ -23,12 +23,14 @@ static bool is_worth_it (void *context)
 
 static void prepare (pxi_pool *pool, pxi_item *item, bool (*goes_on) (void *context))
 {
-    if (pxi_item_typed (item)) {
-        pxi_call_pack_large (pool, item);
+    pxi_bytes *shared = pxi_broadcast_of (pool, item);
+    if (pxi_item_typed (item) && pxi_broadcast_is_ready (shared)) {
+        if (!shared)
+            pxi_call_pack_large (pool, item);
         return;
     }
     pthread_mutex_unlock (&pool->lock);
-    const bool is_right = pxi_broadcast_finish (item->branch->shared, goes_on, pool);
+    const bool is_right = pxi_broadcast_finish (shared, goes_on, pool);
     pthread_mutex_lock (&pool->lock);
     if (!is_right)
         pxi_call_keep_here (pool, item, "out of memory for a copy of its broadcast data", false);

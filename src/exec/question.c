@@ -10,6 +10,9 @@
 #include "exec/task.h"
 #include "exec/wait.h"
 
+#define LOOK_NS                                                                                    \
+    (100 * PXI_MS) /* between two looks of a thread without a task at whether the job goes on */
+
 typedef struct waiter {
     pxi_list in_pool;
     pxi_cmd_answer answer;
@@ -30,12 +33,14 @@ void pxi_question_answered (pxi_pool *pool, pxi_cmd_answer *answer)
 }
 
 /* Wait for the answer, whose reference is the caller's, unless it is not wanted. */
-static px_err await (const px_task *task, waiter *own, bool is_wanted)
+static px_err await (pxi_pool *pool, const px_task *task, waiter *own, bool is_wanted)
 {
-    pxi_pool *pool = task->fiber->pool;
     pthread_mutex_lock (&pool->lock);
-    while (!own->is_answered && is_wanted)
-        is_wanted = pxi_task_wait (task, &own->answered);
+    while (!own->is_answered && is_wanted) {
+        if (!task)
+            pxi_wait (&pool->lock, &own->answered, px_deadline_ns (LOOK_NS));
+        is_wanted = task ? pxi_task_wait (task, &own->answered) : !pool->close_asked;
+    }
     if (!own->is_answered)
         pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token));
     pxi_list_remove (&own->in_pool);
@@ -59,6 +64,19 @@ static px_err fail (px_task *task, px_err err)
     return err;
 }
 
+/* Takes the question. await () must follow. */
+static void post (pxi_pool *pool, pxi_bytes *question, bool is_shared, waiter *own)
+{
+    *own = (waiter){0};
+    pxi_wait_init_condition (&own->answered);
+    pthread_mutex_lock (&pool->lock);
+    own->answer.token = pool->config.id_base + ++pool->next_id;
+    pxi_list_add_last (&pool->questions, &own->in_pool);
+    pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token, .bytes = question,
+                                        .is_shared = is_shared));
+    pthread_mutex_unlock (&pool->lock);
+}
+
 /* After PX_OK, await () must follow. */
 static px_err send_question (px_task *task, const void *bytes, size_t size, bool is_shared,
                              waiter *own)
@@ -72,15 +90,21 @@ static px_err send_question (px_task *task, const void *bytes, size_t size, bool
     pxi_bytes *question = pxi_task_trouble (task) ? pxi_bytes_copy (bytes, size) : NULL;
     if (!question)
         return PX_ENOMEM;
-    *own = (waiter){0};
-    pxi_wait_init_condition (&own->answered);
-    pthread_mutex_lock (&pool->lock);
-    own->answer.token = pool->config.id_base + ++pool->next_id;
-    pxi_list_add_last (&pool->questions, &own->in_pool);
-    pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token, .bytes = question,
-                                        .is_shared = is_shared));
-    pthread_mutex_unlock (&pool->lock);
+    post (pool, question, is_shared, own);
     return PX_OK;
+}
+
+px_err pxi_question_ask (pxi_pool *pool, const px_task *task, pxi_bytes *question,
+                         pxi_bytes **answer)
+{
+    waiter own;
+    post (pool, question, false, &own);
+    const px_err err = await (pool, task, &own, true);
+    if (err == PX_OK)
+        *answer = own.answer.bytes;
+    else
+        pxi_bytes_release (own.answer.bytes);
+    return err;
 }
 
 px_err px_task_ask (px_task *task, const void *bytes, size_t size, const void **answer,
@@ -95,7 +119,7 @@ px_err px_task_ask (px_task *task, const void *bytes, size_t size, const void **
         return err;
     pxi_trouble *trouble = pxi_task_trouble (task);
     pxi_bytes_release (trouble->answer); /* only now: the question may be a part of it */
-    err = await (task, &own, true);
+    err = await (task->fiber->pool, task, &own, true);
     trouble->answer = own.answer.bytes;
     if (err != PX_OK)
         return fail (task, err);
@@ -126,7 +150,7 @@ static px_err ask_series (px_task *task, unsigned n_ahead, bool is_shared, px_as
         if (n_done == n_sent)
             return err;
         waiter *oldest = &ring[n_done++ % n_ahead];
-        px_err found = await (task, oldest, err == PX_OK);
+        px_err found = await (task->fiber->pool, task, oldest, err == PX_OK);
         if (found == PX_OK)
             take (context, pxi_bytes_data (oldest->answer.bytes),
                   pxi_bytes_size (oldest->answer.bytes));

@@ -36,9 +36,11 @@
 #include "exec/task.h"
 #include "exec/watch.h"
 #include "module/files.h"
+#include "module/variables/variables.h"
 
 struct pxi_pool_request {
     pxi_request_name name;
+    uint64_t variables_key;
     uint64_t subtask; /* that has asked the agent for it; 0 = none */
     pxi_list waiting; /* items, in order of arrival */
     /* time when its item was told to compute it; 0 = the agent has not answered */
@@ -107,11 +109,31 @@ pxi_request_name pxi_reuse_name (const pxi_request_name *first, const void *byte
     return name;
 }
 
+/* The branches of a recursion have the same broadcast data, so the pool remembers its name. */
+static pxi_request_name name_of_bytes (pxi_pool *pool, pxi_bytes *shared)
+{
+    pthread_mutex_lock (&pool->lock);
+    pxi_request_name name = pool->name_of_named;
+    const bool is_known = pool->named == shared;
+    pthread_mutex_unlock (&pool->lock);
+    if (is_known)
+        return name;
+    name = pxi_reuse_name (&none, pxi_bytes_data (shared), pxi_bytes_size (shared));
+    pthread_mutex_lock (&pool->lock);
+    pxi_bytes *before = pool->named;
+    pool->named = pxi_bytes_acquire (shared);
+    pool->name_of_named = name;
+    pthread_mutex_unlock (&pool->lock);
+    pxi_bytes_release (before);
+    return name;
+}
+
 void pxi_reuse_name_shared (pxi_open_branch *branch)
 {
     if (!branch->named)
-        branch->shared_name = pxi_reuse_name (&none, pxi_bytes_data (branch->shared),
-                                              pxi_bytes_size (branch->shared));
+        branch->shared_name = branch->shared
+                                  ? name_of_bytes (branch->task->fiber->pool, branch->shared)
+                                  : pxi_reuse_name (&none, NULL, 0);
     branch->named = true;
 }
 
@@ -129,6 +151,21 @@ static bool add_files (const pxi_pool *pool, const px_reuse_def *reuse, pxi_requ
     return true;
 }
 
+/* A recursion keeps the key that it began with. Otherwise a counter of its calls would make each of them a new
+ * request. */
+static uint64_t key_of_variables (const pxi_open_branch *branch)
+{
+    const px_task *task = branch->task;
+    pxi_variables *variables = task->fiber->pool->config.module->variables;
+    if (task->item->owner && !task->item->typed && task->item->request &&
+        task->item->task == branch->function_index)
+        return task->item->request->variables_key;
+    const bool is_root = !task->item->owner && !task->fiber->run->trail.n_hops;
+    return variables
+               ? pxi_variables_key (variables, branch->function_index, is_root && !branch->memoizes)
+               : 0;
+}
+
 bool pxi_reuse_name_task (pxi_open_branch *branch)
 {
     const pxi_pool *pool = branch->task->fiber->pool;
@@ -139,8 +176,11 @@ bool pxi_reuse_name_task (pxi_open_branch *branch)
     const uint64_t values_key = pool->config.values_key;
     if (values_key)
         version = pxi_reuse_name (&version, &values_key, sizeof values_key);
+    branch->variables_key = key_of_variables (branch);
+    if (branch->variables_key)
+        version = pxi_reuse_name (&version, &branch->variables_key, sizeof branch->variables_key);
     branch->task_name = pxi_reuse_name (&version, reuse->name, strlen (reuse->name));
-    return add_files (pool, reuse, &branch->task_name);
+    return !pool->shares_nothing && add_files (pool, reuse, &branch->task_name);
 }
 
 pxi_request_name pxi_reuse_name_root (const pxi_pool *pool, const pxi_item *root)
@@ -406,6 +446,7 @@ static bool begin (pxi_pool *pool, const pxi_request_name *name, pxi_item *item)
         return false;
     }
     request->name = *name;
+    request->variables_key = item->branch->variables_key;
     pxi_list_init (&request->waiting);
     pxi_list_init (&request->in_known);
     item->request = request;

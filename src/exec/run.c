@@ -21,6 +21,7 @@
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/pool.h"
+#include "exec/purity/purity.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
 #include "exec/run.h"
@@ -155,6 +156,7 @@ static void run_free (pxi_pool_run *run)
         close (run->result_fd);
     pxi_keeper_free (run->keeper);
     pxi_talk_free (run->talk);
+    free (run->refusal);
     free (run->shares);
     free (run->points);
     free (run->requests);
@@ -242,9 +244,9 @@ static pxi_result result_of (const pxi_item *item)
         return PXI_RESULT_OK;
     if (item->run->failed.n)
         return PXI_RESULT_FAILED;
-    return atomic_load (&item->run->stopped) ? PXI_RESULT_LOST
-           : item->run->cannot               ? PXI_RESULT_CANNOT
-                                             : PXI_RESULT_FAILED;
+    return atomic_load (&item->run->stopped) || item->run->is_void ? PXI_RESULT_LOST
+           : item->run->cannot                                     ? PXI_RESULT_CANNOT
+                                                                   : PXI_RESULT_FAILED;
 }
 
 /* ---- cancelling ------------------------------------------------------------------------------ */
@@ -379,10 +381,13 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
     pxi_list_init (&run->away);
     pxi_list_init (&run->waiters);
     run->id = command->run;
+    run->task = command->task;
     run->attempt = command->attempt;
     run->trail = command->trail;
     if (!run->trail.n_hops)
         pool->has_root = true;
+    if (run->trail.flags & PXI_TRAIL_BROADCASTS)
+        pool->has_broadcast = true;
     run->granted = command->granted;
     run->once = command->once;
     run->is_asked = command->is_asked;
@@ -417,8 +422,6 @@ pxi_item *pxi_run_next (pxi_pool *pool)
     pxi_item *item = pxi_item_pop (&pool->queued);
     if (item) {
         pool->n_started++;
-        if (pool->config.effects)
-            atomic_fetch_add (&pool->effects.n_running, 1);
         if (atomic_load (&pool->queued.n) <
             pool->config.slots) /* else all slots are taken anyway */
             pxi_pool_tell_active (pool);
@@ -479,27 +482,13 @@ static uint64_t delay_of_result (pxi_pool *pool, uint64_t run_ns, size_t size)
                     pxi_watch_gather_ns (pool));
 }
 
-/* Send what the program has done besides computing results. The report precedes the run's result on its way. */
-static void send_effects (void *context, pxi_bytes *report)
-{
-    pxi_pool *pool = context;
-    pxi_notice notice = PXI_NOTICE (TOLD, told, .bytes = report);
-    pthread_mutex_lock (&pool->lock);
-    pxi_pool_notify (pool, &notice);
-    pthread_mutex_unlock (&pool->lock);
-}
-
 void pxi_run_finished (pxi_pool *pool, pxi_item *item)
 {
     pxi_pool_run *run = item->run;
     pxi_note_finished stayed = {0};
+    pxi_purity_end_run (pool, item);
     if (run->stays)
         pxi_data_finish (item, &stayed);
-    if (pool->config.effects) {
-        pxi_pool_check_process (pool);
-        pxi_effects_end_run (pool->config.effects, &pool->effects, pool->config.used_file,
-                             send_effects, pool);
-    }
     pthread_mutex_lock (&pool->lock);
     if (run->failed.n)
         tell_failed (pool, item);

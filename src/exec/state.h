@@ -149,6 +149,13 @@ typedef struct pxi_pool_run {
     _Atomic uint32_t n_waiters;
     pxi_grant granted;
     uint64_t loop_item; /* see px_call_item () */
+    /* For exec/purity/runs.c, under pool->lock. */
+    uint32_t task;
+    bool has_started, is_refused, is_void;
+    bool builds;            /* it is void from its start, and runs only to build tables */
+    _Atomic bool is_seeded; /* one of its tasks has seeded a generator of the C library */
+    uint64_t stamp;         /* of the variables at its start */
+    char *refusal;          /* the message; NULL = none */
 } pxi_pool_run;
 
 struct px_task {
@@ -247,9 +254,10 @@ struct pxi_open_branch {
     bool stays;   /* the results of its subtasks do */
     /* it is one of the root, whose subtasks get names; task_name is set */
     bool keeps;
-    bool is_async;                /* its subtasks are those of async.c */
-    bool is_step;                 /* see pxi_branch_step () */
-    bool memoizes;                /* it is one of px_call_memoize () */
+    bool is_async;   /* its subtasks are those of async.c */
+    bool is_step;    /* see pxi_branch_step () */
+    bool memoizes;   /* it is one of px_call_memoize () */
+    bool broadcasts; /* `shared` is broadcast data, and no arguments of calls or chunks */
     struct pxi_open_branch *next; /* next branch of its task, or in a cache */
     struct pxi_open_branch *all;  /* next of all branches of the pool */
     px_task *task;
@@ -291,6 +299,7 @@ struct pxi_open_branch {
     pxi_list exported, in_away;
     /* Digests of `shared`, and of that and the task. Last, because pxi_branch_reset () leaves them alone. */
     pxi_request_name shared_name, task_name;
+    uint64_t variables_key; /* with `reuses`: of the variables that its task reads */
 };
 
 /* Itanium C++ ABI 2.2.2, __cxa_eh_globals. */
@@ -398,12 +407,13 @@ struct pxi_thread {
     /* time from which on it looks for a cycle again, at n_looks ancestors or more */
     uint64_t look_ns;
     uint32_t n_looks;
-    atomic_bool seeks; /* it holds a slot and is about to take what waits */
-    bool helps;        /* the thread can run the receiver's loop before it continues a task */
-    bool owes;         /* a notice of this thread waits for that */
-    bool bulky;        /* the pushed input is large, so another thread sends it */
-    pxi_pen pen;       /* this and the next two: lanes.c */
-    uint32_t kind;     /* task that the last look has found */
+    atomic_bool seeks;  /* it holds a slot and is about to take what waits */
+    bool helps;         /* the thread can run the receiver's loop before it continues a task */
+    bool owes;          /* a notice of this thread waits for that */
+    bool is_in_library; /* calls that it makes now are not its task's (exec/purity/hooks.c) */
+    bool bulky;         /* the pushed input is large, so another thread sends it */
+    pxi_pen pen;        /* this and the next two: lanes.c */
+    uint32_t kind;      /* task that the last look has found */
     const px_typed_task *kind_typed; /* the same, if it was spawned; NULL = it was not */
 };
 
@@ -485,10 +495,14 @@ struct pxi_pool {
     pxi_list published;     /* kernel/published.c */
     uint8_t *range_uses;    /* by task: a pxi_rank_use */
     pxi_item *preparing;    /* subtask that exec/prepare.c holds; NULL = none. Under lock */
+    _Atomic bool has_broadcast; /* a run or a branch has had broadcast data */
+    pxi_bytes *named; /* shared input whose name was computed last; NULL = none. Under lock */
+    pxi_request_name name_of_named;
     pxi_bytes *broadcast; /* large broadcast data that was fetched last; NULL = none. Under lock */
-    pxi_effects_job effects; /* only with config.effects */
-    pxi_map requests;        /* shared results that are computed or known, by name */
-    pxi_list known;          /* those that are known, last used last */
+    struct pxi_purity *purity;   /* NULL = its module is internal */
+    _Atomic bool shares_nothing; /* the files that memoized tasks use cannot be watched */
+    pxi_map requests;            /* shared results that are computed or known, by name */
+    pxi_list known;              /* those that are known, last used last */
     uint64_t known_bytes;
     uint64_t told_chunk_ns;
     pxi_file_ask *file_asks; /* of tasks that wait for files */

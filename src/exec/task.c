@@ -15,6 +15,7 @@
 #include "exec/lanes.h"
 #include "exec/order.h"
 #include "exec/pool.h"
+#include "exec/purity/purity.h"
 #include "exec/resident/buffers.h"
 #include "exec/reuse.h"
 #include "exec/run.h"
@@ -428,7 +429,7 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
     if (__builtin_expect (item->kept != NULL, 0))
         item->kept->began_ns = pxi_clock_ns ();
     if (__builtin_expect (!item->owner, 0) && runs)
-        runs = (code = pxi_broadcast_fetch (&task)) == PX_OK;
+        runs = pxi_purity_begin_run (&task) && (code = pxi_broadcast_fetch (&task)) == PX_OK;
     pxi_lanes_show (fiber->thread, item, began_ns != 0);
     if (runs)
         code = item->typed ? call_typed (&task, item)
@@ -599,9 +600,15 @@ pxi_bytes *pxi_item_shared_bytes (const pxi_item *item)
     return pxi_item_typed (item) ? NULL : item->branch->shared;
 }
 
+pxi_bytes *pxi_task_shared_bytes (const px_task *task)
+{
+    pxi_bytes *own = pxi_item_shared_bytes (task->item);
+    return own ? own : pxi_broadcast_of (task->fiber->pool, task->item);
+}
+
 const void *px_task_shared (px_task *task, size_t *size)
 {
-    const pxi_bytes *shared = pxi_item_shared_bytes (task->item);
+    const pxi_bytes *shared = pxi_task_shared_bytes (task);
     if (size)
         *size = pxi_bytes_size (shared);
     return pxi_bytes_data (shared);

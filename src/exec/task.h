@@ -35,6 +35,8 @@ bool pxi_task_ask_ancestors (const px_task *task);
 bool pxi_item_is_unwanted (const pxi_item *item);
 bool pxi_item_set_input (pxi_item *item, const void *input, size_t size);
 pxi_bytes *pxi_item_value (const pxi_item *item); /* acquired; NULL = empty, or out of memory */
+/* Return the shared input of the task, or else the broadcast data of its ancestors. */
+pxi_bytes *pxi_task_shared_bytes (const px_task *task);
 pxi_bytes *pxi_item_shared_bytes (const pxi_item *item); /* not acquired; NULL = none */
 px_err pxi_failures_add (pxi_failures *list, const px_failure *failure, uint32_t level);
 void pxi_failures_append (pxi_failures *list, const pxi_failures *more, uint32_t levels);

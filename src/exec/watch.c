@@ -34,10 +34,13 @@ void pxi_watch_owe (pxi_notice *notice)
 }
 
 /* Keep errno, which may be a task's. */
-static void run (const pxi_pool *pool, void (*part) (void *context))
+static void run (pxi_thread *thread, void (*part) (void *context))
 {
-    int saved = errno;
-    part (pool->config.receiver.context);
+    const int saved = errno;
+    const bool was_in_library = thread->is_in_library;
+    thread->is_in_library = true;
+    part (thread->pool->config.receiver.context);
+    thread->is_in_library = was_in_library;
     errno = saved;
 }
 
@@ -45,7 +48,7 @@ void pxi_watch_help (pxi_thread *thread)
 {
     if (!thread->owes)
         return;
-    run (thread->pool, thread->pool->config.receiver.help);
+    run (thread, thread->pool->config.receiver.help);
     thread->owes = false;
 }
 
@@ -60,7 +63,7 @@ bool pxi_watch_has_room (const pxi_thread *thread)
 void pxi_watch_look (pxi_thread *thread)
 {
     if (pxi_watch_has_room (thread))
-        run (thread->pool, thread->pool->config.receiver.look);
+        run (thread, thread->pool->config.receiver.look);
 }
 
 bool pxi_watch (pxi_thread *thread, uint64_t until_ns, bool lingers)

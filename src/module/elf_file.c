@@ -157,22 +157,6 @@ static void *read_whole (const pxi_elf *file, const ElfW (Shdr) * section)
     return NULL;
 }
 
-bool pxi_elf_read_symbols (const pxi_elf *file, ElfW (Sym) * *symbols, size_t *n, char **names,
-                           size_t *names_size)
-{
-    ElfW (Shdr) table, texts;
-    uint64_t i = 0;
-    while (read_section (file, i, &table) && table.sh_type != SHT_SYMTAB)
-        i++;
-    if (!read_section (file, i, &table) || !read_section (file, table.sh_link, &texts))
-        return false;
-    *symbols = read_whole (file, &table);
-    *names = *symbols ? read_whole (file, &texts) : NULL;
-    *n = table.sh_size / sizeof **symbols;
-    *names_size = texts.sh_size;
-    return *names != NULL;
-}
-
 bool pxi_elf_table_read (const pxi_elf *file, uint32_t type, pxi_elf_table *table)
 {
     ElfW (Shdr) entries, texts;

@@ -41,9 +41,6 @@ bool pxi_elf_symbol_name (const pxi_elf_symbol *entry, char *name, size_t size);
 bool pxi_elf_has_function (const pxi_elf *file, const char *name);
 /* Return whether the file uses a symbol of another file. */
 bool pxi_elf_imports (const pxi_elf *file, const char *name);
-/* Read the table of all symbols, and their names, for the caller to free. False: there is none, or no memory. */
-bool pxi_elf_read_symbols (const pxi_elf *file, ElfW (Sym) * *symbols, size_t *n, char **names,
-                           size_t *names_size);
 
 /* A section of fixed-size entries, with the strings that they refer to. */
 typedef struct pxi_elf_table {

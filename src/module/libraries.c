@@ -375,6 +375,15 @@ px_err pxi_libraries_find (const char *path, bool is_loaded, pxi_libraries *foun
     return err;
 }
 
+bool pxi_library_is_system (const char *path)
+{
+    const search in = {.libc = dlopen (LIBC_SO, RTLD_LAZY | RTLD_NOLOAD)};
+    const bool found = is_system (&in, path);
+    if (in.libc)
+        dlclose (in.libc);
+    return found;
+}
+
 void pxi_libraries_fini (pxi_libraries *libraries)
 {
     for (uint32_t i = 0; i < libraries->n; i++) {

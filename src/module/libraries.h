@@ -13,6 +13,8 @@
  * (`is_loaded`), they are the libraries in its memory; otherwise the dynamic linker is started to list them. Libraries
  * that are missing are left out. PX_ENOMEM; PX_ESYSTEM; `why` as for pxi_fail (). After an error, the list is empty. */
 px_err pxi_libraries_find (const char *path, bool is_loaded, pxi_libraries *found, char *why);
+/* Return whether each host uses its own copy of the library at this path. */
+bool pxi_library_is_system (const char *path);
 void pxi_libraries_fini (pxi_libraries *libraries);
 
 #endif

@@ -16,11 +16,12 @@
 #include "base/affinity.h"
 #include "base/error.h"
 #include "base/sized.h"
-#include "module/effects.h"
 #include "module/files.h"
 #include "module/image.h"
 #include "module/range.h"
+#include "module/symbols.h"
 #include "module/values.h"
+#include "module/variables/variables.h"
 
 #define PROGRAM "/proc/self/exe" /* also after its file was replaced */
 
@@ -312,6 +313,12 @@ pxi_module *pxi_module_new (void)
     return module;
 }
 
+static bool is_internal (const px_module_def *def)
+{
+    return strcmp (def->name, PXI_LOOP_MODULE) == 0 ||
+           (strcmp (def->name, "command") == 0 && pxi_symbol_is_dynamic (def, "px_interface_"));
+}
+
 /* `file` is what is read for the digest, NULL = there is none; `path` is what it is called. Takes path, and image
  * unless it fails. */
 static px_err make (const px_module_def *def, char *path, const char *file, void *image,
@@ -328,12 +335,15 @@ static px_err make (const px_module_def *def, char *path, const char *file, void
         module->name = def->name;
         module->version = def->version;
         module->is_implicit = strcmp (def->version, PX_IMPLICIT_VERSION) == 0;
+        module->is_internal = is_internal (def);
         err = add_tasks (module, def, why);
     }
     if (err == PX_OK)
         err = add_tables (module, def, image, why);
     if (err == PX_OK)
         err = pxi_values_add (module, def, why);
+    if (err == PX_OK && !module->is_internal && !(module->variables = pxi_variables_new (module)))
+        err = pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     if (err == PX_OK && file) {
         err = pxi_digest_file (file, &module->digest);
         if (err != PX_OK)
@@ -456,10 +466,6 @@ static px_err find_compiled_in (const px_module_def *def, bool with_digest, pxi_
         return err;
     module->is_program = !holder->l_name[0];
     module->file = pxi_kept_open (module->is_program ? PROGRAM : module->path);
-    if (module->is_program && !(module->effects = pxi_effects_new (module))) {
-        pxi_module_free (&module);
-        return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
-    }
     *module_p = module;
     return PX_OK;
 }
@@ -504,6 +510,7 @@ void pxi_module_free (pxi_module **module_p)
         return;
     *module_p = NULL;
     void *image = module->image;
+    pxi_variables_free (&module->variables);
     pxi_kept_close (&module->file);
     pxi_files_free (&module->files);
     pxi_map_fini (&module->by_function);
@@ -512,7 +519,6 @@ void pxi_module_free (pxi_module **module_p)
     free (module->cost_of);
     free (module->reuse_of);
     free (module->call_of);
-    pxi_effects_free (&module->effects);
     if (module->roots) {
         pthread_mutex_destroy (&module->roots->lock);
         pthread_cond_destroy (&module->roots->returned);

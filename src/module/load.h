@@ -21,6 +21,8 @@ struct px_question;
 
 enum { PXI_TASKS_MAX = 4096 }; /* of one module: far over what people write, bounds the tables */
 
+#define PXI_LOOP_MODULE "px-loop" /* the name of the module of parallel loops */
+
 enum { PXI_LIBRARIES_TEXT_SIZE = 100 };
 
 /* Roots that wait to run with the memory of their submitter (exec/call.c). */
@@ -41,6 +43,7 @@ typedef struct pxi_module {
     bool is_first;   /* nobody in this process had loaded image before */
     bool is_program; /* its file is an executable: only its px_main () can make an executor of it */
     bool is_implicit; /* px_start () has made it, because the program has no PX_MODULE () */
+    bool is_internal; /* it runs parallel loops or commands, which have their own rules */
     bool is_told;     /* by an executor (module/told.h): there are names only, and no functions */
     char interface[PXI_INTERFACE_SIZE]; /* of one that is told; "" = none */
     char *table;                        /* the text that was told; NULL = none */
@@ -70,7 +73,8 @@ typedef struct pxi_module {
     pxi_map by_function;                 /* address -> index */
     const px_global_def *const *globals; /* variables whose values travel: module/values.h */
     size_t n_globals, values_size;
-    struct pxi_effects *effects; /* of its tasks, if it is compiled into this program; else NULL */
+    struct pxi_variables
+        *variables; /* that its tasks use; NULL = it is internal, or not loaded here */
     /* These are only for the module of parallel loops, which is a part of the library. */
     bool is_builtin;
     char builtin_name[PX_NAME_SIZE_MAX + 1];

@@ -31,15 +31,6 @@ px_err pxi_values_add (pxi_module *module, const px_module_def *def, char *why)
     return PX_OK;
 }
 
-bool pxi_values_has (const pxi_module *module, const void *address)
-{
-    bool found = false;
-    for (size_t i = 0; i < module->n_globals; i++)
-        found |= (uintptr_t)address - (uintptr_t)module->globals[i]->address <
-                 module->globals[i]->value_size;
-    return found;
-}
-
 void pxi_values_get (const pxi_module *module, void *values)
 {
     char *at = values;

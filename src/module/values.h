@@ -12,8 +12,6 @@ typedef struct pxi_module pxi_module;
 
 /* Take the variables of a module. Errors as of pxi_module_load (). */
 px_err pxi_values_add (pxi_module *module, const px_module_def *def, char *why);
-/* Return whether what lies at this address is part of a variable that travels. */
-bool pxi_values_has (const pxi_module *module, const void *address);
 /* Write what they are now: module->values_size bytes. */
 void pxi_values_get (const pxi_module *module, void *values);
 /* Set them. False: these are not as many bytes as the module's variables have. */

@@ -16,9 +16,9 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "module/elf_file.h"
+#include "module/scratch.h"
 #include "module/symbols.h"
 #include "snapshot/loop.h"
-#include "snapshot/libraries.h"
 #include "snapshot/notes.h"
 
 enum { NAME_SIZE = 100, CRASH_FRAMES = 8, SEARCHED_WORDS_MAX = 1 << 22 };

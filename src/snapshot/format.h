@@ -9,8 +9,6 @@
 #include <peerexec/job.h>
 #include <peerexec/peer.h>
 
-#define PXI_LOOP_MODULE "px-loop"
-
 /* A snapshot is compared and sent page by page. Tables of pages have an entry for each aligned segment. */
 enum { PXI_PAGE = 4096, PXI_SEGMENT_PAGES = 256, PXI_SEGMENT = PXI_PAGE * PXI_SEGMENT_PAGES };
 #define PXI_PAGE_OF(address) ((address) & -(uint64_t)PXI_PAGE)

@@ -12,9 +12,8 @@
 #include <sys/random.h>
 #include <sys/syscall.h>
 
-#include "module/reads.h"
+#include "module/scratch.h"
 #include "snapshot/format.h"
-#include "snapshot/libraries.h"
 
 typedef struct planning {
     pxi_snapshot_plan *plan;
@@ -58,7 +57,7 @@ static void ignore_links (planning *to, const struct dl_phdr_info *object, const
 static void ignore_scratch (planning *to, uintptr_t begin, size_t size)
 {
     const uintptr_t end = begin + size;
-    for (const px_scratch_def *def; (def = pxi_reads_next_scratch (&begin, end));)
+    for (const px_scratch_def *def; (def = pxi_scratch_next (&begin, end));)
         ignore (to, (uintptr_t)def->address, def->size);
 }
 

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/descriptor.h"
-#include "snapshot/libraries.h"
+#include "module/scratch.h"
 
 static bool has_system_path (const char *path)
 {

@@ -64,6 +64,9 @@ void pxi_set_records (pxi_arena *arena, const pxi_peer_record *records, size_t n
     FIELD (parent_high, parent.digest[0])                                                          \
     FIELD (parent_low, parent.digest[1])                                                           \
     FIELD (n_hops, trail.n_hops)                                                                   \
+    FIELD (trail_flags, trail.flags)                                                               \
+    FIELD (first_task, trail.first_task)                                                           \
+    FIELD (variables_version, trail.version)                                                       \
     FIELD (trail_high, trail.kept.digest[0])                                                       \
     FIELD (trail_low, trail.kept.digest[1])                                                        \
     FIELD (verify_ppm, verify_ppm)                                                                 \

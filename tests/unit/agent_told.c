@@ -204,6 +204,7 @@ void tell_command (const pxi_command *command)
     case PXI_CMD_FILE:
         tell ("FILE token=%u err=%u", (unsigned)command->file.token, command->file.err);
         break;
+    case PXI_CMD_CHECK:
     case PXI_CMD_ANSWER:
         break; /* no story asks */
     case PXI_CMD_READ:

@@ -7,7 +7,7 @@
 #include <peerexec/peerexec.h>
 
 #include "module/load.h"
-#include "module/reads.h"
+#include "module/variables/state.h"
 
 #define FAR __attribute__ ((noinline)) static
 
@@ -35,16 +35,18 @@ static long (*last_operation) (long) = twice;
 static long in_table = 4;
 long shown = 5;
 
-/* They only count in these, for which some instructions read. */
-static long counter;
+static long memo[10];
 static double total;
 
-/* They do not read these. */
+/* They only count in this one, for which some instructions read. */
+static long counter;
+
+/* They do not use these, or no code reads them. */
 static long of_program = 1;
 static int neighbour_of_compared = 1;
-static long only_written;
-static int only_set;
-static long memo[10]; /* nobody else sets it */
+static long table_of_program[100];
+long only_written;
+int only_set;
 
 FAR long helper (long n)
 {
@@ -73,7 +75,6 @@ static void set_all (int n, char **arguments);
 
 static long work (long n)
 {
-    static int n_calls __attribute__ ((unused));
     /* `movabs`, whose constant looks like a jump into the middle of the function that sets the variables */
     __asm__ volatile(".byte 0x48, 0xb8, 0xe9; .long %c0 + 1 - (. + 4); .byte 0, 0, 0"
                      :
@@ -82,7 +83,6 @@ static long work (long n)
     if (memo[n % 10] == 0)
         memo[n % 10] = n + 1;
     counter++;
-    n_calls++;
     only_written = n;
     only_set = 100000;
     total += (double)n;
@@ -105,7 +105,7 @@ FAR void set_all (int n, char **arguments)
     compared = masked = neighbour_of_compared = n;
     narrow = (short)n;
     for (int i = 0; i < 100; i++)
-        weights[i] = i * n;
+        weights[i] = (double)(table_of_program[i * n % 100] = i * n);
     scale = n;
     single = (float)n;
     snprintf (mode, sizeof mode, "%s", arguments[0]);
@@ -113,7 +113,9 @@ FAR void set_all (int n, char **arguments)
     pointer = n > 5 ? &whole : &pointed_to;
     pointed_to.limit = n;
     operation = last_operation = n > 7 ? helper : twice;
-    of_program = counter = only_written = only_set = n;
+    of_program = counter = n;
+    only_written = n;
+    only_set = n;
     total = n;
     lent ()[1] = n;
 }
@@ -121,7 +123,7 @@ FAR void set_all (int n, char **arguments)
 static const char *const expected[] = {
     "factor",    "read_by_helper", "compared", "masked",         "narrow",     "weights",
     "scale",     "single",         "mode",     "whole",          "pointed_to", "pointer",
-    "operation", "in_table",       "shown",    "last_operation", "given"};
+    "operation", "in_table",       "shown",    "last_operation", "given",      "memo"};
 enum { N_EXPECTED = sizeof expected / sizeof *expected };
 
 static int is_called (const char *name, const char *wanted)
@@ -136,29 +138,29 @@ int main (int argc, char **argv)
     char why[PX_WHY_SIZE];
     int n_wrong = 0;
     pxi_module *module = NULL;
-    pxi_reads found;
     set_all (argc, argv);
     if (pxi_module_compiled_in (&px_module_v1, &module, why) != PX_OK)
         return puts (why), 1;
-    pxi_reads_find (module, false, NULL, 0, &found);
-    for (size_t i = 0; i < found.n; i++) {
-        const char *name = found.variables[i].name;
+    pxi_variables_lock (module->variables);
+    const pxi_task_variables *found = pxi_variables_of (module->variables, 0);
+    for (size_t i = 0; i < found->n_uses; i++) {
+        const char *name = found->uses[i].variable->name;
         int is_expected = SANITIZED || is_called (name, "counter") || is_called (name, "total");
         for (int j = 0; j < N_EXPECTED; j++)
             is_expected |= is_called (name, expected[j]);
         if (!is_expected)
-            n_wrong += printf ("not read by tasks: %s\n", name) > 0;
+            n_wrong += printf ("not used by tasks: %s\n", name) > 0;
     }
     for (int j = 0; j < N_EXPECTED; j++) {
-        /* it checks the address first */
-        int is_found = SANITIZED && strcmp (expected[j], "compared") == 0;
-        for (size_t i = 0; i < found.n; i++)
-            is_found |= is_called (found.variables[i].name, expected[j]);
+        int is_found = 0;
+        for (size_t i = 0; i < found->n_uses; i++)
+            is_found |= is_called (found->uses[i].variable->name, expected[j]);
         if (!is_found)
             n_wrong += printf ("read by tasks: %s\n", expected[j]) > 0;
     }
-    printf ("%ld %zu variables, %d wrong\n", of_program + neighbour_of_compared, found.n, n_wrong);
-    pxi_reads_fini (&found);
+    printf ("%ld %zu variables, %d wrong\n",
+            of_program + neighbour_of_compared + table_of_program[argc], found->n_uses, n_wrong);
+    pthread_mutex_unlock (&module->variables->lock);
     pxi_module_free (&module);
     return n_wrong != 0;
 }

@@ -29,7 +29,7 @@ typedef struct handover {
 } handover;
 
 static_assert (PXI_VERDICT_OFFSET + sizeof (pxi_verdict) <= HANDOVER_OFFSET &&
-                   HANDOVER_OFFSET + sizeof (handover) <= PXI_SUSPENSION_OFFSET,
+                   HANDOVER_OFFSET + sizeof (handover) <= PXI_HANDBACK_OFFSET,
                "has its part of the page");
 
 static inline handover *handover_of (px_executor_page *page)

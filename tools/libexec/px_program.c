@@ -13,7 +13,6 @@
 #include "libexec/begin.h"
 #include "libexec/library.h"
 #include "libexec/serve.h"
-#include "libexec/used_files.h"
 
 enum { PRINTED_MAX = 16 << 10 };
 
@@ -37,6 +36,19 @@ static void restore_environment (const handover *from)
         unsetenv ("LD_BIND_NOW");
 }
 
+/* The library was preloaded, too. */
+#pragma weak px_executor_offer_files
+
+static void offer_files (const char *program)
+{
+    char directory[PATH_MAX];
+    const char *slash = strrchr (program, '/');
+    if (!slash || !px_executor_offer_files)
+        return;
+    snprintf (directory, sizeof directory, "%.*s", (int)(slash - program), program);
+    px_executor_offer_files (directory);
+}
+
 /* Before the program's own code runs. */
 __attribute__ ((constructor)) static void arrive (void)
 {
@@ -52,7 +64,8 @@ __attribute__ ((constructor)) static void arrive (void)
     for (int fd = PX_EXECUTOR_FD_PIPE; fd < HANDOVER_FDS_END; fd++)
         fcntl (fd, F_SETFD, FD_CLOEXEC);
     restore_environment (from);
-    used_files_begin (from->has_folder ? getenv ("TMPDIR") : NULL, from->has_files != 0);
+    if (from->has_files)
+        offer_files ((const char *)getauxval (AT_EXECFN));
 }
 
 /* Give tasks their outputs. `printed` becomes the text that the program has printed before. */
@@ -75,7 +88,6 @@ static _Noreturn void execute_module (const px_module_def *module)
     const char *path = getenv ("TMPDIR");
     take_outputs (from, printed);
     from->has_begun = 1;
-    used_files_tasks_begin ();
     if (from->has_folder && path)
         snprintf (folder.path, sizeof folder.path, "%s", path);
     serve (&(serve_plan){.module = module,
@@ -86,8 +98,7 @@ static _Noreturn void execute_module (const px_module_def *module)
                          .page = page,
                          .page_size = page_size,
                          .folder = &folder,
-                         .printed = printed,
-                         .used_file = used_files_get});
+                         .printed = printed});
 }
 
 int px_main (int argc, char **argv, const px_module_def *module, px_main_fn *run)

@@ -35,7 +35,8 @@ static time_t ahead_s; /* another one in each process */
 
 /* ---- notes ------------------------------------------------------------------------------------- */
 
-/* Return whether a task has called, and not the library on its behalf. */
+/* Return whether a task has called, and not the library on its behalf. The library passes on the calls of tasks that
+ * open files, so `caller` is NULL for those. */
 static bool is_task (const void *caller)
 {
     static __typeof__ (&px_executor_current) current;
@@ -45,7 +46,7 @@ static bool is_task (const void *caller)
     if (!current)
         current = (__typeof__ (current))(uintptr_t)dlsym (RTLD_DEFAULT, "px_executor_current");
     return current && current (&run, &task) && dladdr ((void *)(uintptr_t)current, &library) &&
-           dladdr (caller, &by) && by.dli_fbase != library.dli_fbase;
+           (!caller || (dladdr (caller, &by) && by.dli_fbase != library.dli_fbase));
 }
 
 static void note (const char *scope, const char *text, const char *after)
@@ -195,7 +196,7 @@ unsigned _ZNSt13random_device9_M_getvalEv (void *device)
         va_start (more, flags);                                                                    \
         int fd = real_##name (path, flags, has_mode ? va_arg (more, int) : 0);                     \
         va_end (more);                                                                             \
-        if (fd >= 0 && (flags & O_ACCMODE) == O_RDONLY && is_task (CALLER))                        \
+        if (fd >= 0 && (flags & O_ACCMODE) == O_RDONLY && is_task (NULL))                          \
             note_file (fd);                                                                        \
         return fd;                                                                                 \
     }
@@ -207,7 +208,7 @@ OPENS (open64)
     {                                                                                              \
         REAL (name);                                                                               \
         FILE *stream = real_##name (path, mode);                                                   \
-        if (stream && *mode == 'r' && is_task (CALLER))                                            \
+        if (stream && *mode == 'r' && is_task (NULL))                                              \
             note_file (fileno (stream));                                                           \
         return stream;                                                                             \
     }

@@ -78,7 +78,7 @@ _Noreturn void serve (const serve_plan *plan)
                                    .page = plan->page,
                                    .page_size = plan->page_size,
                                    .files = plan->files,
-                                   .used_file = plan->used_file};
+                                   .temporary = folder->path[0] ? folder->path : NULL};
     px_err err = library.serve_host (plan->path, plan->key, &host);
     if (err != PX_OK)
         fprintf (stderr, "px_exec: %s\n", library.err_text (err));

@@ -19,8 +19,7 @@ typedef struct serve_plan {
     px_executor_page *page;
     size_t page_size;
     const scratch *folder;
-    const char *printed;        /* by this program before its px_main (); NULL = nothing */
-    px_used_file_fn *used_file; /* NULL = files are not watched */
+    const char *printed; /* by this program before its px_main (); NULL = nothing */
 } serve_plan;
 
 /* Run tasks until the peer closes the pipe, and end this process. */

@@ -7,6 +7,7 @@
 
 #include <iterator>
 #include <new>
+#include <peerexec/call.h>
 #include <peerexec/detail/addresses.hpp>
 #include <peerexec/detail/slicing.hpp>
 #include <string>
@@ -295,6 +296,7 @@ void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
                 "a memoized function with a version cannot take a function pointer as an argument, "
                 "because the pointer differs between builds: pass a value that selects the "
                 "function");
+        px_call_reaches (nullptr, reinterpret_cast<const void *> (value));
         archive (offset_of (reinterpret_cast<uintptr_t> (value)));
     } else if constexpr (of == kind::member && has<cereal_member, T, reader>) {
         value.serialize (archive);

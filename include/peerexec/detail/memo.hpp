@@ -127,6 +127,7 @@ template <bool has_version, class F, class... Args> struct memo {
         call *input = &own;
         const std::string bytes = key (version, function, arguments...);
         const auto ask = [&] (px_task *task) {
+            (reach (function), ..., reach (arguments));
             const px_err err = px_call_memoize (task, &typed, &input, bytes.data (), bytes.size (),
                                                 receive, &input);
             if (!own.result && !own.thrown && err != PX_ENOTASK)
@@ -135,7 +136,7 @@ template <bool has_version, class F, class... Args> struct memo {
         if (px_task *const task = current_task (); task && !bytes.empty ()) {
             ask (task);
         } else if (!bytes.empty ()) {
-            admit (nullptr, function);
+            admit (function);
             run_as_root (typed, [&ask, required = required_outside ()] (px_task *root) {
                 check (required.apply (root));
                 ask (root);

@@ -170,7 +170,7 @@ void in_parts (stop_source *stop, const Range &range, Collect collect, const Arg
     px_task *const task = current_task ();
     stop_watch watch (stop);
     loop_parts<Frame, Collect> all = {collect, watch};
-    (admit (task, arguments), ...);
+    (admit (arguments), ...);
     watch.throw_if_stopped ();
     all.parts.reserve (n_parts);
     for (size_t i = 0; i < n_parts; i++)

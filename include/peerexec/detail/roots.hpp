@@ -20,16 +20,21 @@ inline px_peer *peer_of_program ()
 
 template <class T> using wrapper = decltype (&T::px_wrapped);
 
-/* Check a function or argument. Outside of tasks, also tell the check for forgotten globals about a function. */
-template <class T> inline void admit (const px_task *task, const T &value)
+/* Check a function or argument. */
+template <class T> inline void admit (const T &value)
 {
     check_addresses (value);
     if constexpr (has<wrapper, T>)
-        detail::admit (task, value.px_wrapped ());
-    if constexpr (kind_of<T> () == kind::function) {
-        if (!task)
-            px_call_reaches (peer_of_program (), reinterpret_cast<const void *> (value));
-    }
+        detail::admit (value.px_wrapped ());
+}
+
+/* In a task: have the variables of a function count for the key of a memoized call. */
+template <class T> inline void reach ([[maybe_unused]] const T &value)
+{
+    if constexpr (has<wrapper, T>)
+        detail::reach (value.px_wrapped ());
+    if constexpr (kind_of<T> () == kind::function)
+        px_call_reaches (nullptr, reinterpret_cast<const void *> (value));
 }
 
 /* Run `body` as the root task of a job. */
@@ -82,7 +87,7 @@ template <class Frame> px_async *start_async (Frame &made)
     px_task *const task = current_task ();
     call *const input = &made;
     std::vector<table_ref> tables;
-    made.parts.use ([=] (const auto &...parts) { (admit (task, parts), ...); });
+    made.parts.use ([] (const auto &...parts) { (admit (parts), ...); });
     try {
         writer counter;
         counter.tables = &tables;

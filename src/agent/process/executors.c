@@ -17,6 +17,7 @@
 #include "agent/loop.h"
 #include "agent/process/processes.h"
 #include "agent/process/verdict.h"
+#include "agent/root.h"
 #include "agent/spec.h"
 #include "agent/state.h"
 #include "base/assert.h"
@@ -52,8 +53,9 @@ static void fill_config (pxi_agent_executor *executor, const pxi_spec *spec,
         .notify_context = executor,
     };
     pxi_spec_configure (spec, executor->module, config);
-    if (executor->job_id.origin == agent->id) /* its tasks change the program's own variables */
-        config->effects = NULL;
+    const pxi_root *root = executor->job_id.origin == agent->id ? executor->job->root : NULL;
+    config->is_submitter = root != NULL;
+    config->is_left = root && root->leave_ns;
     config->activity = pxi_sheet_table (executor->sheet, &config->n_lanes);
 }
 

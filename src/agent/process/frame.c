@@ -15,7 +15,7 @@
 static_assert (PXI_PIPE_TAKEN_MAX * sizeof (pxi_taken) <= PXI_PIPE_META_MAX,
                "a full TAKEN is one frame");
 
-enum { FIELDS_MAX = 20, PARTS_MAX = 2, COMMAND_PARTS = 4 };
+enum { FIELDS_MAX = 24, PARTS_MAX = 2, COMMAND_PARTS = 4 };
 
 /* A number, bool or name of a command or notice, and its place in the header. */
 typedef struct frame_field {
@@ -46,6 +46,9 @@ static const frame_layout commands[] = {
                       {CMD (run.task, task)},
                       {CMD (run.attempt, attempt)},
                       {CMD (run.trail.n_hops, count)},
+                      {CMD (run.trail.flags, result)},
+                      {CMD (run.trail.first_task, code)},
+                      {CMD (run.trail.version, crashes)},
                       {CMD (run.trail.kept.digest[0], token)},
                       {CMD (run.trail.kept.digest[1], branch)},
                       {CMD_BIT (run.more, 1)},
@@ -105,6 +108,7 @@ static const frame_layout commands[] = {
                       {{CMD_PART (read.bytes, 0)}}},
     [PXI_CMD_ANSWER] = {{{CMD (answer.token, token)}, {CMD (answer.err, code)}},
                         {{CMD_PART (answer.bytes, 0)}}},
+    [PXI_CMD_CHECK] = {{{CMD (answer.token, token)}}, {{CMD_PART (answer.bytes, 0)}}},
 };
 
 /* TAKEN, and the meta of REQUEST and FILE, have functions of their own. */
@@ -188,6 +192,7 @@ static const frame_layout notices[] = {
                        {{0}}},
     [PXI_NOTE_ASK] = {{{NOTE (ask.token, token)}, {NOTE (ask.is_shared, flag)}},
                       {{NOTE_PART (ask.bytes, 0)}}},
+    [PXI_NOTE_CHECKED] = {{{NOTE (ask.token, token)}}, {{NOTE_PART (ask.bytes, 0)}}},
 };
 
 /* ---- fields ---------------------------------------------------------------------------------- */
@@ -271,7 +276,7 @@ void pxi_frame_put_command (pxi_frame *frame, const pxi_command *command)
 bool pxi_frame_get_command (pxi_frame *frame, pxi_command *command)
 {
     pxi_frame_header *header = &frame->header;
-    if (header->n_parts != COMMAND_PARTS || header->sub > PXI_CMD_ANSWER)
+    if (header->n_parts != COMMAND_PARTS || header->sub > PXI_CMD_CHECK)
         return false;
     header->wanted = header->wanted < PX_ANSWERS_MAX ? header->wanted : 0; /* px_answer */
     *command = (pxi_command){.kind = (pxi_command_kind)header->sub};
@@ -394,7 +399,7 @@ void pxi_frame_put_notice (pxi_frame *frame, const pxi_notice *notice)
 static bool notice_is_valid (const pxi_frame *frame)
 {
     const pxi_frame_header *header = &frame->header;
-    if (header->result > PXI_RESULT_CANNOT || header->sub > PXI_NOTE_ASK ||
+    if (header->result > PXI_RESULT_CANNOT || header->sub > PXI_NOTE_CHECKED ||
         header->sub == PXI_NOTE_DIED) /* which is the peer's to say */
         return false;
     if (header->sub == PXI_NOTE_TAKEN)

@@ -22,7 +22,7 @@
 
 enum {
     /* Raise it with each change of the frames or of the shared page (verdict.h). */
-    PXI_PIPE_VERSION = 2,
+    PXI_PIPE_VERSION = 3,
     /* subtasks in one frame: agent/notices.c asks for more in several */
     PXI_PIPE_TAKEN_MAX = PXI_DISPATCH_MAX,
     PXI_PIPE_PARTS_MAX = 2 * PXI_PIPE_TAKEN_MAX, /* input and shared input of each */
@@ -73,7 +73,7 @@ typedef struct pxi_open {
     int32_t branch_number;
     uint32_t slots;
     uint32_t devices; /* it has some, or looks for them */
-    uint32_t has_broadcasts;
+    uint32_t has_broadcasts, is_submitter, is_left;
     char peer_name[PXI_NAME_SIZE];
 } pxi_open;
 

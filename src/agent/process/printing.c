@@ -32,7 +32,6 @@ enum {
     BACKLOG_MAX = 512 << 10, /* bytes for other peers, from which on tasks that print once wait */
     SHARE_MIN = 64 << 10,    /* bytes a second that a peer of a large cluster may send */
 };
-#define EFFECTS_TASK ".effects"
 #define HOLD_NS (100 * PXI_MS)
 #define RATE_MAX (UINT64_C (64) << 20) /* bytes a second that all peers together may send */
 
@@ -269,30 +268,12 @@ static void hold (pxi_agent *agent, pxi_agent_job *job, const pxi_output *piece,
 void pxi_printing_take (pxi_agent *agent, pxi_job_id id, const pxi_output *piece, uint32_t n_hops)
 {
     pxi_agent_job *job = pxi_jobs_find (agent, id);
-    if (strcmp (piece->task, EFFECTS_TASK) == 0) {
-        if (job && job->root)
-            pxi_root_add_effects (job->root, piece);
-        else if (job && n_hops < PXI_OUTPUT_HOPS_MAX)
-            hold (agent, job, piece, n_hops);
-        return;
-    }
     if (job && !job->root)
         keep_last (agent, job, piece);
     if (job && !job->root && n_hops < PXI_OUTPUT_HOPS_MAX)
         hold (agent, job, piece, n_hops);
     else if (!job || !job->root || !pxi_root_print (job->root, piece))
         log_piece (agent, piece);
-}
-
-void pxi_printing_effects (pxi_agent *agent, pxi_job_id id, const pxi_bytes *report)
-{
-    pxi_output piece = {.task = EFFECTS_TASK,
-                        .stream = 2,
-                        .text = pxi_bytes_data (report),
-                        .size = pxi_bytes_size (report)};
-    memcpy (piece.peer, agent->name, sizeof piece.peer);
-    if (piece.size && piece.size <= PXI_OUTPUT_TEXT_MAX)
-        pxi_printing_take (agent, id, &piece, 0);
 }
 
 bool pxi_printing_is_behind (pxi_agent *agent, pxi_job_id id)

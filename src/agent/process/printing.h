@@ -35,7 +35,5 @@ pxi_bytes *pxi_printing_last (const pxi_agent_job *job);
 void pxi_printing_end (pxi_agent *agent, pxi_agent_job *job);
 /* Take text from another peer. Return false if it is malformed. */
 bool pxi_printing_receives (pxi_agent *agent, uint64_t from, const pxi_bytes *body);
-/* Pass a report of side effects (module/effects.h) on to the job's root, as the text of a task that no module has. */
-void pxi_printing_effects (pxi_agent *agent, pxi_job_id id, const pxi_bytes *report);
 
 #endif

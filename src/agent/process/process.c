@@ -282,6 +282,8 @@ px_err pxi_process_open (pxi_process *process, const pxi_executor_config *config
     open->slots = config->slots;
     open->devices = config->devices;
     open->has_broadcasts = config->has_broadcasts;
+    open->is_submitter = config->is_submitter;
+    open->is_left = config->is_left;
     snprintf (open->peer_name, sizeof open->peer_name, "%s", config->peer_name);
     process->executor.ops = &process_ops;
     process->notify = config->notify;

@@ -40,7 +40,7 @@ typedef struct pxi_agent_process {
     const struct pxi_unix_account *account; /* NULL = it has none of a user */
     uint64_t suspended_ns; /* time since which tasks in it stand still; 0 = none does */
     bool is_stopped;       /* by SIGSTOP */
-    /* submitter whose tasks have left side effects in it, which another run must not be warned about; 0 = none */
+    /* submitter whose tasks have left state in it, which the tasks of others must not find; 0 = none */
     uint64_t changed_by;
     pxi_agent_alarm lines;
     pxi_agent_alarm warm;

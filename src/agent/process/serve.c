@@ -213,7 +213,10 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
             server->host.page ? &pxi_verdict_suspension (server->host.page)->total_ns : NULL,
         .n_lanes = n_lanes,
         .origin = server->origin,
-        .used_file = server->host.used_file,
+        .is_submitter = open->is_submitter != 0,
+        .is_left = open->is_left != 0,
+        .temporary = server->host.temporary,
+        .handback = pxi_verdict_handback (server->host.page),
         .notify = notify,
         .notify_context = server,
         .receiver = pxi_event_loop_receiver (&server->loop),
@@ -382,11 +385,17 @@ static bool load (exec_server *server, const char *path, uint64_t key)
     return frame.parts[0] && greet (server, &frame);
 }
 
+void px_executor_offer_files (const char *directory)
+{
+    pxi_purity_offer_files (directory);
+}
+
 px_err px_executor_serve_host (const char *path, uint64_t key, const px_executor_host *given)
 {
     if (!PXI_HAS (given, job_end) || given->size > PXI_SIZED_MAX)
         return PX_EINVAL;
     pxi_affinity_widen ();
+    pxi_purity_own_process ();
     fcntl (PX_EXECUTOR_FD_PIPE, F_SETFD, FD_CLOEXEC); /* no affair of what tasks start */
     exec_server *server = calloc (1, sizeof *server);
     if (!server)

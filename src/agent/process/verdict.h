@@ -12,10 +12,12 @@
 #include "agent/program.h"
 #include "base/activity.h"
 #include "base/best.h"
+#include "exec/port.h"
 
 /* Behind PXI_SHARED_PAGE_SIZE bytes there is a pxi_activity. */
 enum {
     PXI_VERDICT_OFFSET = 64,
+    PXI_HANDBACK_OFFSET = 1408,
     PXI_SUSPENSION_OFFSET = 1984,
     PXI_BESTS_OFFSET = 2048,
     PXI_BACKTRACE_OFFSET = 3072,
@@ -93,6 +95,13 @@ static inline pxi_suspension *pxi_verdict_suspension (px_executor_page *page)
     static_assert (PXI_SUSPENSION_OFFSET + sizeof (pxi_suspension) <= PXI_BESTS_OFFSET,
                    "fits the page");
     return page ? (pxi_suspension *)(void *)((char *)page + PXI_SUSPENSION_OFFSET) : NULL;
+}
+
+static inline pxi_handback *pxi_verdict_handback (px_executor_page *page)
+{
+    static_assert (PXI_HANDBACK_OFFSET + sizeof (pxi_handback) <= PXI_SUSPENSION_OFFSET,
+                   "fits the page");
+    return page ? (pxi_handback *)(void *)((char *)page + PXI_HANDBACK_OFFSET) : NULL;
 }
 
 /* Return the table of px_best () in the memory that an executor shares with its peer. */

@@ -77,6 +77,7 @@ typedef struct pxi_asks {
 typedef struct pxi_questions {
     pxi_list all;
     uint32_t n;
+    uint64_t n_checks; /* that executors were given */
     pxi_dialog_alarm due;
     pthread_mutex_t lock;
     pthread_cond_t changed;

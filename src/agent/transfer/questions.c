@@ -3,15 +3,19 @@
  * A question waits in the queue, is with the application, and is then remembered until the last byte of its answer has
  * left. Only the loop frees it, and never while the application has it.
  *
+ * A question that begins with PXI_CHECK_MARK goes to the job's executor instead (exec/purity/purity.h).
+ *
  * Threads: the queue is under its lock. The application writes `answer` and `err` of a question that it has taken, and
  * hands it back through the inbox. All else is the loop's. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "agent/agent.h"
 #include "agent/jobs.h"
 #include "agent/loop.h"
 #include "agent/mail.h"
+#include "agent/process/executors.h"
 #include "agent/root.h"
 #include "agent/transfer/state.h"
 #include "base/thread.h"
@@ -32,7 +36,8 @@ typedef struct pxi_question {
     enum { OPEN, ANSWERED, SENT } state;
     bool is_forgotten; /* its task no longer waits */
     bool is_shared;
-    pxi_piece_name name; /* of its answer, if it is shared */
+    uint64_t executor, token; /* of a question that an executor answers; else 0 */
+    pxi_piece_name name;      /* of its answer, if it is shared */
     pxi_bytes *answer;
     px_err err;
     pxi_dialog_sent sent;
@@ -169,9 +174,42 @@ static bool enqueue (pxi_questions *questions, pxi_question *question)
     return is_open;
 }
 
-static px_err add (pxi_agent *agent, pxi_root *root, const pxi_dialog_message *message)
+static bool is_check (const pxi_bytes *bytes)
+{
+    const uint64_t mark = PXI_CHECK_MARK;
+    return pxi_bytes_size (bytes) >= sizeof mark &&
+           !memcmp (pxi_bytes_data (bytes), &mark, sizeof mark);
+}
+
+static void pass_to_executor (pxi_agent_executor *executor, pxi_question *question)
+{
+    question->executor = executor->number;
+    question->token = ++question->agent->travel->questions.n_checks;
+    pxi_executors_submit (executor, PXI_COMMAND (CHECK, answer, .token = question->token,
+                                                 .bytes = pxi_bytes_acquire (question->bytes)));
+}
+
+void pxi_questions_checked (pxi_agent *agent, uint64_t executor, const pxi_note_ask *answer)
+{
+    PXI_LIST_EACH_OF_SAFE (pxi_question, question, in_all, &agent->travel->questions.all) {
+        if (question->executor != executor || (answer->token && question->token != answer->token))
+            continue;
+        question->executor = 0;
+        question->err = answer->bytes ? PX_OK : PX_ELOST;
+        question->answer = pxi_bytes_acquire (answer->bytes);
+        send_answer (agent, question);
+    }
+}
+
+static px_err add (pxi_agent *agent, const pxi_agent_job *job, const pxi_dialog_message *message)
 {
     pxi_questions *questions = &agent->travel->questions;
+    pxi_root *root = job->root;
+    const bool is_for_executor = is_check (message->bytes);
+    if (is_for_executor && !job->executor)
+        return PX_ELOST;
+    if (message->bytes && !is_for_executor && !root->question_context)
+        return PX_ESTATE;
     pxi_question *question = message->bytes ? malloc (sizeof *question) : NULL;
     if (!question)
         return PX_ENOMEM;
@@ -195,9 +233,11 @@ static px_err add (pxi_agent *agent, pxi_root *root, const pxi_dialog_message *m
     pxi_list_add_last (&questions->all, &question->in_all);
     questions->n++;
     int is_fetching = -1;
-    if (root->module->take_question
-            ? !root->module->take_question (&question->shown, message->peer, &is_fetching)
-            : !enqueue (questions, question)) {
+    if (is_for_executor) {
+        pass_to_executor (job->executor, question);
+    } else if (root->module->take_question
+                   ? !root->module->take_question (&question->shown, message->peer, &is_fetching)
+                   : !enqueue (questions, question)) {
         question_free (question);
         return PX_ESTATE;
     }
@@ -216,13 +256,11 @@ static px_err take_new (pxi_agent *agent, const pxi_dialog_message *message)
     const pxi_agent_job *job = pxi_jobs_find (agent, (pxi_job_id){agent->id, message->job});
     if (!job || !job->root)
         return PX_ELOST;
-    if (!job->root->question_context)
-        return PX_ESTATE;
     if (message->size > agent->config.result_size_max)
         return PX_ETOOBIG;
     bool has_room = agent->travel->questions.n < QUESTIONS_MAX || message->peer == agent->id;
     if (has_room && message->kind == PXI_DIALOG_ASK)
-        return add (agent, job->root, message);
+        return add (agent, job, message);
     reply (agent, message, has_room ? PXI_DIALOG_LACK : PXI_DIALOG_HAVE, PX_OK);
     return PX_OK;
 }

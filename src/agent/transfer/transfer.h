@@ -108,6 +108,8 @@ void pxi_asks_take (pxi_agent *agent, const pxi_agent_executor *executor, const 
 void pxi_asks_forget (pxi_agent *agent, uint64_t executor, uint64_t token);
 /* A large message moves on the link to this peer: it is alive, though its replies may have to wait. */
 void pxi_asks_heard (pxi_agent *agent, uint64_t peer);
+/* Take an executor's answer to a PXI_CMD_CHECK; token 0 = it is gone, and answers none. */
+void pxi_questions_checked (pxi_agent *agent, uint64_t executor, const pxi_note_ask *answer);
 /* On any thread but the loop's: as px_peer_question (), px_question_answer () and px_peer_questions_end (). */
 px_err pxi_questions_next (pxi_agent *agent, uint64_t deadline_ns, px_question **next);
 /* `owned` is `bytes` if that is to be freed, or else NULL. */

@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "base/number.h"
+#include "module/scratch.h"
 #include "module/symbols.h"
-#include "snapshot/libraries.h"
 
 /* glibc's header of a block has two words. The second is the distance to the next header, plus these flags. */
 enum { HEADER = 16, FOLLOWS_USED = 1, IS_MAPPED = 2, FLAGS = 7 };

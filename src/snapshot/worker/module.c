@@ -1,6 +1,7 @@
 /* The module of the shared object. Its tasks have the same names as those in snapshot/master.c. */
 #include <peerexec/module.h>
 
+#include "module/load.h"
 #include "snapshot/format.h"
 #include "snapshot/worker/worker.h"
 

@@ -1,5 +1,5 @@
 /* Names are kept rather than addresses, which another library could take after dlclose (). */
-#include "snapshot/libraries.h"
+#include "module/scratch.h"
 
 #include <dlfcn.h>
 #include <link.h>
@@ -17,8 +17,19 @@ typedef struct declared {
 
 static declared *_Atomic all;
 
-/* "libfoo" names libfoo.so.1 and libfoo-2.so, but not libfoobar.so. */
-static bool is_named (const char *path, const char *name)
+PXI_UNCHECKED const px_scratch_def *pxi_scratch_next (uintptr_t *at, uintptr_t end)
+{
+    const uintptr_t step = _Alignof(px_scratch_def);
+    for (*at += -*at % step; *at + sizeof (px_scratch_def) <= end;) {
+        const px_scratch_def *def = (const px_scratch_def *)*at;
+        *at += step;
+        if (def->mark[0] == PX_SCRATCH_MARK_0 && def->mark[1] == PX_SCRATCH_MARK_1)
+            return def;
+    }
+    return NULL;
+}
+
+bool pxi_library_is_named (const char *path, const char *name)
 {
     const char *file = strrchr (path, '/') ? strrchr (path, '/') + 1 : path;
     return !strncmp (file, name, strlen (name)) && strchr (".-", file[strlen (name)]);
@@ -30,7 +41,7 @@ bool pxi_library_is_runtime (const char *path)
                                         "libdl",       "libgcc_s", "libstdc++", "libc++",
                                         "libgfortran", "libgomp",  "libomp",    "libpeerexec"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (is_named (path, names[i]))
+        if (pxi_library_is_named (path, names[i]))
             return true;
     }
     return false;
@@ -39,7 +50,7 @@ bool pxi_library_is_runtime (const char *path)
 bool pxi_library_is_scratch (const char *path)
 {
     for (const declared *at = all; at; at = at->next) {
-        if (is_named (path, at->name))
+        if (pxi_library_is_named (path, at->name))
             return !pxi_library_is_runtime (path);
     }
     return false;
@@ -47,7 +58,8 @@ bool pxi_library_is_scratch (const char *path)
 
 static int is_candidate (struct dl_phdr_info *object, size_t size, void *name)
 {
-    return is_named (object->dlpi_name, name) && !pxi_library_is_runtime (object->dlpi_name);
+    return pxi_library_is_named (object->dlpi_name, name) &&
+           !pxi_library_is_runtime (object->dlpi_name);
 }
 
 px_err pxi_library_declare (const char *name)

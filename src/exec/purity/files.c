@@ -1,0 +1,311 @@
+/* Decides before each call whether a task may use a path, and which path the call gets. A relative path means what it
+ * does at the submitter. Nothing is remembered but checksums, since files change while a job runs. */
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/descriptor.h"
+#include "base/digest.h"
+#include "base/number.h"
+#include "base/print.h"
+#include "exec/fiber.h"
+#include "exec/purity/facts.h"
+#include "module/files.h"
+
+static char offered[PATH_MAX]; /* set before the program's own code runs; "" = no directory */
+
+void pxi_purity_offer_files (const char *directory)
+{
+    pxi_format (offered, sizeof offered, "%s", directory);
+    pxi_hooks_install ();
+}
+
+bool pxi_files_are_offered (void)
+{
+    return *offered != '\0';
+}
+
+/* ---- files that need no question -------------------------------------------------------------- */
+
+static const char *file_name (const char *path)
+{
+    const char *slash = strrchr (path, '/');
+    return slash ? slash + 1 : path;
+}
+
+static bool is_below (const char *path, const char *directory, size_t size)
+{
+    return size && strncmp (path, directory, size) == 0 && (!path[size] || path[size] == '/');
+}
+
+/* `directories` are separated by spaces. */
+static bool is_below_any (const char *path, const char *directories)
+{
+    for (size_t size; (size = strcspn (directories, " "));
+         directories += size + !!directories[size]) {
+        if (is_below (path, directories, size))
+            return true;
+    }
+    return false;
+}
+
+/* Return whether px_task_fetch () has stored the file. */
+static bool is_fetched (const char *path)
+{
+    static const char stock[] = "/files/";
+    const char *name = file_name (path);
+    return name - path >= (ptrdiff_t)strlen (stock) &&
+           strncmp (name - strlen (stock), stock, strlen (stock)) == 0 &&
+           strspn (name, "0123456789abcdef") == PXI_DIGEST_HEX_SIZE - 1;
+}
+
+static bool belongs_to_job (const pxi_pool *pool, const char *path)
+{
+    const char *temporary = pool->config.temporary;
+    const pxi_files *files = pool->config.module->files;
+    return (temporary && is_below (path, temporary, strlen (temporary))) || is_fetched (path) ||
+           (files && is_below (path, files->program, files->name_at - 1)) ||
+           strcmp (path, pool->config.module->path) == 0;
+}
+
+/* A file that the system lacks may be the user's, as in /opt. */
+static bool belongs_to_system (const char *path, pxi_file_access how)
+{
+    if (is_below_any (path, "/dev/shm /dev/fd /dev/stdin /run/media"))
+        return false;
+    if (is_below_any (path, "/proc /sys /dev /run /var/run"))
+        return true;
+    return how != PXI_FILE_WRITTEN &&
+           is_below_any (path, "/usr /lib /lib32 /lib64 /etc /bin /sbin /opt /nix /gnu /snap "
+                               "/var/lib /var/cache") &&
+           access (path, F_OK) == 0;
+}
+
+/* Write the path of the shipped file of this name. */
+static bool find_shipped (const pxi_pool *pool, const char *path, char found[PATH_MAX])
+{
+    const char *shipped =
+        pool ? pxi_files_find (pool->config.module->files, file_name (path)) : NULL;
+    if (shipped)
+        pxi_format (found, PATH_MAX, "%s", shipped);
+    else if (!pool && *offered && *file_name (path))
+        pxi_format (found, PATH_MAX, "%s/%s", offered, file_name (path));
+    else
+        return false;
+    return access (found, F_OK) == 0;
+}
+
+/* ---- questions -------------------------------------------------------------------------------- */
+
+uint64_t pxi_files_checksum (pxi_pool *pool, const char *path)
+{
+    struct stat status;
+    uint64_t checksum = 0;
+    const int fd = open (path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd >= 0 && fstat (fd, &status) == 0 && S_ISREG (status.st_mode)) {
+        const uint64_t changed_ns =
+            (uint64_t)status.st_ctim.tv_sec * PXI_SECOND + (uint64_t)status.st_ctim.tv_nsec;
+        const uint64_t key = pxi_mix64 (pxi_mix64 (status.st_dev ^ changed_ns) + status.st_ino);
+        pthread_mutex_lock (&pool->lock);
+        const bool is_known = pxi_map_get (&pool->purity->checksums, key, &checksum);
+        pthread_mutex_unlock (&pool->lock);
+        /* A second change within the same tick of the file system's clock would go unnoticed. */
+        const bool is_old = changed_ns + PXI_SECOND < pxi_clock_unix_ns ();
+        checksum = is_known ? checksum : pxi_checksum_file (fd);
+        pthread_mutex_lock (&pool->lock);
+        if (is_old)
+            pxi_map_put (&pool->purity->checksums, key, checksum);
+        pthread_mutex_unlock (&pool->lock);
+    }
+    pxi_descriptor_close (fd);
+    return checksum;
+}
+
+static bool ask_facts (const pxi_user *user, const char *path, pxi_path_facts *facts)
+{
+    pxi_bytes *answer =
+        pxi_user_ask (user, (pxi_query){.kind = PXI_QUERY_FILE}, path, strlen (path) + 1, path);
+    if (!answer)
+        return false;
+    const size_t size = pxi_min (pxi_bytes_size (answer), sizeof *facts - 1);
+    memset (facts, 0, offsetof (pxi_path_facts, directory) + 1);
+    memcpy (facts, pxi_bytes_data (answer), size);
+    ((char *)facts)[size] = '\0';
+    pxi_bytes_release (answer);
+    return true;
+}
+
+/* Return whether the file at `own` serves for the submitter's at `path`. */
+static bool serves (const pxi_user *user, const char *path, const pxi_path_facts *there,
+                    const char *own, pxi_file_access access, pxi_path_facts *here)
+{
+    pxi_path_facts_read (own, here);
+    const pxi_path_verdict verdict = pxi_path_verdict_of (there, here, access);
+    if (verdict != PXI_PATH_IF_EQUAL)
+        return verdict == PXI_PATH_SAME;
+    const pxi_query check = {.kind = PXI_QUERY_CONTENT,
+                             .number = pxi_files_checksum (user->pool, own)};
+    pxi_bytes *answer = pxi_user_ask (user, check, path, strlen (path) + 1, path);
+    const bool is_equal = pxi_bytes_size (answer) && *(const uint8_t *)pxi_bytes_data (answer);
+    pxi_bytes_release (answer);
+    return is_equal;
+}
+
+/* Return whether a task that the submitter cannot run means a file of this host. */
+static bool is_workers_own (const char *path, const pxi_path_facts *there, pxi_file_access how)
+{
+    const size_t directory = (size_t)(file_name (path) - path);
+    if (there->file.type)
+        return false;
+    return how != PXI_FILE_WRITTEN || !there->parent.type || access (path, F_OK) == 0 ||
+           (directory == strlen ("/tmp/") && strncmp (path, "/tmp/", directory) == 0) ||
+           (directory == strlen ("/var/tmp/") && strncmp (path, "/var/tmp/", directory) == 0);
+}
+
+static bool refuse_path (const pxi_user *user, const char *path, const pxi_path_facts *there,
+                         const pxi_path_facts *here, pxi_file_access access)
+{
+    const char *host = user->pool->config.peer_name;
+    if (access == PXI_FILE_WRITTEN)
+        return pxi_user_refuse (user,
+                                "it writes to %.200s, which %s does not share with the submitter: "
+                                "return the data as a result, and keep temporary files in $TMPDIR",
+                                path, host);
+    if (S_ISREG (there->file.type))
+        return pxi_user_refuse (user, "it reads %.150s, which %s on %s: add --px-with %.150s", path,
+                                here->file.type ? "differs" : "is missing", host, path);
+    return pxi_user_refuse (
+        user,
+        "it uses %.200s, which is not the same on %s: use a shared file system, "
+        "or pass the data as input",
+        path, host);
+}
+
+static bool compare (const pxi_user *user, const char *path, pxi_file_access access,
+                     char instead[PATH_MAX])
+{
+    pxi_path_facts there, here, shipped;
+    if (access == PXI_FILE_WRITTEN && !pxi_user_counts (user))
+        return false;
+    if (!ask_facts (user, path, &there))
+        return pxi_user_counts (user);
+    if (*path != '/')
+        pxi_format (instead, PATH_MAX, "%s/%s", there.directory, path);
+    const bool is_process_bound = is_below_any (path, "/dev/fd /dev/stdin");
+    if (is_process_bound)
+        return pxi_user_refuse (
+            user, "it reads %.200s, which other hosts do not get: pass the data as input", path);
+    const bool is_same = serves (user, path, &there, *instead ? instead : path, access, &here);
+    if (is_same && (there.file.type || access == PXI_FILE_WRITTEN || !pxi_user_is_homeless (user)))
+        return true;
+    if (access != PXI_FILE_WRITTEN && there.file.type && find_shipped (user->pool, path, instead) &&
+        serves (user, path, &there, instead, access, &shipped))
+        return true;
+    *instead = '\0';
+    if (pxi_user_is_homeless (user) &&
+        (is_workers_own (path, &there, access) ||
+         (access != PXI_FILE_WRITTEN && serves (user, path, &there, path, access, &shipped))))
+        return true;
+    return pxi_user_counts (user) ? refuse_path (user, path, &there, &here, access) : false;
+}
+
+/* ---- uses ------------------------------------------------------------------------------------- */
+
+/* Write the whole path of a file in an open directory, or in the current one of this process. */
+static bool make_absolute (int directory, const char *path, char whole[PATH_MAX])
+{
+    char link[32] = "/proc/self/cwd";
+    if (directory != AT_FDCWD)
+        pxi_format (link, sizeof link, "/proc/self/fd/%d", directory);
+    const ssize_t size = readlink (link, whole, PATH_MAX - 1);
+    return size > 0 &&
+           pxi_format (whole + size, PATH_MAX - (size_t)size, "/%s", path) < PATH_MAX - size;
+}
+
+static bool has_moved (pxi_pool *pool)
+{
+    pthread_mutex_lock (&pool->lock);
+    const bool moved = pool->purity->has_moved;
+    pthread_mutex_unlock (&pool->lock);
+    return moved;
+}
+
+/* Without a submitter to ask, a shipped file stands for any missing one of its name. */
+static void use_unchecked (const pxi_pool *pool, const char *path, pxi_file_access how,
+                           char instead[PATH_MAX])
+{
+    if (how == PXI_FILE_WRITTEN || (pool && pool->config.is_submitter) ||
+        !find_shipped (pool, path, instead) || access (path, F_OK) == 0)
+        *instead = '\0';
+}
+
+bool pxi_files_use (const pxi_user *user, int directory, const char *path, pxi_file_access access,
+                    char instead[PATH_MAX])
+{
+    char whole[PATH_MAX];
+    *instead = '\0';
+    if (!path || !*path || strnlen (path, PATH_MAX) == PATH_MAX)
+        return true;
+    if (*path != '/' && (directory != AT_FDCWD || (user->flags && has_moved (user->pool)))) {
+        if (!make_absolute (directory, path, whole))
+            return true; /* the call fails, too */
+        path = whole;
+    }
+    if (*path == '/' && !strstr (path, "/../") &&
+        (belongs_to_system (path, access) || (user->pool && belongs_to_job (user->pool, path))))
+        return true;
+    if (user->task)
+        pxi_fiber_bind (user->task->fiber);
+    if (user->flags)
+        return compare (user, path, access, instead);
+    use_unchecked (user->pool, path, access, instead);
+    return true;
+}
+
+bool pxi_files_directory (const pxi_user *user, char path[PATH_MAX])
+{
+    pxi_path_facts there;
+    if (has_moved (user->pool) || !ask_facts (user, ".", &there) || !there.directory[0])
+        return false;
+    pxi_format (path, PATH_MAX, "%s", there.directory);
+    return true;
+}
+
+static bool is_loopback (const struct sockaddr_storage *to)
+{
+    const struct in6_addr *six = &((const struct sockaddr_in6 *)to)->sin6_addr;
+    const uint32_t four = ntohl (((const struct sockaddr_in *)to)->sin_addr.s_addr);
+    return to->ss_family == AF_INET
+               ? four >> 24 == IN_LOOPBACKNET || !four
+               : to->ss_family == AF_INET6 &&
+                     (IN6_IS_ADDR_LOOPBACK (six) ||
+                      (IN6_IS_ADDR_V4MAPPED (six) && six->s6_addr[12] == IN_LOOPBACKNET));
+}
+
+/* A local service is the same one only in the same network namespace of the same kernel. */
+bool pxi_files_connect (const pxi_user *user, const void *address, size_t size)
+{
+    struct sockaddr_storage to = {0};
+    pxi_path_facts there, here;
+    memcpy (&to, address, pxi_min (size, sizeof to - 1));
+    const char *name = ((const struct sockaddr_un *)&to)->sun_path;
+    const char *path = to.ss_family == AF_UNIX && *name ? name : "/proc/self/ns/net";
+    if (user->task)
+        pxi_fiber_bind (user->task->fiber);
+    if (!user->flags || pxi_user_is_homeless (user) ||
+        (to.ss_family != AF_UNIX && !is_loopback (&to)) || belongs_to_job (user->pool, path))
+        return true;
+    if (!ask_facts (user, path, &there))
+        return false;
+    pxi_path_facts_read (path, &here);
+    return (there.file.type == here.file.type && (!here.file.type || there.kernel == here.kernel) &&
+            there.file.device == here.file.device && there.file.inode == here.file.inode) ||
+           pxi_user_refuse (user,
+                            "it connects to a local service, which is another one on %s: "
+                            "connect to the host by its name",
+                            user->pool->config.peer_name);
+}

@@ -1,0 +1,333 @@
+/* A worker's checks before and after each run, and the end of a run that does not count. */
+#include "exec/purity/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/number.h"
+#include "base/print.h"
+#include "exec/pool.h"
+#include "exec/talk.h"
+#include "exec/task.h"
+
+enum {
+    LISTS_MAX = 4, /* that the submitter may send for one run, while it finds further variables */
+    VOID_MORE = 2, /* void runs in a row, beyond one for each slot */
+};
+
+static pxi_pool_run *run_of (const pxi_user *user)
+{
+    return user->task ? user->task->fiber->run : NULL;
+}
+
+/* ---- refusals --------------------------------------------------------------------------------- */
+
+/* With the lock. If this process dies, its peer hands back the runs of this task instead of blaming them. */
+static void foresee_death (const pxi_user *user, const char *why)
+{
+    pxi_handback *handback = user->pool->config.handback;
+    if (!handback)
+        return;
+    handback->task = user->task ? run_of (user)->task : PXI_HANDBACK_ALL;
+    pxi_format (handback->why, sizeof handback->why, PXI_DIFFERS "%s", why);
+    handback->is_set = true;
+}
+
+/* With the lock. */
+static void refuse (pxi_pool_run *run, const char *why)
+{
+    if (run->is_refused)
+        return;
+    run->is_refused = run->cannot = true;
+    if (asprintf (&run->refusal, PXI_DIFFERS "%s", why) < 0)
+        run->refusal = NULL;
+}
+
+/* An exit would also end the other subtasks here, which may be of those that start at most once. */
+bool pxi_user_refuse (const pxi_user *user, const char *format, ...)
+{
+    pxi_pool *pool = user->pool;
+    pxi_pool_run *own = run_of (user);
+    char why[PX_WHY_SIZE];
+    va_list arguments;
+    va_start (arguments, format);
+    pxi_format_list (why, sizeof why, format, arguments);
+    va_end (arguments);
+    pxi_print_plain (why);
+    pthread_mutex_lock (&pool->lock);
+    PXI_LIST_EACH_OF (pxi_pool_run, run, in_pool, &pool->runs) {
+        if (!own || run == own)
+            refuse (run, why);
+    }
+    if (!own || own->has_started) {
+        foresee_death (user, why);
+        if (pool->config.handback && (!pool->purity->has_once || (own && own->once)))
+            _exit (1);
+    }
+    pthread_mutex_unlock (&pool->lock);
+    return false;
+}
+
+static void make_void (const pxi_user *user)
+{
+    pthread_mutex_lock (&user->pool->lock);
+    PXI_LIST_EACH_OF (pxi_pool_run, run, in_pool, &user->pool->runs)
+        run->is_void |= !user->task || run == run_of (user);
+    pthread_mutex_unlock (&user->pool->lock);
+}
+
+bool pxi_user_counts (const pxi_user *user)
+{
+    const pxi_pool_run *run = run_of (user);
+    pthread_mutex_lock (&user->pool->lock);
+    const bool counts = !run || !(run->is_refused || run->is_void);
+    pthread_mutex_unlock (&user->pool->lock);
+    return counts;
+}
+
+static void mark_process (pxi_pool *pool)
+{
+    if (!pool->purity->has_marked)
+        pxi_pool_notify (pool, &PXI_NOTICE (TOLD, told, .run = 0));
+    pool->purity->has_marked = true;
+}
+
+void pxi_user_marks_process (const pxi_user *user)
+{
+    pthread_mutex_lock (&user->pool->lock);
+    mark_process (user->pool);
+    pthread_mutex_unlock (&user->pool->lock);
+}
+
+/* ---- questions -------------------------------------------------------------------------------- */
+
+static px_err ask (const pxi_user *user, pxi_query check, const void *more, size_t size,
+                   pxi_bytes **answer)
+{
+    pxi_query sent;
+    memset (&sent, 0, sizeof sent); /* with its padding */
+    sent.mark = PXI_CHECK_MARK;
+    sent.number = check.number;
+    sent.kind = check.kind;
+    sent.task = check.task;
+    sent.is_homeless = pxi_user_is_homeless (user);
+    sent.is_exhausted = check.is_exhausted;
+    sent.is_once = check.is_once;
+    pxi_format (sent.worker, sizeof sent.worker, "%s", user->pool->config.peer_name);
+    pxi_bytes *question = pxi_bytes_new (sizeof sent + size);
+    if (!question)
+        return PX_ENOMEM;
+    memcpy (mempcpy (pxi_bytes_data (question), &sent, sizeof sent), more, size);
+    return pxi_question_ask (user->pool, user->task, question, answer);
+}
+
+/* A submitter that has left compares nothing. In other cases the task must not go on as if it had. */
+pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *more, size_t size,
+                         const char *what)
+{
+    pxi_bytes *answer = NULL;
+    const px_err err = ask (user, question, more, size, &answer);
+    const bool uses_own = question.kind != PXI_QUERY_VARIABLES || err == PX_ELOST;
+    if (err == PX_OK || (pxi_user_is_homeless (user) && uses_own && err != PX_ECANCELLED))
+        return answer;
+    if (err == PX_ECANCELLED || err == PX_ELOST)
+        make_void (user);
+    else
+        pxi_user_refuse (user, "it uses %.200s, which %s cannot compare with the submitter's: %s",
+                         what, user->pool->config.peer_name,
+                         err == PX_ESTATE ? "give the hosts a cluster key" : px_err_text (err));
+    return NULL;
+}
+
+/* ---- variables -------------------------------------------------------------------------------- */
+
+/* Ask once. Return UNLISTED if another question has to follow, and SAME if there is no answer. */
+static pxi_verdict_kind ask_verdict (const pxi_user *user, pxi_query check, uint32_t *version,
+                                     char why[PX_WHY_SIZE])
+{
+    pxi_variables *variables = user->pool->config.module->variables;
+    pxi_query_verdict said = {PXI_VERDICT_DIFFERS, 0};
+    pxi_bytes *described = pxi_variables_describe (variables, check.task, &run_of (user)->stamp);
+    pxi_format (why, PX_WHY_SIZE, "its variables cannot be compared: %s", px_err_text (PX_ENOMEM));
+    if (!described)
+        return PXI_VERDICT_DIFFERS;
+    pxi_bytes *answer = pxi_user_ask (user, check, pxi_bytes_data (described),
+                                      pxi_bytes_size (described), "global variables");
+    pxi_bytes_release (described);
+    if (!answer)
+        return PXI_VERDICT_SAME;
+    if (pxi_bytes_size (answer) >= sizeof said) {
+        const char *rest = (const char *)pxi_bytes_data (answer) + sizeof said;
+        const size_t size = pxi_bytes_size (answer) - sizeof said;
+        memcpy (&said, pxi_bytes_data (answer), sizeof said);
+        if (said.verdict != PXI_VERDICT_UNLISTED)
+            pxi_format (why, PX_WHY_SIZE, "%.*s", (int)pxi_min (size, PX_WHY_SIZE), rest);
+        else if (!pxi_variables_watch (variables, check.task, rest, size))
+            said.verdict = PXI_VERDICT_DIFFERS;
+    }
+    pxi_bytes_release (answer);
+    *version = said.version;
+    return (pxi_verdict_kind)pxi_min (said.verdict, PXI_VERDICT_DIFFERS);
+}
+
+/* While the first runs build a table, each slot may have a void run. After that, the submitter has to have it. */
+static void compare_variables (const pxi_user *user)
+{
+    pxi_pool *pool = user->pool;
+    pxi_pool_run *run = run_of (user);
+    pxi_query check = {.task = run->trail.first_task, .is_once = run->once};
+    pxi_verdict_kind verdict = PXI_VERDICT_UNLISTED;
+    uint32_t version = run->trail.version;
+    char why[PX_WHY_SIZE] = "";
+    run->stamp = pxi_variables_stamp (pool->config.module->variables, check.task);
+    pthread_mutex_lock (&pool->lock);
+    pxi_task_purity *of = pxi_purity_of_task (pool, check.task);
+    if (!of || of->why[0]) {
+        verdict = PXI_VERDICT_DIFFERS;
+        pxi_format (why, sizeof why, "%s", of ? of->why : "memory is short");
+    } else if (of->version >= version && of->stamp == run->stamp && !run->once && !of->n_void) {
+        verdict = PXI_VERDICT_SAME;
+    }
+    check.is_exhausted = of && of->n_void >= pool->config.slots + VOID_MORE;
+    check.number = of && of->n_void >= pool->config.slots ? of->void_ns + 1 : 0;
+    pthread_mutex_unlock (&pool->lock);
+    if (verdict == PXI_VERDICT_SAME)
+        return;
+    for (int i = 0; verdict == PXI_VERDICT_UNLISTED && i < LISTS_MAX; i++)
+        verdict = ask_verdict (user, check, &version, why);
+    pxi_print_plain (why);
+    pthread_mutex_lock (&pool->lock);
+    if (verdict == PXI_VERDICT_SAME && !run->is_void && !run->is_refused) {
+        of->version = version;
+        of->stamp = run->stamp;
+    } else if (verdict == PXI_VERDICT_UNSURE && !run->once) {
+        run->is_void = run->builds = true;
+        foresee_death (user, why);
+    } else if (verdict != PXI_VERDICT_SAME) {
+        refuse (run, why);
+        if (of && !run->once)
+            pxi_format (of->why, sizeof of->why, "%s", why);
+    }
+    pthread_mutex_unlock (&pool->lock);
+}
+
+/* ---- runs ------------------------------------------------------------------------------------- */
+
+/* After a failover, the submitter cannot be asked. */
+static void compare_as_standby (const pxi_user *user)
+{
+    const pxi_executor_config *config = &user->pool->config;
+    if (pxi_variables_lenient_key (config->module->variables, run_of (user)->task) !=
+        config->variables_key)
+        pxi_user_refuse (user,
+                         "it reads global variables that have other values on %s than they had "
+                         "at the submitter: add PX_GLOBAL (), or pass the values as input",
+                         config->peer_name);
+}
+
+static bool is_checked (const pxi_pool *pool, const pxi_pool_run *run)
+{
+    return pool->purity && !pool->config.is_submitter && (run->trail.flags & PXI_TRAIL_CHECKED);
+}
+
+static void begin_checks (const pxi_user *user)
+{
+    pxi_pool *pool = user->pool;
+    const pxi_pool_run *run = run_of (user);
+    if (!pool->purity->has_locale || run->once) {
+        pthread_mutex_lock (&pool->lock);
+        pool->purity->flags = run->trail.flags;
+        pool->purity->has_once |= run->once;
+        pthread_mutex_unlock (&pool->lock);
+        if (pool->config.handback)
+            pxi_hooks_claim_threads (pool);
+    }
+    if (!pxi_hooks_install ())
+        pxi_user_refuse (user, "the files that it uses cannot be watched on %s",
+                         pool->config.peer_name);
+    else if (pxi_settings_use_locale (user) && run->trail.version &&
+             run->trail.first_task < pool->config.module->n_tasks)
+        compare_variables (user);
+}
+
+bool pxi_purity_begin_run (px_task *root)
+{
+    pxi_pool *pool = root->fiber->pool;
+    pxi_pool_run *run = root->fiber->run;
+    const pxi_module *module = pool->config.module;
+    const pxi_user user = {pool, root, run->trail.flags};
+    if (!pool->purity)
+        return true;
+    root->fiber->thread->is_in_library = true;
+    if (pool->config.is_submitter && !run->trail.n_hops)
+        pxi_variables_begin_job (module->variables);
+    if (is_checked (pool, run)) {
+        begin_checks (&user);
+    } else {
+        /* A memoized result must not outlive the files that it was computed from. */
+        if (module->n_shared || (!pool->config.is_submitter && module->files))
+            pool->shares_nothing = !pxi_hooks_install ();
+        if (!run->trail.n_hops && !pool->config.is_submitter && pool->config.variables_key)
+            compare_as_standby (&user);
+    }
+    root->fiber->thread->is_in_library = false;
+    pthread_mutex_lock (&pool->lock);
+    const bool may_start = run->has_started = !run->is_refused && (!run->is_void || run->builds);
+    pthread_mutex_unlock (&pool->lock);
+    return may_start;
+}
+
+/* With the lock. */
+static void replace_outcome (pxi_pool *pool, pxi_item *root)
+{
+    pxi_pool_run *run = root->run;
+    char name[PX_TASK_NAME_SIZE];
+    if (run->once && run->has_started)
+        refuse (run, "it has changed a global variable, or has lost contact with the submitter: "
+                     "return values as results");
+    root->code = run->is_refused ? PX_EDIFFERS : PX_ELOST;
+    run->is_void = !run->is_refused && !run->once;
+    run->cannot = !run->is_void && run->trail.n_hops && !(run->once && run->has_started) &&
+                  !(run->is_refused && (run->trail.flags & PXI_TRAIL_HOMELESS));
+    pxi_failures_fini (&root->failures);
+    pxi_failures_fini (&run->failed);
+    pxi_failures_fini (&run->notes);
+    pxi_pool_name_task (pool, root, name);
+    const px_failure failure = {.code = PX_EDIFFERS,
+                                .attempt = run->attempt,
+                                .task = name,
+                                .peer = pool->config.peer_name,
+                                .message = run->refusal ? run->refusal : px_err_text (PX_EDIFFERS)};
+    if (run->is_refused)
+        pxi_failures_add (&root->failures, &failure, 0);
+}
+
+void pxi_purity_end_run (pxi_pool *pool, pxi_item *root)
+{
+    pxi_pool_run *run = root->run;
+    if (!pool->purity)
+        return;
+    if (pool->config.is_submitter && !run->trail.n_hops && run->has_started)
+        pxi_variables_end_job (pool->config.module->variables);
+    const bool has_variables = is_checked (pool, run) && run->has_started && run->trail.version &&
+                               run->trail.first_task < pool->config.module->n_tasks;
+    const bool has_changed =
+        has_variables && !pxi_variables_are_unchanged (pool->config.module->variables,
+                                                       run->trail.first_task, run->stamp);
+    pthread_mutex_lock (&pool->lock);
+    pxi_task_purity *of = has_variables ? pxi_purity_of_task (pool, run->trail.first_task) : NULL;
+    run->is_void |= has_changed;
+    if (has_changed)
+        mark_process (pool);
+    if (of) {
+        of->n_void = run->is_void ? of->n_void + 1 : 0;
+        of->void_ns = run->is_void ? pxi_max (of->void_ns, atomic_load (&run->slot_ns)) : 0;
+    }
+    if (run->is_void || run->is_refused)
+        replace_outcome (pool, root);
+    else if (pool->config.handback && pool->config.handback->task == run->task)
+        pool->config.handback->is_set = false;
+    pthread_mutex_unlock (&pool->lock);
+}

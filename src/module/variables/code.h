@@ -1,0 +1,47 @@
+/* The addresses that machine code refers to. Any thread. */
+#ifndef PXI_MODULE_VARIABLES_CODE_H
+#define PXI_MODULE_VARIABLES_CODE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Bits that say what an instruction does with an address. */
+enum {
+    PXI_ACCESS_READ = 1,
+    PXI_ACCESS_WRITE = 2,
+    PXI_ACCESS_INDEXED = 4, /* the address is a base, so all of the variable may be used */
+    PXI_ACCESS_JUMP = 8,
+    PXI_ACCESS_ASSUMED = 16, /* in a stripped file, the address of an earlier piece of data */
+    PXI_ACCESS_TAKEN = PXI_ACCESS_READ | PXI_ACCESS_WRITE | PXI_ACCESS_INDEXED,
+};
+
+typedef struct pxi_reference {
+    uintptr_t address;
+    uint8_t access; /* 0 = `address` is a number that the code computes with */
+    uint8_t size;   /* bytes at most, unless the access is indexed */
+} pxi_reference;
+
+/* Code of one function, with what its file says about addresses. */
+typedef struct pxi_code {
+    const uint8_t *begin;
+    size_t size;
+    bool is_fixed; /* the file is not position-independent, so any number may be an address */
+    uintptr_t got; /* origin of the offsets in large code models */
+} pxi_code;
+
+typedef void pxi_reference_fn (void *context, pxi_reference reference);
+
+/* Call `take` for each reference. Some may be no addresses at all. Return false at an unknown instruction. */
+bool pxi_code_references (const pxi_code *code, pxi_reference_fn *take, void *context);
+/* Return the word through which the linker's stub at this address jumps; 0 = it is no stub. 16 bytes are readable. */
+uintptr_t pxi_code_stub (const uint8_t *stub);
+
+/* Compilers for arm64 reach all the variables of a source file from one address. */
+#ifdef __x86_64__
+enum { PXI_CODE_HAS_ANCHORS = false };
+#else
+enum { PXI_CODE_HAS_ANCHORS = true };
+#endif
+
+#endif
