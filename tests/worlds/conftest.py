@@ -48,6 +48,8 @@ def pytest_addoption(parser):
                     help='the seeds of test_generated_loops.py')
     group.addoption('--nest-seeds', type=seed_range, metavar='FIRST[-LAST]', default=range(12),
                     help='the seeds of test_generated_nests.py')
+    group.addoption('--task-seeds', type=seed_range, metavar='FIRST[-LAST]', default=range(10),
+                    help='the seeds of test_generated_tasks.py')
     group.addoption('--kernel-seeds', type=seed_range, metavar='FIRST[-LAST]',
                     help='the seeds of test_generated_kernels.py')
     group.addoption('--loop-program', metavar='FILE', help='a build of loops.c to use for all of them')
@@ -65,6 +67,8 @@ def pytest_generate_tests(metafunc):
         metafunc.parametrize('loop_seed', metafunc.config.option.loop_seeds)
     if 'nest_seed' in metafunc.fixturenames:
         metafunc.parametrize('nest_seed', metafunc.config.option.nest_seeds)
+    if 'task_seed' in metafunc.fixturenames:
+        metafunc.parametrize('task_seed', metafunc.config.option.task_seeds)
     if metafunc.function.__name__ == 'test_case':
         option = metafunc.config.option
         first = int(time.time()) * 10  # four seeds for each second are more than a soak can play

@@ -17,6 +17,8 @@ endforeach
 run_target('worlds', depends: worlds_needs, command: [python, files('worlds.py'), meson.project_build_root(), '60'])
 
 # ---- snapshot loops; the test compiles its program in several ways ----
+test('worlds-tasks', pytest, args: files('test_generated_tasks.py'), protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 900,
+  depends: cluster_fixture_needs)
 if host_machine.cpu_family() == 'x86_64'
   test('worlds-loops', pytest, args: files('test_generated_loops.py'), protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600,
     depends: [peerd, px_exec, peerexec_static, executable('loops', 'loops.c', dependencies: [peerexec_dep, thread_dep]),

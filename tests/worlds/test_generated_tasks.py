@@ -1,0 +1,109 @@
+"""Generated programs give the same answer on a cluster as on one host, whatever their tasks use. task_uses.py has the uses.
+
+    pytest-3 tests/worlds/test_generated_tasks.py -k drawn --task-seeds=100-200"""
+
+import random
+import re
+
+import pytest
+
+import task_uses
+from cluster_fixture import USER
+from task_uses import CPP_STARTS, STARTS, USES
+
+BUILDS = {'fast': ['-O2'], 'plain': ['-O0'], 'fixed': ['-O3', '-fno-pie', '-no-pie'], 'stripped': ['-O2', '-s']}
+PAUSE_US = 4000  # of each leaf at the submitter, so that workers get some
+
+
+def prepare(cluster, n_workers=1):
+    """Start the workers, and write the files that tasks use."""
+    workers = [cluster.add_worker('--slots', 2) for _ in range(n_workers)]
+    for host in cluster.hosts:
+        host.put(USER, 'tmp/equal.txt', 'the same everywhere\n')
+        host.put(USER, 'tmp/other.txt', 'b\n' if host in workers else 'a\n')
+    cluster.put('data/input.txt', '1234\n')
+    cluster.put('data/shipped.txt', 'shipped\n')
+
+
+def make(cluster, parts, style, is_cpp):
+    """Compile the program, and return its answers on one host."""
+    # Without names, the variables of one task may count for the others, too.
+    cluster.put('tasks.c', task_uses.program(parts, waits=style != 'stripped' or len(parts) == 1))
+    cluster.put('model.c', task_uses.LIBRARY)
+    flags = cluster.run('pkg-config', '--cflags', '--libs', 'peerexec').output.split()
+    language = ['c++', '-std=c++17', '-xc++'] if is_cpp else ['cc', '-D_GNU_SOURCE']
+    for command in (['cc', '-shared', '-fPIC', '-O2', *(['-s'] if style == 'stripped' else []), '-o', 'libmodel.so', 'model.c'],
+                    [*language, *BUILDS[style], '-w', '-o', 'tasks', 'tasks.c', '-L.', '-lmodel', '-Wl,-rpath,$ORIGIN',
+                     *flags]):
+        built = cluster.run(*command)
+        assert built.code == 0, built.errors
+    alone, _ = play(cluster, 0, '--px-cluster', 'none')
+    assert len(alone) == len(parts) and 'failed' not in alone.values()
+    return alone
+
+
+def play(cluster, pause_us, *options):
+    """Return the line of each job by its name, and the messages."""
+    for log in cluster.project.glob('*.log'):
+        log.unlink()
+    done = cluster.run('./tasks', 'given', pause_us, '--px-slots', 1, '--px-with', 'data/shipped.txt', *options,
+                       **task_uses.ENVIRONMENT)
+    assert done.code == 0, done.errors
+    return dict(line.split(' ', 1) for line in done.output.splitlines()), done.errors
+
+
+def check_cluster(cluster, parts, alone, is_precise):
+    found, messages = play(cluster, PAUSE_US, '--px-want', len(cluster.workers))
+    assert found == alone, messages
+    reasons = [use.reason.replace('far1', r'far\d') for use, _ in parts if use.reason]
+    for line in messages.splitlines():
+        assert 'the task runs only on this host, because it ' in line, messages
+        assert not is_precise or any(re.search(reason, line) for reason in reasons), line
+    for worker in cluster.workers:
+        assert not list(worker.root.glob('home/**/*.log'))
+
+
+def check_not_here(cluster, parts, alone):
+    found, messages = play(cluster, 0, '--px-not-here')
+    for use, _ in parts:
+        if use.is_workers_own:
+            assert found[use.name] != 'failed', messages
+        elif use.reason:
+            assert found[use.name] == 'failed' and re.search(use.reason, messages), (use.name, messages)
+        else:
+            assert found[use.name] == alone[use.name], (use.name, messages)
+
+
+@pytest.mark.parametrize('style', BUILDS)
+@pytest.mark.parametrize('is_cpp', [False, True], ids=['c', 'cpp'])
+@pytest.mark.parametrize('runs_anywhere', [True, False], ids=['anywhere', 'at-home'])
+def test_each_use(cluster, runs_anywhere, is_cpp, style):
+    parts = [(use, 'lambda' if is_cpp else 'map') for use in USES
+             if use.is_cpp == is_cpp and runs_anywhere == (not use.reason)]
+    prepare(cluster)
+    alone = make(cluster, parts, style, is_cpp)
+    check_cluster(cluster, parts, alone, style != 'stripped')
+    if style != 'stripped':
+        check_not_here(cluster, parts, alone)
+
+
+def test_a_stripped_program_still_runs_remotely(cluster):
+    prepare(cluster)
+    for use in USES:
+        if not use.reason and (not use.is_cpp or use.name in ('containers', 'local_static')):
+            parts = [(use, 'lambda' if use.is_cpp else 'map')]
+            alone = make(cluster, parts, 'stripped', use.is_cpp)
+            check_cluster(cluster, parts, alone, is_precise=True)
+            check_not_here(cluster, parts, alone)
+
+
+def test_a_drawn_program(cluster, task_seed):
+    draw = random.Random(task_seed)
+    is_cpp, style = task_seed % 4 == 0, draw.choice(list(BUILDS))
+    starts = [*STARTS, *(CPP_STARTS if is_cpp else ())]
+    parts = [(use, draw.choice(starts)) for use in draw.sample([use for use in USES if is_cpp or not use.is_cpp], 8)]
+    print(style, *(f'{use.name}:{start}' for use, start in parts))
+    prepare(cluster, n_workers=2)
+    alone = make(cluster, parts, style, is_cpp)
+    check_cluster(cluster, parts, alone, style != 'stripped')
+    assert play(cluster, PAUSE_US, '--px-cluster', 'none', '--px-local', 1)[0] == alone
