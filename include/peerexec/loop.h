@@ -169,6 +169,7 @@ PX_API px_err px_snapshot_exclude (const void *address, size_t size);
 /** Declare the memory of a loaded shared library as scratch in all later loops, such as "libfoo" or "libfoo.so.1".
  *  That memory consists of the library's variables and, with glibc's allocator, the heap blocks and mappings that only
  *  they lead to. Remote changes to it are discarded, so no result may depend on them. Local items still share it.
+ *  The library's variables also do not keep tasks at the submitter, if you call this before the first job.
  *  Errors:    PX_EINVAL if no such library is loaded, or if it is a language's runtime, such as libc. PX_ENOMEM.
  *  Threads:   Call it from any thread, but not from an item.
  *  Since:     0.6 */

@@ -190,8 +190,8 @@ typedef struct px_global_def {
 #define PX_GLOBALS_SIZE_MAX 2048
 
 /** Send the value of a global variable to every host that works on a job. Write `PX_GLOBAL (variable);` after the
- *  variable's definition, in a program that uses px_start () or px_main (). Without this macro, remote tasks see the
- *  variable's initial value.
+ *  variable's definition, in a program that uses px_start () or px_main (). Without this macro, a task that reads the
+ *  variable runs only at the submitter if other hosts have another value, or fails with PX_EDIFFERS if it cannot.
  *
  *  With it, tasks on every host see the value that the variable had when the program submitted their job. Set the
  *  variable before you submit a job, and do not change it while a job runs.
@@ -227,9 +227,9 @@ typedef struct px_scratch_def {
 #define PX_SCRATCH_MARK_1 UINT64_C (0x9c41e7b35d026863)
 
 /** Declare that a global or static variable does not affect results, because it is a cache, a buffer or a statistic.
- *  Write `PX_SCRATCH (variable);` after the variable's definition, at file scope or in its function. The program then
- *  does not warn if remote tasks change the variable, or if its value differs between hosts. The items of parallel
- *  loops (loop.h) may change it, too.
+ *  Write `PX_SCRATCH (variable);` after the variable's definition, at file scope or in its function. Tasks then run on
+ *  other hosts even if they change the variable, or if its value differs there, and the variable is not part of the key
+ *  of memoized results. The items of parallel loops (loop.h) may change it, too.
  *  Since:     0.5 */
 #define PX_SCRATCH(variable) PX_SCRATCH_NUMBERED (variable, __COUNTER__)
 #define PX_SCRATCH_NUMBERED(variable, number) PX_SCRATCH_PARTS (variable, number)
