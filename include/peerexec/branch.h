@@ -158,9 +158,9 @@ PX_API px_err px_branch_cancel (px_branch branch);
  *  Since:     0.1 */
 PX_API px_err px_branch_close (px_branch branch);
 
-/** Return the broadcast data of the calling subtask's branch, or else that of its nearest ancestor that has some. Return
- *  NULL if there is none. The data is aligned to 16 bytes. Do not write to it, because all subtasks on a peer use the
- *  same copy.
+/** Return the broadcast data of the calling subtask's branch, or else that of its nearest ancestor that has some.
+ *  Return NULL if there is none. The data is aligned to 16 bytes. Do not write to it, because all subtasks on a peer
+ *  use the same copy.
  *  Units:     *size receives the size in bytes, or 0 if there is no data. `size` may be NULL.
  *  Ownership: The branch owns the data, which is valid until the task returns.
  *  Threads:   Call it only from the task itself.

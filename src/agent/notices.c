@@ -57,15 +57,18 @@ pxi_bytes *pxi_notices_failure (pxi_agent *agent, const pxi_module *module, uint
     return failure_at (agent->name, module, task, attempt, code, message);
 }
 
-/* Copy the first thing that a peer has said of a subtask, if it has said anything. */
-static void copy_word (const pxi_bytes *said, char word[PXI_TEXT_MAX])
+/* Copy the first thing that a peer has said of a subtask. A task that differs there is no fault of the peer, so that is
+ * only logged. */
+static void copy_word (pxi_agent *agent, const pxi_bytes *said, char word[PXI_TEXT_MAX])
 {
     pxi_chain chain;
     word[0] = 0;
     if (pxi_bytes_size (said) == 0 || pxi_chain_decode (said, &chain) != PX_OK)
         return;
-    if (chain.n_failures &&
-        chain.failures[0].code != PX_EDIFFERS) /* that is no fault of the peer */
+    if (chain.n_failures && chain.failures[0].code == PX_EDIFFERS)
+        pxi_log (&agent->log, PX_LOG_WARNING, "purity", "%s: %s", chain.failures[0].task,
+                 chain.failures[0].message);
+    else if (chain.n_failures)
         pxi_format (word, PXI_TEXT_MAX, "%s", chain.failures[0].message);
     pxi_chain_fini (&chain);
 }
@@ -75,7 +78,7 @@ pxi_bytes *pxi_notices_lost (pxi_agent *agent, const pxi_module *module, const p
 {
     char word[PXI_TEXT_MAX], message[PXI_TEXT_MAX];
     const char *peer = pxi_mail_name (agent, action->peer);
-    copy_word (said, word);
+    copy_word (agent, said, word);
     pxi_bytes_release (said);
     if (word[0])
         pxi_format (message, sizeof message,
@@ -118,7 +121,7 @@ void pxi_notices_returned (pxi_agent *agent, const pxi_module *module, uint64_t 
                            const pxi_bytes *said)
 {
     char word[PXI_TEXT_MAX];
-    copy_word (said, word);
+    copy_word (agent, said, word);
     if (word[0])
         pxi_reasons_note (agent, peer, module->key, word, strlen (word));
 }

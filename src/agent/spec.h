@@ -80,8 +80,8 @@ px_err pxi_spec_set (pxi_bytes **bytes, const char *point, char *why);
 px_err pxi_spec_set_start (pxi_bytes **bytes, uint64_t start_ns, char *why);
 /* Replace the specification by one with these values, at most PX_GLOBALS_SIZE_MAX bytes. Errors as above. */
 px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, char *why);
-/* Replace the specification by one with "px:variables:" and the 16 digits of pxi_executor_config.variables_key. Errors as
- * above. */
+/* Replace the specification by one with "px:variables:" and the 16 digits of pxi_executor_config.variables_key.
+ * Errors as above. */
 px_err pxi_spec_set_variables (pxi_bytes **bytes, uint64_t key, char *why);
 /* Replace the specification by one with an owner. Errors as above. */
 px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority, char *why);

@@ -31,6 +31,18 @@ static bool is_quoted (const px_outcome *outcome, const px_failure *failure)
     return false;
 }
 
+/* All subtasks of a task that cannot leave the submitter fail for the same reason. */
+static bool is_repeated (const px_outcome *outcome, const px_failure *failure)
+{
+    for (const px_failure *other = outcome->failures; other < failure; other++) {
+        if (other->code == PX_EDIFFERS && failure->code == PX_EDIFFERS &&
+            strcmp (other->task, failure->task) == 0 &&
+            strcmp (other->message, failure->message) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void print_failure (pxi_printer *to, const px_outcome *outcome, const px_failure *failure)
 {
     uint32_t indent = failure->level < INDENT_LEVELS_MAX ? failure->level : INDENT_LEVELS_MAX;
@@ -59,8 +71,10 @@ size_t px_outcome_print (const px_outcome *outcome, char *text, size_t text_size
         text[0] = '\0';
     if (outcome->code == PX_OK && !outcome->n_failures)
         pxi_print (&to, "no error\n");
-    for (size_t i = 0; i < outcome->n_failures; i++)
-        print_failure (&to, outcome, &outcome->failures[i]);
+    for (size_t i = 0; i < outcome->n_failures; i++) {
+        if (!is_repeated (outcome, &outcome->failures[i]))
+            print_failure (&to, outcome, &outcome->failures[i]);
+    }
     if (outcome->n_failures_dropped)
         pxi_print (&to, "and %zu more failure%s\n", outcome->n_failures_dropped,
                    outcome->n_failures_dropped == 1 ? "" : "s");

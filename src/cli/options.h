@@ -90,7 +90,7 @@ typedef struct option_entry {
 #define FILES_ENTRIES(with_at, also_at)                                                            \
     {LIST ("with", with_at, "FILE",                                                                \
            "ship FILE to remote hosts with the program: a shared library, or data that tasks "     \
-           "open with px_task_file () (repeatable)")},                                             \
+           "read (repeatable)")},                                                                  \
     {                                                                                              \
         LIST ("also", also_at, "FILE",                                                             \
               "also ship FILE, a build of the same program for another CPU architecture "          \

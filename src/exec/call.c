@@ -66,10 +66,11 @@ void px_spawn_cancel (px_task *task, const px_subtask *subtask)
 }
 
 /* The call that this thread is packing. */
-static _Thread_local struct {
+struct packed_call {
     const pxi_module *module; /* NULL = none */
     uint32_t task;
-} packed_call __attribute__ ((tls_model ("initial-exec")));
+};
+static _Thread_local struct packed_call packed_call __attribute__ ((tls_model ("initial-exec")));
 
 bool pxi_call_reaches (const void *function)
 {

@@ -10,8 +10,8 @@
 #include "exec/task.h"
 #include "exec/wait.h"
 
-#define LOOK_NS                                                                                    \
-    (100 * PXI_MS) /* between two looks of a thread without a task at whether the job goes on */
+/* Between two looks of a thread without a task at whether the job goes on. */
+#define LOOK_NS (100 * PXI_MS)
 
 typedef struct waiter {
     pxi_list in_pool;

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/sized.h"
 #include "module/load.h"
+#include "module/variables/variables.h"
 
 px_err pxi_values_add (pxi_module *module, const px_module_def *def, char *why)
 {
@@ -43,7 +44,13 @@ bool pxi_values_set (const pxi_module *module, const void *values, size_t size)
     const char *at = values;
     if (size != module->values_size)
         return false;
-    for (size_t i = 0; i < module->n_globals; at += module->globals[i++]->value_size)
-        memcpy (module->globals[i]->address, at, module->globals[i]->value_size);
+    for (size_t i = 0; i < module->n_globals; at += module->globals[i++]->value_size) {
+        const px_global_def *global = module->globals[i];
+        if (memcmp (global->address, at, global->value_size) == 0)
+            continue;
+        memcpy (global->address, at, global->value_size);
+        if (module->variables)
+            pxi_variables_forget (module->variables, global->address);
+    }
     return true;
 }

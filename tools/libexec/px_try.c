@@ -5,6 +5,7 @@
  * numbers that nobody seeds begin with others. */
 #undef _FILE_OFFSET_BITS /* it would make one function of open () and open64 () */
 #include <dlfcn.h>
+#include <elf.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -86,6 +87,13 @@ static bool is_elsewhere (const char *path)
     return found;
 }
 
+/* The library reads the symbols of the program and its libraries, in the thread of a task. */
+static bool is_program (int fd)
+{
+    char magic[SELFMAG];
+    return pread (fd, magic, SELFMAG, 0) == SELFMAG && memcmp (magic, ELFMAG, SELFMAG) == 0;
+}
+
 /* A task has opened a file to read it. */
 static void note_file (int fd)
 {
@@ -97,7 +105,7 @@ static void note_file (int fd)
     if (strcmp (path, "/dev/urandom") == 0 || strcmp (path, "/dev/random") == 0)
         note ("chance", path, "");
     else if (size > 0 && fstat (fd, &status) == 0 && S_ISREG (status.st_mode) &&
-             !is_elsewhere (path))
+             !is_elsewhere (path) && !is_program (fd))
         note ("file", path, "");
 }
 

@@ -441,6 +441,8 @@ static int report (const struct settings *settings, struct summary *summary, px_
         least (px_job_bystanders (job, summary->bystanders, SHARES_MAX), SHARES_MAX);
     summary->progress.size = sizeof summary->progress;
     px_job_progress_read (job, &summary->progress);
+    for (size_t i = 0; settings->is_tried && i < summary->outcome.n_failures; i++)
+        pxi_try_note_failure (&summary->outcome.failures[i]);
     int code = exit_code (summary->outcome.code, cancelled);
     if (!print_result (&summary->outcome, settings->quiet))
         code = complain ("standard output", strerror (errno));

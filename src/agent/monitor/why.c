@@ -113,12 +113,13 @@ static const char *explain (const pxi_agent *agent, const char *name, px_answer 
         if (task && task->is_meant)
             return NULL;
         return "because the program or a file that is shipped with it has changed: to keep results "
-               "when the program is rebuilt, give the task a version in PX_TASK_SHARED ()";
+               "when the program is rebuilt, give the task a version in PX_TASK_MEMOIZED ()";
     case PX_ANSWER_ROOM:
         return "because they were evicted from the result cache: raise --results-mib";
     case PX_ANSWER_BOUND:
-        return "because the task uses px_tunable (), px_best () or px_for (): such results depend "
-               "on their job, and cannot be reused by another job";
+        return "because the task uses a file, the environment, px_tunable (), px_best () or px_for "
+               "(): "
+               "such results depend on their job, and cannot be reused by another job";
     default:
         return NULL;
     }

@@ -1,4 +1,4 @@
-/* What a host knows about a path, and the rule that says from two such records whether a task may use it. */
+/* A host's facts about a path, and the rule that says from two such records whether a task may use it. */
 #ifndef PXI_EXEC_PURITY_FACTS_H
 #define PXI_EXEC_PURITY_FACTS_H
 

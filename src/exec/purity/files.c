@@ -189,6 +189,7 @@ static bool compare (const pxi_user *user, const char *path, pxi_file_access acc
                      char instead[PATH_MAX])
 {
     pxi_path_facts there, here, shipped;
+    char copy[PATH_MAX];
     if (access == PXI_FILE_WRITTEN && !pxi_user_counts (user))
         return false;
     if (!ask_facts (user, path, &there))
@@ -199,11 +200,13 @@ static bool compare (const pxi_user *user, const char *path, pxi_file_access acc
     if (is_process_bound)
         return pxi_user_refuse (
             user, "it reads %.200s, which other hosts do not get: pass the data as input", path);
+    if (access != PXI_FILE_WRITTEN && there.file.type && find_shipped (user->pool, path, copy) &&
+        serves (user, path, &there, copy, access, &shipped)) {
+        strcpy (instead, copy);
+        return true;
+    }
     const bool is_same = serves (user, path, &there, *instead ? instead : path, access, &here);
     if (is_same && (there.file.type || access == PXI_FILE_WRITTEN || !pxi_user_is_homeless (user)))
-        return true;
-    if (access != PXI_FILE_WRITTEN && there.file.type && find_shipped (user->pool, path, instead) &&
-        serves (user, path, &there, instead, access, &shipped))
         return true;
     *instead = '\0';
     if (pxi_user_is_homeless (user) &&
@@ -255,11 +258,12 @@ bool pxi_files_use (const pxi_user *user, int directory, const char *path, pxi_f
             return true; /* the call fails, too */
         path = whole;
     }
-    if (*path == '/' && !strstr (path, "/../") &&
-        (belongs_to_system (path, access) || (user->pool && belongs_to_job (user->pool, path))))
+    const bool is_plain = *path == '/' && !strstr (path, "/../");
+    if (is_plain && user->pool && belongs_to_job (user->pool, path))
         return true;
-    if (user->task)
-        pxi_fiber_bind (user->task->fiber);
+    pxi_user_binds (user);
+    if (is_plain && belongs_to_system (path, access))
+        return true;
     if (user->flags)
         return compare (user, path, access, instead);
     use_unchecked (user->pool, path, access, instead);
@@ -294,8 +298,7 @@ bool pxi_files_connect (const pxi_user *user, const void *address, size_t size)
     memcpy (&to, address, pxi_min (size, sizeof to - 1));
     const char *name = ((const struct sockaddr_un *)&to)->sun_path;
     const char *path = to.ss_family == AF_UNIX && *name ? name : "/proc/self/ns/net";
-    if (user->task)
-        pxi_fiber_bind (user->task->fiber);
+    pxi_user_binds (user);
     if (!user->flags || pxi_user_is_homeless (user) ||
         (to.ss_family != AF_UNIX && !is_loopback (&to)) || belongs_to_job (user->pool, path))
         return true;

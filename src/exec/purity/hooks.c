@@ -228,7 +228,7 @@ static bool use (call *one)
     }
     if (one->user.task && kind != PXI_HOOK_USES_CXX_LOCALE && kind != PXI_HOOK_SEEDS &&
         !(kind == PXI_HOOK_DRAWS && one->user.task->fiber->run->is_seeded))
-        pxi_fiber_bind (one->user.task->fiber);
+        pxi_user_binds (&one->user);
     if (kind == PXI_HOOK_SEEDS || one->user.flags)
         return use_process (one);
     return true;

@@ -50,7 +50,7 @@ pxi_task_purity *pxi_purity_of_task (pxi_pool *pool, uint32_t task)
     return purity->tasks ? &purity->tasks[task] : NULL;
 }
 
-/* A worker passes on what has come with its own run. The steps of kernels on resident buffers are the library's code. */
+/* A worker passes on what has come with its own run. The steps of resident kernels are the library's code. */
 void pxi_purity_mark (pxi_pool *pool, const pxi_item *item, bool is_new_branch,
                       const pxi_attempt *before, pxi_attempt *attempt)
 {

@@ -8,6 +8,7 @@
 
 #include "base/number.h"
 #include "base/print.h"
+#include "exec/fiber.h"
 #include "exec/pool.h"
 #include "exec/talk.h"
 #include "exec/task.h"
@@ -85,6 +86,13 @@ bool pxi_user_counts (const pxi_user *user)
     const bool counts = !run || !(run->is_refused || run->is_void);
     pthread_mutex_unlock (&user->pool->lock);
     return counts;
+}
+
+/* --verify lets bound results differ, so none is bound without need. */
+void pxi_user_binds (const pxi_user *user)
+{
+    if (user->task && user->pool->config.module->n_shared)
+        pxi_fiber_bind (user->task->fiber);
 }
 
 static void mark_process (pxi_pool *pool)

@@ -219,8 +219,7 @@ bool pxi_settings_read (const pxi_user *user, const char *name, char **value)
     pxi_pool *pool = user->pool;
     if (!pool || belongs_to_host (name))
         return false;
-    if (user->task)
-        pxi_fiber_bind (user->task->fiber);
+    pxi_user_binds (user);
     if (!user->flags)
         return false;
     pthread_mutex_lock (&pool->lock);

@@ -11,7 +11,7 @@
 
 /* Each with what follows the question, and with its answer. */
 typedef enum pxi_query_kind {
-    PXI_QUERY_VARIABLES, /* their description, with void_ns as `number` or 0: a pxi_query_verdict, and its list or reason */
+    PXI_QUERY_VARIABLES, /* their description, and void_ns as `number`: a pxi_query_verdict, and a list or reason */
     PXI_QUERY_FILE,        /* a path: pxi_path_facts */
     PXI_QUERY_CONTENT,     /* a path: one byte, 1 = the file has the checksum `number` */
     PXI_QUERY_ENVIRONMENT, /* a name: a pxi_setting_kind as one byte, and the value */
@@ -89,6 +89,8 @@ pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *m
 bool pxi_user_refuse (const pxi_user *user, const char *format, ...) PX_PRINTF (2, 3);
 /* Return whether the run's result can still count. */
 bool pxi_user_counts (const pxi_user *user);
+/* Keep other jobs from reusing the results of the task and its ancestors. */
+void pxi_user_binds (const pxi_user *user);
 /* Keep this process from the jobs of other submitters. */
 void pxi_user_marks_process (const pxi_user *user);
 

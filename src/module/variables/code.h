@@ -13,6 +13,7 @@ enum {
     PXI_ACCESS_INDEXED = 4, /* the address is a base, so all of the variable may be used */
     PXI_ACCESS_JUMP = 8,
     PXI_ACCESS_ASSUMED = 16, /* in a stripped file, the address of an earlier piece of data */
+    PXI_ACCESS_NAMED = 32,   /* the address is in the variable, and not only next to it */
     PXI_ACCESS_TAKEN = PXI_ACCESS_READ | PXI_ACCESS_WRITE | PXI_ACCESS_INDEXED,
 };
 

@@ -4,9 +4,9 @@
 
 #include <string.h>
 
-/* What follows each opcode: m = an operand byte, b = one byte, w = two, z = two or four, v = two to eight, a = an
- * address, M = m and b, Z = m and z, g = m and a number for `test`, e = three bytes, j and J = a distance of one and four
- * bytes, . = nothing, ? = the opcode is not known. */
+/* The bytes after each opcode: m = an operand byte, b = one byte, w = two, z = two or four, v = two to eight, a = an
+ * address, M = m and b, Z = m and z, g = m and a number for `test`, e = three bytes, j and J = a distance of one and
+ * four bytes, . = nothing, ? = the opcode is not known. */
 static const char *const layouts[2] = {
     "mmmmbz??mmmmbz??"
     "mmmmbz??mmmmbz??"

@@ -35,6 +35,7 @@ typedef struct block {
 typedef struct pending {
     uintptr_t address;
     bool is_in_variable;
+    bool may_be_used; /* the memory there */
 } pending;
 
 typedef struct walk {
@@ -192,6 +193,14 @@ static pxi_span find_argument (pxi_memory *memory, uintptr_t address)
     return text;
 }
 
+/* Without position-independent code, the heap lies among the numbers of a large table. If this one is an address after
+ * all, it differs between processes. */
+static bool is_likely_number (const walk *in, uintptr_t address)
+{
+    return !(address >> 32) && in->blocks[in->current].span.size > STRUCT_MAX / 4 &&
+           address - in->memory->around.at >= in->memory->around.size;
+}
+
 static size_t take_mapped (walk *in, const words *at, const pxi_mapping_line *mapping)
 {
     const uintptr_t address = *at->exact;
@@ -204,14 +213,22 @@ static size_t take_mapped (walk *in, const words *at, const pxi_mapping_line *ma
     size_t n = take_string (in, at);
     if (n || (n = take_vector (in, at)))
         return n;
-    const pxi_span found = mapping->is_stack ? find_argument (in->memory, address)
-                                             : pxi_memory_block (in->memory, address);
+    pxi_span found = mapping->is_stack ? find_argument (in->memory, address)
+                                       : pxi_memory_block (in->memory, address);
+    if (!found.size && is_likely_number (in, address))
+        return 1;
+    /* Tables that tasks build lie in heaps that cannot be listed. */
+    const pxi_site_kind place =
+        found.size || in->skips_slack ? PXI_SITE_UNUSED : pxi_memory_around (in->memory, address);
+    found = place == PXI_SITE_BLOCK ? in->memory->around : found;
+    if (found.size > PXI_MEMORY_PAGE)
+        in->memory->around = found; /* the addresses of its other rows may follow */
     if (found.size) {
         set (at, 0, mix (number_of (in, found, false), address - found.at));
         return 1;
     }
-    in->lacks_memory |=
-        !PXI_ARRAY_APPEND (in->pendings, in->n_pendings, (pending){address, !in->current});
+    in->lacks_memory |= !PXI_ARRAY_APPEND (
+        in->pendings, in->n_pendings, (pending){address, !in->current, place == PXI_SITE_UNKNOWN});
     set (at, 0, SOME_ADDRESS);
     *at->lenient = 0;
     return 1;
@@ -271,13 +288,21 @@ static void take_chunk (walk *in, const block *of, uintptr_t at, size_t size)
     sums->near = of->is_near ? mix (sums->near, lenient) : sums->near;
 }
 
+/* A variable of a stripped file may begin between two words, and have addresses later on. */
+static size_t load_chunk (pxi_memory *memory, pxi_span rest, bool is_variable)
+{
+    if (is_variable && rest.at % WORD)
+        rest.size = pxi_min (rest.size, WORD - rest.at % WORD);
+    return pxi_memory_load (memory, rest, is_variable);
+}
+
 static void take_block (walk *in)
 {
     const block one = in->blocks[in->current];
     pxi_contents *to = in->to;
     for (size_t done = 0, n; done < one.span.size; done += n) {
         const pxi_span rest = {one.span.at + done, one.span.size - done};
-        n = pxi_memory_load (in->memory, rest, !in->current);
+        n = load_chunk (in->memory, rest, !in->current);
         take_chunk (in, &one, rest.at, n);
     }
     if (one.can_change) {
@@ -315,7 +340,8 @@ static void take_pendings (walk *in)
         to->has_opaque |= !found;
         if (one->is_in_variable && (found || !is_array))
             to->sums.lenient = mix (to->sums.lenient, value);
-        to->is_opaque |= !found && one->is_in_variable && !is_array && one->address >> 32;
+        to->is_opaque |= !found && (one->may_be_used ||
+                                    (one->is_in_variable && !is_array && one->address >> 32));
     }
 }
 
@@ -350,7 +376,7 @@ bool pxi_contents_are_current (const pxi_contents *contents, pxi_memory *memory)
     for (size_t i = 0; i < contents->n_spans; i++) {
         const pxi_span span = contents->spans[i];
         for (size_t done = 0, n; done < span.size; done += n) {
-            n = pxi_memory_load (memory, (pxi_span){span.at + done, span.size - done}, i == 0);
+            n = load_chunk (memory, (pxi_span){span.at + done, span.size - done}, i == 0);
             raw += raw_of (memory, span.at + done, n);
         }
     }

@@ -1,7 +1,7 @@
 /* Checksums of a variable and of the memory that it points to, which other processes can compare with their own.
  *
- * An address counts by what it leads to: a place in a file, or the Nth block that was reached from the variable. A mutex
- * counts as unlocked. Other threads may change or free the memory meanwhile. The caller serializes all calls. */
+ * An address counts by what it leads to: a place in a file, or the Nth block that was reached from the variable.
+ * A mutex counts as unlocked. Other threads may change or free the memory meanwhile. The caller serializes calls. */
 #ifndef PXI_MODULE_VARIABLES_CONTENTS_H
 #define PXI_MODULE_VARIABLES_CONTENTS_H
 

@@ -120,7 +120,8 @@ static void print_remedy (const pxi_variable *variable, const char *name, bool i
     else if (*library)
         pxi_print (to, "set up the library before px_start (), or in the task");
     else
-        pxi_print (to, "pass the value as input or as broadcast data");
+        pxi_print (to,
+                   "set it before px_start (), or pass the value as input or as broadcast data");
     if (*library)
         pxi_print (to, ", or call px_scratch_library () if no result depends on it");
     else if (is_changed || !can_be_sent (variable, name))
@@ -183,22 +184,25 @@ static bool is_listed (const hearing *in, size_t size)
     return are_same;
 }
 
+/* The reason names a neighbour only if no variable that the code names is as bad. */
 static void weigh (hearing *in, const char *worker, pxi_judgement *judgement)
 {
-    bool is_building = false;
+    bool is_building = false, is_named = false;
     for (size_t i = 0; i < in->of->n_uses; i++) {
         const pxi_evidence one = evidence_of (in, i);
         is_building |= one.is_built && one.may_be_written && !one.is_equal && !one.is_changed;
     }
-    for (size_t i = 0; i < in->of->n_uses && judgement->verdict != PXI_VERDICT_DIFFERS; i++) {
+    for (size_t i = 0;
+         i < in->of->n_uses && (judgement->verdict != PXI_VERDICT_DIFFERS || !is_named); i++) {
         const pxi_variable *variable = in->of->uses[i].variable;
         pxi_evidence one = evidence_of (in, i);
         one.is_building = is_building;
         one.is_read_outside = one.is_changed && !one.is_equal && !is_in_function (variable->name) &&
                               is_read_outside (in, variable);
         const pxi_verdict_kind verdict = pxi_verdict_of (in->circumstances, &one);
-        if (verdict <= judgement->verdict)
+        if (!verdict || verdict < judgement->verdict || (verdict == judgement->verdict && is_named))
             continue;
+        is_named = in->of->uses[i].access & PXI_ACCESS_NAMED;
         judgement->verdict = verdict;
         judgement->may_catch_up =
             verdict == PXI_VERDICT_UNSURE && one.is_changed && !in->circumstances->is_homeless;

@@ -23,8 +23,14 @@ enum {
     IS_MAPPED = 2,
     IS_OF_THREAD = 4,
     FLAGS = 7
-};                                     /* in the size of a chunk */
+}; /* in the size of a chunk */
+enum { PROBES_MAX = 16384 };
 enum { HEADER = 16, OFFSET_MAX = 64 }; /* that aligning allocators and new[] add */
+
+__attribute__ ((constructor)) static void arrive (void)
+{
+    pxi_heap_clear ();
+}
 
 void pxi_memory_init (pxi_memory *memory, pxi_objects *objects)
 {
@@ -38,6 +44,7 @@ void pxi_memory_fini (pxi_memory *memory)
     pxi_map_fini (&memory->mutexes);
     pxi_map_fini (&memory->names);
     free (memory->mappings);
+    free (memory->chunks);
     free (memory->buffers);
 }
 
@@ -45,6 +52,8 @@ bool pxi_memory_begin (pxi_memory *memory)
 {
     memset (memory->cached, 0, sizeof memory->cached);
     memory->has_mappings = false;
+    memory->n_chunks = memory->n_probes = 0;
+    memory->around = (pxi_span){0};
     memory->buffers = memory->buffers ? memory->buffers : malloc (sizeof *memory->buffers);
     return memory->buffers != NULL;
 }
@@ -228,4 +237,66 @@ pxi_span pxi_memory_block (pxi_memory *memory, uintptr_t address)
     }
     const bool is_own_mapping = !in->is_heap && address % PXI_MEMORY_PAGE == 0;
     return (pxi_span){address, is_own_mapping ? in->end - address : 0};
+}
+
+/* List the chunks of the heap up to the address. False: a header is wrong, as while another thread allocates. */
+static bool list_chunks (pxi_memory *memory, const pxi_mapping_line *heap, uintptr_t address)
+{
+    bool is_right =
+        memory->n_chunks || PXI_ARRAY_APPEND (memory->chunks, memory->n_chunks, heap->begin);
+    for (uintptr_t at; is_right && (at = memory->chunks[memory->n_chunks - 1]) <= address;) {
+        uint64_t size = 0;
+        is_right = pxi_memory_peek (memory, at + WORD, &size, sizeof size);
+        size &= ~(uint64_t)FLAGS;
+        is_right = is_right && size >= HEADER && size % HEADER == 0 && size >> 40 == 0 &&
+                   PXI_ARRAY_APPEND (memory->chunks, memory->n_chunks, at + size);
+    }
+    return is_right;
+}
+
+/* Lists of free chunks leave the addresses of headers behind. */
+static pxi_site_kind find_in_heap (pxi_memory *memory, const pxi_mapping_line *heap,
+                                   uintptr_t address)
+{
+    if (!list_chunks (memory, heap, address))
+        return PXI_SITE_UNKNOWN;
+    size_t first = 0;
+    for (size_t end = memory->n_chunks - 1; end - first > 1;) {
+        const size_t middle = first + (end - first) / 2;
+        if (memory->chunks[middle] <= address)
+            first = middle;
+        else
+            end = middle;
+    }
+    const uintptr_t at = memory->chunks[first] + HEADER;
+    const size_t size = address < at ? 0 : size_of_chunk (memory, heap, at);
+    if (!size)
+        return PXI_SITE_UNUSED;
+    memory->around = (pxi_span){at, size};
+    return PXI_SITE_BLOCK;
+}
+
+/* The kernel joins the mappings of large chunks with each other, and with other ones. */
+static pxi_site_kind find_in_mapping (pxi_memory *memory, const pxi_mapping_line *in,
+                                      uintptr_t address)
+{
+    for (uintptr_t page = in->begin; page + HEADER <= address && memory->n_probes++ < PROBES_MAX;) {
+        const size_t size = size_of_chunk (memory, in, page + HEADER);
+        if (size && address <= page + HEADER + size) {
+            memory->around = (pxi_span){page + HEADER, size};
+            return PXI_SITE_BLOCK;
+        }
+        page += pxi_ceil (HEADER + size, PXI_MEMORY_PAGE) * PXI_MEMORY_PAGE;
+    }
+    return PXI_SITE_UNKNOWN;
+}
+
+pxi_site_kind pxi_memory_around (pxi_memory *memory, uintptr_t address)
+{
+    const pxi_mapping_line *in = pxi_memory_mapping (memory, address);
+    if (address - memory->around.at < memory->around.size)
+        return PXI_SITE_BLOCK;
+    if (!in || in->is_stack || !in->is_writable || __sanitizer_get_ownership)
+        return PXI_SITE_UNKNOWN;
+    return in->is_heap ? find_in_heap (memory, in, address) : find_in_mapping (memory, in, address);
 }

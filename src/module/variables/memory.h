@@ -26,6 +26,10 @@ typedef struct pxi_memory {
     size_t n_mappings;
     bool has_mappings;
     uintptr_t lowest_high; /* the first of them that is far above 4 GiB */
+    uintptr_t *chunks;     /* the first ones of the heap, and the end of the last */
+    size_t n_chunks;
+    size_t n_probes; /* pages that were searched for a header */
+    pxi_span around; /* of pxi_memory_around () */
     uintptr_t cached[PXI_MEMORY_PAGES];
     struct pxi_memory_buffers {
         uint64_t chunk[PXI_MEMORY_CHUNK / sizeof (uint64_t)];
@@ -33,6 +37,9 @@ typedef struct pxi_memory {
         char pages[PXI_MEMORY_PAGES][PXI_MEMORY_PAGE];
     } * buffers;
 } pxi_memory;
+
+/* heap.c. It runs when the library is loaded. */
+void pxi_heap_clear (void);
 
 void pxi_memory_init (pxi_memory *memory, pxi_objects *objects);
 void pxi_memory_fini (pxi_memory *memory);
@@ -49,5 +56,10 @@ const pxi_mapping_line *pxi_memory_mapping (pxi_memory *memory, uintptr_t addres
 bool pxi_memory_is_near (pxi_memory *memory, uint64_t word);
 /* Return the allocation or the mapping that begins at the address or shortly before it. Size 0 = none is known. */
 pxi_span pxi_memory_block (pxi_memory *memory, uintptr_t address);
+
+typedef enum pxi_site_kind { PXI_SITE_BLOCK, PXI_SITE_UNUSED, PXI_SITE_UNKNOWN } pxi_site_kind;
+
+/* Search for the allocation that contains the address anywhere, which is slower. With BLOCK, it is memory->around. */
+pxi_site_kind pxi_memory_around (pxi_memory *memory, uintptr_t address);
 
 #endif

@@ -76,6 +76,8 @@ bool pxi_objects_provide (const pxi_objects *objects, const char *name);
 
 /* units.c. Divide the file, unless that is done. */
 void pxi_object_divide (pxi_objects *objects, pxi_object *object);
+/* Return whether these bytes of a variable are as the file has them. */
+bool pxi_object_is_initial (const pxi_object *object, uintptr_t at, size_t size);
 /* Return the index of the first unit that ends after the address; n_units = there is none. */
 size_t pxi_unit_index (const pxi_object *object, uintptr_t address);
 pxi_code pxi_unit_code (const pxi_object *object, uintptr_t at, size_t size);

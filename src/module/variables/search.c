@@ -167,7 +167,7 @@ static void link_address (const linking *in, pxi_reference to)
         unit[-1].kind != PXI_UNIT_VARIABLE)
         return; /* __dso_handle */
     if (unit)
-        link_unit (in, unit, to.access);
+        link_unit (in, unit, to.access | PXI_ACCESS_NAMED);
     else if (!is_writable)
         link_table (in, object, to.address, to.access & PXI_ACCESS_INDEXED ? TABLE_MAX : 1);
     if (to.access & PXI_ACCESS_INDEXED)
@@ -387,6 +387,12 @@ static bool reads (pxi_objects *objects, pxi_unit *function, uintptr_t at, size_
     return false;
 }
 
+/* The templates of the C++ headers have copies of a task's code, for running it without a subtask. */
+static bool is_outside (const pxi_search *search, const pxi_unit *unit)
+{
+    return unit->mark != search->mark && (!unit->name || strncmp (unit->name, "_ZN2px", 6) != 0);
+}
+
 /* Other files get at a variable through a word of the linker. */
 bool pxi_search_is_read (pxi_search *search, uintptr_t at, size_t size, bool anywhere)
 {
@@ -397,7 +403,7 @@ bool pxi_search_is_read (pxi_search *search, uintptr_t at, size_t size, bool any
         for (size_t i = 0; i < object->n_units; i++) {
             pxi_unit *unit = &object->units[i];
             if ((unit->kind == PXI_UNIT_CODE || unit->kind == PXI_UNIT_LINK) &&
-                (anywhere || unit->mark != search->mark) && reads (search->objects, unit, at, size))
+                (anywhere || is_outside (search, unit)) && reads (search->objects, unit, at, size))
                 return true;
         }
     }

@@ -18,6 +18,8 @@ typedef struct pxi_variable {
     pxi_sums first;
     uint64_t round;      /* variables->round when it was last checked */
     uint32_t n_changes;  /* that were found */
+    uint64_t filed_raw;  /* contents.raw when `is_initial` was found */
+    bool is_initial;     /* its value is that in the file */
     bool is_stale;       /* it is known to have changed since `contents` */
     bool has_new_blocks; /* it had none before tasks changed it */
     /* At the submitter. */

@@ -51,25 +51,38 @@ static bool is_users (const char *name)
 /* A program may have peerexec linked in, and the runtime of a sanitizer. */
 static bool is_support (const ElfW (Sym) * symbol, const char *name)
 {
-    return begins (name, "pxi_") || begins (name, "__asan") || begins (name, "__tsan") ||
-           begins (name, "__ubsan") || begins (name, "__interceptor") ||
-           begins (name, "___interceptor") || begins (name, "_ZN11__sanitizer") ||
+    static const char *const runtimes[] = {"__asan",  "__lsan",      "__tsan",
+                                           "__ubsan", "__sanitizer", "__intercept"};
+    for (size_t i = 0; i < sizeof runtimes / sizeof *runtimes; i++) {
+        if (strstr (name, runtimes[i]))
+            return true;
+    }
+    return begins (name, "pxi_") ||
            (begins (name, "px_") && ELF64_ST_BIND (symbol->st_info) == STB_GLOBAL);
 }
 
-static void add_symbol (const dividing *in, const ElfW (Sym) * symbol, const char *name)
+/* The static symbols of a source file follow its name. */
+static bool is_of_sanitizer (const char *source)
 {
+    return strstr (source, ".cpp.o") && (begins (source, "sanitizer_") || strstr (source, "san_"));
+}
+
+static void add_symbol (const dividing *in, const ElfW (Sym) * symbol, const char *name,
+                        const char *source)
+{
+    const bool is_ignored =
+        is_support (symbol, name) ||
+        (ELF64_ST_BIND (symbol->st_info) == STB_LOCAL && is_of_sanitizer (source));
     const uintptr_t at = in->object->info.dlpi_addr + symbol->st_value;
     const int type = ELF64_ST_TYPE (symbol->st_info);
     if (!symbol->st_size || symbol->st_shndx == SHN_UNDEF)
         return;
     if (type == STT_FUNC || type == STT_GNU_IFUNC)
-        add (in, at, symbol->st_size, is_support (symbol, name) ? PXI_UNIT_IGNORED : PXI_UNIT_CODE,
-             name);
+        add (in, at, symbol->st_size, is_ignored ? PXI_UNIT_IGNORED : PXI_UNIT_CODE, name);
     else if (type == STT_OBJECT)
         add (in, at, symbol->st_size,
              !pxi_object_is_writable (in->object, at) || begins (name, "px_") ? PXI_UNIT_CONSTANT
-             : is_users (name)                                                ? PXI_UNIT_VARIABLE
+             : is_users (name) && !is_ignored                                 ? PXI_UNIT_VARIABLE
                                                                               : PXI_UNIT_IGNORED,
              name);
 }
@@ -96,13 +109,44 @@ static bool is_loaded_from (const pxi_object *object, const pxi_elf *file)
     return true;
 }
 
+static bool open_file (const pxi_object *object, pxi_elf *file)
+{
+    const char *path = object->info.dlpi_name;
+    return pxi_elf_open (*path ? path : "/proc/self/exe", file);
+}
+
+PXI_UNCHECKED static bool are_bytes_equal (uintptr_t at, const char *bytes, size_t size)
+{
+    size_t n = 0;
+    while (n < size && ((const volatile char *)at)[n] == bytes[n])
+        n++;
+    return n == size;
+}
+
+bool pxi_object_is_initial (const pxi_object *object, uintptr_t at, size_t size)
+{
+    const ElfW (Phdr) *part = pxi_segment_at (&object->info, PT_LOAD, at);
+    pxi_elf file;
+    if (object->is_gone || !part || !open_file (object, &file))
+        return false;
+    const size_t offset = at - object->info.dlpi_addr - part->p_vaddr;
+    const size_t stored = offset < part->p_filesz ? pxi_min (size, part->p_filesz - offset) : 0;
+    char *initial = calloc (1, size);
+    const bool is_initial =
+        initial && is_loaded_from (object, &file) &&
+        (!stored || pxi_elf_read (&file, part->p_offset + offset, initial, stored)) &&
+        are_bytes_equal (at, initial, size);
+    free (initial);
+    pxi_elf_close (&file);
+    return is_initial;
+}
+
 /* Add the symbols of the file. Return whether these include the static ones. */
 static bool add_symbols (const dividing *in)
 {
-    const char *path = in->object->info.dlpi_name;
     pxi_elf file;
     pxi_elf_table table = {0};
-    if (!pxi_elf_open (*path ? path : "/proc/self/exe", &file))
+    if (!open_file (in->object, &file))
         return false;
     bool has_memory = !is_loaded_from (in->object, &file) ||
                       (pxi_elf_table_read (&file, SHT_SYMTAB, &table) &&
@@ -112,8 +156,12 @@ static bool add_symbols (const dividing *in)
     in->objects->lacks_memory |= !has_memory;
     const ElfW (Sym) *symbols = table.entries;
     const size_t n = has_memory ? table.size / sizeof *symbols : 0;
-    for (size_t i = 0; i < n; i++)
-        add_symbol (in, &symbols[i], pxi_elf_table_text (&table, symbols[i].st_name));
+    const char *source = "";
+    for (size_t i = 0; i < n; i++) {
+        const char *name = pxi_elf_table_text (&table, symbols[i].st_name);
+        source = ELF64_ST_TYPE (symbols[i].st_info) == STT_FILE ? name : source;
+        add_symbol (in, &symbols[i], name, source);
+    }
     const bool is_complete = has_statics (symbols, n);
     in->object->names = table.texts;
     free (table.entries);
@@ -204,7 +252,7 @@ static void add_declared (const dividing *in)
 
 /* ---- order ------------------------------------------------------------------------------------ */
 
-/* Of units at one address, the one about which most is known comes first. */
+/* Among units at one address, the one about which most is known comes first. */
 static int by_address (const void *a, const void *b)
 {
     static const int ranks[] = {

@@ -293,8 +293,21 @@ static bool begin_round_if_due (pxi_variables *variables, bool is_phase)
 
 /* ---- keys ------------------------------------------------------------------------------------- */
 
+static bool is_initial (pxi_variable *variable)
+{
+    if (variable->filed_raw != variable->contents.raw)
+        variable->is_initial =
+            variable->contents.n_spans == 1 &&
+            pxi_object_is_initial (variable->object, variable->span.at, variable->span.size);
+    variable->filed_raw = variable->contents.raw;
+    return variable->is_initial;
+}
+
+/* The name of a result has the digest of the program, and so its initial values, unless the task has a version. */
 static uint64_t key_of (pxi_variables *variables, uint32_t task, bool is_phase, bool is_lenient)
 {
+    const px_reuse_def *reuse = variables->objects.module->reuse_of[task];
+    const bool has_digest = !is_lenient && reuse && !reuse->version[0];
     uint64_t key = 0;
     if (is_pure (variables, task))
         return 0;
@@ -304,9 +317,12 @@ static uint64_t key_of (pxi_variables *variables, uint32_t task, bool is_phase, 
     bool is_unknown = of->foreign || variables->objects.lacks_memory;
     for (size_t i = 0; i < of->n_uses; i++) {
         const pxi_contents *contents = &of->uses[i].variable->contents;
-        if (!(of->uses[i].access & PXI_ACCESS_READ))
+        if (!(of->uses[i].access & PXI_ACCESS_READ) ||
+            (has_digest && !*of->uses[i].variable->object->key &&
+             is_initial (of->uses[i].variable)))
             continue;
-        key = pxi_mix64 (key + 1) ^ (is_lenient ? contents->sums.lenient : contents->sums.exact);
+        key =
+            pxi_mix64 (key + i + 1) ^ (is_lenient ? contents->sums.lenient : contents->sums.exact);
         is_unknown |= is_lenient ? contents->is_opaque : contents->has_opaque;
     }
     key ^= is_unknown ? pxi_mix64 (variables->nonce) : 0;

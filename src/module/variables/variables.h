@@ -57,6 +57,8 @@ void pxi_variables_judge (pxi_variables *variables, uint32_t task, const pxi_cir
 
 /* Watch the variables of a list for a task. False: the list is malformed, or memory is short. */
 bool pxi_variables_watch (pxi_variables *variables, uint32_t task, const void *list, size_t size);
+/* Forget the earlier values of a variable that a job has brought along. */
+void pxi_variables_forget (pxi_variables *variables, const void *address);
 /* Return the checksums of the watched variables, and set *stamp; NULL = out of memory. It may take long. */
 pxi_bytes *pxi_variables_describe (pxi_variables *variables, uint32_t task, uint64_t *stamp);
 /* Return a number that rises whenever a watched variable is found to have changed. */

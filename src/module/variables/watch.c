@@ -97,6 +97,23 @@ bool pxi_variables_watch (pxi_variables *variables, uint32_t task, const void *l
     return is_right;
 }
 
+void pxi_variables_forget (pxi_variables *variables, const void *address)
+{
+    pthread_mutex_lock (&variables->lock);
+    for (pxi_variable *variable = variables->all; variable; variable = variable->next) {
+        if (variable->span.at != (uintptr_t)address)
+            continue;
+        pxi_contents_fini (&variable->contents);
+        *variable = (pxi_variable){.next = variable->next,
+                                   .span = variable->span,
+                                   .name = variable->name,
+                                   .object = variable->object,
+                                   .is_listed = variable->is_listed};
+        variables->version++;
+    }
+    pthread_mutex_unlock (&variables->lock);
+}
+
 static pxi_described describe (const pxi_use *use)
 {
     const pxi_variable *variable = use->variable;
