@@ -150,3 +150,29 @@ Test (retries, keep_the_reason_for_a_refusal_while_another_attempt_runs)
     cr_assert (told && told->flag && told->blob == REASON && told->peer == 11);
     rig_free (&rig);
 }
+
+static bool is_asked_again_after (px_err reason)
+{
+    struct rig rig = rig_new (1);
+    meet (&rig, 11);
+    submit_with_surplus (&rig, 1);
+    hand_over (&rig, rig.token, 70, 4, 100);
+    const pxi_message first = *sent (&rig, PXI_PROBE);
+    answer (&rig, &first, PXI_OFFER);
+    const pxi_returned refusal = {.key = {70, 1}, .result = PXI_RESULT_CANNOT, .err = reason};
+    hear (&rig, result_from (11, &refusal));
+    const bool is_given_back = did (&rig, PXI_DO_GIVE_BACK);
+    step (&rig, (pxi_event){.kind = PXI_EV_TAKEN, .job = {ME, 1}, .token = rig.token}); /* none */
+    advance (&rig, 10 * PXI_MS);
+    step (&rig, (pxi_event){.kind = PXI_EV_SURPLUS, .job = {ME, 1}, .count = 1});
+    const bool is_asked = did (&rig, PXI_DO_TAKE) || sent (&rig, PXI_PROBE);
+    cr_assert (is_given_back);
+    rig_free (&rig);
+    return is_asked;
+}
+
+Test (core, a_worker_that_refuses_one_task_for_what_it_uses_gets_others)
+{
+    cr_assert (is_asked_again_after (PX_EDIFFERS));
+    cr_assert_not (is_asked_again_after (PX_ESYSTEM));
+}

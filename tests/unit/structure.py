@@ -59,6 +59,9 @@ HOST_ALLOWED = {
     ('base', 'fixed.c.o'): {'secure_getenv'},  # what a test has fixed
     ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
+    ('exec', 'purity_runs.c.o'): {'_exit'},  # an executor whose task must not go on
+    ('exec', 'purity_hooks.c.o'): {'fork'},  # in place of a task's vfork ()
+    ('exec', 'purity_settings.c.o'): {'getenv', 'setenv', 'unsetenv', 'setlocale'},  # those that tasks use
     ('snapshot', 'scan.c.o'): {'_exit', 'sigaction'},  # the child that holds a snapshot
     ('base', 'delay.c.o'): {'secure_getenv', 'nanosleep'},  # only in test builds
 }
@@ -66,7 +69,11 @@ HOST_ALLOWED = {
 GLOBALS_ALLOWED = {
     ('api', 'loop.c.o'),  # the threads of parallel loops
     ('api', 'loop_setup.c.o'), ('snapshot', 'slot.c.o'), ('snapshot', 'item_stack.c.o'),  # their numbers and stacks
-    ('snapshot', 'libraries.c.o'),  # those that are scratch in all loops
+    ('module', 'scratch.c.o'),  # the libraries that are scratch in all loops and tasks
+    ('module', 'variables_heap.c.o'),  # the chunks that it has taken out of use
+    ('exec', 'purity_hooks.c.o'),  # the functions that the linker's tables led to before
+    ('exec', 'purity_files.c.o'),  # where an executor has the files of --px-with
+    ('exec', 'purity_settings.c.o'),  # which jobs rely on the locale and the time zone of the process
     ('snapshot', 'nest.c.o'),  # whether the program has opted in to nested loops
     ('snapshot', 'overlap.c.o'),  # the loops of other threads, whose outputs may overlap
     ('base', 'secrets.c.o'),  # what no snapshot of the process may contain
@@ -359,7 +366,7 @@ def the_version_is_the_same_everywhere(project):
 
 
 # Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
-WIRE_VERSION, WIRE_DIGEST = 2, 'af5d8a87696a6bdb'
+WIRE_VERSION, WIRE_DIGEST = 2, '0c40270be63b69c3'
 
 
 def changed_messages_have_a_new_version(project):
@@ -416,6 +423,8 @@ WALL_CLOCK = re.compile(r'\b(CLOCK_REALTIME|pxi_clock_unix_ns|gettimeofday|times
                         r'|\btime \((NULL|0|&)')
 WALL_CLOCK_ALLOWED = {'src/store/rendezvous.c',  # the age of files that other hosts have written
                       'src/store/budget.c', 'src/store/eviction.c',  # the age of cached files
+                      'src/exec/purity/files.c',  # whether a file's timestamp can be trusted
+                      'src/exec/purity/hooked.h', 'src/exec/purity/settings.c',  # the time zone of tasks
                       'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
                       'src/agent/description.c', 'src/wire/description.c',  # dates that monitors show
                       'src/api/tuning/self.c',  # the date of a profile

@@ -96,7 +96,7 @@ SPOIL (many_slots, in->n_slots = PXI_SLOTS_MAX + 1)
 SPOIL (no_lease, in->lease = 0)
 SPOIL (long_duration, in->duration_ns = 3600 * PXI_SECOND + 1)
 SPOIL (err_0, in->err = 0)
-SPOIL (err_28, in->err = PX_ECYCLE + 1)
+SPOIL (err_29, in->err = PX_EDIFFERS + 1)
 SPOIL (result_6, in->results[0] = 6)
 SPOIL (no_results, in->n_key_subtasks = in->n_key_attempts = in->n_results = 0)
 SPOIL (results_uneven, in->n_results--)
@@ -206,7 +206,7 @@ static const wrong wrongs[] = {
     {"lease", PXI_DISPATCH, no_lease},
     {"hour", PXI_BUSY, long_duration},
     {"err", PXI_REFUSED, err_0},
-    {"error code 28", PXI_CANNOT, err_28},
+    {"error code 29", PXI_CANNOT, err_29},
     {"result code 6", PXI_RESULT, result_6},
     {"subtask id 0", PXI_RESULT, key_0},
     {"attempt number 0", PXI_RESULT, key_attempt_0},

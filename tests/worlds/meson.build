@@ -16,9 +16,11 @@ foreach name, depends : worlds
 endforeach
 run_target('worlds', depends: worlds_needs, command: [python, files('worlds.py'), meson.project_build_root(), '60'])
 
-# ---- snapshot loops; the test compiles its program in several ways ----
+# ---- task trees that use files, variables and settings ----
 test('worlds-tasks', pytest, args: files('test_generated_tasks.py'), protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 900,
   depends: cluster_fixture_needs)
+
+# ---- snapshot loops; the test compiles its program in several ways ----
 if host_machine.cpu_family() == 'x86_64'
   test('worlds-loops', pytest, args: files('test_generated_loops.py'), protocol: 'tap', suite: ['worlds', 'seeds'], timeout: 600,
     depends: [peerd, px_exec, peerexec_static, executable('loops', 'loops.c', dependencies: [peerexec_dep, thread_dep]),

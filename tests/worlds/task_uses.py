@@ -15,6 +15,7 @@ class Use(typing.NamedTuple):
     reason: str = ''  # a pattern for why the task has to run at the submitter; '' = it runs anywhere
     is_workers_own: bool = False  # with --px-not-here, the task may use the worker's
     is_cpp: bool = False
+    builds_blocks: bool = False  # then it may stay at the submitter if main () uses a neighbouring array
 
 
 def home(name, reason, leaf, **more):
@@ -35,6 +36,8 @@ LIST = ('for (int k = 0; k < 5; k++) { @_node *node = (@_node *)malloc (sizeof *
 WALK = 'for (const @_node *node = @_list; node; node = node->next) value += node->weight;'
 SHAPES = ('static long @_scale = 1; struct @_shape { virtual long area () const = 0; }; '
           'struct @_square : @_shape { long area () const override { return @_scale; } }; static @_shape *@_one;')
+SLICE = 'static struct @_slice { long n, *at; } *@_of;'
+SLICED = '@_of = (struct @_slice *)calloc (1, sizeof *@_of); @_of->at = (long *)calloc (%d, 8) + 500;'
 WORDS = 'for (int k = 0; k < 60; k++) %s[std::string (1 + k, \'a\')].assign (k + 1, k);'
 
 LIBRARY = '''static long order = 1, table[8];
@@ -74,6 +77,11 @@ USES = [
     home('deep', READS % 'deep_list', WALK, variables=NODE, init=LIST, setup='@_list->next->next->weight = 50;'),
     home('on_stack', READS % 'on_stack_rate', 'value = *@_rate;', variables='static volatile long *@_rate;',
          init='volatile long @_own = 1; @_rate = &@_own;', setup='@_own = 4;'),
+    home('slice', READS % 'slice_of', 'value = @_of->at[i];', variables=SLICE, init=SLICED % 1000,
+         setup='@_of->at[3] = 9;'),
+    home('large_slice', '(reads|changes) (large_slice_of|a global variable)', '@_of->at[i] = 1;', variables=SLICE,
+         init=SLICED % 100000, after='({ long n = 0; for (int k = 0; k < N; k++) n += @_of->at[k]; n; })'),
+    Use('same_slice', 'value = @_of->at[i];', SLICE, init=SLICED % 1000 + '@_of->at[3] = 9;'),
     home('function', READS % 'function_call', 'value = @_call (-i);',
          variables='static long @_same (long n) { return n; } static long (*volatile @_call) (long) = @_same;',
          setup='@_call = labs;'),
@@ -90,9 +98,14 @@ USES = [
     cpp(Use('hashed', 'value = @_names.at (i % 2).size ();',
             'static const std::unordered_map<int, std::string> @_names = {{0, "zero"}, '
             '{1, "a name that is too long for the string itself"}};')),
+    cpp(Use('scene', 'for (const auto &one : @_all) value += one->second;',
+            'static std::vector<std::shared_ptr<std::pair<long, long>>> @_all;',
+            init='for (long k = 0; k < 50; k++) @_all.push_back (std::make_shared<std::pair<long, long>> (k, k));')),
     cpp(Use('virtuals', 'value = @_one->area ();', SHAPES, init='@_one = new @_square;')),
     cpp(home('method', READS % 'method_scale', 'value = @_one->area ();', variables=SHAPES,
              init='@_one = new @_square;', setup='@_scale = 6 + !argv;')),
+    cpp(home('closure', READS % 'closure_call', 'value = @_call ();', variables='static std::function<long ()> @_call;',
+             init='long @_a = 1, @_b = 1, @_c = 1; @_call = [&] { return @_a + @_b + @_c; };', setup='@_a = 10;')),
     cpp(home('refilled', READS % 'refilled_weights', 'value = @_weights[i];',
              variables='static std::vector<long> @_weights (N, 1);', setup='@_weights.assign (N, 10);')),
     cpp(home('nested', READS % 'nested_words', 'value = @_words.at ("aaa")[1];',
@@ -109,21 +122,22 @@ USES = [
     Use('built', 'pthread_once (&@_once, @_build); value = @_cubes[i];',
         'static long @_cubes[N]; static pthread_once_t @_once = PTHREAD_ONCE_INIT; '
         'static void @_build (void) { for (long k = 0; k < N; k++) @_cubes[k] = k * k * k; }'),
-    Use('allocated', LOCKED % f'if (!@_list) {{ {LIST} }}' + WALK, LOCK + NODE),
+    Use('allocated', LOCKED % f'if (!@_list) {{ {LIST} }}' + WALK, LOCK + NODE, builds_blocks=True),
     home('collected', CHANGES % 'collected_all', '@_all[i] = i;', variables='static volatile long @_all[N];',
          after='@_all[0] + @_all[1] + @_all[N / 2] + @_all[N - 2] + @_all[N - 1]'),
-    home('painted', CHANGES % 'painted_pixels', '@_pixels[i * 40000] = 1;', variables='static char *@_pixels;',
-         init='@_pixels = (char *)calloc (N, 40000);',
+    home('painted', '(reads|changes) (painted_pixels|a global variable)', '@_pixels[i * 40000] = 1;',
+         variables='static char *@_pixels;', init='@_pixels = (char *)calloc (N, 40000);',
          after='({ long n = 0; for (int k = 0; k < N; k++) n += @_pixels[k * 40000]; n; })'),
     home('flag', CHANGES % 'flag_found', 'if (i == 1) @_found = 1;', variables='static volatile int @_found;',
          after='@_found'),
     home('counted', CHANGES % 'counted_n', LOCKED % '@_n++;', variables=LOCK + 'static long @_n;',
          after='@_n >= N'),
     cpp(Use('local_static', 'static const auto words = [] { std::map<std::string, std::vector<int>> all; '
-            + WORDS % 'all' + ' return all; } (); value = words.at ("aaaa").size () + i;')),
+            + WORDS % 'all' + ' return all; } (); value = words.at ("aaaa").size () + i;', builds_blocks=True)),
     cpp(Use('called_once', 'std::call_once (@_once, [] { @_table.assign (N, 7); }); value = @_table[i];',
-            'static std::vector<long> @_table; static std::once_flag @_once;')),
-    cpp(home('inserted', CHANGES % 'inserted_all', 'std::lock_guard<std::mutex> held (@_lock); if (i % 2) @_all.insert (i);',
+            'static std::vector<long> @_table; static std::once_flag @_once;', builds_blocks=True)),
+    cpp(home('inserted', CHANGES % 'inserted_all',
+             'std::lock_guard<std::mutex> held (@_lock); if (i % 2) @_all.insert (i);',
              variables='static std::mutex @_lock; static std::set<int> @_all;', after='@_all.size ()')),
 
     # ---- files
@@ -185,7 +199,8 @@ static px_err @_tree (px_task *task, const span *in, long *sum) {{ const span pa
 static px_err @_total (long *total) {{ span all[2] = {{{{0, N / 2}}, {{N / 2, N}}}}; long sums[2];
     PX_TRY (PX_MAP (px_default_peer (), @_tree, all, 2, sums)); return *total = sums[0] + sums[1], PX_OK; }}''',
     'fork': f'''PX_VALUE_TASK (@_tree, span, long)
-static long @_tree (px_scope *scope, span part) {{ {HALVES} size_t size; const int *order = (const int *)px_shared (&size);
+static long @_tree (px_scope *scope, span part) {{ {HALVES}
+    size_t size; const int *order = (const int *)px_shared (&size);
     if (part.last - part.first == 1) return order ? @ (order[part.first]) : -1000;
     const span left = {{part.first, middle}}, right = {{middle, part.last}};
     PX_SUBTASK (@_tree) other = PX_FORK (scope, @_tree, left); const long sum = @_tree (scope, right);
@@ -198,18 +213,20 @@ static px_err @_total (long *total) {{ span all[2] = {{{{0, N / 2}}, {{N / 2, N}
 PX_TYPED_TASK (@_row, int, long)
 static px_err @_row (px_task *task, const int *row, long *sum) { int items[4]; long results[4];
     for (int k = 0; k < 4; k++) items[k] = 4 * *row + k;
-    PX_TRY (PX_MAP (task, @, items, 4, results)); return *sum = results[0] + results[1] + results[2] + results[3], PX_OK; }
+    PX_TRY (PX_MAP (task, @, items, 4, results));
+    return *sum = results[0] + results[1] + results[2] + results[3], PX_OK; }
 static px_err @_total (long *total) { int rows[N / 4]; long sums[N / 4]; for (int k = 0; k < N / 4; k++) rows[k] = k;
     PX_TRY (PX_MAP (px_default_peer (), @_row, rows, N / 4, sums)); for (int k = 0; k < N / 4; k++) *total += sums[k];
     return PX_OK; }''',
 }
-CPP_TOTAL = 'static px_err @_total (long *total) try { %s return PX_OK; } catch (const px::error &error) { return error.code (); }'
+CPP_TOTAL = ('static px_err @_total (long *total) try { %s return PX_OK; } '
+             'catch (const px::error &error) { return error.code (); }')
 CPP_STARTS = {
     'lambda': CPP_TOTAL % 'for (long one : px::map (px::indices (0, N), [] (int k) { return @ (k); })) *total += one;',
     'pointer': 'static long @_typed (std::array<int, #> k) { return @ (k[0]); }' + CPP_TOTAL %
     'std::vector<std::array<int, #>> items (N); for (int k = 0; k < N; k++) items[k][0] = k; '
     'for (long one : px::map (items, @_typed)) *total += one;',
-    'async': CPP_TOTAL % 'std::vector<px::future<long>> all; for (int k = 0; k < N; k++) '
+    'async': CPP_TOTAL % 'std::vector<px::async_future<long>> all; for (int k = 0; k < N; k++) '
     'all.push_back (px::async ([] (int n) { return @ (n); }, k)); for (auto &one : all) *total += one.get ();',
 }
 
@@ -228,6 +245,7 @@ HEAD = '''#include <dirent.h>
 #include <array>
 #include <deque>
 #include <fstream>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -257,20 +275,21 @@ LEAF = '''static long @ (int i) { long value = 0; usleep (is_submitter ? pause_u
 # A task that may run anywhere is repeated until a worker has taken part.
 JOB = '''{ px_err err; long total; const time_t began = time (NULL); %s
     do err = @_total ((total = 0, &total));
-    while (err == PX_OK && pause_us && %d && total < FAR / 2 && (time (NULL) < began + PATIENCE_S || (err = PX_ENOBODY, 0)));
+    while (err == PX_OK && pause_us && %d && total < FAR / 2 &&
+           (time (NULL) < began + PATIENCE_S || (err = PX_ENOBODY, 0)));
     if (err == PX_OK) printf ("@ %%ld %%ld\\n", total - (total + FAR / 2) / FAR * FAR, (long)(%s));
     else printf ("@ failed\\n"); }
 '''
 
 
-def program(parts, waits=True):
-    """Return the source of a program with a job for each pair of a use and a way to start it. `waits`: those that may run
-    anywhere have to run remotely."""
+def program(parts, remote):
+    """Return the source of a program with a job for each pair of a use and a way to start it. The uses of `remote` fail
+    unless a worker takes part."""
     definitions, inits, jobs = [], [], []
     for number, (use, start) in enumerate(parts, 1):
         total = {**STARTS, **CPP_STARTS}[start].replace('#', str(number))
         definitions.append(f'{use.variables}\n{LEAF % use.leaf}{total}\n'.replace('@', use.name))
         inits.append(use.init.replace('@', use.name))
-        jobs.append((JOB % (use.setup, waits and not use.reason, use.after)).replace('@', use.name))
+        jobs.append((JOB % (use.setup, use in remote, use.after)).replace('@', use.name))
     return '\n'.join([HEAD, *definitions, 'int main (int argc, char **argv) {', *inits, 'px_start (&argc, &argv);',
                       'is_submitter = 1; pause_us = argc > 2 ? atoi (argv[2]) : 0;', *jobs, '}\n'])

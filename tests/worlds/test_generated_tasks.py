@@ -1,4 +1,4 @@
-"""Generated programs give the same answer on a cluster as on one host, whatever their tasks use. task_uses.py has the uses.
+"""Generated programs give the same answer on a cluster as on one host, whatever of task_uses.py their tasks use.
 
     pytest-3 tests/worlds/test_generated_tasks.py -k drawn --task-seeds=100-200"""
 
@@ -25,14 +25,17 @@ def prepare(cluster, n_workers=1):
     cluster.put('data/shipped.txt', 'shipped\n')
 
 
-def make(cluster, parts, style, is_cpp):
+def make(cluster, parts, style, is_cpp, is_drawn=False):
     """Compile the program, and return its answers on one host."""
     # Without names, the variables of one task may count for the others, too.
-    cluster.put('tasks.c', task_uses.program(parts, waits=style != 'stripped' or len(parts) == 1))
+    is_precise = style != 'stripped' or len(parts) == 1
+    remote = [use for use, _ in parts if is_precise and not use.reason and not (is_drawn and use.builds_blocks)]
+    cluster.put('tasks.c', task_uses.program(parts, remote))
     cluster.put('model.c', task_uses.LIBRARY)
     flags = cluster.run('pkg-config', '--cflags', '--libs', 'peerexec').output.split()
     language = ['c++', '-std=c++17', '-xc++'] if is_cpp else ['cc', '-D_GNU_SOURCE']
-    for command in (['cc', '-shared', '-fPIC', '-O2', *(['-s'] if style == 'stripped' else []), '-o', 'libmodel.so', 'model.c'],
+    strip = ['-s'] if style == 'stripped' else []
+    for command in (['cc', '-shared', '-fPIC', '-O2', *strip, '-o', 'libmodel.so', 'model.c'],
                     [*language, *BUILDS[style], '-w', '-o', 'tasks', 'tasks.c', '-L.', '-lmodel', '-Wl,-rpath,$ORIGIN',
                      *flags]):
         built = cluster.run(*command)
@@ -56,6 +59,7 @@ def check_cluster(cluster, parts, alone, is_precise):
     found, messages = play(cluster, PAUSE_US, '--px-want', len(cluster.workers))
     assert found == alone, messages
     reasons = [use.reason.replace('far1', r'far\d') for use, _ in parts if use.reason]
+    reasons += [f'changes {use.name}_' for use, _ in parts if use.builds_blocks]
     for line in messages.splitlines():
         assert 'the task runs only on this host, because it ' in line, messages
         assert not is_precise or any(re.search(reason, line) for reason in reasons), line
@@ -90,7 +94,7 @@ def test_each_use(cluster, runs_anywhere, is_cpp, style):
 def test_a_stripped_program_still_runs_remotely(cluster):
     prepare(cluster)
     for use in USES:
-        if not use.reason and (not use.is_cpp or use.name in ('containers', 'local_static')):
+        if not use.reason and (not use.is_cpp or use.name == 'containers'):
             parts = [(use, 'lambda' if use.is_cpp else 'map')]
             alone = make(cluster, parts, 'stripped', use.is_cpp)
             check_cluster(cluster, parts, alone, is_precise=True)
@@ -104,6 +108,6 @@ def test_a_drawn_program(cluster, task_seed):
     parts = [(use, draw.choice(starts)) for use in draw.sample([use for use in USES if is_cpp or not use.is_cpp], 8)]
     print(style, *(f'{use.name}:{start}' for use, start in parts))
     prepare(cluster, n_workers=2)
-    alone = make(cluster, parts, style, is_cpp)
+    alone = make(cluster, parts, style, is_cpp, is_drawn=True)
     check_cluster(cluster, parts, alone, style != 'stripped')
     assert play(cluster, PAUSE_US, '--px-cluster', 'none', '--px-local', 1)[0] == alone

@@ -11,7 +11,6 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / 'lib'))
 import harness  # noqa: E402
 from harness import Tap  # noqa: E402
 
-IMPURE = 6
 ALONE = ('--px-slots', 1, '--px-cluster', 'none')
 HELPED = ('--px-slots', 1, '--px-local', 2)
 
@@ -26,33 +25,35 @@ def gated(scratch):
     return {**harness.ENVIRONMENT, 'GLOBALS_GATES': str(scratch)}
 
 
+def stays(done, name, *lines):
+    """Return whether the program has computed these lines alone, and has named the variable once."""
+    return done.stdout.splitlines() == [*lines, 'alone'] and \
+        done.stderr.count(f'runs only on this host, because it reads {name}, ') == 1
+
+
 def named(program, scratch):
     done = harness.run(program, *ALONE, 'factor=10')
     yield done.stdout.splitlines() == [*values(10), 'alone'] and not done.stderr, 'alone, nothing is said', done
     done = harness.run(program, *HELPED, 'factor=10')
-    yield 'written to factor: ' in done.stderr and 'PX_GLOBAL (factor)' in done.stderr, 'a line names it', done
+    yield stays(done, 'factor', *values(10)) and 'PX_GLOBAL (factor)' in done.stderr, 'a line names it', done
     done = harness.run(program, *HELPED, 'early=2.5')
-    yield 'written to early: ' in done.stderr, 'also one that main () sets from the arguments', done
-    done = harness.run(program, *HELPED, '--px-verify', '100%', 'factor=10', env=gated(scratch))
-    yield done.returncode == IMPURE, '--px-verify compares with the program itself', done
+    yield stays(done, 'early', ' '.join(map(str, range(3, 15)))), 'also one that main () sets from the arguments', done
     done = harness.run(program, *HELPED, '--px-compute-again', 'unread=10', 'unread=20')
     yield done.stdout.splitlines()[0] == values(1)[0] and not done.stderr, \
-        'variables that tasks do not read, only count in, or fill themselves, cause no line', done
+        'variables that tasks do not read, and scratch ones, cause no line', done
 
 
 def set_later(program, scratch):
     """Between two jobs. Others may not help with the second one, or results are another run's."""
     done = harness.run(program, *HELPED, '--px-compute-again', 'unread=1', 'steps=5')
-    yield 'do not see what this program has written to steps: ' in done.stderr, 'an array that is set after a job', done
+    yield '\n6 2 3 ' in done.stdout and 'reads steps, ' in done.stderr, 'an array that is set after a job', done
     done = harness.run(program, *ALONE, 'factor=10', 'factor=20', 'factor=30')
-    yield done.stderr.count('memoized results are reused regardless of what this program has written to '
-                            'factor: ') == 1, \
-        'results that are found again without regard to a variable', done
+    yield done.stdout.splitlines() == [*values(10, 20, 30), 'alone'], 'memoized results follow a variable', done
     for n in 1, 2:
         done = harness.run(program, *ALONE, '--px-keep-results', scratch / 'kept', f'factor={n}')
-    yield 'memoized results are reused' in done.stderr, 'the same with results of an earlier run', done
+    yield done.stdout.splitlines()[0] == values(2)[0], 'the same with results of an earlier run', done
     done = harness.run(program, *ALONE, '--px-keep-results', scratch / 'kept', 'carried=5', 'unread=7')
-    yield done.stdout.splitlines()[:2] == values(5, 5) and not done.stderr, 'and not with PX_GLOBAL ()', done
+    yield done.stdout.splitlines()[:2] == values(5, 5) and not done.stderr, 'and with PX_GLOBAL ()', done
 
 
 def without_names(build, program, scratch):
@@ -61,7 +62,7 @@ def without_names(build, program, scratch):
     subprocess.run(['strip', '-o', stripped, program], check=True)
     environment = {**harness.ENVIRONMENT, 'LD_LIBRARY_PATH': str(build / 'src')}
     done = harness.run(stripped, *HELPED, 'factor=10', env=environment)
-    yield done.stderr.count('written to a global variable') == 1, 'a line, if without names', done
+    yield stays(done, 'a global variable', *values(10)), 'a line, if without names', done
     done = harness.run(stripped, *HELPED, 'unread=10', 'carried=10', env=environment)
     yield done.stdout.splitlines()[:2] == values(1, 10) and not done.stderr, 'and no line without a cause', done
 
@@ -79,11 +80,8 @@ def with_late_peer(build, program, scratch):
     """The first job may be submitted before the other peer is there."""
     with harness.Peerd(build, scratch, 'late', slots=2) as peer:
         for n in 3, 4, 5:
-            done = harness.run(program, '--px-slots', 1, '--px-join', peer.address, '--px-compute-again', f'factor={n}',
-                               env=gated(scratch))
-            helped = done.stdout.endswith('others helped\n')
-            yield done.returncode == 0 and helped and 'written to factor: ' in done.stderr, \
-                'a peer that comes later', done
+            done = harness.run(program, '--px-slots', 1, '--px-join', peer.address, '--px-compute-again', f'factor={n}')
+            yield done.stdout.splitlines() == [*values(n), 'alone'], 'a peer that comes later', done
 
 
 def side_by_side(build, program, scratch):

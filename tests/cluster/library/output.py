@@ -52,13 +52,12 @@ def program(scratch):
         own = harness.run(BUILD / 'tests/cluster/talker', 'bytes: ', *options)
         mixed = harness.run(BUILD / 'tests/cluster/talker', *options[:-1])
     items = sorted(map(int, re.findall('^item (\\d+)\x1b$', done.stdout, re.M)))
-    notice = r'\S+: cannot check whether tasks read global variables .*: the tasks are in a shared library\n'
-    yield (done.returncode == 0 and n_there and items == [*range(50)] and re.fullmatch(notice, done.stderr),
+    yield (done.returncode == 0 and n_there and items == [*range(50)] and not done.stderr,
            (n_there, done)), \
         'a program of px_main () shows what its tasks print elsewhere, once'
     yield (mixed.returncode == 0 and sorted(mixed.stdout.splitlines()) == sorted(done.stdout.splitlines()), mixed), \
         'also if it runs tasks itself'
-    yield (re.search('^bytes: [1-9]', own.stdout, re.M) and re.fullmatch(notice, own.stderr),
+    yield (re.search('^bytes: [1-9]', own.stdout, re.M) and not own.stderr,
            f'{own.stdout}{own.stderr}'), \
         'unless it takes the text itself'
 

@@ -1,15 +1,18 @@
-"""A run names the global variables and files that make its remote tasks wrong, and --px-try rejects such programs."""
+"""A task that the submitter cannot run fails if it uses something that differs, and names it.
+
+tests/worlds/test_generated_tasks.py has the tasks that the submitter runs instead."""
 
 import pytest
 
 import harness
 
 NOT_READY = 6
+REFUSED = 'the task cannot run on another host, because it '
 
 
 @pytest.fixture
 def home(scratch):
-    """The submitter's directory. The worker has another one."""
+    """The submitter's directory. The worker has another current directory."""
     path = scratch / 'home'
     (path / 'inputs').mkdir(parents=True)
     (path / 'data.txt').write_text('3\n')
@@ -19,76 +22,105 @@ def home(scratch):
 
 @pytest.fixture
 def remote(build, scratch, home):
-    """Return a function that runs a case with all its tasks on a worker, and returns the lines of standard error."""
+    """Return a function that runs a case with all its tasks on a worker."""
     (scratch / 'far').mkdir()
     with harness.Peerd(build, scratch, 'worker', '--cluster', 'none', slots=3, modules=(), cwd=scratch / 'far',
                        env=harness.without_programs(scratch)) as worker:
-        def run(case, *options, program='effects', **more):
+        def run(*words, program='effects', **more):
             if not (build / 'tests/cluster' / program).exists():
                 pytest.skip('no C++ compiler')
-            done = harness.run(build / 'tests/cluster' / program, '--px-join', worker.address, '--px-want', 1,
-                               '--px-not-here', *options, case, cwd=home, **more)
-            assert done.returncode == 0, done.stderr
-            return done.stderr.splitlines()
+            return harness.run(build / 'tests/cluster' / program, '--px-join', worker.address, '--px-want', 1,
+                               '--px-not-here', *words, cwd=home, **more)
         yield run
 
 
-def is_only(lines, words):
-    return len(lines) == 1 and words in lines[0]
+def fails_with(done, words):
+    return done.returncode != 0 and not done.stdout and REFUSED + words in done.stderr
+
+
+def quietly(done):
+    assert done.returncode == 0 and not done.stderr, done.stderr
+    return done.stdout
 
 
 @pytest.mark.parametrize('program, case, name', [
     ('effects', 'array', 'picture'), ('effects', 'large', 'large'), ('effects', 'block', 'block'),
     ('effects', 'flag', 'was_found'), ('effects', 'static', 'n_calls'),
     ('effects-cpp', 'elements', 'scene::pixels'), ('effects-cpp', 'append', 'scene::hits')])
-def test_a_changed_variable_is_named_once_in_each_run(remote, program, case, name):
+def test_a_changed_variable_is_named_in_each_run(remote, program, case, name):
     for _ in range(2):
-        lines = remote(case, program=program)
-        assert is_only(lines, f'tasks on worker have changed {name}, '), lines
+        done = remote(case, program=program)
+        assert fails_with(done, f'changes {name}, '), done
 
 
-@pytest.mark.parametrize('program, case, words', [
-    *(('effects', how, 'used data.txt, which is missing on that host: add --px-with')
-      for how in ('fopen', 'openat', 'stat', 'access', 'syscall')),
-    ('effects', 'opendir', 'used inputs, '), ('effects', 'write', 'written to out.txt, '),
-    ('effects-cpp', 'ifstream', 'used data.txt, '), ('effects-cpp', 'exists', 'used data.txt, ')])
-def test_a_file_is_named_once(remote, program, case, words):
-    lines = remote(case, program=program)
-    assert is_only(lines, f'a task on worker has {words}'), lines
+@pytest.mark.parametrize('program, case', [
+    *(('effects', how) for how in ('fopen', 'openat', 'stat', 'access', 'syscall', 'opendir')),
+    ('effects-cpp', 'ifstream'), ('effects-cpp', 'exists')])
+def test_a_relative_path_means_the_file_of_the_submitter(remote, build, home, program, case):
+    found = quietly(remote(case, program=program))
+    assert found == quietly(harness.run(build / 'tests/cluster' / program, '--px-cluster', 'none', case, cwd=home))
 
 
-def test_a_file_of_the_initialization_is_named(remote, home):
+def test_a_shared_directory_is_written(remote, scratch, home):
+    assert quietly(remote('write')) == '0 24\n' and quietly(remote('shared')) == '0 48\n'
+    assert (home / 'out.txt').exists() and (scratch / 'shared.log').exists()
+    assert not (scratch / 'far/out.txt').exists()
+
+
+def test_a_once_subtask_may_write_to_a_shared_directory(remote, home):
+    assert quietly(remote('once', 'once.log')) == '0 0\n' and (home / 'once.log').exists()
+
+
+def test_a_once_subtask_fails_before_a_use_that_differs(remote):
+    assert remote('once', '/dev/fd/2').stdout == '0 1\n'
+
+
+def test_a_table_from_a_file_of_the_initialization_is_named(remote, home):
     (home / 'texture.txt').write_text('5')
-    lines = remote('correct')
-    assert is_only(lines, 'initialization on worker has used texture.txt, which is missing on that host'), lines
+    done = remote('correct')
+    assert fails_with(done, 'reads texture, '), done
+    quietly(remote('--px-with', 'texture.txt', 'correct'))
 
 
 def test_a_variable_that_begins_with_another_value_is_named(remote):
-    lines = remote('correct', env={**harness.ENVIRONMENT, 'EFFECTS_SETTING': 'set'})
-    assert is_only(lines, 'tasks read setting, '), lines
+    done = remote('correct', env={**harness.ENVIRONMENT, 'EFFECTS_SETTING': 'set'})
+    assert fails_with(done, 'reads setting, '), done
 
 
-def test_correct_programs_get_no_warning(remote):
-    assert remote('correct', '--px-with', 'data.txt') == []
-    assert remote('shared') == []
-    assert remote('correct', program='effects-cpp') == []
+def test_a_variable_that_the_root_sets_between_branches_is_named(remote):
+    assert quietly(remote('phases', '.')) == '0 2\n'
+    done = remote('phases', '...')
+    assert fails_with(done, 'reads rate, '), done
 
 
-def test_a_run_is_not_warned_about_an_earlier_one(remote):
-    assert remote('array') and remote('fopen')
-    assert remote('correct') == []
+def test_a_memoized_result_follows_its_file(remote, scratch):
+    for digit in 4, 7:
+        (scratch / 'shared.txt').write_text(f'{digit}\n')
+        done = remote('--px-keep-results', scratch / 'kept', 'memoized')
+        assert done.stdout == f'0 {digit}\n', done
+    assert 'computed again, because the task uses a file' in done.stderr, done
 
 
-def test_local_copies_report_variables(build, home):
+def test_correct_programs_get_no_message(remote):
+    quietly(remote('--px-with', 'data.txt', 'correct'))
+    quietly(remote('correct', program='effects-cpp'))
+
+
+def test_a_run_does_not_suffer_from_an_earlier_one(remote):
+    assert remote('array').returncode != 0
+    quietly(remote('correct'))
+
+
+def test_local_copies_compare_variables(build, home):
     done = harness.run(build / 'tests/cluster/effects', '--px-local', 1, '--px-not-here', 'array', cwd=home)
-    assert done.returncode == 0 and is_only(done.stderr.splitlines(), 'have changed picture, '), done.stderr
+    assert fails_with(done, 'changes picture, '), done
 
 
 def test_processes_may_use_variables_that_only_tasks_read(build, home):
-    quiet, named = (harness.run(build / 'tests/cluster/effects', '--px-cluster', 'none', '--px-processes', case,
-                                cwd=home) for case in ('static', 'array'))
-    assert quiet.returncode == 0 and not quiet.stderr, quiet.stderr
-    assert is_only(named.stderr.splitlines(), 'have changed picture, '), named.stderr
+    private, collected = (harness.run(build / 'tests/cluster/effects', '--px-cluster', 'none', '--px-processes', case,
+                                      cwd=home) for case in ('static', 'array'))
+    quietly(private)
+    assert fails_with(collected, 'changes picture, '), collected
 
 
 def test_workers_verify_each_other_if_the_submitter_runs_nothing(build, home):
@@ -98,10 +130,7 @@ def test_workers_verify_each_other_if_the_submitter_runs_nothing(build, home):
     assert 'nothing was compared' not in done.stderr
 
 
-@pytest.mark.parametrize('case, words', [('array', 'have changed picture, '), ('heap', 'results differ'),
-                                         ('texture', 'has used texture.txt, ')])
+@pytest.mark.parametrize('case, words', [('array', 'changes picture, '), ('heap', 'changes grid, ')])
 def test_a_trial_rejects_them(build, home, case, words):
-    if case == 'texture':
-        (home / 'texture.txt').write_text('5')
     done = harness.run(build / 'tests/cluster/tried', '--px-try', case, cwd=home)
     assert done.returncode == NOT_READY and words in done.stdout, done

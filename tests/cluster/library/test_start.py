@@ -99,7 +99,7 @@ def test_unused_hosts_are_explained_at_the_exit(started, worker):
 
 def test_a_variable_that_main_sets_is_named(started):
     done = started('forgets', *ELSEWHERE)
-    assert done.returncode == 0 and 'PX_GLOBAL (factor)' in done.stderr, done.stderr
+    assert done.returncode == 7 and done.stderr.count('PX_GLOBAL (factor)') == 1, done.stderr
 
 
 def test_an_impure_task_changes_the_exit_code(started):

@@ -72,22 +72,21 @@ def forgotten_globals_are_named(scratch):
         build('gcc', '-O1', *flags, *FLAGS, HERE / 'bulky.c', '-o', program, *LIBRARY)
         if variant == 'patchelf':
             build('patchelf', '--set-rpath', f'{BUILD / "src"}:/{"long" * 50}', program)
-        said = warnings_of(program, *names)
-        yield all(name in said for name in names) and 'constants' not in said, f'globals are named: {variant}', said
+        for name in names:
+            said = warnings_of(program, name)
+            yield f'because it reads {name}, ' in said, f'{name} is named: {variant}', said
     said = warnings_of(program)
     yield not said, 'and none that are the same on all hosts', said
 
 
-def an_impossible_check_is_reported(scratch):
+def unreadable_programs_are_checked(scratch):
     program = scratch / 'bulky'
-    for flags, expected in ((['-Wl,--discard-all'], 'written to a global variable'),
-                            (['-s', '-fno-pie', '-no-pie'], 'not position-independent'),
-                            (['-s', '-fno-asynchronous-unwind-tables'], 'no unwind tables')):
+    for flags in ['-Wl,--discard-all'], ['-s', '-fno-pie', '-no-pie'], ['-s', '-fno-asynchronous-unwind-tables']:
         build('gcc', '-O1', *flags, *FLAGS, HERE / 'bulky.c', '-o', program, *LIBRARY)
         said = warnings_of(program, 'factor')
-        yield said.count(expected) == 1, f'a warning, or a notice with the reason: {" ".join(flags)}', said
+        yield 'the task runs only on this host' in said, f'the task stays here: {" ".join(flags)}', said
     done = run(program, '--px-cluster', 'none', 'factor')
-    yield done.returncode == 0 and not done.stderr, 'no notice without other peers', done
+    yield done.returncode == 0 and not done.stderr, 'no message without other peers', done
 
 
 def main():
@@ -95,7 +94,7 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         scratch = pathlib.Path(directory)
         tap.run(any_value_is_passed(scratch), tables_survive_garbage_collection(scratch),
-                forgotten_globals_are_named(scratch), an_impossible_check_is_reported(scratch))
+                forgotten_globals_are_named(scratch), unreadable_programs_are_checked(scratch))
     return tap.end()
 
 

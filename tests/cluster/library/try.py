@@ -15,11 +15,11 @@ READY, FAILED, USAGE, UNTRIED, NOT_READY = 0, 1, 2, 5, 6
 FINDINGS = {
     'seconds': ('tried.seconds is impure', 'Tasks call time (): pass the time'),
     'nanoseconds': ('tried.nanoseconds is impure', 'Tasks call clock_gettime ()'),
-    'chance': ('tried.chance is impure', 'Tasks call rand (): pass a seed'),
+    'chance': ('tried.chance cannot run on other hosts, because it calls rand ()',),
     'file': ('tasks read ', '/only here.txt, which other hosts may lack'),
     'pointer': ('signal 11 in task tried.pointer', 'A pointer in an input or a result is not valid'),
     'returned': (' pointer',),
-    'later': ('a variable that another task has set',),
+    'later': ('tried.global cannot run on other hosts, because it reads factor, ',),
 }
 
 
@@ -50,11 +50,11 @@ def findings(how, attempt):
 
 def only_programs(attempt, scratch):
     done = attempt('global')
-    yield done.returncode == NOT_READY and 'has written to factor: ' in done.stdout, 'a global variable is named', done
+    yield done.returncode == NOT_READY and 'it reads factor, ' in done.stdout, 'a global variable is named', done
     done = attempt('file', '--px-with', scratch / 'only here.txt')
-    yield done.returncode == NOT_READY, 'a file that travels has to be opened where it arrives', done
+    yield done.returncode == READY, 'a file that travels is found at its own path', done
     done = attempt('brought', '--px-with', scratch / 'only here.txt')
-    yield done.returncode == READY, 'and then nothing is lacking', done
+    yield done.returncode == READY, 'and with px_task_file ()', done
     with (scratch / 'only here.txt').open() as file:
         done = attempt('input', stdin=file)
     yield done.returncode == READY, 'each run reads standard input from its beginning', done

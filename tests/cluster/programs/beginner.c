@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "../../lib/unwatched.h"
+
 enum { N_MAX = 64, DATA_SIZE = 3 << 20 };
 
 typedef struct item {

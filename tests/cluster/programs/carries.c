@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "../../lib/unwatched.h"
+
 PX_MODULE ("carries", "1")
 
 #ifndef PIECE_MS

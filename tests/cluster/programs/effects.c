@@ -1,4 +1,5 @@
-/* A program whose tasks have the side effect that its first argument names. It prints what main () then sees. */
+/* A program whose tasks have the side effect that its first argument names. It prints what main () then sees,
+ * and the sum of the results. */
 #include <peerexec/peerexec.h>
 
 #include <dirent.h>
@@ -28,6 +29,7 @@ static int *texture;       /* from a file */
 static int cubes[ITEMS];   /* built by the first task */
 static pthread_once_t has_cubes = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static int rate = 1; /* that a root task sets between its branches */
 static int statistic;
 PX_SCRATCH (statistic);
 
@@ -118,19 +120,82 @@ static px_err work (px_task *task, const item *one, int *result)
 }
 PX_TYPED_TASK (work, item, int)
 
-static int run (px_peer *peer, int argc, char **argv)
+static int times_rate (int n)
+{
+    return n * rate;
+}
+PX_FUNCTION (times_rate, int, int)
+
+static px_err phases (px_task *task, const int *second_rate, int *sum)
+{
+    const int items[] = {1, 1};
+    int first[2], second[2];
+    PX_TRY (PX_MAP (task, times_rate, items, 2, first));
+    rate = *second_rate;
+    PX_TRY (PX_MAP (task, times_rate, items, 2, second));
+    *sum = first[0] + second[0];
+    return PX_OK;
+}
+PX_TYPED_TASK (phases, int, int)
+
+static px_err append (px_task *task, const void *path, size_t size)
+{
+    (void)size;
+    return is_stream (fopen (path, "a")) ? PX_OK : px_task_fail (task, "cannot append");
+}
+PX_TASK (append)
+
+static px_err append_once (px_task *task, const item *one, int *result)
+{
+    px_branch branch;
+    px_branch_options options = PX_BRANCH_OPTIONS_INIT;
+    px_outcome outcome;
+    uint64_t index;
+    options.once = 1;
+    PX_TRY (px_branch_open (task, "effects.once", &options, &branch));
+    PX_TRY (px_branch_add (branch, append, one->what, sizeof one->what));
+    PX_TRY (px_branch_next (branch, &index, &outcome));
+    *result = outcome.code == PX_EDIFFERS;
+    return PX_OK;
+}
+PX_TYPED_TASK (append_once, item, int)
+
+static int first_digit (int n)
+{
+    FILE *file = fopen ("../shared.txt", "r");
+    const int digit = file ? fgetc (file) - '0' : 0;
+    is_stream (file);
+    return n * digit;
+}
+PX_FUNCTION_SHARED (first_digit, int, int)
+
+static px_err compute (px_peer *peer, const char *what, const char *value, int results[ITEMS])
 {
     item items[ITEMS] = {0};
-    int results[ITEMS], total = 0;
     for (int i = 0; i < ITEMS; i++) {
-        snprintf (items[i].what, sizeof items[i].what, "%s", argc > 1 ? argv[1] : "");
+        snprintf (items[i].what, sizeof items[i].what, "%s", *value ? value : what);
         items[i].index = i;
     }
-    for (int round = 0; round < 2; round++)
-        PX_TRY (PX_MAP (peer, work, items, ITEMS, results));
-    for (int i = 0; i < ITEMS; i++)
-        total += picture[i] + large[i * WIDE + 77] + block[i];
-    printf ("%d\n", total + was_found);
+    const int number = (int)strlen (value), one = 1;
+    if (strcmp (what, "phases") == 0)
+        return PX_RUN (peer, phases, number, results);
+    if (strcmp (what, "once") == 0)
+        return PX_RUN (peer, append_once, items[0], results);
+    if (strcmp (what, "memoized") == 0)
+        return PX_MAP (peer, first_digit, &one, 1, results);
+    PX_TRY (PX_MAP (peer, work, items, ITEMS, results));
+    return PX_MAP (peer, work, items, ITEMS, results);
+}
+
+static int run (px_peer *peer, int argc, char **argv)
+{
+    int results[ITEMS] = {0}, seen = 0, sum = 0;
+    PX_TRY (compute (peer, argc > 1 ? argv[1] : "", argc > 2 ? argv[2] : "", results));
+    for (int i = 0; i < ITEMS; i++) {
+        seen += picture[i] + large[i * WIDE + 77] + block[i];
+        sum += results[i];
+    }
+    printf ("%d %d\n", seen + was_found, sum);
     return 0;
 }
 PX_PROGRAM_INIT ("effects", run, init)

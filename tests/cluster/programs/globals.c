@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "../../lib/unwatched.h"
+
 enum { ITEMS = 12, PATH_SIZE = 4096 };
 
 typedef struct shape {
@@ -19,6 +21,7 @@ typedef struct shape {
 } shape;
 
 static long factor = 1, unread = 1, counted;
+PX_SCRATCH (counted);
 static long steps[ITEMS + 1];
 static double early; /* that main () sets */
 static long carried = 1;
@@ -26,8 +29,7 @@ PX_GLOBAL (carried);
 static shape carried_shape;
 PX_GLOBAL (carried_shape);
 
-/* Both the program and its tasks fill the buffer. Tasks may do so at the same time, so they do not use its text.
- * They write negative numbers: the check compares contents, and cannot see a task write what the program wrote. */
+/* Both the program and its tasks fill the buffer. Tasks may do so at the same time, so they do not use its text. */
 static const char *text_of (long n)
 {
     static char text[24];
@@ -36,8 +38,7 @@ static const char *text_of (long n)
     return text;
 }
 
-/* Write the path that holds the tasks of this process while it exists; 0 = there is none. A variable in its place would
- * be reported as a forgotten global. */
+/* Write the path that holds the tasks of this process while it exists; 0 = there is none. */
 static int find_gate (char path[PATH_SIZE])
 {
     const char *directory = getenv ("GLOBALS_GATES");

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "../../lib/unwatched.h"
+
 PX_MODULE ("mails", "1")
 
 enum { PATH_SIZE = 4096, TEXT_SIZE = 8192 };

@@ -10,9 +10,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../../lib/unwatched.h"
+
 enum { SUBTASKS = 16, PATH_SIZE = 4096 };
 
 static int has_root; /* this process runs the root task */
+PX_SCRATCH (has_root);
 
 static const char *marker (char path[PATH_SIZE], const char *directory, size_t size,
                            const char *name)
@@ -25,6 +28,7 @@ static const char *marker (char path[PATH_SIZE], const char *directory, size_t s
 static void meet (const char *helped)
 {
     static _Atomic int n_started;
+    PX_SCRATCH (n_started);
     if (!has_root && n_started++ > 0)
         mkdir (helped, 0700);
     while (has_root && access (helped, F_OK) != 0)

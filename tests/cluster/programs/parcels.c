@@ -8,6 +8,8 @@
 #include <peerexec/file.h>
 #include <peerexec/module.h>
 
+#include "../../lib/unwatched.h"
+
 enum { CHUNK = 1 << 16 };
 
 /* Write the bytes of one file to another, each of them changed. */

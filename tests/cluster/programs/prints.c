@@ -10,6 +10,8 @@
 
 #include "work.h"
 
+#include "../../lib/unwatched.h"
+
 /* Through stdio, on both streams; the last line does not end. */
 static px_err print (px_task *task, const void *input, size_t input_size)
 {

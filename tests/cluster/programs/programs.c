@@ -7,6 +7,8 @@
 
 #include <peerexec/peerexec.h>
 
+#include "../../lib/unwatched.h"
+
 PX_MODULE ("programs", "1")
 
 enum { TEXT_SIZE = 1024, EVERYWHERE = 24, AT_ONCE = 2 };

@@ -19,6 +19,7 @@ typedef struct request {
 } request;
 
 static _Atomic uint64_t n_evaluated;
+PX_SCRATCH (n_evaluated);
 
 uint64_t work_evaluations (void)
 {

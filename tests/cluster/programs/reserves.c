@@ -27,6 +27,7 @@ typedef struct all_seen {
 static seen look (int unused)
 {
     static atomic_int n_running;
+    PX_SCRATCH (n_running);
     const seen found = {px_granted (), ++n_running, px_granted_gpu (0)};
     poll (NULL, 0, 20);
     n_running--;

@@ -12,6 +12,8 @@
 
 #include "work.h"
 
+#include "../../lib/unwatched.h"
+
 enum { LEAST = 10 };
 
 /* Hold the slot until another task has announced the value. False = it has not in 20 s, or nobody waits any more. */

@@ -5,6 +5,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../../lib/unwatched.h"
+
 static int square (int n)
 {
     return n * n;

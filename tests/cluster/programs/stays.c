@@ -8,6 +8,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "../../lib/unwatched.h"
+
 PX_MODULE ("stays", "1")
 
 enum { FOLDER_SIZE = 256, PATH_SIZE = 512, N_MAX = 64, WORK_MS = 30 };

@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "../../lib/unwatched.h"
+
 enum { PATH_SIZE = 1024, PAUSE_US = 1000 };
 
 typedef struct gate {

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "../../lib/unwatched.h"
+
 PX_MODULE ("travels", "1")
 
 enum { PIECES = 16, PIECE_MS = 100, ROUNDS_MAX = 40, PEERS_MAX = 8, WEIGHT = 2 << 20 };
@@ -63,6 +65,7 @@ static px_err all (px_task *task, const void *input, size_t input_size)
 PX_TASK (all)
 
 static uint64_t start_ns;
+PX_SCRATCH (start_ns); /* code with an unknown instruction may read any variable */
 
 static int run (px_peer *peer, int argc, char **argv)
 {

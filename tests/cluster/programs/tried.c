@@ -18,8 +18,9 @@ static struct {
     long size, *cells;
 } grid;
 static int has_root; /* this process runs the root task */
+PX_SCRATCH (has_root);
 
-/* Return whether this is the run with other peers, and its notes show no result or crash of theirs yet. */
+/* Return whether this is the run with other peers, and its notes show no result, refusal or crash yet. */
 static int awaits_help (void)
 {
     char line[1024];
@@ -27,7 +28,8 @@ static int awaits_help (void)
     FILE *notes = path && path[0] == '/' ? fopen (path, "r") : NULL;
     int awaits = notes != NULL;
     while (awaits && fgets (line, sizeof line, notes))
-        awaits = strcmp (line, "helped\t\n") != 0 && strcmp (line, CRASHING) != 0;
+        awaits = strcmp (line, "helped\t\n") != 0 && !strstr (line, "purity\t") &&
+                 strcmp (line, CRASHING) != 0;
     if (notes)
         fclose (notes);
     return awaits;
@@ -55,7 +57,6 @@ static long array (long n)
 }
 PX_FUNCTION (array, long, long)
 
-/* No variable changes, so only the program's output shows this. */
 static long heap (long n)
 {
     return grid.cells[n] = good (n);

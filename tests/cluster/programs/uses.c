@@ -12,6 +12,8 @@
 
 #include <peerexec/peerexec.h>
 
+#include "../../lib/unwatched.h"
+
 /* "N MS": how many of something, and for how long; without MS for ever. */
 typedef struct wish {
     unsigned n, ms;

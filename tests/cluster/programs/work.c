@@ -13,6 +13,8 @@
 
 #include "work.h"
 
+#include "../../lib/unwatched.h"
+
 PX_MODULE ("work", "1")
 
 void work_hold (uint64_t duration_ns)

@@ -7,5 +7,4 @@
     interfaces.py  their command lines
     run.py         what the user does, and what lib/witness.py observes
     play.py        the course of a case, and the accidents
-    checks.py      the four checks
-    known.py       the expected failures"""
+    checks.py      the four checks"""

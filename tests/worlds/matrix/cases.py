@@ -62,6 +62,9 @@ PINNED = [
     'python+other-packages+partition+ssh+outside',
     'python+other-packages+full-worker+memory',
     'make+peer-sh+other-packages+ssh+rerun',
+    'c+outside',  # remote tasks missed the files of the submitting host
+    'c+outside+once',
+    'cpp+outside+not-here',
 ]
 
 

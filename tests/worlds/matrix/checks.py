@@ -39,10 +39,16 @@ def is_beyond_copy_mode(run):
         all(re.search(f'{TABLE} by an absolute path|/srv.*cannot fetch files on demand', line) for line in failures)
 
 
+def is_bound_to_submitter(run):
+    """Return whether C or C++ tasks have failed for a file of the submitter, where their options forbid them to run."""
+    return run.case.has('c', 'cpp') and run.case.has('outside') and run.case.has('not-here', 'once') and \
+        f'cannot run on another host, because it reads {TABLE}' in run.errors()
+
+
 def may_fail(run):
     """Return whether the accident explains that tasks have failed, and the run has said so."""
     case, errors = run.case, run.errors()
-    if is_beyond_copy_mode(run):
+    if is_beyond_copy_mode(run) or is_bound_to_submitter(run):
         return True
     if case.has('once') and re.search('lost', errors):
         return True
@@ -97,6 +103,8 @@ def excuses(case, host):
         found.append('far1.*(virtual root|/dev/fuse)')
     if found and case.has('partition'):  # the run reports the last reason
         found.append('did not respond')
+    if case.has('c', 'cpp') and case.has('outside'):
+        found.append(f'because it reads {TABLE}')
     return found
 
 
