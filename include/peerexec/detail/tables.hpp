@@ -15,7 +15,7 @@ struct received_table {
     std::shared_ptr<const void> value;
 };
 
-/* The state of a program or module. It is on the heap, where the check for forgotten globals does not look. */
+/* The state of a program or module. No result depends on it. */
 struct module_state {
     std::atomic<px_peer *> peer{nullptr}; /* for calls from outside of all tasks */
     std::mutex lock;
@@ -25,10 +25,11 @@ struct module_state {
 [[gnu::visibility ("hidden")]] inline module_state &module ()
 {
     static module_state *const state = new module_state;
+    PX_SCRATCH (state);
     return *state;
 }
 
-/* Makes the state before main (). Otherwise the check for forgotten globals would name the pointer to it. */
+/* Makes the state before main (). Otherwise its guard would differ between the processes of a stripped program. */
 template <class>
 [[gnu::visibility ("hidden")]] inline const bool is_module_made = (module (), true);
 

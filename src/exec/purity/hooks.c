@@ -161,6 +161,22 @@ static bool change_process (call *one)
     return true;
 }
 
+/* Many programs do not test the result of popen (), and their crash would end a worker that runs tasks itself. */
+static bool start_process (call *one)
+{
+    if (pxi_user_is_homeless (&one->user))
+        return true;
+    pxi_user_refuse (&one->user,
+                     "it starts a process with %s (), whose files cannot be compared: "
+                     "use peer-run for commands, or choose hosts with --px-need or --px-not-here",
+                     one->hook->name);
+    if (one->hook != &hooks[HOOK_popen])
+        return false;
+    const bool is_written = *(const char *)one->arguments[1] == 'w';
+    one->arguments[0] = (long)(is_written ? "cat >/dev/null" : "exit 127");
+    return true;
+}
+
 static bool use_generator (call *one)
 {
     _Atomic bool *is_seeded = one->user.task ? &one->user.task->fiber->run->is_seeded
@@ -180,12 +196,7 @@ static bool use_process (call *one)
 {
     switch (one->hook->kind) {
     case PXI_HOOK_STARTS:
-        return pxi_user_is_homeless (&one->user) ||
-               pxi_user_refuse (
-                   &one->user,
-                   "it starts a process with %s (), whose files cannot be compared: "
-                   "use peer-run for commands, or choose hosts with --px-need or --px-not-here",
-                   one->hook->name);
+        return start_process (one);
     case PXI_HOOK_CHANGES:
         return change_process (one);
     case PXI_HOOK_TELLS_DIRECTORY:

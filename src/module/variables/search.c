@@ -12,6 +12,7 @@ enum {
     ANCHOR_MAX = 256, /* bytes before an anchor that it reaches */
     ARRAY_MIN = 32,   /* smaller variables are not walked through */
     NUMBERS_MAX = 256,
+    PIECE_MAX = 128, /* a larger piece of a stripped file may be an array of its own */
     STUB_SIZE = 16,
     TABLE_MAX = 4096, /* bytes of a table of addresses without a symbol */
 };
@@ -334,6 +335,14 @@ static int by_place (const void *a, const void *b)
     return left->at < right->at ? -1 : left->at > right->at;
 }
 
+/* In a stripped file, other adjacent pieces are joined: they may be the fields of one struct. */
+static bool is_whole (const pxi_unit *unit)
+{
+    const uint8_t taken = PXI_ACCESS_NAMED | PXI_ACCESS_INDEXED;
+    return unit->name || (unit->size >= PIECE_MAX && unit->at % ARRAY_MIN == 0 &&
+                          (unit->access & taken) == taken);
+}
+
 pxi_found *pxi_search_variables (pxi_search *search, size_t *n)
 {
     pxi_found *all = NULL;
@@ -349,7 +358,7 @@ pxi_found *pxi_search_variables (pxi_search *search, size_t *n)
     *n = 0;
     for (size_t i = 0; i < n_all; i++) {
         pxi_found *last = *n ? &all[*n - 1] : NULL;
-        if (!last || last->unit->name || all[i].unit->name ||
+        if (!last || is_whole (last->unit) || is_whole (all[i].unit) ||
             last->unit->at + last->size != all[i].unit->at) {
             all[(*n)++] = all[i];
             continue;
