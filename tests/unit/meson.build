@@ -11,7 +11,7 @@ sanitized = get_option('b_sanitize') == 'none' ? ['-DSANITIZED=0'] : ['-DSANITIZ
 if cc.get_id() == 'clang'
   sanitized += '-fno-sanitize=undefined' # a known limit: since clang 19, its checks hide reads of arrays
 endif
-# The check reads only x86-64 machine code.
+# The test has x86-64 machine code, and expects its precision.
 foreach name, options : host_machine.cpu_family() != 'x86_64' ? {} : {'plain': ['-O0'], 'fast': ['-O2'], 'fixed': ['-O3', '-fno-pie']}
   test('reads-' + name, executable('test-reads-' + name, 'reads.c', include_directories: test_inc,
       dependencies: [module_dep, peerexec_dep], c_args: options + sanitized, link_args: name == 'fixed' ? ['-no-pie'] : []),

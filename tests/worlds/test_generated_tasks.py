@@ -2,11 +2,13 @@
 
     pytest-3 tests/worlds/test_generated_tasks.py -k drawn --task-seeds=100-200"""
 
+import pathlib
 import random
 import re
 
 import pytest
 
+import markdown_examples
 import task_uses
 from cluster_fixture import USER
 from task_uses import CPP_STARTS, STARTS, USES
@@ -59,7 +61,7 @@ def check_cluster(cluster, parts, alone, is_precise):
     found, messages = play(cluster, PAUSE_US, '--px-want', len(cluster.workers))
     assert found == alone, messages
     reasons = [use.reason.replace('far1', r'far\d') for use, _ in parts if use.reason]
-    reasons += [f'changes {use.name}_' for use, _ in parts if use.builds_blocks]
+    reasons += [f'(reads|changes) {use.name}_' for use, _ in parts if use.builds_blocks]
     for line in messages.splitlines():
         assert 'the task runs only on this host, because it ' in line, messages
         assert not is_precise or any(re.search(reason, line) for reason in reasons), line
@@ -111,3 +113,16 @@ def test_a_drawn_program(cluster, task_seed):
     alone = make(cluster, parts, style, is_cpp, is_drawn=True)
     check_cluster(cluster, parts, alone, style != 'stripped')
     assert play(cluster, PAUSE_US, '--px-cluster', 'none', '--px-local', 1)[0] == alone
+
+
+@pytest.mark.parametrize('page, name, options', [('guides/cpp.md', 'mergesort.cpp', ['--px-not-here']),
+                                                 ('reference/tasks.md', 'games.c', ['--px-processes'])])
+def test_a_stripped_example_of_the_manual_runs_remotely(cluster, page, name, options):
+    prepare(cluster)
+    steps = markdown_examples.read((pathlib.Path(__file__).parents[2] / 'docs' / page).read_text())
+    cluster.put(name, '\n'.join(next(step.lines for step in steps if (step.kind, step.text) == ('file', name))))
+    flags = cluster.run('pkg-config', '--cflags', '--libs', 'peerexec').output.split()
+    assert cluster.run('c++' if name.endswith('.cpp') else 'cc', '-O2', '-s', '-o', 'example', name, *flags).code == 0
+    done = cluster.run('./example', '--px-want', 1, *options)
+    assert (done.code, done.errors) == (0, '')
+    assert done.output == cluster.run('./example', '--px-cluster', 'none', '--px-slots', 1).output
