@@ -809,7 +809,7 @@ static void on_died (pxi_agent *agent, pxi_agent_executor *executor, const pxi_n
         if (hands_back)
             hand_back (agent, run, handback);
         else
-            end_run (agent, executor, run, died);
+            end_run (agent, executor, run, died); /* NOLINT(*.Malloc): a freed run has left */
     }
     pxi_executors_free (executor);
 }

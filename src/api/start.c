@@ -16,6 +16,7 @@
 #include "api/peer.h"
 #include "api/plugin.h"
 #include "module/load.h"
+#include "module/variables/memory.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pxi_session *current; /* under the lock; NULL = there is no default peer */
@@ -245,6 +246,12 @@ void pxi_start_exit (int code)
 {
     pxi_session *session = replace_current (NULL);
     exit (session && session != &started ? pxi_session_report (session, code) : code);
+}
+
+/* Also before the constructors of a program that has this library linked in. */
+__attribute__ ((constructor (101))) static void arrive (void)
+{
+    pxi_heap_clear ();
 }
 
 /* ---- px_main () ------------------------------------------------------------------------------- */

@@ -12,6 +12,7 @@
 
 /* Between two looks of a thread without a task at whether the job goes on. */
 #define LOOK_NS (100 * PXI_MS)
+#define GRACE_NS PXI_SECOND /* for which a cancelled task still waits */
 
 typedef struct waiter {
     pxi_list in_pool;
@@ -94,12 +95,26 @@ static px_err send_question (px_task *task, const void *bytes, size_t size, bool
     return PX_OK;
 }
 
+/* Return whether the answer has come. A cancelled task may want to remove its files, or to save its state. */
+static bool await_with_grace (pxi_pool *pool, const px_task *task, waiter *own)
+{
+    pthread_mutex_lock (&pool->lock);
+    while (!own->is_answered && pxi_task_wait (task, &own->answered))
+        continue;
+    const uint64_t until_ns = px_deadline_ns (GRACE_NS);
+    while (!own->is_answered && px_now_ns () < until_ns)
+        pxi_wait (&pool->lock, &own->answered, until_ns);
+    const bool is_answered = own->is_answered;
+    pthread_mutex_unlock (&pool->lock);
+    return is_answered;
+}
+
 px_err pxi_question_ask (pxi_pool *pool, const px_task *task, pxi_bytes *question,
                          pxi_bytes **answer)
 {
     waiter own;
     post (pool, question, false, &own);
-    const px_err err = await (pool, task, &own, true);
+    const px_err err = await (pool, task, &own, !task || await_with_grace (pool, task, &own));
     if (err == PX_OK)
         *answer = own.answer.bytes;
     else

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/affinity.h"
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/sized.h"
 #include "module/files.h"
@@ -68,6 +69,7 @@ bool pxi_module_has_tasks (const px_module_def *def)
 
 static px_err check_def (const px_module_def *def, const char *path, char *why)
 {
+    PXI_ASSERT (def);
     if (def->abi != PX_MODULE_ABI)
         return pxi_fail (PX_EABI, why,
                          "%s was built for ABI version %u of peerexec, but this release has "
@@ -464,6 +466,7 @@ static px_err find_compiled_in (const px_module_def *def, bool with_digest, pxi_
     px_err err = make (def, path, with_digest ? file : NULL, NULL, &module, why);
     if (err != PX_OK)
         return err;
+    PXI_ASSERT (module);
     module->is_program = !holder->l_name[0];
     module->file = pxi_kept_open (module->is_program ? PROGRAM : module->path);
     *module_p = module;

@@ -200,10 +200,13 @@ static bool compare (const pxi_user *user, const char *path, pxi_file_access acc
     if (is_process_bound)
         return pxi_user_refuse (
             user, "it reads %.200s, which other hosts do not get: pass the data as input", path);
-    if (access != PXI_FILE_WRITTEN && there.file.type && find_shipped (user->pool, path, copy) &&
-        serves (user, path, &there, copy, access, &shipped)) {
-        strcpy (instead, copy);
-        return true;
+    if (access != PXI_FILE_WRITTEN && there.file.type && find_shipped (user->pool, path, copy)) {
+        if (serves (user, path, &there, copy, access, &shipped)) {
+            strcpy (instead, copy);
+            return true;
+        }
+        if (!pxi_user_counts (user)) /* the submitter may not have answered */
+            return false;
     }
     const bool is_same = serves (user, path, &there, *instead ? instead : path, access, &here);
     if (is_same && (there.file.type || access == PXI_FILE_WRITTEN || !pxi_user_is_homeless (user)))

@@ -326,6 +326,7 @@ static any_fn *const replacements[] = {PXI_HOOKED (LIST)};
 static double hook_real_drand48 (void)
 {
     call one;
+    memset (one.arguments, 0, sizeof one.arguments);
     one.hook = &hooks[HOOK_drand48];
     if (is_watched (HOOK_drand48, 0))
         decide (&one);

@@ -318,10 +318,10 @@ bool pxi_code_references (const pxi_code *code, pxi_reference_fn *take, void *co
     const reading in = {code, take, context};
     const uint8_t *end = code->begin + code->size;
     for (const uint8_t *at = code->begin; at < end;) {
-        uint8_t last[ROOM];
+        uint8_t last[ROOM] = {0};
         instruction one;
         if (end - at < ROOM)
-            memcpy (memset (last, 0, ROOM), at, (size_t)(end - at));
+            memcpy (last, at, (size_t)(end - at));
         const size_t size = decode (end - at < ROOM ? last : at, &one);
         if (!size)
             return false;

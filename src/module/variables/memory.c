@@ -27,11 +27,6 @@ enum {
 enum { PROBES_MAX = 16384 };
 enum { HEADER = 16, OFFSET_MAX = 64 }; /* that aligning allocators and new[] add */
 
-__attribute__ ((constructor)) static void arrive (void)
-{
-    pxi_heap_clear ();
-}
-
 void pxi_memory_init (pxi_memory *memory, pxi_objects *objects)
 {
     *memory = (pxi_memory){.objects = objects};

@@ -38,7 +38,7 @@ typedef struct pxi_memory {
     } * buffers;
 } pxi_memory;
 
-/* heap.c. It runs when the library is loaded. */
+/* heap.c. Call it before the program's own code runs. */
 void pxi_heap_clear (void);
 
 void pxi_memory_init (pxi_memory *memory, pxi_objects *objects);

@@ -85,6 +85,8 @@ static bool has_number (const linking *in, uint64_t number)
 /* A compiler may address an array from its end, or from shortly before its beginning. */
 static void link_neighbours (const linking *in, const pxi_object *object, pxi_reference to)
 {
+    if (!object->units)
+        return;
     const size_t index = pxi_unit_index (object, to.address);
     const pxi_unit *own = unit_at (object, to.address);
     pxi_unit *before = index ? &object->units[index - 1] : NULL;
