@@ -70,11 +70,19 @@ static size_t find (const void *block)
     return at;
 }
 
+/* The blocks that the library takes out of use when it is loaded are no leak. */
+static bool is_counting;
+
+__attribute__ ((constructor)) static void begin_counting (void)
+{
+    is_counting = true;
+}
+
 /* Return the block. NULL is none. */
 static void *counted (void *block)
 {
-    if (!block)
-        return NULL;
+    if (!block || !is_counting)
+        return block;
     pthread_mutex_lock (&lock);
     assert (n_blocks < TABLE_SIZE / 2);
     size_t at = find (block);

@@ -8,6 +8,7 @@
 
 #define UNWATCHED(function) ((__typeof__ (&function))(uintptr_t)dlsym (RTLD_DEFAULT, #function))
 
+#ifndef UNWATCHED_BY_NAME /* else only calls with UNWATCHED () are */
 #define access(...) UNWATCHED (access) (__VA_ARGS__)
 #define fopen(...) UNWATCHED (fopen) (__VA_ARGS__)
 #define fork() UNWATCHED (fork) ()
@@ -19,5 +20,6 @@
 #define popen(...) UNWATCHED (popen) (__VA_ARGS__)
 #define system(...) UNWATCHED (system) (__VA_ARGS__)
 #define unlink(...) UNWATCHED (unlink) (__VA_ARGS__)
+#endif
 
 #endif

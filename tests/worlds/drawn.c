@@ -68,6 +68,7 @@ PX_GLOBAL (salt);
 static files_t files;
 PX_GLOBAL (files);
 static uint64_t input_max, result_max; /* of a serial run */
+static bytes_t inherited;              /* in a serial run, the broadcast data of the caller */
 
 /* ---- numbers --------------------------------------------------------------------------------------- */
 
@@ -639,8 +640,9 @@ static px_err by_calls (uint64_t seed, const plan_t *plan, uint64_t *sum)
 {
     px_err err = plan->way >= JOIN && plan->shared > input_max ? PX_ETOOBIG : PX_OK;
     bytes_t shared = filled (plan->way < JOIN ? 0 : plan->shared, seed);
-    const uint64_t shared_digest = digest (shared.at, shared.size);
-    free (shared.at);
+    const bytes_t before = inherited;
+    inherited = shared.size ? shared : before;
+    const uint64_t shared_digest = digest (inherited.at, plan->way <= TYPED ? 0 : inherited.size);
     for (uint64_t i = 0; i < plan->n && err != PX_ETOOBIG; i++) {
         uint64_t value;
         bytes_t input = input_of (plan, seed, i),
@@ -657,6 +659,8 @@ static px_err by_calls (uint64_t seed, const plan_t *plan, uint64_t *sum)
         free (input.at);
         free (result.at);
     }
+    inherited = before;
+    free (shared.at);
     return err;
 }
 

@@ -115,11 +115,11 @@ def test_a_drawn_program(cluster, task_seed):
     assert play(cluster, PAUSE_US, '--px-cluster', 'none', '--px-local', 1)[0] == alone
 
 
-@pytest.mark.parametrize('page, name, options', [('guides/cpp.md', 'mergesort.cpp', ['--px-not-here']),
-                                                 ('reference/tasks.md', 'games.c', ['--px-processes'])])
+@pytest.mark.parametrize('page, name, options', [('docs/guides/cpp.md', 'mergesort.cpp', ['--px-not-here']),
+                                                 ('docs/reference/tasks.md', 'games.c', ['--px-processes'])])
 def test_a_stripped_example_of_the_manual_runs_remotely(cluster, page, name, options):
     prepare(cluster)
-    steps = markdown_examples.read((pathlib.Path(__file__).parents[2] / 'docs' / page).read_text())
+    steps = markdown_examples.read((pathlib.Path(__file__).parents[2] / page).read_text())
     cluster.put(name, '\n'.join(next(step.lines for step in steps if (step.kind, step.text) == ('file', name))))
     flags = cluster.run('pkg-config', '--cflags', '--libs', 'peerexec').output.split()
     assert cluster.run('c++' if name.endswith('.cpp') else 'cc', '-O2', '-s', '-o', 'example', name, *flags).code == 0

@@ -91,7 +91,24 @@ static int count_remote (int unused)
     }
     return n_remote;
 }
-PX_FUNCTION (count_remote, int, int)
+
+static void note_place (size_t i, void *context)
+{
+    results *to = context;
+    to->was_remote[i] = getpid () != to->submitter;
+}
+
+/* The same without the state, which a remote task does not have. */
+static int count_places (int unused)
+{
+    results all = {.submitter = getpid ()};
+    int n_remote = 0;
+    need (!px_parallel_for (0, ITEMS, note_place, &all, PX_WRITES (all.was_remote)));
+    for (size_t i = 0; i < ITEMS; i++)
+        n_remote += all.was_remote[i];
+    return n_remote;
+}
+PX_FUNCTION (count_places, int, int)
 
 static void loop (void)
 {
@@ -234,11 +251,11 @@ static void threads (void)
         need (!pthread_join (all[i], NULL));
 }
 
-/* Each task runs a loop, and a remote task has no state. */
+/* Each task runs a loop. */
 static void map (void)
 {
     int inputs[8] = {0}, counts[8], n_remote = 0;
-    need (!PX_MAP (px_default_peer (), count_remote, inputs, 8, counts));
+    need (!PX_MAP (px_default_peer (), count_places, inputs, 8, counts));
     for (int i = 0; i < 8; i++)
         n_remote += counts[i];
     printf ("%d remote in tasks\n", n_remote);

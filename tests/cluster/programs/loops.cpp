@@ -14,6 +14,9 @@
 #include <filesystem>
 #include <thread>
 
+#define UNWATCHED_BY_NAME
+#include "../../lib/unwatched.h"
+
 using namespace std::chrono_literals;
 
 static void expect (bool good, const char *name)
@@ -40,6 +43,13 @@ static std::string path_of (const std::string &event)
 static void announce (const std::string &event)
 {
     close (open (path_of (event).c_str (), O_CREAT | O_WRONLY, 0600));
+}
+
+/* A watched call would bind a memoized result to its job. */
+static void announce_unwatched (const std::string &event)
+{
+    const std::string path = UNWATCHED (getenv) ("EVENTS") + ("/" + event);
+    close (UNWATCHED (open) (path.c_str (), O_CREAT | O_WRONLY, 0600));
 }
 
 static bool has_happened (const std::string &event)
@@ -437,7 +447,9 @@ static void serialization ()
 static long slow_square (int n)
 {
     static std::atomic<int> n_calls;
-    announce ("computed-" + std::to_string (getpid ()) + "-" + std::to_string (n_calls++));
+    PX_SCRATCH (n_calls);
+    announce_unwatched ("computed-" + std::to_string (getpid ()) + "-" +
+                        std::to_string (n_calls++));
     usleep (20000); /* worth storing */
     return n < 0 ? throw bad_item{n} : n * n;
 }
