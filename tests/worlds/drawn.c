@@ -69,6 +69,9 @@ static files_t files;
 PX_GLOBAL (files);
 static uint64_t input_max, result_max; /* of a serial run */
 static bytes_t inherited;              /* in a serial run, the broadcast data of the caller */
+PX_SCRATCH (input_max);
+PX_SCRATCH (result_max);
+PX_SCRATCH (inherited);
 
 /* ---- numbers --------------------------------------------------------------------------------------- */
 

@@ -131,7 +131,8 @@ static px_err ask (const pxi_user *user, pxi_query check, const void *more, size
     return pxi_question_ask (user->pool, user->task, question, answer);
 }
 
-/* A submitter that has left compares nothing. In other cases the task must not go on as if it had. */
+/* A submitter that has left compares nothing, and variables of PX_GLOBAL () need no comparison. In other cases the task
+ * must not go on without an answer. */
 pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *more, size_t size,
                          const char *what)
 {
@@ -140,6 +141,9 @@ pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *m
     const bool uses_own = question.kind != PXI_QUERY_VARIABLES || err == PX_ELOST;
     if (err == PX_OK || (pxi_user_is_homeless (user) && uses_own && err != PX_ECANCELLED))
         return answer;
+    if (err == PX_ESTATE && question.kind == PXI_QUERY_VARIABLES &&
+        pxi_variables_watch_sent (user->pool->config.module->variables, question.task))
+        return NULL;
     if (err == PX_ECANCELLED || err == PX_ELOST)
         make_void (user);
     else

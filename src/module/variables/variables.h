@@ -57,6 +57,9 @@ void pxi_variables_judge (pxi_variables *variables, uint32_t task, const pxi_cir
 
 /* Watch the variables of a list for a task. False: the list is malformed, or memory is short. */
 bool pxi_variables_watch (pxi_variables *variables, uint32_t task, const void *list, size_t size);
+/* Without a list, watch the variables of a task if they all come with its job, and no task has changed one. Return
+ * whether that is so. It may take long. */
+bool pxi_variables_watch_sent (pxi_variables *variables, uint32_t task);
 /* Forget the earlier values of a variable that a job has brought along. */
 void pxi_variables_forget (pxi_variables *variables, const void *address);
 /* Return the checksums of the watched variables, and set *stamp; NULL = out of memory. It may take long. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "module/imports.h"
+#include "module/load.h"
 #include "module/variables/messages.h"
 
 /* Return the only variable of this name; NULL = there is none, or there are several. */
@@ -95,6 +96,33 @@ bool pxi_variables_watch (pxi_variables *variables, uint32_t task, const void *l
     of->n_changes = count_changes (of);
     pthread_mutex_unlock (&variables->lock);
     return is_right;
+}
+
+static bool is_sent (const pxi_module *module, const pxi_variable *variable)
+{
+    for (size_t i = 0; i < module->n_globals; i++) {
+        if ((uintptr_t)module->globals[i]->address == variable->span.at)
+            return true;
+    }
+    return false;
+}
+
+bool pxi_variables_watch_sent (pxi_variables *variables, uint32_t task)
+{
+    pxi_variables_lock (variables);
+    check (variables, &variables->tasks[task]); /* for runs that have begun with the old list */
+    pxi_task_variables *of = pxi_variables_of (variables, task);
+    bool are_sent = !of->foreign && !variables->objects.lacks_memory;
+    for (size_t i = 0; are_sent && i < of->n_uses; i++)
+        are_sent = is_sent (variables->objects.module, of->uses[i].variable) &&
+                   !of->uses[i].variable->n_changes;
+    of->n_watched = are_sent ? 0 : of->n_watched;
+    for (size_t i = 0; are_sent && i < of->n_uses; i++)
+        are_sent = PXI_ARRAY_APPEND (of->watched, of->n_watched,
+                                     (pxi_use){of->uses[i].variable, 0, true, 0});
+    of->n_changes = count_changes (of);
+    pthread_mutex_unlock (&variables->lock);
+    return are_sent;
 }
 
 void pxi_variables_forget (pxi_variables *variables, const void *address)
