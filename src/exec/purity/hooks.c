@@ -328,6 +328,7 @@ static double hook_real_drand48 (void)
     call one;
     memset (one.arguments, 0, sizeof one.arguments);
     one.hook = &hooks[HOOK_drand48];
+    PXI_ASSERT (one.hook->kind == PXI_HOOK_DRAWS);
     if (is_watched (HOOK_drand48, 0))
         decide (&one);
     return ((double (*) (void)) (uintptr_t)all.originals[HOOK_drand48]) ();

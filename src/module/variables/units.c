@@ -115,12 +115,22 @@ static bool open_file (const pxi_object *object, pxi_elf *file)
     return pxi_elf_open (*path ? path : "/proc/self/exe", file);
 }
 
-PXI_UNCHECKED static bool are_bytes_equal (uintptr_t at, const char *bytes, size_t size)
+/* The linker has added `base` to the addresses among the bytes. */
+PXI_UNCHECKED static bool are_bytes_equal (uintptr_t at, const char *bytes, size_t size,
+                                           uintptr_t base)
 {
-    size_t n = 0;
-    while (n < size && ((const volatile char *)at)[n] == bytes[n])
-        n++;
-    return n == size;
+    for (size_t n = 0; n < size;) {
+        uintptr_t word = 0;
+        if ((at + n) % sizeof word == 0 && size - n >= sizeof word)
+            memcpy (&word, bytes + n, sizeof word);
+        if (word && *(const volatile uintptr_t *)(at + n) == base + word)
+            n += sizeof word;
+        else if (((const volatile char *)at)[n] == bytes[n])
+            n++;
+        else
+            return false;
+    }
+    return true;
 }
 
 bool pxi_object_is_initial (const pxi_object *object, uintptr_t at, size_t size)
@@ -135,7 +145,7 @@ bool pxi_object_is_initial (const pxi_object *object, uintptr_t at, size_t size)
     const bool is_initial =
         initial && is_loaded_from (object, &file) &&
         (!stored || pxi_elf_read (&file, part->p_offset + offset, initial, stored)) &&
-        are_bytes_equal (at, initial, size);
+        are_bytes_equal (at, initial, size, object->info.dlpi_addr);
     free (initial);
     pxi_elf_close (&file);
     return is_initial;
