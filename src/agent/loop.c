@@ -321,11 +321,14 @@ static pxi_pass pass (void *context)
     pxi_neighbours_read (agent);
     read_inbox (agent);
     bool more = pxi_processes_pass (agent);
+    const uint64_t after_processes = agent->activity;
     /* all messages of this pass leave together, at its end */
     pxi_transport_hold (agent->transport, true);
     pxi_requests_flush (agent);
     more |= pxi_transport_step (agent->transport, MESSAGES_MAX);
     read_inbox (agent); /* the answers of pools to these messages */
+    /* Only the pass over the processes notices that a closing peer has no executor left. */
+    more |= agent->ending && agent->activity != after_processes;
     pxi_devices_pass (agent);
     follow_detection_time (agent);
     tick_if_due (agent, agent->activity == before && !more);
