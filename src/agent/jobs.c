@@ -354,6 +354,8 @@ static void begin_run (pxi_agent *agent, pxi_agent_executor *executor, const pxi
     pxi_list_add_last (&executor->runs, &run->in_executor);
     pxi_blob shared = pxi_blobs_get (&agent->blobs, action->attempt.shared_blob);
     executor->n_runs++;
+    if (action->root)
+        executor->job->root_executor = executor->number;
     run->talks = action->root && executor->job->root && executor->job->root->talks;
     pxi_command command = PXI_COMMAND (
         RUN, run, .run = run->id, .task = action->attempt.task,

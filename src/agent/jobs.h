@@ -63,6 +63,7 @@ typedef struct pxi_agent_job {
     uint32_t n_suspended; /* tasks, as the core said last */
     /* one of them, if each slot has its own. NULL: none yet, or the last one died */
     pxi_agent_executor *executor;
+    uint64_t root_executor; /* number of the one that has begun its root task; 0 = none has */
     uint64_t opened_ns;
     uint64_t n_runs_begun;
     uint64_t n_done, n_known; /* subtasks, as the root said last */

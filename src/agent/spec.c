@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/users.h"
+#include "base/assert.h"
 #include "base/digest.h"
 #include "base/error.h"
 #include "core/limits.h"
@@ -30,7 +31,14 @@ enum { N_MORE = 3 }; /* points that only jobs with copies or a start time have *
 #define PART "px:part:"
 #define VARIABLES "px:variables:"
 #define TOTAL "px:total:"
-enum { VALUES_PART = PXI_POINT_SIZE_MAX - 8 };
+#define RECORD "px:sub:"
+enum {
+    VALUES_PART = PXI_POINT_SIZE_MAX - 8,
+    RECORD_POINTS_MAX = PXI_RECORD_SIZE_MAX / VALUES_PART
+};
+static_assert (PXI_RECORD_SIZE_MAX % VALUES_PART == 0, "a record fills its points");
+
+static uint32_t count_points (const pxi_bytes *bytes, const char *prefix);
 
 static bool number_is_valid (int32_t number)
 {
@@ -70,7 +78,8 @@ static px_err add_point (pxi_bytes **bytes, const char *name, int32_t number, ch
     size_t size = pxi_bytes_size (*bytes), name_size = strlen (name);
     const uint8_t *from = pxi_bytes_data (*bytes);
     uint32_t n_points = (uint32_t)from[2] | (uint32_t)from[3] << 8;
-    if (n_points == PXI_SPEC_POINTS_MAX)
+    if (n_points >= PXI_SPEC_POINTS_MAX && strncmp (name, RECORD, strlen (RECORD)) != 0 &&
+        n_points - count_points (*bytes, RECORD) == PXI_SPEC_POINTS_MAX)
         return pxi_fail (
             PX_EFULL, why,
             "too many branch numbers: a job with replicas or a start time can have at most %d",
@@ -178,6 +187,12 @@ px_err pxi_spec_set_variables (pxi_bytes **bytes, uint64_t key, char *why)
     return add_point (bytes, name, 1, why);
 }
 
+px_err pxi_spec_set_record (pxi_bytes **bytes, const void *record, size_t size, char *why)
+{
+    PXI_ASSERT (size <= PXI_RECORD_SIZE_MAX);
+    return add_bytes (bytes, RECORD, PXI_RECORD_VERSION, record, size, why);
+}
+
 px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority, char *why)
 {
     char name[PXI_POINT_SIZE_MAX + 1];
@@ -272,17 +287,19 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
     spec->variables_key = 0;
     spec->nests_loops = false;
     spec->rest_ms = 0;
-    spec->values_size = 0;
+    spec->record_size = spec->values_size = 0;
     spec->n_points = 0;
     uint32_t n_points = (uint32_t)header[2] | (uint32_t)header[3] << 8;
-    if (n_points > PXI_SPEC_POINTS_MAX || !get_number (&reader, &spec->branch_number))
+    if (n_points > PXI_SPEC_POINTS_MAX + RECORD_POINTS_MAX ||
+        !get_number (&reader, &spec->branch_number))
         return false;
     for (uint32_t i = 0; i < n_points; i++) {
-        char *name = spec->text + i * (PXI_POINT_SIZE_MAX + 1);
-        int32_t *number = &spec->numbers[spec->n_points];
-        if (!get_point (&reader, number, name))
+        char name[PXI_POINT_SIZE_MAX + 1];
+        int32_t number;
+        if (!get_point (&reader, &number, name))
             return false;
-        if (take_bytes (name, VALUES, spec->values, &spec->values_size, sizeof spec->values) ||
+        if (take_bytes (name, RECORD, spec->record, &spec->record_size, sizeof spec->record) ||
+            take_bytes (name, VALUES, spec->values, &spec->values_size, sizeof spec->values) ||
             strncmp (name, USER, strlen (USER)) == 0 || strncmp (name, NAME, strlen (NAME)) == 0 ||
             strncmp (name, PART, strlen (PART)) == 0 || strncmp (name, TOTAL, strlen (TOTAL)) == 0)
             continue;
@@ -297,10 +314,14 @@ bool pxi_spec_decode (const void *data, size_t size, pxi_spec *spec)
         spec->nests_loops |= nests_loops;
         if (has_processes || prints_once || has_key || nests_loops)
             continue;
-        spec->points[spec->n_points++] = name;
+        if (spec->n_points == PXI_SPEC_POINTS_MAX)
+            return false;
+        spec->numbers[spec->n_points] = number;
+        spec->points[spec->n_points] = strcpy (spec->text + spec->n_points * sizeof name, name);
+        spec->n_points++;
         spec->compute_again |= strcmp (name, AGAIN) == 0;
-        if (strcmp (name, PXI_SPEC_REST) == 0 && *number > 0)
-            spec->rest_ms = (uint32_t)*number;
+        if (strcmp (name, PXI_SPEC_REST) == 0 && number > 0)
+            spec->rest_ms = (uint32_t)number;
     }
     pxi_digest digest;
     pxi_digest_bytes (spec->values, spec->values_size, &digest);
@@ -314,6 +335,8 @@ void pxi_spec_configure (const pxi_spec *spec, const pxi_module *module,
     config->module = module;
     config->has_processes = spec->has_processes;
     config->variables_key = spec->variables_key;
+    config->record = spec->record;
+    config->record_size = spec->record_size;
     config->points = spec->points;
     config->numbers = spec->numbers;
     config->n_points = spec->n_points;
@@ -410,6 +433,16 @@ static bool seek_point (spec_reader *reader, const char *prefix, int32_t *number
             return true;
     }
     return false;
+}
+
+static uint32_t count_points (const pxi_bytes *bytes, const char *prefix)
+{
+    char name[PXI_POINT_SIZE_MAX + 1];
+    int32_t number;
+    uint32_t n = 0;
+    for (spec_reader reader = points_of (bytes); seek_point (&reader, prefix, &number, name);)
+        n++;
+    return n;
 }
 
 int32_t pxi_spec_all_loops (const pxi_bytes *bytes)

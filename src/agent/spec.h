@@ -35,7 +35,6 @@
 enum {
     PXI_SPEC_POINTS_MAX = 64, /* branch points with a number of their own */
     PXI_POINT_SIZE_MAX = PX_POINT_SIZE_MAX,
-    PXI_SPEC_SIZE_MAX = 8 + PXI_SPEC_POINTS_MAX * (5 + PXI_POINT_SIZE_MAX),
 };
 
 #define PXI_SPEC_REST "px:rest"
@@ -49,7 +48,8 @@ typedef struct pxi_spec {
     bool trace, fixed_numbers, default_rises;
     bool compute_again, has_processes, prints_once, nests_loops;
     uint64_t variables_key; /* as in pxi_executor_config */
-    uint32_t values_size;
+    uint32_t record_size, values_size;
+    uint8_t record[PXI_RECORD_SIZE_MAX]; /* of the submitter: exec/purity/record.h */
     uint8_t values[PX_GLOBALS_SIZE_MAX]; /* of variables that travel: module/values.h */
     uint64_t values_key;                 /* a digest of them; 0 = there are none */
     uint32_t rest_ms;                    /* 0 = as long as any executor */
@@ -83,6 +83,9 @@ px_err pxi_spec_set_values (pxi_bytes **bytes, const void *values, size_t size, 
 /* Replace the specification by one with "px:variables:" and the 16 digits of pxi_executor_config.variables_key.
  * Errors as above. */
 px_err pxi_spec_set_variables (pxi_bytes **bytes, uint64_t key, char *why);
+/* Replace the specification by one with the record of its submitter, in points "px:sub:", escaped as values are.
+ * Their number is the record's version, and they do not count towards PXI_SPEC_POINTS_MAX. PX_ENOMEM. */
+px_err pxi_spec_set_record (pxi_bytes **bytes, const void *record, size_t size, char *why);
 /* Replace the specification by one with an owner. Errors as above. */
 px_err pxi_spec_set_owner (pxi_bytes **bytes, const char *user, int32_t priority, char *why);
 /* Return the owner of a specification that was decoded already, and write its name unless `user` is NULL. */

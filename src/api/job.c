@@ -76,6 +76,18 @@ static px_err add_variables (pxi_root *root, char *why)
     return key ? pxi_spec_set_variables (&root->spec, key, why) : PX_OK;
 }
 
+/* Tasks that the submitter cannot take over need its record if they cannot ask it. */
+static px_err add_record (pxi_root *root, const px_peer *peer, char *why)
+{
+    char record[PXI_RECORD_SIZE_MAX];
+    const bool has_key = pxi_agent_configuration (peer->agent)->key != NULL;
+    if (!root->module->variables || root->module->is_builtin ||
+        (!root->n_copies && (has_key || !root->need[0])))
+        return PX_OK;
+    const size_t size = pxi_record_write (peer->shipped, peer->n_shipped, record);
+    return pxi_spec_set_record (&root->spec, record, size, why);
+}
+
 /* Keep subtasks from peers that would run them in threads. This peer is one of those. */
 static px_err add_processes (pxi_root *root, char *why)
 {
@@ -177,6 +189,8 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
         pxi_spec_set (&root->spec, PXI_SPEC_NESTS, NULL);
     if (err == PX_OK && root->part_of)
         err = pxi_spec_set_part_of (&root->spec, root->part_of);
+    if (err == PX_OK)
+        err = add_record (root, peer, options->why);
     /* The specification goes with every subtask, so it has the label only if heirs need it. */
     return err == PX_OK && root->n_copies ? pxi_spec_set_label (&root->spec, &root->label) : err;
 }

@@ -39,6 +39,7 @@
 #include "base/tsan.h"
 #include "core/need.h"
 #include "exec/barrier.h"
+#include "exec/port.h"
 #include "net/key.h"
 #include "net/search.h"
 #include "net/transport.h"
@@ -539,9 +540,15 @@ static void warn_of_files (pxi_agent *agent)
 static px_err open_peer (const px_peer_options *options, pxi_membership *membership, unsigned flags,
                          px_peer **peer_p, char *why)
 {
-    px_peer *peer = calloc (1, sizeof *peer);
+    const size_t n_shipped = pxi_names_count (options->with);
+    px_peer *peer = calloc (1, sizeof *peer + n_shipped * sizeof *peer->shipped);
     if (!peer)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
+    char *directory = n_shipped ? getcwd (NULL, 0) : NULL;
+    for (; directory && peer->n_shipped < n_shipped; peer->n_shipped++)
+        peer->shipped[peer->n_shipped] =
+            pxi_record_key_of_path (directory, options->with[peer->n_shipped]);
+    free (directory);
     pthread_mutex_init (&peer->async_lock, NULL);
     pthread_mutex_init (&peer->launcher_lock, NULL);
     pxi_standard_fill ();

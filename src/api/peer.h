@@ -34,6 +34,8 @@ struct px_peer {
     bool is_tried;                 /* it belongs to the run of --px-try with other peers */
     bool reports;                  /* PXI_OPEN_REPORTS */
     bool keeps_costs;              /* api/tuning/costs.h */
+    size_t n_shipped;
+    uint64_t shipped[]; /* pxi_record_key_of_path () of each file of the option `with` */
 };
 
 /* loop.c: log the lines of --px-report about the parallel loops of this process. */

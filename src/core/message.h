@@ -236,6 +236,8 @@ typedef struct pxi_trail {
     uint32_t flags;
     uint32_t first_task;   /* with `version`: the task of the chain that has left the submitter */
     uint32_t version;      /* of the variables that this task uses there; 0 = it uses none */
+    uint32_t changes;      /* of the files and settings that tasks have read there */
+    uint64_t heir;         /* the peer that stands for the submitter after a failover; 0 = none */
     pxi_request_name kept; /* all 0 = none */
 } pxi_trail;
 

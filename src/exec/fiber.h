@@ -87,6 +87,15 @@ static inline void pxi_fiber_bind (pxi_fiber *fiber)
     fiber->n_bound++;
 }
 
+/* Threads that tasks have started bind all tasks that run meanwhile, since they may work for any. */
+extern _Atomic uint32_t pxi_n_bound_by_threads;
+
+/* Return a number that changes whenever the tasks on this stack are bound. */
+static inline uint32_t pxi_fiber_n_bound (const pxi_fiber *fiber)
+{
+    return fiber->n_bound + atomic_load_explicit (&pxi_n_bound_by_threads, memory_order_relaxed);
+}
+
 /* Count a spawned subtask that ran as a plain call. True if the thread should read the clock: a fiber may run for
  * long without leaving its thread, and has to report progress. */
 static inline bool pxi_thread_should_look (pxi_thread *thread)

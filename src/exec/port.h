@@ -377,6 +377,7 @@ typedef struct pxi_note_read {
 typedef struct pxi_note_ask {
     uint64_t token;   /* names the question; an id as those of subtasks */
     pxi_bytes *bytes; /* NULL = the task does not wait any longer */
+    uint64_t heir;    /* the peer to ask in place of the submitter; 0 = none */
     bool is_shared;   /* as in px_task_ask_shared () */
 } pxi_note_ask;
 
@@ -498,6 +499,8 @@ typedef struct pxi_executor_config {
     bool is_left;           /* the submitter may leave before the job ends */
     bool has_processes;     /* each slot is a process of its own */
     uint64_t variables_key; /* of the root task at the submitter, for a standby; 0 = none */
+    const void *record;     /* of the submitter, if record_size > 0; read while the pool opens */
+    size_t record_size;
     const char *temporary;  /* directory of the job's temporary files; NULL = none */
     pxi_handback *handback; /* NULL = the process is no executor */
     pxi_notify_fn *notify;
@@ -515,6 +518,12 @@ typedef struct pxi_executor_config {
 void pxi_purity_own_process (void);
 /* As px_executor_offer_files (). */
 void pxi_purity_offer_files (const char *directory);
+
+enum { PXI_RECORD_VERSION = 1, PXI_RECORD_SIZE_MAX = 5280 };
+/* Return a number for a path, which may be relative to `directory`. No I/O. */
+uint64_t pxi_record_key_of_path (const char *directory, const char *path);
+/* Write the record of this process (exec/purity/record.h), with such numbers for its shipped files. Return its size. */
+size_t pxi_record_write (const uint64_t *shipped, size_t n_shipped, char to[PXI_RECORD_SIZE_MAX]);
 
 /* The in-process executor. */
 int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor); /* px_err */

@@ -66,15 +66,15 @@ static px_err fail (px_task *task, px_err err)
 }
 
 /* Takes the question. await () must follow. */
-static void post (pxi_pool *pool, pxi_bytes *question, bool is_shared, waiter *own)
+static void post (pxi_pool *pool, pxi_note_ask question, waiter *own)
 {
     *own = (waiter){0};
     pxi_wait_init_condition (&own->answered);
     pthread_mutex_lock (&pool->lock);
     own->answer.token = pool->config.id_base + ++pool->next_id;
     pxi_list_add_last (&pool->questions, &own->in_pool);
-    pxi_pool_notify (pool, &PXI_NOTICE (ASK, ask, .token = own->answer.token, .bytes = question,
-                                        .is_shared = is_shared));
+    question.token = own->answer.token;
+    pxi_pool_notify (pool, &(pxi_notice){.kind = PXI_NOTE_ASK, .ask = question});
     pthread_mutex_unlock (&pool->lock);
 }
 
@@ -91,7 +91,7 @@ static px_err send_question (px_task *task, const void *bytes, size_t size, bool
     pxi_bytes *question = pxi_task_trouble (task) ? pxi_bytes_copy (bytes, size) : NULL;
     if (!question)
         return PX_ENOMEM;
-    post (pool, question, is_shared, own);
+    post (pool, (pxi_note_ask){.bytes = question, .is_shared = is_shared}, own);
     return PX_OK;
 }
 
@@ -109,11 +109,11 @@ static bool await_with_grace (pxi_pool *pool, const px_task *task, waiter *own)
     return is_answered;
 }
 
-px_err pxi_question_ask (pxi_pool *pool, const px_task *task, pxi_bytes *question,
+px_err pxi_question_ask (pxi_pool *pool, const px_task *task, uint64_t heir, pxi_bytes *question,
                          pxi_bytes **answer)
 {
     waiter own;
-    post (pool, question, false, &own);
+    post (pool, (pxi_note_ask){.bytes = question, .heir = heir}, &own);
     const px_err err = await (pool, task, &own, !task || await_with_grace (pool, task, &own));
     if (err == PX_OK)
         *answer = own.answer.bytes;

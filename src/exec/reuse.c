@@ -5,7 +5,8 @@
  * branch can withdraw it. If the computing subtask is cancelled, the next one that waits computes the request. If it
  * fails, all of them do.
  *
- * All this is for one job, so results are shared here that other jobs must not have (pxi_fiber_bind ()).
+ * All this is for one job, so results are shared here that other jobs must not have (pxi_fiber_bind ()). Those
+ * are forgotten when a file or setting changes that tasks have read.
  *
  * The agent asks other executors and peers, and the first subtask waits for the answer in the same way. It is then
  * given back, and computes the request, or gets the result.
@@ -31,6 +32,7 @@
 #include "exec/away.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
+#include "exec/purity/purity.h"
 #include "exec/reuse.h"
 #include "exec/run.h"
 #include "exec/task.h"
@@ -41,6 +43,7 @@
 struct pxi_pool_request {
     pxi_request_name name;
     uint64_t variables_key;
+    uint32_t version; /* of pxi_purity_version () when it was first asked for */
     uint64_t subtask; /* that has asked the agent for it; 0 = none */
     pxi_list waiting; /* items, in order of arrival */
     /* time when its item was told to compute it; 0 = the agent has not answered */
@@ -168,12 +171,14 @@ static uint64_t key_of_variables (const pxi_open_branch *branch)
 
 bool pxi_reuse_name_task (pxi_open_branch *branch)
 {
-    const pxi_pool *pool = branch->task->fiber->pool;
+    pxi_pool *pool = branch->task->fiber->pool;
     const px_reuse_def *reuse = pool->config.module->reuse_of[branch->function_index];
     pxi_reuse_name_shared (branch);
     pxi_request_name version =
         pxi_reuse_name (&branch->shared_name, reuse->version, strlen (reuse->version));
-    const uint64_t values_key = pool->config.values_key;
+    if (!branch->task->item->owner || branch->task->item->typed || !branch->task->item->request)
+        pxi_purity_look (pool);
+    const uint64_t values_key = pool->config.values_key ^ pxi_purity_locale_key (pool);
     if (values_key)
         version = pxi_reuse_name (&version, &values_key, sizeof values_key);
     branch->variables_key = key_of_variables (branch);
@@ -446,6 +451,7 @@ static bool begin (pxi_pool *pool, const pxi_request_name *name, pxi_item *item)
         return false;
     }
     request->name = *name;
+    request->version = pxi_purity_version (pool);
     request->variables_key = item->branch->variables_key;
     pxi_list_init (&request->waiting);
     pxi_list_init (&request->in_known);
@@ -464,6 +470,11 @@ static bool ask (pxi_pool *pool, const pxi_request_name *name, pxi_item *item)
     pxi_pool_request *request = pxi_map_pointer (&pool->requests, pxi_request_key (name));
     if (atomic_load (&pxi_item_run (item)->stopped))
         return false; /* nobody would withdraw it */
+    if (request && request->is_known && request->is_bound &&
+        request->version != pxi_purity_version (pool)) {
+        forget (pool, request);
+        request = NULL;
+    }
     if (!request)
         return begin (pool, name, item);
     if (!pxi_same_request (&request->name, name))

@@ -12,7 +12,7 @@ void pxi_question_answered (pxi_pool *pool, pxi_cmd_answer *answer);
 
 /* question.c, without the lock: send a question to the submitter, and wait for its answer. Takes the question. `task`
  * is NULL in a thread that a task has started. The errors are those of px_task_ask (). */
-px_err pxi_question_ask (pxi_pool *pool, const px_task *task, pxi_bytes *question,
+px_err pxi_question_ask (pxi_pool *pool, const px_task *task, uint64_t heir, pxi_bytes *question,
                          pxi_bytes **answer);
 
 /* talk.c */

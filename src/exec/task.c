@@ -421,7 +421,8 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
     px_err code = PX_ECANCELLED;
     bool runs = !pxi_task_is_cancelled (&task);
     const pxi_thread *thread = fiber->thread;
-    uint32_t n_left = fiber->n_left, n_bound = fiber->n_bound, n_until_look = thread->n_until_look;
+    uint32_t n_left = fiber->n_left, n_bound = pxi_fiber_n_bound (fiber),
+             n_until_look = thread->n_until_look;
     uint64_t began_ns =
         is_timed (fiber->thread, item) ? pxi_lanes_time (fiber, item, below != NULL) : 0;
     if (__builtin_expect (fiber->pool->declares, 0))
@@ -441,7 +442,7 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
     bool nests = (item->busy & BUSY_BRANCHED) || pxi_task_spawned (&task) ||
                  (fiber->thread == thread && thread->n_until_look != n_until_look);
     pxi_task_end (&task, code);
-    item->bound = fiber->n_bound != n_bound;
+    item->bound = pxi_fiber_n_bound (fiber) != n_bound;
     if (__builtin_expect (began_ns != 0, 0)) {
         if (code == PX_OK && item->code == PX_OK)
             timed (fiber, item, began_ns, fiber->n_left != n_left, nests);

@@ -67,6 +67,8 @@ void pxi_set_records (pxi_arena *arena, const pxi_peer_record *records, size_t n
     FIELD (trail_flags, trail.flags)                                                               \
     FIELD (first_task, trail.first_task)                                                           \
     FIELD (variables_version, trail.version)                                                       \
+    FIELD (changes, trail.changes)                                                                 \
+    FIELD (heir, trail.heir)                                                                       \
     FIELD (trail_high, trail.kept.digest[0])                                                       \
     FIELD (trail_low, trail.kept.digest[1])                                                        \
     FIELD (verify_ppm, verify_ppm)                                                                 \

@@ -273,6 +273,7 @@ if has_cpp
   cluster_effects += executable('effects-cpp', 'programs/effects.cpp', dependencies: peerexec_dep,
     override_options: 'optimization=0')
 endif
+cluster_effects += executable('memoized-uses', 'programs/memoized_uses.c', dependencies: [peerexec_dep, dependency('threads')])
 test('cluster-effects', pytest, args: files('library/test_effects.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: [cluster_effects, cluster_tried, peerd, px_exec, px_program])
 

@@ -87,6 +87,8 @@ static void fill_arrays (void)
                       i % 16,
                       i % 2 ? UINT32_MAX : 0,
                       i,
+                      i % 2 ? UINT32_MAX : 0,
+                      i % 2 ? UINT64_MAX : 0,
                       {{i % 2 ? UINT64_MAX : 0, i % 2 ? i : 0}}},
             .verify_ppm = i % 2 ? 1000000 : 0,
             .once = i % 3 == 1,

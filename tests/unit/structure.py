@@ -61,6 +61,7 @@ HOST_ALLOWED = {
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
     ('exec', 'purity_runs.c.o'): {'_exit'},  # an executor whose task must not go on
     ('exec', 'purity_hooks.c.o'): {'fork'},  # in place of a task's vfork ()
+    ('exec', 'purity_changes.c.o'): {'getenv'}, ('exec', 'purity_record.c.o'): {'getenv', 'setlocale'},  # as below
     ('exec', 'purity_settings.c.o'): {'getenv', 'setenv', 'unsetenv', 'setlocale'},  # those that tasks use
     ('snapshot', 'scan.c.o'): {'_exit', 'sigaction'},  # the child that holds a snapshot
     ('base', 'delay.c.o'): {'secure_getenv', 'nanosleep'},  # only in test builds
@@ -72,6 +73,7 @@ GLOBALS_ALLOWED = {
     ('module', 'scratch.c.o'),  # the libraries that are scratch in all loops and tasks
     ('module', 'variables_heap.c.o'),  # the chunks that it has taken out of use
     ('exec', 'purity_hooks.c.o'),  # the functions that the linker's tables led to before
+    ('exec', 'purity_threads.c.o'),  # the pool that all threads of an executor work for
     ('exec', 'purity_files.c.o'),  # where an executor has the files of --px-with
     ('exec', 'purity_settings.c.o'),  # which jobs rely on the locale and the time zone of the process
     ('snapshot', 'nest.c.o'),  # whether the program has opted in to nested loops
@@ -366,7 +368,7 @@ def the_version_is_the_same_everywhere(project):
 
 
 # Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
-WIRE_VERSION, WIRE_DIGEST = 2, '0c40270be63b69c3'
+WIRE_VERSION, WIRE_DIGEST = 2, 'da53b1a3d407d614'
 
 
 def changed_messages_have_a_new_version(project):
@@ -423,7 +425,7 @@ WALL_CLOCK = re.compile(r'\b(CLOCK_REALTIME|pxi_clock_unix_ns|gettimeofday|times
                         r'|\btime \((NULL|0|&)')
 WALL_CLOCK_ALLOWED = {'src/store/rendezvous.c',  # the age of files that other hosts have written
                       'src/store/budget.c', 'src/store/eviction.c',  # the age of cached files
-                      'src/exec/purity/files.c',  # whether a file's timestamp can be trusted
+                      'src/exec/purity/files.c', 'src/exec/purity/changes.c',  # whether a timestamp can be trusted
                       'src/exec/purity/hooked.h', 'src/exec/purity/settings.c',  # the time zone of tasks
                       'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
                       'src/agent/description.c', 'src/wire/description.c',  # dates that monitors show

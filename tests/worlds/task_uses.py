@@ -293,3 +293,35 @@ def program(parts, remote):
         jobs.append((JOB % (use.setup, use in remote, use.after)).replace('@', use.name))
     return '\n'.join([HEAD, *definitions, 'int main (int argc, char **argv) {', *inits, 'px_start (&argc, &argv);',
                       'is_submitter = 1; pause_us = argc > 2 ? atoi (argv[2]) : 0;', *jobs, '}\n'])
+
+
+# The root task starts on the host that takes the job over. With `in_root`, it is the one that sets things up.
+DETACHED = '''PX_FUNCTION (@, int, long)
+static px_err @_root (px_task *task, const void *input, size_t size) { int items[N]; long results[N], total = 0;
+    char text[32], *word, **argv = &word; int argc = 3; %s
+    for (int k = 0; k < N; k++) items[k] = k;
+    PX_TRY (PX_MAP (task, @, items, N, results));
+    for (int k = 0; k < N; k++) total += results[k];
+    return px_task_return (task, text, sprintf (text, "%%20ld\\n", total)); }
+PX_TASK (@_root)
+'''
+SUBMIT = '''char id[PX_JOB_ID_SIZE], name[64]; px_job *job; px_job_options options = PX_JOB_OPTIONS_INIT;
+    snprintf (name, sizeof name, "%s.%s_root", px_module_name (), argv[2]);
+    if (argc > 3) { char text[32] = "";
+        PX_TRY (px_job_run (px_default_peer (), name, "", 0, text, 21, NULL));
+        return printf ("%s", text) < 0; }
+    options.copies = 1; options.leave_ns = 60000000000;
+    PX_TRY (px_job_submit (px_default_peer (), name, "", 0, &options, &job));
+    px_job_id (job, id); puts (id); return px_job_detach (&job, PX_FOREVER); }
+'''
+
+
+def detached_program(uses, in_root):
+    """Return the source of a program that detaches the job of one use and prints its id: `tasks given NAME`. With a
+    further argument, it runs the job itself."""
+    leaf = 'static long @ (int i) { long value = 0; usleep (5000); { %s } return value; }\n'
+    definitions = [(f'{use.variables}\n' + leaf % use.leaf + DETACHED % (use.setup * in_root)).replace('@', use.name)
+                   for use in uses]
+    setups = [f'if (!strcmp (argv[2], "@")) {{ {use.setup} }}'.replace('@', use.name) for use in uses if not in_root]
+    return '\n'.join([HEAD, *definitions, 'int main (int argc, char **argv) {',
+                      *(use.init.replace('@', use.name) for use in uses), 'px_start (&argc, &argv);', *setups, SUBMIT])

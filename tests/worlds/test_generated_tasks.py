@@ -27,12 +27,8 @@ def prepare(cluster, n_workers=1):
     cluster.put('data/shipped.txt', 'shipped\n')
 
 
-def make(cluster, parts, style, is_cpp, is_drawn=False):
-    """Compile the program, and return its answers on one host."""
-    # Without names, the variables of one task may count for the others, too.
-    is_precise = style != 'stripped' or len(parts) == 1
-    remote = [use for use, _ in parts if is_precise and not use.reason and not (is_drawn and use.builds_blocks)]
-    cluster.put('tasks.c', task_uses.program(parts, remote))
+def compile_program(cluster, source, style='fast', is_cpp=False):
+    cluster.put('tasks.c', source)
     cluster.put('model.c', task_uses.LIBRARY)
     flags = cluster.run('pkg-config', '--cflags', '--libs', 'peerexec').output.split()
     language = ['c++', '-std=c++17', '-xc++'] if is_cpp else ['cc', '-D_GNU_SOURCE']
@@ -42,6 +38,14 @@ def make(cluster, parts, style, is_cpp, is_drawn=False):
                      *flags]):
         built = cluster.run(*command)
         assert built.code == 0, built.errors
+
+
+def make(cluster, parts, style, is_cpp, is_drawn=False):
+    """Compile the program, and return its answers on one host."""
+    # Without names, the variables of one task may count for the others, too.
+    is_precise = style != 'stripped' or len(parts) == 1
+    remote = [use for use, _ in parts if is_precise and not use.reason and not (is_drawn and use.builds_blocks)]
+    compile_program(cluster, task_uses.program(parts, remote), style, is_cpp)
     alone, _ = play(cluster, 0, '--px-cluster', 'none')
     assert len(alone) == len(parts) and 'failed' not in alone.values()
     return alone
@@ -113,6 +117,57 @@ def test_a_drawn_program(cluster, task_seed):
     alone = make(cluster, parts, style, is_cpp, is_drawn=True)
     check_cluster(cluster, parts, alone, style != 'stripped')
     assert play(cluster, PAUSE_US, '--px-cluster', 'none', '--px-local', 1)[0] == alone
+
+
+def attach(cluster, *words):
+    """Return a job's answer on one host, and the process that has attached to it after it was detached."""
+    def run(*more):
+        done = cluster.run('./tasks', 'given', *words, '--px-with', 'data/shipped.txt', *more, **task_uses.ENVIRONMENT)
+        assert done.code == 0, done.errors
+        return done.output
+    return run('here', '--px-cluster', 'none'), cluster.run('peer-run', '--attach', run().strip())
+
+
+@pytest.mark.parametrize('is_cpp', [False, True], ids=['c', 'cpp'])
+def test_a_detached_job_is_right_or_fails_with_the_reason(cluster, is_cpp):
+    # Without the submitter, files in /tmp are the worker's own.
+    uses = [use for use in USES if use.is_cpp == is_cpp and not use.is_workers_own and use.name != 'other_file']
+    prepare(cluster, n_workers=2)
+    compile_program(cluster, task_uses.detached_program(uses, in_root=False), is_cpp=is_cpp)
+    for use in uses:
+        alone, done = attach(cluster, use.name)
+        if done.code or done.output != alone:
+            assert done.code and not done.output and 'cannot run on another host, because it' in done.errors, use.name
+            assert use.reason or use.name in ('variable', 'set_later', 'absent'), (use.name, done.errors)
+
+
+def test_a_detached_root_task_may_set_variables_for_its_subtasks(cluster):
+    uses = [use for use in USES if use.name in ('scalar', 'element', 'pointee', 'deep', 'library', 'exported')]
+    prepare(cluster, n_workers=2)
+    compile_program(cluster, task_uses.detached_program(uses, in_root=True))
+    for use in uses:
+        alone, done = attach(cluster, use.name)
+        assert (done.code, done.output) == (0, alone), (use.name, done.errors)
+
+
+@pytest.mark.parametrize('shares_home', [False, True], ids=['own-home', 'shared-home'])
+def test_a_detached_job_uses_only_files_that_are_shared_shipped_or_the_workers_own(cluster, shares_home):
+    paths = {'relative': 'data/input.txt', 'in_home': f'/home/{USER}/notes.txt', 'namesake': 'other/shipped.txt',
+             'shipped': './data/../data/shipped.txt', 'own': '/tmp/equal.txt'}
+    worker = cluster.add_worker(shares_home=shares_home)
+    prepare(cluster, n_workers=0)
+    cluster.put('other/shipped.txt', 'another file of that name\n')
+    if not shares_home:
+        worker.put(USER, f'home/{USER}/notes.txt', 'outdated\n')
+    cluster.near.put(USER, f'home/{USER}/notes.txt', 'new\n')
+    uses = [task_uses.Use(name, task_uses.COUNT % f'"{path}"') for name, path in paths.items()]
+    compile_program(cluster, task_uses.detached_program(uses, in_root=False))
+    for name, path in paths.items():
+        alone, done = attach(cluster, name)
+        if shares_home or name in ('shipped', 'own'):
+            assert (done.code, done.output) == (0, alone), (name, done.errors)
+        else:
+            assert done.code and f'it reads {path}, which far1 does not share' in done.errors, (name, done.errors)
 
 
 @pytest.mark.parametrize('page, name, options', [('docs/guides/cpp.md', 'mergesort.cpp', ['--px-not-here']),

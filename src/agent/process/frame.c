@@ -15,7 +15,7 @@
 static_assert (PXI_PIPE_TAKEN_MAX * sizeof (pxi_taken) <= PXI_PIPE_META_MAX,
                "a full TAKEN is one frame");
 
-enum { FIELDS_MAX = 24, PARTS_MAX = 2, COMMAND_PARTS = 4 };
+enum { FIELDS_MAX = 26, PARTS_MAX = 2, COMMAND_PARTS = 4 };
 
 /* A number, bool or name of a command or notice, and its place in the header. */
 typedef struct frame_field {
@@ -49,6 +49,8 @@ static const frame_layout commands[] = {
                       {CMD (run.trail.flags, result)},
                       {CMD (run.trail.first_task, code)},
                       {CMD (run.trail.version, crashes)},
+                      {CMD (run.trail.changes, wanted)},
+                      {CMD (run.trail.heir, peer)},
                       {CMD (run.trail.kept.digest[0], token)},
                       {CMD (run.trail.kept.digest[1], branch)},
                       {CMD_BIT (run.more, 1)},
@@ -190,7 +192,9 @@ static const frame_layout notices[] = {
                         {NOTE (read.data.sum, branch)},
                         {NOTE (read.data.holder, peer)}},
                        {{0}}},
-    [PXI_NOTE_ASK] = {{{NOTE (ask.token, token)}, {NOTE (ask.is_shared, flag)}},
+    [PXI_NOTE_ASK] = {{{NOTE (ask.token, token)},
+                       {NOTE (ask.heir, peer)},
+                       {NOTE (ask.is_shared, flag)}},
                       {{NOTE_PART (ask.bytes, 0)}}},
     [PXI_NOTE_CHECKED] = {{{NOTE (ask.token, token)}}, {{NOTE_PART (ask.bytes, 0)}}},
 };

@@ -20,6 +20,7 @@ typedef struct pxi_ask {
     pxi_list in_asks;
     uint64_t executor, token;
     pxi_job_id job;
+    uint64_t peer; /* that is asked */
     uint64_t number;
     pxi_bytes *bytes;
     /* From 1; rises whenever the question is sent. A CHECK has it only if it cannot overtake the question, so a LACK
@@ -96,9 +97,9 @@ static bool trusts (pxi_agent *agent, uint64_t id)
 static pxi_dialog_message message_of (pxi_agent *agent, const pxi_ask *ask, pxi_dialog_kind kind)
 {
     pxi_dialog_message message = {.kind = kind,
-                                  .peer = ask->job.origin,
+                                  .peer = ask->peer,
                                   .number = ask->number,
-                                  .job = ask->job.number,
+                                  .job = ask->job,
                                   .size = pxi_bytes_size (ask->bytes),
                                   .bytes = kind == PXI_DIALOG_ASK ? ask->bytes : NULL};
     if (message.peer == agent->id)
@@ -135,7 +136,7 @@ static void send_check (pxi_agent *agent, pxi_ask *ask)
 {
     pxi_dialog_message message = message_of (agent, ask, PXI_DIALOG_CHECK);
     message.round = pxi_dialog_is_sending (agent, &ask->sent) ? 0 : ask->round;
-    ask->n_silent += !pxi_core_waits_for_peer (agent->core, ask->job.origin);
+    ask->n_silent += !pxi_core_waits_for_peer (agent->core, ask->peer);
     pxi_dialog_send (agent, &message, NULL);
     check_after (agent, ask, PXI_DIALOG_CHECK_NS);
 }
@@ -146,13 +147,13 @@ static void check_all (pxi_agent *agent, void *unused)
     uint64_t now_ns = pxi_clock_ns ();
     asks->origin.id = 0; /* it may have moved */
     PXI_LIST_EACH_OF_SAFE (pxi_ask, ask, in_asks, &asks->all) {
-        if (ask->job.origin == agent->id || ask->is_held)
+        if (ask->peer == agent->id || ask->is_held)
             continue;
         if (ask->check_ns > now_ns)
             pxi_dialog_wake (agent, &asks->due, check_all, ask->check_ns);
-        else if (ask->n_silent * PXI_DIALOG_CHECK_NS < pxi_dialog_lost_ns (agent, ask->job.origin))
+        else if (ask->n_silent * PXI_DIALOG_CHECK_NS < pxi_dialog_lost_ns (agent, ask->peer))
             send_check (agent, ask);
-        else if (!ask->is_trusted && pxi_core_answers (agent->core, ask->job.origin))
+        else if (!ask->is_trusted && pxi_core_answers (agent->core, ask->peer))
             finish (agent, ask, PX_ESTATE, NULL);
         else
             finish (agent, ask, PX_ELOST, NULL);
@@ -162,7 +163,7 @@ static void check_all (pxi_agent *agent, void *unused)
 void pxi_asks_heard (pxi_agent *agent, uint64_t peer)
 {
     PXI_LIST_EACH_OF (pxi_ask, ask, in_asks, &agent->travel->asks.all) {
-        if (ask->job.origin == peer && ask->is_trusted)
+        if (ask->peer == peer && ask->is_trusted)
             ask->n_silent = 0;
     }
 }
@@ -170,9 +171,8 @@ void pxi_asks_heard (pxi_agent *agent, uint64_t peer)
 void pxi_asks_receive (pxi_agent *agent, const pxi_dialog_message *message)
 {
     pxi_asks *asks = &agent->travel->asks;
-    pxi_ask *ask =
-        PXI_LIST_FIND (pxi_ask, one, in_asks, &asks->all,
-                       one->number == message->number && one->job.origin == message->peer);
+    pxi_ask *ask = PXI_LIST_FIND (pxi_ask, one, in_asks, &asks->all,
+                                  one->number == message->number && one->peer == message->peer);
     if (!ask)
         return;
     if (!message->is_trusted) {
@@ -237,7 +237,8 @@ void pxi_asks_take (pxi_agent *agent, const pxi_agent_executor *executor, const 
         pxi_asks_forget (agent, executor->number, note->token);
         return;
     }
-    const bool is_trusted = trusts (agent, executor->job_id.origin);
+    const uint64_t peer = note->heir ? note->heir : executor->job_id.origin;
+    const bool is_trusted = trusts (agent, peer);
     pxi_ask *ask = malloc (sizeof *ask);
     if (!ask) {
         answer_task (agent, executor->number, note->token, PX_ENOMEM, NULL);
@@ -246,12 +247,13 @@ void pxi_asks_take (pxi_agent *agent, const pxi_agent_executor *executor, const 
     *ask = (pxi_ask){.executor = executor->number,
                      .token = note->token,
                      .job = executor->job_id,
+                     .peer = peer,
                      .number = agent->incarnation + ++asks->n_asked,
                      .bytes = pxi_bytes_acquire (note->bytes),
                      .round = 1,
                      .is_trusted = is_trusted};
     pxi_list_add_last (&asks->all, &ask->in_asks);
-    if (ask->job.origin == agent->id) {
+    if (ask->peer == agent->id) {
         const pxi_dialog_message message = message_of (agent, ask, PXI_DIALOG_ASK);
         pxi_dialog_send (agent, &message, NULL);
     } else if (!is_trusted || pxi_bytes_size (ask->bytes) > AT_ONCE_MAX) {
@@ -261,7 +263,7 @@ void pxi_asks_take (pxi_agent *agent, const pxi_agent_executor *executor, const 
         ask->name = pxi_dialog_name (ask->job, ask->bytes);
         pxi_agent_step (
             agent,
-            &(pxi_event){.kind = PXI_EV_PIECE_WANTED, .piece = ask->name, .peer = ask->job.origin});
+            &(pxi_event){.kind = PXI_EV_PIECE_WANTED, .piece = ask->name, .peer = ask->peer});
     } else {
         send_question (agent, ask, 0);
     }

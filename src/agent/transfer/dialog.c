@@ -12,7 +12,7 @@
 #include "base/number.h"
 #include "wire/codec.h"
 
-enum { KIND, NUMBER, JOB, ROUND, SIZE, FRAME_MAX, ERR, WORDS };
+enum { KIND, NUMBER, JOB, ROUND, SIZE, FRAME_MAX, ERR, ORIGIN, WORDS };
 enum { HEAD_FRAMES = 2 };
 static_assert (HEAD_FRAMES + PXI_DIALOG_FRAMES_MAX <= PXI_FRAMES_MAX, "it is one message");
 
@@ -51,9 +51,9 @@ px_err pxi_dialog_send (pxi_agent *agent, const pxi_dialog_message *message, pxi
         dispatch (agent, &own);
         return PX_OK;
     }
-    const uint64_t words[WORDS] = {message->kind,  message->number, message->job,
-                                   message->round, message->size,   own_frame_max (agent),
-                                   message->err};
+    const uint64_t words[WORDS] = {message->kind,  message->number,    message->job.number,
+                                   message->round, message->size,      own_frame_max (agent),
+                                   message->err,   message->job.origin};
     uint64_t size = pxi_bytes_size (message->bytes);
     uint64_t step = pxi_max (PXI_PART_BYTES, pxi_min (message->frame_max, words[FRAME_MAX]));
     if (size > step * PXI_DIALOG_FRAMES_MAX)
@@ -126,7 +126,7 @@ bool pxi_dialog_receive (pxi_agent *agent, pxi_link link, uint64_t from, pxi_byt
                                   .peer = from,
                                   .link = link,
                                   .number = words[NUMBER],
-                                  .job = words[JOB],
+                                  .job = {words[ORIGIN], words[JOB]},
                                   .round = words[ROUND],
                                   .size = words[SIZE],
                                   .frame_max = words[FRAME_MAX],

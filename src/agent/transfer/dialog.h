@@ -1,4 +1,5 @@
-/* Messages between the peer of a task that asks (asks.c) and the peer that submitted its job (questions.c).
+/* Messages between the peer of a task that asks (asks.c) and the peer that submitted its job (questions.c). After a
+ * failover, check questions go to the heir instead.
  *
  *     ASK      --->                 the question
  *              <---   ANSWER        the answer, or an error
@@ -42,7 +43,7 @@ typedef struct pxi_dialog_message {
     pxi_link link;       /* 0 = none */
     pxi_address address; /* for sending; kind 0 = none */
     uint64_t number;     /* of the question, unique at the asking peer */
-    uint64_t job;        /* number of the job at the submitting peer */
+    pxi_job_id job;      /* in a message of the asking peer */
     uint64_t round;      /* CHECK, repeated by LACK: see asks.c. ASK: 1 = the question is shared */
     uint64_t size;       /* ASK, CHECK: of the question; ANSWER: of the answer */
     uint64_t frame_max;  /* bytes that the other peer takes in one frame; 0 = not known */

@@ -27,7 +27,7 @@ typedef struct pxi_question {
     px_question shown; /* first: the application's pointer is to this */
     pxi_list in_all, in_queue;
     pxi_agent *agent;
-    pxi_root *root;
+    pxi_root *root; /* NULL at an heir */
     pxi_bytes *bytes;
     char peer_name[PXI_NAME_SIZE];
     uint64_t peer, number, frame_max;
@@ -50,7 +50,8 @@ static void question_free (pxi_question *question)
 {
     question->agent->travel->questions.n--;
     pxi_list_remove (&question->in_all);
-    pxi_root_release (question->root);
+    if (question->root)
+        pxi_root_release (question->root);
     pxi_bytes_release (question->bytes);
     pxi_bytes_release (question->answer);
     free (question);
@@ -206,17 +207,18 @@ static px_err add (pxi_agent *agent, const pxi_agent_job *job, const pxi_dialog_
     pxi_questions *questions = &agent->travel->questions;
     pxi_root *root = job->root;
     const bool is_for_executor = is_check (message->bytes);
-    if (is_for_executor && !job->executor)
+    pxi_agent_executor *executor = pxi_map_pointer (&agent->executors, job->root_executor);
+    if (is_for_executor ? !executor || executor->job != job : !root)
         return PX_ELOST;
     if (message->bytes && !is_for_executor && !root->question_context)
         return PX_ESTATE;
     pxi_question *question = message->bytes ? malloc (sizeof *question) : NULL;
     if (!question)
         return PX_ENOMEM;
-    *question = (pxi_question){.shown = {root->question_context, question->peer_name,
+    *question = (pxi_question){.shown = {root ? root->question_context : NULL, question->peer_name,
                                          pxi_bytes_data (message->bytes), message->size},
                                .agent = agent,
-                               .root = pxi_root_acquire (root),
+                               .root = root ? pxi_root_acquire (root) : NULL,
                                .bytes = pxi_bytes_acquire (message->bytes),
                                .peer = message->peer,
                                .number = message->number,
@@ -225,7 +227,7 @@ static px_err add (pxi_agent *agent, const pxi_agent_job *job, const pxi_dialog_
                                .heard_ns = pxi_clock_ns ()};
     question->is_shared = message->round != 0;
     if (question->is_shared)
-        question->name = pxi_dialog_name (root->id, message->bytes);
+        question->name = pxi_dialog_name (job->id, message->bytes);
     const char *name = pxi_core_name_of (agent->core, message->peer);
     snprintf (question->peer_name, sizeof question->peer_name, "%s",
               *name ? name : pxi_mail_name (agent, message->peer));
@@ -234,7 +236,7 @@ static px_err add (pxi_agent *agent, const pxi_agent_job *job, const pxi_dialog_
     questions->n++;
     int is_fetching = -1;
     if (is_for_executor) {
-        pass_to_executor (job->executor, question);
+        pass_to_executor (executor, question);
     } else if (root->module->take_question
                    ? !root->module->take_question (&question->shown, message->peer, &is_fetching)
                    : !enqueue (questions, question)) {
@@ -244,7 +246,7 @@ static px_err add (pxi_agent *agent, const pxi_agent_job *job, const pxi_dialog_
     sweep_after (agent, PXI_DIALOG_CHECK_NS);
     if (is_fetching >= 0)
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_FETCHING,
-                                            .job = root->id,
+                                            .job = job->id,
                                             .peer = message->peer,
                                             .flag = is_fetching});
     return PX_OK;
@@ -253,8 +255,8 @@ static px_err add (pxi_agent *agent, const pxi_agent_job *job, const pxi_dialog_
 /* Take an ASK or a CHECK of a question that is not here. */
 static px_err take_new (pxi_agent *agent, const pxi_dialog_message *message)
 {
-    const pxi_agent_job *job = pxi_jobs_find (agent, (pxi_job_id){agent->id, message->job});
-    if (!job || !job->root)
+    const pxi_agent_job *job = pxi_jobs_find (agent, message->job);
+    if (!job || (!job->root && !job->root_executor))
         return PX_ELOST;
     if (message->size > agent->config.result_size_max)
         return PX_ETOOBIG;

@@ -83,8 +83,13 @@ static pxi_bytes *answer_to (pxi_pool *pool, const pxi_bytes *question)
         return judge_variables (pool, &check, more, size);
     if (!size || more[size - 1] || check.kind > PXI_QUERY_ZONE)
         return NULL;
-    if (check.kind == PXI_QUERY_FILE)
+    if (check.kind == PXI_QUERY_ENVIRONMENT)
+        pxi_changes_note_variable (pool, more);
+    if (check.kind == PXI_QUERY_FILE) {
+        pxi_changes_note_file (pool, more,
+                               check.number == PXI_FILE_WRITTEN ? PXI_FILE_WRITTEN : PXI_FILE_READ);
         return describe_path (more);
+    }
     if (check.kind == PXI_QUERY_CONTENT)
         return pxi_bytes_copy (
             &(uint8_t){check.number && pxi_files_checksum (pool, more) == check.number}, 1);

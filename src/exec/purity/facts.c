@@ -75,9 +75,17 @@ void pxi_path_facts_read (const char *path, pxi_path_facts *facts)
         facts->directory[0] = '\0';
 }
 
+pxi_host_facts pxi_host_facts_read (void)
+{
+    pxi_file_facts root = {0}, temporary = {0};
+    read_file ("/", &root);
+    read_file ("/tmp", &temporary);
+    return (pxi_host_facts){name_of_kernel (), {root.device, temporary.device}};
+}
+
 /* ---- the rule --------------------------------------------------------------------------------- */
 
-static bool are_same (const pxi_file_facts *a, const pxi_file_facts *b, bool share_kernel)
+bool pxi_file_is_same (const pxi_file_facts *a, const pxi_file_facts *b, bool share_kernel)
 {
     if (!a->type || a->type != b->type || a->inode != b->inode)
         return false;
@@ -86,16 +94,24 @@ static bool are_same (const pxi_file_facts *a, const pxi_file_facts *b, bool sha
             (!a->born_ns || !b->born_ns || a->born_ns == b->born_ns));
 }
 
+bool pxi_file_is_shared (const pxi_host_facts *submitter, uint64_t kernel,
+                         const pxi_file_facts *file)
+{
+    return file->is_on_network ||
+           (kernel == submitter->kernel &&
+            (file->device == submitter->devices[0] || file->device == submitter->devices[1]));
+}
+
 /* Another task may create or remove the file between the two looks. */
 static bool may_write (const pxi_path_facts *there, const pxi_path_facts *here)
 {
     const bool share_kernel = there->kernel == here->kernel;
     if (there->file.type && here->file.type)
-        return are_same (&there->file, &here->file, share_kernel) &&
+        return pxi_file_is_same (&there->file, &here->file, share_kernel) &&
                there->file.can_write == here->file.can_write;
     if (!there->parent.type && !here->parent.type)
         return true;
-    return are_same (&there->parent, &here->parent, share_kernel) &&
+    return pxi_file_is_same (&there->parent, &here->parent, share_kernel) &&
            there->parent.can_write == here->parent.can_write;
 }
 
@@ -109,7 +125,7 @@ pxi_path_verdict pxi_path_verdict_of (const pxi_path_facts *submitter, const pxi
     const bool is_local_to_both = share_kernel && there->device == here->device;
     if (there->type != here->type)
         return share_kernel && submitter->parent.device == worker->parent.device &&
-                       are_same (&submitter->parent, &worker->parent, true) &&
+                       pxi_file_is_same (&submitter->parent, &worker->parent, true) &&
                        (!there->type || !here->type)
                    ? PXI_PATH_SAME
                    : PXI_PATH_DIFFERS;
@@ -118,7 +134,7 @@ pxi_path_verdict pxi_path_verdict_of (const pxi_path_facts *submitter, const pxi
     if (there->can_read != here->can_read)
         return PXI_PATH_DIFFERS;
     /* The client of a network file system may still have an earlier version. */
-    if (are_same (there, here, share_kernel) &&
+    if (pxi_file_is_same (there, here, share_kernel) &&
         (is_local_to_both || (there->size == here->size && there->written_ns == here->written_ns)))
         return PXI_PATH_SAME;
     return S_ISREG (there->type) && there->size == here->size ? PXI_PATH_IF_EQUAL

@@ -19,6 +19,14 @@ typedef struct pxi_path_facts {
 
 void pxi_path_facts_read (const char *path, pxi_path_facts *facts);
 
+/* Enough to tell whether another process has the same local file systems. */
+typedef struct pxi_host_facts {
+    uint64_t kernel;
+    uint64_t devices[2]; /* of / and /tmp */
+} pxi_host_facts;
+
+pxi_host_facts pxi_host_facts_read (void);
+
 typedef enum pxi_path_verdict {
     PXI_PATH_SAME,
     PXI_PATH_IF_EQUAL, /* in content */
@@ -28,5 +36,10 @@ typedef enum pxi_path_verdict {
 /* No I/O. */
 pxi_path_verdict pxi_path_verdict_of (const pxi_path_facts *submitter, const pxi_path_facts *worker,
                                       pxi_file_access access);
+/* Return whether two facts describe the very same file. */
+bool pxi_file_is_same (const pxi_file_facts *a, const pxi_file_facts *b, bool share_kernel);
+/* Return whether the submitter can be taken to have the file system of a worker's file. */
+bool pxi_file_is_shared (const pxi_host_facts *submitter, uint64_t kernel,
+                         const pxi_file_facts *file);
 
 #endif

@@ -13,7 +13,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "exec/fiber.h"
-#include "exec/purity/facts.h"
+#include "exec/purity/record.h"
 #include "module/files.h"
 
 static char offered[PATH_MAX]; /* set before the program's own code runs; "" = no directory */
@@ -72,6 +72,19 @@ static bool belongs_to_job (const pxi_pool *pool, const char *path)
            strcmp (path, pool->config.module->path) == 0;
 }
 
+static bool is_in_system_directory (const char *path)
+{
+    return is_below_any (path, "/usr /lib /lib32 /lib64 /etc /bin /sbin /opt /nix /gnu /snap "
+                               "/var/lib /var/cache");
+}
+
+static bool is_in_tmp (const char *path)
+{
+    const size_t directory = (size_t)(file_name (path) - path);
+    return (directory == strlen ("/tmp/") && strncmp (path, "/tmp/", directory) == 0) ||
+           (directory == strlen ("/var/tmp/") && strncmp (path, "/var/tmp/", directory) == 0);
+}
+
 /* A file that the system lacks may be the user's, as in /opt. */
 static bool belongs_to_system (const char *path, pxi_file_access how)
 {
@@ -79,10 +92,7 @@ static bool belongs_to_system (const char *path, pxi_file_access how)
         return false;
     if (is_below_any (path, "/proc /sys /dev /run /var/run"))
         return true;
-    return how != PXI_FILE_WRITTEN &&
-           is_below_any (path, "/usr /lib /lib32 /lib64 /etc /bin /sbin /opt /nix /gnu /snap "
-                               "/var/lib /var/cache") &&
-           access (path, F_OK) == 0;
+    return how != PXI_FILE_WRITTEN && is_in_system_directory (path) && access (path, F_OK) == 0;
 }
 
 /* Write the path of the shipped file of this name. */
@@ -125,10 +135,11 @@ uint64_t pxi_files_checksum (pxi_pool *pool, const char *path)
     return checksum;
 }
 
-static bool ask_facts (const pxi_user *user, const char *path, pxi_path_facts *facts)
+static bool ask_facts (const pxi_user *user, const char *path, pxi_file_access access,
+                       pxi_path_facts *facts)
 {
-    pxi_bytes *answer =
-        pxi_user_ask (user, (pxi_query){.kind = PXI_QUERY_FILE}, path, strlen (path) + 1, path);
+    const pxi_query question = {.kind = PXI_QUERY_FILE, .number = access};
+    pxi_bytes *answer = pxi_user_ask (user, question, path, strlen (path) + 1, path);
     if (!answer)
         return false;
     const size_t size = pxi_min (pxi_bytes_size (answer), sizeof *facts - 1);
@@ -158,12 +169,18 @@ static bool serves (const pxi_user *user, const char *path, const pxi_path_facts
 /* Return whether a task that the submitter cannot run means a file of this host. */
 static bool is_workers_own (const char *path, const pxi_path_facts *there, pxi_file_access how)
 {
-    const size_t directory = (size_t)(file_name (path) - path);
     if (there->file.type)
         return false;
     return how != PXI_FILE_WRITTEN || !there->parent.type || access (path, F_OK) == 0 ||
-           (directory == strlen ("/tmp/") && strncmp (path, "/tmp/", directory) == 0) ||
-           (directory == strlen ("/var/tmp/") && strncmp (path, "/var/tmp/", directory) == 0);
+           is_in_tmp (path);
+}
+
+static bool refuse_write (const pxi_user *user, const char *path)
+{
+    return pxi_user_refuse (user,
+                            "it writes to %.200s, which %s does not share with the submitter: "
+                            "return the data as a result, and keep temporary files in $TMPDIR",
+                            path, user->pool->config.peer_name);
 }
 
 static bool refuse_path (const pxi_user *user, const char *path, const pxi_path_facts *there,
@@ -171,10 +188,7 @@ static bool refuse_path (const pxi_user *user, const char *path, const pxi_path_
 {
     const char *host = user->pool->config.peer_name;
     if (access == PXI_FILE_WRITTEN)
-        return pxi_user_refuse (user,
-                                "it writes to %.200s, which %s does not share with the submitter: "
-                                "return the data as a result, and keep temporary files in $TMPDIR",
-                                path, host);
+        return refuse_write (user, path);
     if (S_ISREG (there->file.type))
         return pxi_user_refuse (user, "it reads %.150s, which %s on %s: add --px-with %.150s", path,
                                 here->file.type ? "differs" : "is missing", host, path);
@@ -185,6 +199,91 @@ static bool refuse_path (const pxi_user *user, const char *path, const pxi_path_
         path, host);
 }
 
+/* ---- without the submitter -------------------------------------------------------------------- */
+
+/* Return the innermost of the submitter's directories that has the path; PXI_RECORD_PLACES = none has. */
+static size_t place_of (const pxi_record *record, const char *path)
+{
+    size_t found = *path == '/' ? PXI_RECORD_PLACES : PXI_RECORD_WORK, longest = 1;
+    for (size_t i = 0; *path == '/' && i < PXI_RECORD_PLACES; i++) {
+        const size_t size = strlen (record->directories[i]);
+        if (size > longest && is_below (path, record->directories[i], size)) {
+            found = i;
+            longest = size;
+        }
+    }
+    return found;
+}
+
+/* Read the facts of the file, or of the last directory on the way to it that exists. */
+static void read_nearest (const char *path, pxi_path_facts *facts)
+{
+    char nearest[PATH_MAX];
+    pxi_format (nearest, sizeof nearest, "%s", path);
+    pxi_path_facts_read (nearest, facts);
+    for (char *slash; !facts->file.type && (slash = strrchr (nearest, '/'));) {
+        *slash = '\0';
+        pxi_path_facts_read (*nearest ? nearest : "/", facts);
+    }
+}
+
+typedef enum owner { SUBMITTERS, SHARED, WORKERS } owner;
+
+/* `whole` is absolute. Nothing shows that a host's copy of the submitter's directories is up to date. Elsewhere, a file
+ * that the worker lacks may be one that only the submitter has. */
+static owner owner_of (const pxi_record *record, const char *path, const char *whole,
+                       pxi_file_access how)
+{
+    const size_t place = place_of (record, path);
+    pxi_path_facts here, directory = {0};
+    read_nearest (whole, &here);
+    if (place < PXI_RECORD_PLACES) {
+        const pxi_record_place *at = &record->head.places[place];
+        const pxi_file_facts there = {.device = at->device,
+                                      .inode = at->inode,
+                                      .born_ns = at->born_ns,
+                                      .type = S_IFDIR,
+                                      .is_on_network = at->is_on_network != 0};
+        pxi_path_facts_read (record->directories[place], &directory);
+        if (!pxi_file_is_same (&there, &directory.file, record->head.host.kernel == here.kernel))
+            return SUBMITTERS;
+    }
+    if ((directory.file.type && directory.file.device == here.file.device) ||
+        pxi_file_is_shared (&record->head.host, here.kernel, &here.file))
+        return SHARED;
+    pxi_path_facts_read (whole, &here);
+    const bool is_own =
+        here.file.type || is_in_tmp (whole) ||
+        (how == PXI_FILE_WRITTEN ? here.parent.type != 0 : is_in_system_directory (whole));
+    return is_own && *path == '/' ? WORKERS : SUBMITTERS;
+}
+
+static bool use_alone (const pxi_user *user, const char *path, pxi_file_access how,
+                       char instead[PATH_MAX])
+{
+    const pxi_record *record = user->pool->purity->record;
+    const char *host = user->pool->config.peer_name;
+    char copy[PATH_MAX];
+    if (*path != '/')
+        pxi_format (instead, PATH_MAX, "%s/%s", record->directories[PXI_RECORD_WORK], path);
+    const owner of = owner_of (record, path, *instead ? instead : path, how);
+    if (of != SHARED && how != PXI_FILE_WRITTEN && pxi_record_is_shipped (record, path) &&
+        find_shipped (user->pool, path, copy)) {
+        strcpy (instead, copy);
+        return true;
+    }
+    if (of != SUBMITTERS)
+        return true;
+    if (how == PXI_FILE_WRITTEN)
+        return refuse_write (user, path);
+    return pxi_user_refuse (user,
+                            "it reads %.120s, which %s does not share with the submitter, and %s: "
+                            "add --px-with %.120s, or use a shared file system",
+                            path, host, pxi_user_why_alone (user), path);
+}
+
+/* ---- with the submitter ----------------------------------------------------------------------- */
+
 static bool compare (const pxi_user *user, const char *path, pxi_file_access access,
                      char instead[PATH_MAX])
 {
@@ -192,14 +291,13 @@ static bool compare (const pxi_user *user, const char *path, pxi_file_access acc
     char copy[PATH_MAX];
     if (access == PXI_FILE_WRITTEN && !pxi_user_counts (user))
         return false;
-    if (!ask_facts (user, path, &there))
-        return pxi_user_counts (user);
-    if (*path != '/')
-        pxi_format (instead, PATH_MAX, "%s/%s", there.directory, path);
-    const bool is_process_bound = is_below_any (path, "/dev/fd /dev/stdin");
-    if (is_process_bound)
+    if (is_below_any (path, "/dev/fd /dev/stdin"))
         return pxi_user_refuse (
             user, "it reads %.200s, which other hosts do not get: pass the data as input", path);
+    if (!ask_facts (user, path, access, &there))
+        return pxi_user_is_alone (user) && use_alone (user, path, access, instead);
+    if (*path != '/')
+        pxi_format (instead, PATH_MAX, "%s/%s", there.directory, path);
     if (access != PXI_FILE_WRITTEN && there.file.type && find_shipped (user->pool, path, copy)) {
         if (serves (user, path, &there, copy, access, &shipped)) {
             strcpy (instead, copy);
@@ -240,7 +338,7 @@ static bool has_moved (pxi_pool *pool)
     return moved;
 }
 
-/* Without a submitter to ask, a shipped file stands for any missing one of its name. */
+/* While a program initializes itself, a shipped file stands for any missing one of its name. */
 static void use_unchecked (const pxi_pool *pool, const char *path, pxi_file_access how,
                            char instead[PATH_MAX])
 {
@@ -267,19 +365,26 @@ bool pxi_files_use (const pxi_user *user, int directory, const char *path, pxi_f
     pxi_user_binds (user);
     if (is_plain && belongs_to_system (path, access))
         return true;
-    if (user->flags)
-        return compare (user, path, access, instead);
-    use_unchecked (user->pool, path, access, instead);
+    if (!user->flags)
+        use_unchecked (user->pool, path, access, instead);
+    else if (!compare (user, path, access, instead))
+        return false;
+    if (user->pool)
+        pxi_changes_note_file (user->pool, *instead ? instead : path, access);
     return true;
 }
 
 bool pxi_files_directory (const pxi_user *user, char path[PATH_MAX])
 {
     pxi_path_facts there;
-    if (has_moved (user->pool) || !ask_facts (user, ".", &there) || !there.directory[0])
+    if (has_moved (user->pool))
         return false;
-    pxi_format (path, PATH_MAX, "%s", there.directory);
-    return true;
+    const char *directory = ask_facts (user, "/", PXI_FILE_PROBED, &there) ? there.directory
+                            : pxi_user_is_alone (user)
+                                ? user->pool->purity->record->directories[PXI_RECORD_WORK]
+                                : "";
+    pxi_format (path, PATH_MAX, "%s", directory);
+    return *path != '\0';
 }
 
 static bool is_loopback (const struct sockaddr_storage *to)
@@ -305,7 +410,7 @@ bool pxi_files_connect (const pxi_user *user, const void *address, size_t size)
     if (!user->flags || pxi_user_is_homeless (user) ||
         (to.ss_family != AF_UNIX && !is_loopback (&to)) || belongs_to_job (user->pool, path))
         return true;
-    if (!ask_facts (user, path, &there))
+    if (!ask_facts (user, path, PXI_FILE_PROBED, &there))
         return false;
     pxi_path_facts_read (path, &here);
     return (there.file.type == here.file.type && (!here.file.type || there.kernel == here.kernel) &&

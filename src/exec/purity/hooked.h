@@ -19,6 +19,7 @@ typedef enum pxi_hook_kind {
     PXI_HOOK_CONNECTS,
     PXI_HOOK_READS_ENVIRONMENT,
     PXI_HOOK_CHOOSES_LOCALE,
+    PXI_HOOK_STARTS_THREAD, /* `path` is the index of its function */
     PXI_HOOK_STARTS,
     PXI_HOOK_CHANGES,
     PXI_HOOK_TELLS_DIRECTORY,
@@ -120,6 +121,8 @@ typedef struct pxi_hook {
     X (setlocale, PXI_HOOK_CHOOSES_LOCALE, 0, 0, false, 0)                                         \
     X (newlocale, PXI_HOOK_CHOOSES_LOCALE, 0, 0, false, 0)                                         \
     X (__newlocale, PXI_HOOK_CHOOSES_LOCALE, 0, 0, false, 0)                                       \
+    X (pthread_create, PXI_HOOK_STARTS_THREAD, EAGAIN, 2, false, 0)                                \
+    X (thrd_create, PXI_HOOK_STARTS_THREAD, thrd_nomem, 1, false, 0)                               \
     X (system, PXI_HOOK_STARTS, -1, 0, false, 0)                                                   \
     X (fork, PXI_HOOK_STARTS, -1, 0, false, 0)                                                     \
     X (vfork, PXI_HOOK_STARTS, -1, 0, false, 0)                                                    \

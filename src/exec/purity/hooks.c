@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <threads.h>
 #include <unistd.h>
 
 #include "base/print.h"
@@ -33,18 +34,7 @@ static struct {
     _Atomic uint64_t n_loads; /* when all files were last redirected */
     bool has_failed;
     any_fn *_Atomic originals[N_HOOKS];
-    pthread_rwlock_t claim_lock;
-    pxi_pool *_Atomic claimant; /* the pool of all threads; NULL = none */
-} all = {.lock = PTHREAD_MUTEX_INITIALIZER, .claim_lock = PTHREAD_RWLOCK_INITIALIZER};
-
-void pxi_hooks_claim_threads (pxi_pool *pool)
-{
-    if (all.claimant == pool)
-        return;
-    pthread_rwlock_wrlock (&all.claim_lock);
-    all.claimant = pool;
-    pthread_rwlock_unlock (&all.claim_lock);
-}
+} all = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* ---- calls ------------------------------------------------------------------------------------ */
 
@@ -237,9 +227,11 @@ static bool use (call *one)
             pxi_settings_choose_locale (&one->user, text);
         return true;
     }
-    if (one->user.task && kind != PXI_HOOK_USES_CXX_LOCALE && kind != PXI_HOOK_SEEDS &&
-        !(kind == PXI_HOOK_DRAWS && one->user.task->fiber->run->is_seeded))
+    if (kind != PXI_HOOK_USES_CXX_LOCALE && kind != PXI_HOOK_SEEDS &&
+        !(kind == PXI_HOOK_DRAWS && one->user.task && one->user.task->fiber->run->is_seeded))
         pxi_user_binds (&one->user);
+    if (kind == PXI_HOOK_STARTS || kind == PXI_HOOK_CHANGES)
+        one->user.pool->purity->changes.is_likely = true;
     if (kind == PXI_HOOK_SEEDS || one->user.flags)
         return use_process (one);
     return true;
@@ -261,36 +253,63 @@ static bool is_watched (size_t index, long first)
     if (index == HOOK_dlopen &&
         (!first || !strchr ((char *)first, '/') || strchr ((char *)first, '$')))
         return false;
-    return current_task () || (!pxi_thread_self () && (all.claimant || pxi_files_are_offered ()));
+    return current_task () ||
+           (!pxi_thread_self () && (pxi_claim_has_thread () || pxi_files_are_offered ()));
 }
 
-/* Return whether the call is to be made. Only in an executor does a thread outside the pool belong to its tasks. */
+/* A thread that has outlived its pool may work for the tasks of any other. */
+static bool use_in_thread (call *one)
+{
+    pxi_pool *pool;
+    pxi_claim *claim = pxi_claim_enter (&pool);
+    const bool is_forked = pool && !pxi_origin_is_here (pool->config.origin);
+    one->user = (pxi_user){0};
+    if (pool && !is_forked) {
+        pthread_mutex_lock (&pool->lock);
+        one->user = pxi_user_of (pool, NULL, &pool->purity->trail);
+        pthread_mutex_unlock (&pool->lock);
+    }
+    pxi_n_bound_by_threads += !pool && pxi_claim_has_thread ();
+    const bool may_call = is_forked || use (one);
+    pxi_claim_leave (claim);
+    return may_call;
+}
+
+/* Return whether the call is to be made. */
 static bool decide (call *one)
 {
     px_task *task = current_task ();
     const int error = errno;
-    bool may_call = true;
+    bool may_call;
     one->result = one->hook->failure;
     errno = 0;
     if (task) {
-        pxi_pool *pool = task->fiber->pool;
-        const uint32_t flags = task->fiber->run->trail.flags;
-        one->user = (pxi_user){
-            pool, task, !pool->config.is_submitter && (flags & PXI_TRAIL_CHECKED) ? flags : 0};
+        one->user = pxi_user_of (task->fiber->pool, task, &task->fiber->run->trail);
         task->fiber->thread->is_in_library = true;
         may_call = use (one);
         task->fiber->thread->is_in_library = false;
-    } else if (pthread_rwlock_tryrdlock (&all.claim_lock) == 0) {
-        pxi_pool *pool = all.claimant;
-        one->user = (pxi_user){pool, NULL, pool ? pool->purity->flags : 0};
-        may_call = (pool && !pxi_origin_is_here (pool->config.origin)) || use (one);
-        pthread_rwlock_unlock (&all.claim_lock);
+    } else {
+        may_call = use_in_thread (one);
     }
     const pxi_hook_kind kind = one->hook->kind;
     errno = may_call || kind == PXI_HOOK_READS_ENVIRONMENT ? error
             : kind == PXI_HOOK_TELLS_DIRECTORY             ? (one->result ? error : ERANGE)
                                                            : EACCES;
     return may_call;
+}
+
+static long start_thread (size_t index, long *given)
+{
+    const px_task *task = current_task ();
+    const pxi_hook *hook = &hooks[index];
+    pxi_beginning *beginning = NULL;
+    if ((task || pxi_claim_has_thread ()) &&
+        !(beginning = pxi_claim_pass_on (task ? task->fiber->pool : NULL, given + hook->path)))
+        return hook->failure;
+    const int error = (int)all.originals[index](given[0], given[1], given[2], given[3], 0, 0, 0);
+    if (error && beginning)
+        pxi_claim_take_back (beginning);
+    return error;
 }
 
 /* The child of vfork () would return through this frame. */
@@ -301,6 +320,8 @@ __attribute__ ((noinline)) static long call_watched (size_t index, long a, long 
     const long *given =
         memcpy (one.arguments, (const long[]){a, b, c, d, e, f, g}, sizeof one.arguments);
     one.hook = &hooks[index];
+    if (one.hook->kind == PXI_HOOK_STARTS_THREAD)
+        return start_thread (index, one.arguments);
     if (!decide (&one))
         return one.result;
     if (index == HOOK_vfork)

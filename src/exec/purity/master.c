@@ -6,6 +6,7 @@
 
 #include "base/print.h"
 #include "exec/pool.h"
+#include "exec/purity/record.h"
 #include "exec/run.h"
 
 bool pxi_purity_init (pxi_pool *pool)
@@ -13,14 +14,22 @@ bool pxi_purity_init (pxi_pool *pool)
     const pxi_module *module = pool->config.module;
     if (!module->variables)
         return true;
-    pxi_purity *purity = pool->purity = calloc (1, sizeof *purity);
-    if (!purity)
+    pxi_purity *purity = calloc (1, sizeof *purity);
+    if (!purity || !(purity->claim = pxi_claim_new (pool))) {
+        free (purity);
         return false;
+    }
+    pool->purity = purity;
+    pxi_changes_init (&purity->changes, pool->config.id_base);
     pxi_map_init (&purity->checksums, EXPORTED_MAX, pool->config.id_base);
     if (pool->config.is_submitter)
-        purity->flags = PXI_TRAIL_CHECKED | (pxi_settings_have_locale () ? PXI_TRAIL_LOCALE : 0) |
-                        (pool->config.is_left ? PXI_TRAIL_HOMELESS : 0);
-    return true;
+        purity->trail.flags = PXI_TRAIL_CHECKED |
+                              (pxi_settings_have_locale () ? PXI_TRAIL_LOCALE : 0) |
+                              (pool->config.is_left ? PXI_TRAIL_HOMELESS : 0);
+    else if (pool->config.record_size)
+        purity->record = pxi_record_read (pool->config.record, pool->config.record_size);
+    pool->config.record = NULL;
+    return pool->config.is_submitter || !pool->config.record_size || purity->record;
 }
 
 void pxi_purity_fini (pxi_pool *pool)
@@ -28,17 +37,23 @@ void pxi_purity_fini (pxi_pool *pool)
     pxi_purity *purity = pool->purity;
     if (!purity)
         return;
-    if (pool->config.handback) {
-        pxi_hooks_claim_threads (NULL);
+    pxi_claim_end (purity->claim);
+    if (pool->config.handback)
         pool->config.handback->is_set = false;
-    }
     pthread_mutex_lock (&pool->lock); /* the last answering thread may still have it */
     PXI_ASSERT (!purity->n_answering);
     pthread_mutex_unlock (&pool->lock);
     pxi_settings_fini (pool);
     pxi_map_fini (&purity->checksums);
+    pxi_changes_fini (&purity->changes);
+    free (purity->record);
     free (purity->tasks);
     free (purity);
+}
+
+uint64_t pxi_purity_locale_key (const pxi_pool *pool)
+{
+    return pool->purity ? pool->purity->locale_key : 0;
 }
 
 pxi_task_purity *pxi_purity_of_task (pxi_pool *pool, uint32_t task)
@@ -57,13 +72,17 @@ void pxi_purity_mark (pxi_pool *pool, const pxi_item *item, bool is_new_branch,
     pxi_trail *trail = &attempt->trail;
     if (!item->typed && item->branch->is_step) {
         trail->flags = trail->first_task = trail->version = 0;
+        trail->heir = 0;
         return;
     }
-    if (!pool->purity || !pool->config.is_submitter)
+    if (!pool->purity || !pxi_purity_is_reference (pool, trail))
         return;
     const bool is_homeless = pool->elsewhere || (item->has_resources && item->resources.gpus);
     const bool is_phase = is_new_branch && !item->owner->item->owner;
-    trail->flags = pool->purity->flags | (is_homeless ? PXI_TRAIL_HOMELESS : 0);
+    if (pool->config.is_submitter)
+        trail->flags = pool->purity->trail.flags;
+    trail->flags |= is_homeless ? PXI_TRAIL_HOMELESS : 0;
+    trail->changes = before && !is_phase ? pxi_purity_version (pool) : pxi_purity_look (pool);
     trail->version =
         before && before->task == attempt->task && before->trail.flags && !is_phase
             ? before->trail.version
@@ -79,7 +98,7 @@ void pxi_purity_keep (pxi_pool *pool, const pxi_item *item, const px_failure *re
     if (!of || of->is_kept)
         return;
     of->is_kept = pool->purity->keeps_any = true;
-    if (!pool->config.is_submitter)
+    if (!pxi_purity_is_reference (pool, &pxi_item_run (item)->trail))
         return;
     const size_t known = strncmp (refusal->message, PXI_DIFFERS, strlen (PXI_DIFFERS)) == 0
                              ? strlen (PXI_DIFFERS)

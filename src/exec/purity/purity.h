@@ -5,6 +5,8 @@
  * (runs.c). Files, the environment and other state of the process are compared at each use, before the call (hooks.c).
  * The worker asks, and the submitter answers (answers.c).
  *
+ * After a failover, the heir answers about variables, and the rest is compared with the submitter's record (record.h).
+ *
  * A run that has used something else is refused: it ends with PX_EDIFFERS, and its master runs that task itself from
  * then on. If the submitter cannot run it, or if it must not start twice, it fails instead. A run that has changed a
  * variable is void, and is repeated: it may only have built a table. */
@@ -16,6 +18,15 @@
 /* False = out of memory. */
 bool pxi_purity_init (pxi_pool *pool);
 void pxi_purity_fini (pxi_pool *pool);
+
+/* ---- memoization ------------------------------------------------------------------------------ */
+
+/* Return a number that rises when a file or setting that tasks have read is found to have changed. */
+uint32_t pxi_purity_version (const pxi_pool *pool);
+/* Look for such changes first. */
+uint32_t pxi_purity_look (pxi_pool *pool);
+/* Return a number for the locale of the pool's tasks; 0 = it is "C". */
+uint64_t pxi_purity_locale_key (const pxi_pool *pool);
 
 /* ---- a master, with the lock ------------------------------------------------------------------ */
 

@@ -6,10 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
+#include "exec/purity/record.h"
 #include "exec/talk.h"
 #include "exec/task.h"
 
@@ -81,9 +83,11 @@ static void make_void (const pxi_user *user)
 
 bool pxi_user_counts (const pxi_user *user)
 {
-    const pxi_pool_run *run = run_of (user);
+    const pxi_pool_run *own = run_of (user);
     pthread_mutex_lock (&user->pool->lock);
-    const bool counts = !run || !(run->is_refused || run->is_void);
+    const bool counts = own ? !own->is_refused && !own->is_void
+                            : PXI_LIST_FIND (pxi_pool_run, run, in_pool, &user->pool->runs,
+                                             !run->is_refused && !run->is_void) != NULL;
     pthread_mutex_unlock (&user->pool->lock);
     return counts;
 }
@@ -91,8 +95,12 @@ bool pxi_user_counts (const pxi_user *user)
 /* --verify lets bound results differ, so none is bound without need. */
 void pxi_user_binds (const pxi_user *user)
 {
-    if (user->task && user->pool->config.module->n_shared)
+    if (!user->pool || !user->pool->config.module->n_shared)
+        return;
+    if (user->task)
         pxi_fiber_bind (user->task->fiber);
+    else
+        pxi_n_bound_by_threads++;
 }
 
 static void mark_process (pxi_pool *pool)
@@ -120,7 +128,7 @@ static px_err ask (const pxi_user *user, pxi_query check, const void *more, size
     sent.number = check.number;
     sent.kind = check.kind;
     sent.task = check.task;
-    sent.is_homeless = pxi_user_is_homeless (user);
+    sent.is_homeless = (user->flags & PXI_TRAIL_HOMELESS) != 0;
     sent.is_exhausted = check.is_exhausted;
     sent.is_once = check.is_once;
     pxi_format (sent.worker, sizeof sent.worker, "%s", user->pool->config.peer_name);
@@ -128,19 +136,27 @@ static px_err ask (const pxi_user *user, pxi_query check, const void *more, size
     if (!question)
         return PX_ENOMEM;
     memcpy (mempcpy (pxi_bytes_data (question), &sent, sizeof sent), more, size);
-    return pxi_question_ask (user->pool, user->task, question, answer);
+    return pxi_question_ask (user->pool, user->task, user->heir, question, answer);
 }
 
-/* A submitter that has left compares nothing, and variables of PX_GLOBAL () need no comparison. In other cases the task
- * must not go on without an answer. */
+/* Variables of PX_GLOBAL () need no comparison. In other cases the task must not go on without an answer, or the record
+ * in its place. */
 pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *more, size_t size,
                          const char *what)
 {
     pxi_bytes *answer = NULL;
-    const px_err err = ask (user, question, more, size, &answer);
-    const bool uses_own = question.kind != PXI_QUERY_VARIABLES || err == PX_ELOST;
-    if (err == PX_OK || (pxi_user_is_homeless (user) && uses_own && err != PX_ECANCELLED))
+    const bool is_recorded = question.kind != PXI_QUERY_VARIABLES;
+    const px_err err = is_recorded && pxi_user_is_alone (user)
+                           ? PX_ESTATE
+                           : ask (user, question, more, size, &answer);
+    if (err == PX_OK)
         return answer;
+    if (err == PX_ESTATE)
+        user->pool->purity->is_unheard = true;
+    if (is_recorded && pxi_user_is_alone (user))
+        return question.kind >= PXI_QUERY_ENVIRONMENT
+                   ? pxi_record_answer (user, question.kind, more)
+                   : NULL;
     if (err == PX_ESTATE && question.kind == PXI_QUERY_VARIABLES &&
         pxi_variables_watch_sent (user->pool->config.module->variables, question.task))
         return NULL;
@@ -196,6 +212,8 @@ static void compare_variables (const pxi_user *user)
     run->stamp = pxi_variables_stamp (pool->config.module->variables, check.task);
     pthread_mutex_lock (&pool->lock);
     pxi_task_purity *of = pxi_purity_of_task (pool, check.task);
+    if (of && of->heir != user->heir)
+        *of = (pxi_task_purity){.heir = user->heir, .is_kept = of->is_kept};
     if (!of || of->why[0]) {
         verdict = PXI_VERDICT_DIFFERS;
         pxi_format (why, sizeof why, "%s", of ? of->why : "memory is short");
@@ -211,7 +229,8 @@ static void compare_variables (const pxi_user *user)
         verdict = ask_verdict (user, check, &version, why);
     pxi_print_plain (why);
     pthread_mutex_lock (&pool->lock);
-    if (verdict == PXI_VERDICT_SAME && !run->is_void && !run->is_refused) {
+    if (verdict == PXI_VERDICT_SAME && !run->is_void && !run->is_refused &&
+        of->heir == user->heir) {
         of->version = version;
         of->stamp = run->stamp;
     } else if (verdict == PXI_VERDICT_UNSURE && !run->once) {
@@ -227,41 +246,61 @@ static void compare_variables (const pxi_user *user)
 
 /* ---- runs ------------------------------------------------------------------------------------- */
 
-/* After a failover, the submitter cannot be asked. */
-static void compare_as_standby (const pxi_user *user)
+/* The heir stands for the submitter only if its variables are the same. */
+static void inherit (const pxi_user *user)
 {
     const pxi_executor_config *config = &user->pool->config;
-    if (pxi_variables_lenient_key (config->module->variables, run_of (user)->task) !=
-        config->variables_key)
+    if (config->variables_key &&
+        pxi_variables_lenient_key (config->module->variables, run_of (user)->task) !=
+            config->variables_key)
         pxi_user_refuse (user,
                          "it reads global variables that have other values on %s than they had "
                          "at the submitter: add PX_GLOBAL (), or pass the values as input",
                          config->peer_name);
 }
 
-static bool is_checked (const pxi_pool *pool, const pxi_pool_run *run)
+/* Return whether the run's variables are compared with those of another pool. */
+static bool has_variables (const pxi_pool *pool, const pxi_pool_run *run)
 {
-    return pool->purity && !pool->config.is_submitter && (run->trail.flags & PXI_TRAIL_CHECKED);
+    return (run->trail.flags & PXI_TRAIL_CHECKED) && !pxi_purity_is_reference (pool, &run->trail) &&
+           run->trail.version && run->trail.first_task < pool->config.module->n_tasks;
+}
+
+/* Keep the trail for the threads that tasks start. */
+static void follow_trail (pxi_pool *pool, const pxi_pool_run *run)
+{
+    pxi_purity *purity = pool->purity;
+    pthread_mutex_lock (&pool->lock);
+    const bool has_news =
+        run->trail.heir != purity->trail.heir || run->trail.changes > purity->trail.changes;
+    purity->changes.version += has_news && !purity->is_heir;
+    if (has_news || !purity->trail.flags)
+        purity->trail = run->trail;
+    purity->has_once |= run->once;
+    pthread_mutex_unlock (&pool->lock);
 }
 
 static void begin_checks (const pxi_user *user)
 {
     pxi_pool *pool = user->pool;
-    const pxi_pool_run *run = run_of (user);
-    if (!pool->purity->has_locale || run->once) {
-        pthread_mutex_lock (&pool->lock);
-        pool->purity->flags = run->trail.flags;
-        pool->purity->has_once |= run->once;
-        pthread_mutex_unlock (&pool->lock);
-        if (pool->config.handback)
-            pxi_hooks_claim_threads (pool);
-    }
+    follow_trail (pool, run_of (user));
+    if (pool->config.handback)
+        pxi_claim_all_threads (pool);
     if (!pxi_hooks_install ())
         pxi_user_refuse (user, "the files that it uses cannot be watched on %s",
                          pool->config.peer_name);
-    else if (pxi_settings_use_locale (user) && run->trail.version &&
-             run->trail.first_task < pool->config.module->n_tasks)
+    else if (pxi_settings_use_locale (user) && has_variables (pool, run_of (user)))
         compare_variables (user);
+}
+
+/* A memoized result must not outlive the files and settings that it was computed from. */
+static void begin_memoizing (pxi_pool *pool, const pxi_pool_run *run)
+{
+    pool->shares_nothing = !pxi_hooks_install ();
+    if (!run->trail.n_hops || !pool->purity->locale_key)
+        pool->purity->locale_key =
+            pxi_settings_locale_key (run->trail.n_hops ? 0 : pxi_system_seed ());
+    pxi_purity_look (pool);
 }
 
 bool pxi_purity_begin_run (px_task *root)
@@ -269,25 +308,33 @@ bool pxi_purity_begin_run (px_task *root)
     pxi_pool *pool = root->fiber->pool;
     pxi_pool_run *run = root->fiber->run;
     const pxi_module *module = pool->config.module;
-    const pxi_user user = {pool, root, run->trail.flags};
     if (!pool->purity)
         return true;
-    root->fiber->thread->is_in_library = true;
-    if (pool->config.is_submitter && !run->trail.n_hops)
-        pxi_variables_begin_job (module->variables);
-    if (is_checked (pool, run)) {
-        begin_checks (&user);
-    } else {
-        /* A memoized result must not outlive the files that it was computed from. */
-        if (module->n_shared || (!pool->config.is_submitter && module->files))
-            pool->shares_nothing = !pxi_hooks_install ();
-        if (!run->trail.n_hops && !pool->config.is_submitter && pool->config.variables_key)
-            compare_as_standby (&user);
+    const bool inherits = !run->trail.n_hops && !pool->config.is_submitter;
+    if (inherits && pool->purity->record) {
+        pool->purity->is_heir = true;
+        run->trail.heir = pool->config.peer_id;
+        run->trail.flags |= PXI_TRAIL_CHECKED | PXI_TRAIL_LOCALE;
     }
+    const pxi_user user = pxi_user_of (pool, root, &run->trail);
+    root->fiber->thread->is_in_library = true;
+    if (inherits)
+        inherit (&user);
+    if (user.flags)
+        begin_checks (&user);
+    else if (!pool->config.is_submitter && module->files)
+        pxi_hooks_install ();
+    if (module->n_shared)
+        begin_memoizing (pool, run);
     root->fiber->thread->is_in_library = false;
     pthread_mutex_lock (&pool->lock);
     const bool may_start = run->has_started = !run->is_refused && (!run->is_void || run->builds);
     pthread_mutex_unlock (&pool->lock);
+    if (may_start && !run->trail.n_hops && pxi_purity_is_reference (pool, &run->trail)) {
+        root->fiber->thread->is_in_library = true;
+        pxi_variables_begin_job (module->variables);
+        root->fiber->thread->is_in_library = false;
+    }
     return may_start;
 }
 
@@ -321,15 +368,14 @@ void pxi_purity_end_run (pxi_pool *pool, pxi_item *root)
     pxi_pool_run *run = root->run;
     if (!pool->purity)
         return;
-    if (pool->config.is_submitter && !run->trail.n_hops && run->has_started)
+    if (!run->trail.n_hops && run->has_started && pxi_purity_is_reference (pool, &run->trail))
         pxi_variables_end_job (pool->config.module->variables);
-    const bool has_variables = is_checked (pool, run) && run->has_started && run->trail.version &&
-                               run->trail.first_task < pool->config.module->n_tasks;
+    const bool is_watched = run->has_started && has_variables (pool, run);
     const bool has_changed =
-        has_variables && !pxi_variables_are_unchanged (pool->config.module->variables,
-                                                       run->trail.first_task, run->stamp);
+        is_watched && !pxi_variables_are_unchanged (pool->config.module->variables,
+                                                    run->trail.first_task, run->stamp);
     pthread_mutex_lock (&pool->lock);
-    pxi_task_purity *of = has_variables ? pxi_purity_of_task (pool, run->trail.first_task) : NULL;
+    pxi_task_purity *of = is_watched ? pxi_purity_of_task (pool, run->trail.first_task) : NULL;
     run->is_void |= has_changed;
     if (has_changed)
         mark_process (pool);

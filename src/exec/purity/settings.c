@@ -17,7 +17,9 @@
 
 typedef struct pxi_setting {
     struct pxi_setting *next;
-    char *value; /* NULL = unset */
+    char *value;      /* NULL = unset */
+    uint32_t changes; /* this and the next: of the run that has asked */
+    uint64_t heir;
     char name[];
 } pxi_setting;
 
@@ -60,7 +62,7 @@ bool pxi_settings_have_locale (void)
 }
 
 /* Return whether std::locale::global () was not called with another locale. */
-static bool is_cxx_classic (void)
+bool pxi_settings_is_cxx_classic (void)
 {
     const void *const *(*classic) (void);
     void (*construct) (const void **), (*destroy) (const void **);
@@ -79,6 +81,12 @@ static bool is_cxx_classic (void)
     return is_classic;
 }
 
+uint64_t pxi_settings_locale_key (uint64_t nonce)
+{
+    const uint64_t key = nonce && !pxi_settings_is_cxx_classic () ? nonce : 0;
+    return pxi_settings_have_locale () ? pxi_mix_text (key, setlocale (LC_ALL, NULL)) : key;
+}
+
 /* Return a checksum of the offsets from UTC, four times in each year from 1970 to 2100. */
 static uint64_t sum_of_zone (void)
 {
@@ -92,10 +100,11 @@ static uint64_t sum_of_zone (void)
     return sum;
 }
 
-static const char *name_of_zone (char link[PATH_MAX])
+const char *pxi_settings_zone (uint64_t *sum, char link[PATH_MAX])
 {
     static const char directory[] = "zoneinfo/";
     const char *name = getenv ("TZ");
+    *sum = sum_of_zone ();
     if (name)
         return name;
     const ssize_t size = readlink ("/etc/localtime", link, PATH_MAX - 1);
@@ -104,7 +113,7 @@ static const char *name_of_zone (char link[PATH_MAX])
     return name ? name + strlen (directory) : "UTC";
 }
 
-static pxi_bytes *join (const void *head, size_t head_size, const char *text)
+pxi_bytes *pxi_settings_join (const void *head, size_t head_size, const char *text)
 {
     pxi_bytes *bytes = pxi_bytes_new (head_size + strlen (text) + 1);
     if (bytes)
@@ -117,13 +126,13 @@ static pxi_bytes *tell_variable (const char *name)
     const char *value = getenv (name);
     char *both;
     if (!value)
-        return join (&(uint8_t){PXI_SETTING_UNSET}, 1, "");
+        return pxi_settings_join (&(uint8_t){PXI_SETTING_UNSET}, 1, "");
     if (asprintf (&both, "%s=%s", name, value) < 0)
         return NULL;
     const bool is_secret = pxi_variable_is_secret (both);
     free (both);
-    return join (&(uint8_t){is_secret ? PXI_SETTING_SECRET : PXI_SETTING_SET}, 1,
-                 is_secret ? "" : value);
+    return pxi_settings_join (&(uint8_t){is_secret ? PXI_SETTING_SECRET : PXI_SETTING_SET}, 1,
+                              is_secret ? "" : value);
 }
 
 pxi_bytes *pxi_settings_answer (pxi_query_kind kind, const char *name)
@@ -132,10 +141,12 @@ pxi_bytes *pxi_settings_answer (pxi_query_kind kind, const char *name)
     if (kind == PXI_QUERY_ENVIRONMENT)
         return tell_variable (name);
     if (kind == PXI_QUERY_LOCALE)
-        return join ("", 0, setlocale (LC_ALL, NULL));
+        return pxi_settings_join ("", 0, setlocale (LC_ALL, NULL));
     if (kind == PXI_QUERY_CXX_LOCALE)
-        return join (&(uint8_t){is_cxx_classic ()}, 1, "");
-    return join (&(uint64_t){sum_of_zone ()}, sizeof (uint64_t), name_of_zone (link));
+        return pxi_settings_join (&(uint8_t){pxi_settings_is_cxx_classic ()}, 1, "");
+    uint64_t sum;
+    const char *zone = pxi_settings_zone (&sum, link);
+    return pxi_settings_join (&sum, sizeof sum, zone);
 }
 
 /* ---- a worker --------------------------------------------------------------------------------- */
@@ -209,7 +220,7 @@ static pxi_setting *fetch (const pxi_user *user, const char *name)
                          name);
         return NULL;
     }
-    setting->value = value;
+    *setting = (pxi_setting){.value = value, .changes = user->changes, .heir = user->heir};
     strcpy (setting->name, name);
     return setting;
 }
@@ -220,6 +231,8 @@ bool pxi_settings_read (const pxi_user *user, const char *name, char **value)
     if (!pool || belongs_to_host (name))
         return false;
     pxi_user_binds (user);
+    if (pool->config.module->n_shared)
+        pxi_changes_note_variable (pool, name);
     if (!user->flags)
         return false;
     pthread_mutex_lock (&pool->lock);
@@ -228,7 +241,8 @@ bool pxi_settings_read (const pxi_user *user, const char *name, char **value)
     pthread_mutex_unlock (&pool->lock);
     if (may_be_own && getenv (name))
         return false;
-    while (setting && strcmp (setting->name, name) != 0)
+    while (setting && (setting->changes != user->changes || setting->heir != user->heir ||
+                       strcmp (setting->name, name) != 0))
         setting = setting->next;
     if (!setting && (setting = fetch (user, name))) {
         pthread_mutex_lock (&pool->lock);
@@ -292,7 +306,7 @@ bool pxi_settings_choose_locale (const pxi_user *user, const char *name)
     static const char *const variables[] = {"LC_ALL",     "LANG",    "LC_CTYPE",    "LC_NUMERIC",
                                             "LC_COLLATE", "LC_TIME", "LC_MONETARY", "LC_MESSAGES"};
     bool is_right = true;
-    if (!strcmp (name, "C") || !strcmp (name, "POSIX") || (!*name && !user->flags && !user->task))
+    if (!strcmp (name, "C") || !strcmp (name, "POSIX"))
         return true;
     for (size_t i = 0; !*name && i < sizeof variables / sizeof *variables; i++)
         is_right &= adopt (user, variables[i]);

@@ -12,12 +12,12 @@
 /* Each with what follows the question, and with its answer. */
 typedef enum pxi_query_kind {
     PXI_QUERY_VARIABLES, /* their description, and void_ns as `number`: a pxi_query_verdict, and a list or reason */
-    PXI_QUERY_FILE,        /* a path: pxi_path_facts */
+    PXI_QUERY_FILE,        /* a path, and a pxi_file_access as `number`: pxi_path_facts */
     PXI_QUERY_CONTENT,     /* a path: one byte, 1 = the file has the checksum `number` */
     PXI_QUERY_ENVIRONMENT, /* a name: a pxi_setting_kind as one byte, and the value */
     PXI_QUERY_LOCALE,      /* its name */
     PXI_QUERY_CXX_LOCALE,  /* one byte, 1 = it is the classic one */
-    PXI_QUERY_ZONE,        /* pxi_zone_sum (), and a value for TZ */
+    PXI_QUERY_ZONE,        /* the two results of pxi_settings_zone () */
 } pxi_query_kind;
 
 typedef struct pxi_query {
@@ -46,17 +46,37 @@ typedef struct pxi_task_purity {
     uint64_t void_ns;      /* the longest of them */
     uint32_t version;      /* of the submitter's variables that were found the same; 0 = none */
     uint64_t stamp;        /* of those here at that time */
+    uint64_t heir;         /* to whom `version` and `why` refer */
     char why[PX_WHY_SIZE]; /* they differ; "" = that is not known */
 } pxi_task_purity;
 
+/* The files and environment variables that tasks have read. */
+typedef struct pxi_changes {
+    _Atomic uint32_t version;
+    _Atomic bool has_any;
+    _Atomic bool is_likely; /* a task has written to a file since the last look */
+    pthread_mutex_t lock;   /* protects the rest */
+    struct pxi_noted *all;
+    pxi_map known;   /* their names */
+    bool has_gaps;   /* memory was short */
+    uint64_t due_ns; /* of the next look, if they are many */
+} pxi_changes;
+
+typedef struct pxi_claim pxi_claim;
+
 /* Under pool->lock. */
 typedef struct pxi_purity {
-    uint32_t
-        flags; /* of the trails of subtasks: at the submitter those that leave, else those that have come */
+    pxi_trail trail; /* at the submitter that of subtasks that leave, else of the last run */
+    pxi_claim *claim;
+    pxi_changes changes;
+    _Atomic uint64_t locale_key;
+    _Atomic bool is_heir; /* the pool runs the job's root after a failover */
     uint32_t n_answering;
     bool keeps_any;
     pxi_map checksums; /* of files, by their identities */
     /* At a worker. */
+    struct pxi_record *record; /* NULL = the job has none */
+    _Atomic bool is_unheard;   /* the submitter takes no questions from this host */
     bool has_once, has_marked, has_moved, sets_environment;
     _Atomic bool has_locale, has_zone, has_cxx_locale, is_seeded;
     struct pxi_setting *settings; /* the submitter's, as far as tasks have read them */
@@ -67,12 +87,41 @@ typedef struct pxi_purity {
 typedef struct pxi_user {
     pxi_pool *pool;
     px_task *task;  /* NULL = a task has started the thread */
-    uint32_t flags; /* of the trail; 0 = the run is not checked */
+    uint32_t flags; /* of the trail, as are the next two; 0 = the run is not checked */
+    uint32_t changes;
+    uint64_t heir;
 } pxi_user;
 
+/* With the lock, unless there is a task. */
+static inline pxi_user pxi_user_of (pxi_pool *pool, px_task *task, const pxi_trail *trail)
+{
+    const bool is_checked = !pool->config.is_submitter && (trail->flags & PXI_TRAIL_CHECKED);
+    return (pxi_user){pool, task, is_checked ? trail->flags : 0, trail->changes, trail->heir};
+}
+
+/* Return whether the submitter cannot run the task. */
 static inline bool pxi_user_is_homeless (const pxi_user *user)
 {
-    return user->flags & PXI_TRAIL_HOMELESS;
+    return (user->flags & PXI_TRAIL_HOMELESS) || user->heir;
+}
+
+/* Return whether the record of the submitter has to stand in for its answers. */
+static inline bool pxi_user_is_alone (const pxi_user *user)
+{
+    const pxi_purity *purity = user->pool->purity;
+    return purity->record && (user->heir || (pxi_user_is_homeless (user) && purity->is_unheard));
+}
+
+static inline const char *pxi_user_why_alone (const pxi_user *user)
+{
+    return user->heir ? "the submitter has left" : "the hosts have no cluster key";
+}
+
+/* Return whether workers compare the variables of a run's subtasks with those of this pool. */
+static inline bool pxi_purity_is_reference (const pxi_pool *pool, const pxi_trail *trail)
+{
+    return pool->config.is_submitter ||
+           (pool->purity->is_heir && trail->heir == pool->config.peer_id);
 }
 
 /* With the lock. NULL = out of memory. */
@@ -80,7 +129,7 @@ pxi_task_purity *pxi_purity_of_task (pxi_pool *pool, uint32_t task);
 
 /* ---- runs.c ----------------------------------------------------------------------------------- */
 
-/* Ask the submitter about something that people know as `what`. NULL = there is no answer: unless the user is homeless,
+/* Ask the submitter about something that people know as `what`. NULL = there is no answer: unless the user is alone,
  * its run then no longer counts. */
 pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *more, size_t size,
                          const char *what);
@@ -98,8 +147,26 @@ void pxi_user_marks_process (const pxi_user *user);
 
 /* Watch the calls of all loaded files, unless that is done. False = some calls cannot be watched. */
 bool pxi_hooks_install (void);
-/* Take the calls of all threads of this process for those of the pool's tasks; NULL = no longer. */
-void pxi_hooks_claim_threads (pxi_pool *pool);
+
+/* ---- threads.c -------------------------------------------------------------------------------- */
+
+typedef struct pxi_beginning pxi_beginning;
+
+/* NULL = out of memory. */
+pxi_claim *pxi_claim_new (pxi_pool *pool);
+/* Wait until no thread uses the pool. */
+void pxi_claim_end (pxi_claim *claim);
+/* Take the calls of all threads of this process for those of the pool's tasks, until it ends. */
+void pxi_claim_all_threads (pxi_pool *pool);
+/* Return whether the calling thread works for tasks, or has done so. */
+bool pxi_claim_has_thread (void);
+/* Set *pool to that of the calling thread, or to NULL. It stays until the result is given to pxi_claim_leave (). */
+pxi_claim *pxi_claim_enter (pxi_pool **pool);
+void pxi_claim_leave (pxi_claim *claim);
+/* Replace the function and argument of a new thread, so that it belongs to the pool, or with NULL to that of the
+ * caller. NULL = out of memory. If the thread does not start, give the result to pxi_claim_take_back (). */
+pxi_beginning *pxi_claim_pass_on (const pxi_pool *pool, long call[2]);
+void pxi_claim_take_back (pxi_beginning *beginning);
 
 /* ---- files.c and settings.c: these return whether the call may be made ------------------------ */
 
@@ -127,5 +194,20 @@ void pxi_settings_fini (pxi_pool *pool);
 /* Return the answer to a question about a setting of this process. NULL = out of memory. */
 pxi_bytes *pxi_settings_answer (pxi_query_kind kind, const char *name);
 bool pxi_settings_have_locale (void);
+bool pxi_settings_is_cxx_classic (void);
+/* Return a number for the locale of this process; 0 = it is "C". It contains `nonce` if the locale has no name. */
+uint64_t pxi_settings_locale_key (uint64_t nonce);
+/* Set *sum to a checksum of the time zone. Return a value for TZ, which may be in `link`. */
+const char *pxi_settings_zone (uint64_t *sum, char link[PATH_MAX]);
+/* Return an answer that consists of a head and a text. NULL = out of memory. */
+pxi_bytes *pxi_settings_join (const void *head, size_t head_size, const char *text);
+
+/* ---- changes.c -------------------------------------------------------------------------------- */
+
+void pxi_changes_init (pxi_changes *changes, uint64_t seed);
+void pxi_changes_fini (pxi_changes *changes);
+/* Call these before a task uses something, here or on a worker. */
+void pxi_changes_note_file (pxi_pool *pool, const char *path, pxi_file_access access);
+void pxi_changes_note_variable (pxi_pool *pool, const char *name);
 
 #endif

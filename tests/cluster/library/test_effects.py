@@ -101,6 +101,38 @@ def test_a_memoized_result_follows_its_file(remote, scratch):
     assert 'computed again, because the task uses a file' in done.stderr, done
 
 
+@pytest.fixture(params=['here', 'remote'])
+def memoized(request, build, scratch, home, remote):
+    """Return a function that runs a case of memoized_uses.c with kept results, and returns its output."""
+    def run(*words):
+        words = '--px-keep-results', scratch / 'kept', *words
+        done = (remote(*words, program='memoized-uses') if request.param == 'remote' else
+                harness.run(build / 'tests/cluster/memoized-uses', '--px-cluster', 'none', *words, cwd=home))
+        assert done.returncode == 0, done
+        return done.stdout.split()
+    return run
+
+
+def test_a_memoized_result_follows_the_file_that_a_thread_of_its_task_reads(memoized, home):
+    for digit in '37':
+        (home / 'data.txt').write_text(digit)
+        assert memoized('thread') == [digit]
+
+
+def test_a_memoized_result_follows_the_locale(memoized):
+    assert [memoized('locale', name) for name in ('C', 'C.UTF-8', 'C')] == [['1'], ['6'], ['1']]
+
+
+@pytest.mark.parametrize('case', ['file', 'environment'])
+def test_a_memoized_result_follows_changes_during_its_job(memoized, case):
+    assert memoized(case) == ['1', '1', 'reused', '2', '2', 'reused', '3', '3', 'reused']
+
+
+def test_a_thread_of_a_task_is_checked_on_a_worker_that_runs_tasks_itself(build, home):
+    done = harness.run(build / 'tests/cluster/memoized-uses', '--px-local', 1, '--px-not-here', 'stdin', cwd=home)
+    assert fails_with(done, 'reads /dev/stdin, '), done
+
+
 def test_correct_programs_get_no_message(remote):
     quietly(remote('--px-with', 'data.txt', 'correct'))
     quietly(remote('correct', program='effects-cpp'))
